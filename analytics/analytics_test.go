@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 	"go.uber.org/goleak"
 
@@ -70,9 +71,7 @@ func supervise(ctx context.Context, a *Analytics) (done <-chan error) {
 func run(t testing.TB, o Options) *node {
 	t.Helper()
 	a, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := supervise(ctx, a)
 	n := &node{Analytics: a, t: t, options: o}
@@ -97,9 +96,7 @@ func (n *node) stored() {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if err := n.recorder.Flush(ctx); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.recorder.Flush(ctx))
 	testwait.Until(n.t, "all spooled events stored", func() bool {
 		return n.spool.Writable() == nil && n.manager.Streams()[0].Sequence >= n.spool.Status().Last
 	})
@@ -109,18 +106,12 @@ func (n *node) query(query string) string {
 	n.t.Helper()
 	var out string
 	rows, err := n.store.QueryContext(context.Background(), query)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	defer rows.Close()
 	for rows.Next() {
-		if err := rows.Scan(&out); err != nil {
-			n.t.Fatal(err)
-		}
+		require.NoError(n.t, rows.Scan(&out))
 	}
-	if err := rows.Err(); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, rows.Err())
 	return out
 }
 
@@ -132,17 +123,13 @@ func (n *node) rowsBy(column string) map[string]int {
 	n.t.Helper()
 	testwait.Until(n.t, "no copy is being installed", func() bool { return n.store.Err() == nil })
 	rows, err := n.store.QueryContext(context.Background(), `SELECT `+column+`::VARCHAR, count(*) FROM events GROUP BY ALL`)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	defer rows.Close()
 	paths := map[string]int{}
 	for rows.Next() {
 		var path string
 		var count int
-		if err := rows.Scan(&path, &count); err != nil {
-			n.t.Fatal(err)
-		}
+		require.NoError(n.t, rows.Scan(&path, &count))
 		paths[path] = count
 	}
 	return paths
@@ -156,9 +143,7 @@ func (n *node) put(path string) error {
 
 func (n *node) mustPut(path string) {
 	n.t.Helper()
-	if err := n.put(path); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.put(path))
 }
 
 func TestRecordedEventsAreStored(t *testing.T) {
@@ -223,9 +208,7 @@ func TestReportedWaitsForStoredEvents(t *testing.T) {
 		t.Fatal("no error")
 	}
 	resume, err := n.manager.Pause(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resume()
 	n.mustPut("/y")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -242,9 +225,7 @@ func TestReportedWaitsForStoredEvents(t *testing.T) {
 func TestNodesWithoutStoreOnlyRecord(t *testing.T) {
 	dir := t.TempDir()
 	a, err := Open(Options{Dir: dir, NodeID: "id1", MinFree: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	a.Recorder().Record(&event.Event{Path: "/x"})
 	if _, err := a.Reports().Totals(t.Context(), report.Query{}); !errors.Is(err, report.ErrDisabled) {
 		t.Errorf("reports: %v", err)
@@ -265,9 +246,8 @@ func TestNodesWithoutStoreOnlyRecord(t *testing.T) {
 			t.Errorf("service %q runs without a store", name)
 		}
 	}
-	if err := a.Close(t.Context()); err != nil { // flushes without a supervisor
-		t.Fatal(err)
-	}
+	// flushes without a supervisor
+	require.NoError(t, a.Close(t.Context()))
 	n := start(t, Options{Dir: dir})
 	n.stored()
 	if n.paths()["/x"] != 1 || n.rowsBy("node")["id1"] != 1 {
@@ -315,9 +295,7 @@ func TestRecordingSurvivesPanicsAndStalls(t *testing.T) {
 			}})
 			if step == "ingest session" { // begin another one
 				resume, err := n.manager.Pause(t.Context())
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				resume()
 			}
 			var calls sync.WaitGroup
@@ -375,44 +353,32 @@ func TestEventsAreStoredAfterTheStreamIsReset(t *testing.T) {
 func copyOfSpool(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
-	if err := os.CopyFS(to, os.DirFS(dir+"/spool")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.CopyFS(to, os.DirFS(dir+"/spool")))
 	return to
 }
 
 func replaceSpool(t *testing.T, dir, by string) {
 	t.Helper()
-	if err := errors.Join(os.RemoveAll(dir+"/spool"), os.CopyFS(dir+"/spool", os.DirFS(by))); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.RemoveAll(dir+"/spool"), os.CopyFS(dir+"/spool", os.DirFS(by))))
 }
 
 // streamOf returns the stream of the spool, so that tests can remove messages.
 func streamOf(t testing.TB, a *Analytics) jetstream.Stream {
 	t.Helper()
 	conn, err := a.spool.Connect("test")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	js, err := jetstream.New(conn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	stream, err := js.Stream(t.Context(), spool.StreamName(a.self))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return stream
 }
 
 // purge deletes all messages of the node's stream.
 func (n *node) purge() {
 	n.t.Helper()
-	if err := streamOf(n.t, n.Analytics).Purge(n.t.Context()); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, streamOf(n.t, n.Analytics).Purge(n.t.Context()))
 }
 
 func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
@@ -421,9 +387,7 @@ func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
 	n.mustPut("/1")
 	n.stored()
 	resume, err := n.manager.Pause(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for sequence := 2; sequence <= 9; sequence++ {
 		n.mustPut(fmt.Sprint("/", sequence))
 	}
@@ -433,9 +397,7 @@ func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
 	for _, sequence := range []uint64{4, 5, 8} {
 		err = errors.Join(err, stream.DeleteMsg(t.Context(), sequence))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resume()
 	n.mustPut("/11")
 	n.stored()
@@ -446,9 +408,7 @@ func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
 		t.Errorf("status %+v, want 4 lost messages and 1 unreadable", st)
 	}
 	gaps, err := peers.OpenGaps(n.options.Dir + "/analytics/gaps.json")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	gap := func(from, to uint64) ingest.Gap {
 		return ingest.Gap{Node: n.self, Incarnation: n.spool.Status().Incarnation, From: from, To: to}
 	}
@@ -464,13 +424,10 @@ func TestOptionsReachTheirComponents(t *testing.T) {
 	}
 	at := time.Now().UTC().Truncate(24 * time.Hour).Add(time.Second)
 	events := []*event.Event{{Time: at.Add(-time.Second), Owner: "acme"}, {Time: at, Owner: "acme"}}
-	if err := n.recorder.Store(t.Context(), events); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.recorder.Store(t.Context(), events))
 	n.stored()
-	if _, err := n.store.MoveMonth(t.Context(), time.Date(at.Year(), at.Month()+2, 1, 0, 0, 0, 0, time.UTC)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.store.MoveMonth(t.Context(), time.Date(at.Year(), at.Month()+2, 1, 0, 0, 0, 0, time.UTC))
+	require.NoError(t, err)
 	st, files := n.Status(t.Context()).Store, n.store.MonthFiles()
 	if len(files) != 1 || st.Files != 1 || st.FileEvents != 2 || st.FileBytes != files[0].Bytes || st.Bytes == 0 || st.Bucket == nil ||
 		!st.Oldest.Equal(events[0].Time) || !st.Newest.Equal(at) {
@@ -488,14 +445,10 @@ func TestLastWriteOfTheDatabaseTellsWhetherTheClockIsInDoubt(t *testing.T) {
 		dir := t.TempDir()
 		for name, age := range map[string]time.Duration{"events.duckdb": c.database, "events.duckdb.wal": c.log} {
 			path := filepath.Join(dir, "analytics", name)
-			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), os.Chtimes(path, time.Time{}, time.Now().Add(-age))); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), os.Chtimes(path, time.Time{}, time.Now().Add(-age))))
 		}
 		a, err := Open(Options{Dir: dir, NodeID: "id1", MinFree: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err := a.DayTime(time.Now()); (err == nil) != c.settled {
 			t.Errorf("%+v: DayTime returned the error %v", c, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
@@ -92,9 +93,7 @@ func TestTheArchiveFollowsItsSetting(t *testing.T) {
 	change(&ArchiveSetting{})
 	testwait.Until(t, "it is forgotten with the setting", func() bool { return savedFailure() == "" })
 
-	if err := n.store.HoldRows(true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.store.HoldRows(true))
 	if _, err := n.ProbeArchive(t.Context(), *at("good")); !errors.Is(err, errHoldsRows) {
 		t.Errorf("got %v, want %v", err, errHoldsRows)
 	}

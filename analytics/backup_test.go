@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -45,13 +47,10 @@ func (n *node) backUp() status.CopyInfo {
 func (n *node) backUpAfter(earlier *status.EarlierBackup) status.CopyInfo {
 	n.t.Helper()
 	copied, err := n.OpenCopy(n.t.Context(), earlier)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	defer copied.Close()
-	if _, err := io.Copy(io.Discard, copied); err != nil {
-		n.t.Fatal(err)
-	}
+	_, err = io.Copy(io.Discard, copied)
+	require.NoError(n.t, err)
 	return copied.CopyInfo
 }
 
@@ -129,9 +128,7 @@ func TestBackupsAreIncompleteAfterADatabaseIsLost(t *testing.T) {
 	}
 
 	a.stop()
-	if err := os.RemoveAll(filepath.Join(a.options.Dir, "analytics")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(filepath.Join(a.options.Dir, "analytics")))
 	a = c.restart(a)
 	if got := a.backUpAfter(earlier); !strings.Contains(got.Lacks, "events that monday.backup has") {
 		t.Errorf("after the loss: %+v", got)

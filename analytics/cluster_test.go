@@ -28,6 +28,8 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -143,9 +145,7 @@ type cluster struct {
 func newCluster(t testing.TB, voters ...string) *cluster {
 	t.Helper()
 	a, err := newAuthority()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &cluster{
 		t: t, authority: a, list: newList(), voters: voters,
 		peers: map[string]peers.Peer{}, servers: map[string]*httptest.Server{}, cut: map[string]bool{}, salts: map[string][]byte{},
@@ -252,9 +252,7 @@ func (c *cluster) start(id string, store bool, change ...func(*Options)) *node {
 			},
 		},
 	}
-	if err := c.authority.secure(id, o.Cluster); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, c.authority.secure(id, o.Cluster))
 	for _, f := range change {
 		f(&o)
 	}
@@ -298,9 +296,7 @@ func (c *cluster) settled(nodes ...*node) {
 func (n *node) hash() string {
 	n.t.Helper()
 	h, err := n.store.Hash(context.Background())
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return h
 }
 
@@ -328,9 +324,7 @@ func mixed(dice *mathrand.Rand, n int) []*event.Event {
 // compareReports calls each method with the same arguments, and expects the same results.
 func compareReports(t *testing.T, got, want peers.Reports) {
 	zone, err := time.LoadLocation("Asia/Tokyo")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	day := func(n int) time.Time {
 		y, m, d := time.Now().In(zone).Date()
 		return time.Date(y, m, d+n, 0, 0, 0, 0, zone)
@@ -380,9 +374,7 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 		wg.Go(func() {
 			dice := mathrand.New(mathrand.NewPCG(uint64(i), 1))
 			for range 20 {
-				if err := n.Recorder().Store(context.Background(), mixed(dice, 1+dice.IntN(6))); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, n.Recorder().Store(context.Background(), mixed(dice, 1+dice.IntN(6))))
 			}
 		})
 	}
@@ -391,9 +383,7 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	b.stop()
 	dice := mathrand.New(mathrand.NewPCG(9, 9))
 	for range 10 {
-		if err := gateway.Recorder().Store(t.Context(), mixed(dice, 3)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, gateway.Recorder().Store(t.Context(), mixed(dice, 3)))
 	}
 	c.settled(a, gateway)
 	b = c.restart(b)
@@ -413,9 +403,7 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	// The gateway has no store and asks an analytics node.
 	q := report.Query{Owner: "acme"}
 	want, err := a.Reports().Totals(t.Context(), q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, n := range nodes {
 		n.Identify(catalog.NewStore().View(), nil) // a store needs a catalog to know its orphans
 	}

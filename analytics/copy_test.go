@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -143,9 +145,7 @@ func TestStoresWithMissingFilesAreCopied(t *testing.T) {
 		t.Fatal(moved, err)
 	}
 	b.stop()
-	if err := os.Remove(filepath.Join(b.store.MonthFilesDir(), b.store.MonthFiles()[0].Path)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(filepath.Join(b.store.MonthFilesDir(), b.store.MonthFiles()[0].Path)))
 	c.whole([]*node{c.restart(b)}, "/old")
 }
 
@@ -161,9 +161,7 @@ func TestAStoreWithoutPeersNamesTheMonthsOfMissingFiles(t *testing.T) {
 
 	a.stop()
 	file := a.store.MonthFiles()[0]
-	if err := os.Remove(filepath.Join(a.store.MonthFilesDir(), file.Path)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(filepath.Join(a.store.MonthFilesDir(), file.Path)))
 
 	got := c.restart(a).Status(t.Context()).Store.MissingMonths
 	if want := []string{file.Oldest.UTC().Format("2006-01")}; !slices.Equal(got, want) {

@@ -19,6 +19,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
@@ -160,17 +163,14 @@ func TestKilledNodesNeitherLoseNorRepeatEvents(t *testing.T) {
 	}
 	if text := os.Getenv(killsEnv); text != "" {
 		var err error
-		if rounds, err = strconv.Atoi(text); err != nil {
-			t.Fatal(err)
-		}
+		rounds, err = strconv.Atoi(text)
+		require.NoError(t, err)
 	}
 	const seed = 20261124
 	dice := rand.New(rand.NewPCG(seed, uint64(rounds)))
 	root := t.TempDir()
 	c := newCluster(t)
-	if err := c.authority.save(root); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.authority.save(root))
 	ids := []string{"analytics1", "analytics2", "gateway1", "gateway2"}
 	acks := func(id string) int { return len(readIDs(filepath.Join(root, id, "acked"))) }
 	running := map[string]*exec.Cmd{}
@@ -178,17 +178,13 @@ func TestKilledNodesNeitherLoseNorRepeatEvents(t *testing.T) {
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), clusterEnv+"="+root, nodeEnv+"="+id)
 		cmd.Stderr = t.Output()
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, cmd.Start())
 		running[id] = cmd
 	}
 	kill := func(id string) {
 		if cmd := running[id]; cmd != nil {
 			delete(running, id)
-			if err := cmd.Process.Kill(); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, cmd.Process.Kill())
 			_ = cmd.Wait() // it was killed
 		}
 	}
@@ -198,9 +194,7 @@ func TestKilledNodesNeitherLoseNorRepeatEvents(t *testing.T) {
 		}
 	})
 	for _, id := range ids {
-		if err := os.MkdirAll(filepath.Join(root, id), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(filepath.Join(root, id), 0o700))
 		launch(id)
 	}
 	killed := 0

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -23,9 +25,8 @@ func TestReturningStoreReadsLateEventsBeforeTheirDayExpires(t *testing.T) {
 	a.stored()
 	a.stop() // so that b certainly tries before it reads
 	b = c.restart(b)
-	if _, err := b.store.Expire(t.Context(), time.Now()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := b.store.Expire(t.Context(), time.Now())
+	require.NoError(t, err)
 	a = c.restart(a)
 	c.settled(a, b)
 	for _, n := range []*node{a, b} {
@@ -62,9 +63,7 @@ func TestStoreThatIsDownMayHaveTheEventsOfARemovedNode(t *testing.T) {
 	testwait.Until(t, "a may be removed", func() bool { return b.HasAllOf(t.Context(), "a") })
 	c.cutOff("b", true)
 	resume, err := b.manager.Pause(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resume()
 	c.visit("g", a)
 	c.updatePeer("g", func(p *peers.Peer) { *p = peers.Peer{ID: "g", Removed: true} })

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -26,9 +28,7 @@ func TestFullDiskRefusesEventsUntilFreed(t *testing.T) {
 	n.stored()
 	// Another program fills the disk to the last byte.
 	full, err := os.Create(filepath.Join(dir, "full"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	block := make([]byte, 1<<20)
 	for err == nil {
 		_, err = full.Write(block)
@@ -47,12 +47,8 @@ func TestFullDiskRefusesEventsUntilFreed(t *testing.T) {
 	if err := n.put("/refused"); err == nil {
 		t.Error("Store succeeded on a full disk")
 	}
-	if err := full.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Remove(full.Name()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, full.Close())
+	require.NoError(t, os.Remove(full.Name()))
 	testwait.Until(t, "ready again", func() bool { return n.Ready() == nil && n.put("/after") == nil })
 	n.stored()
 	got := n.paths()

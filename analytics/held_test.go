@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -24,9 +26,7 @@ func TestALostFileOfHeldRowsIsNotReplacedByANodeThatDeletedThem(t *testing.T) {
 	}
 
 	a.stop()
-	if err := os.Remove(filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)))
 	a = c.restart(a, archiving)
 
 	testwait.Until(t, "the copy is refused", func() bool { return strings.Contains(a.catchUp.Status().Problem, "the archive must keep") })

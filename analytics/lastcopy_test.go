@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
@@ -60,9 +62,7 @@ func (n *node) expire(day time.Time) {
 func (n *node) putOld(days int) time.Time {
 	n.t.Helper()
 	at := time.Now().AddDate(0, 0, -days)
-	if err := n.recorder.Store(n.t.Context(), []*event.Event{{Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Path: "/old", Countable: true}}); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.recorder.Store(n.t.Context(), []*event.Event{{Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Path: "/old", Countable: true}}))
 	return at
 }
 
@@ -99,9 +99,7 @@ func TestTotalsAndUnreadableStoresAreLastCopies(t *testing.T) {
 	if only := a.lastCopyNow(); only != (LastCopy{Stored: true}) {
 		t.Errorf("with totals of expired days: %+v", only)
 	}
-	if err := a.store.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, a.store.Close(t.Context()))
 	c.start("b", true)
 	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true })
 	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Unreadable: true}) || !a.Unshared() {
@@ -116,9 +114,7 @@ func TestSpoolThatCannotBeOpenedIsNotEmpty(t *testing.T) {
 	g.mustPut("/unshipped")
 	g.stop()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer taken.Close()
 	g = c.start("g", false, func(o *Options) { o.Dir, o.Cluster.NATSListen = g.options.Dir, taken.Addr().String() })
 	if only := g.LastCopy(t.Context()); !only.Unopened || !g.Unshared() {
@@ -134,9 +130,7 @@ func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
 	c.whole([]*node{a, b}, "/first")
 	testwait.Until(t, "a may be removed", func() bool { return b.HasAllOf(t.Context(), "a") && b.HasAllOf(t.Context(), "g") })
 	resume, err := b.manager.Pause(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g.mustPut("/only-on-a")
 	c.settled(a, g)
 	g.stop()
@@ -247,9 +241,8 @@ func TestAStoreWithUnnoticedDamageIsHealedBeforeItCountsAsACopy(t *testing.T) {
 	a, b := c.start("a", true), c.start("b", true)
 	a.putOld(200)
 	c.settled(a, b)
-	if _, err := a.store.MoveMonth(t.Context(), time.Now().Add(time.Hour)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := a.store.MoveMonth(t.Context(), time.Now().Add(time.Hour))
+	require.NoError(t, err)
 
 	name := filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)
 	content, err := os.ReadFile(name)
@@ -257,9 +250,7 @@ func TestAStoreWithUnnoticedDamageIsHealedBeforeItCountsAsACopy(t *testing.T) {
 		content[bytes.LastIndex(content, []byte("DuckDB"))] ^= 1 // reads still succeed
 		err = os.WriteFile(name, content, 0o600)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	if only := b.LastCopy(t.Context()); only != (LastCopy{}) || a.store.FilesLost() != 1 || a.paths()["/old"] != 1 {
 		t.Errorf("only b has %+v; a has noticed %d losses, and has %v", only, a.store.FilesLost(), a.paths())

@@ -8,6 +8,8 @@ import (
 	mathrand "math/rand/v2"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -23,9 +25,7 @@ func record(t *testing.T, n *node, batches int) {
 	for i := range batches {
 		e := mixed(dice, 1)[0]
 		e.Type, e.UniqueID = event.Custom, fmt.Sprint(n.options.NodeID, i)
-		if err := n.Recorder().Store(t.Context(), []*event.Event{e}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.Recorder().Store(t.Context(), []*event.Event{e}))
 	}
 }
 
@@ -37,9 +37,8 @@ func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
 	a.stop()
 	// The events are in the spool only, and no stream has been opened yet.
 	a = c.start("a", true, func(o *Options) { o.Dir = a.options.Dir })
-	if _, err := a.AwaitRecorded(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := a.AwaitRecorded(t.Context())
+	require.NoError(t, err)
 	if got := a.query(`SELECT count(*) FROM events`); got != "100" {
 		t.Errorf("%s events are stored, want 100", got)
 	}
@@ -47,9 +46,8 @@ func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
 	// A node without a store asks the one that will write its exports.
 	gateway := c.start("g", false)
 	record(t, gateway, 50)
-	if _, err := gateway.AwaitRecorded(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err = gateway.AwaitRecorded(t.Context())
+	require.NoError(t, err)
 	if got := a.query(`SELECT count(*) FROM events`); got != "150" {
 		t.Errorf("%s events are stored, want 150", got)
 	}
@@ -80,14 +78,10 @@ func TestExportsAreNotWrittenByANodeThatIsBehind(t *testing.T) {
 	c.settled(a, b, gateway)
 	testwait.Until(t, "both stores are complete", func() bool { return c.peer("a").Complete && c.peer("b").Complete })
 	resume, err := b.manager.Pause(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	record(t, a, 70)
 	from, err := gateway.AwaitRecorded(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	reachable := func(yes bool) {
 		c.cutOff("a", !yes)
 		c.updatePeer("a", func(p *peers.Peer) { p.Alive = yes })

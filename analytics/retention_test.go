@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -48,9 +50,7 @@ func TestABackupHasTheOtherOldEventsOfAStoreThatLostAFile(t *testing.T) {
 
 	testwait.Until(t, "both are complete", func() bool { return c.peer("a").Complete && c.peer("s").Complete })
 	a.stop()
-	if err := os.Remove(filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(filepath.Join(a.store.MonthFilesDir(), a.store.MonthFiles()[0].Path)))
 	a = c.restart(a, keepingDays(900))
 	testwait.Until(t, "a lacks only the file", func() bool { return c.peer("s").Complete && !a.catchUp.Lacks().WithoutFiles().Any() })
 

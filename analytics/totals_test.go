@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -148,14 +150,10 @@ func TestNewNodeCopiesTotalsThatNoStreamLeadsTo(t *testing.T) {
 	a.expire(old)
 
 	totals, err := a.store.WriteTotals(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	restored := func(o *Options) {
 		dir := strings.Replace(filepath.Dir(a.store.MonthFilesDir()), a.options.Dir, o.Dir, 1)
-		if err := errors.Join(os.MkdirAll(dir, 0o700), os.Rename(totals, filepath.Join(dir, store.DatabaseFile))); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(os.MkdirAll(dir, 0o700), os.Rename(totals, filepath.Join(dir, store.DatabaseFile))))
 	}
 
 	c := newCluster(t, "r")

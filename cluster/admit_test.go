@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -87,7 +89,7 @@ func TestOnlyStrandedVotersGetACertificateWithoutALeader(t *testing.T) {
 	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	csr, err := n.ring.CSR()
-	noError(t, err)
+	require.NoError(t, err)
 	self := n.returningMember(rpc.JoinRequest{NodeID: n.ID(), CSR: csr})
 	if self == nil || newIdle(t, voterNamed("a")).returningMember(rpc.JoinRequest{NodeID: "a", CSR: csr}) != nil {
 		t.Fatal("a member isn't recognized by its key")

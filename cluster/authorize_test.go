@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/membership"
@@ -32,7 +34,7 @@ func TestOnlyMembersMayConnectAndGossip(t *testing.T) {
 			t.Errorf("case %d: got %v, want %v", i, tt[0], tt[1])
 		}
 	}
-	noError(t, errors.Join(c.checkGossip(membership.Meta{ID: "left", Name: "voter"}), c.checkGossip(membership.Meta{ID: "new", Name: "new"})))
+	require.NoError(t, errors.Join(c.checkGossip(membership.Meta{ID: "left", Name: "voter"}), c.checkGossip(membership.Meta{ID: "new", Name: "new"})))
 	wantError(t, c.checkGossip(membership.Meta{ID: "removed", Name: "new"}), "was removed")
 	wantError(t, c.checkGossip(membership.Meta{ID: "new", Name: "voter"}), "belongs to node voter")
 	_, err := c.issueCertificate("left", nil)

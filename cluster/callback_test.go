@@ -3,6 +3,8 @@ package cluster
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -23,6 +25,6 @@ func TestANodeLearnsWhetherMembersReachIt(t *testing.T) {
 	}
 
 	testwait.For(t, "a call that arrives", holds(func() bool { return other.askForCallBack(t.Context(), other.address) }))
-	noError(t, other.Unreachable())
-	noError(t, member.Unreachable())
+	require.NoError(t, other.Unreachable())
+	require.NoError(t, member.Unreachable())
 }

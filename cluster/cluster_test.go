@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -64,7 +65,7 @@ func testOptions(t *testing.T, name string) Options {
 func start(t *testing.T, opts Options, without ...string) *node {
 	t.Helper()
 	n, err := tryStart(t, opts, without...)
-	noError(t, err)
+	require.NoError(t, err)
 	return n
 }
 
@@ -229,7 +230,7 @@ func TestFirstNodeIsReadyImmediately(t *testing.T) {
 	wantError(t, err, "only node of its cluster")
 	_, _, err = n.Remove(t.Context(), "n1", true)
 	wantError(t, err, "can't remove itself")
-	noError(t, n.TransferLeadership(t.Context()))
+	require.NoError(t, n.TransferLeadership(t.Context()))
 	n.write("acme")
 	n.stop()
 	n = n.restart(func(o *Options) { o.Name, o.Region, o.ClusterListen = "renamed", "us", freeAddress(t) })
@@ -292,7 +293,7 @@ func joinWithoutVote(t *testing.T, seed *node, name string) *node {
 	opts := joinOptions(t, seed, name, "eu")
 	opts.NeverVote = true
 	n := start(t, opts)
-	noError(t, n.Joined(testContext(t)))
+	require.NoError(t, n.Joined(testContext(t)))
 	return n
 }
 
@@ -301,13 +302,5 @@ func wantError(t *testing.T, err error, text string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
 		t.Errorf("got %v, want an error with %q", err, text)
-	}
-}
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -21,7 +23,7 @@ func TestVoterRecoversFromADamagedLog(t *testing.T) {
 	damaged := rest[0]
 	damaged.stop()
 	log := filepath.Join(damaged.opts.Dir, "raft", "state.db")
-	noError(t, os.Truncate(log, 1000))
+	require.NoError(t, os.Truncate(log, 1000))
 	leader.write("meanwhile")
 
 	back := damaged.restart(nil)
@@ -46,24 +48,22 @@ func TestSingleNodeRefusesADamagedLog(t *testing.T) {
 	n := start(t, testOptions(t, "n1"))
 	n.write("acme")
 	n.stop()
-	noError(t, os.Truncate(filepath.Join(n.opts.Dir, "raft", "state.db"), 100))
+	require.NoError(t, os.Truncate(filepath.Join(n.opts.Dir, "raft", "state.db"), 100))
 	if _, err := tryStart(t, n.opts); err == nil || !strings.Contains(err.Error(), "tallygate backup") {
 		t.Fatalf("the node started with a new log, or the error has no remedy: %v", err)
 	}
 	raft := filepath.Join(n.opts.Dir, "raft")
-	noError(t, os.Rename(raft, raft+".away"))
+	require.NoError(t, os.Rename(raft, raft+".away"))
 	n = start(t, n.opts)
 	if err := n.Leaderless(); err == nil || !strings.Contains(err.Error(), "tallygate restore") {
 		t.Errorf("the error doesn't suggest a restore: %v", err)
 	}
 	var kept bytes.Buffer
-	if _, err := n.Backup(t.Context(), &kept, BackupOptions{Passphrase: "correct horse battery"}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.Backup(t.Context(), &kept, BackupOptions{Passphrase: "correct horse battery"})
+	require.NoError(t, err)
 	opts := testOptions(t, "n2")
-	if _, err := Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &kept, Passphrase: "correct horse battery"}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &kept, Passphrase: "correct horse battery"})
+	require.NoError(t, err)
 	next := start(t, opts)
 	next.write("after")
 	if next.View().Organization("acme") == nil {

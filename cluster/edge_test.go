@@ -8,6 +8,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -119,11 +121,11 @@ func TestCertificateAndCatalogDecideWhatAPeerMayDo(t *testing.T) {
 		testwait.For(t, "the response to "+id, holds(func() bool { err := call(); return rpc.CodeOf(err) == code && (code != "" || err == nil) }))
 
 		shown := tls.ConnectionState{PeerCertificates: []*x509.Certificate{ring.Certificate()}}
-		noError(t, errors.Join(n.ServerTLS().VerifyConnection(shown), n.ClientTLS(id).VerifyConnection(shown)))
+		require.NoError(t, errors.Join(n.ServerTLS().VerifyConnection(shown), n.ClientTLS(id).VerifyConnection(shown)))
 		wantError(t, n.ClientTLS("other").VerifyConnection(shown), "instead of node other")
 
 		result, err := n.commit(testContext(t), n.command(catalog.Op{Node: listed(id, id, catalog.NodeRemoved)}))
-		noError(t, errors.Join(err, result.Err()))
+		require.NoError(t, errors.Join(err, result.Err()))
 		wantError(t, n.ServerTLS().VerifyConnection(shown), errRemoved.Error())
 		wantError(t, n.ClientTLS(id).VerifyConnection(shown), errRemoved.Error())
 		testwait.For(t, "its connection to be closed", holds(func() bool { err := call(); return err != nil && rpc.CodeOf(err) == "" }))

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
@@ -18,7 +20,7 @@ import (
 func (n *node) tryJoin(t *testing.T, change func(*rpc.JoinRequest)) error {
 	t.Helper()
 	csr, err := n.ring.CSR()
-	noError(t, err)
+	require.NoError(t, err)
 	in := rpc.JoinRequest{
 		ClusterID: n.ring.Key().ClusterID, KeyGeneration: 1, NodeID: catalog.NewID(), Name: "asking", Region: "eu",
 		CSR: csr, Version: "test", Formats: rpc.Formats{Min: 1, Max: catalog.Format}, Clock: time.Now(), Voter: "auto",
@@ -176,9 +178,8 @@ func TestAuditFormatWaitsForAllMembers(t *testing.T) {
 		}}
 		result, err := n.Propose(testContext(t), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
 			catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: p}))
-		if err = errors.Join(err, result.Err()); err != nil {
-			t.Fatal(err)
-		}
+		err = errors.Join(err, result.Err())
+		require.NoError(t, err)
 		for e := range n.View().Audit(catalog.AuditQuery{ID: "p"}) {
 			return e.After
 		}

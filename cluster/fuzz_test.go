@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -42,7 +44,7 @@ func FuzzHandlers(f *testing.F) {
 		Dir: f.TempDir(), NodeID: catalog.NewID(), Name: "fuzzed", Region: "eu", Version: "test",
 		GossipListen: "127.0.0.1:0", ClusterListen: "127.0.0.1:0", Logger: slog.New(panicCounter{slog.DiscardHandler, count}),
 	})
-	noError(f, err)
+	require.NoError(f, err)
 	tree := suture.NewSimple("fuzz")
 	for _, s := range c.Services() {
 		tree.Add(s)
@@ -52,9 +54,7 @@ func FuzzHandlers(f *testing.F) {
 	f.Cleanup(func() {
 		cancel()
 		<-done
-		if err := c.Close(context.Background()); err != nil {
-			f.Error(err)
-		}
+		assert.NoError(f, c.Close(context.Background()))
 	})
 	// Without the paths that end the membership or change the key on purpose.
 	paths := []string{
@@ -62,7 +62,7 @@ func FuzzHandlers(f *testing.F) {
 		replication.DeltasPath,
 	}
 	command, err := catalog.EncodeCommand(organization("fuzzed"))
-	noError(f, err)
+	require.NoError(f, err)
 	for i, seed := range []any{
 		proposals{Commands: [][]byte{command}},
 		admission{Request: rpc.JoinRequest{NodeID: "n", CSR: []byte{1}, Clock: time.Unix(1, 0)}},
@@ -74,7 +74,7 @@ func FuzzHandlers(f *testing.F) {
 		map[string]any{"from": uint64(1) << 63, "after": -1, "limit": 1 << 40},
 	} {
 		body, err := cbor.Marshal(seed)
-		noError(f, err)
+		require.NoError(f, err)
 		f.Add(uint8(i), body)
 	}
 	f.Fuzz(func(t *testing.T, path uint8, body []byte) {

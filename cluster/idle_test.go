@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -21,11 +23,11 @@ func newIdle(t *testing.T, nodes ...*catalog.Node) *Cluster {
 	opts := testOptions(t, "self")
 	opts.NodeID, opts.KeyFile = "self", filepath.Join(t.TempDir(), keyFileName)
 	key, _, err := keys.NewCluster()
-	noError(t, err)
-	noError(t, key.Write(opts.KeyFile))
+	require.NoError(t, err)
+	require.NoError(t, key.Write(opts.KeyFile))
 	c, err := Open(opts)
-	noError(t, err)
-	t.Cleanup(func() { noError(t, c.Close(context.Background())) })
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close(context.Background())) })
 	for _, n := range nodes {
 		c.set(t, catalog.Op{Node: n})
 	}
@@ -37,7 +39,7 @@ func (c *Cluster) set(t *testing.T, ops ...catalog.Op) {
 	t.Helper()
 	store := catalog.StoreAt(c.View())
 	result, changes := store.Apply(c.command(ops...))
-	noError(t, errors.Join(result.Err(), c.replica.Commit(store.View(), changes, nil)))
+	require.NoError(t, errors.Join(result.Err(), c.replica.Commit(store.View(), changes, nil)))
 }
 
 // meet lets a node hear of another one that only runs gossip.
@@ -45,7 +47,7 @@ func (c *Cluster) meet(t *testing.T, meta membership.Meta) *membership.Membershi
 	t.Helper()
 	key := c.ring.Key()
 	other, err := membership.New(membership.Options{NodeID: meta.ID, Name: meta.ID, Bind: "127.0.0.1:0", Key: key, ClusterLabel: key.ClusterID, Meta: meta})
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { other.Close() })
 	testwait.For(t, "gossip", func() error { return c.gossip.Contact(t.Context(), other.Address()) })
 	return other

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -72,7 +74,7 @@ func TestJoinRefusalsContainARemedy(t *testing.T) {
 		opts := joinOptions(t, seed, "x", "eu")
 		opts.Dir, opts.NodeID = other.opts.Dir, other.opts.NodeID
 		for _, gone := range []string{"keys", keyFileName} { // like a directory from before clusters were supported
-			noError(t, os.RemoveAll(filepath.Join(opts.Dir, gone)))
+			require.NoError(t, os.RemoveAll(filepath.Join(opts.Dir, gone)))
 		}
 		if reason := awaitRefusal(t, opts); !strings.Contains(reason, "a catalog") && !strings.Contains(reason, "of a separate cluster") {
 			t.Error(reason)
@@ -92,8 +94,8 @@ func TestJoinRefusalsContainARemedy(t *testing.T) {
 	t.Run("key without --join", func(t *testing.T) {
 		opts := testOptions(t, "z")
 		key, err := keys.ReadKey(filepath.Join(seed.opts.Dir, keyFileName))
-		noError(t, err)
-		noError(t, key.Write(filepath.Join(opts.Dir, keyFileName)))
+		require.NoError(t, err)
+		require.NoError(t, key.Write(filepath.Join(opts.Dir, keyFileName)))
 		if reason := awaitRefusal(t, opts); !strings.Contains(reason, "--join") {
 			t.Error(reason)
 		}
@@ -106,10 +108,9 @@ func TestRemovedNodeCannotReturn(t *testing.T) {
 	leader := awaitLeader(t, nodes)
 	followers := others(nodes, leader)
 	kept, gone := followers[0], followers[1]
-	if _, _, err := kept.Remove(testContext(t), gone.opts.Name, false); err != nil {
-		t.Fatal(err)
-	}
-	err := awaitFailure(t, gone)
+	_, _, err := kept.Remove(testContext(t), gone.opts.Name, false)
+	require.NoError(t, err)
+	err = awaitFailure(t, gone)
 	var refused *Refusal
 	if !errors.As(err, &refused) || !strings.Contains(refused.Reason, "a different, empty --data-dir") {
 		t.Errorf("the removed node stopped with: %v", err)
@@ -162,7 +163,7 @@ func TestStrangerAtASeedKeepsNoMemberOut(t *testing.T) {
 			return start(t, opts)
 		},
 		"it missed a rotation": func(t *testing.T, gone *node, rest []*node) *node {
-			noError(t, rest[0].RotateKey(testContext(t), true))
+			require.NoError(t, rest[0].RotateKey(testContext(t), true))
 			return gone.restart(func(o *Options) { o.KeyFile = "" })
 		},
 	}
@@ -189,7 +190,7 @@ func TestOnlyVoterContinuesBesideAStranger(t *testing.T) {
 	other.stop()
 	testwait.For(t, "the other node to be reported as missing", holds(voter.missesMembers))
 	wantError(t, voter.RotateKey(testContext(t), false), "would keep the old key: "+other.opts.Name)
-	noError(t, voter.RotateKey(testContext(t), true))
+	require.NoError(t, voter.RotateKey(testContext(t), true))
 	outdated := other.restart(func(o *Options) { o.KeyFile = "" })
 	var refused *Refusal
 	if err := awaitFailure(t, outdated); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "copy") {
@@ -247,9 +248,8 @@ func TestNodeThatLeftCanRejoin(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)
 	leaver := awaitLeader(t, nodes)
-	if _, err := leaver.Leave(testContext(t), false); err != nil {
-		t.Fatal(err)
-	}
+	_, err := leaver.Leave(testContext(t), false)
+	require.NoError(t, err)
 	if exists(filepath.Join(leaver.opts.Dir, "raft")) || leaver.ring.Authority() != nil {
 		t.Error("the raft log or the authority was not deleted")
 	}
@@ -344,9 +344,8 @@ func TestLeaveCanBeRepeated(t *testing.T) {
 		leaver, other = other, leaver
 	}
 	for range 2 {
-		if _, err := leaver.Leave(testContext(t), false); err != nil {
-			t.Fatal(err)
-		}
+		_, err := leaver.Leave(testContext(t), false)
+		require.NoError(t, err)
 		leaver.dropConnections()
 	}
 	leaver.stop()

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
@@ -56,7 +58,7 @@ func TestChangesWithoutADeadlineSurviveAnElection(t *testing.T) {
 	for _, n := range followers {
 		n.Cluster.opts.leaderTimeout = time.Nanosecond
 	}
-	noError(t, leader.raft.leave(false)) // stops without a transfer of leadership
+	require.NoError(t, leader.raft.leave(false)) // stops without a transfer of leadership
 	for i, n := range followers {
 		if _, err := n.Propose(t.Context(), organization(fmt.Sprintf("org-%d", i))); err != nil {
 			t.Errorf("%s: %v", n.opts.Name, err)
@@ -135,14 +137,14 @@ func TestStuckDutyIsReported(t *testing.T) {
 	if err := n.stuckDuties(later); err != nil {
 		t.Errorf("while the node leads: %v", err)
 	}
-	noError(t, n.raft.leave(false))
+	require.NoError(t, n.raft.leave(false))
 	if err := n.stuckDuties(later); err == nil || !strings.Contains(err.Error(), "(hanging)") {
 		t.Errorf("got %v", err)
 	}
 	if since := n.duties[len(n.duties)-2].StoppingSince(); n.stuckDuties(since.Add(stuckAfter-1)) != nil || n.stuckDuties(since.Add(stuckAfter)) == nil {
 		t.Errorf("the duty isn't reported after exactly %v", stuckAfter)
 	}
-	noError(t, n.raft.open(false))
+	require.NoError(t, n.raft.open(false))
 	started(2)
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -20,7 +22,7 @@ func TestNoVoterLeavesWhileTheOthersHaveNoMajority(t *testing.T) {
 	leader := awaitLeader(t, nodes)
 	rest := others(nodes, leader)
 	crashed, leaving := rest[0], rest[1]
-	noError(t, crashed.mux.Close()) // gossip still responds
+	require.NoError(t, crashed.mux.Close()) // gossip still responds
 	var refused *Refusal
 	if _, err := leaving.Leave(testContext(t), true); !errors.As(err, &refused) || !strings.Contains(err.Error(), crashed.opts.Name+" doesn't respond") {
 		t.Errorf("%s left while %s doesn't respond: %v", leaving.opts.Name, crashed.opts.Name, err)
@@ -62,7 +64,7 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 		t.Errorf("got %v, leaving=%t, accepted=%t", err, other.leaving.Load(), other.certAccepted.Load())
 	}
 	gone, lost, err := leader.Remove(testContext(t), "n2", true)
-	noError(t, err)
+	require.NoError(t, err)
 	if gone.ID != other.ID() || gone.State != catalog.NodeRemoved || lost != "some events" || !slices.Equal(leader.Removed(), []string{gone.ID}) {
 		t.Errorf("got %+v, lost %q, and the removed nodes %q", gone, lost, leader.Removed())
 	}

@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -45,7 +48,7 @@ func TestRefreshGetsChangesOfOtherNodes(t *testing.T) {
 	for i := range 5 {
 		name := fmt.Sprint("fresh-", i)
 		seed.write(name)
-		noError(t, replica.Refresh(testContext(t)))
+		require.NoError(t, replica.Refresh(testContext(t)))
 		if replica.View().Organization(name) == nil {
 			t.Errorf("%s is missing after a refresh", name)
 		}
@@ -65,9 +68,7 @@ func TestReplicaServesItsCatalogWithoutPeers(t *testing.T) {
 	if !n.Known() || n.View().Organization("acme") == nil {
 		t.Error("the node doesn't serve its copy of the catalog")
 	}
-	if err := n.Joined(testContext(t)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, n.Joined(testContext(t)))
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
 	if _, err := n.Propose(ctx, organization("lost")); err == nil {
@@ -110,9 +111,7 @@ func TestKeyRotationDuringWrites(t *testing.T) {
 		})
 	}
 	before := nodes[0].ring.Authorities()[0]
-	if err := nodes[1].RotateKey(testContext(t), false); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, nodes[1].RotateKey(testContext(t), false))
 	close(stop)
 	writing.Wait()
 	testwait.For(t, "the old key to be gone", func() error {
@@ -132,7 +131,7 @@ func TestKeyRotationDuringWrites(t *testing.T) {
 	}
 	// One node joins with the new key file, and another one restarts with its own copy.
 	joined := start(t, joinOptions(t, nodes[0], "n4", "eu"))
-	noError(t, joined.Joined(testContext(t)))
+	require.NoError(t, joined.Joined(testContext(t)))
 	nodes[2].stop()
 	nodes[2] = nodes[2].restart(nil)
 	awaitStable(t, append(nodes, joined), 3)
@@ -143,12 +142,11 @@ func TestNodeDoesNotStartAfterAFailedRestore(t *testing.T) {
 	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	var file bytes.Buffer
-	if _, err := n.Backup(t.Context(), &file, BackupOptions{Passphrase: "correct horse battery", Attachments: map[string][]byte{"salt": []byte("1")}}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.Backup(t.Context(), &file, BackupOptions{Passphrase: "correct horse battery", Attachments: map[string][]byte{"salt": []byte("1")}})
+	require.NoError(t, err)
 	opts := testOptions(t, "m1")
 	full := errors.New("no space left on device")
-	_, err := Restore(RestoreOptions{
+	_, err = Restore(RestoreOptions{
 		Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file, Passphrase: "correct horse battery",
 		Attachments: func(map[string][]byte) error { return full },
 	})
@@ -166,7 +164,7 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	n := start(t, testOptions(t, "n1"))
 	n.write("acme")
 	sealed, err := n.Sealer().Seal(n.View(), "acme/token", []byte("hunter2"))
-	noError(t, err)
+	require.NoError(t, err)
 	secret := catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
 		catalog.Op{Secret: &catalog.Secret{ID: catalog.NewID(), Name: "acme/token", Sealed: sealed}})
 	if result, err := n.Propose(testContext(t), secret); err != nil || result.Err() != nil {
@@ -174,15 +172,14 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	}
 	var file bytes.Buffer
 	const phrase = "correct horse battery staple"
-	if _, err := n.Backup(t.Context(), &file, BackupOptions{Passphrase: phrase}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = n.Backup(t.Context(), &file, BackupOptions{Passphrase: phrase})
+	require.NoError(t, err)
 
 	// Without a passphrase, the secret needs the old cluster's key.
 	for keyFile, lost := range map[string]int{"": 1, n.ownKeyPath(): 0} {
 		var plain bytes.Buffer
 		_, err := n.Backup(t.Context(), &plain, BackupOptions{NoPassphrase: true})
-		noError(t, err)
+		require.NoError(t, err)
 		result, err := Restore(RestoreOptions{Dir: t.TempDir(), NodeID: "new", Backup: &plain, OldKeyFile: keyFile})
 		if err != nil || len(result.Lost) != lost || result.Build != "test" || result.Created.Before(n.started) {
 			t.Errorf("with the key file %q: got %+v, %v", keyFile, result, err)
@@ -193,14 +190,14 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	restore := RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: bytes.NewReader(file.Bytes()), Passphrase: phrase}
 	// An earlier restore was interrupted after it had created the keys.
 	interrupted := &Cluster{opts: Options{Dir: opts.Dir, NodeID: opts.NodeID}, log: slog.New(slog.DiscardHandler)}
-	noError(t, interrupted.newKeys())
-	noError(t, os.WriteFile(filepath.Join(opts.Dir, restoringFileName), nil, 0o600))
+	require.NoError(t, interrupted.newKeys())
+	require.NoError(t, os.WriteFile(filepath.Join(opts.Dir, restoringFileName), nil, 0o600))
 	var refused *Refusal
 	if _, err := Open(opts); !errors.As(err, &refused) {
 		t.Fatalf("Open after an interrupted restore: %v", err)
 	}
 	result, err := Restore(restore)
-	noError(t, err)
+	require.NoError(t, err)
 	if len(result.Lost) > 0 || result.ClusterID != n.ring.Key().ClusterID {
 		t.Errorf("secrets not restored: %q; backup of cluster %s", result.Lost, result.ClusterID)
 	}
@@ -221,7 +218,7 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	}
 	m.write("later")
 	other := start(t, joinOptions(t, m, "m2", "eu"))
-	noError(t, other.Joined(testContext(t)))
+	require.NoError(t, other.Joined(testContext(t)))
 	if other.View().Organization("later") == nil {
 		t.Error("a node that joined the restored cluster lacks its changes")
 	}
@@ -237,22 +234,20 @@ func TestNodeThatJoinedStartsWithTheSameSettingsAfterARestore(t *testing.T) {
 			first.write("acme")
 			opts := joinOptions(t, first, "us", "us")
 			opts.KeyFile = filepath.Join(t.TempDir(), "copy.key")
-			noError(t, first.ring.Key().Write(opts.KeyFile))
+			require.NoError(t, first.ring.Key().Write(opts.KeyFile))
 			joined := start(t, opts)
-			noError(t, joined.Joined(testContext(t)))
+			require.NoError(t, joined.Joined(testContext(t)))
 			stopAll(first)
 			if lost {
 				opts = withoutData(t, joined)
 			}
 			for _, organization := range []string{"later", "after-another-restore"} {
 				var file bytes.Buffer
-				if _, err := joined.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); err != nil {
-					t.Fatal(err)
-				}
+				_, err := joined.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+				require.NoError(t, err)
 				joined.stop()
-				if _, err := Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file, Replace: true}); err != nil {
-					t.Fatal(err)
-				}
+				_, err = Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file, Replace: true})
+				require.NoError(t, err)
 				joined = start(t, opts)
 				if joined.View().Organization("acme") == nil {
 					t.Error("the restored cluster lacks an organization")
@@ -269,19 +264,17 @@ func TestInterruptedRestoreKeepsWhatItReplaces(t *testing.T) {
 	n := start(t, testOptions(t, "n1"))
 	n.write("acme")
 	var file bytes.Buffer
-	if _, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+	require.NoError(t, err)
 	n.stop()
 	const aside = replacedPrefix + "20260102T030405Z"
-	noError(t, moveAside(n.opts.Dir, aside, []string{"raft"}))
+	require.NoError(t, moveAside(n.opts.Dir, aside, []string{"raft"}))
 	var refused *Refusal
 	if _, err := Open(n.opts); !errors.As(err, &refused) {
 		t.Errorf("started in the middle of a restore: %v", err)
 	}
-	if _, err := Restore(RestoreOptions{Dir: n.opts.Dir, NodeID: n.opts.NodeID, Backup: &file}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = Restore(RestoreOptions{Dir: n.opts.Dir, NodeID: n.opts.NodeID, Backup: &file})
+	require.NoError(t, err)
 	for _, name := range []string{"raft", "keys", keyFileName} {
 		if !exists(filepath.Join(n.opts.Dir, aside, name)) {
 			t.Errorf("%s of the replaced cluster was deleted", name)
@@ -294,17 +287,16 @@ func TestDataFromBeforeClustersIsUpgraded(t *testing.T) {
 	t.Parallel()
 	opts := testOptions(t, "n1")
 	group, err := consensus.Open(consensus.Options{Dir: opts.Dir, NodeID: opts.NodeID, Store: catalog.NewStore()})
-	noError(t, err)
-	if _, err := group.Propose(testContext(t), organization("acme")); err != nil {
-		t.Fatal(err)
-	}
-	noError(t, group.Close())
+	require.NoError(t, err)
+	_, err = group.Propose(testContext(t), organization("acme"))
+	require.NoError(t, err)
+	require.NoError(t, group.Close())
 	n := start(t, opts)
 	if n.View().Organization("acme") == nil || n.View().Cluster() == nil || !n.View().NodeByName("n1").Voter {
 		t.Error("the catalog lacks the organization, the cluster or the voter")
 	}
 	other := start(t, joinOptions(t, n, "n2", "eu"))
-	noError(t, other.Joined(testContext(t)))
+	require.NoError(t, other.Joined(testContext(t)))
 	if other.View().Organization("acme") == nil {
 		t.Error("a node that joined lacks the catalog")
 	}
@@ -334,7 +326,7 @@ func TestRecoverNeedsAllLostVoters(t *testing.T) {
 		t.Fatalf("running voter at a new address: %v", err)
 	}
 	moved.stop()
-	noError(t, Recover(o))
+	require.NoError(t, Recover(o))
 	back := one.restart(nil)
 	back.write("later")
 	if back.View().Organization("acme") == nil {
@@ -360,7 +352,7 @@ func TestNodesFollowARecoveredVoterThatIsBehind(t *testing.T) {
 	}
 	nodes[0].stop()
 	nodes[1].stop()
-	noError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.opts.NodeID, Lost: []string{"n1", "n2"}}))
+	require.NoError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.opts.NodeID, Lost: []string{"n1", "n2"}}))
 	back := one.restart(nil)
 	back.write("later")
 	testwait.For(t, "the nonvoter to follow", func() error {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -34,18 +36,16 @@ func TestOutdatedCatalogRejectsNoCurrentVoter(t *testing.T) {
 				edge.stop()
 				opts = withoutData(t, second)
 			}
-			if _, err := second.Leave(testContext(t), false); err != nil {
-				t.Fatal(err)
-			}
+			_, err := second.Leave(testContext(t), false)
+			require.NoError(t, err)
 			second.stop()
 			testwait.For(t, "the edge node to learn that", holds(func() bool { return lostData || !edge.isMember(second.ID()) }))
 			edge.stop()
 
 			second = start(t, opts)
 			awaitStable(t, []*node{first, second}, 1)
-			if _, err := first.Leave(testContext(t), false); err != nil {
-				t.Fatal(err)
-			}
+			_, err = first.Leave(testContext(t), false)
+			require.NoError(t, err)
 			first.stop()
 			edge = edge.restart(func(o *Options) { o.Join = []string{second.GossipAddress()} })
 			awaitStable(t, []*node{second, edge}, 1)
@@ -62,9 +62,7 @@ func TestDamagedCertificatesAreReplaced(t *testing.T) {
 			awaitStable(t, nodes, 1)
 			stopAll(nodes...)
 			for i, n := range nodes {
-				if err := os.Truncate(filepath.Join(n.opts.Dir, "keys", file), 100); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, os.Truncate(filepath.Join(n.opts.Dir, "keys", file), 100))
 				nodes[i] = n.restart(func(o *Options) { o.Join = []string{nodes[1-i].GossipAddress()} })
 			}
 			nodes[1].write("acme")
@@ -77,9 +75,7 @@ func TestNodeWithACatalogCreatesNoEmptyLog(t *testing.T) {
 	n := start(t, testOptions(t, "n1"))
 	n.write("acme")
 	n.stop()
-	if err := errors.Join(os.RemoveAll(filepath.Join(n.opts.Dir, "raft")), os.Remove(filepath.Join(n.opts.Dir, "keys", "node.crt"))); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.RemoveAll(filepath.Join(n.opts.Dir, "raft")), os.Remove(filepath.Join(n.opts.Dir, "keys", "node.crt"))))
 	n = n.restart(nil)
 	if n.Role() != RoleReplica || n.View().Organization("acme") == nil {
 		t.Errorf("the node is a %s with %v; want its catalog and no log", n.Role(), n.View().Organization("acme"))
@@ -91,13 +87,11 @@ func TestRestoredClusterWithoutPackagesContinuesBesideTheOldOne(t *testing.T) {
 	nodes := newCluster(t, "eu", "us")
 	awaitStable(t, nodes, 1)
 	var file bytes.Buffer
-	if _, err := nodes[0].Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := nodes[0].Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+	require.NoError(t, err)
 	nodes[0].stop()
-	if _, err := Restore(RestoreOptions{Dir: nodes[0].opts.Dir, NodeID: nodes[0].ID(), Backup: &file, Replace: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = Restore(RestoreOptions{Dir: nodes[0].opts.Dir, NodeID: nodes[0].ID(), Backup: &file, Replace: true})
+	require.NoError(t, err)
 	restored := nodes[0].restart(func(o *Options) { o.Join = []string{nodes[1].GossipAddress()} })
 	expectToContinueAlone(t, restored)
 }
@@ -130,14 +124,10 @@ func TestRecoveredVoterThatMissedARotationReadsItsSecrets(t *testing.T) {
 	nodes := newReplaceable(t, 0)
 	away := nodes[2]
 	away.stop()
-	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
 	testwait.For(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) && !nodes[1].ring.Key().Holds(1) }))
 	stopAll(nodes...)
-	if err := Recover(RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, Recover(RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}))
 	back := away.restart(nil)
 	expectSecrets(t, back)
 	testwait.For(t, "the authority of its own key", holds(func() bool { return len(back.ring.Authorities()) > 0 })) // or it rejects new nodes
@@ -149,13 +139,9 @@ func TestSecretsAreNotEncryptedWithAKeyThatIsDeleted(t *testing.T) {
 	t.Parallel()
 	opts := testOptions(t, "n1")
 	c, err := Open(opts) // without the watch, which deletes the key
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	next, _, err := c.ring.Key().Rotate()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	next.Use = next.Newest()
 	_, term := c.raft.group().Leader()
 	if err := errors.Join(c.setKey(next), c.rewrap(testContext(t), term)); !errors.Is(err, errOtherGeneration) {
@@ -166,9 +152,7 @@ func TestSecretsAreNotEncryptedWithAKeyThatIsDeleted(t *testing.T) {
 			t.Errorf("a data key is encrypted with generation %d, which the cluster doesn't use", dk.KeyGeneration)
 		}
 	}
-	if err := c.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Close(t.Context()))
 	n := start(t, opts)
 	testwait.For(t, "the key to be deleted", holds(func() bool { return !n.ring.Key().Holds(2) }))
 	expectSecrets(t, n)
@@ -187,13 +171,10 @@ func TestRecoverySparesAFormerVoter(t *testing.T) {
 	testwait.For(t, "the voter to be replaced", holds(func() bool { return former.Role() == RoleReplica && former.ring.Authority() == nil }))
 	awaitStable(t, append(nodes, former), 3)
 	one := nodes[0]
-	if err := one.raft.group().Close(); err != nil { // without a snapshot
-		t.Fatal(err)
-	}
+	// without a snapshot
+	require.NoError(t, one.raft.group().Close())
 	stopAll(nodes...)
-	if err := Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n2", "n4"}}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n2", "n4"}}))
 	awaitStable(t, []*node{one.restart(nil), former}, 1)
 }
 
@@ -202,9 +183,8 @@ func TestNodeThatLeavesGetsNoVote(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, "eu", "us")
 	awaitStable(t, nodes, 1)
-	if _, err := nodes[1].Leave(testContext(t), false); err != nil {
-		t.Fatal(err)
-	}
+	_, err := nodes[1].Leave(testContext(t), false)
+	require.NoError(t, err)
 	nodes[1].stop()
 	if err := (guardedGroup{nodes[0].raft.group(), nodes[0].Cluster}).AddVoter(testContext(t), nodes[1].ID(), nodes[1].ClusterAddress()); err == nil {
 		t.Error("the node got a vote")
@@ -218,15 +198,11 @@ func TestFailedRenewalLeadsToANewAdmission(t *testing.T) {
 	nodes := newCluster(t, "eu", "us")
 	awaitStable(t, nodes, 1)
 	nodes[1].stop()
-	if err := nodes[0].RotateKey(testContext(t), true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
 	testwait.For(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) }))
 	c, err := Open(nodes[1].opts) // without its services, it doesn't ask for admission at its start
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close(t.Context()) //nolint:errcheck // the test is over
+	require.NoError(t, err)
+	defer c.Close(t.Context())
 	if err := c.renew(testContext(t)); err == nil || len(c.joinAgain) == 0 {
 		t.Errorf("got %v and %d requests for admission; want an error and one", err, len(c.joinAgain))
 	}
@@ -244,13 +220,9 @@ func TestFormerVoterIsPromotedWithANewCertificate(t *testing.T) {
 	awaitStable(t, []*node{nodes[0], nodes[1], former}, 1)
 	former.stop()
 	c, err := Open(former.opts) // without its services, the leader doesn't notice it
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close(t.Context()) //nolint:errcheck // the test is over
-	if err := errors.Join(c.ring.SetCertificate(cert), c.ring.SetAuthority(authority), c.raft.open(true)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	defer c.Close(t.Context())
+	require.NoError(t, errors.Join(c.ring.SetCertificate(cert), c.ring.SetAuthority(authority), c.raft.open(true)))
 	testwait.For(t, "a certificate that all voters accept", func() error {
 		_, _, err := clusterAdapter{awaitLeader(t, nodes[:2]).Cluster}.Progress(testContext(t), c.ID())
 		return errors.Join(err, c.checkVote(c.ring.Identity()))
@@ -265,14 +237,10 @@ func TestNodeWhoseAdmissionWasLostInARecoveryJoinsAgain(t *testing.T) {
 	one := nodes[2]
 	one.stop()
 	edge := newEdge(t, nodes[0])
-	if err := edge.Joined(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, edge.Joined(testContext(t)))
 	awaitStable(t, []*node{nodes[0], nodes[1], edge}, 2)
 	stopAll(nodes...)
-	if err := Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2"}}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2"}}))
 	back := one.restart(nil)
 	testwait.For(t, "contact", func() error { return back.gossip.Contact(testContext(t), edge.gossip.Address()) })
 	awaitStable(t, []*node{back, edge}, 1)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -96,7 +97,7 @@ func TestMetricsOfASingleNode(t *testing.T) {
 	n.write("acme")
 	gather := func() map[string]float64 {
 		families, err := registry.Gather()
-		noError(t, err)
+		require.NoError(t, err)
 		values := map[string]float64{}
 		for _, f := range families {
 			for _, m := range f.GetMetric() {
@@ -132,7 +133,7 @@ func TestMetricsOfASingleNode(t *testing.T) {
 	c.leader.learn("a", 7)
 	c.diverged.Store(true)
 	c.opts.Registerer = registry
-	noError(t, c.newMetrics())
+	require.NoError(t, c.newMetrics())
 	maps.Copy(want, map[string]float64{"members dead": 2, "members left": 1, "leader": 0, "voter": 0, "term": 7, "catalog_version": 5, "key_rotation": 1, "diverged": 1})
 	delete(want, "certificate_expiry_timestamp_seconds")
 	if got := gather(); !maps.Equal(got, want) {

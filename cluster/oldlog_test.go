@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -18,7 +20,7 @@ func TestVoterOfTheLostHistoryGetsANewLog(t *testing.T) {
 	awaitStable(t, []*node{nodes[0], nodes[1], spare}, 3)
 	spare.write("lost")
 	stopAll(spare, nodes[0], nodes[1])
-	noError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2"}}))
+	require.NoError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2"}}))
 
 	one = one.restart(nil)
 	added := start(t, joinOptions(t, one, "n5", "us"))
@@ -43,7 +45,7 @@ func TestFormerVoterWithOnlyASnapshotGetsANewLog(t *testing.T) {
 	first.stop()
 	opts := joinOptions(t, first, "n2", "us")
 	snapshots := filepath.Join("raft", "snapshots")
-	noError(t, os.CopyFS(filepath.Join(opts.Dir, snapshots), os.DirFS(filepath.Join(first.opts.Dir, snapshots))))
+	require.NoError(t, os.CopyFS(filepath.Join(opts.Dir, snapshots), os.DirFS(filepath.Join(first.opts.Dir, snapshots))))
 	first = first.restart(nil)
 	awaitStable(t, []*node{first, start(t, opts), start(t, joinOptions(t, first, "n3", "ap"))}, 3)
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -15,11 +17,11 @@ func TestARestoredNodeReportsItsFormerCluster(t *testing.T) {
 		former.write("acme")
 		var file bytes.Buffer
 		_, err := former.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
-		noError(t, err)
+		require.NoError(t, err)
 
 		opts := testOptions(t, "n2")
 		_, err = Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file})
-		noError(t, err)
+		require.NoError(t, err)
 		if sign == "in its --join" {
 			opts.Join = []string{former.GossipAddress()}
 		}
@@ -30,8 +32,8 @@ func TestARestoredNodeReportsItsFormerCluster(t *testing.T) {
 
 		testwait.For(t, "a report", holds(func() bool { return restored.OtherCluster(time.Now()) != nil }))
 		wantError(t, restored.OtherCluster(time.Now()), sign)
-		noError(t, restored.OtherCluster(time.Now().Add(time.Hour)))
-		noError(t, former.OtherCluster(time.Now()))
+		require.NoError(t, restored.OtherCluster(time.Now().Add(time.Hour)))
+		require.NoError(t, former.OtherCluster(time.Now()))
 		restored.write("later")
 	}
 }
@@ -40,7 +42,7 @@ func TestLostVoterIsBlamedOnlyUntilItJoinsAgain(t *testing.T) {
 	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	n.stop()
-	noError(t, noteLostVoter(n.opts.Dir, "n2"))
+	require.NoError(t, noteLostVoter(n.opts.Dir, "n2"))
 	n = n.restart(nil)
 
 	joinWithoutVote(t, n, "n3")

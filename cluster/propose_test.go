@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -90,7 +92,7 @@ func TestRequestsThatNeedAVoterOrTheLeader(t *testing.T) {
 		}
 	}
 
-	noError(t, edge.RotateKey(testContext(t), false))
+	require.NoError(t, edge.RotateKey(testContext(t), false))
 	if edge.ring.Identity().Voter || len(edge.sealedAuthorities()) > 0 {
 		t.Error("a rotation gave a nonvoter a vote, or the key of an authority")
 	}
@@ -100,7 +102,7 @@ func TestVoterForwardsAProposalOnce(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)
 	command, err := catalog.EncodeCommand(organization("acme"))
-	noError(t, err)
+	require.NoError(t, err)
 	testwait.For(t, "the leader's decision", func() error {
 		follower := others(nodes, awaitLeader(t, nodes))[0]
 		if _, err := follower.handleProposals(t.Context(), proposals{Forwarded: true}); rpc.CodeOf(err) != codeNotLeader {
@@ -126,19 +128,19 @@ func TestNodeWithAnOlderKeyGetsTheNextOneWhenItJoins(t *testing.T) {
 	leader := start(t, testOptions(t, "n1"))
 	opts := joinOptions(t, leader, "n2", "eu")
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
-	noError(t, leader.ring.Key().Write(opts.KeyFile))
+	require.NoError(t, leader.ring.Key().Write(opts.KeyFile))
 	joining, err := Open(opts) // without its services, it doesn't get the key from the catalog
-	noError(t, err)
+	require.NoError(t, err)
 	defer joining.Close(context.Background())
 
 	// A member that is away keeps the rotation in its first stage.
 	next, authority, err := leader.ring.Key().Rotate()
-	noError(t, err)
+	require.NoError(t, err)
 	cl := *leader.View().Cluster()
 	cl.Rotation = &catalog.KeyRotation{Generation: 2, Stage: catalog.RotationTrust, Sealed: leader.ring.Key().SealNext(next)}
-	noError(t, leader.ring.SetAuthority(authority))
+	require.NoError(t, leader.ring.SetAuthority(authority))
 	result, err := leader.Propose(testContext(t), leader.command(catalog.Op{Node: memberNamed("away")}, catalog.Op{Cluster: &cl}))
-	noError(t, errors.Join(err, result.Err()))
+	require.NoError(t, errors.Join(err, result.Err()))
 	testwait.For(t, "the leader's next key", holds(func() bool { return leader.ring.Key().Holds(2) }))
 
 	testwait.For(t, "the admission", func() error { return joining.join(testContext(t), leader.ClusterAddress()) })
@@ -174,7 +176,7 @@ func TestJoinRequestAndAnswerDescribeBothNodes(t *testing.T) {
 	opts := joinOptions(t, leader, "n2", "us")
 	opts.NeverVote, opts.Version, opts.Unshared = true, "1.2.3", func() bool { return true }
 	joining, err := Open(opts)
-	noError(t, err)
+	require.NoError(t, err)
 	defer joining.Close(context.Background())
 
 	var last atomic.Pointer[rpc.JoinRequest]
@@ -194,7 +196,7 @@ func TestJoinRequestAndAnswerDescribeBothNodes(t *testing.T) {
 
 	for range 2 { // a repeated request changes nothing
 		out, err := leader.admit(testContext(t), in, 0)
-		noError(t, err)
+		require.NoError(t, err)
 		if want := (rpc.JoinAnswer{
 			ClusterID: id, Certificate: out.Certificate, Authorities: leader.ring.Authorities(), CatalogVersion: 2, Clock: out.Clock,
 			Formats: rpc.Formats{Min: 1, Max: leader.View().Format()},

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/replication"
@@ -18,14 +20,12 @@ func TestDivergenceIsReportedUntilARestart(t *testing.T) {
 		for _, name := range names {
 			result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
 				catalog.Op{Organization: &catalog.Organization{ID: name, Name: name}}))
-			if result.Err() != nil {
-				t.Fatal(result.Err())
-			}
+			require.NoError(t, result.Err())
 		}
 		return store.View()
 	}
 	replica, err := replication.Open(replication.Options{ClusterID: catalog.NewID()})
-	noError(t, err)
+	require.NoError(t, err)
 	c := &Cluster{replica: replica}
 	own := &voterState{c: c}
 	for _, step := range []struct {
@@ -50,7 +50,7 @@ func TestVoterFollowsGossipWithoutRaft(t *testing.T) {
 	nodes := threeVoters(t)
 	leader := awaitLeader(t, nodes)
 	voter := others(nodes, leader)[0]
-	noError(t, voter.raft.group().Close())
+	require.NoError(t, voter.raft.group().Close())
 	leader.write("acme")
 	testwait.For(t, "the change to arrive", holds(func() bool { return voter.View().Organization("acme") != nil }))
 }

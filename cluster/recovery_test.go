@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/replication"
@@ -33,9 +35,7 @@ func TestRecoveryKeepsTheCatalogThatTheVoterServed(t *testing.T) {
 	testwait.For(t, "the same catalog on both", holds(func() bool { return one.View().Digest() == nodes[3].View().Digest() }))
 	stopAll(one, nodes[3])
 
-	if err := Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2", "n3", "n4"}}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2", "n3", "n4"}}))
 	one = one.restart(nil)
 	one.write("later")
 	if one.View().Organization("acme") == nil {
@@ -49,9 +49,7 @@ func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
 	for name, meanwhile := range map[string]func(t *testing.T, running, away *node){
 		"its certificate has expired": func(t *testing.T, running, away *node) { expireCertificates(t, running, fortyDays, away) },
 		"it has missed a rotation": func(t *testing.T, running, _ *node) {
-			if err := running.RotateKey(testContext(t), true); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, running.RotateKey(testContext(t), true))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -78,19 +76,15 @@ func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
 func TestRestoredNodeStartsWithoutTheReplacedFiles(t *testing.T) {
 	t.Parallel()
 	var file bytes.Buffer
-	if _, err := start(t, testOptions(t, "n1")).Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := start(t, testOptions(t, "n1")).Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+	require.NoError(t, err)
 	opts := testOptions(t, "n1")
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
 	start(t, opts).stop()
-	if _, err := Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file, Replace: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file, Replace: true})
+	require.NoError(t, err)
 	replaced, _ := filepath.Glob(filepath.Join(opts.Dir, replacedPrefix+"*"))
-	if err := os.RemoveAll(replaced[0]); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.RemoveAll(replaced[0]))
 	start(t, opts).write("acme")
 }
 
@@ -126,7 +120,7 @@ func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
 	nodes := threeVoters(t)
 	away := nodes[2]
 	away.stop()
-	noError(t, os.WriteFile(away.peers.path, nil, 0o600))
+	require.NoError(t, os.WriteFile(away.peers.path, nil, 0o600))
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{nodes[0].ID(), nodes[1].ID()}}
 	wantError(t, Recover(o), "n1 and n2 are still running as voters")
 
@@ -135,7 +129,7 @@ func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
 	o.Lost, o.Join = []string{"n1", "n2"}, []string{moved.ClusterAddress()}
 	wantError(t, Recover(o), "n2 is still running")
 	moved.stop()
-	noError(t, Recover(o))
+	require.NoError(t, Recover(o))
 }
 
 // Two of three voters have lost their disks, and their services start again at the old addresses.
@@ -151,7 +145,7 @@ func TestRecoveryIgnoresEmptyNodesAtTheAddressesOfLostVoters(t *testing.T) {
 		empty.GossipListen, empty.ClusterListen = lost.GossipAddress(), lost.ClusterAddress()
 		start(t, empty)
 	}
-	noError(t, Recover(RecoverOptions{Dir: kept.opts.Dir, NodeID: kept.ID(), Lost: []string{"n1", "n2"}}))
+	require.NoError(t, Recover(RecoverOptions{Dir: kept.opts.Dir, NodeID: kept.ID(), Lost: []string{"n1", "n2"}}))
 }
 
 // The test replaces the resolver of the process, so it isn't parallel.
@@ -166,7 +160,7 @@ func TestRecoveryIsRefusedIfItCannotLookForVoters(t *testing.T) {
 	for seed, want := range map[string]string{"eu1.example.test": "give its IP address", "127.0.0.1:79466": "invalid port"} {
 		wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID(), Join: []string{seed}}), want)
 	}
-	noError(t, os.Chmod(filepath.Join(n.opts.Dir, keyFileName), 0o644))
+	require.NoError(t, os.Chmod(filepath.Join(n.opts.Dir, keyFileName), 0o644))
 	wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID()}), "chmod")
 }
 
@@ -176,7 +170,7 @@ func TestRecoveryFindsMovedVotersAfterAMissedRotation(t *testing.T) {
 	away := nodes[2]
 	away.stop()
 	testwait.For(t, "a missing voter", holds(nodes[0].missesMembers))
-	noError(t, nodes[0].RotateKey(testContext(t), true))
+	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
 	stopAll(nodes...)
 	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{moved.ClusterAddress()}}
@@ -208,11 +202,11 @@ func TestRecoveryNeedsTheVotersOfTheServedCatalog(t *testing.T) {
 	serve := func(ops ...catalog.Op) LogState {
 		t.Helper()
 		replica, err := replication.Open(replication.Options{Dir: n.opts.Dir, ClusterID: "c"})
-		noError(t, err)
+		require.NoError(t, err)
 		(&Cluster{opts: n.opts, replica: replica}).set(t, ops...)
-		noError(t, replica.Close())
+		require.NoError(t, replica.Close())
 		state, err := Inspect(n.opts.Dir, n.ID(), nil)
-		noError(t, err)
+		require.NoError(t, err)
 		return state
 	}
 	state := serve(catalog.Op{Node: voterNamed("new")}, catalog.Op{Node: memberNamed("edge")}, catalog.Op{Node: listed("old", "new", catalog.NodeLeft)})
@@ -263,7 +257,7 @@ func TestRecoveryAsksMembersThatJoinedAfterTheVoterStopped(t *testing.T) {
 	wantError(t, Recover(o), "n1 is still running")
 
 	moved.stop()
-	noError(t, Recover(o)) // only the non-voter runs
+	require.NoError(t, Recover(o)) // only the non-voter runs
 }
 
 func TestRecoveryIsRefusedWhileANonVoterCannotBeAsked(t *testing.T) {
@@ -282,5 +276,5 @@ func TestRecoveryIsRefusedWhileANonVoterCannotBeAsked(t *testing.T) {
 
 	edge.stop()
 	_, err = BackUpSurvivor(o)
-	noError(t, err)
+	require.NoError(t, err)
 }

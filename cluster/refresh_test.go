@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -26,7 +27,7 @@ func TestCatchUpWaitsForAnElection(t *testing.T) {
 	leader.stop()
 
 	for _, n := range append(others(nodes, leader), edge) {
-		noError(t, n.CatchUp(t.Context()))
+		require.NoError(t, n.CatchUp(t.Context()))
 		if n.View().Organization("acme") == nil {
 			t.Errorf("%s lacks a confirmed change", n.opts.Name)
 		}
@@ -85,7 +86,7 @@ func TestReturningNodeGetsChangesFromANodeWithoutAVote(t *testing.T) {
 	awaitStable(t, []*node{voter, neighbor, away}, 1)
 	away.stop()
 	voter.write("acme")
-	noError(t, neighbor.CatchUp(t.Context()))
+	require.NoError(t, neighbor.CatchUp(t.Context()))
 	voter.stop()
 
 	away = away.restart(nil)
@@ -141,5 +142,5 @@ func TestLeaderThatRefusesAllChangesRecovers(t *testing.T) {
 		t.Error("the leader accepted a change without a restart of raft")
 	}
 	awaitStable(t, nodes, 3)
-	noError(t, leader.CommitErr())
+	require.NoError(t, leader.CommitErr())
 }

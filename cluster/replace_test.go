@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -64,7 +66,7 @@ func TestNodeThatLostItsDataReturns(t *testing.T) {
 			nodes[0].write("acme")
 			lost := nodes[tt.lost]
 			if tt.crashed {
-				noError(t, lost.gossip.Close()) // stops without leaving
+				require.NoError(t, lost.gossip.Close()) // stops without leaving
 			}
 			lost.stop()
 			opts := withoutData(t, lost)
@@ -72,7 +74,7 @@ func TestNodeThatLostItsDataReturns(t *testing.T) {
 				tt.change(t, &opts)
 			}
 			back := start(t, opts)
-			noError(t, back.Joined(testContext(t)))
+			require.NoError(t, back.Joined(testContext(t)))
 			nodes[tt.lost] = back
 			awaitStable(t, nodes, 3)
 			if back.View().Organization("acme") == nil {
@@ -142,9 +144,8 @@ func TestReplacedNodeReturns(t *testing.T) {
 		}
 		return errors.New("it is not a member under another name")
 	})
-	if _, err := back.Leave(testContext(t), false); err != nil {
-		t.Fatal(err)
-	}
+	_, err := back.Leave(testContext(t), false)
+	require.NoError(t, err)
 	back.stop()
 	awaitStable(t, nodes, 3)
 	if list := nodes[0].Members(testContext(t)); len(list) != 3 {
@@ -203,9 +204,9 @@ func TestReplacedNodeWithEventsMustBeForcedOut(t *testing.T) {
 
 	// `leave` has already checked the events of a node that ran it.
 	_, err := next.Leave(testContext(t), true)
-	noError(t, err)
+	require.NoError(t, err)
 	_, _, err = leader.Remove(testContext(t), next.ID(), false)
-	noError(t, err)
+	require.NoError(t, err)
 	if _, lost, err := leader.Remove(testContext(t), old.ID(), true); err != nil || lost != "some events" {
 		t.Errorf("with force, got %q, %v", lost, err)
 	}
@@ -257,8 +258,8 @@ func TestNodeThatLostItsDataReturnsAfterARotation(t *testing.T) {
 	nodes := newReplaceable(t, 100*time.Millisecond)
 	file := nodes[0].opts.KeyFile
 	former, err := os.ReadFile(file)
-	noError(t, err)
-	noError(t, nodes[2].RotateKey(testContext(t), false))
+	require.NoError(t, err)
+	require.NoError(t, nodes[2].RotateKey(testContext(t), false))
 	testwait.For(t, "the new key in the operator's file", func() error {
 		key, err := keys.ReadKey(file)
 		if err == nil && (len(key.Generations) > 1 || key.Newest() != 2) {
@@ -271,7 +272,7 @@ func TestNodeThatLostItsDataReturnsAfterARotation(t *testing.T) {
 
 	// If the file could not be written, the node says which one it needs.
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
-	noError(t, os.WriteFile(opts.KeyFile, former, 0o600))
+	require.NoError(t, os.WriteFile(opts.KeyFile, former, 0o600))
 	outdated := start(t, opts)
 	testwait.For(t, "the node to ask for the current key", func() error {
 		if err := outdated.Ready(); !strings.Contains(err.Error(), "a copy of the current cluster.key") || strings.Contains(err.Error(), "delete") {
@@ -292,10 +293,10 @@ func TestOutdatedKeyFileIsReplacedAtTheStart(t *testing.T) {
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
 	n := start(t, opts)
 	former, err := os.ReadFile(opts.KeyFile)
-	noError(t, err)
-	noError(t, n.RotateKey(testContext(t), false))
+	require.NoError(t, err)
+	require.NoError(t, n.RotateKey(testContext(t), false))
 	n.stop()
-	noError(t, os.WriteFile(opts.KeyFile, former, 0o600))
+	require.NoError(t, os.WriteFile(opts.KeyFile, former, 0o600))
 	n.restart(nil)
 	if key, err := keys.ReadKey(opts.KeyFile); err != nil || key.Newest() != 2 {
 		t.Errorf("the file has %v, %v", key, err)

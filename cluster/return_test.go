@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -24,12 +26,12 @@ func expireCertificates(t *testing.T, voter *node, ago time.Duration, nodes ...*
 	t.Helper()
 	for _, n := range nodes {
 		csr, err := n.ring.CSR()
-		noError(t, err)
+		require.NoError(t, err)
 		id := n.ring.Identity()
 		der, err := voter.ring.Authority().Sign(csr, id, id.Voter, time.Now().Add(-ago))
-		noError(t, err)
+		require.NoError(t, err)
 		path := filepath.Join(n.opts.Dir, "keys", "node.crt")
-		noError(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
+		require.NoError(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
 	}
 }
 
@@ -68,9 +70,8 @@ func TestRemovedVoterCannotReturnWithItsOwnCertificate(t *testing.T) {
 	nodes := threeVoters(t)
 	gone, rest := nodes[2], nodes[:2]
 	gone.stop()
-	if _, _, err := rest[0].Remove(testContext(t), gone.opts.Name, false); err != nil {
-		t.Fatal(err)
-	}
+	_, _, err := rest[0].Remove(testContext(t), gone.opts.Name, false)
+	require.NoError(t, err)
 	awaitStable(t, rest, 1)
 	stopAll(rest...)
 	expireCertificates(t, gone, fortyDays, nodes...)
@@ -99,7 +100,7 @@ func TestVoterThatMissedARotationReturnsWithTheNewKey(t *testing.T) {
 	away.stop()
 	expireCertificates(t, away, fortyDays, away)
 	testwait.For(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
-	noError(t, nodes[0].RotateKey(testContext(t), true))
+	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
 	stopAll(nodes[:2]...)
 	expireCertificates(t, nodes[0], fortyDays, nodes[:2]...)
 	nodes[0], nodes[1] = nodes[0].restart(nil), nodes[1].restart(nil)
@@ -134,19 +135,16 @@ func TestRestoredNodeStartsWithJoin(t *testing.T) {
 			ID: "tool", Owner: "acme", Name: "tool", Type: catalog.File, Routes: []catalog.Route{{ID: "r", IncomingPath: "/tool"}},
 		}, IfVersion: new(uint64)},
 	))
-	if err = errors.Join(err, result.Err()); err != nil {
-		t.Fatal(err)
-	}
+	err = errors.Join(err, result.Err())
+	require.NoError(t, err)
 	var file bytes.Buffer
-	if _, err := old.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = old.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+	require.NoError(t, err)
 	old.stop()
-	if _, err := Restore(RestoreOptions{Dir: old.opts.Dir, NodeID: old.opts.NodeID, Backup: &file, Replace: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = Restore(RestoreOptions{Dir: old.opts.Dir, NodeID: old.opts.NodeID, Backup: &file, Replace: true})
+	require.NoError(t, err)
 	restored := old.restart(func(o *Options) { o.Join = []string{nodes[1].GossipAddress()} })
-	noError(t, restored.Joined(testContext(t)))
+	require.NoError(t, restored.Joined(testContext(t)))
 	expectToContinueAlone(t, restored)
 }
 
@@ -155,12 +153,12 @@ func TestLateJoinAnswerDoesNotTakeTheVote(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)
 	csr, err := nodes[1].ring.CSR()
-	noError(t, err)
+	require.NoError(t, err)
 	before := *nodes[0].View().NodeByID(nodes[1].opts.NodeID)
 	before.Voter = false
 	cert, err := nodes[0].certify(&before, csr)
-	noError(t, err)
-	noError(t, nodes[1].applyJoinAnswer(rpc.JoinAnswer{Certificate: cert, Authorities: nodes[0].ring.Authorities()}))
+	require.NoError(t, err)
+	require.NoError(t, nodes[1].applyJoinAnswer(rpc.JoinAnswer{Certificate: cert, Authorities: nodes[0].ring.Authorities()}))
 	if !nodes[1].ring.Identity().Voter {
 		t.Error("the voter has a certificate without a vote")
 	}
@@ -252,7 +250,7 @@ func TestNodeThatJoinsItselfGetsARemedy(t *testing.T) {
 func TestNodeThatLostItsDiskIsNotReady(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)
-	noError(t, nodes[0].gossip.Close()) // stops without leaving
+	require.NoError(t, nodes[0].gossip.Close()) // stops without leaving
 	nodes[0].stop()
 	opts := nodes[0].opts
 	opts.Dir, opts.NodeID = t.TempDir(), catalog.NewID()
@@ -274,19 +272,17 @@ func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
 	edge := start(t, opts)
 	awaitStable(t, []*node{first, second, edge}, 1)
 	edge.stop()
-	if _, err := first.Leave(testContext(t), false); err != nil {
-		t.Fatal(err)
-	}
+	_, err := first.Leave(testContext(t), false)
+	require.NoError(t, err)
 	first.stop()
 	second.write("meanwhile")
 
 	// Without its services, it is like a node that was cut off: it doesn't ask for admission by itself.
 	cutOff, err := Open(opts)
-	noError(t, err)
-	defer cutOff.Close(t.Context()) //nolint:errcheck // checked below
-	if _, err := cutOff.gossip.Join(testContext(t), []string{second.GossipAddress()}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	defer cutOff.Close(t.Context())
+	_, err = cutOff.gossip.Join(testContext(t), []string{second.GossipAddress()})
+	require.NoError(t, err)
 	testwait.For(t, "the node to ask for the current voters", func() error {
 		cutOff.findLeader()
 		if len(cutOff.joinAgain) == 0 {
@@ -294,7 +290,7 @@ func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
 		}
 		return nil
 	})
-	noError(t, cutOff.Close(t.Context()))
+	require.NoError(t, cutOff.Close(t.Context()))
 
 	edge = edge.restart(nil)
 	awaitStable(t, []*node{second, edge}, 1)
@@ -310,11 +306,11 @@ func TestOutdatedCatalogDoesNotDeleteANewKey(t *testing.T) {
 	awaitStable(t, []*node{first, edge}, 1)
 	edge.stop()
 	next, _, err := first.ring.Key().Rotate()
-	noError(t, err)
+	require.NoError(t, err)
 	c, err := Open(opts) // without its services, the catalog doesn't change
-	noError(t, err)
-	defer c.Close(t.Context()) //nolint:errcheck // the test is over
-	noError(t, c.setKey(next))
+	require.NoError(t, err)
+	defer c.Close(t.Context())
+	require.NoError(t, c.setKey(next))
 	version := c.View().Version()
 	for _, step := range []struct {
 		name     string
@@ -342,7 +338,7 @@ func TestVoterThatMissedARotationHelpsToElectALeader(t *testing.T) {
 	nodes := threeVoters(t)
 	nodes[2].stop()
 	testwait.For(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
-	noError(t, nodes[0].RotateKey(testContext(t), true))
+	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
 	nodes[1].stop()
 	testwait.For(t, "the leader to be lost", holds(func() bool { return nodes[0].Leader() == "" }))
 	returned := nodes[2].restart(func(o *Options) { o.KeyFile = filepath.Join(nodes[0].opts.Dir, keyFileName) })

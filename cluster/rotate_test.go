@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
@@ -49,15 +51,15 @@ func TestOldKeyIsKeptWhileTheCertificateOrASecretNeedsIt(t *testing.T) {
 	c := newIdle(t)
 	first, old := c.ring.Key(), c.sealer.NewDataKey()
 	next, authority, err := first.Rotate()
-	noError(t, err)
-	noError(t, errors.Join(c.setKey(next), c.ring.SetAuthority(authority)))
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(c.setKey(next), c.ring.SetAuthority(authority)))
 	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{authority.Certificate()}}})
 	follow := func(step string, generations, announced int) {
 		t.Helper()
-		noError(t, c.followRotation(c.View()))
+		require.NoError(t, c.followRotation(c.View()))
 		c.reportKey()
 		file, err := keys.ReadKey(c.opts.KeyFile)
-		noError(t, err)
+		require.NoError(t, err)
 		self, _ := c.gossip.Member("self")
 		if key := c.ring.Key(); key.Generation() != 2 || len(key.Generations) != generations || len(file.Generations) != generations || self.KeyInUse != announced {
 			t.Errorf("%s: the node has %v, its key file %v, and it announces %d", step, key.Generations, file.Generations, self.KeyInUse)
@@ -67,19 +69,19 @@ func TestOldKeyIsKeptWhileTheCertificateOrASecretNeedsIt(t *testing.T) {
 	if len(c.renewNow) == 0 {
 		t.Error("the node doesn't renew its certificate at once")
 	}
-	noError(t, c.signSelf())
+	require.NoError(t, c.signSelf())
 	c.set(t, catalog.Op{DataKey: old})
 	follow("with an old data key", 2, 2)
 	ops, err := c.sealer.Rewrap(c.View())
-	noError(t, err)
+	require.NoError(t, err)
 	c.set(t, ops...)
 	follow("at the end", 1, 2)
 
 	// The operator's file is only replaced by a newer key of its cluster.
 	newer, _, err := c.ring.Key().Rotate()
-	noError(t, err)
+	require.NoError(t, err)
 	for file, want := range map[*keys.Key]*keys.Key{first: c.ring.Key(), newer: nil, keystest.New(t).Key: nil} {
-		noError(t, errors.Join(file.Write(c.opts.KeyFile), c.updateKeyFile()))
+		require.NoError(t, errors.Join(file.Write(c.opts.KeyFile), c.updateKeyFile()))
 		if got, err := keys.ReadKey(c.opts.KeyFile); err != nil || !slices.Equal(got.Generations, cmp.Or(want, file).Generations) {
 			t.Errorf("the file with the %v has the %v, %v", file, got, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -20,7 +21,7 @@ import (
 func failFirstStart(t *testing.T, opts Options, taken string) {
 	t.Helper()
 	l, err := net.Listen("tcp", taken)
-	noError(t, err)
+	require.NoError(t, err)
 	defer l.Close()
 	if _, err := tryStart(t, opts); err == nil || !strings.Contains(err.Error(), taken) {
 		t.Fatalf("got %v, want an error about %s", err, taken)
@@ -51,16 +52,14 @@ func TestBackupIsRestoredAfterAFailedFirstStart(t *testing.T) {
 	old := start(t, testOptions(t, "old"))
 	old.write("acme")
 	var file bytes.Buffer
-	if _, err := old.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := old.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+	require.NoError(t, err)
 	opts := testOptions(t, "n1")
 	failFirstStart(t, opts, opts.GossipListen)
-	if _, err := Restore(RestoreOptions{
+	_, err = Restore(RestoreOptions{
 		Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file, Replace: true, OldKeyFile: filepath.Join(old.opts.Dir, keyFileName),
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	require.NoError(t, err)
 	opts.Join = []string{freeAddress(t)}
 	n := start(t, opts)
 	if n.View().Organization("acme") == nil {
@@ -75,11 +74,9 @@ func TestFirstStartThatWasKilledWithinRaftsBootstrapCanBeRepeated(t *testing.T) 
 	failFirstStart(t, opts, opts.GossipListen)
 	os.MkdirAll(filepath.Join(opts.Dir, "raft"), 0o700)
 	s, err := raftboltdb.NewBoltStore(filepath.Join(opts.Dir, "raft", "state.db"))
-	noError(t, err)
-	if err := errors.Join(s.Set([]byte("TallygateNode"), []byte(opts.NodeID)), s.Set([]byte("TallygateOrigin"), []byte("bootstrap")),
-		s.SetUint64([]byte("CurrentTerm"), 1), s.Close()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(s.Set([]byte("TallygateNode"), []byte(opts.NodeID)), s.Set([]byte("TallygateOrigin"), []byte("bootstrap")),
+		s.SetUint64([]byte("CurrentTerm"), 1), s.Close()))
 	testwait.For(t, "a cluster", holds(start(t, opts).Known))
 }
 
@@ -101,7 +98,7 @@ func TestNoNewKeyReplacesOneThatSecretsNeed(t *testing.T) {
 	t.Parallel()
 	opts := testOptions(t, "n1")
 	stopAll(start(t, opts))
-	noError(t, os.Remove(filepath.Join(opts.Dir, keyFileName)))
+	require.NoError(t, os.Remove(filepath.Join(opts.Dir, keyFileName)))
 	if _, err := tryStart(t, opts); err == nil || !strings.Contains(err.Error(), "secrets of the catalog") {
 		t.Errorf("got %v, want a refusal that names the secrets", err)
 	}
@@ -113,7 +110,7 @@ func TestKeyFileElsewhereAndKeysOfTheNode(t *testing.T) {
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
 	stopAll(start(t, opts))
 
-	noError(t, os.WriteFile(opts.KeyFile, []byte("damaged"), 0o600))
+	require.NoError(t, os.WriteFile(opts.KeyFile, []byte("damaged"), 0o600))
 	stopAll(start(t, opts)) // with the copy in its data directory
 	empty := testOptions(t, "n2")
 	empty.KeyFile = opts.KeyFile
@@ -121,7 +118,7 @@ func TestKeyFileElsewhereAndKeysOfTheNode(t *testing.T) {
 		t.Errorf("without such a copy: %v", err)
 	}
 
-	noError(t, os.RemoveAll(filepath.Join(opts.Dir, "keys")))
+	require.NoError(t, os.RemoveAll(filepath.Join(opts.Dir, "keys")))
 	if reason := awaitRefusal(t, opts); !strings.Contains(reason, "are missing or can't be read") {
 		t.Errorf("without the node's keys: %s", reason)
 	}
@@ -131,7 +128,7 @@ func TestFirstStartThatEndedBeforeTheCertificateCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	opts := testOptions(t, "n1")
 	interrupted := &Cluster{opts: opts}
-	noError(t, interrupted.newKeys())
+	require.NoError(t, interrupted.newKeys())
 	if n := start(t, opts); !n.Alone() || n.View().Cluster().ClusterID != interrupted.ring.Key().ClusterID {
 		t.Errorf("the cluster is %+v", n.View().Cluster())
 	}

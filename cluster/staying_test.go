@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -15,9 +17,8 @@ func TestNodeThatLeftWithoutKnowingItJoinsAgain(t *testing.T) {
 	other := start(t, opts)
 	awaitStable(t, []*node{leader, other}, 1)
 	other.leaving.Store(true)
-	if _, err := leader.removeNode(testContext(t), departure{Node: opts.NodeID, State: catalog.NodeLeft}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := leader.removeNode(testContext(t), departure{Node: opts.NodeID, State: catalog.NodeLeft})
+	require.NoError(t, err)
 	other.leaving.Store(false)
 	other.AwaitStaying(testContext(t))
 	if !leader.isMember(opts.NodeID) {

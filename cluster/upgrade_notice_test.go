@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -15,26 +17,26 @@ func TestOnlyAnUpgradedNodeAnnouncesANewerFormat(t *testing.T) {
 	t.Parallel()
 	for isUpgraded, want := range map[bool]int{false: 0, true: 1} {
 		log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-		noError(t, err)
+		require.NoError(t, err)
 		opts := testOptions(t, "n1")
 		opts.Logger = slog.New(slog.NewTextHandler(log, nil))
 
 		n := start(t, opts)
 		n.stop()
 		if isUpgraded {
-			noError(t, os.Remove(filepath.Join(opts.Dir, firstFormatFile)))
+			require.NoError(t, os.Remove(filepath.Join(opts.Dir, firstFormatFile)))
 		}
 
 		n = n.restart(nil)
 		cmd := organization("acme")
 		cmd.Format = catalog.Format
 		result, err := n.Propose(testContext(t), cmd)
-		noError(t, errors.Join(err, result.Err()))
+		require.NoError(t, errors.Join(err, result.Err()))
 		n.stop()
 		n.restart(nil).stop()
 
 		logged, err := os.ReadFile(log.Name())
-		noError(t, errors.Join(err, log.Close()))
+		require.NoError(t, errors.Join(err, log.Close()))
 		if got := strings.Count(string(logged), "data=catalog"); got != want {
 			t.Errorf("upgraded: %t: got %d announcements, want %d:\n%s", isUpgraded, got, want, logged)
 		}

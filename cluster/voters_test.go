@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/consensus/voters"
@@ -37,12 +39,12 @@ func TestPromotionIsRepeatedForANodeWithoutAVotersCertificate(t *testing.T) {
 	leader := awaitLeader(t, nodes)
 	other := nodes[(slices.Index(nodes, leader)+1)%3]
 	csr, err := other.ring.CSR()
-	noError(t, err)
+	require.NoError(t, err)
 	replica := *leader.View().NodeByID(other.opts.NodeID)
 	replica.Voter = false
 	cert, err := leader.certify(&replica, csr)
-	noError(t, err)
-	noError(t, other.ring.SetCertificate(cert))
+	require.NoError(t, err)
+	require.NoError(t, other.ring.SetCertificate(cert))
 
 	testwait.For(t, "the node to report progress", func() error {
 		index, _, err := clusterAdapter{leader.Cluster}.Progress(testContext(t), other.opts.NodeID)
@@ -81,7 +83,7 @@ func TestRotationEndsAfterTheOnlyVoterHasLeft(t *testing.T) {
 	second := start(t, joinOptions(t, first, "n2", "eu"), "cluster authorities")
 	awaitStable(t, []*node{first, second}, 1)
 	begun, err := first.beginRotation(testContext(t), false)
-	noError(t, err)
+	require.NoError(t, err)
 	left := make(chan error, 1)
 	go func() {
 		_, err := first.Leave(testContext(t), false)
@@ -92,7 +94,7 @@ func TestRotationEndsAfterTheOnlyVoterHasLeft(t *testing.T) {
 		return second.raft.group() != nil
 	}))
 	first.work.Go(func() { _ = (&watch{c: first.Cluster}).serve(first.ctx) })
-	noError(t, <-left)
+	require.NoError(t, <-left)
 	first.stop()
 	testwait.For(t, "the end of the rotation", holds(func() bool { return second.View().Cluster().KeyGeneration == begun.Generation }))
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 )
@@ -25,7 +27,7 @@ func TestVoterCertificateFromBeforeADemotionIsRefused(t *testing.T) {
 		t.Errorf("current voter: %v", err)
 	}
 	_, term, _ := c.leader.current()
-	noError(t, (clusterAdapter{c}).SetVoter(t.Context(), term, other.ID, false))
+	require.NoError(t, (clusterAdapter{c}).SetVoter(t.Context(), term, other.ID, false))
 	demoted := c.View().NodeByID(other.ID)
 	if demoted.Unseated < old.AsOf {
 		t.Errorf("certificates up to version %d lose their vote, want %d", demoted.Unseated, old.AsOf)

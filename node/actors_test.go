@@ -89,7 +89,7 @@ func TestFailingActorsDontInterruptRedirectsOrLoseEvents(t *testing.T) {
 	}{
 		{"publish built", func() {
 			r.call("POST", "/v1/apply?name=c.yaml", actorsCatalog+fmt.Sprintf("  - {owner: acme, name: p%d, type: npm}\n", time.Now().UnixNano()))
-		}}, //nolint:errcheck // may wait for the stalled part
+		}},
 		{"recorder append", func() {}},
 		{"recorder appended", func() {}},
 		{"spool check", func() {}},
@@ -122,7 +122,7 @@ func TestFailingActorsDontInterruptRedirectsOrLoseEvents(t *testing.T) {
 					// This may wait while the recorder or the spool stalls, and may fail after a panic.
 					// Only acknowledged events matter.
 					for range 5 {
-						collect() //nolint:errcheck // see above
+						collect()
 					}
 				})
 				testwait.For(t, "the fault", func() error {

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/config"
 )
@@ -176,7 +178,7 @@ func TestAWrongAddressLocksNobodyOut(t *testing.T) {
 	signIn := func(field, want string) {
 		t.Helper()
 		var link map[string]string
-		noError(t, json.Unmarshal([]byte(n.must(http.MethodPost, "/v1/sign-in-links", "{}")), &link))
+		require.NoError(t, json.Unmarshal([]byte(n.must(http.MethodPost, "/v1/sign-in-links", "{}")), &link))
 		address, secret, _ := strings.Cut(link[field], "?secret=")
 		open(address, url.Values{"secret": {secret}}, want)
 	}
@@ -247,7 +249,7 @@ func TestRequestsOverHTTPAtTheAddress(t *testing.T) {
 func TestPortOpensOnceThereIsAnAddress(t *testing.T) {
 	t.Parallel()
 	other, err := net.Listen("tcp", "127.0.0.21:0")
-	noError(t, err)
+	require.NoError(t, err)
 	defer other.Close()
 	port := other.Addr().(*net.TCPAddr).Port
 	settings := testSettings(t, noStore, func(c *config.Config) { c.BaseDomain, c.GatewayListen = catalog.LocalBase, "127.0.0.21:0" })
@@ -263,14 +265,14 @@ func TestPortOpensOnceThereIsAnAddress(t *testing.T) {
 			t.Errorf("port %d: got %v, want %q", port, err, want)
 		}
 	}
-	noError(t, n.Stop())
-	noError(t, other.Close())
+	require.NoError(t, n.Stop())
+	require.NoError(t, other.Close())
 
 	n = startWith(t, settings)
 	send(t, nil, "GET", "http://"+other.Addr().String()+"/healthz", "").expect(t, http.StatusOK, "ok")
-	noError(t, n.listenAt(port)) // the checks of the address ask again and again
+	require.NoError(t, n.listenAt(port)) // the checks of the address ask again and again
 	awaitText(t, other.Addr().String(), n.shows("/v1/status"))
-	noError(t, n.Stop())
+	require.NoError(t, n.Stop())
 	if _, err := try(nil, "GET", "http://"+other.Addr().String()+"/healthz", ""); err == nil {
 		t.Error("the port is open after the stop")
 	}

@@ -23,6 +23,7 @@ import (
 
 	_ "github.com/duckdb/duckdb-go/v2" // reads the database file, as somebody with the disk would
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/node/config"
@@ -197,7 +198,7 @@ func TestClientAddressesAreNotStoredOrLogged(t *testing.T) {
 	var leaks []string
 	// Also search the files of the running node, because the database's log is merged when it stops.
 	leaks = append(leaks, s.files(t, settings.DataDir, marker, "spool", "analytics")...)
-	noError(t, n.Stop())
+	require.NoError(t, n.Stop())
 	leaks = append(leaks, s.files(t, settings.DataDir, marker, "spool")...)
 	leaks = append(leaks, s.stream(t, filepath.Join(settings.DataDir, "spool"), n.id, marker)...)
 	leaks = append(leaks, s.database(t, filepath.Join(settings.DataDir, "analytics", "events.duckdb"), marker)...)
@@ -237,7 +238,7 @@ func (s *addressSearch) files(t *testing.T, dir, marker string, folders ...strin
 		}
 		return nil
 	})
-	noError(t, err)
+	require.NoError(t, err)
 	for _, f := range folders {
 		if !seen[f] {
 			t.Errorf("none of %d files below %s contains the marker; found it in %v", files, f, seen)
@@ -250,21 +251,21 @@ func (s *addressSearch) files(t *testing.T, dir, marker string, folders ...strin
 func (s *addressSearch) stream(t *testing.T, dir, node, marker string) (leaks []string) {
 	t.Helper()
 	sp, err := spool.Open(spool.Options{Dir: dir, Node: node})
-	noError(t, err)
-	defer sp.Close(t.Context()) //nolint:errcheck // nothing was written
+	require.NoError(t, err)
+	defer sp.Close(t.Context())
 	conn, err := sp.Connect("test")
-	noError(t, err)
+	require.NoError(t, err)
 	defer conn.Close()
 	js, err := jetstream.New(conn)
-	noError(t, err)
+	require.NoError(t, err)
 	stream, err := js.Stream(t.Context(), spool.StreamName(node))
-	noError(t, err)
+	require.NoError(t, err)
 	found := false
 	for state, i := stream.CachedInfo().State, uint64(0); i < state.Msgs; i++ {
 		msg, err := stream.GetMsg(t.Context(), state.FirstSeq+i)
-		noError(t, err)
+		require.NoError(t, err)
 		batch, err := event.AppendUnpacked(nil, msg.Data)
-		noError(t, err)
+		require.NoError(t, err)
 		found = found || bytes.Contains(batch, []byte(marker))
 		leaks = append(leaks, s.in("the stream", batch)...)
 	}
@@ -278,14 +279,14 @@ func (s *addressSearch) stream(t *testing.T, dir, node, marker string) (leaks []
 func (s *addressSearch) database(t *testing.T, path, marker string) (leaks []string) {
 	t.Helper()
 	db, err := sql.Open("duckdb", path+"?access_mode=read_only")
-	noError(t, err)
+	require.NoError(t, err)
 	defer db.Close()
 	var tables []string
 	rows, err := db.Query(`SELECT '"' || schema_name || '"."' || table_name || '"' FROM duckdb_tables()`)
-	noError(t, err)
+	require.NoError(t, err)
 	for rows.Next() {
 		var name string
-		noError(t, rows.Scan(&name))
+		require.NoError(t, rows.Scan(&name))
 		tables = append(tables, name)
 	}
 	if err := rows.Err(); err != nil || len(tables) < 5 {
@@ -307,17 +308,17 @@ func (s *addressSearch) database(t *testing.T, path, marker string) (leaks []str
 func dump(t *testing.T, db *sql.DB, table string) []byte {
 	t.Helper()
 	rows, err := db.Query("SELECT * FROM " + table)
-	noError(t, err)
+	require.NoError(t, err)
 	defer rows.Close()
 	columns, err := rows.Columns()
-	noError(t, err)
+	require.NoError(t, err)
 	values, pointers := make([]any, len(columns)), make([]any, len(columns))
 	for i := range values {
 		pointers[i] = &values[i]
 	}
 	var out bytes.Buffer
 	for rows.Next() {
-		noError(t, rows.Scan(pointers...))
+		require.NoError(t, rows.Scan(pointers...))
 		for _, v := range values {
 			if b, ok := v.([]byte); ok {
 				out.Write(b)
@@ -326,7 +327,7 @@ func dump(t *testing.T, db *sql.DB, table string) []byte {
 			fmt.Fprintf(&out, "\x00%v\x00", v)
 		}
 	}
-	noError(t, rows.Err())
+	require.NoError(t, rows.Err())
 	return out.Bytes()
 }
 
@@ -334,14 +335,12 @@ func dump(t *testing.T, db *sql.DB, table string) []byte {
 func raw(t *testing.T, address, text string) {
 	t.Helper()
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", address)
-	noError(t, err)
+	require.NoError(t, err)
 	defer conn.Close()
-	if _, err := io.WriteString(conn, text); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := bufio.NewReader(conn).ReadString('\n'); err != nil {
-		t.Fatal(err)
-	}
+	_, err = io.WriteString(conn, text)
+	require.NoError(t, err)
+	_, err = bufio.NewReader(conn).ReadString('\n')
+	require.NoError(t, err)
 }
 
 func TestAddressSearch(t *testing.T) {

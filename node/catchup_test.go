@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/config"
 )
@@ -19,7 +21,7 @@ func TestNodeThatIsCutOffConfirmsNothing(t *testing.T) {
 	first.apply(file)
 	edge := startJoined(t, first, "edge", func(c *config.Config) { c.Voter = "never" })
 	browser := edge.operator()
-	noError(t, first.Stop())
+	require.NoError(t, first.Stop())
 	testwait.For(t, "the node to miss its leader", func() error {
 		if edge.cluster.Leaderless() == nil {
 			return errors.New("it still knows one")

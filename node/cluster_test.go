@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -61,7 +63,7 @@ func TestUnreachableNodeMayHaveTheLastCopyOfEvents(t *testing.T) {
 	download(t, first, 5)
 	second, third := startJoined(t, first, "n2"), startJoined(t, first, "n3")
 	awaitText(t, "3 voters", func() string { return fmt.Sprint(len(second.cluster.Voters()), " voters") })
-	noError(t, first.Stop())
+	require.NoError(t, first.Stop())
 	var loses cluster.LosesEvents
 	if _, _, err := second.cluster.Remove(t.Context(), "n1", false); !errors.As(err, &loses) || !strings.Contains(loses.Reason, "last complete copy") {
 		t.Errorf("got %v, want a LosesEvents error", err)
@@ -83,7 +85,7 @@ func TestDeadNodeCanBeRemovedIfItsEventsAreCopied(t *testing.T) {
 		}
 		return nil
 	})
-	noError(t, gone.Stop())
+	require.NoError(t, gone.Stop())
 	if _, lost, err := second.cluster.Remove(t.Context(), "n3", false); err != nil || lost != "" {
 		t.Errorf("got lost events %q, %v; want none", lost, err)
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
@@ -39,7 +41,7 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 	old := store.View()
 	for _, view := range []func() *catalog.View{store.View, store.View, func() *catalog.View { return old }} {
 		c := collected{catalog: staleCatalog{store, view}, node: "n", ids: new(atomic.Pointer[catalog.IDs])}
-		noError(t, c.Create(t.Context(), firstPull(col, "acme/rocket")))
+		require.NoError(t, c.Create(t.Context(), firstPull(col, "acme/rocket")))
 	}
 	made := store.View().PackageByName("acme", catalog.Docker, "acme/rocket")
 	if made == nil || made.Image.Registry != "quay.io" || made.Image.Repository != "acme/rocket" || !made.Image.AlwaysProxy ||
@@ -69,7 +71,7 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 	behind := store.View()
 	own := &catalog.Package{ID: "own", Owner: "acme", Name: "acme/own", Type: catalog.Docker, Image: &catalog.Image{Registry: "quay.io", Repository: "acme/own"}}
 	store.Apply(catalog.NewCommand(time.Now(), localOperator, catalog.Op{Package: own}))
-	noError(t, collected{catalog: staleCatalog{store, func() *catalog.View { return behind }}, ids: c.ids}.Create(t.Context(), firstPull(col, "acme/own")))
+	require.NoError(t, collected{catalog: staleCatalog{store, func() *catalog.View { return behind }}, ids: c.ids}.Create(t.Context(), firstPull(col, "acme/own")))
 	store.Apply(catalog.NewCommand(time.Now(), localOperator, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "own"}}))
 	if id := c.ID(col, "acme/own"); id != "own" {
 		t.Errorf("pulls of a deleted package are recorded for %s, want its former ID", id)
@@ -83,7 +85,7 @@ func firstPull(col *catalog.Collection, repository string) container.FirstPull {
 func TestFirstPullsAreSavedInAFile(t *testing.T) {
 	c := collected{file: filepath.Join(t.TempDir(), "first-pulls.json")}
 	for _, want := range [][]container.FirstPull{nil, {{Owner: "acme", Collection: "c", Pattern: "acme/*", Repository: "acme/a"}}, nil} {
-		noError(t, c.Save(want))
+		require.NoError(t, c.Save(want))
 		if got, err := c.Load(); err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %v, %v; want %v", got, err, want)
 		}
@@ -117,7 +119,7 @@ func TestPackagesOfCollectionsAreLimited(t *testing.T) {
 		ops = ops[n:]
 	}
 	c := collected{catalog: store, node: "n", ids: new(atomic.Pointer[catalog.IDs])}
-	noError(t, c.Create(t.Context(), firstPull(col, "acme/the-last")))
+	require.NoError(t, c.Create(t.Context(), firstPull(col, "acme/the-last")))
 	if err := c.Create(t.Context(), firstPull(col, "acme/one-more")); !errors.Is(err, errTooManyImages) {
 		t.Errorf("got %v, want %v", err, errTooManyImages)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/node/internal/compat"
 )
@@ -90,7 +91,7 @@ func literals(t *testing.T) (lines []string) {
 			}
 			return err
 		})
-		noError(t, err)
+		require.NoError(t, err)
 	}
 	return lines
 }
@@ -108,7 +109,7 @@ func apiOperations(t *testing.T, n *testNode) (lines []string) {
 		}
 		Components struct{ Schemas map[string]schema }
 	}
-	noError(t, json.Unmarshal([]byte(text), &api))
+	require.NoError(t, json.Unmarshal([]byte(text), &api))
 	for path, methods := range api.Paths {
 		for method, o := range methods {
 			operation := strings.ToUpper(method) + " " + path

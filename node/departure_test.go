@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
@@ -21,9 +23,7 @@ func TestNodeAcknowledgesNoEventsAfterItSaidThatOthersHaveAll(t *testing.T) {
 	if only := first.lastCopy(t.Context()); !only.Stored || store(first) != nil {
 		t.Errorf("a node that must stay has %+v, and refuses events", only)
 	}
-	if err := store(second); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, store(second))
 	for range 2 { // the next leader asks again
 		if only := second.lastCopy(t.Context()); only != (analytics.LastCopy{}) {
 			t.Fatalf("only n2 has %+v", only)

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/config"
@@ -51,7 +53,7 @@ packages:
 	if owners := r.owners(); !slices.Contains(owners, "kim") {
 		t.Errorf("the owners %q lack a user", owners)
 	}
-	noError(t, r.Stop())
+	require.NoError(t, r.Stop())
 	to := t.TempDir()
 	// Two days without delay, so that the test also works around midnight.
 	startTestNode(t, func(c *config.Config) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/judge"
@@ -97,7 +98,7 @@ func TestOnlyExclusionsRefuseResolvedVersions(t *testing.T) {
 
 	for name, enter := range (entrances{"page": n.onPage, "report": n.inReport, "assistant": n.forAssistant, "segment": n.inSharedSegment}) {
 		got, err := enter(query)
-		noError(t, err)
+		require.NoError(t, err)
 		if got != 15 {
 			t.Errorf("%s: got %d downloads, want 15", name, got)
 		}
@@ -126,7 +127,7 @@ func TestStoredFiltersKeepTheirMeaning(t *testing.T) {
 		shared, errShared := n.shared(segment.ID)
 		notified, errNotified := n.notified(segment.ID)
 		excluded, errExcluded := n.excludedByFile(query)
-		noError(t, errors.Join(errShared, errNotified, errExcluded))
+		require.NoError(t, errors.Join(errShared, errNotified, errExcluded))
 		if shared != want || notified != want || excluded != want {
 			t.Errorf("%s: %d downloads are shared, %d notified and %d excluded, want %d", query, shared, notified, excluded, want)
 		}
@@ -160,7 +161,7 @@ func startFilterNode(t *testing.T) *filterNode {
 			events = append(events, &e)
 		}
 	}
-	noError(t, n.analytics.Recorder().Store(t.Context(), events))
+	require.NoError(t, n.analytics.Recorder().Store(t.Context(), events))
 	n.awaitEvents(len(events))
 
 	n.browser = n.operator()
@@ -168,7 +169,7 @@ func startFilterNode(t *testing.T) *filterNode {
 	n.assistant, err = mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil).Connect(t.Context(), &mcp.StreamableClientTransport{
 		Endpoint: "http://" + n.AdminAddress() + "/v1/mcp", HTTPClient: &http.Client{Transport: withToken(n.token("operator", `"read"`))},
 	}, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { n.assistant.Close() })
 	return n
 }
@@ -209,7 +210,7 @@ func (n *filterNode) inReport(query string) (int64, error) {
 func (n *filterNode) forAssistant(query string) (int64, error) {
 	arguments := map[string]any{"owner": "acme", "report": "totals", "filter": terms(query)}
 	result, err := n.assistant.CallTool(n.t.Context(), &mcp.CallToolParams{Name: "report", Arguments: arguments})
-	noError(n.t, err)
+	require.NoError(n.t, err)
 	return downloadsIn(downloadsInJSON, result.Content[0].(*mcp.TextContent).Text)
 }
 
@@ -231,7 +232,7 @@ func (n *filterNode) inSegment(query string, count func(segmentID string) (int64
 
 func (n *filterNode) shared(segmentID string) (int64, error) {
 	var link struct{ Path string }
-	noError(n.t, json.Unmarshal([]byte(n.must("POST", "/v1/owners/acme/shares", `{"segment_id":"`+segmentID+`"}`)), &link))
+	require.NoError(n.t, json.Unmarshal([]byte(n.must("POST", "/v1/owners/acme/shares", `{"segment_id":"`+segmentID+`"}`)), &link))
 	return downloadsIn(downloadsOnCard, n.page(link.Path+"/panel/cards"))
 }
 

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster"
@@ -22,8 +24,8 @@ func TestNodeIsReadyWithADamagedAnalyticsDatabase(t *testing.T) {
 	t.Parallel()
 	settings := testSettings(t)
 	dir := filepath.Join(settings.DataDir, "analytics")
-	noError(t, os.MkdirAll(dir, 0o700))
-	noError(t, os.WriteFile(filepath.Join(dir, "events.duckdb"), []byte(strings.Repeat("damaged", 10_000)), 0o600))
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "events.duckdb"), []byte(strings.Repeat("damaged", 10_000)), 0o600))
 	n := startWith(t, settings)
 	messages := ""
 	for _, check := range n.Ready() {
@@ -84,7 +86,7 @@ func TestHealthChecks(t *testing.T) {
 	}
 
 	var recording status.Recording
-	noError(t, json.Unmarshal([]byte(`{"clock":"stepped","streams":[{"error":"all read"},{"error":"stuck","pending":1},{"error":"again","pending":1}]}`), &recording))
+	require.NoError(t, json.Unmarshal([]byte(`{"clock":"stepped","streams":[{"error":"all read"},{"error":"stuck","pending":1},{"error":"again","pending":1}]}`), &recording))
 	recording.Store = &status.Store{MissingFiles: 1, MissingMonths: []string{"2026-03"}, MissingFile: "/data/a.parquet"}
 	faults := n.observed(t.Context(), &recording).Faults
 	for _, want := range []problems.Fault{

@@ -20,6 +20,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -42,13 +45,6 @@ packages:
 `
 
 var localOperator = catalog.Actor{Kind: "local", Operator: true}
-
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // awaitText waits until a text contains want.
 func awaitText(t testing.TB, want string, text func() string) {
@@ -99,7 +95,7 @@ func testSettings(t testing.TB, change ...func(*config.Config)) *config.Settings
 		f(&c)
 	}
 	settings, err := c.Validate()
-	noError(t, err)
+	require.NoError(t, err)
 	return withoutInternet(settings)
 }
 
@@ -138,12 +134,10 @@ func startWith(t testing.TB, settings *config.Settings, opts ...Option) *testNod
 	t.Helper()
 	log := new(safeBuffer)
 	n, err := New(settings, NewLogger(settings, log), opts...)
-	noError(t, err)
-	noError(t, n.Start(t.Context()))
+	require.NoError(t, err)
+	require.NoError(t, n.Start(t.Context()))
 	t.Cleanup(func() {
-		if err := n.Stop(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, n.Stop())
 	})
 	socket := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", n.Socket())
@@ -155,7 +149,7 @@ func startWith(t testing.TB, settings *config.Settings, opts ...Option) *testNod
 func startError(t testing.TB, settings *config.Settings) string {
 	t.Helper()
 	n, err := New(settings, slog.New(slog.DiscardHandler))
-	noError(t, err)
+	require.NoError(t, err)
 	if err = n.Start(t.Context()); err == nil {
 		t.Fatal("the node has started", n.Stop())
 	}
@@ -207,7 +201,7 @@ func try(client *http.Client, method, address, body string, header ...string) (r
 func send(t testing.TB, client *http.Client, method, address, body string, header ...string) response {
 	t.Helper()
 	got, err := try(client, method, address, body, header...)
-	noError(t, err)
+	require.NoError(t, err)
 	return got
 }
 
@@ -233,14 +227,14 @@ func (n *testNode) call(method, path, body string) (string, error) {
 func (n *testNode) must(method, path, body string) string {
 	n.t.Helper()
 	text, err := n.call(method, path, body)
-	noError(n.t, err)
+	require.NoError(n.t, err)
 	return text
 }
 
 // post sends a request to the socket, and returns the fields of the response.
 func (n *testNode) post(path, body string) (made struct{ ID, Secret, URL string }) {
 	n.t.Helper()
-	noError(n.t, json.Unmarshal([]byte(cmp.Or(n.must("POST", path, body), "{}")), &made))
+	require.NoError(n.t, json.Unmarshal([]byte(cmp.Or(n.must("POST", path, body), "{}")), &made))
 	return made
 }
 
@@ -252,14 +246,14 @@ func (n *testNode) apply(file string) {
 func (n *testNode) propose(ops ...catalog.Op) {
 	n.t.Helper()
 	result, err := n.cluster.Propose(n.t.Context(), catalog.NewCommand(time.Now(), localOperator, ops...))
-	noError(n.t, err)
-	noError(n.t, result.Err())
+	require.NoError(n.t, err)
+	require.NoError(n.t, result.Err())
 }
 
 // catchUp waits until the node serves the catalog of another one.
 func (n *testNode) catchUp(other *testNode) {
 	n.t.Helper()
-	noError(n.t, n.publisher.Wait(n.t.Context(), other.cluster.View().Version()))
+	require.NoError(n.t, n.publisher.Wait(n.t.Context(), other.cluster.View().Version()))
 }
 
 // token creates a user's token with the given scopes, or with all if there are none.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+	"github.com/stretchr/testify/require"
 )
 
 // withToken adds an API token to requests.
@@ -32,7 +33,7 @@ func TestMCPToolsRespectTheTokensRights(t *testing.T) {
 		session, err := client.Connect(t.Context(), &mcp.StreamableClientTransport{
 			Endpoint: "http://" + n.AdminAddress() + "/v1/mcp", HTTPClient: &http.Client{Transport: withToken(token)},
 		}, nil)
-		noError(t, err)
+		require.NoError(t, err)
 		t.Cleanup(func() { session.Close() })
 		return session
 	}
@@ -70,7 +71,7 @@ func TestMCPToolsRespectTheTokensRights(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			result, err := tt.session.CallTool(t.Context(), &mcp.CallToolParams{Name: tt.tool, Arguments: tt.arguments})
-			noError(t, err)
+			require.NoError(t, err)
 			text := result.Content[0].(*mcp.TextContent).Text
 			if result.IsError != tt.failed || !strings.Contains(text, tt.want) {
 				t.Errorf("failed: %t, want %t with %q: %s", result.IsError, tt.failed, tt.want, text)

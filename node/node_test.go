@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/server"
 )
@@ -23,12 +26,12 @@ func TestStopEndsStreamsAndImports(t *testing.T) {
 	r := startTestNode(t)
 	r.apply(actorsCatalog)
 	watch, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+r.AdminAddress()+"/live", nil)
-	noError(t, err)
+	require.NoError(t, err)
 	for name, value := range r.operator().cookies {
 		watch.AddCookie(&http.Cookie{Name: name, Value: value})
 	}
 	live, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(watch)
-	noError(t, err)
+	require.NoError(t, err)
 	defer live.Body.Close()
 	if live.StatusCode != http.StatusOK {
 		t.Fatalf("live events: %s", live.Status)
@@ -48,9 +51,9 @@ func TestStopEndsStreamsAndImports(t *testing.T) {
 		imported <- resp.Status + string(text)
 	}()
 	_, err = io.WriteString(lines, `{"$time": "2026-11-01"}`+"\n")
-	noError(t, err)
+	require.NoError(t, err)
 	awaitText(t, "1 running", func() string { return fmt.Sprint(r.imports.Running(time.Now()), " running") })
-	noError(t, r.Stop())
+	require.NoError(t, r.Stop())
 	if _, err := io.Copy(io.Discard, live.Body); err != nil {
 		t.Errorf("the stream of live events was interrupted: %v", err)
 	}
@@ -66,7 +69,7 @@ func TestDrainInterruptsLongDownloads(t *testing.T) {
 		close(begun)
 		<-r.Context().Done()
 	})})
-	noError(t, s.Bind())
+	require.NoError(t, s.Bind())
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(t.Context()) }()
 	cut := make(chan error, 1)
@@ -76,9 +79,7 @@ func TestDrainInterruptsLongDownloads(t *testing.T) {
 	}()
 	<-begun
 	n := &process{logger: slog.New(slog.DiscardHandler)}
-	if err := n.drain(10*time.Millisecond, nil, s)(context.Background()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, n.drain(10*time.Millisecond, nil, s)(context.Background()))
 	if <-cut == nil {
 		t.Error("the download was not interrupted")
 	}
@@ -113,7 +114,7 @@ func TestStartNamesAllPortsInUse(t *testing.T) {
 		{"--admin-tls-listen", "127.0.0.1:0", &settings.AdminTLS.Listen},
 	} {
 		other, err := net.Listen("tcp", l.at)
-		noError(t, err)
+		require.NoError(t, err)
 		defer other.Close()
 		*l.address = other.Addr().String()
 		want = append(want, l.flag+" "+*l.address+" is in use by another program or node; stop it, or choose another port")
@@ -130,7 +131,7 @@ func TestStartNamesAllPortsInUse(t *testing.T) {
 func run(t *testing.T, settings *config.Settings) (n *Node, stop func() error) {
 	ready, result := make(chan struct{}), make(chan error, 1)
 	n, err := New(settings, slog.New(slog.DiscardHandler), WithWelcome(func(*Node) { close(ready) }, false))
-	noError(t, err)
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { result <- n.Run(ctx) }()
 	select {
@@ -154,7 +155,7 @@ func TestOnlyTheFirstStartCreatesAnOperator(t *testing.T) {
 	if got := startError(t, settings); !strings.Contains(got, "is in use by another node") {
 		t.Errorf("second node in the directory: %s", got)
 	}
-	noError(t, stop())
+	require.NoError(t, stop())
 
 	settings.AdminToken = "a-token-that-comes-too-late"
 	again := startWith(t, settings)

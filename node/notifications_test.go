@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -47,7 +49,7 @@ func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 		refusal("rocket", "a.example"), refusal("agent", "b.example"), refusal("moon", "c.example"), refusal("deleted", "d.example"),
 	}})
 	of, err := (failures{n.problems}).ofOrigins(t.Context())
-	noError(t, err)
+	require.NoError(t, err)
 	for subject, want := range map[[2]string]string{
 		{"acme", ""}: "a.example b.example", {"acme", "rocket"}: "a.example", {"orbit", ""}: "c.example", {"orbit", "rocket"}: "",
 	} {

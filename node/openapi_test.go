@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestExportsAndSQLHaveTheDocumentedFormats(t *testing.T) {
@@ -18,7 +20,7 @@ func TestExportsAndSQLHaveTheDocumentedFormats(t *testing.T) {
 	var document struct {
 		Paths map[string]map[string]apiOperation
 	}
-	noError(t, json.Unmarshal([]byte(n.must("GET", "/openapi.json", "")), &document))
+	require.NoError(t, json.Unmarshal([]byte(n.must("GET", "/openapi.json", "")), &document))
 
 	const period = "?start_date=2026-01-01&end_date=2026-01-02"
 	for path, query := range map[string]string{

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/certificates"
@@ -150,7 +152,7 @@ func TestNodesWorkTogether(t *testing.T) {
 			}
 		}
 		var info certificates.Info
-		noError(t, json.Unmarshal([]byte(upload(first, "get.acme.test")), &info))
+		require.NoError(t, json.Unmarshal([]byte(upload(first, "get.acme.test")), &info))
 		if len(info.Nodes) != 2 {
 			t.Errorf("got answers %+v, want two", info.Nodes)
 		}
@@ -187,7 +189,7 @@ func TestNodesWorkTogether(t *testing.T) {
 	})
 
 	t.Run("probes notice a stopped node", func(t *testing.T) {
-		noError(t, second.Stop())
+		require.NoError(t, second.Stop())
 		testwait.For(t, "the probes", func() error {
 			if g := first.prober.Gateways(); len(g) != 2 || g[second.id].Up || !g[first.id].Up {
 				return fmt.Errorf("%+v", g)

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -54,9 +56,9 @@ func TestBadgesShowDownloads(t *testing.T) {
 func appCode(t *testing.T, key string, at int64) string {
 	t.Helper()
 	secret, err := base32.StdEncoding.DecodeString(strings.ReplaceAll(key, " ", ""))
-	noError(t, err)
+	require.NoError(t, err)
 	mac := hmac.New(sha1.New, secret)
-	noError(t, binary.Write(mac, binary.BigEndian, at/30))
+	require.NoError(t, binary.Write(mac, binary.BigEndian, at/30))
 	sum := mac.Sum(nil)
 	return fmt.Sprintf("%06d", binary.BigEndian.Uint32(sum[sum[19]&15:])&0x7fffffff%1e6)
 }
@@ -179,7 +181,7 @@ func TestSessionsInACluster(t *testing.T) {
 		}
 		var trail strings.Builder
 		for entry := range first.cluster.View().AuditAfter(0) {
-			noError(t, json.NewEncoder(&trail).Encode(entry))
+			require.NoError(t, json.NewEncoder(&trail).Encode(entry))
 		}
 		if texts["the audit log"] = trail.String(); !strings.Contains(trail.String(), "login") {
 			t.Error("the audit log has no changed logins")

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/routing/routingtest"
@@ -46,11 +48,11 @@ packages:
 func (n *testNode) previews(token string, query api.PreviewQuery) []api.Preview {
 	n.t.Helper()
 	body, err := json.Marshal(query)
-	noError(n.t, err)
+	require.NoError(n.t, err)
 
 	var out api.Previews
 	got := n.request(token, "POST", "/v1/previews", string(body), "Content-Type", "application/json").expect(n.t, http.StatusOK, "")
-	noError(n.t, json.Unmarshal([]byte(got.text), &out))
+	require.NoError(n.t, json.Unmarshal([]byte(got.text), &out))
 	return out.Previews
 }
 
@@ -103,7 +105,7 @@ func TestComparisonWithAnOldServer(t *testing.T) {
 	}))
 	defer old.Close()
 	server, err := compare.NewOldServer(old.URL)
-	noError(t, err)
+	require.NoError(t, err)
 
 	preview := func(_ context.Context, requests []compare.Request) ([]compare.Preview, error) {
 		p := n.previews(token, api.PreviewQuery{Requests: []api.PreviewRequest{api.PreviewRequest(requests[0])}})[0]
@@ -121,10 +123,10 @@ func TestComparisonWithAnOldServer(t *testing.T) {
 		targets := routingtest.Transport(func(http.ResponseWriter, *http.Request) {})
 		c := compare.New(compare.Options{Preview: preview, Progress: func(string, int, int) {}, Old: server, Targets: targets, Sample: 1, Method: "GET"})
 		c.StartFile("list")
-		noError(t, c.AddLine(t.Context(), 1, "https://kim:secret@get.acme.test"+path, false))
+		require.NoError(t, c.AddLine(t.Context(), 1, "https://kim:secret@get.acme.test"+path, false))
 
 		report, err := c.Finish(t.Context())
-		noError(t, err)
+		require.NoError(t, err)
 		if got := report.Routes[0].Results[0].Verdict; got != want {
 			t.Errorf("%s: got %q, want %q", path, got, want)
 		}

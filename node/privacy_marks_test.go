@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 const marksCatalog = `
@@ -205,7 +207,7 @@ func TestPrivateValuesLeaveEveryFieldAtEveryEntrance(t *testing.T) {
 		}
 	}
 
-	noError(t, r.Stop())
+	require.NoError(t, r.Stop())
 	dir := r.settings.DataDir
 	leaks = append(leaks, s.stream(t, filepath.Join(dir, "spool"), r.id, harmless)...)
 	leaks = append(leaks, s.database(t, filepath.Join(dir, "analytics", "events.duckdb"), harmless)...)

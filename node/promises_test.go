@@ -6,12 +6,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // If a test is renamed or deleted, docs/promises.md must change, too.
 func TestPromisesNameExistingTests(t *testing.T) {
 	page, err := os.ReadFile("../docs/promises.md")
-	noError(t, err)
+	require.NoError(t, err)
 	names := regexp.MustCompile("`([a-z0-9/]+)`|Test[A-Z][A-Za-z0-9]*")
 	checked, folder := 0, ""
 	for _, m := range names.FindAllStringSubmatch(string(page), -1) {
@@ -32,10 +34,10 @@ func TestPromisesNameExistingTests(t *testing.T) {
 func hasTest(t *testing.T, folder, name string) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("..", folder, "*_test.go"))
-	noError(t, err)
+	require.NoError(t, err)
 	for _, file := range files {
 		source, err := os.ReadFile(file)
-		noError(t, err)
+		require.NoError(t, err)
 		if strings.Contains(string(source), "func "+name+"(") {
 			return true
 		}

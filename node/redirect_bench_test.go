@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/maxmind/mmdbwriter/mmdbtype"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/config"
@@ -29,7 +30,7 @@ func (w *discardWriter) WriteHeader(status int)      { w.status = status }
 func BenchmarkRecordedRedirect(b *testing.B) {
 	const host = "get.acme.test"
 	database := filepath.Join(b.TempDir(), "networks.mmdb")
-	noError(b, os.WriteFile(database, networkDatabase(b, map[string]mmdbtype.Map{"9.9.9.0/24": {
+	require.NoError(b, os.WriteFile(database, networkDatabase(b, map[string]mmdbtype.Map{"9.9.9.0/24": {
 		"country_code":                   mmdbtype.String("CH"),
 		"autonomous_system_number":       mmdbtype.Uint32(64500),
 		"autonomous_system_organization": mmdbtype.String("Example AG"),

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/node/internal/reference"
 )
 
@@ -64,7 +66,7 @@ func apiPage(t *testing.T, openAPI string) *reference.Page {
 		Paths      map[string]map[string]apiOperation
 		Components struct{ Schemas map[string]apiSchema }
 	}
-	noError(t, json.Unmarshal([]byte(openAPI), &document))
+	require.NoError(t, json.Unmarshal([]byte(openAPI), &document))
 
 	byTag := map[string][]apiOperation{}
 	for _, path := range slices.Sorted(maps.Keys(document.Paths)) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -126,7 +127,7 @@ var metricDescription = regexp.MustCompile(`fqName: "(tallygate_\w+)", help: ("(
 func metricRows(t *testing.T, registry *prometheus.Registry) map[string][]string {
 	t.Helper()
 	families, err := registry.Gather()
-	noError(t, err)
+	require.NoError(t, err)
 	types := map[string]string{}
 	for _, family := range families {
 		types[family.GetName()] = strings.ToLower(family.GetType().String())
@@ -140,7 +141,7 @@ func metricRows(t *testing.T, registry *prometheus.Registry) map[string][]string
 		}
 		name, labels := match[1], strings.Split(match[3]+","+match[4], ",")
 		help, err := strconv.Unquote(match[2])
-		noError(t, err)
+		require.NoError(t, err)
 		meaning := reference.Sentences(reference.Text(help), reference.Labeled("Labels", reference.Code(labels...)))
 		rows[name] = []string{reference.Code(name), cmp.Or(types[name], typeByName(name)), meaning}
 	}
@@ -163,7 +164,7 @@ func subsystemsInSource(t *testing.T) (names []string) {
 	t.Helper()
 	newSet := regexp.MustCompile(`metric\.NewSet\("(\w+)"\)`)
 	for _, folder := range []string{".", "../analytics", "../cluster", "../routing", "../ui/badge"} {
-		noError(t, filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
+		require.NoError(t, filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -46,7 +48,7 @@ func startArchiveBucket(t *testing.T) (at func(prefix, node string) safeguard.Ar
 func (n *testNode) storeArchive(value safeguard.Archive) {
 	n.t.Helper()
 	op, err := safeguard.Save(n.cluster.View(), n.cluster.Sealer(), value)
-	noError(n.t, err)
+	require.NoError(n.t, err)
 	n.propose(op)
 }
 
@@ -54,8 +56,8 @@ func (n *testNode) storeArchive(value safeguard.Archive) {
 func (n *testNode) useArchive(value safeguard.Archive) {
 	n.t.Helper()
 	value, err := n.archiveService().Check(value)
-	noError(n.t, err)
-	noError(n.t, n.archiveService().Test(n.t.Context(), value, ""))
+	require.NoError(n.t, err)
+	require.NoError(n.t, n.archiveService().Test(n.t.Context(), value, ""))
 
 	saved := time.Now()
 	n.storeArchive(value)
@@ -89,7 +91,7 @@ func TestARestoredNodeContinuesTheCatalogsArchiveOnceItIsResumed(t *testing.T) {
 	original := startTestNode(t, behindProxy)
 	download(t, original, 3)
 	original.useArchive(at("a", ""))
-	noError(t, original.Stop())
+	require.NoError(t, original.Stop())
 
 	restored := startRestored(t, restore.Source{Location: filepath.Join(dir, "a"), Passphrase: sharedPassword}, t.TempDir())
 	restored.awaitEvents(3)
@@ -107,7 +109,7 @@ func TestARestoredNodeContinuesTheCatalogsArchiveOnceItIsResumed(t *testing.T) {
 		t.Errorf("got %+v, want one fault with its time, and the key nowhere", faults)
 	}
 
-	noError(t, restored.Stop())
+	require.NoError(t, restored.Stop())
 	restarted := startTestNode(t, behindProxy, func(c *config.Config) { c.DataDir = restored.settings.DataDir })
 	isSame := func(a, b problems.Fault) bool { return a.At.Equal(b.At) }
 	if got := restarted.archiveFaults(); !slices.EqualFunc(got, faults, isSame) {
@@ -119,7 +121,7 @@ func TestARestoredNodeContinuesTheCatalogsArchiveOnceItIsResumed(t *testing.T) {
 func startRestored(t *testing.T, from restore.Source, dir string) *testNode {
 	t.Helper()
 	_, err := restore.Run(t.Context(), from, restore.Target{Dir: dir})
-	noError(t, err)
+	require.NoError(t, err)
 	return startTestNode(t, behindProxy, func(c *config.Config) { c.DataDir = dir })
 }
 
@@ -127,7 +129,7 @@ func startRestored(t *testing.T, from restore.Source, dir string) *testNode {
 func eventsOf(t *testing.T, value safeguard.Archive) restore.Source {
 	t.Helper()
 	credentials := filepath.Join(t.TempDir(), "credentials")
-	noError(t, os.WriteFile(credentials, []byte(safeguard.CredentialsFile), 0o600))
+	require.NoError(t, os.WriteFile(credentials, []byte(safeguard.CredentialsFile), 0o600))
 	return restore.Source{Location: value.URL, Credentials: credentials, StatisticsOnly: true}
 }
 
@@ -137,7 +139,7 @@ func TestAnOlderBackupLosesNeitherThePassphraseNorTheEventsOfTheArchive(t *testi
 	original := startTestNode(t, behindProxy)
 	original.useArchive(at("a", ""))
 	older := t.TempDir()
-	noError(t, os.CopyFS(older, os.DirFS(filepath.Join(dir, "a"))))
+	require.NoError(t, os.CopyFS(older, os.DirFS(filepath.Join(dir, "a"))))
 
 	download(t, original, 3)
 	current := at("a", "")
@@ -154,7 +156,7 @@ func TestAnOlderBackupLosesNeitherThePassphraseNorTheEventsOfTheArchive(t *testi
 	restored.useArchive(at("b", ""))
 	awaitText(t, "the former archive at "+current.URL, faults)
 
-	noError(t, restored.Stop())
+	require.NoError(t, restored.Stop())
 	merged := startRestored(t, eventsOf(t, current), restored.settings.DataDir)
 	merged.awaitEvents(3)
 	if got := merged.leftoverFaults(); len(got) > 0 {
@@ -168,14 +170,14 @@ func TestARestoredNodeReturnsFromAnotherPrefixAsTheTestAdvises(t *testing.T) {
 	own := at("a", "")
 	original := startTestNode(t, behindProxy)
 	original.useArchive(own)
-	noError(t, original.Stop())
+	require.NoError(t, original.Stop())
 
 	restored := startRestored(t, restore.Source{Location: filepath.Join(dir, "a"), Passphrase: sharedPassword}, t.TempDir())
 	restored.useArchive(at("temporary", ""))
 	restored.refusesArchive(own, "discards this node's catalog")
 	restored.refusesArchive(own, restored.mergeCommand(own.URL))
 
-	noError(t, restored.Stop())
+	require.NoError(t, restored.Stop())
 	stopped := time.Now()
 	merged := startRestored(t, eventsOf(t, own), restored.settings.DataDir)
 	merged.awaitArchiveRound(stopped) // at the temporary prefix, before anybody can change it
@@ -195,7 +197,7 @@ func TestAWriterWithoutAnalyticsOrThatIsDownIsReported(t *testing.T) {
 		})
 	}
 
-	noError(t, writer.Stop())
+	require.NoError(t, writer.Stop())
 	awaitText(t, "n2, is down", func() string { return archiveProblem(first.writerFaults(writer.id, time.Now().Add(time.Hour))) })
 	if got := first.archiveFaults(); len(got) > 0 {
 		t.Errorf("a short stop is reported: %+v", got)
@@ -224,7 +226,7 @@ func TestOnlyTheNamedNodeWritesTheCatalogsArchive(t *testing.T) {
 	}
 
 	_, err := second.leave(t.Context(), true)
-	noError(t, err)
+	require.NoError(t, err)
 	awaitText(t, "n2, was removed or replaced", func() string { return first.archiveService().Status(t.Context()).Problem })
 	awaitText(t, "No node writes the archive", func() string {
 		return fmt.Sprint(first.problems.List(t.Context(), problems.Scope{Cluster: true, NoOwners: true}, problems.Fresh))
@@ -280,7 +282,7 @@ func TestSavesAndImportsOnAnotherNodeUpdateTheArchive(t *testing.T) {
 	writer.awaitArchiveRound(imported)
 
 	contents, err := restore.Check(t.Context(), restore.Source{Location: filepath.Join(dir, "a"), StatisticsOnly: true})
-	noError(t, err)
+	require.NoError(t, err)
 	if got := contents.Statistics.Events; got != 1 {
 		t.Errorf("the archive has %d events, want 1", got)
 	}
@@ -294,7 +296,7 @@ func TestDeletingAPackageAndStoppingLeavesTheArchivesCatalogUnchanged(t *testing
 	n.useArchive(at("a", ""))
 	archivedVersion := func() uint64 {
 		contents, err := restore.Check(t.Context(), restore.Source{Location: filepath.Join(dir, "a"), Passphrase: sharedPassword})
-		noError(t, err)
+		require.NoError(t, err)
 		return contents.Catalog.Version
 	}
 	before, updated := archivedVersion(), n.analytics.ArchiveStatus().Updated
@@ -305,7 +307,7 @@ func TestDeletingAPackageAndStoppingLeavesTheArchivesCatalogUnchanged(t *testing
 	if n.analytics.ArchiveIsUpdating() {
 		t.Error("the deletion has begun a round")
 	}
-	noError(t, n.Stop())
+	require.NoError(t, n.Stop())
 
 	if got := archivedVersion(); got != before {
 		t.Errorf("the archive has version %d of the catalog, want %d", got, before)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
@@ -19,14 +21,14 @@ func TestWebhooksWorkWhileOnlyTheArchiveIsPaused(t *testing.T) {
 
 	n := startTestNode(t, noStore, behindProxy)
 	op, err := safeguard.Save(n.cluster.View(), foreignSealer{n.cluster.Sealer()}, safeguard.Archive{URL: hook.URL + "/bucket", Node: n.id})
-	noError(t, err)
+	require.NoError(t, err)
 	n.propose(op)
 	if got := n.pausedSafeguards(); got == "" || strings.Contains(got, "messages wait") {
 		t.Errorf("got %q, want a pause without waiting messages", got)
 	}
 
 	operator := n.cluster.View().OwnerID("operator")
-	noError(t, n.notify.Subscribe(t.Context(), n.auditActor(), &notify.Subscription{
+	require.NoError(t, n.notify.Subscribe(t.Context(), n.auditActor(), &notify.Subscription{
 		UserID: operator, OwnerID: operator, Channel: notify.Webhook, Address: hook.URL,
 		Kinds: []notify.Kind{notify.ClusterProblem}, Pending: []notify.Message{{Title: "A reminder"}},
 	}))

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -33,7 +35,7 @@ func TestMailAndHeartbeatWaitWhilePausedAndWorkOnALaterLeader(t *testing.T) {
 	save := func(sealer safeguard.Sealer, path string) {
 		for _, value := range []safeguard.Value{mail, safeguard.Heartbeat{URL: monitor.URL + path}} {
 			op, err := safeguard.Save(first.cluster.View(), sealer, value)
-			noError(t, err)
+			require.NoError(t, err)
 			first.propose(op)
 		}
 	}
@@ -77,7 +79,7 @@ func TestMailAndHeartbeatWaitWhilePausedAndWorkOnALaterLeader(t *testing.T) {
 		t.Errorf("got %+v, want the later leader's success", got)
 	}
 
-	noError(t, first.mailService().Test(t.Context(), mail, "tester@example.org"))
+	require.NoError(t, first.mailService().Test(t.Context(), mail, "tester@example.org"))
 	awaitText(t, "tester@example.org", mails.String)
 
 	monitor.Close()

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
@@ -19,7 +21,7 @@ func TestAPausedSettingIsAProblemUntilAnyNodeResumesIt(t *testing.T) {
 
 	first := startTestNode(t, noStore, behindProxy)
 	op, err := safeguard.Save(first.cluster.View(), foreignSealer{first.cluster.Sealer()}, safeguard.Heartbeat{URL: monitor.URL + "/hush"})
-	noError(t, err)
+	require.NoError(t, err)
 	first.propose(op)
 
 	second := startJoined(t, first, "n2")

@@ -18,6 +18,7 @@ import (
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 )
@@ -33,7 +34,7 @@ func startServer(t *testing.T, handler http.HandlerFunc) string {
 func servePrivately(t *testing.T, handler http.HandlerFunc) (host, authority string) {
 	cert, key := certtest.Files(t, time.Now().Add(time.Hour), "localhost")
 	pair, err := tls.LoadX509KeyPair(cert, key)
-	noError(t, err)
+	require.NoError(t, err)
 	server := httptest.NewUnstartedServer(handler)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	server.StartTLS()
@@ -45,15 +46,15 @@ func servePrivately(t *testing.T, handler http.HandlerFunc) (host, authority str
 func networkDatabase(t testing.TB, records map[string]mmdbtype.Map) []byte {
 	t.Helper()
 	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "test"})
-	noError(t, err)
+	require.NoError(t, err)
 	for cidr, record := range records {
 		_, network, err := net.ParseCIDR(cidr)
-		noError(t, err)
-		noError(t, tree.Insert(network, record))
+		require.NoError(t, err)
+		require.NoError(t, tree.Insert(network, record))
 	}
 	var b bytes.Buffer
 	_, err = tree.WriteTo(&b)
-	noError(t, err)
+	require.NoError(t, err)
 	return b.Bytes()
 }
 
@@ -75,7 +76,7 @@ func databaseOrigin(t *testing.T, records map[string]mmdbtype.Map) (address stri
 func nameServer(t *testing.T, up *atomic.Bool, log io.Writer) (address string) {
 	t.Helper()
 	packets, err := net.ListenPacket("udp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	ready := make(chan struct{})
 	server := &dns.Server{PacketConn: packets, NotifyStartedFunc: func() { close(ready) }, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
 		m, question := new(dns.Msg).SetReply(q), q.Question[0]
@@ -91,7 +92,7 @@ func nameServer(t *testing.T, up *atomic.Bool, log io.Writer) (address string) {
 		}
 		_ = w.WriteMsg(m) // the node will retry
 	})}
-	go server.ActivateAndServe() //nolint:errcheck // ends with the test
+	go server.ActivateAndServe()
 	<-ready
 	t.Cleanup(func() { _ = server.Shutdown() })
 	return packets.LocalAddr().String()
@@ -100,10 +101,10 @@ func nameServer(t *testing.T, up *atomic.Bool, log io.Writer) (address string) {
 // mailServer starts a mail server that accepts any login. It writes logins and decoded messages to log, each at once.
 func mailServer(t *testing.T, log io.Writer) (address string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	server := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return mailSession{log}, nil }))
 	server.AllowInsecureAuth = true
-	go server.Serve(listener) //nolint:errcheck // returns when closed
+	go server.Serve(listener)
 	t.Cleanup(func() { _ = server.Close() })
 	return listener.Addr().String()
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -28,7 +30,7 @@ func startNodeWithReaders(t *testing.T) *testNode {
 			events = append(events, &e)
 		}
 	}
-	noError(t, n.analytics.Recorder().Store(t.Context(), events))
+	require.NoError(t, n.analytics.Recorder().Store(t.Context(), events))
 	n.awaitEvents(len(events))
 	return n
 }
@@ -70,7 +72,7 @@ func TestSourcesBelongToTheirMeasure(t *testing.T) {
 	expect("totals", n.shows("/v1/reports/acme/totals?measure=download_origins")(), "must not be download_origins")
 
 	messages, err := n.notify.Preview(t.Context(), &notify.Subscription{UserID: n.cluster.View().OwnerID("operator"), PackageID: "p-kite"})
-	noError(t, err)
+	require.NoError(t, err)
 	weekly := messages[len(messages)-2]
 	expect("the weekly summary", weekly.Text, `had 1 source\b`)
 	if weekly.Summary.Sources != 3 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/maxmind/mmdbwriter/mmdbtype"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
@@ -65,9 +66,8 @@ func TestFirstSteps(t *testing.T) {
 
 	n.get(acmeHost, "/dl/1.tgz").expect(t, http.StatusFound, "")
 	expect("domain https networks package download")
-	if _, err := n.call("PATCH", "/v1/setup", `{"dismiss": ["account", "backup"]}`); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.call("PATCH", "/v1/setup", `{"dismiss": ["account", "backup"]}`)
+	require.NoError(t, err)
 
 	testwait.For(t, "the status without first steps", func() error {
 		if text, err := n.call("GET", "/v1/status", ""); err != nil || strings.Contains(text, "first_steps") {

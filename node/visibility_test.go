@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -34,13 +36,13 @@ func pageRoutes(t *testing.T) (patterns []string) {
 	var files []string
 	for _, dir := range []string{"", "*/"} {
 		found, err := filepath.Glob("../ui/" + dir + "*.go")
-		noError(t, err)
+		require.NoError(t, err)
 		files = append(files, found...)
 	}
 	mount := regexp.MustCompile(`mux\.Handle\("((?:GET|POST) /[^"]*)"`)
 	for _, file := range files {
 		source, err := os.ReadFile(file)
-		noError(t, err)
+		require.NoError(t, err)
 		for _, m := range mount.FindAllStringSubmatch(string(source), -1) {
 			patterns = append(patterns, m[1])
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access/providertest"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
@@ -67,7 +68,7 @@ func settingNames(t *testing.T) (names []string) {
 	}
 	for _, pattern := range []string{"*.go", "config/*.go", "internal/traces/*.go"} {
 		files, err := filepath.Glob(pattern)
-		noError(t, err)
+		require.NoError(t, err)
 		for _, file := range files {
 			for _, m := range regexp.MustCompile(`(?:Getenv|LookupEnv)\("((?:TALLYGATE|OTEL)_\w+)"`).FindAllStringSubmatch(content(file)(), -1) {
 				if !strings.HasSuffix(file, "_test.go") {
@@ -97,7 +98,7 @@ func (w *world) listenerWires() []wiring {
 	shakes := func(address func() string) func() string {
 		return func() string {
 			conn, err := tls.Dial("tcp", address(), &tls.Config{ServerName: "get.acme.test", InsecureSkipVerify: true})
-			noError(t, err)
+			require.NoError(t, err)
 			defer conn.Close()
 			return fmt.Sprint(conn.ConnectionState().PeerCertificates[0].DNSNames)
 		}
@@ -110,7 +111,7 @@ func (w *world) listenerWires() []wiring {
 	balanced := func(address func() string, wrap func(net.Conn) net.Conn) func() string {
 		return func() string {
 			conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 77)}}).Dial("tcp", address())
-			noError(t, err)
+			require.NoError(t, err)
 			defer conn.Close()
 			fmt.Fprint(conn, "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n")
 			conn = wrap(conn)
@@ -123,7 +124,7 @@ func (w *world) listenerWires() []wiring {
 	crowd := func() string {
 		for range 24 {
 			conn, err := net.Dial("tcp", alone.GatewayAddress())
-			noError(t, err)
+			require.NoError(t, err)
 			defer conn.Close()
 		}
 		return alone.shows("/metrics")()
@@ -246,17 +247,17 @@ func (w *world) nameWires() []wiring {
 			q := new(dns.Msg).SetQuestion(name+".", qtype).SetEdns0(1232, false)
 			q.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.ParseIP(client)}}
 			answer, _, err := (&dns.Client{Net: "tcp", Timeout: patience}).Exchange(q, first.names.Load().Address())
-			noError(t, err)
+			require.NoError(t, err)
 			return fmt.Sprint(answer.Answer)
 		}
 	}
 	// burst sends far fewer queries than the default limit allows.
 	burst := once(func() string {
 		conn, err := dns.Dial("udp", first.names.Load().Address())
-		noError(t, err)
+		require.NoError(t, err)
 		defer conn.Close()
 		for range 50 {
-			noError(t, conn.WriteMsg(new(dns.Msg).SetQuestion(wiredHost+".", dns.TypeA)))
+			require.NoError(t, conn.WriteMsg(new(dns.Msg).SetQuestion(wiredHost+".", dns.TypeA)))
 		}
 		return ""
 	})

@@ -22,6 +22,7 @@ import (
 	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/config"
@@ -78,7 +79,7 @@ func (w *world) day(days int) time.Time { return w.began.Truncate(24*time.Hour).
 // file returns the path of a new file, which can be a program.
 func (w *world) file(text string) string {
 	path := filepath.Join(w.t.TempDir(), "file")
-	noError(w.t, os.WriteFile(path, []byte(text), 0o700))
+	require.NoError(w.t, os.WriteFile(path, []byte(text), 0o700))
 	return path
 }
 
@@ -87,7 +88,7 @@ func parseFlags(t *testing.T, flags ...string) *config.Config {
 	t.Helper()
 	c := new(config.Config)
 	_, err := kong.Must(c, kong.KindMapper(reflect.Slice, config.Lists()), kong.KindMapper(reflect.String, config.Paths())).Parse(flags)
-	noError(t, err)
+	require.NoError(t, err)
 	return c
 }
 
@@ -116,7 +117,7 @@ func (w *world) start(wires []wiring) {
 			}
 		}
 		settings, err := parseFlags(t, flags...).Validate()
-		noError(t, err)
+		require.NoError(t, err)
 		*n = *startWith(t, withoutInternet(settings))
 		for _, name := range variables {
 			t.Setenv(name, "")
@@ -152,7 +153,7 @@ packages:
 	n.propose(
 		catalog.Op{Domain: &catalog.Domain{ID: "d-failing", Owner: "acme", Name: "failing.acme.test", State: catalog.Failing}},
 		catalog.Op{DomainCheck: &catalog.DomainCheck{ID: "d-failing", Misses: 3, FailingSince: w.began, Next: w.began.Add(time.Hour)}})
-	noError(w.t, n.Stop())
+	require.NoError(w.t, n.Stop())
 }
 
 // ServeHTTP logs a request, and responds just enough for the node to show all its settings.
@@ -214,9 +215,9 @@ func unwrapJWS(body []byte) string {
 func (w *world) startNATS(certificates []tls.Certificate) {
 	var err error
 	w.natsUser, err = nkeys.CreateUser()
-	noError(w.t, err)
+	require.NoError(w.t, err)
 	seed, err := w.natsUser.Seed()
-	noError(w.t, err)
+	require.NoError(w.t, err)
 	w.natsCredentials = w.file("-----BEGIN NATS USER JWT-----\na.b.c\n------END NATS USER JWT------\n" +
 		"-----BEGIN USER NKEY SEED-----\n" + string(seed) + "\n------END USER NKEY SEED------\n")
 	server, err := natsserver.NewServer(&natsserver.Options{
@@ -224,7 +225,7 @@ func (w *world) startNATS(certificates []tls.Certificate) {
 		TLSConfig: &tls.Config{Certificates: certificates, ClientAuth: tls.RequestClientCert}, TLSTimeout: patience.Seconds(), AuthTimeout: patience.Seconds(),
 		CustomClientAuthentication: w,
 	})
-	noError(w.t, err)
+	require.NoError(w.t, err)
 	server.Start()
 	w.t.Cleanup(func() { server.Shutdown(); server.WaitForShutdown() })
 	if !server.ReadyForConnections(patience) {
@@ -232,11 +233,11 @@ func (w *world) startNATS(certificates []tls.Certificate) {
 	}
 	w.nats = server.ClientURL()
 	conn, err := nats.Connect(w.nats, nats.Timeout(patience))
-	noError(w.t, err)
+	require.NoError(w.t, err)
 	w.t.Cleanup(conn.Close)
 	_, err = conn.Subscribe("$JS.API.STREAM.>", func(m *nats.Msg) { fmt.Fprintf(&w.log, "stream %s\n", m.Data) })
-	noError(w.t, err)
-	noError(w.t, conn.FlushTimeout(patience))
+	require.NoError(w.t, err)
+	require.NoError(w.t, conn.FlushTimeout(patience))
 }
 
 // Check implements [natsserver.Authentication].

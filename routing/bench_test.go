@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/routingtest"
@@ -55,9 +57,7 @@ func benchGateway(tb testing.TB) *routing.Gateway {
 	opts.Region = "eu"
 
 	g, err := routing.New(opts)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	return g
 }
 
@@ -76,7 +76,7 @@ func BenchmarkCollect(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		clear(w.header)
-		body.Seek(0, io.SeekStart) //nolint:errcheck // it can't fail
+		body.Seek(0, io.SeekStart)
 		g.ServeHTTP(w, r)
 	}
 	if w.status != http.StatusOK {
@@ -124,9 +124,7 @@ func TestCatchAllAllocatesNoMoreNextToAnInstaller(t *testing.T) {
 		Installer: &catalog.Installer{Main: new(false)},
 		Routes:    []catalog.Route{{IncomingPath: "/*", OutgoingURL: new("https://old.test/*")}},
 	}))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	allocations := func(path string) float64 {
 		r := benchRequest()

@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
@@ -88,9 +90,7 @@ func TestResponseHasIDsOfStoredEvents(t *testing.T) {
 		Stored int      `json:"stored"`
 		IDs    []string `json:"ids"`
 	}
-	if err := json.NewDecoder(res.Body).Decode(&body); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.NewDecoder(res.Body).Decode(&body))
 
 	events := g.recorder.take()
 	if body.Stored != 3 || len(body.IDs) != 3 || g.recorder.stored != 3 || len(events) != 3 {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
@@ -116,9 +117,7 @@ func tableOf(tb testing.TB, ops []catalog.Op) *table.Table {
 	}
 
 	t, err := table.Build(store.View(), table.Options{BaseDomain: base})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	return t
 }
 
@@ -273,9 +272,7 @@ func newTestGateway(tb testing.TB, changes ...func(*routing.Options)) *testGatew
 
 	var err error
 	g.Gateway, err = routing.New(opts)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	return g
 }
 

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -59,9 +61,7 @@ const testProject = "https://git.test/acme/rocket"
 func gatewayWithReleases(t *testing.T, p catalog.Package, list *releases.List) *testGateway {
 	t.Helper()
 	store := storeWith(p)
-	if err := store.Save(t.Context(), 1, catalog.ReleaseLists+testProject, list); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, store.Save(t.Context(), 1, catalog.ReleaseLists+testProject, list))
 
 	lists := releases.NewLists(store, func(context.Context, releases.Question) (time.Duration, error) { return time.Hour, nil })
 	t.Cleanup(func() { lists.Close(context.Background()) })

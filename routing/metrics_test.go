@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/table"
@@ -68,9 +69,7 @@ func TestMetrics(t *testing.T) {
 func gather(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 	t.Helper()
 	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	values := map[string]float64{}
 	for _, f := range families {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/routingtest"
@@ -14,9 +15,7 @@ import (
 func TestRequiredOptions(t *testing.T) {
 	complete := routingtest.Options(t, tableOf(t, testCatalog()))
 	g, err := routing.New(complete)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for target, want := range map[string]int{"/plain": 302, "/safe/a": 302, "/ping/1": 200, "/simple/onlypy/": 404} {
 		if res := send(t, g, "GET", target, "", ownHost); res.StatusCode != want {
 			t.Errorf("%s: got status %d, want %d", target, res.StatusCode, want)

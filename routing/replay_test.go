@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/routing"
@@ -58,9 +60,8 @@ func newReplayer(t *testing.T, pkg, domain string) (*routing.Replayer, error) {
 		t.Fatal(p)
 	}
 	for _, cmd := range plan.Commands(0, catalog.NewID) {
-		if result, _ := store.Apply(cmd); result.Err() != nil {
-			t.Fatal(result.Err())
-		}
+		result, _ := store.Apply(cmd)
+		require.NoError(t, result.Err())
 	}
 
 	return routing.NewReplayer(routing.ReplayOptions{
@@ -223,9 +224,7 @@ func TestLoggedRequestsCountLikeLiveOnes(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r, err := newReplayer(t, tt.pkg, tt.domain)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if got := outcomes(replay(t, r, tt.lines)); got != tt.want {
 				t.Errorf("\n got %s\nwant %s", got, tt.want)
 			}
@@ -235,9 +234,7 @@ func TestLoggedRequestsCountLikeLiveOnes(t *testing.T) {
 
 func TestLoggedEventsKeepNoAddressAndNoSecret(t *testing.T) {
 	r, err := newReplayer(t, "rocket", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	events, _ := replay(t, r, `0 GET 203.0.113.9/dl/1.2/linux.tgz?X-Amz-Signature=secret&utm_source=blog&page=198.51.100.4 200 9 proxy/1 (for 198.51.100.4) lib/198.51.100.44`)
 	got, keepsVersion := strings.CutSuffix(events[0].UserAgent, "lib/198.51.100.44")
@@ -260,9 +257,7 @@ func TestIDsOfLinesDoNotDependOnRoutes(t *testing.T) {
 	var ids []string
 	for _, pkg := range []string{"", "rocket"} {
 		r, err := newReplayer(t, pkg, "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		events, _ := replay(t, r, "0 GET /files/a.zip 200 9 curl/8\n7200 GET /dl/1/linux.tgz 200 9 curl/8\n0 GET /files/a.zip 200 9 curl/8\n7200 GET /dl/1/linux.tgz 200 9 curl/8")
 		ids = append(ids, events[3].UniqueID)
 	}
@@ -280,9 +275,7 @@ func TestReplayRefusesDomainsOfOthers(t *testing.T) {
 
 func TestLoggedWheelsFoldLikeLiveOnes(t *testing.T) {
 	r, err := newReplayer(t, "", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	got := outcomes(replay(t, r, `
 		0 GET get.acme.test/simple/rocket-py/rocket_py-1.0-py3-none-any.whl 302 0 uv/0.9.0
@@ -298,9 +291,7 @@ func TestLoggedWheelsFoldLikeLiveOnes(t *testing.T) {
 
 func TestALoggedShortLinkHasTheVersionOfItsTime(t *testing.T) {
 	r, err := newReplayer(t, "", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	for _, path := range []string{"/fixed", "/newest"} {
 		for location, want := range map[string]string{"": "", "https://old.test/1.2/rocket.exe": "1.2"} {

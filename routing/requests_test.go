@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -72,9 +74,7 @@ func send(tb testing.TB, h http.Handler, method, target, body string, headers ..
 	b.WriteString("\r\n" + body)
 
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(b.String())))
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	r.RemoteAddr = "203.0.113.9:4711"
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
@@ -84,9 +84,7 @@ func send(tb testing.TB, h http.Handler, method, target, body string, headers ..
 func read(t *testing.T, res *http.Response) string {
 	t.Helper()
 	body, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(body)
 }
 

@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
@@ -176,9 +178,7 @@ func TestPreviewsDoNotUseUpTheFetchesOfClients(t *testing.T) {
 			o.Table = func() *table.Table { return rules }
 		})
 		previewer, err := routing.NewPreviewer(g.Gateway)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 
 		var previews sync.WaitGroup
 		defer previews.Wait()

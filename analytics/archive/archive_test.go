@@ -19,6 +19,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive/delta"
 	"github.com/tallygate/tallygate/analytics/archive/engines"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -75,9 +77,9 @@ func (m *fakeStore) add(t *testing.T, n int, size int) {
 	t.Helper()
 	name := fmt.Sprintf("owner=acme/month=2026-%02d/01a20f0a-4ea3-7f26-bf1b-%012d.parquet", n%12+1, n)
 	full := filepath.Join(m.dir, filepath.FromSlash(name))
-	must(t, os.MkdirAll(filepath.Dir(full), 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Dir(full), 0o700))
 	content := []byte(strings.Repeat(fmt.Sprintf("%08d", n), size/8))
-	must(t, os.WriteFile(full, content, 0o600))
+	require.NoError(t, os.WriteFile(full, content, 0o600))
 	m.list = append(m.list, store.MonthFile{Path: name, Rows: 1, Bytes: int64(len(content)), SHA256: fmt.Sprintf("%x", sha256.Sum256(content))})
 }
 
@@ -90,7 +92,7 @@ func (m *fakeStore) check(t *testing.T, to Destination) {
 	}
 	for _, f := range m.list {
 		want, err := os.ReadFile(filepath.Join(m.dir, filepath.FromSlash(f.Path)))
-		must(t, err)
+		require.NoError(t, err)
 		if got, err := to.Read(t.Context(), f.Path); err != nil || string(got) != string(want) {
 			t.Errorf("%s differs: %v", f.Path, err)
 		}
@@ -151,11 +153,11 @@ func withNodeRetention(a *Archive, kept time.Duration) *Archive {
 // settle makes a round, and another when no query of the table reads the files that the first has replaced.
 func settle(t *testing.T, a *Archive) {
 	t.Helper()
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 
 	a.opts.Now = func() time.Time { return time.Now().Add(2 * delta.Grace) }
 	defer func() { a.opts.Now = time.Now }()
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 }
 
 func TestSyncCopiesAndRemovesFiles(t *testing.T) {
@@ -174,7 +176,7 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	m.add(t, 1, 1000)
 	m.add(t, 2, 2000)
 	a := newArchive(t, to, "n1", m, 0)
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 	m.check(t, to)
 
 	// After a restart, nothing is copied again. Another node must not write to the bucket.
@@ -209,14 +211,14 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 	m.check(t, to)
 
 	// An incomplete object is replaced.
-	must(t, s3.Replace(t.Context(), m.list[1].Path, strings.NewReader("short"), 5))
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, s3.Replace(t.Context(), m.list[1].Path, strings.NewReader("short"), 5))
+	require.NoError(t, a.Sync(t.Context()))
 	m.check(t, to)
 
 	// Other files are kept, and so are copies of files that the node has lost.
-	must(t, s3.Add(t.Context(), "owner=acme/notes.txt", strings.NewReader("x"), 1))
+	require.NoError(t, s3.Add(t.Context(), "owner=acme/notes.txt", strings.NewReader("x"), 1))
 	m.list[0].Missing, m.list[0].Bytes = true, 0
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 	for _, name := range []string{"owner=acme/notes.txt", m.list[0].Path} {
 		if _, err := to.Read(t.Context(), name); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -319,7 +321,7 @@ func openStore(t *testing.T, o store.Options) *store.Store {
 	t.Helper()
 	o.Dir, o.Threads, o.MemoryLimit, o.Logger = cmp.Or(o.Dir, t.TempDir()), 1, 256<<20, slog.New(slog.NewTextHandler(t.Output(), nil))
 	s, err := store.Open(o)
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	return s
 }
@@ -336,7 +338,7 @@ func repeat(t *testing.T, step func(context.Context, time.Time) (bool, error), n
 func expectEvents(t *testing.T, what, dir string, n int) {
 	t.Helper()
 	db, err := sql.Open("duckdb", "?threads=1")
-	must(t, err)
+	require.NoError(t, err)
 	defer db.Close()
 
 	var files []string
@@ -366,9 +368,8 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 			sequence++
 			events = append(events, &event.Event{ID: [16]byte{15: byte(sequence)}, Time: at, Type: event.BinaryDownload, Owner: owner, PackageID: "p", Countable: true})
 		}
-		if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: events}}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: events}})
+		require.NoError(t, err)
 	}
 	to, dir := newDirectory(t)
 	a := newArchive(t, to, "n1", s, 0)
@@ -389,7 +390,7 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	check("new events", 3)
 	write("acme", now)
 	check("a later event of the same day", 3)
-	must(t, repeat(t, s.MoveMonth, now.AddDate(0, 0, 2)))
+	require.NoError(t, repeat(t, s.MoveMonth, now.AddDate(0, 0, 2)))
 	if len(s.MonthFiles()) != 1 {
 		t.Fatalf("month files %v", s.MonthFiles())
 	}
@@ -402,9 +403,9 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	write("acme", yesterday)
 	rolledYesterday := func() (day store.Day) {
 		t.Helper()
-		must(t, repeat(t, s.Roll, now.AddDate(0, 0, 1)))
+		require.NoError(t, repeat(t, s.Roll, now.AddDate(0, 0, 1)))
 		list, err := s.RecentDays(t.Context())
-		must(t, err)
+		require.NoError(t, err)
 		for _, day = range list {
 			if strings.Contains(day.Path, yesterday.Format(time.DateOnly)) {
 				return day
@@ -418,7 +419,7 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	check("the totals of yesterday", 5)
 	for later, rewritten := range map[time.Duration]bool{2 * clockSkew: false, clockSkew / 2: true} {
 		written := time.Now().Add(later)
-		must(t, os.Chtimes(name, written, written))
+		require.NoError(t, os.Chtimes(name, written, written))
 		before, err := os.Stat(name)
 		check("no new events", 5)
 		if after, err2 := os.Stat(name); err != nil || err2 != nil || os.SameFile(before, after) == rewritten {
@@ -450,10 +451,9 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 			Owner: "acme", PackageID: fmt.Sprintf("p%d", i/10), Countable: true,
 		})
 	}
-	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: 1, Events: events}}); err != nil {
-		t.Fatal(err)
-	}
-	must(t, repeat(t, s.Roll, now))
+	_, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: 1, Events: events}})
+	require.NoError(t, err)
+	require.NoError(t, repeat(t, s.Roll, now))
 	to, dir := newDirectory(t)
 	a := newArchive(t, to, "n1", s, 0)
 	for _, step := range []string{"before the move", "after an interrupted move", "after the move"} {
@@ -461,7 +461,7 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 		expectEvents(t, step, dir, 30)
 		for _, name := range listFiles(t, filepath.Join(dir, recentDir)) { // as if they had been written hours after the totals
 			later := time.Now().Add(2 * clockSkew)
-			must(t, os.Chtimes(filepath.Join(dir, recentDir, name), later, later))
+			require.NoError(t, os.Chtimes(filepath.Join(dir, recentDir, name), later, later))
 		}
 		err := repeat(t, s.MoveMonth, now.AddDate(0, 0, 2))
 		if step == "before the move" && (!errors.Is(err, errTest) || len(s.MonthFiles()) != 1) {
@@ -469,9 +469,9 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 		}
 		copied := filepath.Join(t.TempDir(), "copy")
 		for last, ended := 0, false; !ended; last++ { // the next copy is interrupted, and the node restarts
-			must(t, errors.Join(os.RemoveAll(copied), os.CopyFS(copied, os.DirFS(dir))))
+			require.NoError(t, errors.Join(os.RemoveAll(copied), os.CopyFS(copied, os.DirFS(dir))))
 			again, err := Open(copied, "")
-			must(t, err)
+			require.NoError(t, err)
 			err = newArchive(t, &stoppingDestination{Destination: again, last: last}, "n1", s, 0).Sync(t.Context())
 			ended = err == nil
 			settle(t, newArchive(t, again, "n1", s, 0))
@@ -490,7 +490,7 @@ func TestFilesThatAppearDuringASyncAreCopied(t *testing.T) {
 		}
 		return nil
 	}}, "n1", m, 0)
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 	m.check(t, to)
 	if st := a.Status(); st.Files != 2 || st.Pending != 0 {
 		t.Errorf("%+v", st)

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -45,17 +47,17 @@ func (h *history) download(pkg string, at time.Time, uniqueID string) {
 		Version: fmt.Sprint(h.sequence), UniqueID: uniqueID, Countable: true,
 	}
 	_, err := h.Write(h.t.Context(), []store.Message{{Node: h.node, Incarnation: [16]byte{h.node[1]}, Sequence: h.sequence, Events: []*event.Event{e}}})
-	must(h.t, err)
+	require.NoError(h.t, err)
 }
 
 // age takes the steps of maintenance that are due in two days.
 func (h *history) age() {
 	h.t.Helper()
 	later := time.Now().AddDate(0, 0, 2)
-	must(h.t, repeat(h.t, h.Roll, time.Now()))
+	require.NoError(h.t, repeat(h.t, h.Roll, time.Now()))
 	_, err := h.Expire(h.t.Context(), later)
-	must(h.t, err)
-	must(h.t, repeat(h.t, h.MoveMonth, later))
+	require.NoError(h.t, err)
+	require.NoError(h.t, repeat(h.t, h.MoveMonth, later))
 }
 
 // figures returns the downloads by day and package, and the versions of the rows.
@@ -64,11 +66,11 @@ func figures(t *testing.T, s *store.Store) string {
 	rows, err := s.QueryContext(t.Context(), `SELECT
 		(SELECT string_agg(concat_ws(' ', day, package_id, downloads), ', ' ORDER BY day, package_id) FROM daily),
 		(SELECT string_agg(version, ' ' ORDER BY version::INTEGER) FROM events)`)
-	must(t, err)
+	require.NoError(t, err)
 	defer rows.Close()
 	var days, versions sql.NullString
 	rows.Next()
-	must(t, rows.Scan(&days, &versions))
+	require.NoError(t, rows.Scan(&days, &versions))
 	return days.String + "; rows: " + versions.String
 }
 
@@ -76,7 +78,7 @@ func figures(t *testing.T, s *store.Store) string {
 func restored(t *testing.T, dir string) (*store.Store, *Backup) {
 	t.Helper()
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	return rebuilt(t, b), b
 }
 
@@ -85,10 +87,10 @@ func rebuilt(t *testing.T, b *Backup) *store.Store {
 	var err error
 	o := store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20}
 	o.Dir, err = b.Rebuild(t.Context(), o)
-	must(t, err)
+	require.NoError(t, err)
 
 	s, err := store.Open(o)
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	return s
 }
@@ -99,13 +101,13 @@ func expectRestored(t *testing.T, what, dir, want string) {
 	if got := figures(t, s); got != want {
 		t.Errorf("%s:\ngot  %s\nwant %s", what, got, want)
 	}
-	must(t, s.Close(t.Context()))
+	require.NoError(t, s.Close(t.Context()))
 }
 
 func copyOfDir(t *testing.T, dir string) string {
 	t.Helper()
 	copied := filepath.Join(t.TempDir(), "copy")
-	must(t, os.CopyFS(copied, os.DirFS(dir)))
+	require.NoError(t, os.CopyFS(copied, os.DirFS(dir)))
 	return copied
 }
 
@@ -118,7 +120,7 @@ func TestRestoreAfterAnInterruptedRound(t *testing.T) {
 	h.download("p", daysAgo(3), "")
 	h.download("p", daysAgo(3), "corrected")
 	to, dir := newDirectory(t)
-	must(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
 	before := figures(t, h.Store)
 	expectRestored(t, "after the first round", dir, before)
 
@@ -139,7 +141,7 @@ func TestRestoreAfterAnInterruptedRound(t *testing.T) {
 		if got := figures(t, s); daysOf(got) != daysOf(before) && daysOf(got) != daysOf(after) || ended && got != after {
 			t.Errorf("stopped after step %d:\ngot  %s\nwant %s\nor   %s", last/2, got, before, after)
 		}
-		must(t, s.Close(t.Context()))
+		require.NoError(t, s.Close(t.Context()))
 	}
 }
 
@@ -147,7 +149,7 @@ func TestRestoredStoreContinuesItsStreams(t *testing.T) {
 	h := newHistory(t, "n1", store.Options{})
 	h.download("p", daysAgo(1), "corrected")
 	to, dir := newDirectory(t)
-	must(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
 
 	s, _ := restored(t, dir)
 	again := &history{Store: s, t: t, node: "n1"}
@@ -174,10 +176,10 @@ func TestSpoolRepeatsWhatARoundHasMissed(t *testing.T) {
 		}
 		return nil
 	}}
-	must(t, newArchive(t, hooked, "n1", h, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, hooked, "n1", h, 0).Sync(t.Context()))
 
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	b.StreamsExist = true
 	again := &history{Store: rebuilt(t, b), t: t, node: "n1"}
 	fill(again, 2, 1, 2, 1)
@@ -193,7 +195,7 @@ func TestMonthThatWaitsForItsRewriteIsRestored(t *testing.T) {
 	h.download("p", daysAgo(200), "corrected")
 	h.download("p", daysAgo(200), "")
 	to, dir := newDirectory(t)
-	must(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
 
 	expectRestored(t, "with late events", dir, figures(t, h.Store))
 	if files := eventFiles(t, dir); len(files) != 2 {
@@ -209,7 +211,7 @@ func archiveOfEachKind(t *testing.T) (h *history, dir string, names map[string]s
 	h.download("p", daysAgo(3), "")
 	h.age()
 	to, dir := newDirectory(t)
-	must(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
 
 	names = map[string]string{"list": listFile}
 	for _, name := range listFiles(t, dir) {
@@ -238,7 +240,7 @@ func check(ctx context.Context, dir string) error {
 
 func TestDamagedArchivesAreRefused(t *testing.T) {
 	h, dir, names := archiveOfEachKind(t)
-	must(t, check(t.Context(), dir))
+	require.NoError(t, check(t.Context(), dir))
 
 	damages := map[string]func(path string, content []byte) error{
 		"missing": func(path string, _ []byte) error { return os.Remove(path) },
@@ -252,15 +254,15 @@ func TestDamagedArchivesAreRefused(t *testing.T) {
 		for how, damage := range damages {
 			copied := copyOfDir(t, dir)
 			content, err := os.ReadFile(filepath.Join(copied, name))
-			must(t, errors.Join(err, damage(filepath.Join(copied, name), content)))
+			require.NoError(t, errors.Join(err, damage(filepath.Join(copied, name), content)))
 			if err := check(t.Context(), copied); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), name) {
 				t.Errorf("%s %s: got %v", how, kind, err)
 			}
 
 			// The node notices a wrong size.
 			if how != "changed" {
-				must(t, newArchive(t, directory(copied), "n1", h, 0).Sync(t.Context()))
-				must(t, check(t.Context(), copied))
+				require.NoError(t, newArchive(t, directory(copied), "n1", h, 0).Sync(t.Context()))
+				require.NoError(t, check(t.Context(), copied))
 			}
 		}
 	}
@@ -272,14 +274,14 @@ func TestDamagedArchivesAreRefused(t *testing.T) {
 
 func TestDamagedFilesCanBeSkipped(t *testing.T) {
 	_, dir, names := archiveOfEachKind(t)
-	must(t, os.Remove(filepath.Join(dir, names["month"])))
+	require.NoError(t, os.Remove(filepath.Join(dir, names["month"])))
 
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	b.SkipDamaged = true
 	o := store.Options{Dir: t.TempDir(), Threads: 1}
 	o.Dir, err = b.Rebuild(t.Context(), o)
-	must(t, err)
+	require.NoError(t, err)
 	if got, err := store.Summarize(t.Context(), o); err != nil || got.Downloads != 2 || got.Events != 1 || len(b.Skipped) != 1 {
 		t.Errorf("got %+v, %v, skipped %v", got, err, b.Skipped)
 	}
@@ -302,10 +304,10 @@ func (d *syncingDestination) Get(ctx context.Context, name string, w io.Writer) 
 func TestArchiveOfARunningNodeCanBeChecked(t *testing.T) {
 	h, dir, _ := archiveOfEachKind(t)
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	b.from = &syncingDestination{b.from, func() {
 		h.download("p", daysAgo(3), "")
-		must(t, newArchiveWithSummary(t, directory(dir), "n1", h, 0).Sync(t.Context()))
+		require.NoError(t, newArchiveWithSummary(t, directory(dir), "n1", h, 0).Sync(t.Context()))
 	}}
 	if err := b.Check(t.Context()); err != nil || b.Summary().Downloads != 4 {
 		t.Errorf("got %v, %+v", err, b.Summary())
@@ -318,14 +320,14 @@ func TestArchiveOfAnEarlierRelease(t *testing.T) {
 	h.download("p", daysAgo(3), "")
 	h.age()
 	to, dir := newDirectory(t)
-	must(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
-	must(t, errors.Join(os.RemoveAll(filepath.Join(dir, restoreDir)), claim{Node: "n1"}.write(t.Context(), to)))
+	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+	require.NoError(t, errors.Join(os.RemoveAll(filepath.Join(dir, restoreDir)), claim{Node: "n1"}.write(t.Context(), to)))
 	expectRestored(t, "without a list", dir, figures(t, h.Store))
 
 	// After the node's upgrade, the list is required.
-	must(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
-	must(t, check(t.Context(), dir))
-	must(t, os.Remove(filepath.Join(dir, listFile)))
+	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+	require.NoError(t, check(t.Context(), dir))
+	require.NoError(t, os.Remove(filepath.Join(dir, listFile)))
 	if err := check(t.Context(), dir); !errors.Is(err, ErrDamaged) {
 		t.Errorf("got %v", err)
 	}
@@ -336,7 +338,7 @@ func successor(t *testing.T, dir, node string, s Store, succession Succession) *
 	a := newArchive(t, directory(dir), node, s, 0)
 	a.opts.Database = "0000000" + node[1:]
 	succession.Database = a.opts.Database
-	must(t, succession.Save(a.opts.Dir))
+	require.NoError(t, succession.Save(a.opts.Dir))
 	return a
 }
 
@@ -368,7 +370,7 @@ func TestRestoredNodeTakesTheArchiveOver(t *testing.T) {
 	}
 
 	// Another node is restored from a backup of the first. The second doesn't take the archive back.
-	must(t, successor(t, dir, "n3", former, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
+	require.NoError(t, successor(t, dir, "n3", former, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
 	if err := second.Sync(t.Context()); !errors.Is(err, ErrOther) {
 		t.Errorf("the second node: got %v", err)
 	}
@@ -393,7 +395,7 @@ func TestAMergedArchiveCanBeTakenOverLaterButOnlyFromItsWriter(t *testing.T) {
 	interim := successor(t, otherDir, "n2", s, succession)
 	settle(t, interim)
 	left, err := ReadSuccession(interim.opts.Dir)
-	must(t, err)
+	require.NoError(t, err)
 	if len(left.Files) != len(succession.Files) {
 		t.Errorf("the node knows of the restored files %v, want %v", left.Files, succession.Files)
 	}
@@ -422,7 +424,7 @@ func TestKeptMonthCountsOnceInTheNextRestore(t *testing.T) {
 		if got := figures(t, third); got != want || len(third.MonthFiles()) != 1 {
 			t.Errorf("stopped after step %d: files %v\ngot  %s\nwant %s", last/2, third.MonthFiles(), got, want)
 		}
-		must(t, third.Close(t.Context()))
+		require.NoError(t, third.Close(t.Context()))
 	}
 }
 
@@ -434,11 +436,11 @@ func TestNodeRestoredFromAFileReplacesNothing(t *testing.T) {
 	}
 	lost.download("p", daysAgo(1), "")
 	to, dir := newDirectory(t)
-	must(t, newArchive(t, to, "n1", lost, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, to, "n1", lost, 0).Sync(t.Context()))
 
 	fromFile.node, fromFile.sequence = "n2", 2
 	fromFile.download("p", daysAgo(1), "")
-	must(t, successor(t, dir, "n2", fromFile, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
+	require.NoError(t, successor(t, dir, "n2", fromFile, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
 	expectRestored(t, "both databases", dir, daysAgo(1).Format(time.DateOnly)+" p 3; rows: 1 2 3")
 }
 
@@ -450,24 +452,24 @@ func TestRowsThatReturnFromAnEarlierDatabaseCountOnceAndExpireAgain(t *testing.T
 		h.download("p", daysAgo(12), "")
 	}
 	to, dir := newDirectory(t)
-	must(t, newArchive(t, to, "n1", lost, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, to, "n1", lost, 0).Sync(t.Context()))
 	next.age()
 	expired := figures(t, next.Store)
-	must(t, successor(t, dir, "n2", next, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
+	require.NoError(t, successor(t, dir, "n2", next, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
 
 	s, _ := restored(t, dir)
 	if got := figures(t, s); got != expired+"1" {
 		t.Errorf("restored: got %q, want %q with its row", got, expired)
 	}
-	must(t, s.Close(t.Context()))
+	require.NoError(t, s.Close(t.Context()))
 
 	short.Dir, short.Threads = filepath.Dir(s.Path()), 1
 	s, err := store.Open(short)
-	must(t, err)
+	require.NoError(t, err)
 	defer s.Close(t.Context())
 	s.SetRules(judge.New(catalog.NewStore().View()))
 	_, err = s.Rejudge(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 	(&history{Store: s, t: t}).age()
 	if got := figures(t, s); got != expired {
 		t.Errorf("two days later: got %q, want %q", got, expired)
@@ -483,10 +485,10 @@ func TestArchiveRecordsRetentionAndShortfall(t *testing.T) {
 		h.download("p", daysAgo(1), "")
 		return status.Shortfall{Away: []string{"quito"}}
 	}
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	if b.Summary().Events != 1 || *b.Retention() != retention || !slices.Equal(b.Shortfall().Away, []string{"quito"}) {
 		t.Errorf("got %+v", b.list)
 	}
@@ -495,17 +497,17 @@ func TestArchiveRecordsRetentionAndShortfall(t *testing.T) {
 func TestLossOfAnOnlyCopyIsNotForgotten(t *testing.T) {
 	_, dir, names := archiveOfEachKind(t)
 	a := successor(t, dir, "n2", newHistory(t, "n2", store.Options{}), Succession{Nodes: []string{"n1"}})
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 
-	must(t, errors.Join(os.Remove(filepath.Join(dir, names["month"])), os.Truncate(filepath.Join(dir, names["totals"]), 100)))
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, names["month"])), os.Truncate(filepath.Join(dir, names["totals"]), 100)))
+	require.NoError(t, a.Sync(t.Context()))
 	if err := check(t.Context(), dir); !errors.Is(err, ErrDamaged) || !strings.Contains(a.Status().Error, "has lost 2 files") {
 		t.Errorf("got %v, and the status %+v", err, a.Status())
 	}
 
 	// As the message says.
-	must(t, errors.Join(os.Remove(filepath.Join(dir, names["totals"])), os.Remove(filepath.Join(dir, listFile))))
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, names["totals"])), os.Remove(filepath.Join(dir, listFile))))
+	require.NoError(t, a.Sync(t.Context()))
 	if err := check(t.Context(), dir); err != nil || a.Status().Error != "" {
 		t.Errorf("got %v, and the status %+v", err, a.Status())
 	}
@@ -515,9 +517,9 @@ func TestFilesWrittenAfterTheRestoreAreKept(t *testing.T) {
 	former, dir, _ := archiveOfEachKind(t)
 	s, b := restored(t, dir)
 	former.download("p", daysAgo(3), "")
-	must(t, newArchive(t, directory(dir), "n1", former, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, directory(dir), "n1", former, 0).Sync(t.Context()))
 
-	must(t, successor(t, dir, "n2", s, b.Succession()).Sync(t.Context()))
+	require.NoError(t, successor(t, dir, "n2", s, b.Succession()).Sync(t.Context()))
 	expectRestored(t, "after the takeover", dir, figures(t, former.Store))
 }
 
@@ -546,9 +548,9 @@ func TestCatalogAndSalts(t *testing.T) {
 
 	expect := func(what, wantCatalog string, wantSalts map[string][]byte) {
 		t.Helper()
-		must(t, a.Sync(t.Context()))
+		require.NoError(t, a.Sync(t.Context()))
 		b, err := OpenBackup(t.Context(), dir, "")
-		must(t, err)
+		require.NoError(t, err)
 		if got, _, err := b.Catalog(t.Context()); err != nil || string(got) != wantCatalog {
 			t.Errorf("%s: got the catalog %q, %v", what, got, err)
 		}
@@ -563,7 +565,7 @@ func TestCatalogAndSalts(t *testing.T) {
 	if sealed, err := to.Read(t.Context(), saltName("2026-11", "c1")); err != nil || strings.Contains(string(sealed), "November") {
 		t.Errorf("the salt is stored as %q, %v", sealed, err)
 	}
-	if must(t, a.Sync(t.Context())); catalog.writes != 1 {
+	if require.NoError(t, a.Sync(t.Context())); catalog.writes != 1 {
 		t.Errorf("an unchanged catalog was written %d times", catalog.writes)
 	}
 
@@ -585,10 +587,10 @@ func TestASaltWithTheEarlierPassphraseDoesNotPreventARestore(t *testing.T) {
 	a := newArchive(t, to, "n1", &fakeStore{dir: t.TempDir()}, 0)
 	a.opts.Passphrase, a.opts.Catalog = "the earlier one", &fakeCatalog{cluster: "c1"}
 	a.opts.Salts = func() map[string][]byte { return map[string][]byte{"2026-11": []byte("of November")} }
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	salts, err := b.Salts(t.Context(), "the later one")
 	if err != nil || len(salts) > 0 || !slices.Equal(b.UnreadableSalts, []string{saltName("2026-11", "c1")}) {
 		t.Errorf("got %q and %v, and %q are unreadable", salts, err, b.UnreadableSalts)

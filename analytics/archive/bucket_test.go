@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
 )
 
@@ -49,7 +51,7 @@ func TestErrorsOfATypedBucketHideItsKeys(t *testing.T) {
 	}))
 	defer service.Close()
 	to, err := Bucket{service.URL + "/logs?region=r", "hush-id", "hush-secret"}.Open(nil)
-	must(t, err)
+	require.NoError(t, err)
 
 	_, err = to.Read(t.Context(), "file")
 	if !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "Credential=***/") {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
 )
@@ -62,7 +63,7 @@ type cloud struct {
 func newCloud(t *testing.T) *cloud {
 	t.Helper()
 	c := &cloud{home: t.TempDir(), validity: time.Hour, rejects: func(string) int { return 0 }}
-	must(t, os.Mkdir(filepath.Join(c.home, "logs"), 0o700))
+	require.NoError(t, os.Mkdir(filepath.Join(c.home, "logs"), 0o700))
 
 	objects := s3test.New(c.home)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -136,8 +137,8 @@ func (c *cloud) set(t *testing.T, variables string) {
 func (c *cloud) write(t *testing.T, name, content string) string {
 	t.Helper()
 	file := filepath.Join(c.home, name)
-	must(t, os.MkdirAll(filepath.Dir(file), 0o700))
-	must(t, os.WriteFile(file, []byte(content), 0o600))
+	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
+	require.NoError(t, os.WriteFile(file, []byte(content), 0o600))
 	return file
 }
 
@@ -199,12 +200,12 @@ func TestS3URLsUseTheFirstSourceOfCredentials(t *testing.T) {
 			}
 
 			b, err := Open("s3://logs/a/b/", explicit)
-			must(t, err)
+			require.NoError(t, err)
 			if signers, asked := c.requests(); len(signers)+len(asked) > 0 {
 				t.Errorf("Open has connected: %q %q", signers, asked)
 			}
 
-			must(t, writeDay(t, b))
+			require.NoError(t, writeDay(t, b))
 			if signers, _ := c.requests(); !slices.Equal(signers, []string{tt.want}) {
 				t.Errorf("signed by %q, want %q", signers, tt.want)
 			}
@@ -214,7 +215,7 @@ func TestS3URLsUseTheFirstSourceOfCredentials(t *testing.T) {
 				t.Errorf("got %q, %v after asking for %q; want the file with the same keys", data, err, asked)
 			}
 			_, err = os.Stat(filepath.Join(c.home, "logs/a/b/day"))
-			must(t, err)
+			require.NoError(t, err)
 		})
 	}
 }
@@ -239,7 +240,7 @@ func TestMissingCredentialsAreExplained(t *testing.T) {
 			c.set(t, tt.variables)
 			c.change(func() { c.down = tt.down })
 			b, err := Open("s3://logs", "")
-			must(t, err)
+			require.NoError(t, err)
 
 			_, err = b.Read(t.Context(), "day")
 			if !strings.Contains(fmt.Sprint(err), tt.want) || errors.Is(err, fs.ErrNotExist) {
@@ -261,15 +262,15 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 
 	c.write(t, "keys", profileWith("default", "old"))
 	b, err := Open("s3://logs", file)
-	must(t, err)
-	must(t, writeDay(t, b))
+	require.NoError(t, err)
+	require.NoError(t, writeDay(t, b))
 	c.write(t, "keys", profileWith("default", "new"))
-	must(t, writeDay(t, b))
+	require.NoError(t, writeDay(t, b))
 	if signers, _ := c.requests(); !slices.Equal(signers, []string{"old", "new"}) {
 		t.Errorf("signed by %q", signers)
 	}
 
-	must(t, os.Remove(file))
+	require.NoError(t, os.Remove(file))
 	if _, err := b.Read(t.Context(), "day"); err == nil || errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("got %v without the file; want an error, and no missing object", err)
 	}
@@ -280,10 +281,10 @@ func TestExpiredKeysAreRenewed(t *testing.T) {
 	c.set(t, webVariables)
 	c.change(func() { c.validity = -time.Hour })
 	b, err := Open("s3://logs", "")
-	must(t, err)
+	require.NoError(t, err)
 
-	must(t, writeDay(t, b))
-	must(t, writeDay(t, b))
+	require.NoError(t, writeDay(t, b))
+	require.NoError(t, writeDay(t, b))
 	if _, asked := c.requests(); len(asked) != 2 {
 		t.Errorf("asked for %q, want keys twice", asked)
 	}
@@ -297,9 +298,9 @@ func TestExpiredKeysAreRenewed(t *testing.T) {
 func TestValidKeysOutlastAFailedRenewal(t *testing.T) {
 	c := newCloud(t)
 	creds, err := ambientCredentials("")
-	must(t, err)
+	require.NoError(t, err)
 	_, err = creds.GetWithContext(nil)
-	must(t, err)
+	require.NoError(t, err)
 
 	c.change(func() { c.down = true })
 	creds.Expire()
@@ -321,9 +322,9 @@ func TestMetadataBypassesTheProxy(t *testing.T) {
 	}
 
 	creds, err := ambientCredentials("")
-	must(t, err)
+	require.NoError(t, err)
 	_, err = creds.GetWithContext(nil)
-	must(t, err)
+	require.NoError(t, err)
 }
 
 func TestOtherURLsUseTheVariablesOrNoKeys(t *testing.T) {
@@ -356,7 +357,7 @@ func TestOtherURLsUseTheVariablesOrNoKeys(t *testing.T) {
 			c.set(t, tt.variables)
 			c.change(func() { c.rejects = tt.rejects })
 			b, err := Open(c.url+"/logs?region=eu-1", "")
-			must(t, err)
+			require.NoError(t, err)
 
 			err = errors.Join(writeDay(t, b), writeDay(t, b))
 			if (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
@@ -377,11 +378,11 @@ func TestEveryOperationFallsBackToNoKeys(t *testing.T) {
 	})
 	open := func() Destination {
 		b, err := Open(c.url+"/logs?region=eu-1", "")
-		must(t, err)
+		require.NoError(t, err)
 		return b
 	}
 
-	must(t, open().Add(t.Context(), "a/day", strings.NewReader("id"), 2))
+	require.NoError(t, open().Add(t.Context(), "a/day", strings.NewReader("id"), 2))
 	if err := open().Add(t.Context(), "a/day", strings.NewReader("id"), 2); !errors.Is(err, ErrExists) {
 		t.Errorf("second Add: %v", err)
 	}
@@ -391,7 +392,7 @@ func TestEveryOperationFallsBackToNoKeys(t *testing.T) {
 	if data, err := open().Read(t.Context(), "a/day"); err != nil || string(data) != "id" {
 		t.Errorf("Read: %q, %v", data, err)
 	}
-	must(t, open().Remove(t.Context(), "a/day"))
+	require.NoError(t, open().Remove(t.Context(), "a/day"))
 	if _, err := open().Read(t.Context(), "a/day"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Read of a removed file: %v", err)
 	}
@@ -402,7 +403,7 @@ func TestWrongRegionIsExplained(t *testing.T) {
 	c.set(t, keyVariables+"AWS_REGION=us-2")
 	c.change(func() { c.rejects = func(string) int { return http.StatusBadRequest } })
 	b, err := Open("s3://logs", "")
-	must(t, err)
+	require.NoError(t, err)
 	if err := writeDay(t, b); !strings.Contains(fmt.Sprint(err), "not in us-2; put ?region=eu-1") {
 		t.Errorf("got %v", err)
 	}
@@ -431,7 +432,7 @@ func TestS3Addresses(t *testing.T) {
 			got := fmt.Sprint(err)
 			if err == nil {
 				signed, err := b.client.PresignedGetObject(t.Context(), b.name, b.prefix+"day", time.Hour, nil) // doesn't connect
-				must(t, err)
+				require.NoError(t, err)
 				got = signed.String()
 			}
 			if !strings.Contains(got, tt.want) {

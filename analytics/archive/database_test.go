@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -29,19 +31,19 @@ func TestDatabasesHaveTheirOwnIDs(t *testing.T) {
 	id := func() string {
 		t.Helper()
 		id, err := DatabaseID(dir, "events")
-		must(t, err)
+		require.NoError(t, err)
 		return id
 	}
 	first := id()
-	must(t, os.WriteFile(filepath.Join(dir, "events"), nil, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "events"), nil, 0o600))
 	if again := id(); again != first || first == firstDatabase {
 		t.Errorf("after a restart: %q, want %q", again, first)
 	}
-	must(t, os.Remove(filepath.Join(dir, "events")))
+	require.NoError(t, os.Remove(filepath.Join(dir, "events")))
 	if next := id(); next == first {
 		t.Errorf("a new database has the ID %q of the lost one", next)
 	}
-	must(t, errors.Join(os.Remove(filepath.Join(dir, "database.id")), os.WriteFile(filepath.Join(dir, "events"), nil, 0o600)))
+	require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, "database.id")), os.WriteFile(filepath.Join(dir, "events"), nil, 0o600)))
 	if old := id(); old != firstDatabase {
 		t.Errorf("a database of a released version has the ID %q", old)
 	}
@@ -86,7 +88,7 @@ func TestMonthsExpireByATrustedClock(t *testing.T) {
 	to, dir := newDirectory(t)
 	m := &fakeStore{dir: t.TempDir()}
 	m.add(t, 3, 800) // April
-	must(t, newArchive(t, to, "n1", m, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, to, "n1", m, 0).Sync(t.Context()))
 	m.list = nil
 	expiry := time.Date(2026, 5, 2, 0, 0, 0, 0, time.UTC)
 	for _, tt := range []struct {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // newBucket returns an S3 bucket and the directory of its objects.
@@ -18,7 +20,7 @@ func newBucket(t *testing.T) (to *s3, dir string) {
 	t.Helper()
 	address, credentials, dir := startS3(t, "exports")
 	place, err := Open("http://"+address+"/exports/of/mine?region=us-east-1", credentials)
-	must(t, err)
+	require.NoError(t, err)
 	return place.(*s3), dir
 }
 
@@ -26,21 +28,14 @@ func newDirectory(t *testing.T) (to Destination, dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	to, err := Open(dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	return to, dir
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestDestinations(t *testing.T) {
 	bucket, _ := newBucket(t)
 	folder, dir := newDirectory(t)
-	must(t, os.WriteFile(filepath.Join(dir, unfinished+"1"), nil, 0o600)) // isn't listed
+	require.NoError(t, os.WriteFile(filepath.Join(dir, unfinished+"1"), nil, 0o600)) // isn't listed
 	if err := folder.Add(t.Context(), "short", strings.NewReader("x"), 2); err == nil {
 		t.Error("an incomplete file was added")
 	}
@@ -88,10 +83,10 @@ func TestDestinations(t *testing.T) {
 func TestConcurrentAddsOfALargeObject(t *testing.T) {
 	to, _ := newBucket(t)
 	large, err := os.Create(filepath.Join(t.TempDir(), "f"))
-	must(t, err)
+	require.NoError(t, err)
 	defer large.Close()
 	const size = partSize + 1<<20 // uploaded in parts
-	must(t, large.Truncate(size))
+	require.NoError(t, large.Truncate(size))
 	large.WriteAt([]byte("ab"), partSize-1)
 	errs := make(chan error)
 	for range 2 {
@@ -120,7 +115,7 @@ func TestConcurrentAddsOfALargeObject(t *testing.T) {
 func TestExportToABucket(t *testing.T) {
 	to, dir := newBucket(t)
 	r := &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}
-	must(t, newExport(t, r, to, fixedClock(noon)).Once(t.Context()))
+	require.NoError(t, newExport(t, r, to, fixedClock(noon)).Once(t.Context()))
 	var got []string
 	for _, name := range listFiles(t, dir) {
 		if rest, ok := strings.CutPrefix(name, "of/mine/"); ok {
@@ -146,7 +141,7 @@ func TestOpenChecksTheAddress(t *testing.T) {
 		}
 	}
 	wide := filepath.Join(t.TempDir(), "credentials")
-	must(t, os.WriteFile(wide, []byte("[\x00d\x00"), 0o600))
+	require.NoError(t, os.WriteFile(wide, []byte("[\x00d\x00"), 0o600))
 	for file, want := range map[string]string{"/does/not/exist": "bucket credentials", wide: "UTF-16"} {
 		if _, err := Open("https://s3.test/b", file); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", file, err, want)
@@ -166,9 +161,7 @@ func TestFilesBehindSymbolicLinksAreListed(t *testing.T) {
 		os.Symlink(disk, filepath.Join(root, "owner=acme")),
 		os.WriteFile(filepath.Join(disk, "a.parquet"), []byte("rows"), 0o600),
 	)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	if files, err := directory(root).List(t.Context(), "owner="); err != nil || files["owner=acme/a.parquet"].Size != 4 {
 		t.Errorf("got %v, %v", files, err)

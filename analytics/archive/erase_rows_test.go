@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
@@ -18,10 +20,10 @@ import (
 func askFiles(t *testing.T, format string, args ...any) (result string) {
 	t.Helper()
 	db, err := sql.Open("duckdb", "?threads=1")
-	must(t, err)
+	require.NoError(t, err)
 	defer db.Close()
 
-	must(t, db.QueryRow(fmt.Sprintf(format, args...)).Scan(&result))
+	require.NoError(t, db.QueryRow(fmt.Sprintf(format, args...)).Scan(&result))
 	return result
 }
 
@@ -29,16 +31,16 @@ func askFiles(t *testing.T, format string, args ...any) (result string) {
 func inSchema(t *testing.T, h *history, version int64) string {
 	t.Helper()
 	days, err := h.RecentDays(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 	dir, err := os.MkdirTemp(h.ExportDir(), "")
-	must(t, err)
+	require.NoError(t, err)
 
 	whole, file := filepath.Join(dir, "whole.parquet"), filepath.Join(dir, days[0].Path)
 	_, err = h.WriteDay(t.Context(), days[0], whole)
-	must(t, err)
+	require.NoError(t, err)
 
 	columns := slices.DeleteFunc(store.FileColumns(), func(c store.FileColumn) bool { return c.Name == "owner" || event.ColumnNamed(c.Name).Since > version })
-	must(t, os.MkdirAll(filepath.Dir(file), 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 	askFiles(t, "COPY (SELECT %s FROM '%s') TO '%s'", slicesx.Join(columns, ", ", func(c store.FileColumn) string { return c.Name }), whole, file)
 	return file
 }
@@ -69,7 +71,7 @@ func TestFilesOfEachSchemaAreErasedLikeTheStore(t *testing.T) {
 	const rowsWithTypes = "SELECT any_value(typeof(f)) || string_agg(f::VARCHAR, chr(10)) FROM read_parquet('%s', hive_partitioning = false) f"
 	for version, original := range originals {
 		changed, err := h.eraser().Erase(t.Context(), original, original+".new")
-		must(t, err)
+		require.NoError(t, err)
 
 		got, want := askFiles(t, rowsWithTypes, original+".new"), askFiles(t, rowsWithTypes, inSchema(t, h, version))
 		if got != want || changed != 3 {

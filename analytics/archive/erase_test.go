@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -35,7 +37,7 @@ func erasingEmail() []catalog.Op {
 func (h *history) eraser() Eraser {
 	objects := catalog.NewStore()
 	result, _ := objects.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local"}, append(erasingEmail(), excluding("1"))...))
-	must(h.t, result.Err())
+	require.NoError(h.t, result.Err())
 	return store.FileEraser{Store: h.Store, Rules: judge.New(objects.View())}
 }
 
@@ -45,7 +47,7 @@ func (h *history) record(e event.Event) {
 	h.sequence++
 	e.ID, e.Type, e.Owner, e.Countable = event.NewID(time.Now()), event.BinaryDownload, "acme", true
 	_, err := h.Write(h.t.Context(), []store.Message{{Node: h.node, Incarnation: [16]byte{h.node[1]}, Sequence: h.sequence, Events: []*event.Event{&e}}})
-	must(h.t, err)
+	require.NoError(h.t, err)
 }
 
 // personalDownload stores a download with an e-mail address.
@@ -58,7 +60,7 @@ func (h *history) personalDownload(at time.Time) {
 func personalArchive(t *testing.T) (h *history, dir string) {
 	holding := func(sequence uint64) *history {
 		h := newHistory(t, "n1", store.Options{Retention: nodeRetention, HasArchive: true})
-		must(t, h.HoldRows(true))
+		require.NoError(t, h.HoldRows(true))
 		h.sequence = sequence
 		h.personalDownload(daysAgo(200))
 		return h
@@ -84,7 +86,7 @@ func personalArchive(t *testing.T) (h *history, dir string) {
 		syncAt(t, newArchive(t, to, "n1", h, nodeRetention), later)
 	}
 	list, err := readList(t.Context(), to)
-	must(t, err)
+	require.NoError(t, err)
 	if len(list.Kept) != 1 || len(list.Seals.Months[daysAgo(200).Format(monthLayout)].Spares) != 1 {
 		t.Fatalf("the list lacks a kept or a spare file: %+v", list)
 	}
@@ -103,7 +105,7 @@ func expectIntactArchive(t *testing.T, what, dir string) {
 	expectTable(t, what, dir, "1 2 3 4")
 
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	if err := b.Check(t.Context()); err != nil {
 		t.Errorf("%s: %v", what, err)
 	}
@@ -177,7 +179,7 @@ func TestNoRowIsLostIfAnErasureEndsAtAnyStep(t *testing.T) {
 		}
 
 		_, err = eraseSealed(t, h, directory(dir), false)
-		must(t, err)
+		require.NoError(t, err)
 		expectErased(t, what, h, dir)
 	}
 }
@@ -189,7 +191,7 @@ func TestAnErasureLeavesDamagedFilesAlone(t *testing.T) {
 		dir := copyOfDir(t, original)
 		file := filepath.Join(dir, name)
 		content, err := os.ReadFile(file)
-		must(t, err)
+		require.NoError(t, err)
 
 		expectSkipped := func(others int) {
 			got, err := eraseSealed(t, h, directory(dir), false)
@@ -199,14 +201,14 @@ func TestAnErasureLeavesDamagedFilesAlone(t *testing.T) {
 		}
 
 		// Only the checksum shows this damage.
-		must(t, os.WriteFile(file, []byte(strings.Replace(string(content), "DuckDB", "DuckDC", 1)), 0o600))
+		require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(content), "DuckDB", "DuckDC", 1)), 0o600))
 		expectSkipped(2)
-		must(t, os.Remove(file))
+		require.NoError(t, os.Remove(file))
 		expectSkipped(0)
 
-		must(t, os.WriteFile(file, content, 0o600))
+		require.NoError(t, os.WriteFile(file, content, 0o600))
 		_, err = eraseSealed(t, h, directory(dir), false)
-		must(t, err)
+		require.NoError(t, err)
 		expectErased(t, "with an intact copy of "+name, h, dir)
 	}
 }
@@ -229,7 +231,7 @@ func TestAnErasureUsesNoFileThatReadsBackWrongly(t *testing.T) {
 	expectIntactArchive(t, "after the failure", dir)
 
 	_, err := eraseSealed(t, h, directory(dir), false)
-	must(t, err)
+	require.NoError(t, err)
 	expectErased(t, "repeated", h, dir)
 }
 

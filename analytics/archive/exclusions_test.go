@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -20,17 +22,17 @@ func TestArchiveGetsTheFilesThatAnExclusionHasCorrected(t *testing.T) {
 	h.age()
 	h.download("p", daysAgo(200), "replaced")
 	to, dir := newDirectory(t)
-	must(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
 	before := copyOfDir(t, dir)
 
 	objects := catalog.NewStore()
 	result, _ := objects.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local"},
 		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Query: "version=2&version=3"}}))
-	must(t, result.Err())
+	require.NoError(t, result.Err())
 	corrected := func(s *store.Store) string {
 		s.SetRules(judge.New(objects.View()))
-		must(t, repeat(t, func(ctx context.Context, _ time.Time) (bool, error) { return s.Rejudge(ctx) }, time.Time{}))
+		require.NoError(t, repeat(t, func(ctx context.Context, _ time.Time) (bool, error) { return s.Rejudge(ctx) }, time.Time{}))
 		return figures(t, s)
 	}
 	want := corrected(h.Store)
@@ -43,7 +45,7 @@ func TestArchiveGetsTheFilesThatAnExclusionHasCorrected(t *testing.T) {
 		if got := corrected(s); got != want {
 			t.Errorf("stopped after step %d:\ngot  %s\nwant %s", last/2, got, want)
 		}
-		must(t, s.Close(t.Context()))
+		require.NoError(t, s.Close(t.Context()))
 	}
 
 	expectRestored(t, "without the catalog", dir, want)

@@ -16,6 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/analytics/exports"
@@ -58,7 +60,7 @@ func newExport(t *testing.T, r *fakeExports, to Destination, now func() time.Tim
 		Format: exports.CSV, Dir: filepath.Join(t.TempDir(), "export"), Days: 2, Delay: 2 * time.Hour, Node: "n1", Now: now,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
-	must(t, err)
+	require.NoError(t, err)
 	return e
 }
 
@@ -74,7 +76,7 @@ func listFiles(t *testing.T, dir string) (names []string) {
 		}
 		return err
 	})
-	must(t, err)
+	require.NoError(t, err)
 	return names
 }
 
@@ -89,12 +91,12 @@ func TestFinishedDaysAreExportedOnce(t *testing.T) {
 	to, dir := newDirectory(t)
 	r := &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}
 	s := newExport(t, r, to, fixedClock(noon))
-	must(t, s.Once(t.Context()))
+	require.NoError(t, s.Once(t.Context()))
 	if got := listFiles(t, dir); !slices.Equal(got, wantFiles) {
 		t.Errorf("files %q", got)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "_tallygate", "2026-11-23.json"))
-	must(t, err)
+	require.NoError(t, err)
 	var done Done
 	if err := json.Unmarshal(text, &done); err != nil || done.Day != "2026-11-23" || done.Node != "n1" || !done.At.Equal(noon) || len(done.Files) != 2 ||
 		done.Files[0] != (File{Name: "owner=acme/date=2026-11-23/events.csv", Rows: 3, Bytes: 20}) {
@@ -105,9 +107,9 @@ func TestFinishedDaysAreExportedOnce(t *testing.T) {
 	}
 
 	// Another leader, late rows or a deleted file don't change the export of a finished day.
-	must(t, os.Remove(filepath.Join(dir, "owner=acme", "date=2026-11-23", "events.csv")))
+	require.NoError(t, os.Remove(filepath.Join(dir, "owner=acme", "date=2026-11-23", "events.csv")))
 	r.rows["acme"], r.asked = 100, nil
-	must(t, newExport(t, r, to, fixedClock(noon)).Once(t.Context()))
+	require.NoError(t, newExport(t, r, to, fixedClock(noon)).Once(t.Context()))
 	if want := []string{"acme 2026-11-24", "empty 2026-11-24", "other 2026-11-24"}; !slices.Equal(r.asked, want) || len(listFiles(t, dir)) != len(wantFiles)-1 {
 		t.Errorf("exported again: %q", r.asked)
 	}
@@ -118,7 +120,7 @@ func TestExportOfAnOwnerNamedNullHasAnEscapedFolder(t *testing.T) {
 	to, dir := newDirectory(t)
 	s := newExport(t, &fakeExports{rows: map[string]int64{"null": 2}}, to, fixedClock(noon))
 	s.opts.Owners = func() []string { return []string{"null"} }
-	must(t, s.Once(t.Context()))
+	require.NoError(t, s.Once(t.Context()))
 
 	const want = "owner=%6Eull/date=2026-11-23/events.csv"
 	if got := listFiles(t, dir); !slices.Contains(got, want) {
@@ -147,7 +149,7 @@ func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
 		{15 * time.Hour, 5, 0, 4},
 	} {
 		now, r.rows["acme"] = noon.Add(step.after), step.rows
-		must(t, e.Once(t.Context()))
+		require.NoError(t, e.Once(t.Context()))
 		for name, want := range map[string]int64{recent: step.inRecent, final: step.inFinal} {
 			text, err := os.ReadFile(filepath.Join(dir, name))
 			if got := int64(strings.Count(string(text), "acme")); got != want || err != nil && !os.IsNotExist(err) {
@@ -157,8 +159,8 @@ func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
 	}
 
 	// The next leader deletes what a previous one left.
-	must(t, to.Add(t.Context(), recent, strings.NewReader("x"), 1))
-	must(t, newExport(t, r, to, e.opts.Now).Once(t.Context()))
+	require.NoError(t, to.Add(t.Context(), recent, strings.NewReader("x"), 1))
+	require.NoError(t, newExport(t, r, to, e.opts.Now).Once(t.Context()))
 	if _, err := to.Read(t.Context(), recent); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s: %v", recent, err)
 	}
@@ -168,8 +170,8 @@ func TestDaysAreExportedAfterADelay(t *testing.T) {
 	for now, want := range map[string]bool{"2026-11-24T01:59:59Z": false, "2026-11-24T02:00:00Z": true} {
 		to, _ := newDirectory(t)
 		when, err := time.Parse(time.RFC3339, now)
-		must(t, err)
-		must(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 1}}, to, fixedClock(when)).Once(t.Context()))
+		require.NoError(t, err)
+		require.NoError(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 1}}, to, fixedClock(when)).Once(t.Context()))
 		if _, err := to.Read(t.Context(), "_tallygate/2026-11-23.json"); (err == nil) != want {
 			t.Errorf("at %s: %v", now, err)
 		}
@@ -220,7 +222,7 @@ func (writeOnly) Get(context.Context, string, io.Writer) error { return fs.ErrPe
 
 func TestExportsNeedNoPermissionToRead(t *testing.T) {
 	to, dir := newDirectory(t)
-	must(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}, writeOnly{to}, fixedClock(noon)).Once(t.Context()))
+	require.NoError(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}, writeOnly{to}, fixedClock(noon)).Once(t.Context()))
 	if text, err := to.Read(t.Context(), wantFiles[6]); err != nil || string(text) != "head\nother\n" || !slices.Equal(listFiles(t, dir), wantFiles) {
 		t.Errorf("got %q, %v in the files %q", text, err, listFiles(t, dir))
 	}
@@ -235,7 +237,7 @@ func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
 	run := func(at time.Time) []string {
 		t.Helper()
 		now = at
-		must(t, s.Once(t.Context()))
+		require.NoError(t, s.Once(t.Context()))
 		return slices.DeleteFunc(listFiles(t, dir), func(name string) bool { return !strings.Contains(name, "2026-11-24") })
 	}
 	run(noon)
@@ -258,9 +260,8 @@ func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
 	// The next day is exported as soon as the node is back.
 	due, away = due.AddDate(0, 0, 1), nil
 	run(due)
-	if _, err := os.Stat(filepath.Join(dir, "_tallygate", "2026-11-25.json")); err != nil {
-		t.Error(err)
-	}
+	_, err := os.Stat(filepath.Join(dir, "_tallygate", "2026-11-25.json"))
+	assert.NoError(t, err)
 }
 
 func TestNoDayIsExportedWhileTheClockIsInDoubt(t *testing.T) {
@@ -269,7 +270,7 @@ func TestNoDayIsExportedWhileTheClockIsInDoubt(t *testing.T) {
 	behind, doubt := 24*time.Hour, errTest
 	s.opts.Clock = func(now time.Time) (time.Time, error) { return now.Add(-behind), doubt }
 	for _, want := range []struct{ files, done int }{{0, 0}, {5, 2}} {
-		must(t, s.Once(t.Context()))
+		require.NoError(t, s.Once(t.Context()))
 		lists, err := to.List(t.Context(), listDir)
 		if files := listFiles(t, dir); err != nil || len(files) != want.files || len(lists) != want.done {
 			t.Errorf("with the clock in doubt (%v): files %q, %v", doubt, files, err)
@@ -289,7 +290,7 @@ func TestExportsContinueWhatOtherLeadersWrite(t *testing.T) {
 	const first, second = "owner=acme/date=2026-11-22/events.csv", "owner=apex/date=2026-11-23/events.csv"
 	kept := []string{first, recentDir + "owner=acme/date=2026-11-22/notes.txt", recentDir + "owner=acme/2026-11-22/events.csv", recentDir + "2026-11-24.plan", recentDir + "owner=acme/date=2026-11-25/events.csv"}
 	for _, name := range kept {
-		must(t, add(name, "theirs"))
+		require.NoError(t, add(name, "theirs"))
 	}
 	// Another leader is faster with the plan of one day, and with its list.
 	hooked := &hookedDestination{to, func(name string) error {
@@ -301,7 +302,7 @@ func TestExportsContinueWhatOtherLeadersWrite(t *testing.T) {
 		}
 		return nil
 	}}
-	must(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 3}}, hooked, fixedClock(noon)).Once(t.Context()))
+	require.NoError(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 3}}, hooked, fixedClock(noon)).Once(t.Context()))
 	for _, name := range append(kept, second) {
 		if text, err := to.Read(t.Context(), name); err != nil || string(text) != "theirs" {
 			t.Errorf("%s: %q, %v", name, text, err)

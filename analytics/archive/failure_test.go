@@ -1,6 +1,10 @@
 package archive
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
 
 func TestTheTimeOfTheFirstFailureSurvivesRestarts(t *testing.T) {
 	to, _ := newDirectory(t)
@@ -24,7 +28,7 @@ func TestTheTimeOfTheFirstFailureSurvivesRestarts(t *testing.T) {
 	}
 
 	refusal = nil
-	must(t, second.Sync(t.Context()))
+	require.NoError(t, second.Sync(t.Context()))
 	if got := NewArchive(first.opts).Status(); got.Error != "" {
 		t.Errorf("after a success: got %+v", got)
 	}

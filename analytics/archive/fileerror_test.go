@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
 )
 
@@ -23,7 +25,7 @@ func expectNamedOnce(t *testing.T, err, cause error, name string) {
 
 func TestAnUnreadableFileIsNamedOnce(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.MkdirAll(filepath.Join(dir, listFile), 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, listFile), 0o700))
 	_, err := OpenBackup(t.Context(), dir, "")
 	expectNamedOnce(t, err, syscall.EISDIR, listFile)
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -33,7 +35,7 @@ func outdatedArchive(t *testing.T) (h *history, a *Archive, to Destination, dir 
 
 	beforeSealing := copyOfDir(t, dir)
 	syncAt(t, a, afterGrace)
-	must(t, errors.Join(os.RemoveAll(dir), os.Rename(beforeSealing, dir)))
+	require.NoError(t, errors.Join(os.RemoveAll(dir), os.Rename(beforeSealing, dir)))
 	return h, a, to, dir
 }
 
@@ -83,7 +85,7 @@ func TestAMonthsFileStaysIfTheStoreWritesItAgainWithoutExpiredDays(t *testing.T)
 	}
 
 	h := newHistory(t, "n1", store.Options{Retention: retention, HasArchive: true})
-	must(t, h.HoldRows(true))
+	require.NoError(t, h.HoldRows(true))
 	fill(h)
 	to, dir := newDirectory(t)
 	syncAt(t, keeping(newArchive(t, to, "n1", h, retention), 0), 0)
@@ -125,7 +127,7 @@ func TestARestoreMergesAFileThatHasEventsOfTheLastRound(t *testing.T) {
 func filesWith(t *testing.T, dir, condition string) (list []string) {
 	t.Helper()
 	db, err := sql.Open("duckdb", "?threads=1")
-	must(t, err)
+	require.NoError(t, err)
 	defer db.Close()
 
 	for _, name := range listFiles(t, dir) {
@@ -134,7 +136,7 @@ func filesWith(t *testing.T, dir, condition string) (list []string) {
 		}
 
 		var rows int
-		must(t, db.QueryRow("SELECT count(*) FROM read_parquet('"+filepath.Join(dir, name)+"') WHERE "+condition).Scan(&rows))
+		require.NoError(t, db.QueryRow("SELECT count(*) FROM read_parquet('"+filepath.Join(dir, name)+"') WHERE "+condition).Scan(&rows))
 		if rows > 0 {
 			list = append(list, name)
 		}
@@ -203,7 +205,7 @@ func TestTheOnlyCopyOfADayWithGreaterTotalsStays(t *testing.T) {
 		peer.download("p", daysAgo(ago), "")
 	}
 	peer.age()
-	must(t, peer.HoldRows(true))
+	require.NoError(t, peer.HoldRows(true))
 	peer.download("p", sameMonth, "")
 	syncAt(t, ofNextDatabase(t, to, peer, nodeRetention), 0)
 
@@ -228,17 +230,17 @@ func TestTheOnlyCopyOfADayWithGreaterTotalsStays(t *testing.T) {
 func copyStore(t *testing.T, h, peer *history) {
 	t.Helper()
 	path, contents, err := peer.Snapshot(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 	f, err := os.Open(path)
-	must(t, err)
+	require.NoError(t, err)
 	defer f.Close()
 
 	path, err = h.Receive(f)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = h.Verify(t.Context(), path, contents)
-	must(t, err)
-	must(t, h.Merge(t.Context(), path))
-	must(t, h.Restore(t.Context(), path, t.Context().Err))
+	require.NoError(t, err)
+	require.NoError(t, h.Merge(t.Context(), path))
+	require.NoError(t, h.Restore(t.Context(), path, t.Context().Err))
 }
 
 func TestAMonthsFileStaysUntilTheDaysThatReplaceItAreWritten(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/status"
 )
 
@@ -25,10 +27,10 @@ func TestALeftoverStaysUntilItsOwnPlaceIsMerged(t *testing.T) {
 	months := []string{"2026-03"}
 	note(old, status.Archive{Unmerged: months, NewerCatalog: "later"})
 	note(next, status.Archive{})
-	must(t, NoteMerged(a.opts.Dir, Place(next)))
+	require.NoError(t, NoteMerged(a.opts.Dir, Place(next)))
 	expect(Leftover{old, months, "later"})
 
-	must(t, NoteMerged(a.opts.Dir, Place(old+"/?region=r")))
+	require.NoError(t, NoteMerged(a.opts.Dir, Place(old+"/?region=r")))
 	expect(Leftover{old, nil, "later"})
 
 	note(old, status.Archive{})

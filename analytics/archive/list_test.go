@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestOnlyTheConversionOfAnOlderListIsAnnounced(t *testing.T) {
@@ -14,9 +16,9 @@ func TestOnlyTheConversionOfAnOlderListIsAnnounced(t *testing.T) {
 	settle(t, a)
 
 	list, err := readList(t.Context(), to)
-	must(t, err)
+	require.NoError(t, err)
 	list.Format = 2
-	must(t, writePacked(t.Context(), to, listFile, list))
+	require.NoError(t, writePacked(t.Context(), to, listFile, list))
 	settle(t, a)
 
 	if got := log.String(); strings.Count(got, "way_back") != 1 || !strings.Contains(got, "data=archive from=2") {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -74,7 +76,7 @@ func historyThatLoses(t *testing.T, o store.Options) (h *history, lose func(inPa
 	return h, func(inPath string) {
 		files := h.MonthFiles()
 		lost := files[slices.IndexFunc(files, func(f store.MonthFile) bool { return strings.Contains(f.Path, inPath) })]
-		must(t, errors.Join(h.Close(t.Context()), os.Remove(filepath.Join(h.MonthFilesDir(), lost.Path))))
+		require.NoError(t, errors.Join(h.Close(t.Context()), os.Remove(filepath.Join(h.MonthFilesDir(), lost.Path))))
 
 		h.Store = newHistory(t, "n1", o).Store
 	}
@@ -88,7 +90,7 @@ func TestDaysStayIfTheirMonthFileIsLostBeforeItIsCopied(t *testing.T) {
 	}
 	ofOther := &event.Event{ID: event.NewID(time.Now()), Time: month, Owner: "other", PackageID: "o", Version: "9"}
 	_, err := h.Write(t.Context(), []store.Message{{Node: "n2", Sequence: 1, Events: []*event.Event{ofOther}}})
-	must(t, err)
+	require.NoError(t, err)
 
 	to, dir := newDirectory(t)
 	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
@@ -136,7 +138,7 @@ func TestALostFileHoldsUpOnlyItsOwnMonth(t *testing.T) {
 	for _, ago := range []int{400, 200, 1} {
 		h.download("p", daysAgo(ago), "")
 	}
-	must(t, h.HoldRows(true))
+	require.NoError(t, h.HoldRows(true))
 	h.age()
 	lose(daysAgo(400).Format(monthLayout))
 
@@ -149,7 +151,7 @@ func TestALostFileHoldsUpOnlyItsOwnMonth(t *testing.T) {
 
 	syncAt(t, a, 60*oneDay)
 	backup, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	if lacks := backup.Shortfall().Lacks; lacks != "" {
 		t.Errorf("after its retention for the lost month, the archive lacks %s", lacks)
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // A pipe stands in for a file on a mount that hangs.
@@ -20,9 +22,7 @@ func TestFindOccupantGivesUpOnAFileThatHangs(t *testing.T) {
 			if hanging == listFile {
 				err = errors.Join(err, claim{Node: "oslo", Listed: true}.write(t.Context(), dir))
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()

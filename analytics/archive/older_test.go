@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
@@ -51,7 +53,7 @@ func TestAnOldCopyOfTheArchiveWithNewFileTimesIsUpdated(t *testing.T) {
 	h.age()
 	putBack := time.Now().Add(2 * clockSkew)
 	for _, name := range listFiles(t, dir) {
-		must(t, os.Chtimes(filepath.Join(dir, name), putBack, putBack))
+		require.NoError(t, os.Chtimes(filepath.Join(dir, name), putBack, putBack))
 	}
 
 	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
@@ -117,7 +119,7 @@ func TestUnmergedFilesDoNotExpire(t *testing.T) {
 	syncAt(t, next, oneDay)
 	expectRestored(t, "after a round of the next database", dir, figures(t, lost.Store))
 
-	must(t, os.Remove(filepath.Join(dir, listFile)))
+	require.NoError(t, os.Remove(filepath.Join(dir, listFile)))
 	syncAt(t, next, 2*oneDay)
 	expectRestored(t, "after the loss of the list", dir, figures(t, lost.Store))
 }
@@ -131,11 +133,11 @@ func TestANewerCatalogIsKeptUnderAnotherName(t *testing.T) {
 	}
 
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	var kept string
 	for name := range b.OtherCatalogs() {
 		content, err := to.Read(t.Context(), name)
-		must(t, err)
+		require.NoError(t, err)
 		kept += string(content)
 	}
 	if kept != "version 7 for long enough" {
@@ -167,8 +169,8 @@ func TestANewerCatalogIsReportedUntilItIsRestored(t *testing.T) {
 
 func TestADamagedIDIsReplaced(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(dir, store.DatabaseFile), nil, 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, idFile), []byte("01x3abcd"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, store.DatabaseFile), nil, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, idFile), []byte("01x3abcd"), 0o600))
 
 	if id, err := DatabaseID(dir, store.DatabaseFile); err != nil || !validID.MatchString(id) {
 		t.Errorf("got %q, %v", id, err)

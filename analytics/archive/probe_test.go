@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
 )
 
@@ -30,15 +32,15 @@ func TestAProbeJudgesAPrefixAndLeavesItAsItWas(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			to, err := Bucket{"http://" + address + "/logs/" + name + "?region=us-east-1", "key", "secret-secret"}.Open(nil)
-			must(t, err)
+			require.NoError(t, err)
 			a := newArchive(t, to, "n1", &fakeStore{dir: t.TempDir()}, nodeRetention)
-			must(t, Succession{Nodes: strings.Fields(c.restoredFrom)}.Save(a.opts.Dir))
+			require.NoError(t, Succession{Nodes: strings.Fields(c.restoredFrom)}.Save(a.opts.Dir))
 			if c.writer != "" {
-				must(t, claim{Node: c.writer}.write(t.Context(), to))
-				must(t, writePacked(t.Context(), to, sealsFile, seals{Retention: c.kept}))
+				require.NoError(t, claim{Node: c.writer}.write(t.Context(), to))
+				require.NoError(t, writePacked(t.Context(), to, sealsFile, seals{Retention: c.kept}))
 			}
 			if c.file != "" {
-				must(t, replaceBytes(t.Context(), to, c.file, []byte("rows")))
+				require.NoError(t, replaceBytes(t.Context(), to, c.file, []byte("rows")))
 			}
 			before := listFiles(t, dir)
 
@@ -72,7 +74,7 @@ func TestAProbeNamesTheRightThatTheKeysLack(t *testing.T) {
 		}))
 		t.Cleanup(service.Close)
 		to, err := Bucket{service.URL + "/exports?region=r", "key", "secret"}.Open(nil)
-		must(t, err)
+		require.NoError(t, err)
 
 		_, err = Probe(t.Context(), newArchive(t, to, "n1", &fakeStore{}, 0).opts)
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
@@ -102,12 +104,12 @@ func TestAProbeCallsABucketPublicOnlyIfItGetsItsFileWithoutKeys(t *testing.T) {
 		}))
 		t.Cleanup(service.Close)
 		to, err := Bucket{service.URL + "/exports/gate?region=r", "key", "secret"}.Open(nil)
-		must(t, err)
+		require.NoError(t, err)
 
 		options := newArchive(t, to, "n1", &fakeStore{}, 0).opts
 		options.Destination = to // without the watchdog of rounds
 		isPublic, err := Probe(t.Context(), options)
-		must(t, err)
+		require.NoError(t, err)
 		if isPublic != (name == "public") {
 			t.Errorf("%s: public is %v", name, isPublic)
 		}

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/exports"
 )
 
@@ -43,7 +45,7 @@ func (o ownedPackages) export(t *testing.T, to Destination, now func() time.Time
 		Format: exports.CSV, Dir: filepath.Join(t.TempDir(), "export"), Days: 1, Delay: 2 * time.Hour, Node: "n1", Now: now,
 		Logger: slog.New(slog.DiscardHandler),
 	})
-	must(t, err)
+	require.NoError(t, err)
 	return e
 }
 
@@ -56,7 +58,7 @@ func events(t *testing.T, dir string) map[string]int {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		must(t, err)
+		require.NoError(t, err)
 		for line := range strings.Lines(string(text)) {
 			counts[strings.TrimSpace(line)]++
 		}
@@ -114,9 +116,8 @@ func TestExportsHaveEachEventOnceAfterARenameAtAnyStep(t *testing.T) {
 		}
 		before := map[string]os.FileInfo{}
 		for _, name := range listFiles(t, dir) {
-			if before[name], err = os.Stat(filepath.Join(dir, name)); err != nil {
-				t.Fatal(err)
-			}
+			before[name], err = os.Stat(filepath.Join(dir, name))
+			require.NoError(t, err)
 		}
 		packages["anvil"], packages["bolt"], packages["crate"] = "apex", "other", "apex"
 		if err := packages.export(t, to, fixedClock(noon)).Once(t.Context()); err != nil {
@@ -142,7 +143,7 @@ func TestRecentFilesFollowARename(t *testing.T) {
 	packages, now := ownedPackages{"anvil": "acme", "bolt": "acme", "crate": "other"}, noon
 	stopping := &stoppingDestination{Destination: to, last: 1 << 30}
 	e := packages.export(t, stopping, func() time.Time { return now })
-	must(t, e.Once(t.Context()))
+	require.NoError(t, e.Once(t.Context()))
 	packages["anvil"], packages["bolt"] = "apex", "apex"
 	now = now.Add(recentInterval)
 	stopping.steps, stopping.last = 0, 0

@@ -13,21 +13,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
 )
 
 func TestBucketAddresses(t *testing.T) {
 	credentials := filepath.Join(t.TempDir(), "credentials")
-	must(t, os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret\n"), 0o600))
+	require.NoError(t, os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret\n"), 0o600))
 	for url, want := range map[string]string{
 		"https://s3.acme.test/logs?region=eu-1":                              "https://s3.acme.test/logs/day",
 		"https://oss-cn-hangzhou.aliyuncs.com/logs/a?region=oss-cn-hangzhou": "https://logs.oss-cn-hangzhou.aliyuncs.com/a/day",
 		"https://cos.ap-guangzhou.myqcloud.com/logs-1?region=x&lookup=host":  "https://logs-1.cos.ap-guangzhou.myqcloud.com/day",
 	} {
 		b, err := openBucket(url, credentials)
-		must(t, err)
+		require.NoError(t, err)
 		signed, err := b.client.PresignedGetObject(t.Context(), b.name, b.prefix+"day", time.Hour, nil)
-		must(t, err)
+		require.NoError(t, err)
 		if got, _, _ := strings.Cut(signed.String(), "?"); got != want {
 			t.Errorf("%s: got %s, want %s", url, got, want)
 		}
@@ -54,7 +56,7 @@ func TestFilesAreAddedToServicesWithoutConditions(t *testing.T) {
 		}))
 		t.Cleanup(s.Close)
 		b, err := openBucket(s.URL+"/logs?region=eu-1", credentials)
-		must(t, err)
+		require.NoError(t, err)
 		err = b.Add(t.Context(), "day.csv", strings.NewReader("id"), 2)
 		if data, _ := os.ReadFile(filepath.Join(dir, "day.csv")); err != nil || string(data) != "id" {
 			t.Errorf("status %d: got %q, %v; want the file", status, data, err)
@@ -72,9 +74,9 @@ func startS3(t *testing.T, bucket string) (address, credentials, dir string) {
 	t.Helper()
 	root := t.TempDir()
 	dir = filepath.Join(root, bucket)
-	must(t, os.Mkdir(dir, 0o700))
+	require.NoError(t, os.Mkdir(dir, 0o700))
 	credentials = filepath.Join(t.TempDir(), "credentials")
-	must(t, os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret-secret\n"), 0o600))
+	require.NoError(t, os.WriteFile(credentials, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret-secret\n"), 0o600))
 	program := os.Getenv("VERSITYGW")
 	if program == "" {
 		fake := s3test.New(root)
@@ -87,13 +89,13 @@ func startS3(t *testing.T, bucket string) (address, credentials, dir string) {
 		return s.Listener.Addr().String(), credentials, dir
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	require.NoError(t, err)
 	address = l.Addr().String()
-	must(t, l.Close())
+	require.NoError(t, l.Close())
 	// The sidecar keeps attributes where the file system can't.
 	cmd := exec.Command(program, "--port", address, "--access", "key", "--secret", "secret-secret", "posix", "--sidecar", t.TempDir(), root)
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-	must(t, cmd.Start())
+	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it was killed

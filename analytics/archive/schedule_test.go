@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
@@ -17,7 +19,7 @@ func TestImportsBeginFiveRoundsAnHourAndSavesAnyNumber(t *testing.T) {
 			t.Helper()
 			began := time.Now()
 			loop.Wake(trigger)
-			must(t, s.wait(t.Context(), archiveInterval))
+			require.NoError(t, s.wait(t.Context(), archiveInterval))
 			if got := time.Since(began); got != want {
 				t.Errorf("%s: the round began after %v, want %v", what, got, want)
 			}

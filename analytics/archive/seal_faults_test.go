@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/store"
 )
@@ -33,14 +35,14 @@ func TestAnEmptyMountPointIsNotTakenForTheArchive(t *testing.T) {
 		syncAt(t, a, 0)
 		withSettings(a, retention.Settings{Node: new(nodeRetention), Archive: setting})
 
-		must(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
+		require.NoError(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
 		err := failAt(t, a, afterGrace)
 		h.age()
 		if got := rowsOf(t, h.Store); got != "1 2 3" || !errors.Is(err, errOtherArchive) {
 			t.Errorf("the node has %q, and the round says: %v", got, err)
 		}
 
-		must(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+".away", dir)))
+		require.NoError(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+".away", dir)))
 		syncAt(t, a, 3*oneDay)
 		syncAt(t, a, 4*oneDay)
 		expectTable(t, "mounted again", dir, "1 2 3")
@@ -52,10 +54,10 @@ func TestAnOldCopyOfTheSealsDeletesNoMonth(t *testing.T) {
 	a := keeping(newArchive(t, to, "n1", oldHistory(t), nodeRetention), 0)
 	syncAt(t, a, 0)
 	old, err := os.ReadFile(filepath.Join(dir, sealsFile))
-	must(t, err)
+	require.NoError(t, err)
 	syncAt(t, a, afterGrace)
 
-	must(t, os.WriteFile(filepath.Join(dir, sealsFile), old, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, sealsFile), old, 0o600))
 	syncAt(t, a, 3*oneDay)
 	syncAt(t, a, 4*oneDay)
 	expectTable(t, "with the old copy", dir, "1 2 3")
@@ -120,7 +122,7 @@ func TestFilesStayIfARestoreLeftTheirRowsOut(t *testing.T) {
 	to, dir := newDirectory(t)
 	syncAt(t, keeping(newArchive(t, to, "n1", oldHistory(t), nodeRetention), 0), 0)
 	old, err := filepath.Glob(filepath.Join(dir, "owner=acme", "month="+daysAgo(200).Format(monthLayout), "*"))
-	must(t, err)
+	require.NoError(t, err)
 
 	// The node has got another one's database, in which that day has expired with one more event.
 	peer := newHistory(t, "n1", store.Options{Retention: nodeRetention})
@@ -146,16 +148,16 @@ func TestFilesStayIfARestoreLeftTheirRowsOut(t *testing.T) {
 func stageRestore(t *testing.T, dir string, into *history, streamsExist bool) (store.Options, Succession) {
 	t.Helper()
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	b.StreamsExist = streamsExist
 
 	staged, err := b.Rebuild(t.Context(), store.Options{Dir: t.TempDir(), Threads: 1})
-	must(t, err)
+	require.NoError(t, err)
 	if into != nil {
-		must(t, into.Close(t.Context()))
-		must(t, store.AddTo(t.Context(), store.Options{Dir: filepath.Dir(into.MonthFilesDir()), Threads: 1}, staged))
+		require.NoError(t, into.Close(t.Context()))
+		require.NoError(t, store.AddTo(t.Context(), store.Options{Dir: filepath.Dir(into.MonthFilesDir()), Threads: 1}, staged))
 	}
-	must(t, store.Hold(staged, b.ID()))
+	require.NoError(t, store.Hold(staged, b.ID()))
 
 	return store.Options{Dir: staged, Retention: nodeRetention}, b.Succession()
 }
@@ -165,7 +167,7 @@ func succeeding(t *testing.T, a *Archive, succession Succession) *Archive {
 	t.Helper()
 	a.opts.Database = "0000000c"
 	succession.Database = a.opts.Database
-	must(t, succession.Save(a.opts.Dir))
+	require.NoError(t, succession.Save(a.opts.Dir))
 	return a
 }
 
@@ -180,12 +182,12 @@ func TestARestoredNodeWaitsForItsArchiveToBeMounted(t *testing.T) {
 	_, to, dir := sealedArchive(t)
 	_, a := takeOver(t, to, dir, nil)
 
-	must(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
+	require.NoError(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
 	if err := failAt(t, a, afterGrace); !errors.Is(err, errOtherArchive) {
 		t.Errorf("got %v", err)
 	}
 
-	must(t, errors.Join(os.Remove(dir), os.Rename(dir+".away", dir)))
+	require.NoError(t, errors.Join(os.Remove(dir), os.Rename(dir+".away", dir)))
 	syncAt(t, a, afterGrace)
 	expectTable(t, "mounted", dir, "1 2 3")
 }
@@ -224,7 +226,7 @@ func TestHeldRowsDontReplaceTheTotalsOfASealedMonth(t *testing.T) {
 	syncAt(t, a, afterGrace) // takes the sealed files out of the list
 
 	old := newHistory(t, "n1", store.Options{Retention: nodeRetention})
-	must(t, old.HoldRows(true))
+	require.NoError(t, old.HoldRows(true))
 	old.sequence = 1
 	old.download("p", daysAgo(200), "")
 

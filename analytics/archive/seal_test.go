@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -28,7 +30,7 @@ func oldHistory(t *testing.T) *history {
 	h.download("p", daysAgo(400), "")
 	h.download("p", daysAgo(200), "")
 	h.download("p", daysAgo(1), "")
-	must(t, h.HoldRows(true))
+	require.NoError(t, h.HoldRows(true))
 	h.age()
 	return h
 }
@@ -87,7 +89,7 @@ func TestRestoreGetsOnlyTheTotalsOfSealedMonths(t *testing.T) {
 
 	a, succession := ofNextDatabase(t, to, s, nodeRetention), b.Succession()
 	succession.Database = a.opts.Database
-	must(t, succession.Save(a.opts.Dir))
+	require.NoError(t, succession.Save(a.opts.Dir))
 	for _, later := range []time.Duration{3 * oneDay, 4 * oneDay} {
 		syncAt(t, a, later)
 		expectTable(t, "after the takeover", dir, "1 2 3")
@@ -101,7 +103,7 @@ func TestSealedFilesStayWhenAnOldBackupHasTheirMonths(t *testing.T) {
 	_, to, dir := sealedArchive(t)
 
 	old := newHistory(t, "n1", store.Options{Retention: nodeRetention, HasArchive: true})
-	must(t, old.HoldRows(true))
+	require.NoError(t, old.HoldRows(true))
 	old.sequence = 7
 	old.download("p", daysAgo(200), "")
 	old.age()
@@ -125,7 +127,7 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 	want, _, _ := strings.Cut(figures(t, original.Store), ";")
 	originalArchive, originalDir := newDirectory(t)
 	syncAt(t, keeping(newArchive(t, originalArchive, "n1", original, nodeRetention), 0), 0)
-	must(t, original.Close(t.Context()))
+	require.NoError(t, original.Close(t.Context()))
 
 	for last, ended := 0, false; !ended; last++ {
 		h := newHistory(t, "n1", store.Options{Dir: copyOfDir(t, filepath.Dir(original.Path())), Retention: nodeRetention, HasArchive: true})
@@ -146,7 +148,7 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 			if got, _, _ := strings.Cut(figures(t, back), ";"); got != want {
 				t.Errorf("%s: restored totals:\ngot  %s\nwant %s", what, got, want)
 			}
-			must(t, back.Close(t.Context()))
+			require.NoError(t, back.Close(t.Context()))
 		}
 
 		for _, later := range []time.Duration{3 * oneDay, 4 * oneDay} {
@@ -156,7 +158,7 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 		if got := rowsOf(t, h.Store); got != "3" {
 			t.Errorf("%s: the node has %q, want 3", what, got)
 		}
-		must(t, h.Close(t.Context()))
+		require.NoError(t, h.Close(t.Context()))
 	}
 }
 
@@ -190,7 +192,7 @@ func TestAMonthThatChangesWhileItIsSealedWaits(t *testing.T) {
 func TestOnlyTheSettingShortensTheRetention(t *testing.T) {
 	for _, lost := range []string{listFile, sealsFile} {
 		h, to, dir := sealedArchive(t)
-		must(t, os.WriteFile(filepath.Join(dir, lost), []byte("damaged"), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, lost), []byte("damaged"), 0o600))
 		syncAt(t, newArchive(t, to, "n1", h, nodeRetention), 3*oneDay)
 		expectTable(t, "without "+lost, dir, "1 2 3")
 
@@ -231,12 +233,12 @@ func TestWithoutTheSettingTheNodeDeletesDaysByItself(t *testing.T) {
 
 func TestALostSealedFileIsReportedAndBreaksNoQuery(t *testing.T) {
 	h, to, dir := sealedArchive(t)
-	must(t, os.RemoveAll(filepath.Join(dir, "owner=acme", "month="+daysAgo(400).Format(monthLayout))))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "owner=acme", "month="+daysAgo(400).Format(monthLayout))))
 
 	var reported status.Shortfall
 	a := newArchive(t, to, "n1", h, nodeRetention)
 	a.opts.OnRound = func(s status.Shortfall) { reported = s }
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 	expectTable(t, "without a file", dir, "2 3")
 	if got := a.Status().Error; !strings.Contains(got, "has lost 1 file") {
 		t.Errorf("the problem is %q", got)
@@ -245,7 +247,7 @@ func TestALostSealedFileIsReportedAndBreaksNoQuery(t *testing.T) {
 		t.Error("the round counts as a complete backup, although a restore would fail")
 	}
 
-	must(t, os.Remove(filepath.Join(dir, listFile))) // as the problem says
+	require.NoError(t, os.Remove(filepath.Join(dir, listFile))) // as the problem says
 	syncAt(t, a, 3*oneDay)
 	if reported.Lacks != "" {
 		t.Errorf("after giving the file up, the archive lacks %q", reported.Lacks)
@@ -257,7 +259,7 @@ func TestAMonthWithEventsOfAnEarlierDatabaseIsNotSealed(t *testing.T) {
 	syncAt(t, keeping(newArchive(t, to, "n1", oldHistory(t), nodeRetention), 0), 0)
 
 	h := newHistory(t, "n2", store.Options{Retention: nodeRetention})
-	must(t, h.HoldRows(true))
+	require.NoError(t, h.HoldRows(true))
 	h.download("p", daysAgo(200), "")
 	h.age()
 	a := ofNextDatabase(t, to, h, nodeRetention)
@@ -271,11 +273,11 @@ func TestAMonthWithEventsOfAnEarlierDatabaseIsNotSealed(t *testing.T) {
 // zeroMonth overwrites the beginning of the archive's file of a day's month.
 func zeroMonth(t *testing.T, dir string, day time.Time) {
 	files, err := filepath.Glob(filepath.Join(dir, "owner=acme", "month="+day.Format(monthLayout), "*"))
-	must(t, err)
+	require.NoError(t, err)
 	content, err := os.ReadFile(files[0])
-	must(t, err)
+	require.NoError(t, err)
 	clear(content[4:40])
-	must(t, os.WriteFile(files[0], content, 0o600))
+	require.NoError(t, os.WriteFile(files[0], content, 0o600))
 }
 
 func TestOnlyIntactFilesAreSealed(t *testing.T) {
@@ -287,7 +289,7 @@ func TestOnlyIntactFilesAreSealed(t *testing.T) {
 	zeroMonth(t, dir, daysAgo(200))
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
 	a.verified = a.opts.Now() // it isn't the file's turn
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 	if got := rowsOf(t, h.Store); got != "2 3" || !strings.Contains(a.Status().TableError, "wrong checksum") {
 		t.Errorf("the node has %q, and the archive %+v", got, a.Status())
 	}
@@ -297,7 +299,7 @@ func TestOnlyIntactFilesAreSealed(t *testing.T) {
 	syncAt(t, a, afterGrace)
 	zeroMonth(t, dir, daysAgo(400))
 	b, err := OpenBackup(t.Context(), dir, "")
-	must(t, err)
+	require.NoError(t, err)
 	if err := b.Check(t.Context()); !errors.Is(err, ErrDamaged) {
 		t.Errorf("a check of a damaged sealed file: %v", err)
 	}
@@ -327,10 +329,10 @@ func TestAStoreThatLacksEventsSealsNothing(t *testing.T) {
 
 func TestAStoreRemembersThatItHoldsItsRows(t *testing.T) {
 	h := oldHistory(t)
-	must(t, h.Close(t.Context()))
+	require.NoError(t, h.Close(t.Context()))
 
 	s, err := store.Open(store.Options{Dir: filepath.Dir(h.MonthFilesDir()), Retention: nodeRetention, Clock: func(now time.Time) (time.Time, error) { return now, nil }})
-	must(t, err)
+	require.NoError(t, err)
 	defer s.Close(context.Background())
 	if days, err := s.Expire(t.Context(), time.Now().Add(afterGrace)); days > 0 || err != nil {
 		t.Errorf("without its archive, %d days expired, %v", days, err)
@@ -339,7 +341,7 @@ func TestAStoreRemembersThatItHoldsItsRows(t *testing.T) {
 
 func TestWithoutItsSealsAnArchiveIsLeftAlone(t *testing.T) {
 	h, to, dir := sealedArchive(t)
-	must(t, errors.Join(os.Remove(filepath.Join(dir, listFile)), os.Remove(filepath.Join(dir, sealsFile))))
+	require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, listFile)), os.Remove(filepath.Join(dir, sealsFile))))
 	before := listFiles(t, dir)
 
 	err := newArchive(t, to, "n1", h, nodeRetention).Sync(t.Context())
@@ -363,13 +365,13 @@ func TestEmptyDaysOfASealedMonthStayClosedAfterAMerge(t *testing.T) {
 	h, _, _ := sealedArchive(t)
 	other := newHistory(t, "n2", store.Options{})
 	other.download("p", daysAgo(2), "")
-	must(t, errors.Join(h.Close(t.Context()), other.Close(t.Context())))
+	require.NoError(t, errors.Join(h.Close(t.Context()), other.Close(t.Context())))
 
 	o := store.Options{Dir: filepath.Dir(h.MonthFilesDir()), Threads: 1}
-	must(t, store.AddTo(t.Context(), o, filepath.Dir(other.MonthFilesDir())))
+	require.NoError(t, store.AddTo(t.Context(), o, filepath.Dir(other.MonthFilesDir())))
 	o.Dir = filepath.Dir(other.MonthFilesDir())
 	merged, err := store.Open(o)
-	must(t, err)
+	require.NoError(t, err)
 	defer merged.Close(context.Background())
 
 	first := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
@@ -389,7 +391,7 @@ func TestARoundThatFailsElsewhereReportsItsSeals(t *testing.T) {
 	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
 	syncAt(t, a, 0)
 
-	must(t, replaceBytes(t.Context(), to, restoreDir+"totals-0000000000000000.duckdb", []byte("obsolete")))
+	require.NoError(t, replaceBytes(t.Context(), to, restoreDir+"totals-0000000000000000.duckdb", []byte("obsolete")))
 	a.opts.Destination = unremovable{to}
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
 	if a.Sync(t.Context()) == nil || !h.Expired(daysAgo(200)) {
@@ -438,7 +440,7 @@ func TestAMonthIsReportedAsSealedOnceItIsDeleted(t *testing.T) {
 	}}
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
 
-	must(t, a.Sync(t.Context())) // sealing isn't part of the backup
+	require.NoError(t, a.Sync(t.Context())) // sealing isn't part of the backup
 	if s := a.Status(); s.TableError == "" || len(s.Sealed) != 2 {
 		t.Errorf("the status is %+v, want the error and two months", s)
 	}

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive/delta"
 	"github.com/tallygate/tallygate/analytics/archive/engines"
 	"github.com/tallygate/tallygate/analytics/judge"
@@ -28,15 +30,15 @@ import (
 func committed(t *testing.T, dir string) []string {
 	t.Helper()
 	commits, err := filepath.Glob(filepath.Join(dir, delta.LogDir, "*.json"))
-	must(t, err)
+	require.NoError(t, err)
 
 	files := map[string]bool{}
 	for _, commit := range commits {
 		text, err := os.ReadFile(commit)
-		must(t, err)
+		require.NoError(t, err)
 		for line := range bytes.Lines(text) {
 			var action struct{ Add, Remove struct{ Path string } }
-			must(t, json.Unmarshal(line, &action))
+			require.NoError(t, json.Unmarshal(line, &action))
 			files[action.Add.Path] = true
 			delete(files, action.Remove.Path)
 			delete(files, "")
@@ -45,7 +47,7 @@ func committed(t *testing.T, dir string) []string {
 
 	return slicesx.Map(slices.Sorted(maps.Keys(files)), func(uri string) string {
 		name, err := url.PathUnescape(uri)
-		must(t, err)
+		require.NoError(t, err)
 		return filepath.Join(dir, name)
 	})
 }
@@ -65,13 +67,13 @@ func askTable(t *testing.T, dir, query string) string {
 	recorded := "read_parquet(['" + strings.Join(events, "', '") + "'], hive_partitioning = true, union_by_name = true)"
 
 	db, err := sql.Open("duckdb", "?threads=1")
-	must(t, err)
+	require.NoError(t, err)
 	defer db.Close()
 	_, err = db.ExecContext(t.Context(), strings.Join(engines.Views(engines.DuckDB, recorded, namesTable), ";"))
-	must(t, err)
+	require.NoError(t, err)
 
 	var result sql.NullString
-	must(t, db.QueryRowContext(t.Context(), query).Scan(&result))
+	require.NoError(t, db.QueryRowContext(t.Context(), query).Scan(&result))
 	return result.String
 }
 
@@ -89,7 +91,7 @@ func expectTable(t *testing.T, what, dir, want string) {
 func syncAt(t *testing.T, a *Archive, later time.Duration) {
 	t.Helper()
 	a.opts.Now = func() time.Time { return time.Now().Add(later) }
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 	if s := a.Status(); s.Error+s.TableError != "" {
 		t.Fatalf("status %+v", s)
 	}
@@ -100,11 +102,11 @@ func (h *history) apply(ops ...catalog.Op) {
 	h.t.Helper()
 	objects := catalog.NewStore()
 	result, _ := objects.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local"}, ops...))
-	must(h.t, result.Err())
+	require.NoError(h.t, result.Err())
 
 	h.Identify(objects.View(), nil)
 	h.SetRules(judge.New(objects.View()))
-	must(h.t, repeat(h.t, func(ctx context.Context, _ time.Time) (bool, error) { return h.Rejudge(ctx) }, time.Time{}))
+	require.NoError(h.t, repeat(h.t, func(ctx context.Context, _ time.Time) (bool, error) { return h.Rejudge(ctx) }, time.Time{}))
 }
 
 func organization(name string) catalog.Op {
@@ -127,7 +129,7 @@ func TestViewsOfTheTableAreThoseOfTheNode(t *testing.T) {
 		})
 	}
 	_, err := h.Write(t.Context(), []store.Message{{Node: "n1", Sequence: 1, Events: events}})
-	must(t, err)
+	require.NoError(t, err)
 	h.age()
 	h.apply(organization("acme"), organization("bolt"), excluding("1"),
 		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "renamed", Type: catalog.NPM}},
@@ -140,10 +142,10 @@ func TestViewsOfTheTableAreThoseOfTheNode(t *testing.T) {
 		query := "SELECT string_agg(e::VARCHAR, chr(10) ORDER BY time) FROM " + view + " e"
 		var want string
 		rows, err := h.QueryContext(t.Context(), query)
-		must(t, err)
+		require.NoError(t, err)
 		rows.Next()
-		must(t, rows.Scan(&want))
-		must(t, rows.Close())
+		require.NoError(t, rows.Scan(&want))
+		require.NoError(t, rows.Close())
 
 		if got := askTable(t, dir, query); got != want || !strings.Contains(got, "transferred") {
 			t.Errorf("%s:\ngot  %s\nwant %s", view, got, want)
@@ -249,17 +251,17 @@ func TestADamagedLogStopsOnlyTheTable(t *testing.T) {
 	h.download("p", daysAgo(1), "")
 	to, dir := newDirectory(t)
 	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
-	must(t, os.WriteFile(filepath.Join(dir, delta.LogDir, "00000000000000000000.json"), []byte("{"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, delta.LogDir, "00000000000000000000.json"), []byte("{"), 0o600))
 
 	h.download("p", daysAgo(1), "")
 	a := newArchive(t, to, "n1", h, 0)
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 	expectRestored(t, "with a damaged log", dir, figures(t, h.Store))
 	if got := a.Status().TableError; !strings.Contains(got, "is damaged") || !strings.Contains(got, "remove") {
 		t.Errorf("the problem is %q", got)
 	}
 
-	must(t, os.RemoveAll(filepath.Join(dir, delta.LogDir)))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, delta.LogDir)))
 	syncAt(t, a, 0)
 	expectTable(t, "after the remedy", dir, "1 2")
 }
@@ -274,10 +276,10 @@ func TestLostFilesOfTheTablesAreWrittenAgain(t *testing.T) {
 
 	later := time.Now().Add(2 * clockSkew) // so that the day is known to be up to date
 	for _, name := range listFiles(t, filepath.Join(dir, recentDir)) {
-		must(t, os.Chtimes(filepath.Join(dir, recentDir, name), later, later))
+		require.NoError(t, os.Chtimes(filepath.Join(dir, recentDir, name), later, later))
 	}
-	must(t, os.RemoveAll(filepath.Join(dir, daysDir)))
-	must(t, os.RemoveAll(filepath.Join(dir, engines.NamesDir, namesData)))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, daysDir)))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, engines.NamesDir, namesData)))
 
 	syncAt(t, a, 0)
 	expectTable(t, "after the loss", dir, "1")

@@ -10,15 +10,17 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // flipBit damages a file without changing its size, and returns its new content. A second call repairs it.
 func flipBit(t *testing.T, name string, at int) []byte {
 	t.Helper()
 	content, err := os.ReadFile(name)
-	must(t, err)
+	require.NoError(t, err)
 	content[at] ^= 1
-	must(t, os.WriteFile(name, content, 0o600))
+	require.NoError(t, os.WriteFile(name, content, 0o600))
 	return content
 }
 
@@ -26,7 +28,7 @@ func TestStoreAndArchiveHealEachOther(t *testing.T) {
 	h := oldHistory(t)
 	to, dir := newDirectory(t)
 	start := func() *Archive {
-		must(t, h.VerifyFiles(t.Context()))
+		require.NoError(t, h.VerifyFiles(t.Context()))
 		a := newArchive(t, to, "n1", h, 0)
 		syncAt(t, a, 0)
 		return a
@@ -37,7 +39,7 @@ func TestStoreAndArchiveHealEachOther(t *testing.T) {
 
 	for name, fault := range map[string]func(){
 		"the store's file is damaged":   func() { flipBit(t, local, 20) },
-		"the store's folder is deleted": func() { must(t, os.RemoveAll(h.MonthFilesDir())) },
+		"the store's folder is deleted": func() { require.NoError(t, os.RemoveAll(h.MonthFilesDir())) },
 		"the archive's file is damaged": func() { flipBit(t, archived, 20) },
 	} {
 		fault()
@@ -50,7 +52,7 @@ func TestStoreAndArchiveHealEachOther(t *testing.T) {
 	// Neither replaces the other, even if the store hasn't noticed yet.
 	damaged := map[string][]byte{local: flipBit(t, local, 20), archived: flipBit(t, archived, 30)}
 	a := newArchive(t, to, "n1", h, 0)
-	must(t, a.Sync(t.Context()))
+	require.NoError(t, a.Sync(t.Context()))
 	if !h.Partial() || !strings.Contains(a.Status().Error, path) {
 		t.Errorf("with both damaged: %+v", a.Status())
 	}
@@ -70,7 +72,7 @@ func TestADamagedSealedFileIsReportedUntilItIsPutBack(t *testing.T) {
 	flipBit(t, filepath.Join(dir, name), 20)
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace + 2*oneDay) }
 	for range 2 {
-		must(t, a.Sync(t.Context()))
+		require.NoError(t, a.Sync(t.Context()))
 		if !strings.Contains(a.Status().Error, name) {
 			t.Errorf("the file isn't named: %+v", a.Status())
 		}
@@ -89,9 +91,9 @@ func TestADamagedDayOfTheTableIsWrittenAgain(t *testing.T) {
 	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
 
 	copies, err := to.List(t.Context(), daysDir)
-	must(t, err)
+	require.NoError(t, err)
 	for name, object := range copies {
-		must(t, os.WriteFile(filepath.Join(dir, name), make([]byte, object.Size), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), make([]byte, object.Size), 0o600))
 	}
 	syncAt(t, newArchive(t, to, "n1", h, 0), 0)
 	expectTable(t, "after a restart", dir, "1")
@@ -100,8 +102,8 @@ func TestADamagedDayOfTheTableIsWrittenAgain(t *testing.T) {
 func TestFilesThatACrashLeftUnfinishedAreDeleted(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, unfinished+"1")
-	must(t, os.WriteFile(left, []byte("events"), 0o600))
-	must(t, os.Chtimes(left, time.Now(), time.Now()))
+	require.NoError(t, os.WriteFile(left, []byte("events"), 0o600))
+	require.NoError(t, os.Chtimes(left, time.Now(), time.Now()))
 
 	a := newArchive(t, directory(dir), "n1", &fakeStore{dir: t.TempDir()}, 0)
 	for _, after := range []time.Duration{0, 2 * oneDay} {

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
@@ -26,9 +28,7 @@ func TestOverlapsAreNewAndNameOnlyVisiblePackages(t *testing.T) {
 		catalog.Op{Organization: &catalog.Organization{ID: "wind", Name: "wind"}}, files("kite", "/kite"), files("sail", "/boat"), files("mast", "/boat"),
 	))
 	routes, err := table.Build(store.View(), table.Options{BaseDomain: "base.test"})
-	if err := errors.Join(result.Err(), err); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(result.Err(), err))
 
 	deleteKite := catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "kite"}}
 	for _, tt := range []struct {

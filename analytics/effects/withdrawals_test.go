@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -28,9 +30,7 @@ func TestDeletionSaysWhetherWithdrawalsReturn(t *testing.T) {
 		{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Format: previous, Authorities: [][]byte{{1}}}},
 	} {
 		result, _ := store.Apply(command(op))
-		if err := result.Err(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, result.Err())
 	}
 
 	const ended = "ends its withdrawals (2.1)"

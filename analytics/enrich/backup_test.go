@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
@@ -30,21 +32,15 @@ func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "salts")
 			if tt.existing != nil {
-				if err := os.Mkdir(dir, 0o700); err != nil {
-					t.Fatal(err)
-				}
-				if err := writeSalt(filepath.Join(dir, "salt-2026-12"), tt.existing, true); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, os.Mkdir(dir, 0o700))
+				require.NoError(t, writeSalt(filepath.Join(dir, "salt-2026-12"), tt.existing, true))
 			}
 			current, err := RestoreSalts(dir, tt.salts, tt.now)
 			if err != nil || current != (tt.current != nil) {
 				t.Fatalf("has a salt of this month: %v, %v", current, err)
 			}
 			entries, err := os.ReadDir(dir)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			var files []string
 			for _, e := range entries {
 				files = append(files, e.Name())
@@ -53,9 +49,7 @@ func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
 				t.Errorf("files %v, want %v", files, tt.files)
 			}
 			s, err := openSalts(dir, nil, nil, func() time.Time { return tt.now })
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			month, _ := month(tt.now)
 			if got := s.Backup()[month]; tt.current != nil && !bytes.Equal(got, tt.current) {
 				t.Errorf("the node uses %x, want %x", got, tt.current)

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -95,9 +97,7 @@ func TestLocate(t *testing.T) {
 func enricher(t testing.TB) *Enricher {
 	t.Helper()
 	salts, err := OpenSalts(t.TempDir(), nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return New(salts, nil)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -21,24 +22,15 @@ func databases(t *testing.T, place, network mmdbtype.Map) *geo.Databases {
 	t.Helper()
 	write := func(name string, value mmdbtype.Map) string {
 		tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: name, IncludeReservedNetworks: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_, cidr, err := net.ParseCIDR("198.51.100.0/24")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := tree.Insert(cidr, value); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, tree.Insert(cidr, value))
 		f, err := os.Create(filepath.Join(t.TempDir(), name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer f.Close()
-		if _, err := tree.WriteTo(f); err != nil {
-			t.Fatal(err)
-		}
+		_, err = tree.WriteTo(f)
+		require.NoError(t, err)
 		return f.Name()
 	}
 	return geo.Open(geo.Options{Country: write("city", place), ASN: write("network", network)})
@@ -105,9 +97,7 @@ func TestEnrichWithDatabasesAndOperatorNetworks(t *testing.T) {
 		},
 	}
 	salts, err := OpenSalts(t.TempDir(), nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			n := New(salts, databases(t, city, tt.network))

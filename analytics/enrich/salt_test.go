@@ -14,6 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store/clock"
 )
 
@@ -21,9 +24,7 @@ import (
 func saltsAt(t *testing.T, dir string, now *time.Time) *Salts {
 	t.Helper()
 	s, err := openSalts(dir, nil, nil, func() time.Time { return *now })
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
@@ -41,25 +42,19 @@ func TestSaltsAreDestroyedAfterTheMonth(t *testing.T) {
 	now := time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC)
 	s := saltsAt(t, dir, &now)
 	salt := bytes.Repeat([]byte{7}, saltBytes)
-	if err := s.Keep("2026-11", salt); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Keep("2026-11", salt))
 	files, err := filepath.Glob(filepath.Join(dir, "vault", "salt-2026-11*"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("files %v, %v", files, err)
 	}
 	path := files[0]
 	linked := filepath.Join(t.TempDir(), "seen") // to read the file's blocks after it is deleted
-	if err := os.Link(path, linked); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Link(path, linked))
 	tidy := func() {
 		s.current(now)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if err := s.cleanUp(now); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, s.cleanUp(now))
 	}
 	now = time.Date(2026, 12, 1, 0, 9, 0, 0, time.UTC)
 	tidy()
@@ -96,14 +91,11 @@ func TestSaltsAreKeptWhileTheClockMayBeWrong(t *testing.T) {
 		dir, now := t.TempDir(), right
 		guard := clock.Open(clock.Options{Last: right})
 		s, err := openSalts(dir, nil, guard.Time, func() time.Time { return now })
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		salt := s.Backup()["2026-11"]
 		s.current(wrong)
-		if s, err = openSalts(dir, nil, guard.Time, func() time.Time { return now }); err != nil {
-			t.Fatal(err)
-		}
+		s, err = openSalts(dir, nil, guard.Time, func() time.Time { return now })
+		require.NoError(t, err)
 		if again := s.Backup()["2026-11"]; !bytes.Equal(again, salt) {
 			t.Errorf("after the clock showed %v, this month's visitors are counted again", wrong)
 		}
@@ -115,17 +107,11 @@ func TestSaltsAreKeptWhileTheClockMayBeWrong(t *testing.T) {
 // Releases up to commit bc6605d kept the cluster's salt in another format.
 func TestSaltsOfEarlierVersionsAreRead(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "vault"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "vault"), 0o700))
 	text := `{"promised":{"number":1,"node":"a"},"accepted":{"number":1,"node":"a"},"salt":"BwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwc=","chosen":true}`
-	if err := os.WriteFile(filepath.Join(dir, "vault", "salt-2026-11"), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "vault", "salt-2026-11"), []byte(text), 0o600))
 	s, err := openSalts(dir, nil, nil, func() time.Time { return time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC) })
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if salts, _, err := s.Known("2026-11"); err != nil || len(salts) != 2 || !bytes.Equal(salts[0], bytes.Repeat([]byte{7}, saltBytes)) {
 		t.Errorf("salts %x, %v", salts, err)
 	}
@@ -136,9 +122,7 @@ func TestNodesAdoptTheSaltOfTheCluster(t *testing.T) {
 		dir := t.TempDir()
 		restarted := func() *Salts { return saltsAt(t, dir, new(time.Now())) }
 		s, err := OpenSalts(dir, nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		cluster := map[string][]byte{"2000-01": NewSalt(), "2000-02": NewSalt()}
 		reachable := time.Now().Add(time.Hour)
 		s.UseCluster(func(_ context.Context, month string) ([]byte, error) {
@@ -174,9 +158,7 @@ func TestNodesAdoptTheSaltOfTheCluster(t *testing.T) {
 		if !maps.EqualFunc(s.Backup(), cluster, bytes.Equal) {
 			t.Errorf("on the last day, the backup has %d salts", len(s.Backup()))
 		}
-		if err := s.Keep("2000-01", cluster["2000-01"]); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Keep("2000-01", cluster["2000-01"]))
 		// No request is needed to destroy salts.
 		time.Sleep(time.Until(time.Date(2000, 2, 1, 0, 0, 0, 1, time.UTC)))
 		expectFiles(t, dir, "salt-2000-02")
@@ -194,9 +176,7 @@ func TestJoiningNodesGetTheSaltWithoutWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		s, err := openSalts(t.TempDir(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})), nil, time.Now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		joined := time.Now().Add(time.Hour)
 		s.UseCluster(func(context.Context, string) ([]byte, error) {
 			if time.Now().Before(joined) {
@@ -218,23 +198,17 @@ func TestSaltsChangeEachMonth(t *testing.T) {
 	at := time.Date(2026, 11, 30, 23, 59, 59, 0, time.UTC)
 	now := func() time.Time { return at }
 	s, err := openSalts(dir, nil, nil, now)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	file := filepath.Join(dir, "salt-2026-11")
 	info, err := os.Stat(file)
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("%v, %v", info, err)
 	}
 	november, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	// Keep the file open to read its content after it is deleted.
 	held, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer held.Close()
 	before := sum(s.current(at))
 
@@ -257,9 +231,7 @@ func TestSaltIsReplacedAfterTheClockIsCorrected(t *testing.T) {
 	dir := t.TempDir()
 	right := time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC)
 	s, err := openSalts(dir, nil, nil, func() time.Time { return right.AddDate(3, 0, 0) })
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	wrong := sum(s.current(right.AddDate(3, 0, 0)))
 	november := sum(s.current(right))
 	if november == wrong {
@@ -278,13 +250,9 @@ func TestDamagedSaltsAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	name, _ := month(time.Now())
 	for _, text := range []string{"not hex", "abcd"} {
-		if err := os.WriteFile(filepath.Join(dir, saltPrefix+name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, saltPrefix+name), []byte(text), 0o600))
 		s, err := OpenSalts(dir, nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		expectFiles(t, dir, saltPrefix+name)
 		again, err := OpenSalts(dir, nil, nil)
 		if err != nil || len(s.salt) != saltBytes || sum(again.current(time.Now())) != sum(s.current(time.Now())) {
@@ -300,17 +268,13 @@ func TestTheSaltOfTheClusterIsKnownFirstAndKept(t *testing.T) {
 		t.Error("the salt of a single node is local")
 	}
 	old := filepath.Join(t.TempDir(), "old") // to read the file's blocks after it is replaced
-	if err := errors.Join(s.Keep("2026-11", candidate), os.Link(s.path("2026-11"), old),
-		os.WriteFile(filepath.Join(dir, keptDir, "salt-2026-11-short"), []byte(`{"salt":"Bw=="}`), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(s.Keep("2026-11", candidate), os.Link(s.path("2026-11"), old),
+		os.WriteFile(filepath.Join(dir, keptDir, "salt-2026-11-short"), []byte(`{"salt":"Bw=="}`), 0o600)))
 	s.UseCluster(func(_ context.Context, month string) ([]byte, error) {
 		return map[string][]byte{"2026-11": agreed, "2026-12": []byte("short")}[month], nil
 	})
 	now = now.Add(time.Hour)
-	if err := errors.Join(s.share(t.Context(), now), s.cleanUp(now)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(s.share(t.Context(), now), s.cleanUp(now)))
 	s.adopt("2026-11", candidate) // a late response
 	if salts, _, err := s.Known("2026-11"); err != nil || !slices.EqualFunc(salts, [][]byte{agreed, candidate}, bytes.Equal) || !s.Status().Since.Equal(now) {
 		t.Errorf("got the salts %x, %v, and %+v", salts, err, s.Status())
@@ -324,9 +288,7 @@ func TestTheSaltOfTheClusterIsKnownFirstAndKept(t *testing.T) {
 func TestSaltsAreKeptUntilTheGuardedClockLeavesTheirMonth(t *testing.T) {
 	dir, now := t.TempDir(), time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC)
 	s, err := openSalts(dir, nil, func(time.Time) (time.Time, error) { return now, nil }, func() time.Time { return now })
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.current(now.Add(time.Hour))
 	expectFiles(t, dir, "salt-2026-11 salt-2026-12")
 }
@@ -337,20 +299,14 @@ func TestSaltChangesEvenIfTheDiskFails(t *testing.T) {
 	s := saltsAt(t, dir, &at)
 	before := sum(s.current(at))
 	moved := dir + ".moved"
-	if err := os.Rename(dir, moved); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Rename(dir, moved))
 	at = at.Add(2 * time.Hour)
 	december := sum(s.current(at))
 	if december == before {
 		t.Error("the old salt is still used")
 	}
-	if err := os.Rename(moved, dir); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.cleanUp(at); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Rename(moved, dir))
+	require.NoError(t, s.cleanUp(at))
 	again, err := openSalts(dir, nil, nil, func() time.Time { return at })
 	if err != nil || sum(again.current(at)) != december {
 		t.Errorf("the new salt wasn't written: %v", err)

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -28,9 +30,7 @@ func expectFields(t *testing.T, s *store.Store, q Query, fields string, want ...
 	var got []string
 	for line := range strings.Lines(write(t, exporter(s, 0), q)) {
 		var object map[string]any
-		if err := json.Unmarshal([]byte(line), &object); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(line), &object))
 
 		var values []string
 		for field := range strings.FieldsSeq(fields) {
@@ -85,9 +85,7 @@ func finish(t *testing.T, step func(context.Context, time.Time) (bool, error), n
 	t.Helper()
 	for {
 		more, err := step(t.Context(), now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !more {
 			return
 		}
@@ -98,17 +96,14 @@ func TestDomainIsFoundInAnyPeriodAndPackage(t *testing.T) {
 	now := time.Now().Add(48 * time.Hour) // days can expire one day after their rollup
 	var retention time.Duration
 	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20, CurrentRetention: func() time.Duration { return retention }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 
 	imported := downloadBy(-200, "Kiln Labs", "kiln.test")
 	imported.PackageID = "p2"
 	events := []*event.Event{imported, downloadBy(-100, "Kiln Labs Ltd", ""), downloadBy(1, "Kiln Labs, Inc.", "")}
-	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: 1, Events: events}}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: 1, Events: events}})
+	require.NoError(t, err)
 
 	since := func(days int, q Query) Query {
 		q.From, q.PackageIDs = day.AddDate(0, 0, days), []string{"p1"}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -19,9 +21,7 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 	now := time.Now().Add(48 * time.Hour) // days can expire one day after their rollup
 	first := day.AddDate(0, 0, -10)
 	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20, Retention: now.Sub(day)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	var events []*event.Event
 	for i := range 201 {
@@ -42,9 +42,8 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 		t.Fatal(err)
 	}
 	for rolled := true; rolled; {
-		if rolled, err = s.Roll(t.Context(), now); err != nil {
-			t.Fatal(err)
-		}
+		rolled, err = s.Roll(t.Context(), now)
+		require.NoError(t, err)
 	}
 	x := exporter(s, 0)
 	aggregates := Query{
@@ -69,9 +68,7 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 	}
 	for i, text := range before[:len(before)-1] {
 		var was, is Aggregate
-		if err := errors.Join(json.Unmarshal([]byte(text), &was), json.Unmarshal([]byte(after[i]), &is)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(json.Unmarshal([]byte(text), &was), json.Unmarshal([]byte(after[i]), &is)))
 		if is.Unique == unknown && is.Breakdown != ByTotal {
 			was.Unique = unknown
 		}
@@ -95,9 +92,7 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 		Pixels          string    `json:"tracking_pixel_totals"`
 	}
 	var was, is company
-	if err := errors.Join(json.Unmarshal([]byte(companiesBefore), &was), json.Unmarshal([]byte(write(t, x, companies)), &is)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(json.Unmarshal([]byte(companiesBefore), &was), json.Unmarshal([]byte(write(t, x, companies)), &is)))
 	was.UniqueDownloads, was.UniqueViews, was.Sources, was.First = unknown, unknown, unknown, was.First.Truncate(24*time.Hour)
 	if is != was || is.Events != 40 {
 		t.Errorf("got %+v, want %+v", is, was)

@@ -24,6 +24,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -36,20 +39,15 @@ var day = time.Date(2026, 11, 20, 0, 0, 0, 0, time.UTC)
 func open(tb testing.TB, events []*event.Event) *store.Store {
 	tb.Helper()
 	s, err := store.Open(store.Options{Dir: tb.TempDir(), Threads: 1, MemoryLimit: 256 << 20})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	tb.Cleanup(func() {
-		if err := s.Close(context.Background()); err != nil {
-			tb.Error(err)
-		}
+		assert.NoError(tb, s.Close(context.Background()))
 	})
 	sequence := uint64(0)
 	for part := range slices.Chunk(events, 10_000) {
 		sequence++
-		if _, err := s.Write(tb.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: part}}); err != nil {
-			tb.Fatal(err)
-		}
+		_, err := s.Write(tb.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: part}})
+		require.NoError(tb, err)
 	}
 	return s
 }
@@ -61,9 +59,8 @@ func exporter(s *store.Store, rows int64) *Exporter {
 func write(t *testing.T, e *Exporter, q Query) string {
 	t.Helper()
 	var b bytes.Buffer
-	if _, err := e.Write(t.Context(), &b, q); err != nil {
-		t.Fatal(err)
-	}
+	_, err := e.Write(t.Context(), &b, q)
+	require.NoError(t, err)
 	return b.String()
 }
 
@@ -93,9 +90,7 @@ func TestEventColumns(t *testing.T) {
 	minimal := &event.Event{ID: event.NewID(day), Time: day.Add(2 * time.Hour), Type: event.PixelFetch, Owner: "acme", PixelID: "x1", Countable: true}
 	s := open(t, []*event.Event{e, minimal})
 	got, err := csv.NewReader(strings.NewReader(write(t, exporter(s, 0), Query{Kind: Events, Format: CSV, Owner: "acme"}))).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	want := [][]string{
 		strings.Split(eventHeader, ","),
 		{
@@ -116,9 +111,7 @@ func TestEventColumns(t *testing.T) {
 
 	line, _, _ := strings.Cut(write(t, exporter(s, 0), Query{Kind: Events, Format: NDJSON, Owner: "acme", Scope: Packages}), "\n")
 	var object map[string]any
-	if err := json.Unmarshal([]byte(line), &object); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(line), &object))
 	if object["origin_latitude"] != 48.1 || object["dnt"] != false || object["pixel"] != nil || object["variables"].(map[string]any)["a"] != `x"y` || len(object) != len(eventColumns)+len(ownColumns) {
 		t.Errorf("object %v", object)
 	}
@@ -214,9 +207,7 @@ func (s *countingSource) Heavy(ctx context.Context, statement func() error) erro
 func parse(t *testing.T, text string) [][]string {
 	t.Helper()
 	rows, err := csv.NewReader(strings.NewReader(text)).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return rows
 }
 
@@ -352,9 +343,7 @@ func TestQueriesSelectEvents(t *testing.T) {
 		catalog.Op{Package: &catalog.Package{ID: "p1", Owner: "acme", Name: "one", Type: catalog.NPM}},
 		catalog.Op{Package: &catalog.Package{ID: "p2", Owner: "acme", Name: "two", Type: catalog.NPM}},
 		catalog.Op{Pixel: &catalog.Pixel{ID: "x1", Owner: "acme", Name: "manual"}}))
-	if err := result.Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, result.Err())
 	s.Identify(objects.View(), nil)
 	for want, q := range map[string]Query{
 		"file bot head view moved": {},
@@ -517,9 +506,7 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 		}
 		return len(b), nil
 	}), all)
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 	close(reading)
 	if err := <-ended; err != nil {
 		t.Errorf("the slow reader: %v", err)
@@ -562,9 +549,8 @@ func TestLargeExportsUseLittleMemory(t *testing.T) {
 		e.UserAgent = "curl/8.5.0 (a user agent of the usual length, on linux)"
 		if events = append(events, e); len(events) == cap(events) {
 			sequence++
-			if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: events}}); err != nil {
-				t.Fatal(err)
-			}
+			_, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: events}})
+			require.NoError(t, err)
 			events = events[:0]
 		}
 	}
@@ -576,9 +562,7 @@ func TestLargeExportsUseLittleMemory(t *testing.T) {
 		lines += bytes.Count(b, []byte{'\n'})
 		return len(b), nil
 	}), Query{Kind: Events, Format: CSV, Owner: "acme"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if lines != n+1 || result.Rows != n {
 		t.Errorf("%d lines, %d rows", lines, result.Rows)
 	}
@@ -650,18 +634,12 @@ func TestTablesAsParquet(t *testing.T) {
 func readParquet(t *testing.T, file string) (text string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "x.parquet")
-	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(file), 0o600))
 	db, err := sql.Open("duckdb", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer db.Close()
 	rows, err := db.QueryContext(t.Context(), "SELECT * FROM read_parquet(?)", path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer rows.Close()
 	for rows.Next() {
 		columns, _ := rows.Columns()
@@ -670,9 +648,7 @@ func readParquet(t *testing.T, file string) (text string) {
 		for i := range values {
 			pointers[i] = &values[i]
 		}
-		if err := rows.Scan(pointers...); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, rows.Scan(pointers...))
 		text += fmt.Sprint(values)
 	}
 	return text
@@ -680,9 +656,7 @@ func readParquet(t *testing.T, file string) (text string) {
 
 func TestWindowsHaveALimitedNumberOfRows(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "rows.csv"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
 	file.WriteAt([]byte("e\nd\nc\nb\na\n"), 0)
 	sorted, err := sortWindows(t.Context(), file, 2)

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // peakMemory returns the process's peak resident memory in bytes since the last call, DuckDB's
@@ -16,11 +18,9 @@ func peakMemory(t *testing.T) (bytes int64) {
 		return 0
 	}
 	_, rest, _ := strings.Cut(string(text), "VmHWM:")
-	if _, err := fmt.Sscan(rest, &bytes); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil { // resets the peak
-		t.Fatal(err)
-	}
+	_, err = fmt.Sscan(rest, &bytes)
+	require.NoError(t, err)
+	// resets the peak
+	require.NoError(t, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0))
 	return bytes << 10
 }

@@ -16,6 +16,7 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -47,9 +48,8 @@ func newNode(t *testing.T, o Options) *node {
 func (n *node) restart() {
 	n.t.Helper()
 	var err error
-	if n.Manager, err = Open(n.options); err != nil {
-		n.t.Fatal(err)
-	}
+	n.Manager, err = Open(n.options)
+	require.NoError(n.t, err)
 }
 
 func (n *node) store(_ context.Context, events []*event.Event) error {
@@ -121,14 +121,10 @@ func (n *node) expectLog(i Import, want ...string) {
 func (n *node) logOf(i Import) (list []Log) {
 	n.t.Helper()
 	var b bytes.Buffer
-	if err := n.Log(i.Owner, i.ID, &b); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.Log(i.Owner, i.ID, &b))
 	for line := range bytes.Lines(b.Bytes()) {
 		var l Log
-		if err := json.Unmarshal(line, &l); err != nil {
-			n.t.Fatal(err)
-		}
+		require.NoError(n.t, json.Unmarshal(line, &l))
 		list = append(list, l)
 	}
 	return list

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/event"
@@ -213,9 +214,7 @@ func TestAbortEndsOneImport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, Options{})
 		u, other, id := n.start(keyed("k"), body(5)), n.start(keyed("other"), "a\n"), IDOf("acme", acme.Target, "k")
-		if err := n.Abort("acme", id); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.Abort("acme", id))
 		state := u.wait(ErrAborted)
 		n.expectLog(state, "5 error: the import was aborted")
 		if err := n.Abort("acme", id); err != nil || state.Status != Aborted || state.Imported != 5 {
@@ -464,9 +463,7 @@ func TestListsHaveTheNewestImports(t *testing.T) {
 func TestDamagedStateFilesAreSetAside(t *testing.T) {
 	n := newNode(t, Options{})
 	path, unfinished := n.statePath(n.send(acme, "a", nil, 1).ID), filepath.Join(n.options.Dir, ".new-1")
-	if err := errors.Join(os.WriteFile(path, []byte("{"), 0o600), os.WriteFile(unfinished, nil, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.WriteFile(path, []byte("{"), 0o600), os.WriteFile(unfinished, nil, 0o600)))
 	n.restart()
 	if _, err := os.Stat(path + ".damaged"); err != nil || len(n.List("acme", nil, 1)) > 0 {
 		t.Errorf("the state is listed, or lost: %v", err)

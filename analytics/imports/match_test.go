@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // A body without a key is recognized by all of its first lines, and not only by the first one.
@@ -307,9 +309,7 @@ func TestAForgottenImportIsReplacedByNoOtherLog(t *testing.T) {
 func TestOutdatedStateLetsNoLogReplaceAnother(t *testing.T) {
 	n, outdated := newNode(t, Options{}), withoutSync(t)
 	n.send(acme, "started\n", ErrBody, 1)
-	if err := os.CopyFS(outdated, os.DirFS(n.options.Dir)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.CopyFS(outdated, os.DirFS(n.options.Dir)))
 	n.send(acme, logOf("amber", 100), nil, 100)
 	n.options.Dir = outdated
 	n.restart()
@@ -387,9 +387,7 @@ func upgraded(t *testing.T) *node {
 	n.options.Dir = withoutSync(t)
 	data, err := os.ReadFile("testdata/2710faf9/events.json")
 	var ranges map[string][2]int // the first and last line of each series
-	if err := errors.Join(err, json.Unmarshal(data, &ranges), os.CopyFS(n.options.Dir, os.DirFS("testdata/2710faf9"))); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err, json.Unmarshal(data, &ranges), os.CopyFS(n.options.Dir, os.DirFS("testdata/2710faf9"))))
 	for series, span := range ranges {
 		for line := span[0]; line <= span[1]; line++ {
 			n.byID[fmt.Sprint(series, ":", line)] = ""

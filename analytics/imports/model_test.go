@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -49,9 +50,7 @@ func (o otherNode) Matching(_ context.Context, q Request, first []byte) ([]Match
 
 func newWorld(t *rapid.T, dir string) *world {
 	root, err := os.MkdirTemp(dir, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	w := &world{root: root, table: rapid.Bool().Draw(t, "table"), batch: rapid.SampledFrom([]int{1, 3, 256}).Draw(t, "batch"), events: map[string]string{}}
 	w.start(t, 0)
 	w.start(t, 1)
@@ -60,9 +59,7 @@ func newWorld(t *rapid.T, dir string) *world {
 
 func (w *world) start(t *rapid.T, node int) {
 	m, err := Open(Options{Dir: fmt.Sprint(w.root, "/", node), Store: w.store, MaxEvents: w.batch, BatchTimeout: time.Nanosecond})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	m.Join(otherNode{w, 1 - node})
 	w.nodes[node] = m
 }

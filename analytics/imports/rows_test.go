@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -86,9 +87,7 @@ func TestRowsReadWhatEncodingCSVWrites(t *testing.T) {
 		var b strings.Builder
 		w := csv.NewWriter(&b)
 		w.Comma = separator
-		if err := w.WriteAll(append([][]string{header}, rows...)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.WriteAll(append([][]string{header}, rows...)))
 		r := tableRows(iotest.HalfReader(strings.NewReader(b.String())))
 		for i, want := range rows {
 			record, _, err := r.Next()

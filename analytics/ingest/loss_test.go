@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
@@ -45,9 +46,7 @@ func (s *smallSpool) open(dir string) {
 	opened, err := spool.Open(spool.Options{
 		Dir: dir, Node: "n1", MinFree: 1, MaxBytes: 120_000, Sync: spool.Sync{Interval: time.Hour}, Logger: s.logger(),
 	})
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var serving sync.WaitGroup
@@ -67,9 +66,7 @@ func (s *smallSpool) logger() *slog.Logger { return slog.New(slog.NewTextHandler
 func (s *smallSpool) crash() {
 	s.t.Helper()
 	dir := s.t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(s.dir)); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, os.CopyFS(dir, os.DirFS(s.dir)))
 	s.stop()
 	s.dir = dir
 }
@@ -134,16 +131,12 @@ func (s *smallSpool) change(name string, edit func(data []byte) []byte) {
 	if err == nil {
 		err = os.WriteFile(s.file(name), edit(data), 0o600)
 	}
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 }
 
 func (s *smallSpool) remove(name string) {
 	s.t.Helper()
-	if err := os.RemoveAll(s.file(name)); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, os.RemoveAll(s.file(name)))
 }
 
 func flipInMiddle(data []byte) []byte {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/duckdb/duckdb-go/v2"
 	"github.com/nats-io/nats.go"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -88,9 +90,7 @@ func TestFailedWritesAreRepeated(t *testing.T) {
 			return nil
 		}}
 		r := New(Options{Store: s})
-		if err := r.commit(t.Context(), batchOf(100)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.commit(t.Context(), batchOf(100)))
 		if !slices.Equal(s.stored, upTo(100)) || len(s.aside) > 0 {
 			t.Errorf("stored %v, set aside %v", s.stored, s.aside)
 		}
@@ -114,9 +114,7 @@ func TestOnlyTheRejectedMessageIsSetAside(t *testing.T) {
 			return nil
 		}}
 		r := New(Options{Store: s})
-		if err := r.commit(t.Context(), batchOf(100)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.commit(t.Context(), batchOf(100)))
 		if !slices.Equal(s.stored, upTo(100)) || !slices.Equal(s.aside, []uint64{37, 80}) {
 			t.Errorf("stored %v, set aside %v", s.stored, s.aside)
 		}
@@ -310,9 +308,7 @@ func TestTheFeedHasTheFieldsOfReports(t *testing.T) {
 
 func TestEachReaderOfAGroupGetsItsOwnResult(t *testing.T) {
 	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Close(t.Context())
 	counts := []int{2, 0, 1}
 	var group []*writeRequest
@@ -340,9 +336,7 @@ func TestGapsAreCountedOnceAndLeaveOutStoredMessages(t *testing.T) {
 	r := New(Options{Node: "n", Gap: func(g Gap) error { gaps = append(gaps, g); return nil }})
 	r.offsets = map[[16]byte]uint64{{}: 4}
 	for _, to := range []uint64{5, 7} {
-		if err := r.reportGap([16]byte{}, 2, to); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.reportGap([16]byte{}, 2, to))
 		r.countLost(5, 7) // each session finds it
 	}
 	if !slices.Equal(gaps, []Gap{{"n", "", 5, 7}}) || r.Status().Lost != 2 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
@@ -73,15 +74,11 @@ func TestReadingContinuesAfterTheLastStoredMessage(t *testing.T) {
 func TestReadersReportGapsAndPositions(t *testing.T) {
 	ctx := t.Context()
 	stream, err := spool.Open(spool.Options{Dir: t.TempDir(), Node: "n1", MinFree: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer stream.Close(ctx)
 	connect := func() (*nats.Conn, error) { return stream.Connect("test") }
 	conn, err := connect()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	// publish appends some batches, and deletes some of all messages.
 	batches := 0
@@ -96,9 +93,7 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 			_, failed := conn.Request("$JS.API.STREAM.MSG.DELETE."+spool.StreamName("n1"), fmt.Appendf(nil, `{"seq":%d}`, sequence), time.Minute)
 			err = errors.Join(err, failed)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	s := &fakeStore{offsets: map[[16]byte]uint64{}}
 	var feed Feed

@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -18,9 +20,8 @@ func TestSteadyTrafficIsCommittedOnceASecondUnlessSomebodyWaits(t *testing.T) {
 		write := func(times int) {
 			for range times {
 				start := time.Now()
-				if _, err := w.Write(t.Context(), []store.Message{{}}); err != nil {
-					t.Fatal(err)
-				}
+				_, err := w.Write(t.Context(), []store.Message{{}})
+				require.NoError(t, err)
 				waits = append(waits, time.Since(start)-groupWait)
 			}
 		}

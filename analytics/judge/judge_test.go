@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -25,9 +27,7 @@ func rulesOf(t *testing.T, more ...catalog.Op) *Rules {
 	}
 	store := catalog.NewStore()
 	result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local"}, append(ops, more...)...))
-	if err := result.Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, result.Err())
 	return New(store.View())
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/ingest"
 )
 
@@ -30,9 +32,7 @@ func TestABackupNamesTheHistoryThatItsStoreHasLost(t *testing.T) {
 
 		synctest.Test(t, func(t *testing.T) {
 			copied, err := new(Backup).copyOf(t.Context(), source, nil, "")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer copied.Close()
 
 			if copied.Lacks != want {

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
@@ -93,9 +95,8 @@ func TestCopiesAreTriedInOrderAndRepeatedAfterAPause(t *testing.T) {
 	}
 
 	// Stores that lack most of ours copy first.
-	if _, err := c.opts.Store.Write(t.Context(), []store.Message{{Node: "b", Sequence: farBehind + 1}}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.opts.Store.Write(t.Context(), []store.Message{{Node: "b", Sequence: farBehind + 1}})
+	require.NoError(t, err)
 	tried = nil
 	if c.copyFromPeer(t.Context()); len(tried) > 0 || !c.Lacks().Any() {
 		t.Errorf("tried %v, and lacks %q", tried, c.Lacks())
@@ -112,9 +113,7 @@ func TestStoreSendsOneCopyAtATime(t *testing.T) {
 	<-c.copies
 
 	gap := ingest.Gap{Node: "a", From: 1, To: 2}
-	if err := c.opts.Gaps.Add(gap); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.opts.Gaps.Add(gap))
 	var sent bytes.Buffer
 	var head copyHead
 	_, err = ask[struct{}](t.Context(), directCaller{c.Handlers()[PathCopy], 0}, "b", PathCopy, nil, &sent)
@@ -150,23 +149,16 @@ func TestALostFileHidesNoMissingEvents(t *testing.T) {
 func storeWithALostFile(t *testing.T) *store.Store {
 	options := store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20}
 	s, err := store.Open(options)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	old := &event.Event{ID: event.NewID(time.Now()), Time: time.Now().AddDate(0, 0, -200), Owner: "acme"}
 	_, writeErr := s.Write(t.Context(), []store.Message{{Node: "b", Sequence: 1, Events: []*event.Event{old}}})
 	_, moveErr := s.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2))
-	if err := errors.Join(writeErr, moveErr, s.Close(t.Context())); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Remove(filepath.Join(s.MonthFilesDir(), s.MonthFiles()[0].Path)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(writeErr, moveErr, s.Close(t.Context())))
+	require.NoError(t, os.Remove(filepath.Join(s.MonthFilesDir(), s.MonthFiles()[0].Path)))
 
-	if s, err = store.Open(options); err != nil {
-		t.Fatal(err)
-	}
+	s, err = store.Open(options)
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
 	return s
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/spool"
@@ -200,14 +202,10 @@ func TestStreamsAreAwaitedForALimitedTime(t *testing.T) {
 // newCatchUp returns the service of node b, with an empty store.
 func newCatchUp(t *testing.T, nodes Peers) *CatchUp {
 	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close(t.Context()) })
 	gaps, err := OpenGaps(filepath.Join(t.TempDir(), "gaps.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	manager := &Manager{opts: Options{Owner: &spool.Spool{}, Retention: retention.Open(retention.Options{Dir: t.TempDir()})}}
 	return NewCatchUp(CatchUpOptions{Self: "b", Peers: nodes, Store: s, Gaps: gaps, Manager: manager, Logger: slog.New(slog.DiscardHandler)})
 }
@@ -262,25 +260,18 @@ func TestStoreOfANewNodeIsIncompleteUntilItHasJoined(t *testing.T) {
 func TestGapsAreSavedAndJoined(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "gaps.json")
 	g, err := OpenGaps(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	want := []ingest.Gap{{Node: "a", From: 1, To: 9}, {Node: "b", From: 5, To: 12}, {Node: "b", From: 13, To: 21}, {Node: "b", Incarnation: "2", From: 6, To: 30}}
 	for _, gap := range []ingest.Gap{{Node: "b", From: 5, To: 9}, want[3], want[2], want[0], {Node: "b", From: 9, To: 12}, {Node: "a", From: 2, To: 3}} {
-		if err := g.Add(gap); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.Add(gap))
 	}
-	if g, err = OpenGaps(path); err != nil {
-		t.Fatal(err)
-	}
+	g, err = OpenGaps(path)
+	require.NoError(t, err)
 	if got := g.List(); !slices.Equal(got, want) || g.Lacks() != "events of node b" {
 		t.Errorf("%+v, want %+v; lacks %q", got, want, g.Lacks())
 	}
 	// A copy fills some. Those that are left are no news when a reader finds them again.
-	if err := errors.Join(g.Set(want[:1]), g.SetLacks(""), g.Add(want[0])); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(g.Set(want[:1]), g.SetLacks(""), g.Add(want[0])))
 	if g, err = OpenGaps(path); err != nil || !slices.Equal(g.List(), want[:1]) || g.Lacks() != "" {
 		t.Errorf("after a copy: %+v, %v", g, err)
 	}

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -53,16 +55,12 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 	// importOn starts a node, and imports one line on it that fails.
 	importOn := func(node string) (*imports.Manager, imports.Import) {
 		m, err := imports.Open(imports.Options{Dir: t.TempDir(), Store: discardEvents})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		nodes[node] = ImportHandlers(m)[PathImports]
 
 		q := imports.Request{Owner: "acme", Target: node}
 		state, err := m.Run(t.Context(), q, imports.NewLines(strings.NewReader("x\n")), rejectAllLines{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return m, state
 	}
 	own, onA := importOn("a")
@@ -73,9 +71,7 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 
 	t.Run("get returns the import of another node", func(t *testing.T) {
 		got, err := a.Get(t.Context(), "acme", onB.ID)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if got.Target != "b" {
 			t.Errorf("got the target %q, want b", got.Target)
 		}
@@ -96,9 +92,7 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 	})
 	t.Run("the log comes from the other node", func(t *testing.T) {
 		var log bytes.Buffer
-		if err := a.Log(t.Context(), "acme", onB.ID, &log); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, a.Log(t.Context(), "acme", onB.ID, &log))
 		if !strings.Contains(log.String(), "failed-to-decode") {
 			t.Errorf("got the log %q, want an entry of the type failed-to-decode", &log)
 		}
@@ -166,17 +160,13 @@ func TestValuesMayBeLargerThanAFrameOfData(t *testing.T) {
 	nodes := importNodes{"a": handle(func(context.Context, importRequest, io.Writer) (any, error) { return want, nil })}
 
 	got, err := ask[string](t.Context(), nodes, "a", PathImports, importRequest{}, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got != want {
 		t.Errorf("got a value of %d bytes, want the %d that were sent", len(got), len(want))
 	}
 
 	n, err := dataWriter{io.Discard}.Write([]byte(want))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if n != len(want) {
 		t.Errorf("wrote %d bytes of data, want %d", n, len(want))
 	}
@@ -216,9 +206,7 @@ func newImportCluster(t *testing.T, running int) (a, b *imports.Manager, stored 
 			}
 			return nil
 		}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		nodes[id] = ImportHandlers(m)[PathImports]
 		m.Join(&Imports{Own: m, Self: id, Peers: list, Caller: nodes})
 		return m
@@ -309,9 +297,7 @@ func TestAnotherNodesImportIsRecognizedByAllLines(t *testing.T) {
 
 func TestUnknownImportsWaitForNodesThatMayKnowThem(t *testing.T) {
 	a, err := imports.Open(imports.Options{Dir: t.TempDir(), Store: discardEvents})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	list := newList()
 	a.Join(&Imports{Own: a, Self: "a", Peers: list, Caller: importNodes{}})
 
@@ -320,9 +306,7 @@ func TestUnknownImportsWaitForNodesThatMayKnowThem(t *testing.T) {
 		_, err := a.Run(t.Context(), q, imports.NewLines(strings.NewReader("1\n2\n")), acceptAllLines{})
 		return err
 	}
-	if err := run("known"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, run("known"))
 
 	for name, tt := range map[string]struct {
 		peer Peer
@@ -352,9 +336,9 @@ func TestImportLimitAppliesToTheCluster(t *testing.T) {
 		_, err := a.Run(t.Context(), imports.Request{Owner: "acme"}, imports.NewLines(r), acceptAllLines{})
 		done <- err
 	}()
-	if _, err := w.Write([]byte("1\n")); err != nil { // it is running once it reads
-		t.Fatal(err)
-	}
+	// it is running once it reads
+	_, err := w.Write([]byte("1\n"))
+	require.NoError(t, err)
 
 	other := func() error {
 		_, err := b.Run(t.Context(), imports.Request{Owner: "acme"}, imports.NewLines(strings.NewReader("x\n")), acceptAllLines{})
@@ -362,9 +346,7 @@ func TestImportLimitAppliesToTheCluster(t *testing.T) {
 	}
 	expectImportError(t, "while an import runs on another node", other(), imports.ErrTooMany)
 	w.Close()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, <-done)
 	expectImportError(t, "after that import ended", other(), nil)
 }
 
@@ -384,9 +366,7 @@ func TestAnswersOfNodesAboutImportsAreCombined(t *testing.T) {
 	}
 
 	own, err := imports.Open(imports.Options{Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	m := &Imports{Own: own, Peers: List{{ID: "a", Alive: true}, {ID: "b", Alive: true}}, Caller: importNodes{
 		"a": node(map[string]imports.Import{"acme": state("x", 3, 4), "former": state("y", 2, 2)}),
 		"b": node(map[string]imports.Import{"acme": state("x", 3, 5), "former": state("z", 1, 1)}),
@@ -394,9 +374,7 @@ func TestAnswersOfNodesAboutImportsAreCombined(t *testing.T) {
 
 	t.Run("get returns the later state", func(t *testing.T) {
 		i, err := m.Get(t.Context(), "acme", "x")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if i.Lines != 5 {
 			t.Errorf("got %d lines, want the 5 that node b knows of", i.Lines)
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -137,9 +138,7 @@ func TestResponsesKeepTheirFormat(t *testing.T) {
 			return 7, failure
 		})
 		body, err := directCaller{h, 0}.Stream(t.Context(), "n", "/", "some")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if sent, _ := io.ReadAll(body); string(sent) != response {
 			t.Errorf("sent %q, want %q", sent, response)
 		}
@@ -173,9 +172,7 @@ func (f fixedResponse) Stream(context.Context, string, string, any) (io.ReadClos
 // FuzzCopyHead tests the header that precedes the copy of a store.
 func FuzzCopyHead(f *testing.F) {
 	whole, err := encodeHead(copyHead{Contents: status.Contents{Rows: 3, Hash: "x"}, Gaps: []ingest.Gap{{Node: "n", From: 1, To: 2}}, Size: 4096})
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Add(whole)
 	f.Add(whole[:len(whole)-1])
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0xa0})
@@ -187,9 +184,7 @@ func FuzzCopyHead(f *testing.F) {
 			return
 		}
 		again, err := encodeHead(head)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var back copyHead
 		if err := readHead(bytes.NewReader(again), &back); err != nil || !reflect.DeepEqual(head, back) {
 			t.Errorf("%+v became %+v, %v", head, back, err)

@@ -14,6 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -111,10 +113,8 @@ func TestExpiredDaysAreRequestedAgainAndKept(t *testing.T) {
 
 func TestSpoolKeepsMessagesForEveryStoreOfTheCluster(t *testing.T) {
 	owner, err := spool.Open(spool.Options{Dir: t.TempDir(), Node: "self", MinFree: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer owner.Close(t.Context()) //nolint:errcheck // nothing was written
+	require.NoError(t, err)
+	defer owner.Close(t.Context())
 	nodes := List{
 		{ID: "self", Alive: true},
 		{ID: "down", Analytics: true},
@@ -235,9 +235,7 @@ func (echoReports) Networks(_ context.Context, q report.Query, limit int) ([]rep
 
 func TestReportsKeepTheirArgumentsOnOtherNodes(t *testing.T) {
 	zone, err := time.LoadLocation("Asia/Tokyo")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
 	remote := &Remote{Peers: List{{ID: "a", Analytics: true, Alive: true}}, Caller: importNodes{"a": (&Queries{Reports: echoReports{}}).Handlers()[PathReport]}}
 	for method := range reflect.TypeFor[Reports]().Methods() {
@@ -308,9 +306,7 @@ func TestStreamsOfReachableMembersAreRead(t *testing.T) {
 		{ID: "removed", NATSAddress: "x", Removed: true, Alive: true},
 	}
 	owner, err := spool.Open(spool.Options{Dir: t.TempDir(), Node: "self", MinFree: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer owner.Close(t.Context())
 	for shared, want := range map[bool][]string{false: {"self", "down", "leaving"}, true: {"self", "down", "hidden", "leaving"}} {
 		m := NewManager(Options{Self: "self", Peers: nodes, Owner: owner, Shared: shared, Store: ingest.NewWriter(nil, nil), Logger: slog.New(slog.DiscardHandler)})

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -31,9 +33,7 @@ func TestOlderNodeIsAskedForRecordedVersions(t *testing.T) {
 	by := []report.Dimension{report.ByResolvedVersion}
 
 	lists, err := remote.Changes(t.Context(), q, time.Time{}, time.Time{}, by, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !lists[report.ByResolvedVersion].Compared {
 		t.Errorf("got %+v, want the filtered list of versions as resolved_version", lists)
 	}

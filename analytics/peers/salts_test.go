@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/enrich"
 )
 
@@ -50,9 +52,7 @@ func (c *saltCluster) setAway(id string, away bool) {
 func (c *saltCluster) add(id string) *enrich.Salts {
 	c.t.Helper()
 	local, err := enrich.OpenSalts(c.t.TempDir(), nil, nil)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	s := &Salts{
 		Self: id, Peers: c.list, Caller: saltCaller{c, id}, Local: local,
 		Voters: func() []string { c.mu.Lock(); defer c.mu.Unlock(); return c.voters },
@@ -202,9 +202,7 @@ func TestLostSaltIsReplacedOnceAllVotersRespond(t *testing.T) {
 func TestFirstSaltOfAClusterIsThatOfItsLeader(t *testing.T) {
 	c := newSaltCluster(t, "a", "b")
 	own := enrich.NewSalt()
-	if err := c.nodes["a"].Local.Keep(c.month, own); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.nodes["a"].Local.Keep(c.month, own))
 	salts, _, err := c.nodes["a"].Local.Known(c.month)
 	if err != nil || !bytes.Equal(c.salt("b"), salts[0]) {
 		t.Errorf("the leader's clients count twice: %v", err)

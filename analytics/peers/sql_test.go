@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/sql"
 )
 
@@ -54,9 +56,7 @@ func roundTrip(t *testing.T, scope sql.Scope) (got sql.Scope) {
 	if err == nil {
 		err = decoding.Unmarshal(data, &got)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return got
 }
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -47,9 +49,8 @@ func TestExpiredDaysAreCopiedOnlyIfThatAddsEvents(t *testing.T) {
 func TestTotalsAreComparedForDaysThatExpiredElsewhere(t *testing.T) {
 	c, day := newCatchUp(t, newList()), time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 	e := &event.Event{Time: day, Type: event.BinaryDownload, Countable: true}
-	if _, err := c.opts.Store.Write(t.Context(), []store.Message{{Node: "a", Sequence: 1, Events: []*event.Event{e, e}}}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.opts.Store.Write(t.Context(), []store.Message{{Node: "a", Sequence: 1, Events: []*event.Event{e, e}}})
+	require.NoError(t, err)
 	for name, test := range map[string]struct {
 		node         string
 		theirs       store.DayTotal

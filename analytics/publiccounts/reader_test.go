@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -86,9 +87,8 @@ func (sealer) Open(_ *catalog.View, _ string, sealed []byte) ([]byte, error) { r
 
 func (tr *testReader) apply(op catalog.Op) {
 	tr.t.Helper()
-	if result, _ := tr.store.Apply(catalog.NewCommand(tr.now, catalog.Actor{Kind: "local", Operator: true}, op)); result.Err() != nil {
-		tr.t.Fatal(result.Err())
-	}
+	result, _ := tr.store.Apply(catalog.NewCommand(tr.now, catalog.Actor{Kind: "local", Operator: true}, op))
+	require.NoError(tr.t, result.Err())
 }
 
 // round reads all due counters, and returns the addresses of the requests.

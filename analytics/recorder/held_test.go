@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -89,9 +91,7 @@ func TestFlushRecordsHeldIndexes(t *testing.T) {
 		if got := r.Stats().Waiting; got != 1 {
 			t.Errorf("%d events are waiting, want only the index", got)
 		}
-		if err := r.Flush(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.Flush(t.Context()))
 		if got := spool.platformsOfIndexes(); !slices.Equal(got, []string{"linux/arm64"}) {
 			t.Errorf("got %q, want linux/arm64", got)
 		}

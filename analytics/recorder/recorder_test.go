@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
@@ -186,9 +188,7 @@ func TestConcurrentStoreCallsShareABatch(t *testing.T) {
 			t.Fatalf("batches of %v, want [1 25]", got)
 		}
 		for range 21 {
-			if err := <-results; err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, <-results)
 		}
 	})
 }
@@ -201,9 +201,7 @@ func TestStoreCallsShareMessagesOnAFastSpool(t *testing.T) {
 		var callers sync.WaitGroup
 		for range 200 { // within 10 ms
 			callers.Go(func() {
-				if err := r.Store(t.Context(), []*event.Event{eventAt("x")}); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, r.Store(t.Context(), []*event.Event{eventAt("x")}))
 			})
 			time.Sleep(50 * time.Microsecond)
 		}
@@ -222,9 +220,7 @@ func TestStoreSplitsLargeBatches(t *testing.T) {
 		for i := range events {
 			events[i] = eventAt(fmt.Sprint(i))
 		}
-		if err := r.Store(t.Context(), events); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, r.Store(t.Context(), events))
 		if got := len(spool.paths()); got != 1000 {
 			t.Errorf("%d events stored, batches of %v", got, spool.sizes())
 		}
@@ -293,9 +289,7 @@ func TestRetriesKeepTheBatchID(t *testing.T) {
 			return nil
 		}}
 		r := started(t, Options{Spool: spool})
-		if err := r.Store(t.Context(), []*event.Event{eventAt("x")}); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.Store(t.Context(), []*event.Event{eventAt("x")}))
 		if spool.attempts != 2 || spool.paths()["x"] != 1 {
 			t.Errorf("%d attempts, stored %v", spool.attempts, spool.paths())
 		}
@@ -397,9 +391,7 @@ func TestPanicsInServeLoseNoEvents(t *testing.T) {
 					}
 				}})
 				record(r, 10)
-				if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, r.Store(t.Context(), []*event.Event{eventAt("caller")}))
 				got := spool.paths()
 				if len(got) != 11 || got["caller"] != 1 || got["0"] != 1 {
 					t.Errorf("stored %v", got)
@@ -423,9 +415,7 @@ func TestBatchIsDroppedAfterRepeatedPanics(t *testing.T) {
 		if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); !errors.Is(err, event.ErrUnavailable) {
 			t.Errorf("got %v", err)
 		}
-		if err := r.Store(t.Context(), []*event.Event{eventAt("next")}); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.Store(t.Context(), []*event.Event{eventAt("next")}))
 		if got := r.Stats(); got != (Stats{Recorded: 1, Dropped: 7}) || r.LastDrop().IsZero() {
 			t.Errorf("stats %+v", got)
 		}
@@ -463,9 +453,7 @@ func TestFlushStoresAllEvents(t *testing.T) {
 					r = started(t, r.opts)
 				}
 				record(r, 600)
-				if err := r.Flush(t.Context()); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, r.Flush(t.Context()))
 				if got := len(spool.paths()); got != 600 {
 					t.Errorf("%d of 600 stored", got)
 				}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/trend"
@@ -106,9 +108,7 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 	var before report.Cursor
 	for page := 0; page < 10; page++ {
 		list, err := r.Events(t.Context(), report.Query{Owner: "acme"}, []string{"version", "variables", "company"}, before, 5)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if len(list) == 0 {
 			break
 		}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
@@ -25,18 +27,15 @@ func (r withoutRollups) Names(ctx context.Context) *report.Names {
 func openStore(t testing.TB, retention time.Duration) *store.Store {
 	t.Helper()
 	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 256 << 20, Retention: retention, RollRows: 1500})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	return s
 }
 
 func writeEvents(t testing.TB, s *store.Store, sequence uint64, events []*event.Event) {
 	t.Helper()
-	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: events}}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: sequence, Events: events}})
+	require.NoError(t, err)
 }
 
 // rollUp rolls up all finished days and returns how many rollups that took.
@@ -44,9 +43,7 @@ func rollUp(t testing.TB, s *store.Store, now time.Time) (rollups int) {
 	t.Helper()
 	for {
 		rolled, err := s.Roll(t.Context(), now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !rolled {
 			return rollups
 		}
@@ -149,9 +146,8 @@ func moveToFiles(t *testing.T, s *store.Store) {
 	t.Helper()
 	for moved := true; moved; {
 		var err error
-		if moved, err = s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil {
-			t.Fatal(err)
-		}
+		moved, err = s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
+		require.NoError(t, err)
 	}
 }
 

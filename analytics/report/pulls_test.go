@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -23,9 +25,8 @@ func TestPulledHasWhatClientsAskedFor(t *testing.T) {
 		request("sha256:pinned", "", "", 0), request("checked", "checked", event.Head, 0), request("sha256:child", "", event.Head, 0),
 	})
 	rollUp(t, s, now)
-	if _, err := s.Expire(t.Context(), now); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.Expire(t.Context(), now)
+	require.NoError(t, err)
 	q := report.Query{Owner: "acme", From: noon.Add(-12*time.Hour).AddDate(0, 0, -90), Filters: []report.Filter{{Dimension: report.ByPackage, Values: []string{"p1"}}}}
 	got, err := report.New(s).Pulled(t.Context(), q, 10)
 	want := []report.Pulled{{Reference: "1", Pulls: 2, Failed: 1}, {Reference: "sha256:pinned", Pulls: 1}, {Reference: "checked"}, {Reference: "old", Pulls: 1}}

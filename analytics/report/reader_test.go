@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -185,9 +187,7 @@ func TestSeriesUseTheCalendarOfTheTimeZone(t *testing.T) {
 			t.Run(name+" by "+string(step), func(t *testing.T) {
 				q := report.Query{From: from, To: to, Zone: zone}
 				points, err := r.Series(t.Context(), q, step)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				var sum int64
 				for i, p := range points {
 					sum += p.Count

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -136,9 +138,7 @@ func TestUniquesOfMergedMonthsAreExact(t *testing.T) {
 	for _, from := range []int{8, 9, 10} {
 		q := report.Query{Owner: "many", PackageID: "m", From: time.Date(2026, time.Month(from), 1, 0, 0, 0, 0, time.UTC), To: november(3)}
 		got, err := report.New(s).Totals(t.Context(), q)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		want, err := report.New(withoutRollups{s}).Totals(t.Context(), q)
 		if err != nil || got != want || got.UniqueSources == 0 {
 			t.Errorf("from %d: %+v, want %+v, %v", from, got, want, err)
@@ -175,9 +175,7 @@ func TestUniquesIncludeExpiredRows(t *testing.T) {
 	expect := func(when string, unique int64) {
 		t.Helper()
 		totals, err := report.New(s).Totals(t.Context(), q)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if n := totals.UniqueSources; n < (expired+kept)*95/100 || n > (expired+kept)*105/100 {
 			t.Errorf("%s: %d unique sources of %d", when, n, expired+kept)
 		}
@@ -197,13 +195,9 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 	t.Helper()
 	rolled, exact := report.New(s), report.New(withoutRollups{s})
 	berlin, err := time.LoadLocation("Europe/Berlin")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	kolkata, err := time.LoadLocation("Asia/Kolkata")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dimensions := []report.Dimension{
 		report.ByPackage, report.ByVersion, report.ByPlatform, report.ByArch, report.ByClient, report.ByCountry,
 		report.ByCompany, report.ByRegion, report.ByDomain, report.ByPage, report.ByType, "variable:none",
@@ -310,9 +304,7 @@ func TestManyUniquesAreEstimated(t *testing.T) {
 	rollUp(t, s, time.Date(2026, 11, 12, 12, 0, 0, 0, time.UTC))
 	q := report.Query{Owner: "acme", From: november(10), To: november(13)}
 	got, err := report.New(s).Totals(t.Context(), q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	const want = 3*perDay - 2*overlap
 	if got.Downloads != 3*perDay || !got.Approximate || got.UniqueSources < want*98/100 || got.UniqueSources > want*102/100 {
 		t.Errorf("%+v, want about %d sources", got, want)
@@ -442,17 +434,13 @@ func TestOptionalFiguresAreLeftOutIfThereAreTooManyRows(t *testing.T) {
 	r, q := report.New(s), report.Query{From: november(10), To: november(11)}
 	for downloads, want := range map[int]string{2_000_000: "1 unique, compared: true, 1 series", 2_000_001: "-1 unique, compared: false, 0 series"} {
 		rows, err := s.QueryContext(t.Context(), fmt.Sprintf("UPDATE rollup_type SET downloads = %d; UPDATE rollup_owners SET downloads = %[1]d WHERE dimension = 'type'", downloads))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		rows.Close()
 		city := []report.Dimension{report.ByCity} // it has no rollups
 		top, err := r.Top(t.Context(), q, report.ByPackage, 1)
 		changes, err2 := r.Changes(t.Context(), report.Query{From: november(11), To: november(12)}, q.From, q.To, city, 1)
 		days, err3 := r.Days(t.Context(), q, report.Span{From: q.From, To: q.From}, report.Span{From: q.From, To: q.To}, city)
-		if err := errors.Join(err, err2, err3); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(err, err2, err3))
 		if got := fmt.Sprintf("%d unique, compared: %v, %d series", top[0].Unique, changes[report.ByCity].Compared, len(days)); got != want {
 			t.Errorf("%d downloads: %s, want %s", downloads, got, want)
 		}

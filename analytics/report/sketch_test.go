@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func idOf(n int) (id [16]byte) {
@@ -42,12 +44,8 @@ func TestMergeUniques(t *testing.T) {
 				t.Errorf("%s: %d uniques in a day, exact %v", name, n, exact)
 			}
 			b, err := day.Encode()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := m.Merge(b); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
+			require.NoError(t, m.Merge(b))
 		}
 		stored, err := m.Encode() // as a month
 		if m = NewMerged(); err != nil || m.Merge(stored) != nil {
@@ -63,9 +61,7 @@ func TestMergeUniques(t *testing.T) {
 func TestMergeRecognizesIDsOfEarlierVersions(t *testing.T) {
 	id := idOf(1)
 	m := NewMerged()
-	if err := m.Merge(append([]byte{formLongIDs}, id[:8]...)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.Merge(append([]byte{formLongIDs}, id[:8]...)))
 	m.Add(id)
 	m.Add([16]byte(append(make([]byte, 8), id[:8]...))) // the store's format for short pseudonyms
 	day := new(DayUniques)
@@ -125,9 +121,7 @@ func FuzzStoredUniques(f *testing.F) {
 	}
 	for _, u := range []*DayUniques{few, many} {
 		b, err := u.Encode()
-		if err != nil {
-			f.Fatal(err)
-		}
+		require.NoError(f, err)
 		f.Add(b)
 	}
 	f.Add([]byte{})

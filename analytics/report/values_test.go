@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/personal"
 	"github.com/tallygate/tallygate/routing/event"
@@ -38,9 +40,7 @@ func valuesOf(t *testing.T, name string, values ...string) report.Values {
 	}
 
 	found, err := reader(t, events...).Values(t.Context(), report.Query{}, report.Dimension("variable:"+name), report.PerEvent, 3)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return found
 }
 
@@ -139,9 +139,7 @@ func TestInstallationsAndTheirLastValues(t *testing.T) {
 
 	for per, want := range map[report.Unit]string{report.PerEvent: "4 2 118", report.PerInstallation: "2 1 15"} {
 		found, err := r.Values(t.Context(), q, "variable:nodes", per, 10)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		compareResults(t, "count, missing and sum per "+string(per), fmt.Sprint(found.Count, found.Missing, found.Numbers.Sum), want)
 	}
 

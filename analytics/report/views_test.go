@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -18,16 +20,12 @@ func TestSQLViewsMatchTheRows(t *testing.T) {
 	lines := func(query string) []string {
 		t.Helper()
 		rows, err := s.QueryContext(t.Context(), "SELECT t::VARCHAR FROM ("+query+") t")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer rows.Close()
 		var list []string
 		for rows.Next() {
 			var line string
-			if err := rows.Scan(&line); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, rows.Scan(&line))
 			list = append(list, line)
 		}
 		slices.Sort(list)
@@ -79,9 +77,7 @@ func TestSQLViewsMatchTheRows(t *testing.T) {
 	// The views and reports determine the owner of a row in different ways.
 	for _, owner := range []string{"acme", "apex", "other"} {
 		totals, err := report.New(s).Totals(t.Context(), report.Query{Owner: owner})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		got := lines("SELECT count(*) FROM downloads WHERE owner = '" + owner + "'")
 		if want := fmt.Sprintf("{'count_star()': %d}", totals.Downloads); got[0] != want || (totals.Downloads == 0) != (owner == "acme") {
 			t.Errorf("%s: %s in SQL, %s in reports", owner, got[0], want)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 const day = 24 * time.Hour
@@ -110,9 +112,7 @@ func TestAStoreWithoutItsStateHadWhatItReported(t *testing.T) {
 		m := newMachine(t)
 		m.NewStore, m.Reported = false, c.reported
 		if c.damaged {
-			if err := os.WriteFile(filepath.Join(m.Dir, File), []byte("{\x00"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(filepath.Join(m.Dir, File), []byte("{\x00"), 0o600))
 		}
 		m.start(0, c.setting, c.want)
 	}
@@ -134,9 +134,8 @@ func TestARestoreKeepsTheLongerRetention(t *testing.T) {
 	m := newMachine(t)
 	m.NewStore = false
 	for _, backup := range []*time.Duration{days(900), days(30), nil} {
-		if _, err := Restore(m.Dir, nil, backup); err != nil {
-			t.Fatal(err)
-		}
+		_, err := Restore(m.Dir, nil, backup)
+		require.NoError(t, err)
 		m.start(6, days(40), "900d")
 	}
 }
@@ -177,14 +176,10 @@ func TestARetentionIsSavedOnceTheDiskWorksAgain(t *testing.T) {
 	dir := t.TempDir()
 	k := Open(Options{Dir: dir, NewStore: true})
 	blocked := filepath.Join(dir, File)
-	if err := errors.Join(os.Remove(blocked), os.Mkdir(blocked, 0o700)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.Remove(blocked), os.Mkdir(blocked, 0o700)))
 	k.Inherit(900 * day)
 
-	if err := os.Remove(blocked); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(blocked))
 	k.InForce()
 	if got := Open(Options{Dir: dir}).InForce(); got != 900*day {
 		t.Errorf("after a restart, got %s, want 900d", Flag(got))

@@ -15,6 +15,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -34,9 +36,7 @@ func startServers(t *testing.T, n int) (servers []*server.Server, urls string) {
 			opts.Routes = server.RoutesFromStr(routes)
 		}
 		s, err := server.NewServer(opts)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s.Start()
 		t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
 		if !s.ReadyForConnections(patience) {
@@ -85,13 +85,9 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 	}
 	// A reader on another node reports its position through the same servers.
 	conn, err := other.Connect("ingest n2")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
-	if err := ReportPosition(conn, "n1", "n2", Position{Incarnation: first, Sequence: 2}, patience); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, ReportPosition(conn, "n1", "n2", Position{Incarnation: first, Sequence: 2}, patience))
 	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Stored != 2 || st.Pending != 0 {
 		t.Errorf("status %+v", st)
 	}
@@ -182,9 +178,7 @@ func TestCredentialsFromWindowsAreRead(t *testing.T) {
 	}
 	for name, data := range map[string][]byte{"UTF-8 with a byte order mark": []byte("\uFEFF" + file), "UTF-16": utf16} {
 		path := filepath.Join(t.TempDir(), "user.creds")
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, data, 0o600))
 		var o nats.Options
 		if err := credentials(path)(&o); err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -198,9 +192,7 @@ func TestCredentialsFromWindowsAreRead(t *testing.T) {
 // An old server would accept the stream and lose its metadata.
 func TestOldServersAreRefused(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer listener.Close()
 	go func() {
 		for {

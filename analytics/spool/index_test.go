@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestIndexIsDroppedOnlyIfItMayHideAWrongSequence(t *testing.T) {
@@ -32,9 +34,7 @@ func TestIndexIsDroppedOnlyIfItMayHideAWrongSequence(t *testing.T) {
 			s.Close(t.Context())
 
 			data, err := os.ReadFile(s.newBlocks().path(1))
-			if err := errors.Join(err, test.prepare(s, data), s.dropDoubtfulIndex()); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, errors.Join(err, test.prepare(s, data), s.dropDoubtfulIndex()))
 			_, err = os.Stat(filepath.Join(s.newBlocks().dir, "index.db"))
 			if dropped := errors.Is(err, fs.ErrNotExist); dropped != test.dropped {
 				t.Errorf("index dropped: %v, want %v", dropped, test.dropped)

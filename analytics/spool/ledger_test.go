@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -19,12 +20,8 @@ func TestEveryWrongBitOfTheLedgerIsNoticed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "ledger")
 	want := History{Segments: []Segment{{Incarnation: uuid.NewString(), First: 3}}, Deleted: 2, Cuts: []Cut{{uuid.NewString(), 3, 9, 3}}}
 	l, err := createLedger(path, "stream", want, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(l.record(12345), l.close()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(l.record(12345), l.close()))
 	if got, acknowledged, err := readLedger(path, "stream"); err != nil || acknowledged != 12345 || !reflect.DeepEqual(got, want) {
 		t.Fatalf("got %+v, %d, %v", got, acknowledged, err)
 	}
@@ -33,9 +30,7 @@ func TestEveryWrongBitOfTheLedgerIsNoticed(t *testing.T) {
 	}
 
 	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i := range data {
 		data[i] ^= 1 << (i % 8)
 		if _, _, err := parseLedger(data, "stream"); err == nil {
@@ -56,9 +51,7 @@ func FuzzLedger(f *testing.F) {
 
 func TestSpoolWorksWithoutItsLedger(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "acknowledged"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "acknowledged"), 0o700))
 	mustPublish(t, open(t, Options{Dir: dir}), "a")
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -22,9 +24,7 @@ import (
 func issue(t *testing.T, parent *tls.Certificate) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: "test"}, DNSNames: []string{"spool"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
@@ -39,13 +39,9 @@ func issue(t *testing.T, parent *tls.Certificate) tls.Certificate {
 		signer, by = parent.PrivateKey, parent.Leaf
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, by, &key.PublicKey, signer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
 
@@ -96,17 +92,13 @@ func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
 		}
 	}
 	conn, err := dial(reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	s.Disconnect("r2") // another node
 	if reply, err := conn.Request("$JS.API.STREAM.MSG.GET."+s.stream, []byte(`{"seq":1}`), patience); err != nil || !strings.Contains(string(reply.Data), `"data":"AAAA`) {
 		t.Errorf("reading a message: %v", err)
 	}
-	if err := ReportPosition(conn, "n1", "r1", Position{Incarnation: s.Status().Incarnation, Sequence: 1}, patience); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, ReportPosition(conn, "n1", "r1", Position{Incarnation: s.Status().Incarnation, Sequence: 1}, patience))
 	for _, subject := range []string{PositionSubject("n1", "r2"), s.subject, "$JS.API.STREAM.DELETE." + s.stream, "$JS.API.STREAM.PURGE." + s.stream} {
 		if _, err := conn.Request(subject, nil, patience); !errors.Is(err, nats.ErrNoResponders) {
 			t.Errorf("%s: %v", subject, err)
@@ -127,15 +119,12 @@ func tryReplySubjects(t *testing.T, s *Spool, conn *nats.Conn) {
 	next := "$JS.API.CONSUMER.MSG.NEXT." + s.stream + ".c"
 	ask := func(subject, request string) {
 		t.Helper()
-		if _, err := conn.Request(subject, []byte(request), patience); err != nil {
-			t.Fatal(err)
-		}
+		_, err := conn.Request(subject, []byte(request), patience)
+		require.NoError(t, err)
 	}
 	ask("$JS.API.CONSUMER.CREATE."+s.stream+".c", `{"stream_name":"`+s.stream+`","config":{"name":"c","deliver_policy":"new","ack_policy":"none"}}`)
 	for _, subject := range []string{"$JS.API.STREAM.PURGE." + s.stream, s.subject} {
-		if err := conn.PublishRequest(next, subject, []byte(`{"no_wait":true}`)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, conn.PublishRequest(next, subject, []byte(`{"no_wait":true}`)))
 	}
 	ask(next, `{"no_wait":true}`) // is answered after the requests above
 	for _, subject := range []string{"$JS.API.STREAM.PURGE." + s.stream, PositionSubject("n1", "r2")} {

@@ -6,19 +6,17 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestOpenFinishesAnInterruptedDiscard(t *testing.T) {
 	o := Options{Dir: t.TempDir(), Node: "n1"}
 	left := (&Spool{opts: o}).discardedDir()
-	if err := os.MkdirAll(filepath.Join(left, "streams"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(filepath.Join(left, "streams"), 0o700))
 
 	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Close(t.Context())
 
 	if _, err := os.Stat(left); !errors.Is(err, fs.ErrNotExist) {

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -22,9 +24,7 @@ func TestTheRetentionInForceIsKnownAlsoWhileTheSpoolIsClosed(t *testing.T) {
 	s := open(t, Options{})
 	for id, p := range reports {
 		p.Incarnation = s.Status().Incarnation
-		if err := ReportPosition(s.running.Load().conn, "n1", id, p, patience); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, ReportPosition(s.running.Load().conn, "n1", id, p, patience))
 	}
 	if got := s.Retentions(); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -50,9 +50,7 @@ func TestTheLaterReportOfARetentionCountsAfterAChangeOfServers(t *testing.T) {
 		durable.WriteJSON(filepath.Join(dir, readersFile), map[string]reader{"embedded": later, "external": earlier}),
 		durable.WriteJSON(filepath.Join(dir, externalReadersFile), map[string]reader{"embedded": earlier, "external": later}),
 	)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	for _, id := range []string{"embedded", "external"} {
 		if got := SavedRetention(dir, id); got == nil || *got != later.Retention {

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -97,9 +99,7 @@ func TestDroppedMessagesAreCountedAfterARestart(t *testing.T) {
 	s.saveReaders() // so that only the count changes
 	stream := mustStream(t, s)
 	for upTo := uint64(1); upTo <= 2; upTo++ {
-		if err := s.remove(t.Context(), s.running.Load(), stream, mustStream(t, s).CachedInfo().State, upTo); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.remove(t.Context(), s.running.Load(), stream, mustStream(t, s).CachedInfo().State, upTo))
 	}
 	s.Close(t.Context())
 	if readers := open(t, s.opts).Status().Readers; len(readers) != 1 || readers[0].Dropped != 2 {
@@ -114,13 +114,9 @@ func TestOldMessagesAreRemovedAfterAllReadersStoredThem(t *testing.T) {
 	}
 	stream := mustStream(t, s)
 	third, err := stream.GetMsg(t.Context(), 3)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	info, err := stream.Info(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, test := range []struct {
 		before time.Time
 		upTo   uint64
@@ -185,9 +181,7 @@ func TestMessagesAreRemovedOnlyAsFarAsNecessary(t *testing.T) {
 func TestEachChangeOfReadersIsSaved(t *testing.T) {
 	s := open(t, Options{})
 	s.AddReader("a")
-	if err := os.MkdirAll(filepath.Join(s.readersPath(), "obstacle"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(filepath.Join(s.readersPath(), "obstacle"), 0o700))
 	s.saveReaders()
 	for i, change := range []func(){
 		func() { os.RemoveAll(s.readersPath()) }, // the failed attempt is repeated
@@ -209,9 +203,7 @@ func TestReadersAreComparedByTheirRetention(t *testing.T) {
 	s := open(t, Options{})
 	s.RemoveReader("removed")
 	for id, retention := range map[string]time.Duration{"old": 0, "a": 1, "b": 2, "c": 2, "d": Forever, "removed": Forever} {
-		if err := ReportPosition(s.running.Load().conn, "n1", id, Position{Incarnation: s.Status().Incarnation, Sequence: 0, Retention: retention}, patience); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, ReportPosition(s.running.Load().conn, "n1", id, Position{Incarnation: s.Status().Incarnation, Sequence: 0, Retention: retention}, patience))
 	}
 	s.Close(t.Context())
 	s = open(t, s.opts)
@@ -244,9 +236,7 @@ func TestOldMessagesAreFoundAlthoughSomeAreMissing(t *testing.T) {
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
 		mustPublish(t, s, id)
 	}
-	if err := mustStream(t, s).DeleteMsg(t.Context(), 3); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mustStream(t, s).DeleteMsg(t.Context(), 3))
 
 	stream := mustStream(t, s)
 	if got, err := olderThan(t.Context(), stream, stream.CachedInfo().State, time.Now().Add(time.Hour), 5); err != nil || got != 5 {

@@ -19,6 +19,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/lib/loop"
@@ -41,9 +42,7 @@ func open(t *testing.T, o Options) *Spool {
 	}
 	o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	return s
 }
@@ -81,9 +80,7 @@ func mustPublish(t *testing.T, s *Spool, id string) uint64 {
 func segments(t *testing.T, s *Spool) []Segment {
 	t.Helper()
 	list, err := Segments(mustStream(t, s).CachedInfo().Config.Metadata)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return list
 }
 
@@ -119,9 +116,7 @@ func TestEachStartBeginsANewIncarnation(t *testing.T) {
 func mustStream(t *testing.T, s *Spool) jetstream.Stream {
 	t.Helper()
 	stream, err := s.running.Load().js.Stream(t.Context(), s.stream)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return stream
 }
 
@@ -129,16 +124,13 @@ func TestRepeatedBatchIsFoundAfterTheDuplicateWindow(t *testing.T) {
 	s := open(t, Options{})
 	config := mustStream(t, s).CachedInfo().Config
 	config.Duplicates = 100 * time.Millisecond
-	if _, err := s.running.Load().js.UpdateStream(t.Context(), config); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.running.Load().js.UpdateStream(t.Context(), config)
+	require.NoError(t, err)
 	// The server forgets IDs in order, so it doesn't know x once it accepts the one after it again.
 	mustPublish(t, s, "x")
 	last := mustPublish(t, s, "after")
 	testwait.Until(t, "the server has forgotten the IDs", func() bool { return mustPublish(t, s, "after") > last })
-	if err := errors.Join(mustStream(t, s).DeleteMsg(t.Context(), 2), mustStream(t, s).DeleteMsg(t.Context(), 3)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(mustStream(t, s).DeleteMsg(t.Context(), 2), mustStream(t, s).DeleteMsg(t.Context(), 3)))
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, c := range []struct {
@@ -205,9 +197,8 @@ func TestLowerLimitKeepsUnreadMessages(t *testing.T) {
 	s := open(t, Options{Dir: dir, MaxBytes: 8 << 30})
 	const n = 60
 	for range n {
-		if _, err := publish(t, s, uuid.NewString(), 100<<10); err != nil {
-			t.Fatal(err)
-		}
+		_, err := publish(t, s, uuid.NewString(), 100<<10)
+		require.NoError(t, err)
 	}
 	s.Close(t.Context())
 	s = open(t, Options{Dir: dir, MaxBytes: 4 << 20})
@@ -232,9 +223,7 @@ func TestFilesAreKeptWhileThePortIsInUse(t *testing.T) {
 	mustPublish(t, s, "a")
 	s.Close(t.Context())
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer l.Close()
 	s = open(t, Options{Dir: dir, Listen: l.Addr().String(), TLS: serverTLS(t, new(issue(t, nil))), Identify: func(*tls.ConnectionState) (string, error) { return "r", nil }})
 	for range maxFailures {
@@ -243,9 +232,7 @@ func TestFilesAreKeptWhileThePortIsInUse(t *testing.T) {
 	if !s.Unopened() || !errors.Is(s.Writable(), ErrBroken) || s.Status().Error == "" {
 		t.Errorf("unopened: %v, writable: %v", s.Unopened(), s.Writable())
 	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.Close())
 	s.restart(t.Context())
 	if got := mustPublish(t, s, "b"); got != 2 || s.Unopened() {
 		t.Errorf("sequence %d, want 2", got)
@@ -259,9 +246,7 @@ func TestServerRestartsAfterJetStreamStops(t *testing.T) {
 	mustPublish(t, s, "a")
 	before := s.Status().Incarnation
 	// The server does this when a write fails.
-	if err := s.running.Load().server.ShutdownJetStream(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.running.Load().server.ShutdownJetStream())
 	if _, err := publish(t, s, "b", 10); err == nil {
 		t.Fatal("published without JetStream")
 	}
@@ -314,9 +299,7 @@ func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
 				if err != nil || len(found) != 1 {
 					t.Fatalf("%v, %v", found, err)
 				}
-				if err := damage(found[0]); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, damage(found[0]))
 
 				s = open(t, Options{Dir: dir})
 				serve(t, s)
@@ -334,9 +317,7 @@ func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
 // With an unusable directory, the server never becomes ready and returns no error.
 func TestUnusableDirectoryIsSetAside(t *testing.T) {
 	dir := t.TempDir()
-	if err := errors.Join(os.Mkdir(filepath.Join(dir, "nats"), 0o700), os.WriteFile(filepath.Join(dir, "nats/jetstream"), nil, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.Mkdir(filepath.Join(dir, "nats"), 0o700), os.WriteFile(filepath.Join(dir, "nats/jetstream"), nil, 0o600)))
 	s := open(t, Options{Dir: dir})
 	for i := 1; i <= maxFailures; i++ {
 		s.restart(t.Context())
@@ -372,9 +353,7 @@ func TestFullDiskRefusesMessagesUntilItHasSpace(t *testing.T) {
 			if !errors.Is(s.Writable(), ErrFull) && minFree > 1 {
 				t.Errorf("writable: %v", s.Writable())
 			}
-			if err := exec.Command("mount", "-o", "remount,size=96m", dir).Run(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, exec.Command("mount", "-o", "remount,size=96m", dir).Run())
 			testwait.Until(t, "writable after the disk has more space", func() bool {
 				if s.Writable() != nil {
 					return false
@@ -406,24 +385,16 @@ func TestNearlyFullDiskRemovesOnlyStoredMessages(t *testing.T) {
 	last := uint64(0)
 	for range 100 {
 		sequence, err := publish(t, s, uuid.NewString(), 200<<10)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		last = sequence
 	}
 	// Another program leaves only 12 MB free.
 	free, err := freeBytes(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	f, err := os.Create(filepath.Join(dir, "other"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.Close()
-	if err := syscall.Fallocate(int(f.Fd()), 0, 0, free-12<<20); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, syscall.Fallocate(int(f.Fd()), 0, 0, free-12<<20))
 	testwait.Until(t, "not writable while no reader has the messages", func() bool { return errors.Is(s.Writable(), ErrFull) })
 	s.Close(t.Context())
 	s = open(t, o)

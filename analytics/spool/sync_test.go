@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -75,14 +76,11 @@ func TestServerRestartsAfterAFailedWrite(t *testing.T) {
 	s := open(t, Options{MaxBytes: 100_000})
 	serve(t, s)
 	before := s.Status().Incarnation
-	if _, err := publish(t, s, "a", 20_000); err != nil {
-		t.Fatal(err)
-	}
+	_, err := publish(t, s, "a", 20_000)
+	require.NoError(t, err)
 
 	obstacle := s.newBlocks().path(2)
-	if err := os.Symlink("missing/file", obstacle); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Symlink("missing/file", obstacle))
 	if _, err := publishWithin(200*time.Millisecond, s, "b", 20_000); err == nil {
 		t.Fatal("a message was acknowledged without its file")
 	}
@@ -107,9 +105,8 @@ func TestNamesOfNewFilesAreSyncedBeforeTheAcknowledgement(t *testing.T) {
 	}
 
 	for range 9 {
-		if _, err := publish(t, s, uuid.NewString(), 10_000); err != nil {
-			t.Fatal(err)
-		}
+		_, err := publish(t, s, uuid.NewString(), 10_000)
+		require.NoError(t, err)
 	}
 	if want := []int{1, 2, 3}; !slices.Equal(synced, want) {
 		t.Errorf("synced the names of the files %v, want %v", synced, want)
@@ -124,9 +121,7 @@ func TestNamesOfNewFilesAreSyncedBeforeTheAcknowledgement(t *testing.T) {
 func TestMessageInADeletedFileIsNotAcknowledged(t *testing.T) {
 	s := open(t, Options{})
 	mustPublish(t, s, "a")
-	if err := os.Remove(s.newBlocks().path(1)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(s.newBlocks().path(1)))
 	if _, err := publish(t, s, "b", 100); !errors.Is(err, errFileMissing) {
 		t.Errorf("got %v, want %v", err, errFileMissing)
 	}

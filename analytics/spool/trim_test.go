@@ -11,6 +11,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestDeletedMessagesLeaveTheirFile(t *testing.T) {
@@ -30,9 +33,7 @@ func TestDeletedMessagesLeaveTheirFile(t *testing.T) {
 	maintainAfter := func(age time.Duration) {
 		s.opts.Clock = func(now time.Time) (time.Time, error) { return now.Add(age), nil }
 		s.aged, s.inspected, s.trimChecked = time.Time{}, time.Time{}, time.Time{}
-		if err := errors.Join(s.inspect(t.Context(), s.running.Load()), s.trim(t.Context(), s.running.Load())); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(s.inspect(t.Context(), s.running.Load()), s.trim(t.Context(), s.running.Load())))
 	}
 
 	appendValues(1, 5)
@@ -124,9 +125,7 @@ func TestOnlyAnIntactHeadOfDeletedMessagesIsCut(t *testing.T) {
 func TestATrimRemovesTheCopyThatACrashHasLeft(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"1.blk", "2.blk", ".1.blk.4711"} {
-		if err := os.WriteFile(filepath.Join(dir, name), recordsOf(1, 2), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), recordsOf(1, 2), 0o600))
 	}
 
 	err := trimFile(filepath.Join(dir, "1.blk"), 2)

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/routing/event"
@@ -17,9 +19,8 @@ func (f *fixture) record(t *testing.T, events ...*event.Event) {
 	for i, e := range events {
 		e.ID = [16]byte{byte(f.next), byte(i)}
 	}
-	if _, err := f.store.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: f.next, Events: events}}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := f.store.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{1}, Sequence: f.next, Events: events}})
+	require.NoError(t, err)
 }
 
 // rows returns the rows of a result as CSV, separated by spaces.

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/sql"
 )
 
@@ -39,9 +41,7 @@ func FuzzStatements(f *testing.F) {
 	const secret = "what-only-the-file-has"
 	fx := openTwoOwners(f, sql.Options{Timeout: 2 * time.Second, MaxRows: 1000})
 	path := filepath.Join(f.TempDir(), "secret.csv")
-	if err := os.WriteFile(path, []byte("a\n"+secret+"\n"), 0o600); err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, os.WriteFile(path, []byte("a\n"+secret+"\n"), 0o600))
 	fx.write(f, 10)
 	f.Fuzz(func(t *testing.T, text string, picks []byte) {
 		var b strings.Builder

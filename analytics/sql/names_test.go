@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -13,9 +15,7 @@ import (
 
 func TestTotalsHaveTheCurrentPackageName(t *testing.T) {
 	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 64 << 20, Retention: 30 * 24 * time.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	f := (&fixture{store: s}).with(sql.Options{})
 
@@ -23,9 +23,7 @@ func TestTotalsHaveTheCurrentPackageName(t *testing.T) {
 	apply := func(ops ...catalog.Op) {
 		t.Helper()
 		result, _ := objects.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
-		if err := result.Err(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, result.Err())
 		s.Identify(objects.View(), nil)
 	}
 	pkg := func(id, owner, name string) catalog.Op {
@@ -54,9 +52,8 @@ func TestTotalsHaveTheCurrentPackageName(t *testing.T) {
 
 	later := time.Now().Add(48 * time.Hour)
 	for rolled := true; rolled; {
-		if rolled, err = s.Roll(t.Context(), later); err != nil {
-			t.Fatal(err)
-		}
+		rolled, err = s.Roll(t.Context(), later)
+		require.NoError(t, err)
 	}
 	if days, err := s.Expire(t.Context(), later); err != nil || days == 0 {
 		t.Fatal(days, err)

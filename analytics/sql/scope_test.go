@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -46,13 +48,10 @@ func openTwoOwners(t testing.TB, o sql.Options) *fixture {
 			add("orbit", "p-zeppelin", "zeppelin", at)
 		}
 	}
-	if _, err := f.store.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{2}, Sequence: 1, Events: events}}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := f.store.Write(t.Context(), []store.Message{{Node: "n", Incarnation: [16]byte{2}, Sequence: 1, Events: events}})
+	require.NoError(t, err)
 	for _, id := range []string{"p-rocket", "p-zeppelin"} {
-		if err := f.store.AddTag(t.Context(), imagetags.Tag{PackageID: id, Digest: id, Name: id}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, f.store.AddTag(t.Context(), imagetags.Tag{PackageID: id, Digest: id, Name: id}))
 	}
 	for {
 		if rolled, err := f.store.Roll(t.Context(), first.AddDate(0, 2, 0).Add(6*time.Hour)); err != nil {
@@ -171,9 +170,7 @@ func TestConditionsIgnoreRowsOfOthers(t *testing.T) {
 func TestMembersDoNotSeeFileErrors(t *testing.T) {
 	f := openTwoOwners(t, sql.Options{})
 	for _, file := range f.store.MonthFiles() {
-		if err := os.Remove(filepath.Join(f.store.MonthFilesDir(), filepath.FromSlash(file.Path))); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Remove(filepath.Join(f.store.MonthFilesDir(), filepath.FromSlash(file.Path))))
 	}
 	_, err := f.Write(t.Context(), io.Discard, `SELECT count(path) FROM events`, sql.JSON)
 	if !errors.As(err, new(*sql.Failed)) || strings.Contains(err.Error(), f.dir) {
@@ -209,9 +206,7 @@ func TestSQLAndReportsHaveTheSameOwners(t *testing.T) {
 		for owner, n := range want {
 			f.scope = sql.Scope{Owner: owner}
 			totals, err := report.New(f.store).Totals(t.Context(), report.Query{Owner: owner})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			query := `SELECT count(*), count(*) FILTER (owner = '` + owner + `'), (SELECT count(*) FROM downloads),
 				(SELECT coalesce(sum(downloads), 0) FROM daily), (SELECT coalesce(sum(downloads), 0) FROM packages) FROM events`
 			if got := f.text(t, query, sql.CSV); !strings.HasSuffix(got, fmt.Sprintf("\n%d,%[1]d,%[1]d,%[1]d,%[1]d\n", n)) || totals.Downloads != n {
@@ -261,9 +256,7 @@ func TestWhoMayReadWhichRows(t *testing.T) {
 		catalog.Op{Membership: &catalog.Membership{ID: "m2", OrganizationID: "o1", UserID: "max", Role: catalog.RoleMember}},
 		catalog.Op{Permission: &catalog.Permission{ID: "p1", PackageID: "shared", UserID: "gus", Level: catalog.RoleMember}},
 	))
-	if err := result.Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, result.Err())
 	view := objects.View()
 	as := func(name string) access.Identity { return access.Identity{User: view.UserByName(name)} }
 	for _, c := range []struct {

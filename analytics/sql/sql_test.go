@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -34,9 +36,8 @@ func open(t testing.TB, o sql.Options) *fixture {
 	t.Helper()
 	f := &fixture{scope: sql.All, dir: t.TempDir()}
 	var err error
-	if f.store, err = store.Open(store.Options{Dir: f.dir, Threads: 1, MemoryLimit: 64 << 20}); err != nil {
-		t.Fatal(err)
-	}
+	f.store, err = store.Open(store.Options{Dir: f.dir, Threads: 1, MemoryLimit: 64 << 20})
+	require.NoError(t, err)
 	t.Cleanup(func() { f.store.Close(context.Background()) })
 	return f.with(o)
 }
@@ -102,9 +103,7 @@ func TestHostileStatementsAreRefused(t *testing.T) {
 	f.write(t, 10)
 	monthFile := f.moveToFiles(t)
 	secret := filepath.Join(t.TempDir(), "secret.csv")
-	if err := os.WriteFile(secret, []byte("a,b\n1,2\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(secret, []byte("a,b\n1,2\n"), 0o600))
 	created := filepath.Join(f.store.ExportDir(), "created")
 	const deep = `(SELECT string_agg('[', '') || string_agg(']', '') FROM range(1000000))::JSON`
 	statements := []string{
@@ -366,9 +365,7 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 			t.Errorf("%.20s: %.200v, want %q", query, err, want)
 		}
 	}
-	if err := f.Check(t.Context(), nested("abs(", 255)+strings.Repeat(", abs(1)", 300)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, f.Check(t.Context(), nested("abs(", 255)+strings.Repeat(", abs(1)", 300)))
 	f.text(t, "SELECT 1"+strings.Repeat(" ", sql.MaxQuery-8), sql.CSV)
 }
 
@@ -646,9 +643,7 @@ func TestConcurrentStatementsAreLimited(t *testing.T) {
 		}
 		next := start(t.Context())
 		close(read)
-		if err := errors.Join(<-first, <-next); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, errors.Join(<-first, <-next))
 	})
 }
 

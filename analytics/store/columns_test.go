@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -79,9 +81,7 @@ func TestColumnsAreReadAsTheyWereWritten(t *testing.T) {
 
 	s := open(t, Options{})
 	err := insertRows(s.engine.writer, []*Row{&want[0], &want[1], &want[2]})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	got, err := readRows(t.Context(), s.engine.writer, "rowid", "events_raw ORDER BY rowid")
 	if err != nil || len(got) != len(want) {

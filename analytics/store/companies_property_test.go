@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -68,9 +70,7 @@ func TestFiltersOnCompaniesAgreeWithAModel(t *testing.T) {
 		}
 
 		condition, args, err := report.Where(q.Filters)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		got := query(t, s, "SELECT count(*) FROM events WHERE true"+condition, args...)
 		if got != strconv.Itoa(len(passing)) {
 			t.Errorf("%+v in an export: %s events, want %d", q.Filters, got, len(passing))

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -28,9 +30,7 @@ func TestSpellingsOfACompanyAreOneRow(t *testing.T) {
 	top := func(filters ...report.Filter) (text string) {
 		t.Helper()
 		rows, err := report.New(s).Top(t.Context(), report.Query{Owner: "acme", Filters: filters}, report.ByCompany, 10)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, r := range rows {
 			text += fmt.Sprintf("%s=%d;", r.Key, r.Count)
 		}

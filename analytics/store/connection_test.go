@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // endingContext ends after it was asked a number of times, so that a test can cancel at each step of the driver.
@@ -26,17 +28,13 @@ func TestStoreOpensAgainAfterACanceledStatement(t *testing.T) {
 
 	for steps, ran := int32(0), false; !ran; steps++ {
 		conn, err := s.Conn(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 
 		ctx := endingContext{t.Context(), new(atomic.Int32)}
 		ctx.left.Store(steps)
 		_, err = conn.ExecContext(ctx, "CREATE OR REPLACE TEMP TABLE groups AS SELECT range % 100 AS n FROM numbers GROUP BY 1")
 		ran = err == nil
-		if err := conn.Close(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, conn.Close())
 
 		s = restart(t, s)
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -171,9 +173,7 @@ func (h *randomHistory) expectJudgementOfGo() {
 	t, s := h.t, h.store
 	rules, names := judge.New(h.catalog.View()), s.Names(t.Context())
 	rows, err := readRows(t.Context(), s.engine.instance(), "0", "events_all")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	for _, r := range rows {
 		stored := r.Exclusion

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -106,9 +108,7 @@ func TestReadersKeepTheirRowsDuringAnExclusion(t *testing.T) {
 	s, c := openWithFile(t, Options{}, "spam")
 	mustWrite(t, s, message(2, downloadOf("spam", time.Now())))
 	reader, err := begin(t.Context(), s.engine.instance(), "BEGIN")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	c.applyTo(t, s, excluding("version=spam"))
 	const included = `SELECT count(*) FROM events_all WHERE exclusion IS NULL`

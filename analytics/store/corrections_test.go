@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/analytics/judge"
@@ -43,9 +44,7 @@ func (c testCatalog) try(ops ...catalog.Op) error {
 
 func (c testCatalog) must(ops ...catalog.Op) {
 	c.t.Helper()
-	if err := c.try(ops...); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, c.try(ops...))
 }
 
 // tell passes the catalog to a store, as a node does.
@@ -210,9 +209,7 @@ func checkCorrections(t *testing.T) func(*rapid.T) {
 				stores[i] = restart(t, s)
 				c.tell(stores[i])
 			case "copy":
-				if err := mergeFrom(t, s, stores[1-i]); err != nil {
-					rt.Fatal(err)
-				}
+				require.NoError(rt, mergeFrom(t, s, stores[1-i]))
 			}
 		}
 
@@ -311,9 +308,7 @@ func TestReportsNameTheDaysThatAreBeingCorrected(t *testing.T) {
 	mustWrite(t, s, message(1, downloadOf("spam", day), downloadOf("1.0", day.AddDate(0, 0, 1))))
 	corrected := func(owner string) report.Corrected {
 		b, err := report.New(s).Backlog(t.Context(), report.Query{Owner: owner})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return b.Corrected
 	}
 
@@ -357,9 +352,7 @@ func TestExpiredDaysKeepTheNewerJudgement(t *testing.T) {
 
 	for _, stores := range [][2]*Store{{expire(behind), expire(current)}, {expire(current), expire(behind)}} {
 		s := stores[0]
-		if err := mergeFrom(t, s, stores[1]); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, mergeFrom(t, s, stores[1]))
 		expectRows(t, s, `SELECT sum(downloads) FROM daily`, "1")
 		totals, err := s.DayTotals(t.Context(), later)
 		if err != nil || len(totals) != 1 || totals[0].Events != 2 || totals[0].Excluded != 1 {
@@ -399,9 +392,7 @@ func TestErasedValuesLeaveTheDisk(t *testing.T) {
 			}
 			return err
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return names
 	}
 	settle(time.Now().Add(2 * time.Hour))
@@ -477,9 +468,7 @@ func TestScrubWaitsForReadersWithoutBlockingOthers(t *testing.T) {
 	rejudge(t, s)
 
 	reader, err := s.Conn(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if scrubbed, err := s.Scrub(t.Context(), later); scrubbed || err != nil {
 		t.Errorf("with a reader: %v, %v", scrubbed, err)
 	}

@@ -11,6 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -49,9 +52,7 @@ func TestWritesAreAtomicOnAFullDisk(t *testing.T) {
 			break
 		}
 	}
-	if failed != nil {
-		t.Fatal(failed)
-	}
+	require.NoError(t, failed)
 	mustWrite(t, s, batch(sequence+1))
 	want := fmt.Sprintf("%d,%d", (sequence+1)*500, sequence+1)
 	const rows = `SELECT count(*), count(DISTINCT sequence) FROM events_raw`
@@ -75,9 +76,7 @@ func TestStoreOpensOnceTheDiskHasSpace(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	mustWrite(t, s, message(1, fullEventWithoutUniqueID()))
-	if err := s.Err(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, s.Err())
 }
 
 // A database copy for another node can be repeated, an event can't.

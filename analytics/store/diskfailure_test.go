@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // lostEnv is the directory of the child process that loses its database.
@@ -25,9 +27,7 @@ func TestDiskFailureDuringACommitDoesNotEndTheProcess(t *testing.T) {
 	cmd.Env = append(os.Environ(), lostEnv+"="+t.TempDir())
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 func loseDatabase(t *testing.T, dir string) {
@@ -44,9 +44,7 @@ func loseDatabase(t *testing.T, dir string) {
 	go func() { served <- s.Serve(ctx) }()
 	signal.Ignore(syscall.SIGXFSZ)
 	room := uint64(fileSize(log)) + 100
-	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: room, Max: room}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: room, Max: room}))
 	if _, err := s.Write(t.Context(), one(2)); !errors.Is(err, errLost) {
 		t.Fatalf("write that exceeds the limit: %v", err)
 	}

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -27,10 +29,8 @@ func setRapidChecks(t *testing.T, n int) {
 	if testing.Short() {
 		n /= 4
 	}
-	if err := flag.Set("rapid.checks", strconv.Itoa(n)); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { flag.Set("rapid.checks", checks) }) //nolint:errcheck // a valid value
+	require.NoError(t, flag.Set("rapid.checks", strconv.Itoa(n)))
+	t.Cleanup(func() { flag.Set("rapid.checks", checks) })
 }
 
 // repeat calls step, which is [Store.Roll] or [Store.MoveMonth], until there is nothing left to do.
@@ -38,9 +38,7 @@ func repeat(t *testing.T, step func(context.Context, time.Time) (bool, error), n
 	t.Helper()
 	for {
 		done, err := step(t.Context(), now)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !done {
 			return
 		}
@@ -59,9 +57,7 @@ func open(t testing.TB, o Options) *Store {
 		o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
 	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	return s
 }
@@ -73,9 +69,7 @@ func message(sequence uint64, events ...*event.Event) Message {
 func mustWrite(t testing.TB, s *Store, messages ...Message) Result {
 	t.Helper()
 	r, err := s.Write(context.Background(), messages)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return r
 }
 
@@ -83,14 +77,10 @@ func mustWrite(t testing.TB, s *Store, messages ...Message) Result {
 func query(t testing.TB, s *Store, sql string, args ...any) string {
 	t.Helper()
 	rows, err := s.QueryContext(context.Background(), sql, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer rows.Close()
 	columns, err := rows.Columns()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var out []string
 	for rows.Next() {
 		values := make([]any, len(columns))
@@ -98,9 +88,7 @@ func query(t testing.TB, s *Store, sql string, args ...any) string {
 		for i := range values {
 			pointers[i] = &values[i]
 		}
-		if err := rows.Scan(pointers...); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, rows.Scan(pointers...))
 		var row []string
 		for _, v := range values {
 			if v == nil {
@@ -110,9 +98,7 @@ func query(t testing.TB, s *Store, sql string, args ...any) string {
 		}
 		out = append(out, strings.Join(row, ","))
 	}
-	if err := rows.Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, rows.Err())
 	return strings.Join(out, "; ")
 }
 
@@ -128,16 +114,13 @@ func mustExec(t testing.TB, s *Store, statement string) {
 	t.Helper()
 	s.engine.mu.Lock()
 	defer s.engine.mu.Unlock()
-	if _, err := s.engine.writer.ExecContext(t.Context(), statement); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.engine.writer.ExecContext(t.Context(), statement)
+	require.NoError(t, err)
 }
 
 func mustClose(t testing.TB, s *Store) {
 	t.Helper()
-	if err := s.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Close(t.Context()))
 }
 
 // restart closes a store and opens it with the same options.
@@ -174,8 +157,6 @@ func trusted(now time.Time) (time.Time, error) { return now, nil }
 func filesIn(t *testing.T, s *Store) []string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(s.MonthFilesDir(), "*", "*", "*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return names
 }

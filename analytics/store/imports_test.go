@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/routing/event"
@@ -20,9 +21,7 @@ func recordPieces(t *testing.T, id string, updated int64, state string) []*event
 	t.Helper()
 	record := lookup.Record{ID: id, Owner: "acme", Updated: time.Unix(updated, 0), State: []byte(strconv.Quote(state))}
 	pieces, err := record.Pieces()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return pieces
 }
 
@@ -47,9 +46,7 @@ func TestRecordsOfImportsShareAMessageWithEvents(t *testing.T) {
 	}
 	sent := slices.Concat([]*event.Event{fullEvent()}, recordPieces(t, "a", 1, long.String()), recordPieces(t, "b", 1, "short"))
 	received, err := event.DecodeBatch(event.AppendBatch(nil, sent))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	s := open(t, Options{})
 	mustWrite(t, s, message(1, received...))
@@ -64,9 +61,7 @@ func TestTheLatestRecordOfAnImportStaysInAnyOrder(t *testing.T) {
 	mustWrite(t, ours, message(2, recordPieces(t, "a", 1, "a begun")...), message(3, recordPieces(t, "b", 1, "b begun")...))
 	mustWrite(t, theirs, message(4, recordPieces(t, "a", 2, "a half")...), message(5, recordPieces(t, "b", 2, "b done")...))
 
-	if err := mergeFrom(t, ours, theirs); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mergeFrom(t, ours, theirs))
 	expectStates(t, ours, "acme", "a done", "b done")
 }
 
@@ -82,9 +77,7 @@ func TestMergeKeepsTheOriginalOfAnExportedEvent(t *testing.T) {
 			mustWrite(t, ours, message(1, events[0].Clone()))
 			mustWrite(t, theirs, message(2, events[1].Clone()))
 
-			if err := mergeFrom(t, ours, theirs); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, mergeFrom(t, ours, theirs))
 			expectRows(t, ours, "SELECT counted, unique_id FROM events", "true,NULL")
 		})
 	}
@@ -117,9 +110,7 @@ func TestMergeKeepsALineOnceThatEachStoreHasImported(t *testing.T) {
 			mustWrite(t, ours, message(1, c.both...), message(2, c.ours...))
 			mustWrite(t, theirs, message(1, c.both...), message(3, c.theirs...))
 
-			if err := mergeFrom(t, ours, theirs); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, mergeFrom(t, ours, theirs))
 			expectRows(t, ours, "SELECT count(*) FROM events", c.want)
 		})
 	}

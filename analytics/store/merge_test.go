@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -14,17 +16,12 @@ import (
 func mergeFrom(t *testing.T, s, other *Store) error {
 	t.Helper()
 	path, _, err := other.Snapshot(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
-	if path, err = s.Receive(file); err != nil {
-		t.Fatal(err)
-	}
+	path, err = s.Receive(file)
+	require.NoError(t, err)
 	if err := s.Merge(t.Context(), path); err != nil {
 		return err
 	}
@@ -64,9 +61,7 @@ func TestMergedStoreHasTheRowsOfBoth(t *testing.T) {
 		repeat(t, s.Roll, time.Now())
 		repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	}
-	if err := mergeFrom(t, ours, theirs); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mergeFrom(t, ours, theirs))
 	repeat(t, ours.Roll, time.Now())
 	repeat(t, whole.Roll, time.Now())
 	for _, q := range []string{
@@ -120,9 +115,7 @@ func TestMergeKeepsTheFullerVersionOfAnExpiredDay(t *testing.T) {
 				return s
 			}
 			s := fill(test.ours)
-			if err := mergeFrom(t, s, fill(test.theirs)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, mergeFrom(t, s, fill(test.theirs)))
 			repeat(t, s.Roll, later)
 			got := query(t, s, `SELECT (SELECT count(*) FROM events), sum(downloads) FROM rollup_hours JOIN rolled_days USING (day)`)
 			if got != test.want || s.Expired(day) != (got[0] == '0') {
@@ -150,9 +143,7 @@ func TestMergeFindsRowsInAnyHour(t *testing.T) {
 		}
 		mustWrite(t, ours, m)
 	}
-	if err := mergeFrom(t, ours, theirs); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mergeFrom(t, ours, theirs))
 	expectRows(t, ours, `SELECT count(*), count(*) FILTER (counted) FROM events`, "12,9")
 
 	path, err := ours.Receive(strings.NewReader("not a database"))

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -110,7 +112,5 @@ func compare(t *testing.T, s *Store, messages ...Message) {
 	t.Helper()
 	var m model
 	m.write(messages...)
-	if err := m.check(t, s); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, m.check(t, s))
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -38,9 +39,7 @@ func simulate(t *testing.T, fatal func(...any)) *simulation {
 			return nil
 		}
 		s.crashAt, s.copied = "", t.TempDir()
-		if err := os.CopyFS(s.copied, os.DirFS(s.opts.Dir)); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, os.CopyFS(s.copied, os.DirFS(s.opts.Dir)))
 		return fail()
 	}})
 	return s

@@ -14,6 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -112,13 +114,9 @@ func TestLateRowsMoveToFilesAfterADay(t *testing.T) {
 func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
 	s := openWithMonthFiles(t, Options{}, 3)
 	leftover := filepath.Join(s.MonthFilesDir(), "owner=x", "month=2026-01", "a.parquet")
-	if err := os.MkdirAll(filepath.Dir(leftover), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(filepath.Dir(leftover), 0o700))
 	for _, name := range []string{leftover + deletableSuffix, leftover} { // what an interrupted move leaves
-		if err := os.WriteFile(name, []byte("half"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(name, []byte("half"), 0o600))
 	}
 	s = restart(t, s)
 	if _, err := os.Stat(filepath.Dir(filepath.Dir(leftover))); !errors.Is(err, os.ErrNotExist) {
@@ -135,9 +133,7 @@ func TestMonthFilesMayBeBehindASymbolicLink(t *testing.T) {
 	mustClose(t, s)
 
 	otherDisk := filepath.Join(t.TempDir(), "files")
-	if err := errors.Join(os.Rename(s.MonthFilesDir(), otherDisk), os.Symlink(otherDisk, s.MonthFilesDir())); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.Rename(s.MonthFilesDir(), otherDisk), os.Symlink(otherDisk, s.MonthFilesDir())))
 	expectRows(t, open(t, s.opts), `SELECT count(*) FROM events`, "4")
 }
 
@@ -155,9 +151,7 @@ func TestFilesOfAnotherDatabaseAreKept(t *testing.T) {
 		} else { // the marker isn't about the new database
 			err = errors.Join(err, os.Remove(s.Path()), os.WriteFile(s.folder.fileName(file)+deletableSuffix, nil, 0o600))
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s = open(t, s.opts)
 		kept, err := filepath.Glob(s.MonthFilesDir() + ".unrecorded-*/" + file)
 		if err != nil || len(kept) != 1 || !strings.Contains(log.String(), "moved month files aside") {
@@ -175,9 +169,7 @@ func TestMissingAndDamagedFilesAreReported(t *testing.T) {
 	f := s.MonthFiles()[0]
 	name := s.folder.fileName(f.Path)
 	content, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for damage, left := range map[string][]byte{"removed": nil, "shortened": slices.Concat(content[:50], content[60:]), "changed": make([]byte, len(content))} {
 		if err = os.RemoveAll(name); left != nil {
 			err = errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, left, 0o600))
@@ -199,9 +191,7 @@ func TestMissingAndDamagedFilesAreReported(t *testing.T) {
 	if path, _, err := s.Snapshot(t.Context()); !errors.Is(err, ErrMissing) || dirSize(s.ExportDir()) > 0 {
 		t.Errorf("Snapshot without the missing rows: %q, %v, %d bytes are left", path, err, dirSize(s.ExportDir()))
 	}
-	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, content, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, content, 0o600)))
 	s = restart(t, s)
 	repeat(t, s.Roll, time.Now().Add(48*time.Hour))
 	expectRows(t, s, `SELECT (SELECT count(*) FROM events), sum(downloads) FROM rollup_hours`, "5,5")
@@ -460,9 +450,7 @@ func TestDaysOfMissingFilesDontExpire(t *testing.T) {
 	repeat(t, s.Roll, now)
 	f, aside := s.MonthFiles()[0], filepath.Join(t.TempDir(), "aside")
 	name := s.folder.fileName(f.Path)
-	if err := os.Rename(name, aside); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Rename(name, aside))
 
 	for _, when := range []string{"before a restart", "after it"} {
 		if n, err := s.Expire(t.Context(), now); n != 0 || err != nil {
@@ -475,9 +463,7 @@ func TestDaysOfMissingFilesDontExpire(t *testing.T) {
 		s = restart(t, s)
 	}
 
-	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.Rename(aside, name)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.Rename(aside, name)))
 	s = restart(t, s)
 	if n, err := s.Expire(t.Context(), now); n != 1 || err != nil || s.MissingMonths() != nil {
 		t.Errorf("with the file: %d days expired, %v; missing months %v", n, err, s.MissingMonths())

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -13,17 +15,13 @@ func TestNamesFollowTheCatalog(t *testing.T) {
 	apply := func(ops ...catalog.Op) {
 		t.Helper()
 		result, changes := objects.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
-		if err := result.Err(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, result.Err())
 		s.Identify(objects.View(), changes)
 	}
 	expect := func(want string) {
 		t.Helper()
 		conn, err := s.Conn(t.Context()) // readers update the names
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		conn.Close()
 		expectRows(t, s, `SELECT owner || '/' || concat(package, pixel) FROM events ORDER BY id`, want)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -134,16 +135,13 @@ func checkArrivalOrder(t *testing.T) func(*rapid.T) {
 					batch, queues[i] = append(batch, queues[i][0]), queues[i][1:]
 				}
 			}
-			if _, err := s.Write(t.Context(), batch); err != nil {
-				rt.Fatal(err)
-			}
+			_, err := s.Write(t.Context(), batch)
+			require.NoError(rt, err)
 			if rapid.IntRange(0, 19).Draw(rt, "restart") == 0 {
 				s = restart(t, s)
 			}
 		}
-		if err := m.check(t, s); err != nil {
-			rt.Fatal(err)
-		}
+		require.NoError(rt, m.check(t, s))
 	}
 }
 

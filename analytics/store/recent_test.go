@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -21,9 +23,7 @@ func TestRecentDaysExcludeMonthsInFiles(t *testing.T) {
 	recent := func() int {
 		t.Helper()
 		days, err := s.RecentDays(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return len(days)
 	}
 	mustWrite(t, s, message(1, old))
@@ -50,9 +50,7 @@ func TestDaysAreWrittenByOwnerUntilTheyAreInMonthFiles(t *testing.T) {
 	mustWrite(t, s, message(1, at("acme", 0), at("acme", 23), at("acme", 24), at("b/c", 1)))
 	repeat(t, s.Roll, at("", 26).Time)
 	days, err := s.RecentDays(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var got []string
 	file := filepath.Join(s.ExportDir(), "day.parquet")
 	for _, day := range days {
@@ -83,9 +81,7 @@ func TestADayThatIsWrittenDuringAMoveIsRefused(t *testing.T) {
 	s := open(t, Options{})
 	mustWrite(t, s, message(1, &event.Event{Time: dayOf2024(3, 5), Owner: "acme"}))
 	days, err := s.RecentDays(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	s.engine.mu.Lock()
 	file, written := filepath.Join(s.ExportDir(), "day.parquet"), make(chan error, 1)

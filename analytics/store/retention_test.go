@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -236,9 +238,7 @@ func TestDayTotalsHaveTheCountedEventsOfEachDay(t *testing.T) {
 func TestARestoreNamesTheArchiveInAnEmptyHoldFile(t *testing.T) {
 	dir := t.TempDir()
 	for _, archive := range []string{"", "first", "second"} {
-		if err := Hold(dir, archive); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, Hold(dir, archive))
 	}
 
 	if id, err := os.ReadFile(filepath.Join(dir, HoldFile)); string(id) != "first" {

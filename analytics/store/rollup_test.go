@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -33,9 +34,7 @@ func rolledDays(t *testing.T, s *Store) map[int]int {
 		found[day] = n
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return found
 }
 
@@ -95,9 +94,8 @@ func TestRollupIsRepeatedAfterConcurrentWrites(t *testing.T) {
 	mustWrite(t, s, onDay(1, 10))
 	late = 2
 	for i, want := range []int{0, 0, 1} {
-		if _, err := s.Roll(t.Context(), now); err != nil {
-			t.Fatal(err)
-		}
+		_, err := s.Roll(t.Context(), now)
+		require.NoError(t, err)
 		if got := rolledDays(t, s); len(got) != want {
 			t.Errorf("try %d: %v", i, got)
 		}
@@ -188,9 +186,8 @@ func TestRollupsContinueAfterAFailureWithoutWrites(t *testing.T) {
 // mustRoll rolls up once, as Serve does, and checks which days of November then have rollups.
 func mustRoll(t *testing.T, s *Store, want ...int) {
 	t.Helper()
-	if _, err := s.roll(t.Context(), time.Date(2026, 12, 1, 2, 0, 0, 0, time.UTC), 1); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.roll(t.Context(), time.Date(2026, 12, 1, 2, 0, 0, 0, time.UTC), 1)
+	require.NoError(t, err)
 	if got := slices.Sorted(maps.Keys(rolledDays(t, s))); !slices.Equal(got, want) {
 		t.Fatalf("days with rollups: %v, want %v", got, want)
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/routing/event"
@@ -71,9 +73,7 @@ func TestSourcesOfDownloadsAreRightAtEachStepOfTheUpgrade(t *testing.T) {
 	expectRows(t, s, sourcesOfTheOwner, "1,1; 2,NULL; 2,NULL")
 	expectOneSource("before the days are filled")
 
-	if err := s.fillDownloadSources(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.fillDownloadSources(t.Context()))
 	expectRows(t, s, sourcesOfTheOwner, "1,1; 2,1; 2,1")
 	expectOneSource("after the days are filled")
 
@@ -84,9 +84,7 @@ func TestSourcesOfDownloadsAreRightAtEachStepOfTheUpgrade(t *testing.T) {
 
 func TestUpgradeKeepsTheSourcesOfADayThatLostRows(t *testing.T) {
 	s := upgradedWithReaders(t, "DELETE FROM events_raw WHERE day(time) = 2 AND pixel_id IS NULL")
-	if err := s.fillDownloadSources(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.fillDownloadSources(t.Context()))
 	expectRows(t, s, sourcesOfTheOwner, "1,1; 2,NULL; 2,1")
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -18,18 +20,12 @@ import (
 func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 	dir := t.TempDir()
 	schema, err := os.ReadFile("testdata/schema-7.sql")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	db, err := sql.Open("duckdb", filepath.Join(dir, "events.duckdb"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	const path = "owner=acme/month=2026-03/0.parquet"
 	file := filepath.Join(dir, "parquet", filepath.FromSlash(path))
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 	row := func(at, kind string, bot, counted, countable bool, position int) string {
 		return fmt.Sprintf(`INSERT INTO events_raw (time, type, owner, package_id, bot, counted, countable, stream, incarnation, sequence, position)
 			VALUES ('%s', '%s', 'acme', 'p1', %v, %v, %v, 'n', '0198c5a8-0000-7000-8000-000000000001', 1, %d)`, at, kind, bot, counted, countable, position)
@@ -59,9 +55,7 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 			t.Fatalf("%v\n%s", err, statement)
 		}
 	}
-	if err := db.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, db.Close())
 
 	s := open(t, Options{Dir: dir})
 	got := query(t, s, `SELECT time::DATE::VARCHAR, counted, uncounted, sender FROM events ORDER BY time`)

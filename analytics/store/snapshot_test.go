@@ -12,6 +12,9 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -44,9 +47,7 @@ func someMessages(dice *rand.Rand, n int) []Message {
 func mustHash(t *testing.T, s *Store) string {
 	t.Helper()
 	h, err := s.Hash(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return h
 }
 
@@ -56,19 +57,13 @@ func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 	mustWrite(t, from, messages[:300]...)
 	mustWrite(t, to, messages[:10]...) // Restore replaces it
 	path, contents, err := from.Snapshot(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	mustWrite(t, from, messages[300:]...) // not in the copy
 	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
 	received, err := to.Receive(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if positions, err := to.Verify(t.Context(), received, contents); err != nil || len(positions) != 2 || positions[0].Sequence+positions[1].Sequence != 300 {
 		t.Fatalf("positions %v, %v; want 300 messages of two streams", positions, err)
 	}
@@ -76,9 +71,7 @@ func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 	if err := to.Restore(t.Context(), received, func() error { return refused }); !errors.Is(err, refused) {
 		t.Errorf("restored: %v", err)
 	}
-	if err := to.Restore(t.Context(), received, func() error { return nil }); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, to.Restore(t.Context(), received, func() error { return nil }))
 	if _, err := os.Stat(to.IncomingDir()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the directory for copies is left: %v", err)
 	}
@@ -98,13 +91,9 @@ func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 func replaceBy(t *testing.T, s, other *Store) {
 	t.Helper()
 	path, contents, err := other.Snapshot(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
 	received, err := s.Receive(file)
 	if err == nil {
@@ -113,9 +102,7 @@ func replaceBy(t *testing.T, s, other *Store) {
 	if err == nil {
 		err = s.Restore(t.Context(), received, func() error { return nil })
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 // The copy may have more events of a day than the earlier database, and older totals.
@@ -146,9 +133,7 @@ func TestRestoreInterruptsBackgroundWork(t *testing.T) {
 	} {
 		t.Run(step, func(t *testing.T) {
 			path, contents, err := from.Snapshot(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			reached, restoring := make(chan struct{}), make(chan struct{})
 			to := open(t, Options{Fault: once(step, func() error { close(reached); <-restoring; return nil })})
 			mustWrite(t, to, message(1, pullOf("img", 2, time.Now().AddDate(0, -8, 0))))
@@ -161,9 +146,7 @@ func TestRestoreInterruptsBackgroundWork(t *testing.T) {
 				ended <- err
 			}()
 			<-reached
-			if err := to.Restore(t.Context(), path, func() error { close(restoring); return nil }); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, to.Restore(t.Context(), path, func() error { close(restoring); return nil }))
 			if err := <-ended; err != nil {
 				t.Errorf("interrupted work: %v", err)
 			}
@@ -179,13 +162,9 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 	from, to := open(t, Options{}), open(t, Options{})
 	mustWrite(t, from, messages...)
 	path, contents, err := from.Snapshot(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		data []byte
 		want status.Contents
@@ -197,9 +176,7 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 		"other hash":      {whole, status.Contents{Rows: contents.Rows, Hash: "0-0-0"}},
 	} {
 		received, err := to.Receive(bytes.NewReader(c.data))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err := to.Verify(t.Context(), received, c.want); !errors.Is(err, ErrSnapshot) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
@@ -231,9 +233,7 @@ func TestConnectionsHaveTheSameSettings(t *testing.T) {
 	}
 	for i := range 3 {
 		conn, err := s.Conn(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer conn.Close() // not earlier, or the pool would reuse it
 		var zone string
 		var cached bool
@@ -275,9 +275,7 @@ func TestDatabaseIsReopenedAfterAFatalError(t *testing.T) {
 	if _, err := s.Write(t.Context(), []Message{message(2)}); err == nil {
 		t.Error("no error")
 	}
-	if err := os.WriteFile(leftover, []byte("half"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(leftover, []byte("half"), 0o600))
 	mustWrite(t, s, message(2, fullEventWithoutUniqueID()))
 	if s.engine.instance() == failed || fileSize(leftover) > 0 {
 		t.Error("the failed instance or its temporary files are still there")
@@ -309,12 +307,9 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	s.engine.checkpoints.lastWrite = time.Now().Add(-quietTime)
 
 	other, err := s.engine.instance().BeginTx(t.Context(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := other.Exec("CREATE TABLE other (n INTEGER)"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	_, err = other.Exec("CREATE TABLE other (n INTEGER)")
+	require.NoError(t, err)
 	const warning = "its log keeps growing"
 	if s.engine.checkpointIfDue(t.Context()); strings.Contains(log.String(), warning) || s.engine.checkpoints.failingSince.IsZero() {
 		t.Errorf("the first failure is logged, or the checkpoint succeeded: %s", &log)
@@ -323,9 +318,7 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	if s.engine.checkpointIfDue(t.Context()); !strings.Contains(log.String(), warning) {
 		t.Errorf("no warning about the growing log: %s", &log)
 	}
-	if err := other.Rollback(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, other.Rollback())
 
 	if s.engine.checkpointIfDue(t.Context()); !s.engine.checkpoints.failingSince.IsZero() {
 		t.Errorf("no checkpoint: %s", &log)
@@ -366,13 +359,9 @@ func TestFailedBeginsLeaveNoTransactionInThePool(t *testing.T) {
 	}
 	for range s.engine.instance().Stats().Idle + 1 {
 		conn, err := s.Conn(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer conn.Close()
-		if err := run(t.Context(), conn, "SELECT count(*) FROM offsets"); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, run(t.Context(), conn, "SELECT count(*) FROM offsets"))
 	}
 }
 

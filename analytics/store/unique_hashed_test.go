@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -21,9 +23,7 @@ func TestAUniqueIDAndItsHashAreTheSame(t *testing.T) {
 		expectRows(t, s, "SELECT version FROM events", fmt.Sprint(n))
 
 		// A restore lists the IDs again.
-		if err := run(t.Context(), s.engine.writer, "DROP TABLE unique_ids", uniqueTable); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, run(t.Context(), s.engine.writer, "DROP TABLE unique_ids", uniqueTable))
 
 		found, err := s.FindRows(t.Context(), []*event.Event{withID(plain, ""), withID(event.HashedID(plain), "")})
 		if err != nil || len(found) != 2 {

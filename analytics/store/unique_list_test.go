@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -69,9 +70,7 @@ func TestUniqueIDsOfAFileThatWasMissingInAnUpgradeAreListedLater(t *testing.T) {
 
 	name, aside := s.folder.fileName(s.MonthFiles()[0].Path), t.TempDir()+"/file"
 	for _, move := range [][2]string{{name, aside}, {aside, name}} {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.Rename(move[0], move[1])); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.Rename(move[0], move[1])))
 		s = restart(t, s)
 	}
 

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // crashed returns the directory of a store as a crash leaves it: message 1 is in the database file, and
@@ -24,22 +26,16 @@ func crashed(t *testing.T) (dir string, messages []Message) {
 	}
 
 	dir = t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(s.opts.Dir)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.CopyFS(dir, os.DirFS(s.opts.Dir)))
 	return dir, messages
 }
 
 func changeFile(t *testing.T, path string, change func([]byte) []byte) []byte {
 	t.Helper()
 	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	content = change(content)
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, content, 0o600))
 	return content
 }
 
@@ -61,15 +57,11 @@ func TestDamagedLogCostsOnlyWhatTheSpoolRepeats(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.CopyFS(dir, os.DirFS(original)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.CopyFS(dir, os.DirFS(original)))
 			changeFile(t, filepath.Join(dir, DatabaseFile+".wal"), c.damage)
 
 			s := open(t, Options{Dir: dir})
-			if err := s.Err(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.Err())
 			rows, _ := strconv.Atoi(query(t, s, "SELECT count(*) FROM events"))
 			if rows < c.leastRows {
 				t.Errorf("%d rows are left, want at least %d", rows, c.leastRows)

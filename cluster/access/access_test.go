@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -35,13 +37,9 @@ var nodeActor = catalog.Actor{Kind: "node", Operator: true}
 func TestSignInLinkWorksOnce(t *testing.T) {
 	c, _ := newControl(t)
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	session, _, err := c.Redeem(t.Context(), link, "browser")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	user, ok := c.Authenticate(session)
 	if !ok || !user.Operator {
 		t.Fatalf("got user %v, want an operator", user)
@@ -49,9 +47,7 @@ func TestSignInLinkWorksOnce(t *testing.T) {
 	if _, _, err := c.Redeem(t.Context(), link, "browser"); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("used link: got %v, want %v", err, ErrUnknownSecret)
 	}
-	if err := c.SignOut(t.Context(), session); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.SignOut(t.Context(), session))
 	if _, ok := c.Authenticate(session); ok {
 		t.Error("the session is valid after signing out")
 	}
@@ -60,9 +56,7 @@ func TestSignInLinkWorksOnce(t *testing.T) {
 func TestConcurrentRedeemsOpenOneSession(t *testing.T) {
 	c, _ := newControl(t)
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	sessions := concurrently(16, func(int) bool {
 		_, _, err := c.Redeem(t.Context(), link, "")
 		return err == nil
@@ -75,25 +69,15 @@ func TestConcurrentRedeemsOpenOneSession(t *testing.T) {
 func TestSecretsExpire(t *testing.T) {
 	c, clock := newControl(t)
 	link, expires, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, clock.at.Add(time.Hour))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	byToken, _, err := c.RedeemToken(t.Context(), token, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	other, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	session, _, err := c.Redeem(t.Context(), other, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	clock.at = clock.at.Add(time.Hour)
 	if _, ok := c.Token(token); ok {
@@ -118,13 +102,9 @@ func TestSecretsExpire(t *testing.T) {
 func TestSecretsAreNotInterchangeable(t *testing.T) {
 	c, _ := newControl(t)
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", nil, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, secret := range []string{link, token, "", "tgs_guess"} {
 		if _, ok := c.Authenticate(secret); ok {
 			t.Errorf("%.4s… is accepted as a session", secret)
@@ -150,9 +130,7 @@ func TestNoSignInLinkForUnknownUser(t *testing.T) {
 func TestTokenHasOnlyItsScopes(t *testing.T) {
 	c, _ := newControl(t)
 	secret, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	id, ok := c.Token(secret)
 	if !ok || !id.May(catalog.ScopeRead) || id.May(catalog.ScopeWrite) {
 		t.Errorf("got identity %+v, %v; want read only", id, ok)
@@ -166,15 +144,11 @@ func TestNoSignInLinkForDisabledUser(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	tc.user(c, "kim")
-	if err := tc.disable(c, "kim", true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.disable(c, "kim", true))
 	if _, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim"); !errors.Is(err, ErrDisabled) || !strings.Contains(err.Error(), "tallygate user enable kim") {
 		t.Errorf("disabled user: got %v, want %v with the remedy", err, ErrDisabled)
 	}
-	if err := tc.disable(c, "kim", false); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.disable(c, "kim", false))
 	if _, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim"); err != nil {
 		t.Errorf("after enabling the user: %v", err)
 	}
@@ -183,17 +157,12 @@ func TestNoSignInLinkForDisabledUser(t *testing.T) {
 func TestDisablingAUserWithoutAPasswordEndsItsLinks(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
-	if _, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "kim"}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "kim"})
+	require.NoError(t, err)
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
-	if err := errors.Join(tc.disable(c, "kim", true), tc.disable(c, "kim", false)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(tc.disable(c, "kim", true), tc.disable(c, "kim", false)))
 	if _, _, err := c.Redeem(t.Context(), link, ""); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("after enabling the user again: got %v, want %v", err, ErrUnknownSecret)
 	}
@@ -204,10 +173,8 @@ func TestTokenUseIsRecordedRarely(t *testing.T) {
 		store := catalog.NewStore()
 		c := New(Options{Catalog: local{store}})
 		secret, err := c.NewToken(t.Context(), catalog.Actor{Kind: "node"}, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		go c.Serve(t.Context()) //nolint:errcheck // ends with the test
+		require.NoError(t, err)
+		go c.Serve(t.Context())
 		token := func() *catalog.Token { return store.View().TokenByHash(Hash(secret)) }
 		created, before := token().Version, store.View().Version()
 		audited := store.View().AuditCount()

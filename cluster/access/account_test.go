@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -36,9 +39,7 @@ func TestChangePasswordEndsOtherSessions(t *testing.T) {
 	tc.user(c, "kim")
 	here, there := tc.signIn(c, "kim").Secret, tc.signIn(c, "kim").Secret
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var field *FieldError
 	if _, err := c.ChangePassword(t.Context(), home, here, "wrong", "another long password"); !errors.As(err, &field) || field.Field != "current" {
 		t.Fatalf("wrong current password: %v", err)
@@ -47,9 +48,7 @@ func TestChangePasswordEndsOtherSessions(t *testing.T) {
 		t.Fatalf("short new password: %v", err)
 	}
 	opened, err := c.ChangePassword(t.Context(), home, here, testPassword, "another long password")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, secret := range map[string]string{"the other session": there, "the session's old secret": here} {
 		if _, ok := c.Session(secret); ok {
 			t.Errorf("%s is still valid", name)
@@ -64,9 +63,8 @@ func TestChangePasswordEndsOtherSessions(t *testing.T) {
 	if _, err := c.SignIn(t.Context(), home, "kim", testPassword); !errors.Is(err, ErrRefused) {
 		t.Errorf("old password: got %v, want %v", err, ErrRefused)
 	}
-	if _, err := c.SignIn(t.Context(), home, "kim", "another long password"); err != nil {
-		t.Error(err)
-	}
+	_, err = c.SignIn(t.Context(), home, "kim", "another long password")
+	assert.NoError(t, err)
 }
 
 func TestGuessingTheCurrentPasswordIsSlowedDown(t *testing.T) {
@@ -82,7 +80,7 @@ func TestGuessingTheCurrentPasswordIsSlowedDown(t *testing.T) {
 	tc.signIn(c, "kim") // signing in isn't delayed
 	other := tc.signIn(c, "kim").Secret
 	for range devicePace.free + 1 { // nor are other sessions, and correct passwords don't count
-		noError(t, c.BeginFactor(t.Context(), home, other, testPassword))
+		require.NoError(t, c.BeginFactor(t.Context(), home, other, testPassword))
 	}
 }
 
@@ -92,9 +90,8 @@ func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
 	tc.user(c, "kim")
 	tc.user(c, "lou")
 	kim, lou := tc.signIn(c, "kim").Secret, tc.signIn(c, "lou").Secret
-	if _, err := c.NewOwnToken(t.Context(), home, lou, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.NewOwnToken(t.Context(), home, lou, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	require.NoError(t, err)
 	theirs, err := c.Account(lou)
 	if err != nil || len(theirs.Sessions) != 1 || len(theirs.Tokens) != 1 {
 		t.Fatalf("lou: got account %+v, %v; want one session and one token", theirs, err)
@@ -109,22 +106,18 @@ func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
 	if err := c.EndOwnToken(t.Context(), kim, theirs.Tokens[0].ID); !errors.Is(err, ErrUnknown) {
 		t.Errorf("kim revokes lou's token: got %v, want %v", err, ErrUnknown)
 	}
-	if err := c.EndOwnToken(t.Context(), lou, theirs.Tokens[0].ID); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, c.EndOwnToken(t.Context(), lou, theirs.Tokens[0].ID))
 	other := tc.signIn(c, "kim").Secret
-	if err := c.EndSession(t.Context(), kim, ""); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.EndSession(t.Context(), kim, ""))
 	if _, ok := c.Session(other); ok {
 		t.Error("the other session is still valid")
 	}
 	if _, ok := c.Session(kim); !ok {
 		t.Error("the current session ended")
 	}
-	noError(t, c.EndSession(t.Context(), kim, "")) // there are no others
+	require.NoError(t, c.EndSession(t.Context(), kim, "")) // there are no others
 	other = tc.signIn(c, "kim").Secret
-	noError(t, c.EndSession(t.Context(), other, own.Session.ID))
+	require.NoError(t, c.EndSession(t.Context(), other, own.Session.ID))
 	if c.May(kim, catalog.ScopeRead) || !c.May(other, catalog.ScopeRead) {
 		t.Error("ending a session by its ID must end that one and no other")
 	}
@@ -167,16 +160,12 @@ func TestRevokedTokenIsInvalidOnEveryNode(t *testing.T) {
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
 	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	id, ok := otherNode.Token(token)
 	if !ok {
 		t.Fatal("the token isn't valid on another node")
 	}
-	if err := c.EndOwnToken(t.Context(), session, id.Token.ID); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.EndOwnToken(t.Context(), session, id.Token.ID))
 	if _, ok := otherNode.Token(token); ok {
 		t.Error("the token is still valid on another node")
 	}
@@ -217,12 +206,10 @@ func TestReset(t *testing.T) {
 	session := tc.signIn(c, "kim").Secret
 	tc.factor(c, session)
 	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeWrite}, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	first, _ := c.Token(token)
 	_, err = c.NewToken(t.Context(), first.Actor(""), "kim", "made by ci", first.Token.Scopes, time.Time{})
-	noError(t, err)
+	require.NoError(t, err)
 	if _, expires, err := c.Reset(t.Context(), nodeActor, "kim"); err != nil || !expires.Equal(tc.clock.at.Add(LinkLifetime)) {
 		t.Fatal(expires, err)
 	}
@@ -238,12 +225,9 @@ func TestReset(t *testing.T) {
 	if _, _, err := c.Reset(t.Context(), nodeActor, "nobody"); !errors.Is(err, ErrNoUser) {
 		t.Errorf("unknown user: got %v, want %v", err, ErrNoUser)
 	}
-	if err := c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Password: new("yet another long one")}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.SignIn(t.Context(), home, "kim", "yet another long one"); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Password: new("yet another long one")}))
+	_, err = c.SignIn(t.Context(), home, "kim", "yet another long one")
+	assert.NoError(t, err)
 }
 
 // invite creates an organization and returns the secret of an invitation to it.
@@ -254,9 +238,7 @@ func invite(tc *testCluster, c *Control, role catalog.Role) string {
 	err := c.propose(tc.t.Context(), c.Command(nodeActor, catalog.Op{Organization: org}, catalog.Op{Invitation: &catalog.Invitation{
 		ID: catalog.NewID(), OrganizationID: org.ID, Role: role, Hash: hash, ExpiresAt: tc.clock.at.Add(time.Hour),
 	}}))
-	if err != nil {
-		tc.t.Fatal(err)
-	}
+	require.NoError(tc.t, err)
 	return secret
 }
 
@@ -282,9 +264,7 @@ func TestJoinCreatesUserAndMembershipAtomically(t *testing.T) {
 		t.Errorf("rejected invitations created %d users", n-users)
 	}
 	opened, err := c.Join(t.Context(), home, secret, " Lou ", testPassword)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if view := tc.store.View(); c.device(view, view.UserByName("lou"), opened.Device) == "" || view.UserByName("lou").Operator {
 		t.Error("the browser must be known, and the user no operator")
 	}
@@ -314,12 +294,8 @@ func TestResetRevokesInvitationsOfTheUser(t *testing.T) {
 			catalog.Op{Organization: org},
 			catalog.Op{Membership: &catalog.Membership{ID: catalog.NewID(), OrganizationID: org.ID, UserID: user.ID, Role: catalog.RoleOwner}},
 			catalog.Op{Invitation: &catalog.Invitation{ID: catalog.NewID(), OrganizationID: org.ID, Role: catalog.RoleAdmin, Hash: hash, ExpiresAt: tc.clock.at.Add(time.Hour)}}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := act(user.Name); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, act(user.Name))
 		if _, err := c.Join(t.Context(), home, secret, "mallory-"+name, testPassword); !errors.Is(err, ErrUnknownSecret) {
 			t.Errorf("%s: got %v, want %v", name, err, ErrUnknownSecret)
 		}
@@ -336,9 +312,7 @@ func TestAcceptInvitation(t *testing.T) {
 	session := tc.signIn(c, "kim").Secret
 	secret := invite(tc, c, catalog.RoleMember)
 	invitation, _ := c.Invitation(secret)
-	if err := c.Accept(t.Context(), session, secret); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Accept(t.Context(), session, secret))
 	if got := tc.store.View().Role(user.ID, invitation.Organization); got != catalog.RoleMember {
 		t.Errorf("got role %q, want %q", got, catalog.RoleMember)
 	}
@@ -357,21 +331,15 @@ func TestUserWithoutAPasswordMustHaveJustSignedIn(t *testing.T) {
 		tc := newTestCluster(t)
 		c := tc.node()
 		user, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "kim", Email: "kim@example.org"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		signIn := func() string {
 			view := tc.store.View()
 			opened, err := c.createSession(t.Context(), view, view.User(user.ID), view.Login(user.ID), home, method)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			return opened.Secret
 		}
 		old := signIn()
-		if err := c.BeginFactor(t.Context(), home, old, ""); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.BeginFactor(t.Context(), home, old, ""))
 		tc.clock.at = tc.clock.at.Add(time.Hour)
 		_, password := c.ChangePassword(t.Context(), home, old, "", testPassword)
 		_, confirmation := c.ConfirmFactor(t.Context(), old, "123456")
@@ -396,9 +364,8 @@ func TestAnUnlockedScreenCreatesNoToken(t *testing.T) {
 	if _, err := c.NewOwnToken(t.Context(), home, session, "", "ci", read, time.Time{}); !errors.As(err, &field) || field.Field != "current" {
 		t.Errorf("without the password: got %v, want an error about it", err)
 	}
-	if _, err := c.NewOwnToken(t.Context(), home, session, testPassword, "ci", read, time.Time{}); err != nil {
-		t.Error(err)
-	}
+	_, err := c.NewOwnToken(t.Context(), home, session, testPassword, "ci", read, time.Time{})
+	assert.NoError(t, err)
 }
 
 func TestInvitationIsUsedOnce(t *testing.T) {
@@ -442,12 +409,12 @@ func TestAccount(t *testing.T) {
 	for i := range 3 {
 		tc.clock.at = tc.clock.at.Add(time.Second)
 		link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
-		noError(t, err)
+		require.NoError(t, err)
 		session, _, err = c.Redeem(t.Context(), link, "browser")
-		noError(t, err)
+		require.NoError(t, err)
 		name, expires := fmt.Sprint("ci", i), tc.clock.at.Add(time.Hour)
 		secret, err := c.NewOwnToken(t.Context(), home, session, "", name, want.Scopes[:2], expires)
-		noError(t, err)
+		require.NoError(t, err)
 		id, _ := c.Session(session)
 		token := tc.store.View().TokenByHash(Hash(secret))
 		if token.Name != name || len(token.Scopes) != 2 || !token.ExpiresAt.Equal(expires) || id.Session.UserAgent != "browser" {
@@ -476,9 +443,9 @@ func TestApprovingNeedsThePassword(t *testing.T) {
 	tc.operator(c, "kim")
 	session := tc.signIn(c, "kim").Secret
 	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}, time.Time{})
-	noError(t, err)
+	require.NoError(t, err)
 	byToken, _, err := c.RedeemToken(t.Context(), token, "")
-	noError(t, err)
+	require.NoError(t, err)
 	tc.put(c, catalog.Op{Package: &catalog.Package{ID: "p", Owner: "kim", Name: "sdk", Type: catalog.NPM, Withdrawn: []catalog.Withdrawal{{Version: "1", Reason: "Broken"}}}})
 	approve := func(session, password string) error {
 		return c.Approve(t.Context(), home, session, password, catalog.Op{Approve: &catalog.Approval{PackageID: "p", Version: "1"}})
@@ -488,9 +455,9 @@ func TestApprovingNeedsThePassword(t *testing.T) {
 	if err := approve("ended", testPassword); !errors.Is(err, ErrNoSession) {
 		t.Errorf("got %v, want %v", err, ErrNoSession)
 	}
-	noError(t, approve(session, testPassword))
+	require.NoError(t, approve(session, testPassword))
 
-	noError(t, c.BeginFactor(t.Context(), home, session, testPassword))
+	require.NoError(t, c.BeginFactor(t.Context(), home, session, testPassword))
 	if a, err := c.Account(byToken); err != nil || !a.ByToken || a.Enrol != nil {
 		t.Errorf("got %+v, %v; a token must not see the secret of the second factor", a, err)
 	}

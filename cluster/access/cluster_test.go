@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -26,7 +28,7 @@ func (s *plainSealer) Seal(_ *catalog.View, name string, plain []byte) ([]byte, 
 		s.held = map[string]string{}
 	}
 	key := make([]byte, 16)
-	rand.Read(key) //nolint:errcheck // never fails since Go 1.24
+	rand.Read(key)
 	s.held[name+"\x00"+string(key)] = string(plain)
 	return key, nil
 }
@@ -74,9 +76,7 @@ const testPassword = "correct horse battery"
 func (tc *testCluster) user(c *Control, name string) *catalog.User {
 	tc.t.Helper()
 	user, err := c.CreateUser(tc.t.Context(), nodeActor, NewUser{Name: name, Email: name + "@example.org", Password: testPassword})
-	if err != nil {
-		tc.t.Fatal(err)
-	}
+	require.NoError(tc.t, err)
 	return tc.store.View().User(user.ID)
 }
 
@@ -103,19 +103,15 @@ func (tc *testCluster) signIn(c *Control, name string) Opened {
 // factor sets up a second factor and returns its secret and the recovery codes.
 func (tc *testCluster) factor(c *Control, session string) (secret []byte, recovery []string) {
 	tc.t.Helper()
-	if err := c.BeginFactor(tc.t.Context(), home, session, testPassword); err != nil {
-		tc.t.Fatal(err)
-	}
+	require.NoError(tc.t, c.BeginFactor(tc.t.Context(), home, session, testPassword))
 	a, err := c.Account(session)
 	if err != nil || a.Enrol == nil {
 		tc.t.Fatalf("account %+v: %v", a, err)
 	}
-	if secret, err = codeBase32.DecodeString(a.Enrol.Secret); err != nil {
-		tc.t.Fatal(err)
-	}
-	if recovery, err = c.ConfirmFactor(tc.t.Context(), session, codeOf(secret, stepAt(tc.clock.at))); err != nil {
-		tc.t.Fatal(err)
-	}
+	secret, err = codeBase32.DecodeString(a.Enrol.Secret)
+	require.NoError(tc.t, err)
+	recovery, err = c.ConfirmFactor(tc.t.Context(), session, codeOf(secret, stepAt(tc.clock.at)))
+	require.NoError(tc.t, err)
 	return secret, recovery
 }
 
@@ -161,12 +157,4 @@ func mustWait(t *testing.T, err error) time.Duration {
 		t.Fatalf("got %v, want a WaitError", err)
 	}
 	return wait.After
-}
-
-// noError ends the test at an error.
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

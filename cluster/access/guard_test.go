@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestDelayIncreasesWithFailedAttempts(t *testing.T) {
@@ -54,7 +56,7 @@ func TestFailedAttemptsOfOthersDontLockOutTheUser(t *testing.T) {
 			v = shared
 		}
 		v.Device = "invented"
-		c.SignIn(t.Context(), v, "kim", "wrong password") //nolint:errcheck // always fails
+		c.SignIn(t.Context(), v, "kim", "wrong password")
 	}
 	if _, err := c.SignIn(t.Context(), visitFrom("192.0.2.200"), "kim", testPassword); err != nil {
 		t.Errorf("owner at a new address: %v", err)
@@ -73,7 +75,7 @@ func TestOneFreeAttemptPerSourceUnderPressure(t *testing.T) {
 	c := tc.node()
 	tc.user(c, "kim")
 	for i := range pressure {
-		c.SignIn(t.Context(), visitFrom(fmt.Sprintf("203.0.113.%d", i)), "kim", "wrong password") //nolint:errcheck // always fails
+		c.SignIn(t.Context(), visitFrom(fmt.Sprintf("203.0.113.%d", i)), "kim", "wrong password")
 	}
 	attacker := visitFrom("198.51.100.1")
 	if _, err := c.SignIn(t.Context(), attacker, "kim", "wrong password"); !errors.Is(err, ErrRefused) {
@@ -152,7 +154,7 @@ func TestFailedAttemptsExpire(t *testing.T) {
 	tc.user(c, "kim")
 	attacker := visitFrom("203.0.113.9")
 	for range 10 {
-		c.SignIn(t.Context(), attacker, "kim", "wrong password") //nolint:errcheck // always fails
+		c.SignIn(t.Context(), attacker, "kim", "wrong password")
 	}
 	tc.clock.at = tc.clock.at.Add(forgotten)
 	for range pairPace.free {
@@ -197,7 +199,7 @@ func TestNumberOfCountsIsLimited(t *testing.T) {
 	tc := newTestCluster(t)
 	g := newGuard(tc.clock.now)
 	for i := range guardedMax + 1000 {
-		g.admit(counter{fmt.Sprint(i), pairPace}) //nolint:errcheck // the first attempt of each key is free
+		g.admit(counter{fmt.Sprint(i), pairPace})
 	}
 	if n := g.count.Len(); n > guardedMax {
 		t.Errorf("%d counts are kept, want at most %d", n, guardedMax)
@@ -209,9 +211,8 @@ func TestManyNamesDontDisplaceOtherCounts(t *testing.T) {
 	g := newGuard((&clock{time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)}).now)
 	guesser, flood := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("198.51.100.1")
 	for range pairPace.free {
-		if _, err := g.password("kim", guesser, ""); err != nil {
-			t.Fatal(err)
-		}
+		_, err := g.password("kim", guesser, "")
+		require.NoError(t, err)
 	}
 	for i := range guardedMax {
 		try, err := g.password(fmt.Sprint("nobody/", i), flood, "")
@@ -228,9 +229,7 @@ func TestVoidedAttemptsAreNotCounted(t *testing.T) {
 	g := newGuard(time.Now)
 	for i := range 1000 {
 		try, err := g.password(fmt.Sprint("nobody/", i), netip.MustParseAddr("198.51.100.1"), "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		try.cancel()
 	}
 	if n := g.count.Len(); n != 0 {
@@ -244,9 +243,7 @@ func TestPasswordChangeForgetsKnownBrowsers(t *testing.T) {
 	user := tc.user(c, "kim")
 	attacker, session := tc.signIn(c, "kim").Device, tc.signIn(c, "kim").Secret
 	opened, err := c.ChangePassword(t.Context(), home, session, testPassword, "another long password")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if c.device(tc.store.View(), user, attacker) != "" {
 		t.Error("a browser that knew the old password is still recognized")
 	}
@@ -284,7 +281,7 @@ func TestDelaysDoubleUpToTheMaximum(t *testing.T) {
 			if _, err := attempt("kim"); err != nil {
 				waits = append(waits, mustWait(t, err))
 				_, err = attempt(fmt.Sprint("lou", len(waits)))
-				noError(t, err)
+				require.NoError(t, err)
 				clock.at = clock.at.Add(waits[len(waits)-1])
 			} else {
 				admitted++
@@ -322,6 +319,6 @@ func TestOnlyWrongPasswordsAndCodesCount(t *testing.T) {
 	}
 	for _, code := range recovery {
 		_, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), code)
-		noError(t, err)
+		require.NoError(t, err)
 	}
 }

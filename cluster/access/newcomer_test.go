@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -28,7 +30,7 @@ func newInvitedNewcomer(t *testing.T) *invitedNewcomer {
 		t.Fatalf("got %v, want a NewcomerError", err)
 	}
 	n.proof, _, err = n.control.BeginJoin(n.secret, signIn)
-	noError(t, err)
+	require.NoError(t, err)
 	return n
 }
 
@@ -39,7 +41,7 @@ func (n *invitedNewcomer) join(name string) (Opened, error) {
 
 func (n *invitedNewcomer) apply(ops ...catalog.Op) {
 	n.t.Helper()
-	noError(n.t, n.control.propose(n.t.Context(), n.control.Command(nodeActor, ops...)))
+	require.NoError(n.t, n.control.propose(n.t.Context(), n.control.Command(nodeActor, ops...)))
 }
 
 func (n *invitedNewcomer) wantSessionOf(name string, opened Opened) {
@@ -55,7 +57,7 @@ func TestNewcomerJoinsInOneCommand(t *testing.T) {
 	before := n.store.View().Version()
 
 	opened, err := n.join(" Kimberly ")
-	noError(t, err)
+	require.NoError(t, err)
 	n.wantSessionOf("kimberly", opened)
 
 	view := n.store.View()
@@ -96,7 +98,7 @@ func TestNewcomerNeedsAFreeName(t *testing.T) {
 	}
 
 	_, err := n.join("kim")
-	noError(t, err)
+	require.NoError(t, err)
 }
 
 func TestAddressOfAnInvitationSelectsNoUser(t *testing.T) {
@@ -107,7 +109,7 @@ func TestAddressOfAnInvitationSelectsNoUser(t *testing.T) {
 	n.apply(catalog.Op{Invitation: &invitation})
 
 	opened, err := n.join("kim")
-	noError(t, err)
+	require.NoError(t, err)
 
 	n.wantSessionOf("kim", opened)
 	if got := n.store.View().Login(lee.ID).Identity; got != nil {
@@ -143,7 +145,7 @@ func TestRefusedNewcomersChangeNothing(t *testing.T) {
 				t.Error("the user was created")
 			}
 			_, err = n.control.Invitation(n.secret)
-			noError(t, err)
+			require.NoError(t, err)
 		})
 	}
 }

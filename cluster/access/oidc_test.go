@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"golang.org/x/oauth2"
 
@@ -49,9 +51,7 @@ func (p identityProvider) provider(issuer string, trust bool) *Provider {
 func (p identityProvider) signIn(c *Control, name string) (Opened, error) {
 	p.T.Helper()
 	target, kept, err := c.BeginProvider(p.T.Context(), "/packages")
-	if err != nil {
-		p.T.Fatal(err)
-	}
+	require.NoError(p.T, err)
 	opened, next, err := c.FinishProvider(p.T.Context(), home, kept, p.SignIn(target, name))
 	if err == nil && next != "/packages" {
 		p.T.Errorf("got next page %q, want /packages", next)
@@ -75,9 +75,7 @@ func TestVerifiedEmailLinksTheSubject(t *testing.T) {
 		c := tc.node(p.options)
 		user := tc.user(c, "kim")
 		opened, err := p.signIn(c, "kim")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		id, ok := c.Session(opened.Secret)
 		if !ok || id.User.ID != user.ID || id.Session.Method != catalog.SignInByProvider {
 			t.Errorf("got %+v, want a session of kim by the provider", id)
@@ -90,9 +88,7 @@ func TestVerifiedEmailLinksTheSubject(t *testing.T) {
 		p.Users["1"].Email, p.Users["1"].EmailVerified = "other@example.org", false
 		tc.user(c, "other")
 		again, err := p.signIn(c, "kim")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if id, _ := c.Session(again.Secret); id.User == nil || id.User.ID != user.ID {
 			t.Errorf("got %+v, want a session of kim", id)
 		}
@@ -111,20 +107,15 @@ func TestRejectedProviderSignIns(t *testing.T) {
 	_, err = p.signIn(c, "lou")
 	mustRefuse(t, err, "didn’t send a verified e-mail address")
 	tc.user(c, "kim")
-	if _, err := p.signIn(c, "kim"); err != nil {
-		t.Fatal(err)
-	}
-	if err := tc.disable(c, "kim", true); err != nil {
-		t.Fatal(err)
-	}
+	_, err = p.signIn(c, "kim")
+	require.NoError(t, err)
+	require.NoError(t, tc.disable(c, "kim", true))
 	_, err = p.signIn(c, "kim")
 	mustRefuse(t, err, "disabled")
 	if n := tc.store.View().Count(catalog.KindSession); n != 0 {
 		t.Errorf("%d sessions were created", n)
 	}
-	if err := tc.disable(c, "lou", true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.disable(c, "lou", true))
 	_, err = c.recognise(t.Context(), home, claims{Issuer: "i", Subject: "2", Email: "lou@example.org", EmailVerified: true})
 	mustRefuse(t, err, "No user has")
 	mustRefuse(t, tokenRejected("token", &oidc.TokenExpiredError{}), "clocks")
@@ -147,9 +138,7 @@ func TestProviderSignInRequiresSecondFactor(t *testing.T) {
 	}
 	tc.clock.at = tc.clock.at.Add(time.Minute)
 	opened, err = c.SecondFactor(t.Context(), home, opened.Secret, tc.code(secret))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if id, ok := c.Session(opened.Secret); !ok || id.Session.Method != catalog.SignInByProvider {
 		t.Errorf("got %+v, want a session by the provider", id)
 	}
@@ -162,17 +151,12 @@ func TestForgedProviderResponses(t *testing.T) {
 	tc.user(c, "kim")
 	changed := func(kept string, change func(*pendingSignIn)) string {
 		text, err := unbase64(kept)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var e pendingSignIn
-		if err := json.Unmarshal(text, &e); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal(text, &e))
 		change(&e)
-		if text, err = json.Marshal(e); err != nil {
-			t.Fatal(err)
-		}
+		text, err = json.Marshal(e)
+		require.NoError(t, err)
 		return base64of(text)
 	}
 	for _, test := range []struct {
@@ -201,9 +185,7 @@ func TestForgedProviderResponses(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			target, kept, err := c.BeginProvider(t.Context(), "/")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			answer := p.SignIn(target, "kim")
 			if test.kept != nil {
 				kept = test.kept(kept)
@@ -229,16 +211,13 @@ func TestProviderResponseIsValidOnce(t *testing.T) {
 	c := tc.node(p.options)
 	tc.user(c, "kim")
 	target, kept, err := c.BeginProvider(t.Context(), "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !strings.Contains(target, "code_challenge_method=S256") || !strings.Contains(target, "nonce=") {
 		t.Errorf("got %s, want a nonce and a code challenge", target)
 	}
 	answer := p.SignIn(target, "kim")
-	if _, _, err := c.FinishProvider(t.Context(), home, kept, answer); err != nil {
-		t.Fatal(err)
-	}
+	_, _, err = c.FinishProvider(t.Context(), home, kept, answer)
+	require.NoError(t, err)
 	_, _, err = c.FinishProvider(t.Context(), home, kept, answer)
 	mustRefuse(t, err, "has expired at the identity provider")
 }
@@ -263,9 +242,8 @@ func TestProviderIsDiscoveredAgainAfterAFailure(t *testing.T) {
 	if _, _, err := c.BeginProvider(t.Context(), "/"); err != nil || c.ProviderProblem() != "" {
 		t.Errorf("got %v, problem %q", err, c.ProviderProblem())
 	}
-	if _, err := p.signIn(c, "kim"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := p.signIn(c, "kim")
+	require.NoError(t, err)
 }
 
 // respond has the provider's endpoint return a response instead of its own.
@@ -391,9 +369,7 @@ func TestUnverifiedAddressesRequireTrust(t *testing.T) {
 	_, err := p.signIn(strict, "lou")
 	mustRefuse(t, err, "--oidc-trust-email")
 	opened, err := p.signIn(trusting, "lou")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if id, _ := trusting.Session(opened.Secret); id.User == nil || id.User.ID != lou.ID {
 		t.Errorf("got %+v, want a session of lou", id)
 	}
@@ -407,9 +383,8 @@ func TestUserNameReplacesAMissingAddress(t *testing.T) {
 	tc.user(strict, "lou")
 	_, err := p.signIn(strict, "lou@example.org")
 	mustRefuse(t, err, "didn’t send your e-mail address")
-	if _, err := p.signIn(trusting, "lou@example.org"); err != nil {
-		t.Error(err)
-	}
+	_, err = p.signIn(trusting, "lou@example.org")
+	assert.NoError(t, err)
 }
 
 func TestPrincipalNameOfADFSReplacesAMissingAddress(t *testing.T) {
@@ -421,37 +396,29 @@ func TestPrincipalNameOfADFSReplacesAMissingAddress(t *testing.T) {
 	if err == nil {
 		_, err = c.recognise(t.Context(), home, who)
 	}
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 }
 
 func TestFinalSlashOfTheIssuerDoesNotMatter(t *testing.T) {
 	tc, p := newTestCluster(t), newIdentityProvider(t)
 	c := tc.node(p.with(p.Server.URL+"/", false))
 	tc.user(c, "kim")
-	if _, err := p.signIn(c, "kim"); err != nil {
-		t.Error(err)
-	}
+	_, err := p.signIn(c, "kim")
+	assert.NoError(t, err)
 }
 
 func TestSettingTheAddressAgainLinksAnotherAccount(t *testing.T) {
 	tc, p := newTestCluster(t), newIdentityProvider(t)
 	c := tc.node(p.options)
 	kim := tc.user(c, "kim")
-	if _, err := p.signIn(c, "kim"); err != nil {
-		t.Fatal(err)
-	}
-	_, err := p.signIn(c, "kim2") // has the same address
+	_, err := p.signIn(c, "kim")
+	require.NoError(t, err)
+	_, err = p.signIn(c, "kim2") // has the same address
 	mustRefuse(t, err, "tallygate user email kim kim@example.org")
 	address := "kim@example.org"
-	if err := c.ChangeLogin(t.Context(), catalog.Actor{Kind: "local", Operator: true}, "kim", LoginChange{Email: &address}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.ChangeLogin(t.Context(), catalog.Actor{Kind: "local", Operator: true}, "kim", LoginChange{Email: &address}))
 	opened, err := p.signIn(c, "kim2")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if id, _ := c.Session(opened.Secret); id.User == nil || id.User.ID != kim.ID {
 		t.Errorf("got %+v, want a session of kim", id)
 	}
@@ -495,9 +462,7 @@ func TestUserInfoVerifiesOnlyTheAddressInTheToken(t *testing.T) {
 	p.respond("/userinfo", http.StatusOK, `{"sub":"2","email":"Lou@example.org","email_verified":true}`)
 	ctx := oidc.ClientContext(t.Context(), p.Client)
 	provider, err := oidc.NewProvider(ctx, p.Server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for email, want := range map[string]looseBoolean{"lou@example.org": true, "kim@example.org": false} {
 		who := claims{Subject: "2", Email: looseText(email)}
 		if err := who.addUserInfo(ctx, provider, &oauth2.Token{AccessToken: "t0ken"}); err != nil || who.EmailVerified != want {
@@ -568,9 +533,7 @@ func TestProviderReturnsToTheCurrentAddress(t *testing.T) {
 	})})
 	for range 2 {
 		target, _, err := c.BeginProvider(t.Context(), "/")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		u, _ := url.Parse(target)
 		if got := u.Query().Get("redirect_uri"); got != c.ProviderReturnURL() {
 			t.Errorf("redirect_uri %s, want %s", got, c.ProviderReturnURL())

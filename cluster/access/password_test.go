@@ -8,6 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -30,13 +33,10 @@ func TestFailedSignInsReturnTheSameError(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	tc.user(c, "kim")
-	if _, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "linkonly"}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.CreateUser(t.Context(), nodeActor, NewUser{Name: "linkonly"})
+	require.NoError(t, err)
 	tc.user(c, "gone")
-	if err := tc.disable(c, "gone", true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.disable(c, "gone", true))
 	for _, try := range [][2]string{
 		{"kim", "wrong password here"},
 		{"kim", ""},
@@ -79,13 +79,9 @@ func TestOldHashesAreUpgradedAtSignIn(t *testing.T) {
 func TestPasswordsAreNormalized(t *testing.T) {
 	h := newHasher(cheapCost)
 	stored, err := h.hash(t.Context(), false, "caf\u00e9 au lait, monsieur")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	withBOM, err := h.hash(t.Context(), false, "\uFEFFcorrect horse battery")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if ok, stale, err := h.verify(t.Context(), false, withBOM, "correct horse battery"); !ok || !stale || err != nil {
 		t.Errorf("password stored with a byte order mark: matches %v, stale %v, %v", ok, stale, err)
 	}
@@ -98,9 +94,8 @@ func TestHashCostMeetsOWASPMinimum(t *testing.T) {
 	if presentCost.memory < 19<<10 || presentCost.passes < 2 {
 		t.Errorf("%+v is below OWASP's minimum of 19 MiB and 2 passes", presentCost)
 	}
-	if _, err := parseHash(newHasher(presentCost).dummy.String()); err != nil {
-		t.Error(err)
-	}
+	_, err := parseHash(newHasher(presentCost).dummy.String())
+	assert.NoError(t, err)
 }
 
 func TestCheckPassword(t *testing.T) {
@@ -153,9 +148,7 @@ func TestConcurrentHashesAreLimited(t *testing.T) {
 		}
 		close(hold)
 		for range hashSlots {
-			if err := <-ended; err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, <-ended)
 		}
 		if n := h.waiting.Load(); n != 0 {
 			t.Errorf("%d calls are still counted as waiting", n)
@@ -196,17 +189,11 @@ func TestApprovingWithoutAPasswordNeedsARecentSignIn(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "operator")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	session, _, err := c.Redeem(t.Context(), link, "browser")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p := &catalog.Package{ID: "p", Owner: "operator", Name: "sdk", Type: catalog.NPM, Withdrawn: []catalog.Withdrawal{{Version: "1", Reason: "Broken"}, {Version: "2", Reason: "Broken"}}}
-	if err := c.propose(t.Context(), c.Command(nodeActor, catalog.Op{Package: p})); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.propose(t.Context(), c.Command(nodeActor, catalog.Op{Package: p})))
 	if err := c.Approve(t.Context(), home, session, "", catalog.Op{Approve: &catalog.Approval{PackageID: "p", Version: "1"}}); err != nil {
 		t.Errorf("right after signing in: %v", err)
 	}
@@ -226,13 +213,9 @@ func TestSignInLinkReplacesLostCredentials(t *testing.T) {
 	tc.user(c, "kim")
 	tc.factor(c, tc.signIn(c, "kim").Secret)
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	session, _, err := c.Redeem(t.Context(), link, "browser")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if a, _ := c.Account(session); a.NeedsCurrent {
 		t.Error("the current password is required right after signing in with a link")
 	}
@@ -240,9 +223,7 @@ func TestSignInLinkReplacesLostCredentials(t *testing.T) {
 		t.Errorf("remove the second factor: %v", err)
 	}
 	opened, err := c.ChangePassword(t.Context(), home, session, "", "another long password")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.clock.at = tc.clock.at.Add(freshLink)
 	if _, err := c.ChangePassword(t.Context(), home, opened.Secret, "", "yet another long password"); err == nil {
 		t.Error("the password can be changed without the current one after freshLink")

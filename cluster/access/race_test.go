@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -63,9 +66,7 @@ func TestPasswordChangeEndsConcurrentSignIns(t *testing.T) {
 			tc.user(c, first)
 			session := tc.signIn(c, first).Secret
 			slow.before = func() {
-				if err := change(c, first, session); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, change(c, first, session))
 			}
 			if opened, err := late.SignIn(t.Context(), home, first, testPassword); err == nil {
 				if _, ok := c.Session(opened.Secret); ok {
@@ -77,9 +78,7 @@ func TestPasswordChangeEndsConcurrentSignIns(t *testing.T) {
 			session = tc.signIn(c, second).Secret
 			var attacker Opened
 			slow.before = func() { attacker = tc.signIn(c, second) }
-			if err := change(late, second, session); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, change(late, second, session))
 			if _, ok := c.Session(attacker.Secret); ok {
 				t.Error("a session that was opened during the change is still valid")
 			}
@@ -98,7 +97,7 @@ func TestSignInsRace(t *testing.T) {
 	session := tc.signIn(late, "kim").Secret
 
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
-	noError(t, err)
+	require.NoError(t, err)
 	slow.before = func() { _, _, _ = c.Redeem(t.Context(), link, "") }
 	if _, _, err := late.Redeem(t.Context(), link, ""); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("link: got %v, want %v", err, ErrUnknownSecret)
@@ -111,10 +110,10 @@ func TestSignInsRace(t *testing.T) {
 		t.Errorf("code: got %v, want %v", err, ErrRefused)
 	}
 
-	slow.before = func() { noError(t, c.SignOut(t.Context(), session)) }
-	noError(t, late.SignOut(t.Context(), session))
+	slow.before = func() { require.NoError(t, c.SignOut(t.Context(), session)) }
+	require.NoError(t, late.SignOut(t.Context(), session))
 
-	slow.before = func() { noError(t, tc.disable(c, "kim", true)) }
+	slow.before = func() { require.NoError(t, tc.disable(c, "kim", true)) }
 	if err := late.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("")}); err == nil || !tc.store.View().IsDisabled(kim.ID) {
 		t.Errorf("got %v; a concurrent change must not enable the user again", err)
 	}
@@ -133,7 +132,7 @@ func TestResetEndsAllSessionsWhileSomeSignOut(t *testing.T) {
 			openTwo := func() {
 				tc.signIn(c, "kim")
 				leaving := tc.signIn(c, "kim")
-				slow.before = func() { noError(t, c.SignOut(t.Context(), leaving.Secret)) }
+				slow.before = func() { require.NoError(t, c.SignOut(t.Context(), leaving.Secret)) }
 			}
 			if when == "before the change" {
 				openTwo()
@@ -142,7 +141,7 @@ func TestResetEndsAllSessionsWhileSomeSignOut(t *testing.T) {
 			}
 
 			_, _, err := tc.node(func(o *Options) { o.Catalog = slow }).Reset(t.Context(), nodeActor, "kim")
-			noError(t, err)
+			require.NoError(t, err)
 			for s := range tc.store.View().SessionsOf(kim.User.ID) {
 				t.Errorf("the session %s is left", s.ID)
 			}

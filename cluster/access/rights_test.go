@@ -7,14 +7,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 func (tc *testCluster) put(c *Control, ops ...catalog.Op) {
 	tc.t.Helper()
-	if err := c.propose(tc.t.Context(), c.Command(nodeActor, ops...)); err != nil {
-		tc.t.Fatal(err)
-	}
+	require.NoError(tc.t, c.propose(tc.t.Context(), c.Command(nodeActor, ops...)))
 }
 
 // mustRejectField fails the test unless err is a [*FieldError] for a field, whose message contains a text.
@@ -46,9 +47,7 @@ func TestInvitationToOnePackage(t *testing.T) {
 	if got, err := c.Invitation(secrets[0]); err != nil || got != (Invited{"acme", p, catalog.RoleAdmin, "kim@example.org"}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if err := c.Accept(t.Context(), session, secrets[0]); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Accept(t.Context(), session, secrets[0]))
 	if _, err := c.Invitation(secrets[0]); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("used invitation: got %v, want %v", err, ErrUnknownSecret)
 	}
@@ -141,9 +140,7 @@ func TestSessionIsAliveUntilItEnds(t *testing.T) {
 		if user, ok := c.Alive(id.Session.ID); !ok || user != kim || !c.May(secret, catalog.ScopeWrite) {
 			t.Errorf("%s: got %v, %t before the end", name, user, ok)
 		}
-		if err := end(tc, c, secret); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, end(tc, c, secret))
 		if _, ok := c.Alive(id.Session.ID); ok || c.May(secret, catalog.ScopeRead) {
 			t.Errorf("%s: the session is still valid", name)
 		}
@@ -167,9 +164,8 @@ func TestSignInDeletesExpiredLinks(t *testing.T) {
 	c := tc.node()
 	tc.user(c, "kim")
 	for range 2 {
-		if _, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim"); err != nil {
-			t.Fatal(err)
-		}
+		_, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
+		require.NoError(t, err)
 		tc.clock.at = tc.clock.at.Add(LinkLifetime / 2)
 	}
 	if tc.signIn(c, "kim"); tc.store.View().Count(catalog.KindSignInLink) != 1 {
@@ -185,9 +181,7 @@ func TestSecondFactorIsSetUpOnceAndWithACorrectCode(t *testing.T) {
 	confirm := func(code string) error { _, err := c.ConfirmFactor(t.Context(), session, code); return err }
 	mustRejectField(t, confirm("123456"), "", "No authenticator app")
 	mustRejectField(t, c.BeginFactor(t.Context(), home, session, "wrong password"), "current", "not your current password")
-	if err := c.BeginFactor(t.Context(), home, session, testPassword); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.BeginFactor(t.Context(), home, session, testPassword))
 	mustRejectField(t, confirm("wrong"), "code", "is incorrect")
 	secret, _ := tc.factor(c, session)
 	mustRejectField(t, c.BeginFactor(t.Context(), home, session, testPassword), "", "already enabled")
@@ -198,19 +192,13 @@ func TestUserWithoutAPasswordRemovesTheSecondFactorWithACode(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	session, _, err := c.Redeem(t.Context(), link, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	secret, _ := tc.factor(c, session)
 	tc.clock.at = tc.clock.at.Add(freshLink)
 	mustRejectField(t, c.RemoveFactor(t.Context(), home, session, "", "wrong"), "code", "is incorrect")
-	if err := c.RemoveFactor(t.Context(), home, session, "", tc.code(secret)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.RemoveFactor(t.Context(), home, session, "", tc.code(secret)))
 	if a, err := c.Account(session); err != nil || a.Factor || !slices.Contains(a.Scopes, catalog.ScopeCluster) {
 		t.Errorf("got %+v, %v; want an operator without a second factor", a, err)
 	}
@@ -232,12 +220,9 @@ func TestConcurrentChangesOfAnAccount(t *testing.T) {
 	// A session that ends by itself must not keep the operator from changing the password.
 	slow.before = func() { _ = c.SignOut(t.Context(), other) }
 	const next = "another long password"
-	if err := late.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Password: new(next)}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.SignIn(t.Context(), home, "kim", next); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, late.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Password: new(next)}))
+	_, err := c.SignIn(t.Context(), home, "kim", next)
+	assert.NoError(t, err)
 }
 
 func TestKnownBrowserEntersCodesWhileOthersGuess(t *testing.T) {
@@ -255,9 +240,8 @@ func TestKnownBrowserEntersCodesWhileOthersGuess(t *testing.T) {
 	mustWait(t, err)
 	known := home
 	known.Device = first.Device
-	if _, err := c.SecondFactor(t.Context(), known, pending, tc.code(secret)); err != nil {
-		t.Error(err)
-	}
+	_, err = c.SecondFactor(t.Context(), known, pending, tc.code(secret))
+	assert.NoError(t, err)
 }
 
 func TestInvalidAddressesAreRefused(t *testing.T) {
@@ -275,16 +259,16 @@ func TestASessionAloneConfirmsNoPresence(t *testing.T) {
 	c := tc.node()
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
-	noError(t, c.ConfirmPresence(t.Context(), home, session, testPassword))
+	require.NoError(t, c.ConfirmPresence(t.Context(), home, session, testPassword))
 	mustRejectField(t, c.ConfirmPresence(t.Context(), home, session, ""), "current", "not your current password")
 
 	tc.put(c, catalog.Op{User: &catalog.User{ID: "lou", Name: "lou"}},
 		catalog.Op{Login: &catalog.Login{ID: "lou", Identity: &catalog.Identity{Issuer: "https://id.test", Subject: "1"}}})
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "lou")
-	noError(t, err)
+	require.NoError(t, err)
 	session, _, err = c.Redeem(t.Context(), link, "")
-	noError(t, err)
-	noError(t, c.ConfirmPresence(t.Context(), home, session, ""))
+	require.NoError(t, err)
+	require.NoError(t, c.ConfirmPresence(t.Context(), home, session, ""))
 
 	tc.clock.at = tc.clock.at.Add(15 * time.Minute)
 	mustRejectField(t, c.ConfirmPresence(t.Context(), home, session, ""), "", "Sign out and in again")
@@ -294,7 +278,7 @@ func TestRemovingAMissingSecondFactorSucceeds(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	tc.user(c, "kim")
-	noError(t, c.RemoveFactor(t.Context(), home, tc.signIn(c, "kim").Secret, testPassword, ""))
+	require.NoError(t, c.RemoveFactor(t.Context(), home, tc.signIn(c, "kim").Secret, testPassword, ""))
 }
 
 func TestKnownBrowserIsRefusedForUsersWithoutAPassword(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -159,13 +161,9 @@ func TestSessionByTokenIsLimitedToItsScopes(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	session, _, err := c.RedeemToken(t.Context(), token, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	id, ok := c.Session(session)
 	if !ok || !id.May(catalog.ScopeRead) || id.May(catalog.ScopeWrite) {
 		t.Errorf("got %+v, want a session that may only read", id)
@@ -176,9 +174,7 @@ func TestSessionByTokenIsLimitedToItsScopes(t *testing.T) {
 	if _, err := c.NewOwnToken(t.Context(), home, session, "", "more", []catalog.Scope{catalog.ScopeWrite}, time.Time{}); !errors.Is(err, ErrByToken) {
 		t.Errorf("NewOwnToken: got %v, want %v", err, ErrByToken)
 	}
-	if err := c.propose(t.Context(), c.Command(nodeActor, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindToken, ID: id.Token.ID}})); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.propose(t.Context(), c.Command(nodeActor, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindToken, ID: id.Token.ID}})))
 	if _, ok := c.Session(session); ok {
 		t.Error("the session is valid after its token was deleted")
 	}
@@ -192,9 +188,7 @@ func TestOnlyOperatorTokensOpenSessions(t *testing.T) {
 	c := tc.node()
 	tc.user(c, "kim")
 	token, err := c.NewToken(t.Context(), nodeActor, "kim", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, _, err := c.RedeemToken(t.Context(), token, ""); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("got %v, want %v", err, ErrUnknownSecret)
 	}
@@ -202,7 +196,7 @@ func TestOnlyOperatorTokensOpenSessions(t *testing.T) {
 		t.Errorf("%d sessions were created", n)
 	}
 	token, err = c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeWrite}, time.Time{})
-	noError(t, err)
+	require.NoError(t, err)
 	if _, _, err := c.RedeemToken(t.Context(), token, ""); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("without the scope read: got %v, want %v", err, ErrUnknownSecret)
 	}
@@ -214,16 +208,10 @@ func TestDisablingAUserRevokesAllCredentials(t *testing.T) {
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
 	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := tc.disable(c, "kim", true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, tc.disable(c, "kim", true))
 	if _, ok := c.Session(session); ok {
 		t.Error("the session is still valid")
 	}
@@ -233,9 +221,7 @@ func TestDisablingAUserRevokesAllCredentials(t *testing.T) {
 	if _, _, err := c.Redeem(t.Context(), link, ""); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("sign-in link: got %v, want %v", err, ErrUnknownSecret)
 	}
-	if err := tc.disable(c, "kim", false); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.disable(c, "kim", false))
 	if _, ok := c.Session(session); ok {
 		t.Error("the session is valid again after enabling the user")
 	}
@@ -249,9 +235,7 @@ func TestUserAgentIsSanitized(t *testing.T) {
 	v := home
 	v.UserAgent = "a\x00b\x1b[31m\xff\u0085\u202e\ufffd" + strings.Repeat("é", 200)
 	opened, err := c.SignIn(t.Context(), v, "kim", testPassword)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	id, _ := c.Session(opened.Secret)
 	if agent := id.Session.UserAgent; !strings.HasPrefix(agent, "ab[31m") || len(agent) > 210 {
 		t.Errorf("got user agent %q", agent)
@@ -315,13 +299,9 @@ func TestUnfinishedSignInsEndNoSession(t *testing.T) {
 	for len(real) < maxSessions {
 		tc.clock.at = tc.clock.at.Add(time.Second)
 		link, _, err := c.NewSignInLink(t.Context(), nodeActor, "lou")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		secret, _, err := c.Redeem(t.Context(), link, "browser")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		real = append(real, secret)
 	}
 	var last Opened
@@ -443,9 +423,7 @@ func TestSecretsOfOtherNodesAreValidAtOnce(t *testing.T) {
 	for name, f := range create {
 		late.copied = tc.store.View()
 		secret, err := f()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !use[name](secret) {
 			t.Errorf("the %s isn't valid on a node whose catalog is behind", name)
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -93,9 +95,7 @@ func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
 		t.Errorf("session that isn't pending: got %v, want %v", err, ErrUnknownSecret)
 	}
 	opened, err := c.SecondFactor(t.Context(), home, pending, tc.code(secret))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if opened.Secret == pending {
 		t.Error("the session has the secret of the pending one")
 	}
@@ -110,7 +110,7 @@ func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
 	if want.Secret = got.Secret; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	noError(t, c.RemoveFactor(t.Context(), home, opened.Secret, testPassword, ""))
+	require.NoError(t, c.RemoveFactor(t.Context(), home, opened.Secret, testPassword, ""))
 	if _, err := c.SecondFactor(t.Context(), home, got.Secret, recovery[0]); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("after the factor was removed: got %v, want %v", err, ErrUnknownSecret)
 	}
@@ -129,9 +129,8 @@ func TestUsedCodeIsRejectedOnEveryNode(t *testing.T) {
 	}
 	tc.clock.at = tc.clock.at.Add(time.Minute)
 	code := tc.code(secret)
-	if _, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), code); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), code)
+	require.NoError(t, err)
 	if _, err := otherNode.SecondFactor(t.Context(), home, tc.pending(otherNode, "kim"), code); !errors.Is(err, ErrRefused) {
 		t.Errorf("used code: got %v, want %v", err, ErrRefused)
 	}
@@ -174,9 +173,8 @@ func TestRecoveryCodeWorksOnce(t *testing.T) {
 		}
 	}
 	typed := " " + strings.ToUpper(strings.ReplaceAll(recovery[3], "-", " "))
-	if _, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), typed); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), typed)
+	require.NoError(t, err)
 	if _, err := c.SecondFactor(t.Context(), home, tc.pending(c, "kim"), typed); !errors.Is(err, ErrRefused) {
 		t.Errorf("used code: got %v, want %v", err, ErrRefused)
 	}
@@ -205,13 +203,9 @@ func TestUnconfirmedSecondFactorIsNotRequired(t *testing.T) {
 	if err := c.BeginFactor(t.Context(), home, session, "wrong"); err == nil {
 		t.Error("the setup began with a wrong password")
 	}
-	if err := c.BeginFactor(t.Context(), home, session, testPassword); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.BeginFactor(t.Context(), home, session, testPassword))
 	tc.signIn(c, "kim")
-	if err := c.RemoveFactor(t.Context(), home, session, "", ""); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.RemoveFactor(t.Context(), home, session, "", ""))
 	if a, _ := c.Account(session); a.Enrol != nil {
 		t.Error("the setup wasn't canceled")
 	}
@@ -227,9 +221,7 @@ func TestRemoveFactorRequiresPassword(t *testing.T) {
 	if err := c.RemoveFactor(t.Context(), home, session, "wrong", ""); !errors.As(err, &field) || field.Field != "current" {
 		t.Fatalf("wrong password: %v", err)
 	}
-	if err := c.RemoveFactor(t.Context(), home, session, testPassword, ""); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.RemoveFactor(t.Context(), home, session, testPassword, ""))
 	tc.signIn(c, "kim")
 }
 

@@ -7,19 +7,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // operator creates an operator with a password, and returns the identity of a token with the scope cluster.
 func (tc *testCluster) operator(c *Control, name string) Identity {
 	tc.t.Helper()
-	if _, err := c.CreateUser(tc.t.Context(), nodeActor, NewUser{Name: name, Operator: true, Password: testPassword}); err != nil {
-		tc.t.Fatal(err)
-	}
+	_, err := c.CreateUser(tc.t.Context(), nodeActor, NewUser{Name: name, Operator: true, Password: testPassword})
+	require.NoError(tc.t, err)
 	secret, err := c.NewToken(tc.t.Context(), nodeActor, name, "laptop", []catalog.Scope{catalog.ScopeCluster}, time.Time{})
-	if err != nil {
-		tc.t.Fatal(err)
-	}
+	require.NoError(tc.t, err)
 	id, _ := c.Token(secret)
 	return id
 }
@@ -31,9 +30,7 @@ func TestOperatorsWhoResetThemselvesGetALink(t *testing.T) {
 	var thief Opened
 	slow.before = func() { thief = tc.signIn(c, "kim") }
 	link, _, err := tc.node(func(o *Options) { o.Catalog = slow }).Reset(t.Context(), kim.Actor(""), "kim")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, ok := c.TokenByID(kim.Token.ID); ok {
 		t.Error("the token is still valid")
 	}
@@ -49,9 +46,7 @@ func TestDisabledUserIsResetWithoutALink(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	user := tc.user(c, "kim")
-	if err := tc.disable(c, "kim", true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.disable(c, "kim", true))
 	if link, _, err := c.Reset(t.Context(), nodeActor, "kim"); link != "" || !errors.Is(err, ErrDisabled) {
 		t.Errorf("got %q, %v; want %v", link, err, ErrDisabled)
 	}
@@ -63,9 +58,9 @@ func TestDisabledUserIsResetWithoutALink(t *testing.T) {
 func TestLastOperatorStays(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
-	if _, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName); err != nil { // creates an operator without a password
-		t.Fatal(err)
-	}
+	// creates an operator without a password
+	_, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
+	require.NoError(t, err)
 	kim, lou := tc.operator(c, "kim"), tc.operator(c, "lou")
 	if err := c.ChangeLogin(t.Context(), lou.Actor(""), "lou", LoginChange{Disabled: new(true)}); err != nil {
 		t.Fatalf("one of two operators: %v", err)
@@ -100,16 +95,11 @@ func TestTokenEndsWithItsCreatorUnlessThatManagesTheCluster(t *testing.T) {
 	tc.operator(c, "kim")
 	for scope, want := range map[catalog.Scope]bool{catalog.ScopeCluster: true, catalog.ScopeWrite: false} {
 		secret, err := c.NewToken(t.Context(), nodeActor, "kim", "old", []catalog.Scope{scope}, time.Time{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		old, _ := c.Token(secret)
-		if secret, err = c.NewToken(t.Context(), old.Actor(""), "kim", "new", old.Token.Scopes, time.Time{}); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.propose(t.Context(), c.Command(nodeActor, remove(catalog.KindToken, old.Token.ID))); err != nil {
-			t.Fatal(err)
-		}
+		secret, err = c.NewToken(t.Context(), old.Actor(""), "kim", "new", old.Token.Scopes, time.Time{})
+		require.NoError(t, err)
+		require.NoError(t, c.propose(t.Context(), c.Command(nodeActor, remove(catalog.KindToken, old.Token.ID))))
 		if _, valid := c.Token(secret); valid != want {
 			t.Errorf("scope %s: the new token is valid: %t, want %t", scope, valid, want)
 		}
@@ -125,18 +115,14 @@ func TestResetKeepsAStolenProviderAccountOut(t *testing.T) {
 	c := tc.node(func(o *Options) { o.Provider = NewProvider(ProviderOptions{}) })
 	tc.user(c, "kim")
 	who := claims{Issuer: "https://id.test", Subject: "1", Email: "kim@example.org", EmailVerified: true}
-	if _, err := c.recognise(t.Context(), home, who); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := c.Reset(t.Context(), nodeActor, "kim"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.recognise(t.Context(), home, who)
+	require.NoError(t, err)
+	_, _, err = c.Reset(t.Context(), nodeActor, "kim")
+	require.NoError(t, err)
 	if _, err := c.recognise(t.Context(), home, who); err == nil {
 		t.Error("the account at the provider is accepted after the reset")
 	}
-	if err := c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("kim@example.org")}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("kim@example.org")}))
 	if _, err := c.recognise(t.Context(), home, who); err != nil {
 		t.Errorf("after the operator has set the address again: %v", err)
 	}
@@ -157,13 +143,9 @@ func TestRecoveryCodesAreShownIfTheCleanupFails(t *testing.T) {
 	c, slow := tc.node(), &interleaved{local: tc.store}
 	user := tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
-	if err := c.BeginFactor(t.Context(), home, session, testPassword); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.BeginFactor(t.Context(), home, session, testPassword))
 	secret, err := c.factorSecret(tc.store.View(), tc.store.View().Login(user.ID))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	slow.before = func() { tc.signIn(c, "kim") }
 	recovery, err := tc.node(func(o *Options) { o.Catalog = withoutCleanup{slow} }).ConfirmFactor(t.Context(), session, tc.code(secret))
 	if err != nil || len(recovery) == 0 {
@@ -191,7 +173,7 @@ func TestOperatorChangesALogin(t *testing.T) {
 		tc.put(c, catalog.Op{Login: &login})
 	}
 	link()
-	noError(t, c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("new@example.org")}))
+	require.NoError(t, c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("new@example.org")}))
 	if a, err := c.Account(session); err != nil || a.Email != "new@example.org" || a.Provider != "" || !a.HasPassword {
 		t.Errorf("got %+v, %v; want the new address without the identity", a, err)
 	}
@@ -221,9 +203,9 @@ func TestInvitationsEndWithTheRightsOfTheirSender(t *testing.T) {
 				secret, hash := NewSecret(invitationPrefix)
 				i := invitation
 				i.ID, i.Role, i.Hash, i.ExpiresAt = "i", catalog.RoleAdmin, hash, tc.clock.at.Add(time.Hour)
-				noError(t, c.propose(t.Context(), c.Command(actorOf(kim), catalog.Op{Invitation: &i})))
+				require.NoError(t, c.propose(t.Context(), c.Command(actorOf(kim), catalog.Op{Invitation: &i})))
 				_, err := c.Invitation(secret)
-				noError(t, err)
+				require.NoError(t, err)
 
 				tc.put(c, loss)
 				_, shown := c.Invitation(secret)

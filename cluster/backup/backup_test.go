@@ -10,6 +10,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -23,7 +25,7 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 		t.Error("the file contains a secret in plain text")
 	}
 	b, err := backup.Read(iotest.OneByteReader(bytes.NewReader(file)), passphrase)
-	noError(t, err)
+	require.NoError(t, err)
 	was := o.store.View()
 	if b.ClusterID != o.Key.ClusterID || b.Version != was.Version() || !b.Created.Equal(now) || b.Build != "v1.2.3" ||
 		!b.Sealed || !b.Readable() || b.Count(catalog.KindPackage) != 10 {
@@ -34,15 +36,15 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 	ring := next.Ring(t, "first", true)
 	sealer := keys.NewSealer(ring)
 	restored, err := b.Restore(sealer)
-	noError(t, err)
+	require.NoError(t, err)
 	if len(restored.Lost) > 0 {
 		t.Errorf("secrets not restored: %v", restored.Lost)
 	}
 	// Check the state after a snapshot of the new cluster.
 	var snapshot bytes.Buffer
-	noError(t, restored.View.WriteSnapshot(&snapshot))
+	require.NoError(t, restored.View.WriteSnapshot(&snapshot))
 	store := catalog.NewStore()
-	noError(t, store.Restore(&snapshot))
+	require.NoError(t, store.Restore(&snapshot))
 	v := store.View()
 	for _, k := range []catalog.Kind{catalog.KindCluster, catalog.KindNode, catalog.KindSession, catalog.KindSignInLink} {
 		if v.Count(k) != 0 {
@@ -107,12 +109,12 @@ func TestAttachmentsNeedThePassphrase(t *testing.T) {
 			_, err := backup.Write(&file, o.store.View(), o.sealer, backup.Options{
 				Passphrase: tt.passphrase, NoPassphrase: tt.passphrase == "", Now: now, Attachments: map[string][]byte{"a": secret},
 			})
-			noError(t, err)
+			require.NoError(t, err)
 			if bytes.Contains(file.Bytes(), secret) {
 				t.Error("the file contains the attachment in plain text")
 			}
 			b, err := backup.Read(&file, tt.passphrase)
-			noError(t, err)
+			require.NoError(t, err)
 			if got := b.Attachments["a"]; !bytes.Equal(got, tt.want) {
 				t.Errorf("attachment %q, want %q", got, tt.want)
 			}
@@ -161,7 +163,7 @@ func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 		t.Fatalf("%+v, %v", b, err)
 	}
 	r, err := b.Restore(sealer)
-	noError(t, err)
+	require.NoError(t, err)
 	if r.View.Count(catalog.KindSecret) != 0 || r.View.Count(catalog.KindCredential) != 0 || r.View.Count(catalog.KindDataKey) != 0 || r.View.Count(catalog.KindPackage) != 10 {
 		t.Error("objects that can't be decrypted were restored, or others are missing")
 	}
@@ -258,12 +260,12 @@ func TestBackupFailsIfADataKeyIsDamaged(t *testing.T) {
 func TestBackupDuringAKeyRotation(t *testing.T) {
 	o := newOldCluster(t)
 	trust, _, err := o.Key.Rotate()
-	noError(t, err)
+	require.NoError(t, err)
 	use, err := trust.Using(2)
-	noError(t, err)
-	noError(t, o.ring.SetKey(use))
+	require.NoError(t, err)
+	require.NoError(t, o.ring.SetKey(use))
 	b, err := backup.Read(bytes.NewReader(o.file(t, passphrase)), passphrase)
-	noError(t, err)
+	require.NoError(t, err)
 	if r, err := b.Restore(keys.NewSealer(keystest.New(t).Ring(t, "first", true))); err != nil || len(r.Lost) > 0 {
 		t.Errorf("secrets not restored: %v, %v", r.Lost, err)
 	}

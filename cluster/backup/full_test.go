@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/keys"
 )
@@ -21,7 +23,7 @@ func fullBackup(t *testing.T, passphrase string, size int) (file, database []byt
 	rand.NewChaCha8([32]byte{1}).Read(database)
 
 	var b bytes.Buffer
-	noError(t, backup.WriteFull(&b, passphrase, backup.Full{
+	require.NoError(t, backup.WriteFull(&b, passphrase, backup.Full{
 		Catalog: []byte("ada@example.org"), Description: []byte("3 events"), Database: bytes.NewReader(database),
 	}))
 	return b.Bytes(), database

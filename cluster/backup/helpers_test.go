@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -25,7 +27,7 @@ var (
 func apply(tb testing.TB, s *catalog.Store, at time.Time, ops ...catalog.Op) {
 	tb.Helper()
 	r, _ := s.Apply(catalog.NewCommand(at, catalog.Actor{Kind: "local", Operator: true}, ops...))
-	noError(tb, r.Err())
+	require.NoError(tb, r.Err())
 }
 
 func hash(s string) string {
@@ -82,7 +84,7 @@ func newOldClusterOf(tb testing.TB, n int) *oldCluster {
 func (o *oldCluster) seal(tb testing.TB, name, plain string) []byte {
 	tb.Helper()
 	sealed, err := o.sealer.Seal(o.store.View(), name, []byte(plain))
-	noError(tb, err)
+	require.NoError(tb, err)
 	return sealed
 }
 
@@ -93,7 +95,7 @@ func (o *oldCluster) file(tb testing.TB, passphrase string) []byte {
 	_, err := backup.Write(&b, o.store.View(), o.sealer, backup.Options{
 		Passphrase: passphrase, NoPassphrase: passphrase == "", Now: now, Build: "v1.2.3",
 	})
-	noError(tb, err)
+	require.NoError(tb, err)
 	return b.Bytes()
 }
 
@@ -134,12 +136,4 @@ func forge(snapshot []byte, from, to string) []byte {
 	body := bytes.Replace(snapshot[:len(snapshot)-sha256.Size], []byte(from), []byte(to), 1)
 	sum := sha256.Sum256(body)
 	return append(body, sum[:]...)
-}
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func trail(v *View) []*AuditEntry { return slices.Collect(v.AuditAfter(0)) }
@@ -53,9 +55,9 @@ func TestFieldsOfAgreesWithEncodingJSON(t *testing.T) {
 	p.ShortDescription, p.Routes = "a \\ \"quoted\", {braced} [text]\n\u2028 <b>", []Route{{ID: "r", IncomingPath: "/{version}", OutgoingURL: &url}}
 	for _, o := range []any{p, &Package{}, struct{}{}} {
 		b, err := json.Marshal(o)
-		noError(t, err)
+		require.NoError(t, err)
 		want := map[string]json.RawMessage{}
-		noError(t, json.Unmarshal(b, &want))
+		require.NoError(t, json.Unmarshal(b, &want))
 		got := map[string]json.RawMessage{}
 		for _, f := range fieldsOf(b) {
 			got[f.name] = f.value
@@ -221,9 +223,8 @@ func storeWithFormat(t *testing.T, format int) (s *Store, apply func(Op) *AuditE
 	mustApply(t, s, org("acme"), Op{Cluster: &Cluster{ID: ClusterObject, ClusterID: "c", Authorities: [][]byte{{1}}, Format: format}})
 	return s, func(op Op) *AuditEntry {
 		t.Helper()
-		if r, _ := s.Apply(NewCommand(testTime, operator(), op)); r.Err() != nil {
-			t.Fatal(r.Err())
-		}
+		r, _ := s.Apply(NewCommand(testTime, operator(), op))
+		require.NoError(t, r.Err())
 		entries := trail(s.View())
 		return entries[len(entries)-1]
 	}
@@ -258,7 +259,7 @@ func TestAuditEntriesHaveOnlyChangedRoutes(t *testing.T) {
 	}
 	letters := func(value string) (all string) {
 		var p Package
-		noError(t, json.Unmarshal([]byte(value), &p))
+		require.NoError(t, json.Unmarshal([]byte(value), &p))
 		for _, r := range p.Routes {
 			all += r.IncomingPath[1:]
 		}
@@ -306,9 +307,8 @@ func TestSecretsRenewedByNodesHaveNoAuditEntry(t *testing.T) {
 		for i, actor := range []Actor{node, node, node, person} {
 			cmd := NewCommand(testTime, actor, secret(fmt.Sprint(i)))
 			cmd.Format = format
-			if r, _ := s.Apply(cmd); r.Err() != nil {
-				t.Fatal(r.Err())
-			}
+			r, _ := s.Apply(cmd)
+			require.NoError(t, r.Err())
 		}
 		if got := s.View().AuditCount() - before; got != want {
 			t.Errorf("format %d: %d entries, want %d", format, got, want)

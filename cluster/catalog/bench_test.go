@@ -6,6 +6,8 @@ import (
 	"io"
 	"runtime"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // sizes returns numbers of packages. With -short it omits the largest, which takes about 20 s and
@@ -23,10 +25,10 @@ func BenchmarkSnapshot(b *testing.B) {
 		b.Run(fmt.Sprintf("packages=%d", n), func(b *testing.B) {
 			s := withPackages(b, n)
 			var snapshot bytes.Buffer
-			noError(b, s.WriteSnapshot(&snapshot))
+			require.NoError(b, s.WriteSnapshot(&snapshot))
 			b.Run("write", func(b *testing.B) {
 				for b.Loop() {
-					noError(b, s.WriteSnapshot(io.Discard))
+					require.NoError(b, s.WriteSnapshot(io.Discard))
 				}
 				b.ReportMetric(float64(snapshot.Len())/float64(n), "written-B/package")
 			})
@@ -38,7 +40,7 @@ func BenchmarkSnapshot(b *testing.B) {
 					before := heap()
 					b.StartTimer()
 					restored := NewStore()
-					noError(b, restored.Restore(bytes.NewReader(snapshot.Bytes())))
+					require.NoError(b, restored.Restore(bytes.NewReader(snapshot.Bytes())))
 					b.StopTimer()
 					memory = heap() - before
 					runtime.KeepAlive(restored)

@@ -3,6 +3,8 @@ package catalog
 import (
 	"bytes"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func node(id, name string, change ...func(*Node)) *Node {
@@ -45,9 +47,7 @@ func TestNodesKeepTheirIdentity(t *testing.T) {
 			}
 			r := applyAs(t, s, c.actor, Op{Node: c.put})
 			if c.code == "" {
-				if r.Err() != nil {
-					t.Fatal(r.Err())
-				}
+				require.NoError(t, r.Err())
 				if got := s.View().NodeByID(c.put.ID); got == nil || got.Name != c.put.Name || got.Region != c.put.Region {
 					t.Errorf("got %+v, want %+v", got, c.put)
 				}

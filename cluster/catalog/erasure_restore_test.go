@@ -3,6 +3,8 @@ package catalog
 import (
 	"bytes"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestRestoredCatalogKeepsLaterErasures(t *testing.T) {
@@ -26,13 +28,9 @@ func TestRestoredCatalogKeepsLaterErasures(t *testing.T) {
 
 	view, dropped := backup.WithErasuresOf(s.View())
 	var snapshot bytes.Buffer
-	if err := view.WriteSnapshot(&snapshot); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, view.WriteSnapshot(&snapshot))
 	restored := NewStore()
-	if err := restored.Restore(&snapshot); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, restored.Restore(&snapshot))
 
 	view = restored.View()
 	if missing := s.View().ErasuresMissingIn(view); len(missing) > 0 || view.Erasure("e3") == nil || view.Package("new") != nil {

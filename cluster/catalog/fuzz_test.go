@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func FuzzDecodeCommand(f *testing.F) {
 	for _, ops := range [][]Op{everything(), {org("acme")}, {remove(KindUser, "x")}} {
 		b, err := EncodeCommand(command("seed", ops...))
-		noError(f, err)
+		require.NoError(f, err)
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -50,7 +52,7 @@ func FuzzRestore(f *testing.F) {
 	s := NewStore()
 	s.Apply(command("a", everything()...))
 	var b bytes.Buffer
-	noError(f, s.WriteSnapshot(&b))
+	require.NoError(f, s.WriteSnapshot(&b))
 	f.Add(b.Bytes())
 	f.Add([]byte(snapshotMagic + "\x01\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -58,7 +60,7 @@ func FuzzRestore(f *testing.F) {
 		err := s.Restore(bytes.NewReader(b))
 		if err == nil {
 			var again bytes.Buffer
-			noError(t, s.WriteSnapshot(&again))
+			require.NoError(t, s.WriteSnapshot(&again))
 			return
 		}
 		if !errors.Is(err, ErrSnapshotDamaged) && !errors.Is(err, ErrSnapshotFormat) {
@@ -75,7 +77,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add(byte(recordHeader), []byte{0xa0})
 	f.Add(byte(recordApplied), []byte{0xa0})
 	p, err := encoding.Marshal(pkg("acme", "rocket", "get.acme.dev"))
-	noError(f, err)
+	require.NoError(f, err)
 	f.Add(byte(recordObject+3), p)
 	f.Fuzz(func(_ *testing.T, number byte, body []byte) {
 		l := newLoader()
@@ -131,7 +133,7 @@ func FuzzRoute(f *testing.F) {
 			return
 		}
 		tmpl, err := parseTemplate(out)
-		noError(t, err)
+		require.NoError(t, err)
 		if head := tmpl.head(); len(head) < len("http://a") {
 			t.Fatalf("%q was accepted", out)
 		}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 var update = flag.Bool("update", false, "update the results in the stored log")
@@ -33,7 +35,7 @@ type logResult struct {
 func TestStoredLogGivesTheSameResults(t *testing.T) {
 	const path = "testdata/format-1.jsonl"
 	stored, err := os.ReadFile(path)
-	noError(t, err)
+	require.NoError(t, err)
 	s := NewStore()
 	var now bytes.Buffer
 	write := json.NewEncoder(&now)
@@ -41,7 +43,7 @@ func TestStoredLogGivesTheSameResults(t *testing.T) {
 	read.DisallowUnknownFields()
 	for read.More() {
 		var want logResult
-		noError(t, read.Decode(&want))
+		require.NoError(t, read.Decode(&want))
 		got := logResult{Command: want.Command}
 		if want.Command == nil {
 			got.Version, got.State = s.View().Version(), stateOf(t, s.View())
@@ -50,7 +52,7 @@ func TestStoredLogGivesTheSameResults(t *testing.T) {
 			r, _ := s.Apply(recoded(t, want.Command))
 			got.Version, got.Errors = r.Version, codes(r.Errors)
 		}
-		noError(t, write.Encode(got))
+		require.NoError(t, write.Encode(got))
 		if !*update && (got.Version != want.Version || got.State != want.State || !slices.Equal(got.Errors, want.Errors)) {
 			cmd, _ := json.Marshal(want.Command)
 			t.Fatalf("%s\ngot version %d, errors %v, state %q; want version %d, errors %v, state %q",
@@ -58,7 +60,7 @@ func TestStoredLogGivesTheSameResults(t *testing.T) {
 		}
 	}
 	if *update {
-		noError(t, os.WriteFile(path, now.Bytes(), 0o600))
+		require.NoError(t, os.WriteFile(path, now.Bytes(), 0o600))
 	}
 }
 
@@ -68,6 +70,6 @@ func stateOf(t *testing.T, v *View) string {
 	bare := *v
 	bare.audit = auditTrail{}
 	hash := sha256.New()
-	noError(t, bare.WriteSnapshot(hash))
+	require.NoError(t, bare.WriteSnapshot(hash))
 	return hex.EncodeToString(hash.Sum(nil))
 }

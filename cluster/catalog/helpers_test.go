@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func ptr[T any](v T) *T { return &v }
@@ -22,9 +24,9 @@ func command(id string, ops ...Op) *Command {
 func recoded(tb testing.TB, cmd *Command) *Command {
 	tb.Helper()
 	b, err := EncodeCommand(cmd)
-	noError(tb, err)
+	require.NoError(tb, err)
 	cmd, err = DecodeCommand(b)
-	noError(tb, err)
+	require.NoError(tb, err)
 	return cmd
 }
 
@@ -97,11 +99,3 @@ func edited[T any](o *T, edit func(*T)) *T {
 
 // hashOfDigit returns a valid hash that consists of one digit.
 func hashOfDigit(digit string) string { return strings.Repeat(digit, 64) }
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
-}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestRecreatedObjectsGetTheirOldID(t *testing.T) {
@@ -176,9 +178,8 @@ func TestReservedNamesAreLimited(t *testing.T) {
 			for i := 0; refused == nil && i < 2*MaxFormerNames; i++ {
 				next := fmt.Sprint("name-", i)
 				if refused = apply(tt.actor, tt.take(next)).Errors; refused == nil && tt.leave != nil {
-					if r := apply(tt.actor, tt.leave(next)); r.Err() != nil {
-						t.Fatal(r.Err())
-					}
+					r := apply(tt.actor, tt.leave(next))
+					require.NoError(t, r.Err())
 				}
 			}
 			if kept := s.View().Count(KindFormerName); len(refused) == 0 || refused[0].Code != CodeTooMany || kept > MaxFormerNames+1 {

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 var (
@@ -115,9 +117,8 @@ func TestUsersCanChangeTheirPasswordAndFactor(t *testing.T) {
 	s := withLogins(t)
 	l := *s.View().Login("u1")
 	l.Password, l.Factor = "$argon2id$another", nil
-	if r := applyAs(t, s, Actor{Kind: "user", ID: "u1", Name: "kim"}, Op{Login: &l, IfVersion: ptr(l.Version)}); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	r := applyAs(t, s, Actor{Kind: "user", ID: "u1", Name: "kim"}, Op{Login: &l, IfVersion: ptr(l.Version)})
+	require.NoError(t, r.Err())
 	if got := s.View().Login("u1"); got.Password != l.Password || got.Factor != nil || got.Email == "" || got.Identity == nil {
 		t.Errorf("got %+v", got)
 	}

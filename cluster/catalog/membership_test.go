@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func asUser(name string) Actor { return Actor{Kind: "user", ID: "user-" + name, Name: name} }
@@ -148,15 +151,13 @@ func TestPermissionsAreForOnePackage(t *testing.T) {
 	if r := as("bob", permission("bob", RoleAdmin)); r.Err() == nil {
 		t.Error("bob gave himself a permission")
 	}
-	if r := as("ann", permission("bob", RoleAdmin)); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	r := as("ann", permission("bob", RoleAdmin))
+	require.NoError(t, r.Err())
 	if r := as("bob", permission("cid", RoleOwner)); r.Err() == nil {
 		t.Error("an admin added an owner")
 	}
-	if r := as("bob", permission("cid", RoleMember)); r.Err() != nil {
-		t.Error(r.Err())
-	}
+	r = as("bob", permission("cid", RoleMember))
+	assert.NoError(t, r.Err())
 	refuse(t, s, []Code{CodeCannotRevokeOwnership}, permission("ann", RoleMember))
 	v := s.View()
 	tool, other := v.PackageByName("ann", File, "tool"), v.PackageByName("ann", File, "else")
@@ -188,9 +189,8 @@ func TestConvertUserToOrganization(t *testing.T) {
 	if r := try(asUser("ann"), taken); len(r.Errors) != 1 || r.Errors[0].Code != CodeEntityAlreadyExists {
 		t.Errorf("name in use: got %v", r.Errors)
 	}
-	if r := try(asUser("ann"), convert); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	r := try(asUser("ann"), convert)
+	require.NoError(t, r.Err())
 	v := s.View()
 	p := v.PackageByName("ann", File, "tool")
 	if p == nil || p.ID != "package-ann-tool" || v.Organization("ann") == nil || v.UserByName("ann-smith").ID != "user-ann" || v.UserByName("ann") != nil {

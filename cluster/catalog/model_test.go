@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -335,24 +336,16 @@ func TestStoreAgreesWithModel(t *testing.T) {
 		for i, cmd := range log {
 			if i == stop {
 				var b bytes.Buffer
-				if err := replica.WriteSnapshot(&b); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, replica.WriteSnapshot(&b))
 				replica = NewStore()
-				if err := replica.Restore(&b); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, replica.Restore(&b))
 			}
 			replica.Apply(cmd)
 			replica.Apply(cmd) // repeated commands have no effect
 		}
 		var a, b bytes.Buffer
-		if err := s.WriteSnapshot(&a); err != nil {
-			t.Fatal(err)
-		}
-		if err := replica.WriteSnapshot(&b); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.WriteSnapshot(&a))
+		require.NoError(t, replica.WriteSnapshot(&b))
 		if s.View().Digest() != replica.View().Digest() || !bytes.Equal(a.Bytes(), b.Bytes()) {
 			t.Fatal("the replica differs")
 		}

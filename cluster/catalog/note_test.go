@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestMistakesInNotes(t *testing.T) {
@@ -28,9 +30,8 @@ func TestNewFieldsNeedANewerFormat(t *testing.T) {
 	s := NewStore()
 	old := &Cluster{ID: ClusterObject, ClusterID: "c", Authorities: [][]byte{{1}}, Format: 1}
 	for _, ops := range [][]Op{{{Cluster: old}}, {org("acme"), put(pkg("acme", "rocket"))}} {
-		if r, _ := s.Apply(NewCommand(testTime, operator(), ops...)); r.Err() != nil {
-			t.Fatal(r.Err())
-		}
+		r, _ := s.Apply(NewCommand(testTime, operator(), ops...))
+		require.NoError(t, r.Err())
 	}
 	for i, op := range []Op{
 		putWith(pkg("acme", "rocket"), func(p *Package) { p.Notes = notes }),

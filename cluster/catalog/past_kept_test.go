@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func glider(id, owner string) *Package {
@@ -25,7 +27,7 @@ func withDecisions(t *testing.T, format int) (*Store, *Kept) {
 		Op{Approve: &Approval{PackageID: p.ID, Version: "1.2", File: "glider.tgz", SHA256: hashOfDigit("a")}})
 	cmd.Time, cmd.Actor.Name = testTime.Add(-time.Hour), "maintainer"
 	result, _ := s.Apply(cmd)
-	noError(t, result.Err())
+	require.NoError(t, result.Err())
 	return s, keptOf(s.View().Package(p.ID))
 }
 
@@ -58,8 +60,8 @@ func TestAPackageThatComesBackKeepsItsDecisions(t *testing.T) {
 				applyInLowestFormat(t, s, ops...)
 
 				var snapshot bytes.Buffer
-				noError(t, s.WriteSnapshot(&snapshot))
-				noError(t, s.Restore(&snapshot))
+				require.NoError(t, s.WriteSnapshot(&snapshot))
+				require.NoError(t, s.Restore(&snapshot))
 			}
 
 			for p := range s.View().Packages() {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func clusterWithFormat(format int) Op {
@@ -133,7 +135,7 @@ func TestRecordsSurviveARestoreAndHaveNoAddress(t *testing.T) {
 func applyInLowestFormat(t *testing.T, s *Store, ops ...Op) {
 	t.Helper()
 	result, _ := s.Apply(NewCommand(testTime, operator(), ops...))
-	noError(t, result.Err())
+	require.NoError(t, result.Err())
 }
 
 func TestOwnersThatAreDeletedTogetherKeepTheirOwnExclusions(t *testing.T) {

@@ -3,6 +3,8 @@ package catalog
 import (
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // The node that received a request may not know yet that a role was revoked.
@@ -27,9 +29,7 @@ func TestAdminsOfAPackageExcludeOnlyItsImports(t *testing.T) {
 			Op{Package: &Package{ID: "tool", Owner: "founder", Name: "tool", Type: File}},
 			Op{Permission: &Permission{ID: "p1", PackageID: "tool", UserID: "maintainer", Level: RoleAdmin}},
 			Op{Permission: &Permission{ID: "p2", PackageID: "tool", UserID: "guest", Level: RoleMember}}))
-		if err := result.Err(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, result.Err())
 
 		x := tt.exclusion
 		x.ID, x.Owner = "x", "founder"

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // withSamples returns a store with the objects that the tables below refer to.
@@ -136,9 +138,8 @@ func TestSettingsReservedForOperators(t *testing.T) {
 	}
 	proxied := relay("{a,b}*/**", "ghcr.io")
 	proxied.Collection.AlwaysProxy = true
-	if r := by("by a user", set, proxied, claim("acme", "get.acme.dev", Asserted)); r.Err() != nil {
-		t.Error(r.Err())
-	}
+	r := by("by a user", set, proxied, claim("acme", "get.acme.dev", Asserted))
+	assert.NoError(t, r.Err())
 	if r := by("another registry", relay("{a,b}*/**", "quay.io")); !slices.Equal(codes(r.Errors), []Code{CodeOperatorOnly}) {
 		t.Errorf("all images of another registry: %v", r.Errors)
 	} else if !strings.Contains(r.Errors[0].Message, "start the pattern with a name, such as acme/*") {

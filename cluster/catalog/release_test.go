@@ -19,6 +19,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 var release = flag.String("release", "", "store the fields and values of this commit in testdata/releases")
@@ -42,11 +44,10 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 	}
 	sources := make(map[string][]byte)
 	names, err := filepath.Glob("*.go")
-	noError(t, err)
+	require.NoError(t, err)
 	for _, name := range names {
-		if sources[name], err = os.ReadFile(name); err != nil {
-			t.Fatal(err)
-		}
+		sources[name], err = os.ReadFile(name)
+		require.NoError(t, err)
 	}
 	present := fieldsAndValues(t, sources)
 	uses := commandsWith(present)
@@ -58,10 +59,10 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 	for _, path := range releases {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
 			stored, err := os.ReadFile(path)
-			noError(t, err)
+			require.NoError(t, err)
 			lines := strings.Split(strings.TrimSpace(string(stored)), "\n")
 			format, err := strconv.Atoi(strings.TrimPrefix(lines[0], "Format = "))
-			noError(t, err)
+			require.NoError(t, err)
 			for _, item := range present[1:] {
 				if slices.Contains(lines, item) {
 					continue
@@ -95,16 +96,15 @@ func storeRelease(t *testing.T, commit string) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		noError(t, err)
+		require.NoError(t, err)
 		if strings.Contains(file.Name, "/") || !strings.HasSuffix(file.Name, ".go") {
 			continue
 		}
-		if sources[file.Name], err = io.ReadAll(r); err != nil {
-			t.Fatal(err)
-		}
+		sources[file.Name], err = io.ReadAll(r)
+		require.NoError(t, err)
 	}
 	list := strings.Join(fieldsAndValues(t, sources), "\n") + "\n"
-	noError(t, os.WriteFile(filepath.Join("testdata/releases", commit+".txt"), []byte(list), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join("testdata/releases", commit+".txt"), []byte(list), 0o600))
 }
 
 // neverStored has the string types whose values are in no command or snapshot.
@@ -121,7 +121,7 @@ func fieldsAndValues(t *testing.T, sources map[string][]byte) []string {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution)
-		noError(t, err)
+		require.NoError(t, err)
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.TypeSpec:
@@ -131,7 +131,7 @@ func fieldsAndValues(t *testing.T, sources map[string][]byte) []string {
 							continue
 						}
 						tag, err := strconv.Unquote(f.Tag.Value)
-						noError(t, err)
+						require.NoError(t, err)
 						if field := encodedName(reflect.StructTag(tag)); field != "" {
 							list = append(list, n.Name.Name+"."+field)
 						}

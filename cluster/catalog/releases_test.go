@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func withdrawing(list ...Withdrawal) Op {
@@ -233,8 +235,8 @@ func withdraw(t *testing.T, s *Store, user string, w Withdrawal) Result {
 func TestWithdrawingAgainKeepsAuthorAndReason(t *testing.T) {
 	s := withMembers(t)
 	mustApply(t, s, withdrawing())
-	noError(t, withdraw(t, s, "owner", Withdrawal{Version: "2", Reason: "Stolen token", Previous: "1"}).Err())
-	noError(t, withdraw(t, s, "admin", Withdrawal{Version: "v2", Reason: "False alarm", Previous: "1.1"}).Err())
+	require.NoError(t, withdraw(t, s, "owner", Withdrawal{Version: "2", Reason: "Stolen token", Previous: "1"}).Err())
+	require.NoError(t, withdraw(t, s, "admin", Withdrawal{Version: "v2", Reason: "False alarm", Previous: "1.1"}).Err())
 
 	want := []Withdrawal{{Version: "2", Reason: "Stolen token", Previous: "1.1", At: testTime, By: "owner"}}
 	if got := s.View().Package("package-acme-rocket").Withdrawn; !reflect.DeepEqual(got, want) {
@@ -259,7 +261,7 @@ func TestUndoneWithdrawalsDontFillTheLimit(t *testing.T) {
 	if result, _ := s.Apply(NewCommand(testTime, operator(), withdrawing(next))); result.Err() == nil {
 		t.Error("a command of an older format has another result than on older nodes")
 	}
-	noError(t, withdraw(t, s, "admin", next).Err())
+	require.NoError(t, withdraw(t, s, "admin", next).Err())
 
 	// The package can still be changed by a command that names no withdrawal.
 	result, _ := s.Apply(NewCommand(testTime, operator(), withdrawing()))

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // A node that lags behind may let a request through. The catalog must still refuse it.
@@ -121,9 +123,8 @@ func TestInvitationsEndWithTheRoleOfTheirCreator(t *testing.T) {
 			for i, actor := range []Actor{asUser("admin"), asUser("owner")} {
 				cmd := command("i"+actor.ID, Op{Invitation: &Invitation{ID: actor.ID, OrganizationID: "org-acme", Role: RoleAdmin, Hash: strings.Repeat([]string{"a", "b"}[i], 64), ExpiresAt: testTime}})
 				cmd.Actor = actor
-				if r, _ := s.Apply(cmd); r.Err() != nil {
-					t.Fatal(r.Err())
-				}
+				r, _ := s.Apply(cmd)
+				require.NoError(t, r.Err())
 			}
 			mustApply(t, s, tt.op)
 			if n := length(s.View().InvitationsOf("org-acme")); n != tt.left {

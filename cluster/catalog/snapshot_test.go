@@ -9,13 +9,16 @@ import (
 	"testing"
 	"testing/iotest"
 	"unsafe"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // restored returns a copy of a store, made from a snapshot.
 func restored(t *testing.T, s *Store) *Store {
 	t.Helper()
 	other := NewStore()
-	noError(t, other.Restore(bytes.NewReader(snapshotOf(t, s))))
+	require.NoError(t, other.Restore(bytes.NewReader(snapshotOf(t, s))))
 	return other
 }
 
@@ -123,9 +126,7 @@ func TestSnapshotReturnsStreamErrors(t *testing.T) {
 	if err := s.WriteSnapshot(failingWriter{broken}); !errors.Is(err, broken) {
 		t.Error(err)
 	}
-	if err := NewStore().Restore(iotest.OneByteReader(bytes.NewReader(snapshotOf(t, s)))); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, NewStore().Restore(iotest.OneByteReader(bytes.NewReader(snapshotOf(t, s)))))
 }
 
 type failingWriter struct{ err error }
@@ -152,9 +153,8 @@ func TestRenumberedStateKnowsEarlierCommands(t *testing.T) {
 
 func TestBranchKeepsOtherObjects(t *testing.T) {
 	s := withPackages(t, 100)
-	if r, _ := s.Apply(command("nodes", Op{Node: node("a", "one")}, Op{Node: node("b", "two")}, Op{DataKey: &DataKey{ID: "k", Wrapped: []byte("old")}})); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	r, _ := s.Apply(command("nodes", Op{Node: node("a", "one")}, Op{Node: node("b", "two")}, Op{DataKey: &DataKey{ID: "k", Wrapped: []byte("old")}}))
+	require.NoError(t, r.Err())
 	v := s.View()
 	branch := v.Branch([]byte("new"), func(obj any) any {
 		switch o := obj.(type) {
@@ -187,9 +187,9 @@ func TestBranchKeepsOtherObjects(t *testing.T) {
 
 	// A branch can be saved, restored and changed like any other state.
 	var b bytes.Buffer
-	noError(t, branch.WriteSnapshot(&b))
+	require.NoError(t, branch.WriteSnapshot(&b))
 	restored := NewStore()
-	noError(t, restored.Restore(&b))
+	require.NoError(t, restored.Restore(&b))
 	if restored.View().Digest() != branch.Digest() {
 		t.Error("the restored branch has another digest")
 	}

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func org(name string) Op {
@@ -42,7 +45,7 @@ func remove(k Kind, id string) Op { return Op{Delete: &Ref{Kind: k, ID: id}} }
 func mustApply(t *testing.T, s *Store, ops ...Op) []Change {
 	t.Helper()
 	r, changes := s.Apply(recoded(t, command(fmt.Sprintf("command-%d", s.View().Version()+1), ops...)))
-	noError(t, r.Err())
+	require.NoError(t, r.Err())
 	return changes
 }
 
@@ -101,9 +104,8 @@ func TestRoutesAndDomainsKeepTheirCreationTime(t *testing.T) {
 	again.Routes = []Route{{ID: "r2", IncomingPath: "/b"}, {ID: "r1", IncomingPath: "/a"}, {ID: "r3", IncomingPath: "/c", CreatedAt: imported}}
 	cmd := command("later", put(again))
 	cmd.Time = testTime.Add(time.Hour)
-	if r, _ := s.Apply(cmd); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	r, _ := s.Apply(cmd)
+	require.NoError(t, r.Err())
 	got := s.View().Package(p.ID)
 	if at := got.Domains[0].CreatedAt; at != testTime {
 		t.Errorf("domain created at %s, want %s", at, testTime)
@@ -181,7 +183,7 @@ func TestReplayGivesTheSameStateAndDigest(t *testing.T) {
 	for _, b := range log {
 		for _, replica := range []*Store{s, second} {
 			cmd, err := DecodeCommand(b)
-			noError(t, err)
+			require.NoError(t, err)
 			replica.Apply(cmd)
 		}
 	}
@@ -207,7 +209,7 @@ func storedLog(t *testing.T) [][]byte {
 	var log [][]byte
 	add := func(ops ...Op) {
 		b, err := EncodeCommand(command(fmt.Sprintf("log-%d", len(log)), ops...))
-		noError(t, err)
+		require.NoError(t, err)
 		log = append(log, b)
 	}
 	add(everything()...)
@@ -277,7 +279,7 @@ func everything() []Op {
 func snapshotOf(t *testing.T, s *Store) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	noError(t, s.WriteSnapshot(&b))
+	require.NoError(t, s.WriteSnapshot(&b))
 	return b.Bytes()
 }
 
@@ -548,9 +550,8 @@ func TestResultErr(t *testing.T) {
 func TestNewCommandCanBeApplied(t *testing.T) {
 	s := NewStore()
 	cmd := NewCommand(time.Now(), operator(), org("acme"))
-	if r, _ := s.Apply(recoded(t, cmd)); r.Err() != nil {
-		t.Error(r.Err())
-	}
+	r, _ := s.Apply(recoded(t, cmd))
+	assert.NoError(t, r.Err())
 	if a, b := NewID(), NewID(); a >= b {
 		t.Errorf("ID %s doesn't sort before the next one, %s", a, b)
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // apply applies operations and the transfers of domains that belong to them.
@@ -41,7 +43,7 @@ func newTransferTest(t *testing.T) *transferTest {
 		}
 		return list
 	}
-	if err := w.apply(operator(),
+	require.NoError(t, w.apply(operator(),
 		Op{User: &User{ID: "kim", Name: "kim"}},
 		Op{Organization: &Organization{ID: "acme", Name: "acme"}}, Op{Organization: &Organization{ID: "beta", Name: "beta"}},
 		Op{Membership: &Membership{ID: "1", OrganizationID: "acme", UserID: "kim", Role: RoleAdmin}},
@@ -56,9 +58,7 @@ func newTransferTest(t *testing.T) *transferTest {
 		Op{Package: &Package{ID: "twin", Owner: "acme", Name: "twin", Type: Docker, Image: &Image{Registry: "ghcr.io", Repository: "acme/app"}}},
 		Op{Collection: &Collection{ID: "all", Owner: "acme", Pattern: "acme/*", Registry: "ghcr.io", Domain: "cr.acme.test"}},
 		Op{Pixel: &Pixel{ID: "home", Owner: "acme", Name: "home", Domains: []string{"px.acme.test"}}},
-	); err != nil {
-		t.Fatal(err)
-	}
+	))
 	return w
 }
 
@@ -83,7 +83,7 @@ func (w *transferTest) moved(id string) Op {
 func TestDomainsMoveWithTheirPackages(t *testing.T) {
 	w := newTransferTest(t)
 	before := *w.store.View().Package("file")
-	noError(t, w.apply(kim, w.moved("file"), w.moved("python"), w.moved("image"), w.moved("all"), w.moved("home")))
+	require.NoError(t, w.apply(kim, w.moved("file"), w.moved("python"), w.moved("image"), w.moved("all"), w.moved("home")))
 	v := w.store.View()
 	for _, id := range []string{"get", "cr", "px"} {
 		if d := v.Domain(id); d.Owner != "beta" || !d.State.Serves() || d.ClaimedAs != "acme" {
@@ -125,7 +125,7 @@ func TestDomainInUseByOtherPackagesIsNotMoved(t *testing.T) {
 
 func TestMovingADomainNeedsRightsForBothOwners(t *testing.T) {
 	w := newTransferTest(t)
-	noError(t, w.apply(operator(), Op{Delete: &Ref{Kind: KindMembership, ID: "1"}}))
+	require.NoError(t, w.apply(operator(), Op{Delete: &Ref{Kind: KindMembership, ID: "1"}}))
 	if err := w.apply(kim, w.moved("home")); err == nil || w.store.View().Domain("px").Owner != "acme" {
 		t.Errorf("moved by an admin of the new owner only: %v", err)
 	}
@@ -192,7 +192,7 @@ func TestTransferTakesOnlyDomainsThatWereUsed(t *testing.T) {
 	w := newTransferTest(t)
 	op := w.moved("home")
 	op.Pixel.Domains = []string{"cr.acme.test"} // which beta has claimed, too
-	noError(t, w.apply(kim, op))
+	require.NoError(t, w.apply(kim, op))
 	if v := w.store.View(); v.Domain("cr").Owner != "acme" || v.Domain("px").Owner != "acme" {
 		t.Errorf("got %+v and %+v, want domains of acme", v.Domain("cr"), v.Domain("px"))
 	}

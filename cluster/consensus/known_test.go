@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -15,7 +16,7 @@ func TestRecoveryPrefersCommittedCommandsToALongerLog(t *testing.T) {
 	committed := catalog.NewStore()
 	committed.Apply(organization(100))
 	r.Known = committed.View()
-	noError(t, Recover(r))
+	require.NoError(t, Recover(r))
 	m := members[0]
 	_, m.trans = raft.NewInmemTransport("address-0")
 	m.reopen(t, "node-0")

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 )
@@ -46,13 +48,13 @@ func TestSignChecksTheRequest(t *testing.T) {
 	c := keystest.New(t)
 	ring := c.Ring(t, "node-1", false)
 	good, err := ring.CSR()
-	noError(t, err)
+	require.NoError(t, err)
 	other, err := c.Ring(t, "node-2", false).CSR()
-	noError(t, err)
+	require.NoError(t, err)
 	curve, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	noError(t, err)
+	require.NoError(t, err)
 	ecdsaRequest, err := x509.CreateCertificateRequest(rand.Reader, new(x509.CertificateRequest), curve)
-	noError(t, err)
+	require.NoError(t, err)
 	forged := bytes.Clone(good)
 	forged[len(forged)-1] ^= 1
 	known := ring.Identity()
@@ -136,7 +138,7 @@ func TestVoterCertificateContainsACatalogVersion(t *testing.T) {
 		var uris []*url.URL
 		for _, s := range []string{"tallygate://c/node/n", uri} {
 			u, err := url.Parse(s)
-			noError(t, err)
+			require.NoError(t, err)
 			uris = append(uris, u)
 		}
 		id, err := keys.PeerOf(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{{PublicKey: key, URIs: uris}}})

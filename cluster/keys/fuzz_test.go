@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 )
@@ -38,10 +40,10 @@ func FuzzSealedInputs(f *testing.F) {
 	store, sealer := withDataKey(f, ring)
 	wrapped := c.Key.Wrap("purpose", []byte("plain"))
 	sealed, err := sealer.Seal(store.View(), "name", []byte("plain"))
-	noError(f, err)
+	require.NoError(f, err)
 	authority := c.Authority.Seal(c.Key)
 	csr, err := ring.CSR()
-	noError(f, err)
+	require.NoError(f, err)
 	for _, b := range [][]byte{wrapped, sealed, authority, csr, ring.Certificate().Raw, nil, {1}} {
 		f.Add(b)
 	}

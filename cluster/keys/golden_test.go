@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 )
@@ -27,10 +29,10 @@ const (
 func TestStoredSecretsStillOpen(t *testing.T) {
 	key := &keys.Key{ClusterID: "c", Generations: []keys.Generation{{Number: 1, Secret: [32]byte{1}}}}
 	ring, err := keys.OpenKeyring(t.TempDir(), "n", key, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	stored := func(text string) []byte {
 		b, err := base64.StdEncoding.DecodeString(text)
-		noError(t, err)
+		require.NoError(t, err)
 		return b
 	}
 	store, sealer := catalog.NewStore(), keys.NewSealer(ring)

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 )
@@ -15,14 +17,12 @@ import (
 func rotated(t testing.TB, k *keys.Key) (trust, use, only *keys.Key, next *keys.Authority) {
 	t.Helper()
 	trust, next, err := k.Rotate()
-	noError(t, err)
+	require.NoError(t, err)
 	newest := trust.Generations[len(trust.Generations)-1].Number
-	if use, err = trust.Using(newest); err != nil {
-		t.Fatal(err)
-	}
-	if only, err = use.Only(newest); err != nil {
-		t.Fatal(err)
-	}
+	use, err = trust.Using(newest)
+	require.NoError(t, err)
+	only, err = use.Only(newest)
+	require.NoError(t, err)
 	return trust, use, only, next
 }
 
@@ -36,7 +36,7 @@ func TestDerivedKeysNeverChange(t *testing.T) {
 		t.Errorf("got join proof %s, want %s", got, want)
 	}
 	sealed, err := hex.DecodeString(goldenWrapped)
-	noError(t, err)
+	require.NoError(t, err)
 	if plain, err := k.Unwrap("purpose", sealed); err != nil || string(plain) != "plain" {
 		t.Errorf("got %q, %v; want plain", plain, err)
 	}
@@ -139,9 +139,8 @@ func TestKeyGenerationsAreLimited(t *testing.T) {
 	k := keystest.New(t).Key
 	var err error
 	for range keys.MaxGenerations - 1 {
-		if k, _, err = k.Rotate(); err != nil {
-			t.Fatal(err)
-		}
+		k, _, err = k.Rotate()
+		require.NoError(t, err)
 	}
 	if k.Generation() != 1 {
 		t.Errorf("generation %d is in use, want 1", k.Generation())

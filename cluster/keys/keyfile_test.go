@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 )
@@ -19,11 +21,11 @@ import (
 func TestKeyFileRoundTrip(t *testing.T) {
 	first := keystest.New(t).Key
 	rotating, _, err := first.Rotate()
-	noError(t, err)
+	require.NoError(t, err)
 	using, err := rotating.Using(2)
-	noError(t, err)
+	require.NoError(t, err)
 	only, err := using.Only(2)
-	noError(t, err)
+	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		key *keys.Key
 		use int
@@ -35,13 +37,13 @@ func TestKeyFileRoundTrip(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "cluster.key")
-			noError(t, os.WriteFile(path, []byte("an older key"), 0o600))
-			noError(t, c.key.Write(path))
+			require.NoError(t, os.WriteFile(path, []byte("an older key"), 0o600))
+			require.NoError(t, c.key.Write(path))
 			if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 				t.Errorf("mode %v, %v", info.Mode(), err)
 			}
 			got, err := keys.ReadKey(path)
-			noError(t, err)
+			require.NoError(t, err)
 			if got.ClusterID != c.key.ClusterID || !reflect.DeepEqual(got.Generations, c.key.Generations) || got.Generation() != c.use {
 				t.Errorf("got %+v, want %+v", got, c.key)
 			}
@@ -127,9 +129,9 @@ func TestKeyFileReadableByOthersIsRefused(t *testing.T) {
 	if _, err := keys.ReadKey(path); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "copy the file cluster.key") {
 		t.Errorf("missing file: %v", err)
 	}
-	noError(t, keystest.New(t).Key.Write(path))
+	require.NoError(t, keystest.New(t).Key.Write(path))
 	for mode, ok := range map[os.FileMode]bool{0o600: true, 0o400: true, 0o440: true, 0o644: false, 0o660: false, 0o604: false} {
-		noError(t, os.Chmod(path, mode))
+		require.NoError(t, os.Chmod(path, mode))
 		_, err := keys.ReadKey(path)
 		if ok != (err == nil) {
 			t.Errorf("mode %o: %v", mode, err)

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 )
@@ -20,8 +22,8 @@ import (
 func openVoter(t testing.TB, dir string, c *keystest.Cluster) *keys.Keyring {
 	t.Helper()
 	ring := open(t, dir, c.Key)
-	noError(t, ring.SetAuthorities([][]byte{c.Authority.Certificate()}))
-	noError(t, ring.SetAuthority(c.Authority))
+	require.NoError(t, ring.SetAuthorities([][]byte{c.Authority.Certificate()}))
+	require.NoError(t, ring.SetAuthority(c.Authority))
 	keystest.Certify(t, ring, c.Authority, true, time.Now())
 	return ring
 }
@@ -29,7 +31,7 @@ func openVoter(t testing.TB, dir string, c *keystest.Cluster) *keys.Keyring {
 func open(t testing.TB, dir string, k *keys.Key) *keys.Keyring {
 	t.Helper()
 	ring, err := keys.OpenKeyring(dir, "node-1", k, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	return ring
 }
 
@@ -37,13 +39,13 @@ func TestKeyringSurvivesARestart(t *testing.T) {
 	c := keystest.New(t)
 	dir := filepath.Join(t.TempDir(), "keys")
 	ring := openVoter(t, dir, c)
-	noError(t, errors.Join(ring.SetAuthority(c.Authority), ring.SetAuthorities([][]byte{c.Authority.Certificate(), c.Authority.Certificate()})))
+	require.NoError(t, errors.Join(ring.SetAuthority(c.Authority), ring.SetAuthorities([][]byte{c.Authority.Certificate(), c.Authority.Certificate()})))
 	if ring.Signers() != 1 || len(ring.Authorities()) != 1 || !keys.WasMember(dir) || keys.WasMember(t.TempDir()) {
 		t.Errorf("%d signers and %d authorities, want one each; member: %t", ring.Signers(), len(ring.Authorities()), keys.WasMember(dir))
 	}
 	// A copy of the directory has other modes.
 	for name, mode := range map[string]fs.FileMode{"node.key": 0o660, "node.crt": 0o644, "authorities.crt": 0o644, "authority.key": 0o644} {
-		noError(t, os.Chmod(filepath.Join(dir, "keys", name), mode))
+		require.NoError(t, os.Chmod(filepath.Join(dir, "keys", name), mode))
 	}
 	again := open(t, dir, c.Key)
 	if !again.PublicKey().Equal(ring.PublicKey()) || !again.Certificate().Equal(ring.Certificate()) ||
@@ -51,7 +53,7 @@ func TestKeyringSurvivesARestart(t *testing.T) {
 		len(again.Authorities()) != 1 || !again.Identity().Voter {
 		t.Errorf("the keyring has changed; identity %+v", again.Identity())
 	}
-	noError(t, again.DropAuthority())
+	require.NoError(t, again.DropAuthority())
 	if open(t, dir, c.Key).Authority() != nil {
 		t.Error("the deleted authority is back after a restart")
 	}
@@ -65,8 +67,8 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "keys")
 	ring := openVoter(t, dir, c)
 	trust, _, _, next := rotated(t, c.Key)
-	noError(t, ring.SetKey(trust))
-	noError(t, ring.SetAuthority(next))
+	require.NoError(t, ring.SetKey(trust))
+	require.NoError(t, ring.SetAuthority(next))
 	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("the directory has mode %v", info.Mode())
 	}
@@ -75,7 +77,7 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 	for _, a := range []*keys.Authority{c.Authority, next} {
 		sealed := a.Seal(trust)
 		b, err := trust.Unwrap("authority", sealed)
-		noError(t, err)
+		require.NoError(t, err)
 		plain = append(plain, b[4:36])
 	}
 	found := map[string]bool{}
@@ -102,7 +104,7 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 		}
 		return nil
 	})
-	noError(t, err)
+	require.NoError(t, err)
 	for _, name := range []string{"node.key", "node.crt", "authorities.crt", "authority.key", "cluster.key"} {
 		if !found[name] {
 			t.Errorf("%s is not among the files %v", name, found)
@@ -118,9 +120,9 @@ func TestKeyringRefusesCertificatesOfOthers(t *testing.T) {
 	ring := c.Ring(t, "node-1", false)
 	certificate := func(ring *keys.Keyring, a *keys.Authority, id keys.NodeIdentity, now time.Time) []byte {
 		csr, err := ring.CSR()
-		noError(t, err)
+		require.NoError(t, err)
 		der, err := a.Sign(csr, id, false, now)
-		noError(t, err)
+		require.NoError(t, err)
 		return der
 	}
 	own, second := ring.Identity(), c.Ring(t, "node-2", false)
@@ -145,7 +147,7 @@ func TestKeyringRefusesCertificatesOfOthers(t *testing.T) {
 		"certificate of the authority":      {c.Authority.Certificate(), keys.ErrIdentity},
 	} {
 		t.Run(name, func(t *testing.T) {
-			noError(t, ring.SetCertificate(before.Raw))
+			require.NoError(t, ring.SetCertificate(before.Raw))
 			err := ring.SetCertificate(x.der)
 			if !errors.Is(err, x.want) {
 				t.Errorf("got %v, want %v", err, x.want)
@@ -204,7 +206,7 @@ func TestOpenKeyringRefusesWrongFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			openVoter(t, dir, c)
-			noError(t, x.damage(dir))
+			require.NoError(t, x.damage(dir))
 			_, err := keys.OpenKeyring(dir, x.id, x.key, nil)
 			if !errors.Is(err, x.want) || !strings.Contains(err.Error(), x.message) {
 				t.Errorf("got %v, want %v with %q", err, x.want, x.message)
@@ -218,7 +220,7 @@ func TestDamagedCertificatesDontPreventAStart(t *testing.T) {
 	for _, name := range []string{"node.crt", "authorities.crt", "authority.key"} {
 		dir := t.TempDir()
 		openVoter(t, dir, c)
-		noError(t, os.WriteFile(filepath.Join(dir, "keys", name), []byte("damaged"), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "keys", name), []byte("damaged"), 0o600))
 		ring := open(t, dir, c.Key)
 		if missing := map[string]bool{
 			"node.crt": ring.Certificate() == nil, "authorities.crt": len(ring.Authorities()) == 0, "authority.key": ring.Authority() == nil,
@@ -252,7 +254,7 @@ func TestNewerClusterKeyIsUsed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			if ring := open(t, dir, c.Key); x.kept != nil {
-				noError(t, ring.SetKey(x.kept))
+				require.NoError(t, ring.SetKey(x.kept))
 			}
 			ring, err := keys.OpenKeyring(dir, "node-1", x.given, nil)
 			if !errors.Is(err, x.want) {
@@ -264,7 +266,7 @@ func TestNewerClusterKeyIsUsed(t *testing.T) {
 		})
 	}
 	dir := t.TempDir()
-	noError(t, open(t, dir, c.Key).SetKey(c.Key))
+	require.NoError(t, open(t, dir, c.Key).SetKey(c.Key))
 	if open(t, dir, trust).Key().Newest() != 2 {
 		t.Error("the next generation in the operator's file is ignored")
 	}
@@ -277,14 +279,14 @@ func TestKeyFileOfEarlierVersionsIsRead(t *testing.T) {
 	dir := t.TempDir()
 	ring := openVoter(t, dir, c)
 	trust, use, only, next := rotated(t, c.Key)
-	noError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
+	require.NoError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
 	former := filepath.Join(dir, "keys", "cluster.key")
-	noError(t, use.Write(former))
+	require.NoError(t, use.Write(former))
 	ring = open(t, dir, nil)
 	if ring.Key().Generation() != 2 || ring.Authority() == nil {
 		t.Fatalf("generation %d, authority %v", ring.Key().Generation(), ring.Authority())
 	}
-	noError(t, ring.SetKey(only))
+	require.NoError(t, ring.SetKey(only))
 	if _, err := os.Stat(former); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the old file was not deleted: %v", err)
 	}
@@ -338,10 +340,10 @@ func TestAuthoritiesOfAbandonedRotationsAreDeleted(t *testing.T) {
 	ring := openVoter(t, dir, c)
 	for range 3 * keys.MaxGenerations { // abandoned rotations
 		_, _, _, next := rotated(t, c.Key)
-		noError(t, ring.SetAuthority(next))
+		require.NoError(t, ring.SetAuthority(next))
 	}
 	trust, use, only, next := rotated(t, c.Key)
-	noError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
+	require.NoError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
 	again := open(t, dir, c.Key)
 	if again.AuthorityOf(1) == nil || again.AuthorityOf(2) == nil {
 		t.Error("an authority was lost")
@@ -349,7 +351,7 @@ func TestAuthoritiesOfAbandonedRotationsAreDeleted(t *testing.T) {
 	if n := again.Signers(); n > keys.MaxGenerations {
 		t.Errorf("%d authorities are kept, want at most %d", n, keys.MaxGenerations)
 	}
-	noError(t, errors.Join(again.SetKey(use), again.SetKey(only)))
+	require.NoError(t, errors.Join(again.SetKey(use), again.SetKey(only)))
 	if a := open(t, dir, nil).Authority(); a == nil || a.Pin() != next.Pin() {
 		t.Error("the new authority is lost after the rotation")
 	}
@@ -361,7 +363,7 @@ func TestVoterThatMissedARotationKeepsTheNewAuthority(t *testing.T) {
 	dir := t.TempDir()
 	ring := openVoter(t, dir, c)
 	trust, _, only, next := rotated(t, c.Key)
-	noError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
+	require.NoError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
 	back := open(t, dir, only)
 	if a := back.AuthorityOf(2); a == nil || a.Pin() != next.Pin() || back.Authority() != a || back.AuthorityOf(1) != nil {
 		t.Error("the new authority is lost, or the old one remains")
@@ -369,7 +371,7 @@ func TestVoterThatMissedARotationKeepsTheNewAuthority(t *testing.T) {
 	if len(back.Authorities()) != 0 || !back.NeedsRenewal(time.Now()) {
 		t.Error("the voter still trusts the old authority")
 	}
-	noError(t, errors.Join(back.SetAuthorities([][]byte{next.Certificate()}), back.SetKey(only)))
+	require.NoError(t, errors.Join(back.SetAuthorities([][]byte{next.Certificate()}), back.SetKey(only)))
 	if open(t, dir, only).Authority() == nil {
 		t.Error("the new authority is lost after a restart")
 	}

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
 func TestOpenWithPassphrase(t *testing.T) {
 	sealed, err := keys.SealForPassphrase("correct horse", "backup", []byte("plain"))
-	noError(t, err)
+	require.NoError(t, err)
 	changed := func(f func(b []byte)) []byte {
 		b := bytes.Clone(sealed)
 		f(b)

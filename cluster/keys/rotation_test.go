@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 )
@@ -62,7 +64,7 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 	each := func(f func(r *keys.Keyring) error) {
 		t.Helper()
 		for _, r := range rings {
-			noError(t, f(r))
+			require.NoError(t, f(r))
 			for until := handshakes.Load() + 6; handshakes.Load() < until; {
 				select {
 				case <-notify:
@@ -99,8 +101,8 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 	}
 	// Certificates and key files of the old generation are refused.
 	old, err := keys.OpenKeyring(t.TempDir(), "late", c.Key, nil)
-	noError(t, err)
-	noError(t, old.SetAuthorities([][]byte{c.Authority.Certificate()}))
+	require.NoError(t, err)
+	require.NoError(t, old.SetAuthorities([][]byte{c.Authority.Certificate()}))
 	keystest.Certify(t, old, c.Authority, true, time.Now())
 	if _, _, serverErr, clientErr := handshake(t, servers[0], old.ClientTLS("", rpc)); !errors.Is(serverErr, keys.ErrUntrusted) && !errors.Is(clientErr, keys.ErrUntrusted) {
 		t.Errorf("certificate of the old authority: %v, %v", serverErr, clientErr)
@@ -109,7 +111,7 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 		t.Errorf("join with the old key file: %v", err)
 	}
 	joiner, err := keys.OpenKeyring(t.TempDir(), "new", only, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	if _, _, serverErr, clientErr := handshake(t, servers[0], joiner.JoinClientTLS()); serverErr != nil || clientErr != nil {
 		t.Errorf("join with the new key file: %v, %v", serverErr, clientErr)
 	}

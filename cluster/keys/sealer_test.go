@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
@@ -16,7 +18,7 @@ import (
 func put(t testing.TB, s *catalog.Store, ops ...catalog.Op) {
 	t.Helper()
 	r, _ := s.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "node"}, ops...))
-	noError(t, r.Err())
+	require.NoError(t, r.Err())
 }
 
 // withDataKey returns a catalog with a data key, and a sealer for it.
@@ -34,7 +36,7 @@ func TestSealedSecretsOpenOnAllNodes(t *testing.T) {
 	store, sealer := withDataKey(t, voter)
 	view := store.View()
 	sealed, err := sealer.Seal(view, "acme/registry", []byte("password"))
-	noError(t, err)
+	require.NoError(t, err)
 	if bytes.Contains(sealed, []byte("password")) {
 		t.Error("the secret is not encrypted")
 	}
@@ -74,9 +76,8 @@ func TestSealedSecretsOpenOnAllNodes(t *testing.T) {
 	if _, err := sealer.Seal(catalog.NewStore().View(), "a", nil); !errors.Is(err, keys.ErrNoKey) {
 		t.Errorf("sealed without a data key: %v", err)
 	}
-	if sealed, err = sealer.Seal(view, "empty", nil); err != nil {
-		t.Fatal(err)
-	}
+	sealed, err = sealer.Seal(view, "empty", nil)
+	require.NoError(t, err)
 	if plain, err := sealer.Open(view, "empty", sealed); err != nil || len(plain) != 0 {
 		t.Errorf("empty secret: got %q, %v", plain, err)
 	}
@@ -87,7 +88,7 @@ func TestSecretsSurviveAKeyRotation(t *testing.T) {
 	ring, edge := c.Ring(t, "voter", true), c.Ring(t, "edge", false)
 	store, sealer := withDataKey(t, ring)
 	before, err := sealer.Seal(store.View(), "a", []byte("before"))
-	noError(t, err)
+	require.NoError(t, err)
 	old := store.View()
 	trust, use, only, _ := rotated(t, c.Key)
 	opens := func(s *keys.Sealer, sealed []byte, want string) {
@@ -97,7 +98,7 @@ func TestSecretsSurviveAKeyRotation(t *testing.T) {
 		}
 	}
 	for _, k := range []*keys.Key{trust, use} {
-		noError(t, errors.Join(ring.SetKey(k), edge.SetKey(k)))
+		require.NoError(t, errors.Join(ring.SetKey(k), edge.SetKey(k)))
 		opens(sealer, before, "before")
 		if k == trust {
 			if ops, err := sealer.Rewrap(store.View()); err != nil || len(ops) != 0 {
@@ -113,11 +114,11 @@ func TestSecretsSurviveAKeyRotation(t *testing.T) {
 	if ops, err := sealer.Rewrap(store.View()); err != nil || len(ops) != 0 {
 		t.Errorf("second call of Rewrap: %d operations, %v", len(ops), err)
 	}
-	noError(t, errors.Join(ring.SetKey(only), edge.SetKey(only)))
+	require.NoError(t, errors.Join(ring.SetKey(only), edge.SetKey(only)))
 	opens(sealer, before, "before")
 	opens(keys.NewSealer(edge), before, "before")
 	after, err := sealer.Seal(store.View(), "a", []byte("after"))
-	noError(t, err)
+	require.NoError(t, err)
 	opens(keys.NewSealer(edge), after, "after")
 	if bytes.Equal(before[2:38], after[2:38]) {
 		t.Error("new secrets are sealed with a data key that the old cluster key can decrypt")
@@ -159,7 +160,7 @@ func TestDataKeyIsBoundToItsID(t *testing.T) {
 func TestDataKeysMoveToAnotherCluster(t *testing.T) {
 	store, sealer := withDataKey(t, keystest.New(t).Ring(t, "voter", true))
 	sealed, err := sealer.Seal(store.View(), "a", []byte("secret"))
-	noError(t, err)
+	require.NoError(t, err)
 	secrets, err := sealer.DataKeys(store.View())
 	if err != nil || len(secrets) != 1 {
 		t.Fatal(secrets, err)
@@ -167,7 +168,7 @@ func TestDataKeysMoveToAnotherCluster(t *testing.T) {
 	moved, other := catalog.NewStore(), keys.NewSealer(keystest.New(t).Ring(t, "voter", true))
 	for id, secret := range secrets {
 		dk, err := other.WrapDataKey(id, secret)
-		noError(t, err)
+		require.NoError(t, err)
 		put(t, moved, catalog.Op{DataKey: dk})
 		if _, err := other.WrapDataKey(id, secret[1:]); !errors.Is(err, keys.ErrSealed) {
 			t.Error(err)

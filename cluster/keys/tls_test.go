@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
 )
@@ -77,10 +79,10 @@ func TestAllowedConnections(t *testing.T) {
 	late := c.Ring(t, "late", true)
 	late.SetClock(func() time.Time { return time.Now().Add(31 * 24 * time.Hour) })
 	fresh, err := keys.OpenKeyring(t.TempDir(), "fresh", c.Key, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	admitted, err := keys.OpenKeyring(t.TempDir(), "admitted", c.Key, nil)
-	noError(t, err)
-	noError(t, admitted.SetAuthorities([][]byte{c.Authority.Certificate()}))
+	require.NoError(t, err)
+	require.NoError(t, admitted.SetAuthorities([][]byte{c.Authority.Certificate()}))
 	// forger has the cluster's ID, but its own key and authority.
 	forgery := &keystest.Cluster{Key: &keys.Key{ClusterID: c.Key.ClusterID, Generations: other.Key.Generations}, Authority: other.Authority}
 	forger := forgery.Ring(t, "voter-2", true)
@@ -162,7 +164,7 @@ func TestAllowedConnections(t *testing.T) {
 func trusting(t *testing.T, ring *keys.Keyring) *tls.Config {
 	t.Helper()
 	cert, err := ring.ServerTLS(port).GetCertificate(nil)
-	noError(t, err)
+	require.NoError(t, err)
 	return &tls.Config{InsecureSkipVerify: true, NextProtos: rpc.NextProtos, Certificates: []tls.Certificate{*cert}}
 }
 
@@ -203,7 +205,7 @@ func TestSeedIsVerifiedByThePinInTheKeyFile(t *testing.T) {
 	seed := c.Ring(t, "seed", false)
 	joiner := func(k *keys.Key) *tls.Config {
 		ring, err := keys.OpenKeyring(t.TempDir(), "joiner", k, nil)
-		noError(t, err)
+		require.NoError(t, err)
 		return ring.JoinClientTLS()
 	}
 	wrongPin := *c.Key
@@ -234,7 +236,7 @@ func TestSeedIsVerifiedByThePinInTheKeyFile(t *testing.T) {
 func showing(t *testing.T, ring *keys.Keyring, authority []byte) *tls.Config {
 	t.Helper()
 	own, err := ring.ServerTLS(port).GetCertificate(nil)
-	noError(t, err)
+	require.NoError(t, err)
 	shown := *own
 	shown.Certificate = [][]byte{own.Certificate[0], authority}
 	return &tls.Config{NextProtos: []string{keys.ProtocolJoin}, Certificates: []tls.Certificate{shown}}
@@ -244,7 +246,7 @@ func TestJoinProofIsRefusedOnAnotherConnection(t *testing.T) {
 	c := keystest.New(t)
 	seed := c.Ring(t, "seed", true)
 	joiner, err := keys.OpenKeyring(t.TempDir(), "joiner", c.Key, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	request := []byte("let me in")
 	exporters := func() (server, client []byte) {
 		s, cl, serverErr, clientErr := handshake(t, seed.ServerTLS(port), joiner.JoinClientTLS())
@@ -285,7 +287,7 @@ func TestJoinErrorsContainARemedy(t *testing.T) {
 		"key file of another cluster":  {keystest.New(t).Key, "check --join and --cluster-key-file"},
 	} {
 		ring, err := keys.OpenKeyring(t.TempDir(), "joiner", x.key, nil)
-		noError(t, err)
+		require.NoError(t, err)
 		if _, _, _, err := handshake(t, seed.ServerTLS(port), ring.JoinClientTLS()); !strings.Contains(fmt.Sprint(err), x.message) {
 			t.Errorf("%s: got %v, want an error with %q", name, err, x.message)
 		}

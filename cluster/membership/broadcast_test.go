@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
@@ -95,8 +97,8 @@ func TestBroadcastSizeLimit(t *testing.T) {
 		if err := a.Broadcast(membership.KindReserved, "", nil); !errors.Is(err, membership.ErrKind) {
 			t.Errorf("reserved kind: %v", err)
 		}
-		noError(t, a.Broadcast(kind, "", largest))
-		noError(t, a.Broadcast(kind, "k", largest[1:]))
+		require.NoError(t, a.Broadcast(kind, "", largest))
+		require.NoError(t, a.Broadcast(kind, "k", largest[1:]))
 		testwait.Within(t, 5*time.Second, "both broadcasts", func() bool { return got.count() == 2 })
 	})
 }
@@ -146,7 +148,7 @@ func TestBlockedReceiverDoesNotStopGossip(t *testing.T) {
 		b.OnBroadcast(kind, func(membership.Message) { <-stuck })
 		joinAll(t, []*node{a, b})
 		for i := range 10_000 {
-			noError(t, a.Broadcast(kind, "", fmt.Append(nil, i)))
+			require.NoError(t, a.Broadcast(kind, "", fmt.Append(nil, i)))
 		}
 		time.Sleep(30 * time.Second)
 		if !allKnow([]*node{a, b}) {
@@ -193,7 +195,7 @@ func TestKeyRotationLosesNoBroadcasts(t *testing.T) {
 		older, newer := secret(1), secret(9)
 		for _, keys := range []key{{older, newer}, {newer, older}, {newer}} {
 			for _, n := range nodes { // one by one, so that they have different keys for a while
-				noError(t, n.SetKeys(keys.Gossip()))
+				require.NoError(t, n.SetKeys(keys.Gossip()))
 				before := sent.Load()
 				testwait.Until(t, "more broadcasts", func() bool { return sent.Load() > before+20 })
 			}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
 
@@ -27,7 +29,7 @@ func fullMeta() Meta {
 func TestMetadataRoundTrip(t *testing.T) {
 	for name, want := range map[string]Meta{"all fields": fullMeta(), "only an ID": {ID: "a"}} {
 		b, err := want.encode()
-		noError(t, err)
+		require.NoError(t, err)
 		got, err := decodeMeta(b)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, %v; want %+v", name, got, err, want)
@@ -38,7 +40,7 @@ func TestMetadataRoundTrip(t *testing.T) {
 
 func TestUnknownMetadataIsIgnored(t *testing.T) {
 	b, err := fullMeta().encode()
-	noError(t, err)
+	require.NoError(t, err)
 	// A number and a text with unknown tags.
 	b = append(b, 0x80, 0x80, 0x80, 0x10, 7, 0x81, 0x80, 0x80, 0x10, 3, 'n', 'e', 'w')
 	if got, err := decodeMeta(b); err != nil || !reflect.DeepEqual(got, fullMeta()) {
@@ -125,7 +127,7 @@ func FuzzLogLine(f *testing.F) {
 	f.Add([]byte("[INFO] memberlist: Suspect node-1 has failed, no acks received\n"))
 	f.Add([]byte("[ERR] memberlist: Decrypt packet failed: no installed keys could decrypt the message from=192.0.2.1:7946\n"))
 	m, err := New(Options{NodeID: "a", Key: fixedKey{}, ClusterLabel: "c", Transport: simnet.New(simnet.Options{}).Transport()})
-	noError(f, err)
+	require.NoError(f, err)
 	f.Cleanup(func() { m.Close() })
 	f.Fuzz(func(t *testing.T, line []byte) {
 		if n, err := (logWriter{m}).Write(line); n != len(line) || err != nil {
@@ -145,7 +147,7 @@ func (fixedKey) Gossip() ([]byte, [][]byte) { return make([]byte, 32), nil }
 func FuzzPacket(f *testing.F) {
 	network := simnet.New(simnet.Options{})
 	m, err := New(Options{NodeID: "a", Key: fixedKey{}, ClusterLabel: "c", Transport: network.Transport()})
-	noError(f, err)
+	require.NoError(f, err)
 	f.Cleanup(func() { m.Close() })
 	attacker := network.Transport()
 	filter := &sockets{prefix: []byte{labelHeader, 1, 'c'}}
@@ -189,7 +191,7 @@ func FuzzPacket(f *testing.F) {
 // FuzzStream sends the same over TCP connections.
 func FuzzStream(f *testing.F) {
 	m, err := New(Options{NodeID: "a", Bind: "127.0.0.1:0", Key: fixedKey{}, ClusterLabel: "c"})
-	noError(f, err)
+	require.NoError(f, err)
 	f.Cleanup(func() { m.Close() })
 	block, _ := aes.NewCipher(make([]byte, 32))
 	gcm, _ := cipher.NewGCM(block)
@@ -203,7 +205,7 @@ func FuzzStream(f *testing.F) {
 		sealed = gcm.Seal(sealed, sealed[1:13], plain, append(bytes.Clone(header), 'c'))
 		for _, b := range [][]byte{plain, append([]byte{labelHeader, 1, 'c'}, plain...), append(append([]byte{labelHeader, 1, 'c'}, header...), sealed...)} {
 			c, err := net.Dial("tcp", m.Address().String())
-			noError(t, err)
+			require.NoError(t, err)
 			c.SetDeadline(time.Now().Add(10 * time.Second))
 			c.Write(b)
 			c.(*net.TCPConn).CloseWrite()

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
@@ -89,7 +91,7 @@ func (l *logBuffer) String() string {
 func start(t *testing.T, id string, change func(*membership.Options)) *node {
 	t.Helper()
 	n, err := tryStart(id, change)
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { n.Close() })
 	return n
 }
@@ -141,9 +143,8 @@ func joinAll(t *testing.T, nodes []*node) {
 	var wg sync.WaitGroup
 	for _, n := range nodes[1:] {
 		wg.Go(func() {
-			if _, err := n.Join(t.Context(), []string{nodes[0].Address().String()}); err != nil {
-				t.Error(err)
-			}
+			_, err := n.Join(t.Context(), []string{nodes[0].Address().String()})
+			assert.NoError(t, err)
 		})
 	}
 	wg.Wait()
@@ -185,7 +186,7 @@ func addrs(nodes []*node) []netip.Addr {
 func metricValue(t *testing.T, registry *prometheus.Registry, name, label string) float64 {
 	t.Helper()
 	families, err := registry.Gather()
-	noError(t, err)
+	require.NoError(t, err)
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			if f.GetName() == name && len(m.GetLabel()) == 1 && m.GetLabel()[0].GetValue() == label {
@@ -195,12 +196,4 @@ func metricValue(t *testing.T, registry *prometheus.Registry, name, label string
 	}
 	t.Fatalf("no metric %s for %s", name, label)
 	return 0
-}
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }

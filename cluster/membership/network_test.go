@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -48,7 +49,7 @@ func TestJoinResolvesHostnames(t *testing.T) {
 func TestJoinReportsInvalidSeeds(t *testing.T) {
 	a := start(t, "a", nil)
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	closed.Close()
 	for _, c := range []struct {
 		name, seed string
@@ -122,7 +123,7 @@ func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
 	joinAll(t, []*node{a, b})
 	awaitAllKnown(t, 2*time.Minute, []*node{a, b})
 	udp, err := net.Dial("udp", a.Address().String())
-	noError(t, err)
+	require.NoError(t, err)
 	defer udp.Close()
 	label := append([]byte{244, 9}, "cluster-a"...)
 	var replied atomic.Int64
@@ -133,7 +134,7 @@ func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
 				continue
 			}
 			c, err := net.Dial("tcp", a.Address().String())
-			noError(t, err)
+			require.NoError(t, err)
 			c.Write(b)
 			c.(*net.TCPConn).CloseWrite()
 			n, _ := io.Copy(io.Discard, c)
@@ -144,7 +145,7 @@ func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
 		}
 	}
 	silent, err := net.Dial("tcp", a.Address().String()) // sends nothing
-	noError(t, err)
+	require.NoError(t, err)
 	defer silent.Close()
 	if replied.Load() != 0 {
 		t.Errorf("replied to garbage with %d bytes", replied.Load())
@@ -171,9 +172,8 @@ func TestNodeRestartsAtTheSameAddress(t *testing.T) {
 			addr := nodes[2].Address().String()
 			stop(nodes[2])
 			nodes[2] = start(t, "c", func(o *membership.Options) { o.Bind, o.Meta.Version = addr, "1.0.1" })
-			if _, err := nodes[2].Join(t.Context(), []string{nodes[0].Address().String()}); err != nil {
-				t.Fatal(err)
-			}
+			_, err := nodes[2].Join(t.Context(), []string{nodes[0].Address().String()})
+			require.NoError(t, err)
 			took := testwait.Within(t, 2*time.Minute, "all nodes to know it with its new version", func() bool {
 				for _, n := range nodes {
 					if m, _ := n.Member("c"); m.Version != "1.0.1" {
@@ -191,7 +191,7 @@ func TestCloseDoesNotWaitForOnStream(t *testing.T) {
 	got, done := make(chan net.Conn, 1), make(chan struct{})
 	a := start(t, "a", func(o *membership.Options) { o.OnStream = func(c net.Conn) { got <- c; <-done } })
 	c, err := net.Dial("tcp", a.Address().String())
-	noError(t, err)
+	require.NoError(t, err)
 	defer c.Close()
 	c.Write([]byte{0x16})
 	in := <-got

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/loglimit"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -60,7 +61,7 @@ func TestMailboxLimits(t *testing.T) {
 func TestFullOutboxDropsMessages(t *testing.T) {
 	o := newOutbox("cluster", func() int { return 3 })
 	for i := range maxQueued + 10 {
-		noError(t, o.send(Message{1, "", fmt.Append(nil, i)}))
+		require.NoError(t, o.send(Message{1, "", fmt.Append(nil, i)}))
 	}
 	if n, dropped := o.queue.NumQueued(), o.dropped.Load(); n != maxQueued || dropped != 10 {
 		t.Errorf("%d queued, %d dropped; want %d and 10", n, dropped, maxQueued)
@@ -158,12 +159,12 @@ func TestWhoIsTriedAgain(t *testing.T) {
 
 func TestAnnouncementsOfOtherNodesAreChecked(t *testing.T) {
 	m, err := New(Options{NodeID: "a", Name: "a", Key: fixedKey{}, ClusterLabel: "c", Transport: simnet.New(simnet.Options{}).Transport()})
-	noError(t, err)
+	require.NoError(t, err)
 	defer m.Close()
 	d, at := delegate{m}, net.IPv4(192, 0, 2, 1)
 	announced := func(ip net.IP, meta Meta) *memberlist.Node {
 		b, err := meta.encode()
-		noError(t, err)
+		require.NoError(t, err)
 		return &memberlist.Node{Name: "b", Addr: ip, Port: 1, Meta: b}
 	}
 	for want, n := range map[error]*memberlist.Node{
@@ -195,7 +196,7 @@ func TestStatesAndEventsOfAMember(t *testing.T) {
 		d := delegate{m}
 		b := func(flags Flags) *memberlist.Node {
 			meta, err := Meta{ID: "b", Name: "name", Flags: flags, CatalogVersion: 3}.encode()
-			noError(t, err)
+			require.NoError(t, err)
 			return &memberlist.Node{Name: "b", Addr: net.IPv4(192, 0, 2, 1), Port: 1, Meta: meta}
 		}
 		join, gone := func() { d.NotifyJoin(b(0)) }, func() { d.NotifyLeave(b(0)) }
@@ -272,13 +273,5 @@ func TestClosedConnectionsMakeRoomForOthers(t *testing.T) {
 	}
 	if first.Close(); add() == nil {
 		t.Error("a closed connection still counts")
-	}
-}
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
 	}
 }

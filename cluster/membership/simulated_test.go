@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
@@ -106,7 +108,7 @@ func TestNodeThatLeavesIsNotDead(t *testing.T) {
 		nodes := newGroup(t, simnet.New(simnet.Options{Delay: constantDelay(2 * time.Millisecond)}), 5)
 		awaitAllKnown(t, 5*time.Second, nodes)
 		start := time.Now()
-		noError(t, nodes[2].Leave(t.Context()))
+		require.NoError(t, nodes[2].Leave(t.Context()))
 		t.Logf("leaving took %v", time.Since(start))
 		nodes[2].Close()
 		took := testwait.Within(t, 2*time.Second, "all others to see it leave", func() bool {
@@ -171,9 +173,8 @@ func TestCrashedNodeRejoinsAtANewAddress(t *testing.T) {
 		old := nodes[3].Address()
 		nodes[3].Close()
 		nodes[3] = start(t, "node-3", on(network))
-		if _, err := nodes[3].Join(t.Context(), []string{nodes[0].Address().String()}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := nodes[3].Join(t.Context(), []string{nodes[0].Address().String()})
+		require.NoError(t, err)
 		// A node that misses the announcement waits for a state sync with a peer that memberlist picks at random.
 		took := testwait.Within(t, time.Minute, "all nodes to know its new address", func() bool {
 			for _, n := range nodes {
@@ -192,12 +193,11 @@ func TestNodeThatLeftRejoinsAtANewAddress(t *testing.T) {
 		network := simnet.New(simnet.Options{Delay: constantDelay(2 * time.Millisecond)})
 		nodes := newGroup(t, network, 5)
 		awaitAllKnown(t, 5*time.Second, nodes)
-		noError(t, nodes[3].Leave(t.Context()))
+		require.NoError(t, nodes[3].Leave(t.Context()))
 		nodes[3].Close()
 		nodes[3] = start(t, "node-3", on(network))
-		if _, err := nodes[3].Join(t.Context(), []string{nodes[0].Address().String()}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := nodes[3].Join(t.Context(), []string{nodes[0].Address().String()})
+		require.NoError(t, err)
 		took := testwait.Within(t, 4*time.Second, "all nodes to know it", func() bool { return allKnow(nodes) })
 		t.Logf("all nodes knew it after %v", took)
 	})
@@ -335,12 +335,10 @@ func TestChangedMetadataSpreadsQuickly(t *testing.T) {
 		nodes := newGroup(t, simnet.New(simnet.Options{Delay: constantDelay(2 * time.Millisecond)}), 5)
 		awaitAllKnown(t, 5*time.Second, nodes)
 		for i := range 100 {
-			if err := nodes[0].SetMeta(func(m *membership.Meta) {
+			require.NoError(t, nodes[0].SetMeta(func(m *membership.Meta) {
 				m.Flags |= membership.FlagDraining
 				m.Extra = map[uint16]uint64{7: uint64(i)}
-			}); err != nil {
-				t.Fatal(err)
-			}
+			}))
 		}
 		took := testwait.Within(t, time.Second, "all nodes to receive the new metadata", func() bool {
 			for _, n := range nodes {
@@ -370,7 +368,7 @@ func TestGoneMembersAreListedForADayUnlessForgotten(t *testing.T) {
 		awaitAllKnown(t, 5*time.Second, nodes)
 		for _, n := range nodes[1:] {
 			nodes[0].Forget(n.id) // has no effect yet
-			noError(t, errors.Join(n.Leave(t.Context()), n.Close()))
+			require.NoError(t, errors.Join(n.Leave(t.Context()), n.Close()))
 		}
 		time.Sleep(time.Minute)
 		nodes[0].Forget("node-1")

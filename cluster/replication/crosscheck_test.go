@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
@@ -111,12 +112,11 @@ func runMemberlist(t *testing.T, nodes int, loss float64, size, times int) (f fi
 			c.SecretKey = bytes.Repeat([]byte{7}, 32)
 			c.Logger = log.New(bytes.NewBuffer(nil), "", 0)
 			m, err := memberlist.Create(c)
-			noError(t, err)
+			require.NoError(t, err)
 			defer func() { _ = m.Shutdown() }()
 			if i > 0 {
-				if _, err := m.Join([]string{transports[0].Addr().String()}); err != nil {
-					t.Fatal(err)
-				}
+				_, err := m.Join([]string{transports[0].Addr().String()})
+				require.NoError(t, err)
 			}
 			lists, relays = append(lists, m), append(relays, r)
 		}
@@ -128,9 +128,8 @@ func runMemberlist(t *testing.T, nodes int, loss float64, size, times int) (f fi
 			if i < 0 {
 				break
 			}
-			if _, err := lists[i].Join([]string{transports[(i+1)%nodes].Addr().String()}); err != nil {
-				t.Fatal(err)
-			}
+			_, err := lists[i].Join([]string{transports[(i+1)%nodes].Addr().String()})
+			require.NoError(t, err)
 		}
 		network.SetLoss(loss)
 		sent := func() (all float64) {

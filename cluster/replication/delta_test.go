@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -31,7 +33,7 @@ func TestVerifyAcceptsOnlySignaturesOfVoters(t *testing.T) {
 	h.commit(nodeOp("edge", false))
 	h.add(1, 10)
 	view := h.views[2]
-	noError(t, h.delta(3, "a").verify(testCluster, view))
+	require.NoError(t, h.delta(3, "a").verify(testCluster, view))
 	changed := func(change func(*Delta)) *Delta {
 		d := *h.delta(3, "a")
 		change(&d)
@@ -96,7 +98,7 @@ func TestOnlyTheLastRecordOfALogCanBeTorn(t *testing.T) {
 func TestSnapshotMustMatchItsHead(t *testing.T) {
 	view := newHistory(t).view()
 	var file bytes.Buffer
-	noError(t, WriteSnapshot(&file, view))
+	require.NoError(t, WriteSnapshot(&file, view))
 	newer := fileHead(snapshotMagic, view)
 	newer[len(snapshotMagic)]++
 	for name, tt := range map[string]struct {
@@ -138,7 +140,7 @@ func FuzzDecode(f *testing.F) {
 func FuzzReadSnapshot(f *testing.F) {
 	h := newHistory(f).add(2, 10)
 	var b bytes.Buffer
-	noError(f, WriteSnapshot(&b, h.view()))
+	require.NoError(f, WriteSnapshot(&b, h.view()))
 	f.Add(b.Bytes())
 	f.Add(b.Bytes()[:snapshotHead])
 	f.Fuzz(func(t *testing.T, in []byte) {

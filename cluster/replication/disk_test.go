@@ -14,6 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -52,12 +55,12 @@ func (c *crashingFiles) crashedNow() bool {
 func (c *crashingFiles) cutPower(t *testing.T, dir string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
-	noError(t, err)
+	require.NoError(t, err)
 	for _, e := range entries {
-		noError(t, os.Remove(filepath.Join(dir, e.Name())))
+		require.NoError(t, os.Remove(filepath.Join(dir, e.Name())))
 	}
 	for path, content := range c.synced {
-		noError(t, os.WriteFile(path, content, 0o600))
+		require.NoError(t, os.WriteFile(path, content, 0o600))
 	}
 }
 
@@ -140,7 +143,7 @@ func (c *crashingFile) Sync() error {
 func (h *history) commitAll(tb testing.TB, r *Replica, upTo uint64) {
 	tb.Helper()
 	for v := r.View().Version() + 1; v <= upTo; v++ {
-		noError(tb, r.Commit(h.views[v], h.changes[v-1], []*Delta{h.all[v-1]}))
+		require.NoError(tb, r.Commit(h.views[v], h.changes[v-1], []*Delta{h.all[v-1]}))
 	}
 }
 
@@ -218,15 +221,11 @@ func crashAtEveryStep(t *testing.T, powerFails bool) {
 			t.Errorf("%d steps: %v files reported as damaged", steps, n)
 		}
 		h.commitAll(t, r, 31) // it accepts further versions
-		if err := r.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.Close())
 		if r, err = Open(Options{Dir: dir, ClusterID: testCluster}); err != nil || r.View().Digest() != h.view().Digest() {
 			t.Errorf("%d steps: after further versions: %v", steps, err)
 		}
-		if err := r.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.Close())
 		if done {
 			t.Logf("%d steps", steps)
 			return
@@ -248,8 +247,8 @@ func (h *history) newDataDir(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	d, err := openStopped(t, dir, nil)
-	noError(t, err)
-	noError(t, errors.Join(h.writeSnapshot(d, 10), h.writeAll(d, 10, 20), d.close()))
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(h.writeSnapshot(d, 10), h.writeAll(d, 10, 20), d.close()))
 	return dir
 }
 
@@ -277,7 +276,7 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 			flip(t, filepath.Join(dir, snapshotName(10)), 2)
 		}, 0, []string{logName(10), snapshotName(10)}},
 		"empty snapshot": {func(t *testing.T, dir string) {
-			noError(t, os.Truncate(filepath.Join(dir, snapshotName(10)), 0))
+			require.NoError(t, os.Truncate(filepath.Join(dir, snapshotName(10)), 0))
 		}, 0, []string{logName(10), snapshotName(10)}},
 		"bit flipped in the head of the log": {func(t *testing.T, dir string) {
 			flip(t, filepath.Join(dir, logName(10)), 1000)
@@ -323,7 +322,7 @@ func truncate(t *testing.T, path string, n int64) {
 	if err == nil {
 		err = os.Truncate(path, info.Size()-n)
 	}
-	noError(t, err)
+	require.NoError(t, err)
 }
 
 func grow(t *testing.T, path string, b []byte) {
@@ -333,23 +332,23 @@ func grow(t *testing.T, path string, b []byte) {
 		_, err = f.Write(b)
 		err = errors.Join(err, f.Close())
 	}
-	noError(t, err)
+	require.NoError(t, err)
 }
 
 // flip changes a bit at 1/part of the file's length.
 func flip(t *testing.T, path string, part int) {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	noError(t, err)
+	require.NoError(t, err)
 	b[max(len(b)/part, 12)] ^= 1
-	noError(t, os.WriteFile(path, b, 0o600))
+	require.NoError(t, os.WriteFile(path, b, 0o600))
 }
 
 func TestOnlyTheLatestDamagedDirectoriesAreKept(t *testing.T) {
 	h := newHistory(t).add(19, 50)
 	dir := h.newDataDir(t)
 	for _, name := range []string{"20250101", "20250102", "20250103", "20250104"} {
-		noError(t, os.Mkdir(filepath.Join(dir, damagedPrefix+name), 0o700))
+		require.NoError(t, os.Mkdir(filepath.Join(dir, damagedPrefix+name), 0o700))
 	}
 	flip(t, filepath.Join(dir, "replica", snapshotName(10)), 2)
 	openDir(t, dir, nil)
@@ -375,7 +374,7 @@ func TestLogsWithoutTheirSnapshotContinueEachOther(t *testing.T) {
 			t.Errorf("got version %d and %v damaged files, want %d and none", got, value(r.metrics.damaged), want)
 		}
 		h.commitAll(t, r, 30)
-		noError(t, r.Close())
+		require.NoError(t, r.Close())
 	}
 }
 
@@ -393,12 +392,12 @@ func TestLargeLogIsReplacedByASnapshot(t *testing.T) {
 	h := newHistory(t).add(19, 60_000)
 	dir := t.TempDir()
 	d, err := openStopped(t, dir, nil)
-	noError(t, err)
-	noError(t, d.write()) // the first snapshot sets the limit
+	require.NoError(t, err)
+	require.NoError(t, d.write()) // the first snapshot sets the limit
 	d.limit = 1 << 20
-	noError(t, h.writeAll(d, 0, 10))
+	require.NoError(t, h.writeAll(d, 0, 10))
 	wantFiles(t, dir, 0)
-	noError(t, errors.Join(h.writeAll(d, 10, 20), d.close()))
+	require.NoError(t, errors.Join(h.writeAll(d, 10, 20), d.close()))
 	wantFiles(t, dir, 20)
 }
 
@@ -503,7 +502,7 @@ func TestReplicaWorksWhileTheDiskIsFull(t *testing.T) {
 		h.commitAll(t, r, 15)
 		advance(15 * time.Second)
 		h.commitAll(t, r, 20)
-		noError(t, r.DiskErr())
+		require.NoError(t, r.DiskErr())
 		if len(published) != 21 {
 			t.Errorf("published versions %v, want all 21", published)
 		}
@@ -516,7 +515,7 @@ func TestReplicaWorksWhileTheDiskIsFull(t *testing.T) {
 // The catalog contains hashes of tokens.
 func TestFilesArePrivate(t *testing.T) {
 	dir := t.TempDir()
-	noError(t, newHistory(t).replicaAt(t, 1, Options{Dir: dir}).Close())
+	require.NoError(t, newHistory(t).replicaAt(t, 1, Options{Dir: dir}).Close())
 	for _, name := range []string{"", snapshotName(1), logName(1)} {
 		if info, err := os.Stat(filepath.Join(dir, "replica", name)); err != nil || info.Mode()&0o077 != 0 {
 			t.Errorf("replica/%s: got %v, %v", name, info, err)

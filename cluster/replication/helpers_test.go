@@ -16,6 +16,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -84,14 +86,11 @@ func (h *history) commit(ops ...catalog.Op) *Delta {
 		Time: time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC), Actor: catalog.Actor{Kind: "local", Operator: true},
 	}
 	encoded, err := catalog.EncodeCommand(cmd)
-	noError(h.tb, err)
-	if cmd, err = catalog.DecodeCommand(encoded); err != nil {
-		h.tb.Fatal(err)
-	}
+	require.NoError(h.tb, err)
+	cmd, err = catalog.DecodeCommand(encoded)
+	require.NoError(h.tb, err)
 	r, changes := h.store.Apply(cmd)
-	if r.Err() != nil {
-		h.tb.Fatal(r.Err())
-	}
+	require.NoError(h.tb, r.Err())
 	view := h.store.View()
 	c := &Delta{Version: view.Version(), Digest: view.Digest(), Term: 1, Command: encoded}
 	h.all = append(h.all, c)
@@ -121,11 +120,9 @@ func mustOpen(tb testing.TB, opts Options) *Replica {
 	tb.Helper()
 	opts.ClusterID = testCluster
 	r, err := Open(opts)
-	noError(tb, err)
+	require.NoError(tb, err)
 	tb.Cleanup(func() {
-		if err := r.Close(); err != nil {
-			tb.Error(err)
-		}
+		assert.NoError(tb, r.Close())
 	})
 	return r
 }
@@ -235,12 +232,4 @@ func value(c prometheus.Counter) float64 {
 func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
-}
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }

@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -19,7 +21,7 @@ import (
 func (h *history) replicaAt(tb testing.TB, version uint64, opts Options) *Replica {
 	tb.Helper()
 	r := mustOpen(tb, opts)
-	noError(tb, r.Commit(h.views[version], nil, nil))
+	require.NoError(tb, r.Commit(h.views[version], nil, nil))
 	r.Resume()
 	return r
 }
@@ -271,7 +273,7 @@ func TestCommitNeverPublishesAnOlderVersion(t *testing.T) {
 	}})
 	commit := func(version uint64, deltas ...*Delta) {
 		t.Helper()
-		noError(t, r.Commit(h.views[version], h.changes[version-1], deltas))
+		require.NoError(t, r.Commit(h.views[version], h.changes[version-1], deltas))
 	}
 	commit(3)
 	commit(1, h.all[0]) // a starting voter replays its log
@@ -301,7 +303,7 @@ func TestOnCommitGetsNilChangesAfterADivergence(t *testing.T) {
 	dir := t.TempDir()
 	var allChanged bool
 	r, err := Open(Options{Dir: dir, ClusterID: testCluster, OnCommit: func(_ *catalog.View, changes []catalog.Change) { allChanged = changes == nil }})
-	noError(t, err)
+	require.NoError(t, err)
 	served.commitAll(t, r, 6)
 	if err := r.Commit(group.views[6], group.changes[5], group.all[5:6]); !errors.Is(err, ErrDiverged) {
 		t.Error(err)
@@ -313,7 +315,7 @@ func TestOnCommitGetsNilChangesAfterADivergence(t *testing.T) {
 	if first, last := r.Log().Range(); last != 0 {
 		t.Errorf("the log still has versions %d to %d of the other history", first, last)
 	}
-	noError(t, r.Close())
+	require.NoError(t, r.Close())
 	if again := openDir(t, dir, nil); again.View().Digest() != group.view().Digest() {
 		t.Errorf("the disk has version %d, which differs from the group's", again.View().Version())
 	}
@@ -322,7 +324,7 @@ func TestOnCommitGetsNilChangesAfterADivergence(t *testing.T) {
 func TestCommitReplacesAnEqualCatalog(t *testing.T) {
 	h, voter := newHistory(t).add(5, 10), newHistory(t).add(5, 10)
 	r := h.replicaAt(t, 6, Options{})
-	noError(t, r.Commit(voter.views[6], nil, nil))
+	require.NoError(t, r.Commit(voter.views[6], nil, nil))
 	if r.View() != voter.views[6] {
 		t.Error("the replica kept its own copy of the catalog")
 	}
@@ -372,7 +374,7 @@ func TestServerLimits(t *testing.T) {
 		}
 	}
 	for range maxSnapshots + 1 { // each frees its slot
-		noError(t, server.Snapshot(t.Context(), io.Discard))
+		require.NoError(t, server.Snapshot(t.Context(), io.Discard))
 	}
 	for range maxSnapshots {
 		server.slots <- struct{}{}
@@ -425,7 +427,7 @@ func TestFormerVoterDoesNotPauseForEarlierFailures(t *testing.T) {
 		defer startServing(t, r.Serve)()
 		r.Announce(4, nil, "a")
 		advance(time.Minute - 1)
-		noError(t, r.Commit(r.View(), nil, nil))
+		require.NoError(t, r.Commit(r.View(), nil, nil))
 		r.Announce(4, nil, "a")
 		advance(1)
 		r.Resume()
@@ -471,7 +473,7 @@ func TestOnlyAVotersAnnouncementReplacesTheCatalog(t *testing.T) {
 			r.Announce(2, digest[:8], tt.from)
 			advance(time.Minute)
 			stop()
-			noError(t, r.Close())
+			require.NoError(t, r.Close())
 			if (openDir(t, dir, nil).View().Digest() == digest) != tt.replaced || tt.replaced && value(r.metrics.fetches.WithLabelValues("snapshot")) != 1 {
 				t.Errorf("%+v: the stored catalog is the wrong one, or it was fetched again", tt)
 			}
@@ -522,7 +524,7 @@ func TestSnapshotReplacesNoNewerCatalog(t *testing.T) {
 	h := newHistory(t).add(3, 10)
 	r := h.replicaAt(t, 3, Options{})
 	older := r.install(h.views[2], true, "a")
-	noError(t, r.Commit(h.views[3], nil, nil))
+	require.NoError(t, r.Commit(h.views[3], nil, nil))
 	if older || r.install(h.views[4], false, "a") || r.View().Version() != 3 {
 		t.Errorf("got version %d", r.View().Version())
 	}
@@ -552,7 +554,7 @@ func TestOnCommitGetsEachChangedObjectOnce(t *testing.T) {
 			t.Errorf("applied %d deltas, %v, with the changes %v; want %d, and two changes", n, err, got, want)
 		}
 	}
-	noError(t, r.Commit(h.views[7], h.changes[4], h.all[4:6]))
+	require.NoError(t, r.Commit(h.views[7], h.changes[4], h.all[4:6]))
 	if _, last := r.Log().Range(); got != nil || last != 0 {
 		t.Errorf("with a missing delta, got the changes %v, and a log up to %d", got, last)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -176,9 +177,7 @@ func (n *simNode) stop() {
 	n.down.Store(true)
 	n.cancel()
 	n.running.Wait()
-	if err := n.replica.Close(); err != nil {
-		n.sim.tb.Error(err)
-	}
+	assert.NoError(n.sim.tb, n.replica.Close())
 	n.queue.Reset()
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -20,12 +22,12 @@ func (c *crashingFiles) survivingVersion(t *testing.T) uint64 {
 	c.mu.Unlock()
 
 	dir := t.TempDir()
-	noError(t, os.Mkdir(filepath.Join(dir, "replica"), 0o700))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "replica"), 0o700))
 	for path, content := range synced {
-		noError(t, os.WriteFile(filepath.Join(dir, "replica", filepath.Base(path)), content, 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "replica", filepath.Base(path)), content, 0o600))
 	}
 	view, err := Load(dir, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	return view.Version()
 }
 
@@ -33,7 +35,7 @@ func TestEveryServedVersionSurvivesAPowerFailure(t *testing.T) {
 	h := newHistory(t).add(9, 50)
 	for name, receive := range map[string]func(*testing.T, *Replica, *fakeFetch){
 		"from raft":          func(t *testing.T, r *Replica, _ *fakeFetch) { h.commitAll(t, r, 10) },
-		"snapshot from raft": func(t *testing.T, r *Replica, _ *fakeFetch) { noError(t, r.Commit(h.view(), nil, nil)) },
+		"snapshot from raft": func(t *testing.T, r *Replica, _ *fakeFetch) { require.NoError(t, r.Commit(h.view(), nil, nil)) },
 		"by gossip": func(_ *testing.T, r *Replica, _ *fakeFetch) {
 			for v := uint64(2); v <= 10; v++ {
 				r.Receive(h.delta(v, "a").Encode(), "a")
@@ -117,7 +119,7 @@ func TestSlowDiskDelaysOneChangeAndIsAProblem(t *testing.T) {
 		files := &crashingFiles{left: 1000, synced: make(map[string][]byte)}
 		slow := &slowFiles{fileSystem: files}
 		r := h.replicaAt(t, 1, Options{Dir: t.TempDir(), files: slow})
-		noError(t, r.DiskErr())
+		require.NoError(t, r.DiskErr())
 
 		slow.sync.Store(int64(time.Hour))
 		began := time.Now()
@@ -132,7 +134,7 @@ func TestSlowDiskDelaysOneChangeAndIsAProblem(t *testing.T) {
 
 		slow.sync.Store(int64(time.Millisecond))
 		advance(time.Hour)
-		noError(t, r.DiskErr())
+		require.NoError(t, r.DiskErr())
 		h.commitAll(t, r, 11)
 		if got := files.survivingVersion(t); got != 11 {
 			t.Errorf("the disk has recovered, but has version %d instead of 11", got)
@@ -155,8 +157,8 @@ func TestLongSnapshotIsAwaitedWhileItMakesProgress(t *testing.T) {
 		r := h.replicaAt(t, 1, Options{Dir: t.TempDir(), files: slow})
 
 		slow.write.Store(int64(syncTimeout * 2 / 3))
-		noError(t, r.Commit(h.view(), nil, nil))
-		noError(t, r.DiskErr())
+		require.NoError(t, r.Commit(h.view(), nil, nil))
+		require.NoError(t, r.DiskErr())
 		if got := files.survivingVersion(t); got != 20 {
 			t.Errorf("the disk has version %d, want 20", got)
 		}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -56,7 +58,7 @@ func (c *cluster) allowed(peer keys.NodeIdentity) error {
 func (c *cluster) joiner(tb testing.TB, id string) *keys.Keyring {
 	tb.Helper()
 	r, err := keys.OpenKeyring(tb.TempDir(), id, c.Key, nil)
-	noError(tb, err)
+	require.NoError(tb, err)
 	return r
 }
 
@@ -82,9 +84,7 @@ func (c *cluster) node(tb testing.TB, id string, voter bool) *node {
 	n.address = serve(tb, n.mux)
 	tb.Cleanup(func() {
 		n.client.Close()
-		if err := n.mux.Close(); err != nil {
-			tb.Error(err)
-		}
+		assert.NoError(tb, n.mux.Close())
 	})
 	return n
 }
@@ -93,7 +93,7 @@ func (c *cluster) node(tb testing.TB, id string, voter bool) *node {
 func serve(tb testing.TB, mux *Mux) (address string) {
 	tb.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(tb, err)
+	require.NoError(tb, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- mux.Serve(ctx, ln) }()
@@ -111,7 +111,7 @@ func slowRelay(tb testing.TB, n *node) (address string) {
 	tb.Helper()
 	const rate, part = 10e6 / 8, 64 << 10 // bytes
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(tb, err)
+	require.NoError(tb, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	tb.Cleanup(func() {
@@ -156,7 +156,7 @@ func slowRelay(tb testing.TB, n *node) (address string) {
 func (n *node) value(tb testing.TB, name string, labels ...string) float64 {
 	tb.Helper()
 	families, err := n.metrics.Gather()
-	noError(tb, err)
+	require.NoError(tb, err)
 	for _, f := range families {
 		if f.GetName() != name {
 			continue
@@ -238,12 +238,4 @@ func tcp(address string) net.Addr {
 		panic(err)
 	}
 	return a
-}
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }

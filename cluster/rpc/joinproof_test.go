@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -34,7 +36,7 @@ func TestJoin(t *testing.T) {
 	client := NewClient(ClientOptions{Keyring: c.joiner(t, "n")})
 	defer client.Close()
 	got, err := client.Join(t.Context(), a.address, request)
-	noError(t, err)
+	require.NoError(t, err)
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -81,12 +83,12 @@ func TestJoinErrors(t *testing.T) {
 func sendJoin(t *testing.T, n *node, ring *keys.Keyring, prove func(exporter []byte) joinEnvelope) error {
 	t.Helper()
 	conn, err := connect(t, n, ring.JoinClientTLS())
-	noError(t, err)
+	require.NoError(t, err)
 	state := conn.ConnectionState()
 	binding, err := keys.JoinExporter(&state)
-	noError(t, err)
+	require.NoError(t, err)
 	body, err := encode(prove(binding))
-	noError(t, err)
+	require.NoError(t, err)
 	return exchange(t.Context(), conn, body, new(JoinAnswer))
 }
 
@@ -144,7 +146,7 @@ func TestJoinConnectionsAcceptNoOtherRequests(t *testing.T) {
 		"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
 	} {
 		conn, err := connect(t, a, c.joiner(t, "n").JoinClientTLS())
-		noError(t, err)
+		require.NoError(t, err)
 		io.WriteString(conn, request)
 		got, _ := io.ReadAll(conn)
 		if strings.Contains(string(got), " 200 ") {
@@ -183,7 +185,7 @@ func TestJoinsAreLimitedOnlyWhileTheyLast(t *testing.T) {
 		seed.mux.joins.enter(other)
 	}
 	_, err := joiner.Join(t.Context(), seed.address, JoinRequest{})
-	noError(t, err)
+	require.NoError(t, err)
 	testwait.Until(t, "the last place is free again", func() bool { return seed.mux.joins.enter(other) })
 	if _, err := joiner.Join(t.Context(), seed.address, JoinRequest{}); !errors.Is(err, ErrUnreachable) || seed.handshakes(t, outcomeBusy) != 1 {
 		t.Errorf("one more than the limit: %v", err)

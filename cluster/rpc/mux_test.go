@@ -12,6 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -47,7 +50,7 @@ func TestGarbageIsRefusedAndLoggedOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := n.handshakes(t, c.outcome)
 			conn, err := net.Dial("tcp", n.address)
-			noError(t, err)
+			require.NoError(t, err)
 			defer conn.Close()
 			io.WriteString(conn, c.bytes)
 			conn.(*net.TCPConn).CloseWrite()
@@ -294,11 +297,11 @@ func TestRemovedNodeIsDisconnected(t *testing.T) {
 	raft := a.mux.raftListener()
 	go raft.Accept()
 	conn, err := connect(t, a, b.ring.ClientTLS("a", keys.TLSOptions{NextProtos: []string{keys.ProtocolRaft}}))
-	noError(t, err)
+	require.NoError(t, err)
 	call := func() error {
 		return b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{}, new(echoResponse))
 	}
-	noError(t, call())
+	require.NoError(t, call())
 	open := func() float64 {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRPC) + a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRaft)
 	}
@@ -324,7 +327,7 @@ func TestServeConn(t *testing.T) {
 	n := c.node(t, "a", false)
 	n.mux.Handle("/v1/echo", Func(0, echo))
 	gossip, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	defer gossip.Close()
 	go func() {
 		for {
@@ -357,9 +360,7 @@ func TestCloseCancelsHandlersAndWaits(t *testing.T) {
 	result := make(chan error, 1)
 	go func() { result <- b.client.Call(context.Background(), a.peer(), "/v1/forever", nil, nil) }()
 	<-started
-	if err := a.mux.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, a.mux.Close())
 	if !ended { // also for the race detector: Close has waited
 		t.Error("Close did not wait for the handler")
 	}
@@ -371,7 +372,7 @@ func TestCloseCancelsHandlersAndWaits(t *testing.T) {
 func TestServeErrors(t *testing.T) {
 	n := newCluster(t).node(t, "a", false)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	ln.Close()
 	if err := n.mux.Serve(t.Context(), ln); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("closed listener: %v", err)
@@ -403,13 +404,11 @@ func TestServeContinuesAfterTemporaryErrors(t *testing.T) {
 	n := c.node(t, "a", false)
 	n.mux.Handle("/v1/echo", Func(0, echo))
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- n.mux.Serve(ctx, &flaky{ln, 3}) }()
-	if err := n.client.Call(t.Context(), Peer{ID: "a", Address: ln.Addr().String()}, "/v1/echo", echoRequest{}, nil); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, n.client.Call(t.Context(), Peer{ID: "a", Address: ln.Addr().String()}, "/v1/echo", echoRequest{}, nil))
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Error(err)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -45,11 +47,11 @@ func startVoter(t *testing.T, n *node, trans raft.Transport, servers []raft.Serv
 	conf.Logger = hclog.NewNullLogger()
 	store, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	if len(servers) > 0 { // otherwise, another voter adds the node
-		noError(t, raft.BootstrapCluster(conf, store, store, snaps, trans, raft.Configuration{Servers: servers}))
+		require.NoError(t, raft.BootstrapCluster(conf, store, store, snaps, trans, raft.Configuration{Servers: servers}))
 	}
 	fsm := new(entries)
 	r, err := raft.NewRaft(conf, fsm, store, store, snaps, trans)
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { r.Shutdown().Error() })
 	return r, fsm
 }
@@ -89,9 +91,7 @@ func TestVotersElectALeaderAndReplicate(t *testing.T) {
 	b.mux.Disconnect("a")
 	testwait.Until(t, "another entry is written", write)
 	for _, r := range rafts {
-		if err := r.Shutdown().Error(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, r.Shutdown().Error())
 	}
 	testwait.Until(t, "closing raft closed its connections", func() bool {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRaft) == 0 &&
@@ -238,9 +238,7 @@ func TestLargeEntryOverASlowLink(t *testing.T) {
 	defer trans.Close()
 	address := raft.ServerAddress(slowRelay(t, b))
 	args := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, Entries: entriesOf(1, 3<<20)}
-	if err := trans.AppendEntries("b", address, args, new(raft.AppendEntriesResponse)); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, trans.AppendEntries("b", address, args, new(raft.AppendEntriesResponse)))
 }
 
 func TestRaftPrefersTheCurrentAddressOfANode(t *testing.T) {

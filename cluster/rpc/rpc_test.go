@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -32,7 +34,7 @@ func TestCall(t *testing.T) {
 	a.mux.Handle("/v1/echo", Func(0, echo))
 	for i := range 3 {
 		var got echoResponse
-		noError(t, b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{Text: "hello", N: i}, &got))
+		require.NoError(t, b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{Text: "hello", N: i}, &got))
 		if want := (echoResponse{Text: fmt.Sprintf("hello %d", i), From: "b"}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
@@ -115,7 +117,7 @@ func TestErrorsAreTransmitted(t *testing.T) {
 			_, err := b.client.Stream(t.Context(), a.peer(), "/v1/fails/at-first", nil)
 			check("error before the stream", err)
 			s, err := b.client.Stream(t.Context(), a.peer(), "/v1/fails/midway", nil)
-			noError(t, err)
+			require.NoError(t, err)
 			defer s.Close()
 			got, err := io.ReadAll(s)
 			check("error within the stream", err)
@@ -166,12 +168,12 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	}))
 	send := func(method, path string, header http.Header, body []byte) error {
 		req, err := http.NewRequestWithContext(context.WithValue(t.Context(), peerKey, a.peer()), method, "https://"+rpcHost+path, bytes.NewReader(body))
-		noError(t, err)
+		require.NoError(t, err)
 		if header != nil {
 			req.Header = header
 		}
 		resp, err := b.client.http.RoundTrip(req)
-		noError(t, err)
+		require.NoError(t, err)
 		defer resp.Body.Close()
 		got, _ := io.ReadAll(resp.Body)
 		return readAnswer(resp, got, nil)
@@ -249,7 +251,7 @@ func TestHandlerGetsTheDeadlineOfTheCaller(t *testing.T) {
 	}))
 	check := func(ctx context.Context, low, high time.Duration) {
 		t.Helper()
-		noError(t, b.client.Call(ctx, a.peer(), "/v1/left", nil, nil))
+		require.NoError(t, b.client.Call(ctx, a.peer(), "/v1/left", nil, nil))
 		if got := <-left; got <= low || got > high {
 			t.Errorf("the handler has %s left, want %s to %s", got, low, high)
 		}
@@ -303,7 +305,7 @@ func TestPanicInAHandlerAffectsOnlyItsCall(t *testing.T) {
 		t.Errorf("panic before the response: %v", err)
 	}
 	s, err := b.client.Stream(t.Context(), a.peer(), "/v1/panic/midway", nil)
-	noError(t, err)
+	require.NoError(t, err)
 	defer s.Close()
 	got, err := io.ReadAll(s)
 	if string(got) != "some" || CodeOf(err) != CodeInternal {
@@ -339,7 +341,7 @@ func TestStream(t *testing.T) {
 	}))
 	for _, n := range []int{0, 1, chunks} {
 		s, err := b.client.Stream(t.Context(), a.peer(), "/v1/bytes", echoRequest{N: n})
-		noError(t, err)
+		require.NoError(t, err)
 		got, err := io.ReadAll(s)
 		if err != nil || len(got) != n*size {
 			t.Errorf("got %d of %d bytes, %v", len(got), n*size, err)
@@ -349,9 +351,7 @@ func TestStream(t *testing.T) {
 				t.Fatalf("chunk %d has the wrong data", i)
 			}
 		}
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, s.Close())
 	}
 }
 
@@ -369,12 +369,11 @@ func TestFlushSendsDataImmediately(t *testing.T) {
 		return nil
 	}))
 	s, err := b.client.Stream(t.Context(), a.peer(), "/v1/live", nil)
-	noError(t, err)
+	require.NoError(t, err)
 	defer s.Close()
 	for range 3 {
-		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := io.ReadFull(s, make([]byte, 1))
+		require.NoError(t, err)
 		next <- struct{}{}
 	}
 	if _, err := s.Read(make([]byte, 1)); err != io.EOF {
@@ -400,7 +399,7 @@ func TestAbandonedStreamLeaksNoGoroutines(t *testing.T) {
 		return ctx.Err()
 	}))
 	a.mux.Handle("/v1/echo", Func(0, echo))
-	noError(t, b.client.Call(t.Context(), a.peer(), "/v1/echo", nil, nil))
+	require.NoError(t, b.client.Call(t.Context(), a.peer(), "/v1/echo", nil, nil))
 	connected := goleak.IgnoreCurrent()
 	for _, path := range []string{"/v1/endless", "/v1/silent"} {
 		for name, abandon := range map[string]func(io.ReadCloser, context.CancelFunc){
@@ -409,7 +408,7 @@ func TestAbandonedStreamLeaksNoGoroutines(t *testing.T) {
 		} {
 			ctx, cancel := context.WithCancel(t.Context())
 			s, err := b.client.Stream(ctx, a.peer(), path, nil)
-			noError(t, err)
+			require.NoError(t, err)
 			abandon(s, cancel)
 			if err := <-ended; !errors.Is(err, context.Canceled) {
 				t.Errorf("%s %s: the handler's context has error %v", path, name, err)
@@ -445,7 +444,7 @@ func TestClientGivesUpAConnectionAttempt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			silent, err := net.Listen("tcp", "127.0.0.1:0")
-			noError(t, err)
+			require.NoError(t, err)
 			defer silent.Close()
 			client := NewClient(ClientOptions{Keyring: newCluster(t).Ring(t, "b", false)})
 			defer client.Close()
@@ -455,7 +454,7 @@ func TestClientGivesUpAConnectionAttempt(t *testing.T) {
 				result <- client.Call(t.Context(), Peer{ID: "a", Address: silent.Addr().String()}, "/v1/echo", nil, nil)
 			}()
 			conn, err := silent.Accept()
-			noError(t, err)
+			require.NoError(t, err)
 			defer conn.Close()
 
 			giveUp(client)
@@ -500,9 +499,7 @@ func TestClientResolvesNodeIDs(t *testing.T) {
 		return address, nil
 	}})
 	defer client.Close()
-	if err := client.Call(t.Context(), Peer{ID: "a"}, "/v1/echo", nil, nil); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, client.Call(t.Context(), Peer{ID: "a"}, "/v1/echo", nil, nil))
 	if err := client.Call(t.Context(), Peer{ID: "z"}, "/v1/echo", nil, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("unknown node: %v", err)
 	}
@@ -553,7 +550,7 @@ func TestForgetEndsCalls(t *testing.T) {
 		return ctx.Err()
 	}))
 	s, err := b.client.Stream(t.Context(), a.peer(), "/v1/forever", nil)
-	noError(t, err)
+	require.NoError(t, err)
 	defer s.Close()
 	<-started
 	b.client.Forget("unknown")
@@ -577,16 +574,14 @@ func TestClientReconnectsToARestartedPeer(t *testing.T) {
 		testwait.Until(t, "a call succeeds", func() bool {
 			return b.client.Call(t.Context(), Peer{ID: "a", Address: address}, "/v1/echo", echoRequest{}, new(echoResponse)) == nil
 		})
-		if err := mux.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, mux.Close())
 	}
 }
 
 func TestUnreachableNode(t *testing.T) {
 	b := newCluster(t).node(t, "b", false)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	ln.Close()
 	for range 2 {
 		err := b.client.Call(t.Context(), Peer{ID: "a", Address: ln.Addr().String()}, "/v1/echo", nil, nil)
@@ -646,7 +641,7 @@ type relay struct {
 func newRelay(t *testing.T, to string) *relay {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	r := &relay{Listener: ln, to: to, cut: make(chan struct{})}
 	r.work.Go(r.run)
 	t.Cleanup(func() {
@@ -706,7 +701,7 @@ func TestBothSidesDetectANetworkFailure(t *testing.T) {
 	}))
 	r := newRelay(t, a.address)
 	s, err := b.client.Stream(t.Context(), Peer{ID: "a", Address: r.Addr().String()}, "/v1/forever", nil)
-	noError(t, err)
+	require.NoError(t, err)
 	defer s.Close()
 	<-started
 	start := time.Now()
@@ -783,7 +778,7 @@ func TestClientStopsRedialingABrokenPeer(t *testing.T) {
 	b := c.node(t, "b", false)
 	ring := c.Ring(t, "a", false)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -13,15 +15,11 @@ func TestOnlySettingsInUseAreCarriedToANewCluster(t *testing.T) {
 	monitor, paused := Heartbeat{URL: "https://monitor.test/ping"}, Mail{Server: "smtp://mail.test"}
 	for value, savedIn := range map[Value]*catalog.Store{monitor: original, paused: earlier} {
 		op, err := Save(savedIn.View(), unsealed{}, value)
-		if err := errors.Join(err, apply(original, op), apply(recovered, op)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(err, apply(original, op), apply(recovered, op)))
 	}
 
 	view, err := Carry(recovered.View(), unsealed{}, "recovered", InUse(original.View(), unsealed{}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got := InUse(view, unsealed{}); !slices.Equal(got, []Value{monitor}) {
 		t.Errorf("got %v in use, want only the heartbeat", got)
 	}

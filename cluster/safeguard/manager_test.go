@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -42,9 +44,7 @@ func newManager(t *testing.T, savedIn string, test func() error) (*Manager, Prop
 		return result.Err()
 	}
 
-	if err := m.store(newCatalog(t, savedIn).View(), propose, bucket, mailbox, Heartbeat{URL: "https://monitor.test/x"}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.store(newCatalog(t, savedIn).View(), propose, bucket, mailbox, Heartbeat{URL: "https://monitor.test/x"}))
 	return m, propose
 }
 

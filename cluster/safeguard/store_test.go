@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -22,9 +24,7 @@ func newCatalog(t *testing.T, clusterID string) *catalog.Store {
 	t.Helper()
 	store := catalog.NewStore()
 	cluster := &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: clusterID, Authorities: [][]byte{{1}}, Format: catalog.Format}
-	if err := apply(store, catalog.Op{Cluster: cluster}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, apply(store, catalog.Op{Cluster: cluster}))
 	return store
 }
 
@@ -45,12 +45,8 @@ func TestASettingIsPausedInAnotherClusterUntilItIsSavedThere(t *testing.T) {
 		{"saved again", restored, false},
 	} {
 		op, err := Save(step.savedIn.View(), unsealed{}, monitor)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := apply(restored, op); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, apply(restored, op))
 
 		got, err := Load[Heartbeat](restored.View(), unsealed{})
 		if err != nil || got.Value != monitor || got.InUse() == step.paused {

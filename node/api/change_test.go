@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -267,7 +269,7 @@ func TestAuditLog(t *testing.T) {
 		`"name":"root","token_id":"tgt_root","operator":true},"action":"update","kind":"package","id":"npm","name":"acme/@acme/ui","owner":"acme","before":`+before)
 	file := env.as("ann", "GET", "/v1/audit/export?owner=acme", "")
 	rows, err := csv.NewReader(file.Body).ReadAll()
-	noError(t, err)
+	require.NoError(t, err)
 	if want := []string{"root", "token", "true", "update", "package", "npm", "acme/@acme/ui", "acme", before, after, request}; !slices.Equal(rows[1][2:], want) {
 		t.Errorf("got row %q, want %q", rows[1][2:], want)
 	}

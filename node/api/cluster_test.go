@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster"
@@ -25,7 +26,7 @@ func openCluster(t *testing.T, name, keyFile string, join ...string) (*cluster.C
 		GossipListen: "127.0.0.1:0", ClusterListen: "127.0.0.1:0", KeyFile: keyFile, Join: join,
 		Logger: slog.New(slog.DiscardHandler),
 	})
-	noError(t, err)
+	require.NoError(t, err)
 	tree := suture.New("test", suture.Spec{EventHook: func(suture.Event) {}})
 	for _, s := range c.Services() {
 		tree.Add(s)
@@ -48,7 +49,7 @@ func TestOnThreeNodes(t *testing.T) {
 	third, _ := openCluster(t, "n3", key, first.GossipAddress())
 	nodes := []*cluster.Cluster{second, first, third}
 	for _, c := range nodes {
-		noError(t, c.Joined(t.Context()))
+		require.NoError(t, c.Joined(t.Context()))
 	}
 	fill(t, second)
 	env := newTestEnvWith(t, second)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -115,7 +117,7 @@ func changed(id string, edit func(*catalog.Package)) func(*catalog.View) catalog
 func TestEditClaimsNewDomains(t *testing.T) {
 	env := newTestEnv(t)
 	editor := NewEditor(env.api.opts)
-	noError(t, editor.Edit(t.Context(), env.signIn("bob"), "request", effects.Confirmation{}, catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}))
+	require.NoError(t, editor.Edit(t.Context(), env.signIn("bob"), "request", effects.Confirmation{}, catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}))
 	if c := env.catalog.View().Claim("acme", "new.acme.dev"); c == nil || c.State != catalog.Pending || c.Code == "" {
 		t.Errorf("got claim %+v, want a pending one with a code", c)
 	}
@@ -158,7 +160,7 @@ func TestConflictingEditChangesNothing(t *testing.T) {
 		}
 		return ops
 	}
-	noError(t, editor.Edit(t.Context(), env.signIn("ann"), "", effects.Confirmation{}, edit("https://one.example")[1]))
+	require.NoError(t, editor.Edit(t.Context(), env.signIn("ann"), "", effects.Confirmation{}, edit("https://one.example")[1]))
 	if err := editor.Edit(t.Context(), env.signIn("bob"), "", effects.Confirmation{}, edit("https://two.example")...); firstCode(err) != string(catalog.CodeVersionMismatch) {
 		t.Fatal(err)
 	}
@@ -209,7 +211,7 @@ func TestOrganizationsPerUserAreLimited(t *testing.T) {
 func TestEditCreatesDeletedObjectsWithTheirFormerID(t *testing.T) {
 	env := newTestEnv(t)
 	env.apply(deleted(catalog.KindPackage, "npm")(nil), deleted(catalog.KindPixel, "pixel2")(nil))
-	noError(t, NewEditor(env.api.opts).Edit(t.Context(), env.signIn("bob"), "", effects.Confirmation{},
+	require.NoError(t, NewEditor(env.api.opts).Edit(t.Context(), env.signIn("bob"), "", effects.Confirmation{},
 		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "@acme/ui", Type: catalog.NPM}},
 		catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "acme", Name: "blog"}}))
 	if view := env.catalog.View(); view.Package("npm") == nil || view.Pixel("pixel2") == nil {
@@ -229,7 +231,7 @@ func TestEditClaimsEachDomainOnce(t *testing.T) {
 				env := newTestEnv(t)
 				bob := env.signIn("bob")
 				for _, ops := range edits {
-					noError(t, NewEditor(env.api.opts).Edit(t.Context(), bob, "", effects.Confirmation{All: true}, ops...))
+					require.NoError(t, NewEditor(env.api.opts).Edit(t.Context(), bob, "", effects.Confirmation{All: true}, ops...))
 					claim := env.catalog.View().Claim("acme", name)
 					if claim == nil || first.Domain != nil && claim.ID != first.Domain.ID {
 						t.Errorf("got the claim %+v", claim)

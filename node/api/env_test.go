@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -60,13 +63,6 @@ func tokenOf(user string, scopes ...catalog.Scope) string {
 		user += "-" + string(s)
 	}
 	return "tgt_" + user
-}
-
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // spare is the catalog of the last environment. The next one uses it, too, unless it was changed.
@@ -152,7 +148,7 @@ func fill(tb testing.TB, in access.Catalog) {
 		catalog.Op{Invitation: &catalog.Invitation{ID: "invitation", OrganizationID: "org-acme", Role: catalog.RoleMember, Hash: access.Hash("tgi_x"), ExpiresAt: time.Now().Add(time.Hour)}},
 	)
 	sub, err := json.Marshal(notify.Subscription{ID: "notification", UserID: "user-ann", OwnerID: "org-acme", Channel: notify.Webhook, Address: "https://hook.example/s3cret", Kinds: []notify.Kind{notify.OriginFailure, notify.DomainFailure, notify.WeeklySummary}, Confirmed: true})
-	noError(tb, err)
+	require.NoError(tb, err)
 	ops = append(ops, catalog.Op{Secret: &catalog.Secret{ID: "notification", Name: "notifications-2/user-ann/notification", Sealed: sub}})
 	(&testEnv{tb: tb, catalog: in}).apply(ops...)
 }
@@ -163,19 +159,13 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 	control := access.New(access.Options{Catalog: env.catalog})
 	routes := func() *table.Table {
 		built, err := table.Build(env.catalog.View(), table.Options{BaseDomain: base})
-		if err != nil {
-			tb.Error(err)
-		}
+		assert.NoError(tb, err)
 		return built
 	}
 	gateway, err := routing.New(routingtest.Options(tb, nil)) // previews bring their table
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	previewer, err := routing.NewPreviewer(gateway)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	opts := Options{
 		Catalog: env.catalog,
 		Identify: func(r *http.Request) access.Identity {
@@ -232,8 +222,8 @@ func permission(user string, level catalog.Role) catalog.Op {
 func (env *testEnv) apply(ops ...catalog.Op) {
 	env.tb.Helper()
 	r, err := env.catalog.Propose(env.tb.Context(), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
-	noError(env.tb, err)
-	noError(env.tb, r.Err())
+	require.NoError(env.tb, err)
+	require.NoError(env.tb, r.Err())
 }
 
 // response is the recorded response to a request.

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -90,7 +92,7 @@ func TestResponsesCanBeUsedAsRequests(t *testing.T) {
 		object, _ := env.as("ann", "GET", path, "").json(t).(map[string]any)
 		object[change[0]] = change[1]
 		body, err := json.Marshal(object)
-		noError(t, err)
+		require.NoError(t, err)
 		got := env.as("ann", "PUT", path, string(body))
 		after, _ := got.json(t).(map[string]any)
 		if got.Code != 200 || after[change[0]] != change[1] {
@@ -165,7 +167,7 @@ func TestFieldsAreStored(t *testing.T) {
 				continue
 			}
 			var sent map[string]any
-			noError(t, json.Unmarshal([]byte("{"+tt.fields+"}"), &sent))
+			require.NoError(t, json.Unmarshal([]byte("{"+tt.fields+"}"), &sent))
 			got := newTestEnv(t).as("root", method, path, "{"+tt.fields+"}")
 			shown, _ := got.json(t).(map[string]any)
 			for name, want := range sent {

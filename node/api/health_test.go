@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/member"
@@ -34,7 +36,7 @@ func TestHealth(t *testing.T) {
 		return []origin.Health{{Host: "ghcr.io", Error: "connection refused", Since: since}, {Host: "origin.example", Up: true}}
 	}
 	ask := func(user, path string) (h Health) {
-		noError(t, json.Unmarshal(env.as(user, "GET", path, "").Body.Bytes(), &h))
+		require.NoError(t, json.Unmarshal(env.as(user, "GET", path, "").Body.Bytes(), &h))
 		return h
 	}
 	env.apply(

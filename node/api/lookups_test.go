@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -152,7 +154,7 @@ func TestPackagesOfOperatorsContinueRestoredCounts(t *testing.T) {
 	env.as("root", "POST", acme, `{"type":"npm","name":"e"}`).expect(t, 201, "!lost").warns(t, "lost-e1", "lost-e2")
 
 	form := catalog.Op{Package: &catalog.Package{ID: "new", Owner: "acme", Name: "c", Type: catalog.NPM}}
-	noError(t, NewEditor(env.api.opts).Edit(t.Context(), env.signIn("root"), "", effects.Confirmation{}, form))
+	require.NoError(t, NewEditor(env.api.opts).Edit(t.Context(), env.signIn("root"), "", effects.Confirmation{}, form))
 	env.as("root", "GET", acme+"/lost-c", "").expect(t, 200)
 
 	env.api.opts.Lookups = storedRows{err: report.ErrUnreachable}

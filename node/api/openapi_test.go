@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/stretchr/testify/require"
 )
 
 // checkErrorIsDocumented compares an error of /v1/ with our own document. It runs for every request of this package's tests.
@@ -30,7 +31,7 @@ func (env *testEnv) checkErrorIsDocumented(r *http.Request, got *httptest.Respon
 	}
 
 	var body any
-	noError(env.tb, json.Unmarshal(got.Body.Bytes(), &body))
+	require.NoError(env.tb, json.Unmarshal(got.Body.Bytes(), &body))
 	var result huma.ValidateResult
 	huma.Validate(doc.Components.Schemas, documented.Schema, huma.NewPathBuffer(nil, 0), huma.ModeReadFromServer, body, &result)
 	for _, err := range result.Errors {

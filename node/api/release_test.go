@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
@@ -96,7 +98,7 @@ func TestReleasesHaveWithdrawnVersionsThatTheHostLacks(t *testing.T) {
 	p := *newTestEnv(t).catalog.View().Package("file")
 	p.Withdrawn = []catalog.Withdrawal{{Version: "0.9", Reason: "deleted"}, {Version: "0.8", Reason: "undone", UndoneAt: time.Now()}}
 	out, err := listReleases(&Call{Request: httptest.NewRequest("GET", "/", nil), api: shared, pkg: &p}, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	if list := out.Body; len(list) != 1 || list[0].Version != "0.9" || list[0].Withdrawn != "deleted" {
 		t.Errorf("got %+v, want only 0.9", list)
 	}

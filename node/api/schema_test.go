@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // document has the parts of a reference OpenAPI document that the tests need.
@@ -40,13 +42,9 @@ type schema struct {
 func reference(tb testing.TB, name string) *document {
 	tb.Helper()
 	b, err := os.ReadFile(filepath.Join("testdata", "reference", name))
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	d := new(document)
-	if err := json.Unmarshal(b, d); err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, json.Unmarshal(b, d))
 	return d
 }
 
@@ -59,9 +57,7 @@ func (d *document) each(tb testing.TB, f func(key string, op *documentOperation)
 				continue
 			}
 			op := new(documentOperation)
-			if err := json.Unmarshal(raw, op); err != nil {
-				tb.Fatal(err)
-			}
+			require.NoError(tb, json.Unmarshal(raw, op))
 			f(strings.ToUpper(method)+" "+path, op)
 		}
 	}

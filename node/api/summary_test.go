@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -28,7 +30,7 @@ func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
 	} {
 		var s SummaryReport
 		answer := env.as("ann", "GET", "/v1/reports/acme/summary"+query, "").expect(t, http.StatusOK)
-		noError(t, json.Unmarshal(answer.Body.Bytes(), &s))
+		require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &s))
 		got := days(s.Period)
 		if s.Previous != nil {
 			got += ", after " + days(s.Previous.Period)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -33,32 +35,22 @@ func TestRestoredClusterReplacesTheAccountKey(t *testing.T) {
 					continue
 				}
 				_, text, err := newKey()
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				*key, known[text] = text, true
 			}
-			if err := tm.putAccount(stored, 0); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, tm.putAccount(stored, 0))
 			tc.now = tc.now.Add(time.Minute)
 			tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: current, KeyGeneration: 1, Authorities: [][]byte{{1}}}})
 			for range 3 {
-				if err := tm.moveAccount(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, tm.moveAccount())
 			}
 			a, err := tm.i.account()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if known[a.Key] || a.Next != "" || a.Cluster != current {
 				t.Errorf("the account still has a key of the original cluster, or no final one: %s", a.Cluster)
 			}
 			version := a.version
-			if err := tm.moveAccount(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, tm.moveAccount())
 			if a, err = tm.i.account(); err != nil || a.version != version {
 				t.Errorf("the key was replaced again (%v)", err)
 			}
@@ -75,12 +67,8 @@ func TestInterruptedKeyChangeContinuesAfterARestore(t *testing.T) {
 	first := tc.lead(t, issuer)
 	first.scanAndWait()
 	a, err := first.i.account()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := first.putAccount(accountSecret{Cluster: catalog.NewID(), Key: a.Key, Generation: 2}, a.version); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, first.putAccount(accountSecret{Cluster: catalog.NewID(), Key: a.Key, Generation: 2}, a.version))
 	current := catalog.NewID()
 	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: current, KeyGeneration: 1, Authorities: [][]byte{{1}}}})
 
@@ -95,12 +83,9 @@ func TestInterruptedKeyChangeContinuesAfterARestore(t *testing.T) {
 		t.Fatalf("got %v, want %v", err, errDeposed)
 	}
 	next := tc.lead(t, issuer)
-	if err := next.moveAccount(); err != nil {
-		t.Fatal(err)
-	}
-	if a, err = next.i.account(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, next.moveAccount())
+	a, err = next.i.account()
+	require.NoError(t, err)
 	if a.Next != "" || a.Cluster != current || a.Generation != 1 {
 		t.Errorf("the key change didn't end: the key is of generation %d, and the next one is stored: %t", a.Generation, a.Next != "")
 	}
@@ -149,9 +134,7 @@ func TestAccountIsFoundAfterAnInterruptedKeyChange(t *testing.T) {
 	next := tc.lead(t, issuer)
 	tc.domain(t, "acme", "docs.acme.org", catalog.Verified)
 	next.scanAndWait()
-	if err := next.moveAccount(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, next.moveAccount())
 	if issuer.created != 1 || len(issuer.issued) != 2 {
 		t.Errorf("%d accounts and %d certificates were created, want 1 and 2", issuer.created, len(issuer.issued))
 	}
@@ -175,25 +158,18 @@ func TestAccountKeyIsAsNewAsTheClusterKey(t *testing.T) {
 			tm := tc.lead(t, issuer)
 			tm.scanAndWait()
 			a, err := tm.i.account()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			rotate()
 			half := a.accountSecret
-			if _, half.Next, err = newKey(); err != nil {
-				t.Fatal(err)
-			}
+			_, half.Next, err = newKey()
+			require.NoError(t, err)
 			if !earlier {
 				half.NextGeneration = 2
 			}
-			if err := tm.putAccount(half, a.version); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, tm.putAccount(half, a.version))
 			rotate()
 			for range 3 {
-				if err := tm.moveAccount(); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, tm.moveAccount())
 			}
 			if a, err = tm.i.account(); err != nil || a.Key == half.Key || a.Key == half.Next || a.Generation != 3 || a.Next != "" {
 				t.Errorf("the account has an old key, of generation %d (%v)", a.Generation, err)
@@ -254,9 +230,7 @@ func TestLostAccountIsReplaced(t *testing.T) {
 func TestLeaderWithoutIssuersKnowsTheThumbprint(t *testing.T) {
 	tc := newTestCluster(t)
 	want, err := tc.lead(t, newFakeACME(t, tc)).i.thumbprint(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got, err := tc.issuer(&leadership{}, "b").thumbprint(t.Context()); got != want || err != nil {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -70,9 +72,7 @@ func TestCertificateThatCannotBeStoredIsKept(t *testing.T) {
 	}
 	scan := func() {
 		tm := newTerm(t.Context(), i, 1) // each failure to write may cost the leadership
-		if err := tm.makeAccount(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, tm.makeAccount())
 		tm.scanAndWait()
 		tc.now = tc.now.Add(time.Hour)
 	}
@@ -173,9 +173,7 @@ func TestInterruptedOrderIsRepeated(t *testing.T) {
 	for n, want := range []int{1, 1, 0, 0, 0, 0, 0, 1} { // every ten seconds
 		ctx, kill := context.WithCancel(t.Context())
 		tm := newTerm(ctx, tc.issuer(&leadership{term: 1}, "a", issuer), 1)
-		if err := tm.makeAccount(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, tm.makeAccount())
 		issuer.refuse = func(order) (*acme.Problem, string) {
 			kill()
 			return &acme.Problem{Status: http.StatusInternalServerError}, ""
@@ -254,9 +252,7 @@ func TestFailingNamesDontHoldUpOthers(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	tc.domain(t, "acme", "new.acme.org", catalog.Verified)
-	if err := tm.want("new.acme.org").wait(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, tm.want("new.acme.org").wait(t.Context()))
 	close(hang)
 	tm.work.Wait()
 }
@@ -388,9 +384,7 @@ func TestFailureIsReportedWithTheNextAttempt(t *testing.T) {
 		{state{Next: later}, "since the domain was added again; next attempt at 2030"},
 	} {
 		op, err := sealOp(tc.catalog.View(), tc.store.opts.Sealer, statePrefix+name, tt.state)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		tc.put(t, op)
 		list := tc.store.List()
 		if tt.want == "" && len(list) > 0 || tt.want != "" && (len(list) != 1 || list[0].Owner != "acme" || !strings.Contains(list[0].Problem, tt.want)) {
@@ -416,9 +410,8 @@ func TestKeyFromBeforeALeakIsNotStored(t *testing.T) {
 	tm := tc.lead(t, issuer)
 	tm.scanAndWait()
 	o, _ := tm.begin(tc.catalog.View(), name, state{})
-	if _, err := tm.scheduleRevocation(t.Context(), issuer.issued[0].Raw); err != nil {
-		t.Fatal(err)
-	}
+	_, err := tm.scheduleRevocation(t.Context(), issuer.issued[0].Raw)
+	require.NoError(t, err)
 	if err := tm.issue(t.Context(), o); err == nil || !strings.Contains(err.Error(), "older than the request") {
 		t.Errorf("got %v, want a refusal of the key", err)
 	}

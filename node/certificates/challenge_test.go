@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/libdns/libdns"
+	"github.com/stretchr/testify/require"
 )
 
 // Anyone can send a handshake that looks like an issuer's. If it waited for a leader, it would use up
@@ -35,19 +36,15 @@ func TestDNSHook(t *testing.T) {
 	dir := t.TempDir()
 	program, log := filepath.Join(dir, "hook"), filepath.Join(dir, "log")
 	script := "#!/bin/sh\necho \"$@\" >>" + log + "\n[ \"$3\" != refused ] || { echo no such zone; exit 3; }\n"
-	if err := os.WriteFile(program, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(program, []byte(script), 0o700))
 	h := hook{program}
 	record := func(value string) []libdns.Record {
 		return []libdns.Record{libdns.TXT{Name: "_acme-challenge.docker", Text: value}}
 	}
-	if _, err := h.AppendRecords(t.Context(), "gw.example.org.", record("digest")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := h.DeleteRecords(t.Context(), "gw.example.org.", record("digest")); err != nil {
-		t.Fatal(err)
-	}
+	_, err := h.AppendRecords(t.Context(), "gw.example.org.", record("digest"))
+	require.NoError(t, err)
+	_, err = h.DeleteRecords(t.Context(), "gw.example.org.", record("digest"))
+	require.NoError(t, err)
 	got, err := os.ReadFile(log)
 	const want = "present _acme-challenge.docker.gw.example.org. digest\ncleanup _acme-challenge.docker.gw.example.org. digest\n"
 	if err != nil || string(got) != want {
@@ -62,9 +59,7 @@ func TestHangingHookEndsWithTheOrder(t *testing.T) {
 	dir := t.TempDir()
 	program, started := filepath.Join(dir, "hook"), filepath.Join(dir, "started")
 	script := "#!/bin/sh\necho contacting the provider\nsleep 3600 &\necho >" + started + "\nwait\n"
-	if err := os.WriteFile(program, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(program, []byte(script), 0o700))
 	ctx, cancel := context.WithCancelCause(t.Context())
 	go func() {
 		for _, err := os.Stat(started); err != nil; _, err = os.Stat(started) {

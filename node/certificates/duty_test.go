@@ -20,6 +20,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -120,9 +121,8 @@ func TestDutiesRunByThemselves(t *testing.T) {
 		pass(time.Hour + 2*askPeriod)
 		expectOrders(t, issuer, "after the issuer's request", name)
 
-		if _, err := i.leading().scheduleRevocation(t.Context(), issuer.issued[0].Raw); err != nil {
-			t.Fatal(err)
-		}
+		_, err := i.leading().scheduleRevocation(t.Context(), issuer.issued[0].Raw)
+		require.NoError(t, err)
 		before, _ := i.account()
 		tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
 		pass(3 * i.opts.Scan)
@@ -305,9 +305,7 @@ func TestEveryNodeAnswersHTTPChallenges(t *testing.T) {
 	if got := get(outdated, "GET", challengePath+"token"); got != "503" {
 		t.Errorf("without an account: got %s, want 503", got)
 	}
-	if err := newTerm(t.Context(), leader, 1).makeAccount(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, newTerm(t.Context(), leader, 1).makeAccount())
 	account, _ := leader.account()
 	for _, tt := range []struct {
 		node               *Issuer
@@ -339,18 +337,14 @@ func TestEveryNodeAnswersTLSChallenges(t *testing.T) {
 		return acme.Challenge{Identifier: acme.Identifier{Value: name}, KeyAuthorization: authorization}
 	}
 	// The cleanup of an earlier order must leave the challenge of a later one.
-	if err := errors.Join(solver.Present(t.Context(), challenge("later")), solver.CleanUp(t.Context(), challenge("earlier"))); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(solver.Present(t.Context(), challenge("later")), solver.CleanUp(t.Context(), challenge("earlier"))))
 	sum := sha256.Sum256([]byte("later"))
 	for _, i := range []*Issuer{leader, other} {
 		if pair, err := i.challenge(t.Context(), name); err != nil || pair == nil || !bytes.Contains(pair.Certificate[0], sum[:]) {
 			t.Errorf("node %s: got %v, want the challenge's certificate", i.opts.Self, err)
 		}
 	}
-	if err := solver.CleanUp(t.Context(), challenge("later")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, solver.CleanUp(t.Context(), challenge("later")))
 	for _, i := range []*Issuer{leader, other} {
 		if pair, err := i.challenge(t.Context(), name); pair != nil || err != nil {
 			t.Errorf("node %s after the order: got %v, %v; want neither", i.opts.Self, pair, err)
@@ -388,9 +382,7 @@ func TestEveryNodeAnswersDNSChallenges(t *testing.T) {
 		}
 		expect(tm.i, host, nil, c.DNS01KeyAuthorization())
 		expect(outdated, host, nil, c.DNS01KeyAuthorization())
-		if err := solver.CleanUp(t.Context(), c); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, solver.CleanUp(t.Context(), c))
 		expect(tm.i, host, nil)
 		for range outdated.questions.Burst() - 1 {
 			expect(outdated, host, nil)

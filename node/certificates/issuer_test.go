@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/time/rate"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -82,9 +83,7 @@ func (tc *testCluster) lead(t *testing.T, from ...*fakeACME) *term {
 	t.Helper()
 	tm := newTerm(t.Context(), tc.issuer(&leadership{term: 1}, "a", from...), 1)
 	tm.i.term = tm
-	if err := tm.makeAccount(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tm.makeAccount())
 	return tm
 }
 
@@ -175,9 +174,7 @@ type fakeACME struct {
 func newFakeACME(t *testing.T, tc *testCluster) *fakeACME {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &fakeACME{results: make(map[string]int), accounts: make(map[string]bool), host: strings.ToLower(rand.Text()) + ".example", life: 90 * 24 * time.Hour, now: func() time.Time { return tc.now }, key: key}
 }
 
@@ -198,7 +195,7 @@ func (f *fakeACME) answer(r *http.Request) (*http.Response, error) {
 	respond := func(status int, contentType string, value any) {
 		answer.Header().Set("Content-Type", contentType)
 		answer.WriteHeader(status)
-		json.NewEncoder(answer).Encode(value) //nolint:errcheck // into memory
+		json.NewEncoder(answer).Encode(value)
 	}
 	at := func(path string) string { return "https://" + f.host + path }
 	var payload []byte
@@ -303,7 +300,7 @@ func (f *fakeACME) answer(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		answer.Header().Set("Content-Type", "application/pem-certificate-chain")
-		pem.Encode(answer, &pem.Block{Type: "CERTIFICATE", Bytes: f.issued[number].Raw}) //nolint:errcheck // into memory
+		pem.Encode(answer, &pem.Block{Type: "CERTIFICATE", Bytes: f.issued[number].Raw})
 	case "/renewal":
 		for _, cert := range f.issued {
 			if id, err := acme.ARIUniqueIdentifier(cert); err != nil || id != path.Base(r.URL.Path) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
@@ -71,9 +72,7 @@ func TestDeposedLeaderStoresNoCertificate(t *testing.T) {
 	tc, l := newTestCluster(t), &leadership{term: 1}
 	issuer := newFakeACME(t, tc)
 	old := newTerm(t.Context(), tc.issuer(l, "a", issuer), 1)
-	if err := old.makeAccount(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, old.makeAccount())
 	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
 	issuer.refuse = func(order) (*acme.Problem, string) {
 		l.begin(2) // during the order
@@ -131,9 +130,7 @@ func TestCertificatesOfEarlierVersionsAreUsed(t *testing.T) {
 		"certificates/lock/issue_cert_get.acme.org": map[string]any{"node": "b", "term": 1, "expires": tc.now.Add(time.Hour)},
 	} {
 		op, err := sealOp(tc.catalog.View(), tc.store.opts.Sealer, name, value)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		tc.put(t, op)
 	}
 	tm.scanAndWait()
@@ -239,9 +236,7 @@ func TestUploadedCertificateOfAnyHostGetsASuccessor(t *testing.T) {
 			expires := tc.now.AddDate(0, 0, 88)
 			cert, key := certtest.New(t, expires, name)
 			op, _, err := tc.store.Put(name, cert, key)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			tc.put(t, op)
 			tm := tc.lead(t, issuer)
 			tc.now = expires.Add(-time.Minute)
@@ -267,9 +262,7 @@ func TestUploadedCertificateEndsTheReportOfAFailure(t *testing.T) {
 	}
 	cert, key := certtest.New(t, tc.now.Add(300*24*time.Hour), name)
 	op, _, err := tc.store.Put(name, cert, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.put(t, op)
 	tm.scanAndWait()
 	if failing := tm.i.store.Failing(); len(failing) > 0 {
@@ -288,16 +281,12 @@ func TestExpiringCertificatesAreReportedWhereverTheyAreFrom(t *testing.T) {
 		tc.domain(t, "acme", name, catalog.Verified)
 		cert, key := certtest.New(t, tc.now.Add(time.Duration(days)*24*time.Hour), name)
 		op, _, err := tc.store.Put(name, cert, key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		tc.put(t, op)
 	}
 	cert, key := certtest.Files(t, tc.now.Add(28*24*time.Hour), "file.example.org")
 	files, err := server.OpenFiles(server.FilesOptions{Certificate: cert, Key: key, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.store.opts.Files = files
 	if failing := tc.store.Failing(); len(failing) > 0 {
 		t.Errorf("%q are reported 28 days before they expire", failing)
@@ -400,9 +389,7 @@ func TestHostsWithPackagesLeaveAnUploadedWildcardFirst(t *testing.T) {
 	tc.filePackage(t, "busy")
 	cert, key := certtest.New(t, tc.now.AddDate(0, 0, 90), "*.gateway.base.test")
 	op, _, err := tc.store.Put("*.gateway.base.test", cert, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.put(t, op)
 	for _, step := range []struct {
 		days int

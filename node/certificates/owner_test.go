@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -52,14 +54,11 @@ func (tc *testCluster) removeOwnerID(t *testing.T, host string) {
 	t.Helper()
 	view, sealer := tc.catalog.View(), tc.store.opts.Sealer
 	var st stored
-	if _, err := unseal(view, sealer, ownPrefix+host, &st); err != nil {
-		t.Fatal(err)
-	}
+	_, err := unseal(view, sealer, ownPrefix+host, &st)
+	require.NoError(t, err)
 
 	st.OwnerID = ""
 	op, err := sealOp(view, sealer, ownPrefix+host, st)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.put(t, op)
 }

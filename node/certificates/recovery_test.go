@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -71,9 +73,8 @@ func TestStuckOrderIsGivenUp(t *testing.T) {
 			tc.now = tc.now.Add(tt.after)
 			tm.scanAndWait()
 			if tt.operator {
-				if _, err := tm.i.store.Renew(t.Context(), name, false); err != nil {
-					t.Error(err)
-				}
+				_, err := tm.i.store.Renew(t.Context(), name, false)
+				assert.NoError(t, err)
 			}
 			if got := tc.store.find(name).valid(); got != tt.want {
 				t.Errorf("has a certificate: %t, want %t", got, tt.want)
@@ -159,9 +160,7 @@ func TestDeactivatedAccountIsReplacedWithItsKey(t *testing.T) {
 		t.Errorf("no remedy in %q", problem)
 	}
 	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: catalog.NewID(), KeyGeneration: 2, Authorities: [][]byte{{1}}}})
-	if err := tm.moveAccount(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tm.moveAccount())
 	tc.now = tc.now.Add(time.Hour)
 	tm.scanAndWait()
 	if len(issuer.issued) != 2 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -35,9 +36,7 @@ func TestRepeatedRequestRenewsOnce(t *testing.T) {
 	tm.scanAndWait()
 	request := renewRequest{Name: "get.acme.org", Version: versionOf(tc.catalog.View(), acmePrefix+"get.acme.org")}
 	for range 2 { // nodes repeat a request if the response was lost
-		if err := tm.i.renew(t.Context(), request); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, tm.i.renew(t.Context(), request))
 	}
 	tm.scanAndWait()
 	tm.scanAndWait()

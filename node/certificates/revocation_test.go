@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -44,9 +46,7 @@ func TestRevocationSurvivesFailures(t *testing.T) {
 				}
 				tc.now = tc.now.Add(time.Hour)
 				tm := tc.lead(t, issuer)
-				if err := next(t, tc, tm); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, next(t, tc, tm))
 				served, _ := tc.store.Of(name)
 				if !slices.Contains(issuer.revoked, "1") || served.Kind != "acme" || slices.Contains(issuer.revoked, served.Serial) {
 					t.Errorf("serial 1 has leaked, %q are revoked, and %q is served", issuer.revoked, served.Serial)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 	"github.com/tallygate/tallygate/routing/source"
@@ -104,9 +106,7 @@ func TestNamesOfCertificateFilesUseHTTPS(t *testing.T) {
 	tc := newTestCluster(t)
 	tc.domain(t, "acme", "get.acme.org", catalog.Asserted)
 	pair, err := parsePair(certtest.New(t, tc.now.Add(time.Hour), "get.acme.org"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.store.opts.Files = files{pair}
 	tc.upload(t, "get.acme.org", "get.acme.org")
 	if info, ok := tc.store.Of("get.acme.org"); !ok || info.Kind != "files" || info.Serial != pair.Leaf.SerialNumber.Text(16) {

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
@@ -44,9 +47,7 @@ func (tc *testCluster) put(t testing.TB, ops ...catalog.Op) {
 	t.Helper()
 	actor := catalog.Actor{Kind: "node", Operator: true}
 	result, _ := tc.catalog.Apply(catalog.NewCommand(time.Now(), actor, ops...))
-	if err := result.Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, result.Err())
 }
 
 // domain creates or changes an owner's claim to a domain.
@@ -68,9 +69,7 @@ func (tc *testCluster) upload(t testing.TB, domain string, names ...string) stri
 	t.Helper()
 	certPEM, keyPEM := certtest.New(t, tc.now.Add(time.Hour), names...)
 	op, info, err := tc.store.Put(domain, certPEM, keyPEM)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.put(t, op)
 	return info.Serial
 }
@@ -242,9 +241,8 @@ func TestOnlyServesOneHost(t *testing.T) {
 
 func TestHandshakeWithoutNameGetsACertificate(t *testing.T) {
 	tc := newTestCluster(t)
-	if _, err := handshake(t, tc.store, ""); err != nil {
-		t.Error(err)
-	}
+	_, err := handshake(t, tc.store, "")
+	assert.NoError(t, err)
 	expectAlert(t, tc.store, "unknown.acme.org")
 }
 
@@ -276,9 +274,7 @@ func TestExpiredCertificateIsTheLastChoice(t *testing.T) {
 	}
 	tc.now = tc.now.Add(2 * time.Hour) // both are expired now
 	other, err := parsePair(certtest.New(t, tc.now.Add(time.Hour), "other.example"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.store.opts.Files = files{other}
 	expectSerial(t, tc.store, "a.acme.org", exact)
 	if first := tc.store.firstUploaded(); !first.Equal(tc.store.Present("a.acme.org").Leaf.NotAfter) {
@@ -295,9 +291,7 @@ func TestValidCertificateIsPreferredToExpiredFile(t *testing.T) {
 	tc := newTestCluster(t)
 	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
 	pair, err := parsePair(certtest.New(t, tc.now.Add(30*time.Minute), "get.acme.org"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.store.opts.Files = files{pair}
 	serial := tc.upload(t, "get.acme.org", "get.acme.org")
 	expectSerial(t, tc.store, "get.acme.org", pair.Leaf.SerialNumber.Text(16))
@@ -314,9 +308,7 @@ func TestIssuedCertificateIsPreferredToFileForOtherNames(t *testing.T) {
 	tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: catalog.NewID(), Name: "acme"}})
 	certPEM, keyPEM := certtest.New(t, tc.now.Add(time.Hour), host)
 	pair, err := parsePair(certtest.New(t, tc.now.Add(time.Hour), "other.example"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc.store.opts.Files = files{pair}
 	NewIssuer(tc.store, IssuerOptions{
 		Self: "a", Leader: func() string { return "b" }, Directories: []string{"https://ca.example/dir"},
@@ -327,9 +319,7 @@ func TestIssuedCertificateIsPreferredToFileForOtherNames(t *testing.T) {
 		},
 	})
 	issued, err := parsePair(certPEM, keyPEM)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	expectSerial(t, tc.store, "stranger.example", pair.Leaf.SerialNumber.Text(16))
 	expectSerial(t, tc.store, host, issued.Leaf.SerialNumber.Text(16))
 }
@@ -371,9 +361,7 @@ func TestSnapshotContainsNoPrivateKey(t *testing.T) {
 	tc := newTestCluster(t)
 	tc.upload(t, "get.acme.org", "get.acme.org")
 	var snapshot strings.Builder
-	if err := tc.catalog.WriteSnapshot(&snapshot); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.catalog.WriteSnapshot(&snapshot))
 	if strings.Contains(snapshot.String(), "PRIVATE KEY") {
 		t.Error("the snapshot contains the private key in plain text")
 	}

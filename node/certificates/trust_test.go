@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 )
@@ -29,9 +31,7 @@ func TestIssuedCertificatesAreVerifiedWithTheNodesRoots(t *testing.T) {
 		}
 		plain, _ := json.Marshal(stored{Certificate: string(certPEM), Key: string(keyPEM)})
 		sealed, err := tc.store.opts.Sealer.Seal(tc.catalog.View(), acmePrefix+name, plain)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		tc.put(t, catalog.Op{Secret: &catalog.Secret{ID: id, Name: acmePrefix + name, Sealed: sealed}})
 	}
 
@@ -66,13 +66,9 @@ func TestACertificateIsTrustedThroughItsIntermediate(t *testing.T) {
 		}
 
 		der, err := x509.CreateCertificate(rand.Reader, template, issuer.Leaf, public, issuer.PrivateKey)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		leaf, err := x509.ParseCertificate(der)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return &tls.Certificate{Certificate: append([][]byte{der}, issuer.Certificate...), Leaf: leaf, PrivateKey: private}
 	}
 	root := issue("root", nil)

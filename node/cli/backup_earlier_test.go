@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/backup"
 )
 
@@ -23,12 +25,8 @@ func TestABackupIsComparedWithTheLastCompleteOneOfItsSeries(t *testing.T) {
 		{"staging-08.backup", `{"history": 8}`},
 	} {
 		var content bytes.Buffer
-		if err := backup.WriteFull(&content, "", backup.Full{Description: []byte(f.description), Database: strings.NewReader("")}); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, f.name), content.Bytes(), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, backup.WriteFull(&content, "", backup.Full{Description: []byte(f.description), Database: strings.NewReader("")}))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, f.name), content.Bytes(), 0o600))
 	}
 
 	got := lastCompleteBackup(filepath.Join(dir, "gate-100.backup"), "")
@@ -45,12 +43,8 @@ func TestBackupsWithAnotherPassphraseAreNotReplaced(t *testing.T) {
 	dir := t.TempDir()
 
 	var content bytes.Buffer
-	if err := backup.WriteFull(&content, passphrase, backup.Full{Description: []byte("{}"), Database: strings.NewReader("")}); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "gate-1.backup"), content.Bytes(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, backup.WriteFull(&content, passphrase, backup.Full{Description: []byte("{}"), Database: strings.NewReader("")}))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "gate-1.backup"), content.Bytes(), 0o600))
 
 	for _, secret := range []string{passphrase, "that of the new server", ""} {
 		if err := checkOldest(filepath.Join(dir, "gate-2.backup"), secret); (err == nil) != (secret == passphrase) {

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -34,18 +36,11 @@ func runWithInput(t *testing.T, stdin string, args ...string) (code int, stdout,
 	return code, out.String(), errs.String()
 }
 
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // tempFile returns the path of a new file.
 func tempFile(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	noError(t, os.WriteFile(path, []byte(text), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -171,9 +166,9 @@ func TestEverySettingCanBeAVariableOrAKey(t *testing.T) {
 	parse := func(args ...string) config.Config {
 		var g grammar
 		parser, err := newParser(t.Context(), &g, new(config.File), &environment{stdout: io.Discard, stderr: io.Discard}, func(int) {})
-		noError(t, err)
+		require.NoError(t, err)
 		_, err = parser.Parse(append([]string{"run"}, args...))
-		noError(t, err)
+		require.NoError(t, err)
 		return g.Run.Config
 	}
 	var flags []string
@@ -229,9 +224,8 @@ func TestPassphraseOfEarlierRelease(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			var data bytes.Buffer
-			if _, err := backup.Write(&data, catalog.NewStore().View(), sealer, backup.Options{Passphrase: used, Now: time.Now()}); err != nil {
-				t.Fatal(err)
-			}
+			_, err := backup.Write(&data, catalog.NewStore().View(), sealer, backup.Options{Passphrase: used, Now: time.Now()})
+			require.NoError(t, err)
 			file, passphrase := tempFile(t, "backup", data.String()), tempFile(t, "passphrase.txt", "\uFEFF"+secret+"\r\n")
 			if code, _, stderr := runCLI(t, "restore", file, "--passphrase-file", passphrase, "--data-dir", filepath.Join(dir, "data")); code != 0 {
 				t.Error(stderr)
@@ -249,7 +243,7 @@ func TestPassphraseOfEarlierRelease(t *testing.T) {
 // Images have neither a shell nor tar, so files are copied through standard output.
 func TestOutputFilesCanBeStandardOutput(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		io.WriteString(w, r.URL.Path) //nolint:errcheck // the client is in this test
+		io.WriteString(w, r.URL.Path)
 	}))
 	defer node.Close()
 	t.Chdir(t.TempDir())
@@ -270,7 +264,7 @@ func TestOutputFilesCanBeStandardOutput(t *testing.T) {
 func TestTruncatedResultFails(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Trailer", wire.TruncatedTrailer)
-		io.WriteString(w, "1\n") //nolint:errcheck // the client is in this test
+		io.WriteString(w, "1\n")
 		w.Header().Set(wire.TruncatedTrailer, "1000000")
 	}))
 	defer node.Close()
@@ -297,7 +291,7 @@ func TestBackupFiles(t *testing.T) {
 	run(exitDone, "backup", file, "--passphrase-file", tempFile(t, "passphrase", "hush\r\nmore"))
 	run(exitRefused, "backup", file, "--no-passphrase")
 	info, err := os.Stat(file)
-	noError(t, err)
+	require.NoError(t, err)
 	if text, _ := os.ReadFile(file); !bytes.Contains(text, []byte(`"passphrase":"hush",`)) || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %s with the mode %v", text, info.Mode())
 	}
@@ -340,7 +334,7 @@ func TestAptKeysNeverReplaceAFile(t *testing.T) {
 	run(exitDone, "apt-keys", "acme", "--new-spare", file, "--force", "--sign-with", tempFile(t, "key", "mine"))
 	run(exitRefused, "apt-keys", "other", "--new-spare", file, "--force")
 	info, err := os.Stat(file)
-	noError(t, err)
+	require.NoError(t, err)
 	if text, _ := os.ReadFile(file); string(text) != `{"owner":"acme","key":"mine","force":true}`+"\n" || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %s with the mode %v", text, info.Mode())
 	}

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/node/internal/compat"
 )
 
 func TestCommandLineInterfacesAreCompatible(t *testing.T) {
 	parser, err := kong.New(&grammar{}, kong.Name("tallygate"), kong.DefaultEnvars("TALLYGATE"), kong.Vars{"data": dataDir()})
-	noError(t, err)
+	require.NoError(t, err)
 	var lines []string
 	add := func(kind, command, name string, v *kong.Value) {
 		lines = append(lines, kind+" "+command+" "+name)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -74,7 +76,7 @@ func TestLongPreviewsListTheLastDays(t *testing.T) {
 	}
 
 	var out bytes.Buffer
-	noError(t, writeExcludedDays(&out, preview))
+	require.NoError(t, writeExcludedDays(&out, preview))
 	expectText(t, out.String(), "takes away 40 downloads, 1 update check on 40 days", "The first is day01", "day10", "day40")
 	if strings.Contains(out.String(), "day09") {
 		t.Errorf("too many days:\n%s", &out)

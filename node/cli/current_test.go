@@ -9,15 +9,15 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/node/api"
 )
 
 func TestCommandsThatChangeSomethingReadTheLeadersCatalog(t *testing.T) {
 	_, address := publicAPI(t)
 	node, err := url.Parse(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var local atomic.Int32 // requests that accept an old catalog
 	proxy := httputil.NewSingleHostReverseProxy(node)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

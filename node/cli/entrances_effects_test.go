@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 )
 
@@ -202,7 +203,7 @@ func (g *entrances) exportedEntries(t *testing.T) string {
 func (g *entrances) fill(t *testing.T, c effectsCase) (path string, fields url.Values) {
 	path, query, _ := strings.Cut(g.numbered(c.form), " ")
 	typed, err := url.ParseQuery(query)
-	noError(t, err)
+	require.NoError(t, err)
 
 	fields = url.Values{}
 	if c.page != "" {

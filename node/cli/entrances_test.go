@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/net/html"
 
@@ -128,17 +129,17 @@ func startEntrances(t *testing.T) *entrances {
 		SpoolSync: "2m", SpoolMaxBytes: "256MB", AnalyticsMemory: "256MB", LogLevel: "info", LogFormat: "text",
 	}
 	settings, err := c.Validate()
-	noError(t, err)
+	require.NoError(t, err)
 	settings.Domains.Resolvers, settings.Geo.Country.URL, settings.Geo.ASN.URL = []string{"none"}, "none", "none"
 
 	n, err := node.New(settings, node.NewLogger(settings, io.Discard))
-	noError(t, err)
-	noError(t, n.Start(t.Context()))
-	t.Cleanup(func() { noError(t, n.Stop()) })
+	require.NoError(t, err)
+	require.NoError(t, n.Start(t.Context()))
+	t.Cleanup(func() { require.NoError(t, n.Stop()) })
 
 	g := &entrances{dir: c.DataDir, admin: "http://" + n.AdminAddress()}
 	g.socket, _, err = (&remote{DataDir: g.dir}).client(t.Context())
-	noError(t, err)
+	require.NoError(t, err)
 
 	jar, _ := cookiejar.New(nil)
 	g.browser = &http.Client{Jar: jar, CheckRedirect: noRedirects, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -176,7 +177,7 @@ func (g *entrances) byFile(t *testing.T, c packageChange) string {
 // byPage saves the form, and saves it again if it comes back with a warning.
 func (g *entrances) byPage(t *testing.T, c packageChange) string {
 	typed, err := url.ParseQuery(c.form)
-	noError(t, err)
+	require.NoError(t, err)
 	fields := inputsOf(t, g.page(t, "GET", "/packages/edit?package="+g.id, nil))
 	fields.Set("owner", "wind")
 	maps.Copy(fields, typed)
@@ -216,21 +217,21 @@ func (g *entrances) page(t *testing.T, method, path string, fields url.Values) s
 
 func exchange(t *testing.T, client *http.Client, method, address, contentType, body string) (*http.Response, string) {
 	request, err := http.NewRequestWithContext(t.Context(), method, address, strings.NewReader(body))
-	noError(t, err)
+	require.NoError(t, err)
 	request.Header.Set("Content-Type", contentType)
 	response, err := client.Do(request)
-	noError(t, err)
+	require.NoError(t, err)
 	defer response.Body.Close()
 
 	text, err := io.ReadAll(response.Body)
-	noError(t, err)
+	require.NoError(t, err)
 	return response, string(text)
 }
 
 // inputsOf returns the values of a form's inputs, without checkboxes.
 func inputsOf(t *testing.T, form string) url.Values {
 	root, err := html.Parse(strings.NewReader(form))
-	noError(t, err)
+	require.NoError(t, err)
 
 	fields := url.Values{}
 	for n := range root.Descendants() {
@@ -246,12 +247,12 @@ func inputsOf(t *testing.T, form string) url.Values {
 }
 
 func parseKeys(t *testing.T, text string) (keys map[string]any) {
-	noError(t, yaml.Unmarshal([]byte("{"+text+"}"), &keys))
+	require.NoError(t, yaml.Unmarshal([]byte("{"+text+"}"), &keys))
 	return keys
 }
 
 func asJSON(t *testing.T, value any) string {
 	encoded, err := json.Marshal(value)
-	noError(t, err)
+	require.NoError(t, err)
 	return string(encoded)
 }

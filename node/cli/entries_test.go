@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -90,7 +92,7 @@ func TestOnePackageCostsTheSameAmongMany(t *testing.T) {
 		ops = append(ops, catalog.Op{Package: &catalog.Package{ID: name, Owner: "acme", Name: name, Type: catalog.NPM}})
 	}
 	result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
-	noError(t, result.Err())
+	require.NoError(t, result.Err())
 
 	if among := testing.AllocsPerRun(3, read); among > alone+float64(len(ops)) {
 		t.Errorf("got %.0f allocations among %d packages, want about %.0f as alone", among, len(ops), alone)

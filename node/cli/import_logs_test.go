@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func lineOfDay(day string) string {
@@ -37,12 +39,12 @@ func importAgainst(t *testing.T, status int, response string, args ...string) (c
 
 func TestLogsOfAFolderAreSentOldestFirst(t *testing.T) {
 	dir := t.TempDir()
-	noError(t, os.Mkdir(filepath.Join(dir, "old"), 0o700))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "old"), 0o700))
 	for name, text := range map[string]string{
 		"access.log": "", "access.log.1": lineOfDay("20"), "access.log.10": lineOfDay("05"), "old/access.log.2": lineOfDay("19"),
 		"error.log": "2026/11/02 10:30:00 [notice] signal process started\n",
 	} {
-		noError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 
 	const response = `{"id":"i1","status":"done","events_total":9,"events_successfully_imported":4,"events_failed_to_import":1,"events_in_reports":true,
@@ -74,8 +76,8 @@ lines that were imported before are included above, and count once in reports
 func TestImportsOfLogsThatFail(t *testing.T) {
 	dir := t.TempDir()
 	log, zipped := filepath.Join(dir, "access.log"), filepath.Join(t.TempDir(), "access.log.gz")
-	noError(t, os.WriteFile(log, []byte(lineOfDay("20")), 0o600))
-	noError(t, os.WriteFile(zipped, []byte("\x1f\x8b"), 0o600))
+	require.NoError(t, os.WriteFile(log, []byte(lineOfDay("20")), 0o600))
+	require.NoError(t, os.WriteFile(zipped, []byte("\x1f\x8b"), 0o600))
 
 	for _, tt := range []struct {
 		args           []string

@@ -16,6 +16,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/imports"
 )
 
@@ -59,7 +62,7 @@ func TestImportKeysOfFiles(t *testing.T) {
 			}))
 			defer server.Close()
 			path := filepath.Join(t.TempDir(), "log.ndjson")
-			noError(t, os.WriteFile(path, []byte(tt.file), 0o600))
+			require.NoError(t, os.WriteFile(path, []byte(tt.file), 0o600))
 			var out, problems bytes.Buffer
 			if code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader(""), &out, &problems); code != 0 {
 				t.Fatalf("got exit code %d\n%s%s", code, &out, &problems)
@@ -89,7 +92,7 @@ func TestImportRequest(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		noError(t, os.WriteFile(path, []byte(text), 0o600))
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
 	var zipped bytes.Buffer
@@ -143,9 +146,7 @@ func TestImportRequest(t *testing.T) {
 func TestLogsThatChangeDuringAnImport(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "live.ndjson")
 	write := func(text string) {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	var key, body string
 	later := make(chan string, 1) // content of the file after the command has opened it
@@ -175,7 +176,7 @@ func TestLogsThatChangeDuringAnImport(t *testing.T) {
 // Without the list, a log that has grown would count twice.
 func TestImportStopsWithoutTheListOfEarlierImports(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.ndjson")
-	noError(t, os.WriteFile(path, []byte("{}\n"), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte("{}\n"), 0o600))
 	for status, want := range map[int]bool{http.StatusOK: false, http.StatusTooManyRequests: false, http.StatusServiceUnavailable: false, http.StatusForbidden: true} {
 		sent := false
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -301,7 +302,7 @@ func TestGrownFileIsFoundAmongManyImports(t *testing.T) {
 	}))
 	defer server.Close()
 	path := filepath.Join(t.TempDir(), "log.ndjson")
-	noError(t, os.WriteFile(path, []byte(text), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	var out bytes.Buffer
 	if code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader(""), &out, &out); code != 0 {
 		t.Fatalf("got exit code %d\n%s", code, &out)

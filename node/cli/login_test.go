@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -31,7 +33,7 @@ func gatewayAt(t *testing.T, prefix string) (host string) {
 	t.Helper()
 	_, node := publicAPI(t)
 	target, err := url.Parse(node)
-	noError(t, err)
+	require.NoError(t, err)
 
 	mux := http.NewServeMux()
 	mux.Handle(prefix+"/", http.StripPrefix(prefix, httputil.NewSingleHostReverseProxy(target)))
@@ -78,7 +80,7 @@ func TestLoginIsPrivateAndChecked(t *testing.T) {
 	newAccount(t)
 	host := gatewayAt(t, "/admin")
 	stored, err := readLogins()
-	noError(t, err)
+	require.NoError(t, err)
 
 	code, _, stderr := runWithInput(t, "wrong", "login", host, "--with-token")
 	if _, err := os.Stat(stored.file); code != exitRefused || err == nil {
@@ -88,17 +90,17 @@ func TestLoginIsPrivateAndChecked(t *testing.T) {
 	expect(t, "login --with-token "+host, exitDone, stored.file)
 	for _, name := range []string{stored.file, filepath.Dir(stored.file)} {
 		info, err := os.Stat(name)
-		noError(t, err)
+		require.NoError(t, err)
 		if runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
 			t.Errorf("%s has the mode %s", name, info.Mode())
 		}
 	}
 
 	stored.use(login{URL: "http://" + host + "/admin", User: "root", Token: "revoked"})
-	noError(t, stored.save())
+	require.NoError(t, stored.save())
 	expect(t, "whoami", exitRefused, "run `tallygate login http://"+host+"/admin`")
 
-	noError(t, os.WriteFile(stored.file, []byte("{"), 0o600))
+	require.NoError(t, os.WriteFile(stored.file, []byte("{"), 0o600))
 	expect(t, "whoami", exitRefused, "is damaged")
 	expect(t, "whoami --token t --addr "+host, exitDone, "root")
 }
@@ -128,9 +130,9 @@ func TestWhatComesBeforeALogin(t *testing.T) {
 		})
 	}
 
-	noError(t, os.Mkdir("data", 0o700)) // many projects have one
+	require.NoError(t, os.Mkdir("data", 0o700)) // many projects have one
 	expect(t, "whoami", exitDone, "root")
-	noError(t, os.WriteFile("data/node.id", nil, 0o600)) // a stopped node
+	require.NoError(t, os.WriteFile("data/node.id", nil, 0o600)) // a stopped node
 	expect(t, "whoami", exitRefused, "admin.sock")
 }
 
@@ -140,13 +142,13 @@ func TestUnrelatedDataFolderDoesNotHideThePackagedNode(t *testing.T) {
 	packagedData = "packaged"
 	t.Cleanup(func() { packagedData = previous })
 
-	noError(t, os.Mkdir("data", 0o700))
-	noError(t, os.Mkdir("packaged", 0o700))
-	noError(t, os.WriteFile("packaged/node.id", nil, 0o600))
+	require.NoError(t, os.Mkdir("data", 0o700))
+	require.NoError(t, os.Mkdir("packaged", 0o700))
+	require.NoError(t, os.WriteFile("packaged/node.id", nil, 0o600))
 	expect(t, "whoami", exitRefused, "packaged/admin.sock")
 	expect(t, "whoami --data-dir data", exitRefused, "data/admin.sock")
 
-	noError(t, os.WriteFile("data/node.id", nil, 0o600))
+	require.NoError(t, os.WriteFile("data/node.id", nil, 0o600))
 	expect(t, "whoami", exitRefused, "data/admin.sock")
 }
 
@@ -165,7 +167,7 @@ func TestLoginBelongsToOneGateway(t *testing.T) {
 
 func TestADomainIsOnlyAskedOverHTTPS(t *testing.T) {
 	gateway, err := parseGateway("Get.Acme.test")
-	noError(t, err)
+	require.NoError(t, err)
 	if got, want := adminURLs(gateway), []string{"https://get.acme.test/admin", "https://get.acme.test"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -215,8 +217,8 @@ func TestMissingGatewaysAreNamed(t *testing.T) {
 	stopped := httptest.NewServer(http.NotFoundHandler())
 	stopped.Close()
 	stored, err := readLogins()
-	noError(t, err)
+	require.NoError(t, err)
 	stored.use(login{URL: stopped.URL + "/admin", User: "root", Token: "t"})
-	noError(t, stored.save())
+	require.NoError(t, stored.save())
 	expect(t, "get package acme", exitRefused, "tallygate: can't reach the gateway at "+stopped.URL+"/admin: dial tcp")
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestMCPForwardsToolsOfTheNode(t *testing.T) {
@@ -32,15 +34,13 @@ func TestMCPForwardsToolsOfTheNode(t *testing.T) {
 		toAssistant.Close()
 	}()
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "assistant", Version: "1"}, nil).Connect(t.Context(), &mcp.IOTransport{Reader: fromCommand, Writer: toCommand}, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	result, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: "echo", Arguments: map[string]any{"a": 1}})
-	noError(t, err)
+	require.NoError(t, err)
 	if got := result.Content[0].(*mcp.TextContent).Text; got != `Bearer tgt_x {"a":1}` || !result.IsError {
 		t.Errorf("got %q, error: %t; want the token, the arguments and an error", got, result.IsError)
 	}
-	if err := session.Close(); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, session.Close())
 	if got := <-code; got != 0 {
 		t.Errorf("got exit code %d: %s", got, &problems)
 	}

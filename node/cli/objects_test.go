@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
@@ -33,9 +35,7 @@ func publicAPI(t *testing.T) (store *catalog.Store, url string) {
 		catalog.Op{User: &catalog.User{ID: "root", Name: "root", Operator: true}},
 		catalog.Op{User: &catalog.User{ID: "ann", Name: "ann"}},
 		catalog.Op{Token: &catalog.Token{ID: "t", UserID: "root", Name: "t", Hash: access.Hash("t"), Scopes: []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}}}))
-	if r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	require.NoError(t, r.Err())
 	control := access.New(access.Options{Catalog: localCatalog{store}})
 	server := httptest.NewServer(api.New(api.Options{
 		AdminURL: "https://gate.example/admin", // its links have a path that requests to the node lack
@@ -224,9 +224,7 @@ func TestUpdateChecksOnlyChangedFields(t *testing.T) {
 		catalog.Op{Pixel: &catalog.Pixel{ID: "pixel", Owner: "acme", Name: "docs", Domains: []string{own}}},
 		catalog.Op{Collection: &catalog.Collection{ID: "collection", Owner: "acme", Pattern: "acme/*", Registry: "ghcr.io", Domain: own}},
 		catalog.Op{Network: &catalog.Network{ID: "network", Number: 64500, Type: catalog.ISP}}))
-	if r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	require.NoError(t, r.Err())
 	for _, words := range []string{
 		"organization acme website=https://acme.test", "package acme file website=https://acme.test", "package acme docker website=https://acme.test",
 		"package acme python website=https://acme.test", "pixel acme pixel name=home", "collection acme collection backend_domain=quay.io", "network network network_type=hosting",

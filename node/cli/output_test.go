@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
@@ -63,7 +65,7 @@ func TestProgressResponsesAreNotTheResult(t *testing.T) {
 	defer done()
 	c := remote{Addr: node.URL, Token: "t"}
 	resp, err := c.send(ctx, "POST", "/v1/apply", nil, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK || errs.Len() > 0 {
 		t.Errorf("got %s and output %q, want 200 and no progress without a terminal", resp.Status, errs.String())

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/internal/reference"
@@ -83,7 +84,7 @@ func TestReferenceOfCommands(t *testing.T) {
 func commandModel(t *testing.T) *kong.Application {
 	t.Helper()
 	parser, err := newParser(t.Context(), new(grammar), new(config.File), new(environment), func(int) {})
-	noError(t, err)
+	require.NoError(t, err)
 	return parser.Model
 }
 

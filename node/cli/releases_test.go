@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -39,9 +40,7 @@ func TestConfirmAReplacedFile(t *testing.T) {
 	r, _ := c.store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local"},
 		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
 		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "rocket", Type: catalog.File, Website: "https://github.com/acme/rocket"}}))
-	if r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	require.NoError(t, r.Err())
 	secrets := &webapi.Store{
 		View: c.View, Sealer: plainSealer{}, Actor: catalog.Actor{Kind: "node", Operator: true},
 		ProposeAs: func(ctx context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
@@ -50,11 +49,11 @@ func TestConfirmAReplacedFile(t *testing.T) {
 	}
 	replaced := releases.File{Name: "rocket.tgz", Replaced: time.Now(), First: strings.Repeat("ab", 32), SHA256: digest}
 	list := &releases.List{Releases: []releases.Release{{Tag: "v1.2", Files: []releases.File{replaced}}}}
-	noError(t, secrets.Save(t.Context(), 1, catalog.ReleaseLists+"https://github.com/acme/rocket", list))
+	require.NoError(t, secrets.Save(t.Context(), 1, catalog.ReleaseLists+"https://github.com/acme/rocket", list))
 	lists := releases.NewLists(secrets, func(context.Context, releases.Question) (time.Duration, error) { return time.Hour, nil })
 	defer lists.Close(t.Context())
 	socket, err := net.Listen("unix", filepath.Join(dir, "admin.sock"))
-	noError(t, err)
+	require.NoError(t, err)
 	server := &http.Server{Handler: admin.New(admin.Options{
 		Options: api.Options{
 			Catalog: c, Logger: slog.New(slog.DiscardHandler), Releases: &withdraw.Finder{Lists: lists},

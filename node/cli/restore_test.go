@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/datadir/restore"
 )
@@ -33,7 +35,7 @@ func TestARestoreNamesOnlyThePausedSettingsThatExist(t *testing.T) {
 	}
 	for _, op := range ops {
 		result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, op))
-		noError(t, result.Err())
+		require.NoError(t, result.Err())
 	}
 
 	if got := pausedSettings(store.View()); got != "archive, heartbeat" {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestGeoErrors(t *testing.T) {
@@ -40,13 +42,13 @@ func TestGeoUpdateAsRootLeavesItsFolderToTheNode(t *testing.T) {
 	}
 	const nodeUser = 12345
 	dir := t.TempDir()
-	noError(t, os.Chown(dir, nodeUser, nodeUser))
+	require.NoError(t, os.Chown(dir, nodeUser, nodeUser))
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "no database") }))
 	defer origin.Close()
 
 	runCLI(t, "geo", "update", "--data-dir", dir, "--geo-asn-url", origin.URL)
 	info, err := os.Stat(filepath.Join(dir, "geo"))
-	noError(t, err)
+	require.NoError(t, err)
 	if owner := info.Sys().(*syscall.Stat_t).Uid; owner != nodeUser {
 		t.Errorf("the folder belongs to user %d", owner)
 	}
@@ -55,7 +57,7 @@ func TestGeoUpdateAsRootLeavesItsFolderToTheNode(t *testing.T) {
 func TestNodesSurviveSIGHUP(t *testing.T) {
 	log, w := io.Pipe()
 	defer surviveSignals(slog.New(slog.NewTextHandler(w, nil)))()
-	noError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
+	require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
 	if line, err := bufio.NewReader(log).ReadString('\n'); err != nil || !strings.Contains(line, "restart the node") {
 		t.Errorf("got %q, %v", line, err)
 	}
@@ -71,7 +73,7 @@ func TestStartNamesSettings(t *testing.T) {
 
 	// The node logs its settings, and then can't create its data directory.
 	dir := filepath.Join(t.TempDir(), "d")
-	noError(t, os.Symlink("missing/d", dir))
+	require.NoError(t, os.Symlink("missing/d", dir))
 	_, _, log := runCLI(t, "run", "--trusted-proxies", "10.0.0.0/8,cloudflare", "--data-dir", dir)
 	for _, want := range []string{
 		"TALLYGATE_TRUSTED_PROXY is ignored (did you mean TALLYGATE_TRUSTED_PROXIES?)",

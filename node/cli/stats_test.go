@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	analytics "github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/node/api"
@@ -66,7 +68,7 @@ Sources and installations are counted in UTC days.
 The company is known for 0% of the downloads.
 `
 	var got strings.Builder
-	noError(t, writeSummary(&got, "acme/rocket", &statistics{s, []analytics.Row{{Key: "curl", Count: 1200}}}))
+	require.NoError(t, writeSummary(&got, "acme/rocket", &statistics{s, []analytics.Row{{Key: "curl", Count: 1200}}}))
 	if got.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
 	}

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // A node stays ready when the disk of its event store is full, so status must show it.
@@ -111,7 +113,7 @@ func TestKeyShow(t *testing.T) {
 	if code, _, problems := runCLI(t, "key", "show", "--data-dir", dir); code != 1 || !strings.Contains(problems, "--data-dir") {
 		t.Errorf("without a key: exit code %d: %s", code, problems)
 	}
-	noError(t, os.WriteFile(filepath.Join(dir, "cluster.key"), []byte("secret\n"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "cluster.key"), []byte("secret\n"), 0o600))
 	if code, key, problems := runCLI(t, "key", "show", "--data-dir", dir); code != 0 || key != "secret\n" {
 		t.Errorf("exit code %d: %q, %s", code, key, problems)
 	}

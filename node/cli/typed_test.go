@@ -7,13 +7,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Compose files, `docker run --env-file` and people write settings in these ways.
 func TestSettingsAsPeopleTypeThem(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "config.yaml")
-	noError(t, os.WriteFile(file, []byte("proxy-protocol: [10.1.0.0/16, ' 10.2.0.0/16']\n---\njoin: gate-1 , gate 2,\n---\n"), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte("proxy-protocol: [10.1.0.0/16, ' 10.2.0.0/16']\n---\njoin: gate-1 , gate 2,\n---\n"), 0o600))
 	t.Setenv("TALLYGATE_CONFIG", file)
 	t.Setenv("TALLYGATE_DATA_DIR", dir)
 	t.Setenv("TALLYGATE_HTTP3", "")

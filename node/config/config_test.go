@@ -12,23 +12,17 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 )
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // file returns the path of a new file, which can be run.
 func file(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	noError(t, os.WriteFile(path, []byte(text), 0o700))
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o700))
 	return path
 }
 
@@ -65,7 +59,7 @@ func newValidate(t *testing.T) func(flags string) (s *Settings, errs, warnings s
 			}
 		}
 		_, err := parser.Parse(args)
-		noError(t, err)
+		require.NoError(t, err)
 		if s, err = c.Validate(); err != nil {
 			errs = err.Error()
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/source"
 )
@@ -51,7 +52,7 @@ func loadFile(t *testing.T, text string) (*Settings, string) {
 		Run Config `cmd:""`
 	}
 	opened, err := os.Open(file(t, "node.yaml", text))
-	noError(t, err)
+	require.NoError(t, err)
 	defer opened.Close()
 
 	var f File
@@ -60,7 +61,7 @@ func loadFile(t *testing.T, text string) (*Settings, string) {
 		return nil, errors.Join(append(f.Mistakes(), err)...).Error()
 	}
 	_, err = kong.Must(&grammar, kong.Resolvers(resolver)).Parse([]string{"run"})
-	noError(t, err)
+	require.NoError(t, err)
 
 	s, err := grammar.Run.Validate()
 	f.Locate(err)

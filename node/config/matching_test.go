@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -100,11 +101,11 @@ func TestMatchingValuesAreReadBackFromAFile(t *testing.T) {
 		}
 	}
 	data, err := yaml.Marshal(values)
-	noError(t, err)
+	require.NoError(t, err)
 
 	var c Config
 	_, err = kong.Must(&c, kong.Configuration(new(File).Load, file(t, "config.yaml", string(data)))).Parse(nil)
-	noError(t, err)
+	require.NoError(t, err)
 	if got := c.Matching(); !reflect.DeepEqual(got, s.Matching) {
 		t.Errorf("got  %v\nwant %v", got, s.Matching)
 	}

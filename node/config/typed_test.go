@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/require"
 )
 
 func TestTildeInPathsIsTheHomeDirectory(t *testing.T) {
 	t.Setenv("HOME", "/home/kim")
 	t.Chdir(t.TempDir())
-	noError(t, os.MkdirAll("~/used", 0o700))
+	require.NoError(t, os.MkdirAll("~/used", 0o700))
 	var c struct {
 		DataDir string `placeholder:"DIR"`
 		SMTPCA  string `name:"smtp-ca" placeholder:"FILE"`

@@ -4,14 +4,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestSameDisk(t *testing.T) {
 	dir := t.TempDir()
 	link := filepath.Join(dir, "share")
-	if err := os.Symlink("/dev", link); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Symlink("/dev", link))
 
 	for path, want := range map[string]bool{dir: true, t.TempDir(): true, link: false, filepath.Join(dir, "missing"): false} {
 		if got := SameDisk(dir, path); got != want {

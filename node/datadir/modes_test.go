@@ -5,13 +5,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestCheckModesLeavesNoFile(t *testing.T) {
 	dir := t.TempDir()
-	if err := CheckModes(dir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, CheckModes(dir))
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("got %v, %v; want an empty directory", left, err)
 	}

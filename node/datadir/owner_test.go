@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestFilesOfAnotherUserAreNamed(t *testing.T) {
@@ -20,15 +22,11 @@ func TestFilesOfAnotherUserAreNamed(t *testing.T) {
 			t.Skip("needs root")
 		}
 		spool := filepath.Join(dir, "spool")
-		if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(spool, 0o700), os.Chown(spool, service, service),
-			os.WriteFile(filepath.Join(dir, file), nil, 0o600), syscall.Setresuid(service, service, 0)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Mkdir(spool, 0o700), os.Chown(spool, service, service),
+			os.WriteFile(filepath.Join(dir, file), nil, 0o600), syscall.Setresuid(service, service, 0)))
 
 		got := CheckOwner(dir)
-		if err := syscall.Setresuid(0, 0, 0); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, syscall.Setresuid(0, 0, 0))
 
 		said := fmt.Sprint(got)
 		hasAdvice := strings.Contains(said, file+" belongs to the user root") && strings.Contains(said, "chown -R 54321 "+dir)

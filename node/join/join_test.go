@@ -11,15 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/member"
 )
-
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func testNode() *Node {
 	return &Node{
@@ -40,10 +35,10 @@ func testNode() *Node {
 func testPlan(t testing.TB) (*Plan, string) {
 	t.Helper()
 	p, err := NewPlan(testNode(), Server{"007", "no", netip.MustParseAddr("2001:db8::")}, "# the key\nsecret\n")
-	noError(t, err)
+	require.NoError(t, err)
 
 	var text strings.Builder
-	noError(t, p.WriteScript(&text))
+	require.NoError(t, p.WriteScript(&text))
 	return p, text.String()
 }
 
@@ -52,7 +47,7 @@ func runScript(t *testing.T, text, program string) (string, error) {
 	t.Helper()
 	dir := t.TempDir()
 	if program != "" {
-		noError(t, os.WriteFile(filepath.Join(dir, "tallygate"), []byte("#!/bin/sh\n"+program), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "tallygate"), []byte("#!/bin/sh\n"+program), 0o700))
 	}
 
 	cmd := exec.CommandContext(t.Context(), "sh")
@@ -64,7 +59,7 @@ func runScript(t *testing.T, text, program string) (string, error) {
 func TestScriptPassesValuesUnchanged(t *testing.T) {
 	want, text := testPlan(t)
 	out, err := runScript(t, text, `[ "$2" = --help ] || /bin/cat`)
-	noError(t, err)
+	require.NoError(t, err)
 
 	got, err := ReadPlan(strings.NewReader(out))
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -131,7 +126,7 @@ func TestAdviceAsksForAdvertiseBehindNAT(t *testing.T) {
 		n := testNode()
 		n.Self.Gossip, n.HasAdvertise = c.own+":7946", c.set
 		p, err := NewPlan(n, Server{"new", "us", netip.MustParseAddr(c.server)}, "")
-		noError(t, err)
+		require.NoError(t, err)
 
 		advice := p.Advice(n, []netip.Prefix{netip.MustParsePrefix("10.0.0.5/24")})
 		if strings.Contains(advice, "advertise:") != c.want {
@@ -144,7 +139,7 @@ func TestNodeWithoutItsPeersListenerIsNotSentIntoDNS(t *testing.T) {
 	first := testNode()
 	first.Own = []string{"gateway-tls-listen", "retention"}
 	p, err := NewPlan(first, Server{"new", "us", netip.MustParseAddr("192.0.2.9")}, "")
-	noError(t, err)
+	require.NoError(t, err)
 
 	if got := p.nextSteps(&Node{Own: []string{"retention"}}); !strings.Contains(got, "script: gateway-tls-listen.") {
 		t.Errorf("got %q, want a warning about gateway-tls-listen alone", got)
@@ -164,13 +159,13 @@ func TestConfigKeepsWhatMayDiffer(t *testing.T) {
 		`{"name": "x", "voter": "never"}`:                   `"voter": "never"`,
 	} {
 		f, err := parseConfig([]byte(before))
-		noError(t, err)
+		require.NoError(t, err)
 		f.apply(p)
 		after, err := f.encode()
-		noError(t, err)
+		require.NoError(t, err)
 
 		f, err = parseConfig(after)
-		noError(t, err)
+		require.NoError(t, err)
 		f.apply(p)
 		if f.changed || f.get("hsts") != "" || !strings.Contains(string(after), kept) {
 			t.Errorf("%q became %q", before, after)

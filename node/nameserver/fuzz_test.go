@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 )
 
 // FuzzQuery checks that the server can answer every message that it can parse.
@@ -15,9 +16,7 @@ func FuzzQuery(f *testing.F) {
 			q := query(name, qtype)
 			add := func() {
 				b, err := q.Pack()
-				if err != nil {
-					f.Fatal(err)
-				}
+				require.NoError(f, err)
 				f.Add(b)
 			}
 			add()

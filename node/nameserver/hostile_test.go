@@ -13,15 +13,14 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 )
 
 // serve runs a server until the test ends.
 func serve(t *testing.T, s *Server) {
 	t.Helper()
 	s.address = "127.0.0.1:0"
-	if err := s.Bind(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Bind())
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- s.Serve(ctx) }()
@@ -33,18 +32,15 @@ func TestResponsesToInvalidQueriesAreLimited(t *testing.T) {
 	s := newServer(t, 10, testGateways(), testRegions())
 	serve(t, s)
 	conn, err := dns.Dial("udp", s.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	broken := []byte{1, 2, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0xc0, 0xff, 0, 1, 0, 1}
 	incomplete := []byte{1, 2, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0}
 	begun := time.Now()
 	for range 100 {
 		for _, packet := range [][]byte{broken, incomplete} {
-			if _, err := conn.Write(packet); err != nil {
-				t.Fatal(err)
-			}
+			_, err := conn.Write(packet)
+			require.NoError(t, err)
 		}
 	}
 	// A query with the server's cookie is always answered, and its response comes last.
@@ -53,14 +49,10 @@ func TestResponsesToInvalidQueriesAreLimited(t *testing.T) {
 	last.SetEdns0(1232, false)
 	cookie := hex.EncodeToString(s.cookies.make(unhex(t, "0102030405060708"), netip.MustParseAddr("127.0.0.1")))
 	last.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: cookie}}
-	if err := conn.WriteMsg(last); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, conn.WriteMsg(last))
 	for {
 		r, err := conn.ReadMsg()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if r.Id == last.Id {
 			break
 		}
@@ -92,9 +84,7 @@ func TestWriteTimeoutForClientsThatDontRead(t *testing.T) {
 		defer client.Close()
 		p.next <- server
 		conn, err := newStreams(p).Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer conn.Close()
 		if _, err := conn.Write([]byte("an answer")); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("got %v, want %v", err, os.ErrDeadlineExceeded)

@@ -6,15 +6,14 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 )
 
 func TestServeUDPAndTCP(t *testing.T) {
 	s := newServer(t, 0, testGateways(), testRegions())
 	s.address = "127.0.0.1:0"
 	for range 2 { // the port must be free again after Serve returns
-		if err := s.Bind(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Bind())
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- s.Serve(ctx) }()
@@ -44,39 +43,28 @@ func TestServeUDPAndTCP(t *testing.T) {
 func TestInvalidPacketsAreNotAmplified(t *testing.T) {
 	s := newServer(t, 0, testGateways(), testRegions())
 	s.address = "127.0.0.1:0"
-	if err := s.Bind(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Bind())
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- s.Serve(ctx) }()
 	defer func() { cancel(); <-done }()
 	conn, err := dns.Dial("udp", s.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	response := query("gw.example.org.", dns.TypeA)
 	response.Response = true
 	broken := append([]byte{1, 2, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0}, 0xc0, 0xff, 0, 1, 0, 1)
 	packed, err := response.Pack()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, packet := range [][]byte{nil, {0}, packed, broken} {
-		if _, err := conn.Write(packet); err != nil {
-			t.Fatal(err)
-		}
+		_, err := conn.Write(packet)
+		require.NoError(t, err)
 	}
 	q := query("gw.example.org.", dns.TypeA)
-	if err := conn.WriteMsg(q); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, conn.WriteMsg(q))
 	for { // responses may arrive in any order
 		r, err := conn.ReadMsg()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if r.Id == q.Id && len(r.Answer) > 0 {
 			break
 		}

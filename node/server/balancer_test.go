@@ -10,12 +10,13 @@ import (
 	"testing"
 
 	"github.com/pires/go-proxyproto"
+	"github.com/stretchr/testify/require"
 )
 
 func TestProxyProtocolIsTrustedFromBalancersOnly(t *testing.T) {
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.RemoteAddr) })
 	v2, err := proxyproto.HeaderProxyFromAddrs(2, &net.TCPAddr{IP: net.ParseIP("2001:db8::7"), Port: 4711}, &net.TCPAddr{IP: net.ParseIP("2001:db8::1"), Port: 443}).Format()
-	noError(t, err)
+	require.NoError(t, err)
 	const v1 = "PROXY TCP4 203.0.113.7 192.0.2.1 4711 443\r\n"
 	unspec := "\r\n\r\n\x00\r\nQUIT\n\x21\x00\x00"
 	here, elsewhere := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestBodyTimeout(t *testing.T) {
@@ -47,7 +49,7 @@ func TestReadDeadlineEndsWithTheBody(t *testing.T) {
 		if len(w.set) != 1 || w.set[0].Before(time.Now()) {
 			t.Errorf("before the body: %v", w.set)
 		}
-		io.Copy(io.Discard, r.Body) //nolint:errcheck // only reaching the end matters
+		io.Copy(io.Discard, r.Body)
 	}), time.Hour).ServeHTTP(w, r)
 	if len(w.set) != 2 || !w.set[1].IsZero() {
 		t.Errorf("after the body: %v", w.set)
@@ -93,7 +95,7 @@ func TestAnswerEndsIfClientStopsReading(t *testing.T) {
 			s.StartTLS()
 			defer s.Close()
 			resp, err := s.Client().Get(s.URL)
-			noError(t, err)
+			require.NoError(t, err)
 			defer resp.Body.Close()
 			close(begun)
 			if err := <-ended; resp.Proto != version || version == "HTTP/1.1" && !os.IsTimeout(err) {
@@ -110,7 +112,7 @@ func TestWriteDeadlineIsOnlySetWhileAPartIsWritten(t *testing.T) {
 		if n, err := w.Write(make([]byte, 2*answerPart+1)); n != 2*answerPart+1 || err != nil {
 			t.Errorf("wrote %d bytes, %v", n, err)
 		}
-		noError(t, http.NewResponseController(w).Flush())
+		require.NoError(t, http.NewResponseController(w).Flush())
 	})).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
 	var set []bool
 	for _, deadline := range w.written {

@@ -14,6 +14,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestCheckFiles(t *testing.T) {
@@ -60,13 +63,11 @@ func TestCheckFiles(t *testing.T) {
 				if data == nil {
 					continue
 				}
-				noError(t, os.WriteFile(path, data, 0o600))
+				require.NoError(t, os.WriteFile(path, data, 0o600))
 			}
 			_, err := CheckFiles(d.cert, d.key, time.Now())
 			if tt.message == "" {
-				if err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, err)
 				return
 			}
 			var wrong *FileError
@@ -121,7 +122,7 @@ func TestCheckPairReadsTheWholeChain(t *testing.T) {
 				}
 				return
 			}
-			noError(t, err)
+			require.NoError(t, err)
 			if len(pair.Certificate) != 2 || !bytes.Equal(pair.Certificate[1], a.root.Raw) {
 				t.Errorf("got %d certificates, want the leaf and its issuer", len(pair.Certificate))
 			}
@@ -129,9 +130,8 @@ func TestCheckPairReadsTheWholeChain(t *testing.T) {
 			if err != nil || !bytes.Equal(certPEM, slices.Concat(leaf, issuer)) {
 				t.Errorf("EncodePair returned %s, %v", certPEM, err)
 			}
-			if _, err := tls.X509KeyPair(certPEM, keyPEM); err != nil {
-				t.Error(err)
-			}
+			_, err = tls.X509KeyPair(certPEM, keyPEM)
+			assert.NoError(t, err)
 		})
 	}
 }
@@ -145,7 +145,7 @@ func TestMissingIssuer(t *testing.T) {
 		want string
 	}{{leaf, "test authority"}, {slices.Concat(leaf, leaf), "test authority"}, {slices.Concat(leaf, issuer), ""}} {
 		pair, err := CheckPair("c", "k", tt.cert, key, time.Now())
-		noError(t, err)
+		require.NoError(t, err)
 		if got := MissingIssuer(pair); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("got %q, want %q", got, tt.want)
 		}
@@ -182,11 +182,10 @@ func TestWorldReadableKeyIsLogged(t *testing.T) {
 		d := newPairDir(t)
 		certPEM, keyPEM := a.issue(t, "get.acme.org", nil)
 		d.write(t, certPEM, keyPEM)
-		noError(t, os.Chmod(d.key, mode))
+		require.NoError(t, os.Chmod(d.key, mode))
 		var log logBuffer
-		if _, err := OpenFiles(FilesOptions{Certificate: d.cert, Key: d.key, Logger: slog.New(slog.NewTextHandler(&log, nil))}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := OpenFiles(FilesOptions{Certificate: d.cert, Key: d.key, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		require.NoError(t, err)
 		if got := strings.Contains(log.String(), "can read the private key"); got != want {
 			t.Errorf("mode %v: logged %v, want %v\n%s", mode, got, want, log.String())
 		}

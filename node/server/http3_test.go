@@ -15,6 +15,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
+	"github.com/stretchr/testify/require"
 )
 
 // startHTTP3 starts a server with HTTP/3 and returns the TLS configuration for its clients.
@@ -39,7 +40,7 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 	defer overUDP.Close()
 	for want, transport := range map[string]http.RoundTripper{"HTTP/1.1 get.acme.org": overTCP, "HTTP/3.0 get.acme.org": overUDP} {
 		resp, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + s.Address() + "/")
-		noError(t, err)
+		require.NoError(t, err)
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if string(body) != want {
@@ -49,7 +50,7 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 			t.Errorf("Alt-Svc: %s", v)
 		}
 	}
-	noError(t, s.Drain(t.Context()))
+	require.NoError(t, s.Drain(t.Context()))
 	packets, err := net.ListenPacket("udp", s.Address())
 	if err != nil {
 		t.Fatalf("the port is still in use: %v", err)
@@ -80,11 +81,11 @@ func Test0RTTIsNotAccepted(t *testing.T) {
 	transport := &http3.Transport{TLSClientConfig: config.Clone()}
 	defer transport.Close()
 	resp, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + s.Address() + "/")
-	noError(t, err)
+	require.NoError(t, err)
 	resp.Body.Close()
 	conn, err := quic.DialAddrEarly(t.Context(), s.Address(), http3.ConfigureTLSConfig(config), &quic.Config{HandshakeIdleTimeout: patience})
-	noError(t, err)
-	defer conn.CloseWithError(0, "") //nolint:errcheck // of the test
+	require.NoError(t, err)
+	defer conn.CloseWithError(0, "")
 	<-conn.HandshakeComplete()
 	if state := conn.ConnectionState(); !state.TLS.DidResume || state.Used0RTT {
 		t.Errorf("resumed: %v, 0-RTT: %v; want a resumed session without 0-RTT", state.TLS.DidResume, state.Used0RTT)
@@ -97,7 +98,7 @@ func TestConnectionLimitIncludesHTTP3(t *testing.T) {
 	var open []*quic.Conn
 	for range 16 {
 		conn, err := dialUDP(t, s, config)
-		noError(t, err)
+		require.NoError(t, err)
 		open = append(open, conn)
 	}
 	if _, err := dialUDP(t, s, config); err == nil {
@@ -118,12 +119,12 @@ func TestConnectionLimitIncludesHTTP3(t *testing.T) {
 func TestHTTP3HeaderTimeout(t *testing.T) {
 	s, config := startHTTP3(t, Options{HeaderTime: 50 * time.Millisecond})
 	conn, err := dialUDP(t, s, config)
-	noError(t, err)
+	require.NoError(t, err)
 	stream, err := conn.OpenStream()
-	noError(t, err)
-	if _, err := stream.Write([]byte{0x01, 0x40, 0x64, 0x00}); err != nil { // HEADERS frame of 100 bytes, first byte only
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	// HEADERS frame of 100 bytes, first byte only
+	_, err = stream.Write([]byte{0x01, 0x40, 0x64, 0x00})
+	require.NoError(t, err)
 	_ = stream.SetReadDeadline(time.Now().Add(patience))
 	if _, err := io.ReadAll(stream); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v, want a reset stream", err)

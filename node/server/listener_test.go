@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Errors of clients that disconnect are logged, so they must not contain addresses.
@@ -37,9 +39,8 @@ func TestErrorsDoNotNameTheClient(t *testing.T) {
 			s := start(t, Options{Name: "gateway", Handler: handler})
 			conn := dial(t, s)
 			fmt.Fprint(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nbegun")
-			if err := conn.(*net.TCPConn).SetLinger(0); err != nil { // a reset
-				t.Fatal(err)
-			}
+			// a reset
+			require.NoError(t, conn.(*net.TCPConn).SetLinger(0))
 			conn.Close()
 			if f := <-failures; f.err == nil || strings.Contains(f.err.Error(), f.client) {
 				t.Errorf("client %s: got error %v, want one without the address", f.client, f.err)

@@ -13,6 +13,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
@@ -23,7 +26,7 @@ func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
 	var config net.ListenConfig
 	config.SetMultipathTCP(false) // as in Server.listen
 	probe, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	defer probe.Close()
 	if !quiesce(probe) {
 		t.Skip("needs root: this kernel requires CAP_NET_ADMIN for socket filters")
@@ -49,7 +52,7 @@ func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
 			})
 		}
 		wait(t, func() bool { return answered.Load() >= 200 })
-		noError(t, s.Drain(t.Context()))
+		require.NoError(t, s.Drain(t.Context()))
 		clients.Wait()
 	}
 }
@@ -78,9 +81,7 @@ func TestDrainWaitsForSlowAcceptLoop(t *testing.T) {
 	if answer, err := io.ReadAll(second); err != nil || !strings.HasSuffix(string(answer), "hello") {
 		t.Errorf("got %q, %v; want a response to the second connection", answer, err)
 	}
-	if err := <-drained; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-drained)
 }
 
 func TestDrainClosesConnectionsAcceptedBeforeAPanic(t *testing.T) {
@@ -93,9 +94,7 @@ func TestDrainClosesConnectionsAcceptedBeforeAPanic(t *testing.T) {
 	conn := dial(t, s)
 	ask(t, conn)
 	wait(t, func() bool { return accepts.Load() >= 3 }) // until the loop has restarted
-	if err := s.Drain(context.Background()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, s.Drain(context.Background()))
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want EOF", err)
 	}

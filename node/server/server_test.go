@@ -17,18 +17,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 )
 
 // patience is a time limit that only a hang reaches.
 const patience = 2 * time.Minute
-
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func wait(t *testing.T, condition func() bool) {
 	t.Helper()
@@ -43,9 +38,9 @@ func wait(t *testing.T, condition func() bool) {
 func dial(t *testing.T, s *Server) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", s.Address())
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close() })
-	noError(t, conn.SetDeadline(time.Now().Add(patience)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(patience)))
 	return conn
 }
 
@@ -54,16 +49,16 @@ const request = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 func write(t *testing.T, conn net.Conn, text string) {
 	t.Helper()
 	_, err := io.WriteString(conn, text)
-	noError(t, err)
+	require.NoError(t, err)
 }
 
 // read returns the next response, and its body.
 func read(t *testing.T, in *bufio.Reader) (*http.Response, string) {
 	t.Helper()
 	resp, err := http.ReadResponse(in, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	body, err := io.ReadAll(resp.Body)
-	noError(t, err)
+	require.NoError(t, err)
 	return resp, string(body)
 }
 
@@ -84,7 +79,7 @@ func start(t testing.TB, opts Options) *Server {
 	}
 	opts.Logger, opts.HeaderTime = quiet(), cmp.Or(opts.HeaderTime, patience)
 	s := New(opts)
-	noError(t, s.Bind())
+	require.NoError(t, s.Bind())
 	tree := suture.New("test", suture.Spec{FailureBackoff: time.Millisecond, FailureThreshold: 1e9})
 	tree.Add(s)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -110,7 +105,7 @@ func get(address string) (int, error) {
 
 func TestBindFailsIfAddressIsInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	defer l.Close()
 	s := New(Options{Name: "gateway", Network: "tcp", Address: l.Addr().String(), Logger: quiet()})
 	if err := s.Bind(); err == nil || !strings.Contains(err.Error(), "gateway") {
@@ -195,9 +190,7 @@ func TestDrainFinishesActiveRequestsAndAcceptsNoMore(t *testing.T) {
 	go func() { drained <- s.Drain(context.Background()) }()
 	wait(t, func() bool { return !s.Listening() })
 	close(release)
-	if err := <-drained; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-drained)
 	if status := <-answered; status != 200 {
 		t.Errorf("active request: got status %d, want 200", status)
 	}
@@ -209,12 +202,12 @@ func TestDrainFinishesActiveRequestsAndAcceptsNoMore(t *testing.T) {
 func TestStaleSocketIsReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "admin.sock")
 	left, err := net.Listen("unix", path)
-	noError(t, err)
+	require.NoError(t, err)
 	left.(*net.UnixListener).SetUnlinkOnClose(false)
 	left.Close()
 	s := start(t, Options{Name: "socket", Network: "unix", Address: path, Mode: 0o600, Handler: hello()})
 	info, err := os.Stat(s.Address())
-	noError(t, err)
+	require.NoError(t, err)
 	if info.Mode().Perm() != 0o600 {
 		t.Errorf("got mode %v, want 0600", info.Mode().Perm())
 	}
@@ -233,15 +226,13 @@ func TestDrainClosesKeepAliveConnectionsFirst(t *testing.T) {
 		t.Errorf("during the drain: status %d, close %t", resp.StatusCode, resp.Close)
 	}
 	// The only connection is closed, so the drain ends before DisconnectTimeout is over.
-	if err := <-drained; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-drained)
 }
 
 func TestServerThatIsDrainedBeforeItServesFreesItsPort(t *testing.T) {
 	s := New(Options{Network: "tcp", Address: "127.0.0.1:0", Logger: quiet()})
-	noError(t, s.Bind())
-	noError(t, s.Drain(t.Context()))
+	require.NoError(t, s.Bind())
+	require.NoError(t, s.Drain(t.Context()))
 	if s.Listening() || !errors.Is(s.listener.Close(), net.ErrClosed) {
 		t.Error("the server still listens")
 	}
@@ -268,7 +259,7 @@ func TestAnswersCloseConnectionsWhileDraining(t *testing.T) {
 	s.SetDraining(false)
 	idle := dial(t, s)
 	ask(t, idle)
-	noError(t, s.Drain(t.Context()))
+	require.NoError(t, s.Drain(t.Context()))
 	if _, err := idle.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("an idle connection after the drain: got %v, want EOF", err)
 	}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // oneListener is a store that has the same listener for every address.
@@ -20,12 +22,12 @@ func (oneListener) Put(string, *net.TCPListener) error { return nil }
 
 func TestKeptListenerAnswersEveryConnection(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	file, err := l.(*net.TCPListener).File()
-	noError(t, err)
+	require.NoError(t, err)
 	defer file.Close()
 	quiesce(l) // as left by a process that was killed in a drain
-	noError(t, l.Close())
+	require.NoError(t, l.Close())
 
 	opts := Options{Name: "gateway", Handler: hello(), Store: oneListener{file}}
 	s := start(t, opts)
@@ -51,7 +53,7 @@ func TestKeptListenerAnswersEveryConnection(t *testing.T) {
 
 	for range 3 {
 		awaitAnswers()
-		noError(t, s.Drain(t.Context()))
+		require.NoError(t, s.Drain(t.Context()))
 		s = start(t, opts)
 	}
 	awaitAnswers()

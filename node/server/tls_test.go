@@ -23,6 +23,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // authority is a CA for tests.
@@ -42,10 +44,9 @@ func newAuthority(t *testing.T) *authority {
 	}
 	a.signer = newKey(t)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, a.signer.Public(), a.signer)
-	noError(t, err)
-	if a.root, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	a.root, err = x509.ParseCertificate(der)
+	require.NoError(t, err)
 	a.pool.AddCert(a.root)
 	return a
 }
@@ -53,7 +54,7 @@ func newAuthority(t *testing.T) *authority {
 func newKey(t *testing.T) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	noError(t, err)
+	require.NoError(t, err)
 	return key
 }
 
@@ -61,7 +62,7 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 func (a *authority) issue(t *testing.T, name string, change func(*x509.Certificate)) (certPEM, keyPEM []byte) {
 	t.Helper()
 	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
-	noError(t, err)
+	require.NoError(t, err)
 	template := &x509.Certificate{
 		SerialNumber: serial, DNSNames: []string{name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
@@ -72,9 +73,9 @@ func (a *authority) issue(t *testing.T, name string, change func(*x509.Certifica
 	}
 	key := newKey(t)
 	der, err := x509.CreateCertificate(rand.Reader, template, a.root, key.Public(), a.signer)
-	noError(t, err)
+	require.NoError(t, err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	noError(t, err)
+	require.NoError(t, err)
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
 }
@@ -91,8 +92,8 @@ func (d pairDir) write(t *testing.T, certPEM, keyPEM []byte) {
 	t.Helper()
 	for path, data := range map[string][]byte{d.cert: certPEM, d.key: keyPEM} {
 		// Rename into place, as ACME clients do.
-		noError(t, os.WriteFile(path+".new", data, 0o600))
-		noError(t, os.Rename(path+".new", path))
+		require.NoError(t, os.WriteFile(path+".new", data, 0o600))
+		require.NoError(t, os.Rename(path+".new", path))
 	}
 }
 
@@ -154,7 +155,7 @@ func newFiles(t *testing.T) *tlsServer {
 		Certificate: s.cert, Key: s.key, Registerer: s.metrics,
 		Logger: slog.New(slog.NewTextHandler(s.log, nil)), now: s.clock.Now,
 	})
-	noError(t, err)
+	require.NoError(t, err)
 	s.files = files
 	return s
 }
@@ -172,7 +173,7 @@ func (s *tlsServer) renew(t *testing.T, change func(*x509.Certificate)) string {
 	certPEM, keyPEM := s.issue(t, "get.acme.org", change)
 	s.write(t, certPEM, keyPEM)
 	chain, _, err := ReadPEM(certPEM)
-	noError(t, err)
+	require.NoError(t, err)
 	return chain[0].SerialNumber.String()
 }
 
@@ -194,7 +195,7 @@ func (s *tlsServer) handshake(t *testing.T, change func(*tls.Config)) (tls.Conne
 func (s *tlsServer) serial(t *testing.T) string {
 	t.Helper()
 	state, err := s.handshake(t, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	return state.PeerCertificates[0].SerialNumber.String()
 }
 
@@ -226,7 +227,7 @@ func TestHandshakes(t *testing.T) {
 				}
 				return
 			}
-			noError(t, err)
+			require.NoError(t, err)
 			if state.Version != tt.version || state.NegotiatedProtocol != tt.alpn {
 				t.Errorf("got %s, %q", tls.VersionName(state.Version), state.NegotiatedProtocol)
 			}
@@ -274,8 +275,8 @@ func TestChangedCertificateIsReloaded(t *testing.T) {
 	}
 	// Someone appends the issuer to the file, and then the clock is set back.
 	file, err := os.OpenFile(s.cert, os.O_APPEND|os.O_WRONLY, 0)
-	noError(t, err)
-	noError(t, errors.Join(pem.Encode(file, &pem.Block{Type: "CERTIFICATE", Bytes: s.root.Raw}), file.Close()))
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(pem.Encode(file, &pem.Block{Type: "CERTIFICATE", Bytes: s.root.Raw}), file.Close()))
 	s.clock.pass(-time.Millisecond)
 	if got, _ := s.files.GetCertificate(nil); len(got.Certificate) != 2 {
 		t.Error("the appended issuer is not used")
@@ -286,7 +287,7 @@ func TestChangedCertificateIsReloaded(t *testing.T) {
 func metricValue(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := registry.Gather()
-	noError(t, err)
+	require.NoError(t, err)
 	for _, f := range families {
 		if f.GetName() == name {
 			m := f.GetMetric()[0]
@@ -315,7 +316,7 @@ func TestInvalidFilesKeepTheOldCertificate(t *testing.T) {
 			s.renew(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
 		}, "expired on"},
 		"deleted": {func(t *testing.T, s *tlsServer) {
-			noError(t, errors.Join(os.Remove(s.cert), os.Remove(s.key)))
+			require.NoError(t, errors.Join(os.Remove(s.cert), os.Remove(s.key)))
 		}, "doesn't exist"},
 	}
 	for name, tt := range tests {
@@ -393,10 +394,6 @@ func TestDrainOverHTTP2FinishesActiveRequests(t *testing.T) {
 	go func() { drained <- s.server.Drain(context.Background()) }()
 	wait(t, func() bool { return !s.server.Listening() })
 	close(release)
-	if err := <-answered; err != nil {
-		t.Error(err)
-	}
-	if err := <-drained; err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, <-answered)
+	assert.NoError(t, <-drained)
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // describe returns all fields of a request as text.
@@ -199,9 +201,7 @@ func TestDescribedFormats(t *testing.T) {
 		},
 	} {
 		f, err := NewFormat(tt.logFormat, tt.fields)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if got := parseLast(f, tt.line); got != tt.want {
 			t.Errorf("%s%s:\n got %s\nwant %s", tt.logFormat, tt.fields, got, tt.want)
 		}
@@ -230,9 +230,8 @@ func TestCutLinesAreNotRead(t *testing.T) {
 	whole := "198.51.100.4 - - " + combined
 	for n := 1; n < len(whole); n++ {
 		p := NewParser(Format{})
-		if _, err := p.Parse(whole, false); err != nil {
-			t.Fatal(err)
-		}
+		_, err := p.Parse(whole, false)
+		require.NoError(t, err)
 		if r, err := p.Parse(strings.TrimSpace(whole[:n]), true); err == nil {
 			t.Errorf("%q was read as %s", whole[:n], describe(r))
 		}

@@ -1,6 +1,10 @@
 package accesslog
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
 
 func TestOnlyAComparisonReadsLinesWithoutATime(t *testing.T) {
 	for logFormat, line := range map[string]string{
@@ -8,9 +12,7 @@ func TestOnlyAComparisonReadsLinesWithoutATime(t *testing.T) {
 		"":                         `{"host":"get.acme.test","uri":"/a","status":200}`,
 	} {
 		format, err := NewComparisonFormat(logFormat, "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if r, err := NewParser(format).Parse(line, false); err != nil || r.Target != "/a" || !r.Time.IsZero() {
 			t.Errorf("%s: got %+v, %v", line, r, err)
 		}

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // The lines of the servers that were run are for one request, with a User-Agent that has quotes and spaces, like pip's.
@@ -248,9 +250,7 @@ func TestRealLines(t *testing.T) {
 
 	for _, tt := range realLines {
 		f, err := NewFormat(formats[tt.described], "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if got := parseLast(f, tt.text); got != tt.want {
 			t.Errorf("%s:\n got %s\nwant %s", tt.source, got, tt.want)
 		}

@@ -6,14 +6,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // formatsOfReference returns the log formats that the reference prints, by the comment above each.
 func formatsOfReference(t *testing.T) map[string]string {
 	page, err := os.ReadFile("../../docs/reference/access-logs.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	formats := map[string]string{}
 	for _, m := range regexp.MustCompile(`(?m)^# (.+)\ntallygate import .* --log-format '(.+)'$`).FindAllStringSubmatch(string(page), -1) {
@@ -59,9 +59,7 @@ func TestFormatsOfTheReference(t *testing.T) {
 		},
 	} {
 		f, err := NewFormat(formats[tt.server], "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 
 		for _, line := range []string{
 			tt.line,
@@ -95,9 +93,7 @@ func TestCloudFrontsJSONIsDecodedWithoutChangingItsID(t *testing.T) {
 	format, _ := NewFormat("", "")
 
 	r, err := NewParser(format).Parse(line, false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if r.UserAgent() != "Debian APT-HTTP/1.3 (2.6.1)" || r.Target != "/a%2Bb.tgz" {
 		t.Errorf("got %q for %s", r.UserAgent(), r.Target)
 	}

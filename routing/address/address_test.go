@@ -20,6 +20,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/routing/domains"
@@ -120,16 +122,13 @@ func (w *world) gateway(admin http.HandlerFunc) http.Handler {
 
 func (w *world) apply(ops ...catalog.Op) {
 	w.t.Helper()
-	if result, _ := w.store.Apply(catalog.NewCommand(time.Now(), operator, ops...)); result.Err() != nil {
-		w.t.Fatal(result.Err())
-	}
+	result, _ := w.store.Apply(catalog.NewCommand(time.Now(), operator, ops...))
+	require.NoError(w.t, result.Err())
 }
 
 func (w *world) set(in Answer) {
 	w.t.Helper()
-	if err := w.Set(w.t.Context(), operator, in); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, w.Set(w.t.Context(), operator, in))
 }
 
 // file returns the operation for a package with one route, which is called like its owner.
@@ -238,9 +237,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 			w.dns[name] = []string{here}
 			tt.change(w)
 			status, err := w.Status(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			var states, texts []string
 			for _, c := range status.Checks {
 				states, texts = append(states, string(c.State)), append(texts, c.Text, c.Todo)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -32,16 +33,16 @@ func newZones(t testing.TB, records ...string) *zones {
 	z := &zones{fail: make(map[string]int)}
 	z.set(t, records...)
 	stream, err := net.Listen("tcp", "127.0.0.1:0") // TCP first, because fewer of its ports are free
-	noError(t, err)
+	require.NoError(t, err)
 	z.address = stream.Addr().String()
 	packets, err := net.ListenPacket("udp", z.address)
-	noError(t, err)
+	require.NoError(t, err)
 	for _, s := range []*dns.Server{{PacketConn: packets, Handler: z}, {Listener: stream, Handler: z}} {
 		ready := make(chan struct{})
 		s.NotifyStartedFunc = func() { close(ready) }
-		go s.ActivateAndServe() //nolint:errcheck // ends with the test
+		go s.ActivateAndServe()
 		<-ready
-		t.Cleanup(func() { s.Shutdown() }) //nolint:errcheck // the test is over
+		t.Cleanup(func() { s.Shutdown() })
 	}
 	return z
 }
@@ -52,7 +53,7 @@ func (z *zones) set(t testing.TB, records ...string) {
 	var list []dns.RR
 	for _, text := range records {
 		rr, err := dns.NewRR(text)
-		noError(t, err)
+		require.NoError(t, err)
 		list = append(list, rr)
 	}
 	z.mu.Lock()
@@ -142,7 +143,7 @@ func (z *zones) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 		}
 		m.Truncate(size)
 	}
-	w.WriteMsg(m) //nolint:errcheck // the client will retry
+	w.WriteMsg(m)
 }
 
 // testVerifier is a leader's [Verifier], with a catalog without consensus.
@@ -237,12 +238,4 @@ func (v *testVerifier) status(id string) Status {
 // patientResolver returns a resolver whose timeout only a hang reaches.
 func patientResolver(servers ...string) *Resolver {
 	return &Resolver{servers: servers, timeout: time.Minute}
-}
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -68,7 +70,7 @@ func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
 	v := newTestVerifier(t)
 	v.lead()
 	id := v.claim("acme", "get.acme.org")
-	noError(t, v.awaitCheck(t.Context(), id, 0))
+	require.NoError(t, v.awaitCheck(t.Context(), id, 0))
 	if s := v.state(id); s != catalog.Pending {
 		t.Fatal(s)
 	}
@@ -79,9 +81,7 @@ func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
 	var requests sync.WaitGroup
 	for range 8 {
 		requests.Go(func() {
-			if err := v.Check(t.Context(), id); err != nil {
-				t.Error(err)
-			}
+			assert.NoError(t, v.Check(t.Context(), id))
 		})
 	}
 	requests.Wait()
@@ -343,7 +343,7 @@ func TestRequestedCheckIsStoredUnlessTheLastIsRecent(t *testing.T) {
 	v.checkAfter(id, 0)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	noError(t, v.Check(ended, id))
+	require.NoError(t, v.Check(ended, id))
 	v.now = v.now.Add(recentTime)
 	for range 2 { // the second request joins the first
 		err := v.Check(ended, id)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // full returns an event with every field set, so that tests notice fields missing from the
@@ -49,9 +51,7 @@ func full(t testing.TB) *Event {
 func TestEncodeAllFields(t *testing.T) {
 	want := []*Event{full(t), {}, {Type: "event"}, {Bot: true}, {Countable: true, Longitude: 13.4}}
 	got, err := DecodeBatch(AppendBatch(nil, want))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got[0], want[0])
 	}
@@ -119,9 +119,7 @@ func TestOversizedEventsAreTruncated(t *testing.T) {
 		t.Errorf("encoded event has %d bytes, want at most %d", size, MaxEventBytes)
 	}
 	got, err := DecodeBatch(AppendBatch(nil, []*Event{e}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if want := "x" + long[:MaxString-2]; got[0].Path != want {
 		t.Errorf("got path of %d bytes, want %d", len(got[0].Path), len(want))
 	}

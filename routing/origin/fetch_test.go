@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 type roundTripFunc func(*http.Request) (*http.Response, error)
@@ -35,9 +37,7 @@ func TestHangingHostDelaysOnlyItself(t *testing.T) {
 		defer cancel()
 		get := func(url string) (*http.Response, error) {
 			req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			return limited.RoundTrip(req)
 		}
 		for range 5 {
@@ -49,9 +49,7 @@ func TestHangingHostDelaysOnlyItself(t *testing.T) {
 		}
 		for range 3 { // more than the limit, one after the other
 			resp, err := get("https://fast.example/")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			resp.Body.Close()
 		}
 		cancel()
@@ -78,9 +76,7 @@ func TestHangingBodiesBlockNoOtherHost(t *testing.T) {
 	var open []io.Closer
 	read := func(at string) error { // leaves the body open
 		resp, err := f.Do(t.Context(), http.MethodGet, at, Via(nil), http.Header{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err = f.Read(resp); err != nil {
 			resp.Body.Close()
 		}

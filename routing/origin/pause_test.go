@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestHostsAreLeftAloneUntilRetryAfter(t *testing.T) {
@@ -24,9 +26,7 @@ func TestHostsAreLeftAloneUntilRetryAfter(t *testing.T) {
 			t.Helper()
 			requests = 0
 			resp, err := client.RoundTrip(httptest.NewRequest("GET", "https://"+host+"/", nil))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			resp.Body.Close()
 			if host == "busy.example" && RetryAfter(resp) <= 0 {
 				t.Errorf("got the header %v, want Retry-After", resp.Header)

@@ -10,15 +10,15 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // redirectTo returns a redirect to location in response to a request for requested.
 func redirectTo(t testing.TB, requested, location string) *http.Response {
 	t.Helper()
 	u, err := url.Parse(requested)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req := &http.Request{Method: http.MethodGet, URL: u, Header: http.Header{
 		"Authorization": {"Bearer secret"}, "Cookie": {"a=b"}, "Proxy-Authorization": {"Basic secret"}, "Accept": {"text/html"},
 	}}
@@ -89,9 +89,7 @@ func TestNextSendsCredentialsOnlyToSameServer(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			next, err := Next(redirectTo(t, tt.requested, tt.location))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			for _, name := range []string{"Authorization", "Cookie", "Proxy-Authorization"} {
 				if got := next.Header.Get(name) != ""; got != tt.kept {
 					t.Errorf("%s: sent %v, want %v", name, got, tt.kept)
@@ -169,9 +167,7 @@ func TestFollow(t *testing.T) {
 	defer pool.CloseIdle()
 	follow := func(path string, allow func(*http.Request) bool) (string, error) {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		resp, err := Follow(pool.Transport(), req, allow)
 		if err != nil {
 			return "", err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 )
 
@@ -27,9 +28,7 @@ func get(t *testing.T, pool *Pool, url string) (*http.Response, error) {
 	t.Helper()
 	t.Cleanup(pool.CloseIdle)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return pool.Transport().RoundTrip(req)
 }
 
@@ -37,9 +36,7 @@ func get(t *testing.T, pool *Pool, url string) (*http.Response, error) {
 func mustGet(t *testing.T, pool *Pool, url string) *http.Response {
 	t.Helper()
 	resp, err := get(t, pool, url)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = resp.Body.Close() })
 	return resp
 }
@@ -48,9 +45,7 @@ func mustGet(t *testing.T, pool *Pool, url string) *http.Response {
 func newRawServer(t *testing.T, respond func(conn net.Conn)) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	done := make(chan struct{})
 	t.Cleanup(func() { _ = listener.Close(); <-done })
 	go func() {
@@ -205,9 +200,7 @@ func TestTransportMetrics(t *testing.T) {
 		t.Errorf("got %v failures, want 1", got)
 	}
 	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, family := range families {
 		if !strings.HasPrefix(family.GetName(), "tallygate_origin_") {
 			t.Errorf("got metric %s, want the prefix tallygate_origin_", family.GetName())
@@ -218,9 +211,7 @@ func TestTransportMetrics(t *testing.T) {
 func valueOf(t *testing.T, metric prometheus.Metric) float64 {
 	t.Helper()
 	var m dto.Metric
-	if err := metric.Write(&m); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, metric.Write(&m))
 	return m.GetCounter().GetValue() + m.GetGauge().GetValue()
 }
 
@@ -258,9 +249,7 @@ func TestCancelledRequestsAreNoFailures(t *testing.T) {
 	for range 2 * failuresToDown {
 		ctx, cancel := context.WithCancel(t.Context())
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		cancel()
 		if _, err := pool.Transport().RoundTrip(req); err == nil {
 			t.Fatal("the cancelled request succeeded")

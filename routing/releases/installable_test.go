@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/install"
 )
@@ -42,9 +44,7 @@ func TestInstallerSaysThatTheLatestVersionHasNoFile(t *testing.T) {
 		{"", linux, ""},
 	} {
 		r, _, err := k.Installable(tt.version, tt.system)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if got, _, _ := strings.Cut(k.OutdatedNote(tt.version, r, tt.system), " See "); got != tt.want {
 			t.Errorf("%q on %s: got %q, want %q", tt.version, tt.system, got, tt.want)
 		}

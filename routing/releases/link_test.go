@@ -3,6 +3,8 @@ package releases
 import (
 	"cmp"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestLinksToOtherHostsAreFollowed(t *testing.T) {
@@ -12,9 +14,7 @@ func TestLinksToOtherHostsAreFollowed(t *testing.T) {
 		{Tag: "cli/v1.1", Files: []File{{Name: "bin/a", URL: bucket}, {Name: "b"}}},
 		{Tag: "v1.0", Gone: true, Files: []File{{Name: "a", URL: bucket}}},
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	for location, want := range map[string]string{
 		project.Page() + "/cli%2Fv1.1/downloads/bin/a":                  bucket,

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -32,9 +34,8 @@ func TestReplacedFilesAreNoticedHourlyWhereTheyBreakInstallations(t *testing.T) 
 			// Another reading learns how much of the limit is left.
 			l.after(30 * time.Minute)
 			l.hour, l.used = l.now, tt.used-1
-			if _, err := l.Peek(t.Context(), project, hasStable); err != nil {
-				t.Fatal(err)
-			}
+			_, err := l.Peek(t.Context(), project, hasStable)
+			require.NoError(t, err)
 
 			l.upload(newest, "rocket.tgz", "rebuilt")
 			before := l.api

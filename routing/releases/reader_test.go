@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -219,9 +220,8 @@ func (l *leader) restart() {
 
 func (l *leader) apply(op catalog.Op) {
 	l.t.Helper()
-	if result, _ := l.catalog.Apply(catalog.NewCommand(l.now, catalog.Actor{Kind: "local"}, op)); result.Err() != nil {
-		l.t.Fatal(result.Err())
-	}
+	result, _ := l.catalog.Apply(catalog.NewCommand(l.now, catalog.Actor{Kind: "local"}, op))
+	require.NoError(l.t, result.Err())
 }
 
 // edit changes the first package.

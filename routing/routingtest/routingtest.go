@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
@@ -53,9 +54,7 @@ func Options(tb testing.TB, rules *table.Table) routing.Options {
 	lists := releases.NewLists(empty, noLeader)
 	tb.Cleanup(func() {
 		ctx := context.Background()
-		if err := errors.Join(index.Close(), versions.Close(ctx), lists.Close(ctx)); err != nil {
-			tb.Error(err)
-		}
+		assert.NoError(tb, errors.Join(index.Close(), versions.Close(ctx), lists.Close(ctx)))
 	})
 
 	return routing.Options{

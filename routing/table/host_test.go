@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -105,9 +107,7 @@ func TestHostsWithLongNames(t *testing.T) {
 
 func TestNoOwnerHostsWithoutBaseDomain(t *testing.T) {
 	tab, err := Build(newFakeSource().addDomain("acme", "dl.test").add(file("a", routes(route("/a")))).add(file("b", routes(route("/b")), "dl.test")), Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if tab.Host("acme.gateway.") != nil || tab.Host("") != nil || tab.Host("dl.test") == nil {
 		t.Error("want only dl.test served")
 	}
@@ -317,9 +317,7 @@ func TestWhatComesBeforeARoute(t *testing.T) {
 func TestHostsFollowTheAddress(t *testing.T) {
 	src := newFakeSource().add(file("p", routes(route("/a")))).add(file("q", routes(route("/a")), "unverified.test"))
 	tab, err := Build(src, Options{BaseDomain: catalog.LocalBase, Reserved: func(_ *catalog.Address, path string) bool { return path == "/admin" }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	src.address = &catalog.Address{Name: "new.test", Former: []string{"old.test"}}
 	tab = tab.Update(src, []catalog.Change{})
 	if tab.Address() != src.address || tab.BaseDomain() != "new.test" || !slices.Equal(tab.FormerBases(), []string{"old.test", catalog.LocalBase}) {

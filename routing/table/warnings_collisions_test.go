@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/table"
@@ -18,14 +20,11 @@ func onDomain(name, path, keys string) string {
 // applyFile applies a file with [commandFor], and returns the table after it.
 func applyFile(t *testing.T, store *catalog.Store, file string) *table.Table {
 	t.Helper()
-	if result, _ := store.Apply(commandFor(t, store.View(), file)); result.Err() != nil {
-		t.Fatal(result.Err())
-	}
+	result, _ := store.Apply(commandFor(t, store.View(), file))
+	require.NoError(t, result.Err())
 
 	routes, err := table.Build(store.View(), table.Options{BaseDomain: "base.test"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return routes
 }
 
@@ -98,9 +97,7 @@ func TestBuiltInsFollowChangesBesideACatchAll(t *testing.T) {
 		{kite(""), redirect, redirect},
 	} {
 		result, changes := store.Apply(commandFor(t, store.View(), step.file+site))
-		if result.Err() != nil {
-			t.Fatal(result.Err())
-		}
+		require.NoError(t, result.Err())
 		routes = routes.Update(store.View(), changes)
 
 		for path, want := range map[string]string{"/install.sh": step.script, "/apt/stable/InRelease": step.apt} {

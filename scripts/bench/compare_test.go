@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestContendersAlternate(t *testing.T) {
@@ -16,9 +18,7 @@ func TestContendersAlternate(t *testing.T) {
 	}
 
 	b := &bench{rounds: 3}
-	if err := b.compare("Jobs", []contender{named("a"), named("b")}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.compare("Jobs", []contender{named("a"), named("b")}))
 	if got, want := order.String(), "abbaab"; got != want {
 		t.Errorf("got the order %s, want %s", got, want)
 	}

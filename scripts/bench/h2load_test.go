@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestRequestsOnOpenConnectionsReuseThem(t *testing.T) {
@@ -29,9 +31,7 @@ func TestRequestsOnOpenConnectionsReuseThem(t *testing.T) {
 
 	const requests = 3
 	for range requests {
-		if err := requestWith(transport, server.Listener.Addr().String(), visitors.next()); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, requestWith(transport, server.Listener.Addr().String(), visitors.next()))
 	}
 	if got := connections.Load(); got != 1 {
 		t.Errorf("%d requests used %d connections, want 1", requests, got)

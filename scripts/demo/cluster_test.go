@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -76,9 +78,7 @@ func TestInterruptedImportLeavesNoNode(t *testing.T) {
 func TestFailedNodeShowsItsLog(t *testing.T) {
 	o := clusterOptions(t)
 	o.tallygate = filepath.Join(t.TempDir(), "failing")
-	if err := os.WriteFile(o.tallygate, []byte("#!/bin/sh\necho the disk is full\nexit 1\n"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(o.tallygate, []byte("#!/bin/sh\necho the disk is full\nexit 1\n"), 0o700))
 
 	err := runCluster(t.Context(), &o, strings.NewReader(""), io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "the disk is full") {
@@ -228,9 +228,7 @@ func (c *runningCluster) awaitComplete() string {
 	}
 
 	leader, err := observer.waitComplete(c.t.Context())
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	return leader.name
 }
 
@@ -248,9 +246,7 @@ func (c *runningCluster) row(name string) (gateway string, pid int) {
 func (c *runningCluster) kill(name string) {
 	c.t.Helper()
 	_, pid := c.row(name)
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, syscall.Kill(pid, syscall.SIGKILL))
 	c.awaitText(name + " has stopped")
 }
 
@@ -266,9 +262,7 @@ func (c *runningCluster) download(name string) {
 func (c *runningCluster) addOrganization(name, organization string) {
 	c.t.Helper()
 	file := filepath.Join(c.t.TempDir(), "catalog.yaml")
-	if err := os.WriteFile(file, []byte("organizations:\n  - name: "+organization+"\n"), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, os.WriteFile(file, []byte("organizations:\n  - name: "+organization+"\n"), 0o600))
 	c.awaitOutput(name, "", "apply", "-f", file)
 }
 

@@ -20,6 +20,8 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -29,27 +31,19 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 func get(t *testing.T, url string) (int, []byte) {
 	t.Helper()
 	resp, err := http.Get(url)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return resp.StatusCode, body
 }
 
 func TestOriginContentIsReproducible(t *testing.T) {
 	first, err := startOrigin("127.0.0.1:0", false, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer first.Close()
 	second, err := startOrigin(first.Addr, false, time.Time{}) // the port is in use
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer second.Close()
 	if first.Addr == second.Addr {
 		t.Fatal("two origins have the same address")
@@ -82,9 +76,7 @@ func TestOriginContentIsReproducible(t *testing.T) {
 // This uses the library of crane.
 func TestCraneFollowsRedirectsToTheRegistry(t *testing.T) {
 	o, err := startOrigin("127.0.0.1:0", false, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer o.Close()
 	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v2/" {
@@ -94,25 +86,18 @@ func TestCraneFollowsRedirectsToTheRegistry(t *testing.T) {
 	defer gateway.Close()
 	_, port, _ := strings.Cut(gateway.Listener.Addr().String(), ":")
 	ref, err := name.ParseReference(demoHost + ":" + port + "/demo/hello:1.0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := remote.Get(ref); err != nil {
-		t.Error(err)
-	}
+	require.NoError(t, err)
+	_, err = remote.Get(ref)
+	assert.NoError(t, err)
 }
 
 func TestArchivesAreValid(t *testing.T) {
 	o, err := startOrigin("127.0.0.1:0", false, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer o.Close()
 	_, body := get(t, "http://"+o.Addr+"/releases/2.5/hello-macos.tgz")
 	z, err := gzip.NewReader(bytes.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if h, err := tar.NewReader(z).Next(); err != nil || h.Name != "hello-2.5/README" {
 		t.Errorf("the tarball has %v, %v", h, err)
 	}
@@ -162,7 +147,7 @@ func startDemo(t *testing.T, dataDir string) *runningDemo {
 			t.Fatalf("exited after printing %q", d.text)
 		}
 	}
-	go io.Copy(io.Discard, reader) //nolint:errcheck // later output isn't needed
+	go io.Copy(io.Discard, reader)
 	return d
 }
 
@@ -197,9 +182,8 @@ func TestRestartKeepsUserChanges(t *testing.T) {
 
 func TestDemoDoesNotChangeARunningNode(t *testing.T) {
 	d := startDemo(t, t.TempDir())
-	if err := os.Remove(filepath.Join(d.dataDir, "demo-catalog.yaml")); err != nil { // as in the directory of any other node
-		t.Fatal(err)
-	}
+	// as in the directory of any other node
+	require.NoError(t, os.Remove(filepath.Join(d.dataDir, "demo-catalog.yaml")))
 	// The first line has the version, and the leader may still store secrets.
 	_, before, _ := strings.Cut(d.command(t, "export"), "\n")
 	code, err := run(t.Context(), &options{tallygate: harness.Binary(), dataDir: d.dataDir, address: "127.0.0.1"}, io.Discard, io.Discard)
@@ -218,9 +202,7 @@ func TestDemoDoesNotChangeARunningNode(t *testing.T) {
 
 func TestPortInUse(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer listener.Close()
 	opts := &options{address: "127.0.0.1", port: listener.Addr().(*net.TCPAddr).Port}
 	if _, _, err := opts.ports(); err == nil || !strings.Contains(err.Error(), "PORT=") {
@@ -231,12 +213,8 @@ func TestPortInUse(t *testing.T) {
 func digestAt(t *testing.T, o *origin, tag string) string {
 	t.Helper()
 	ref, err := name.ParseReference(o.Addr + "/demo/hello:" + tag)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	image, err := remote.Get(ref)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return image.Digest.String()
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -34,9 +35,7 @@ func signInWith(t *testing.T, link string) *pages {
 	jar, _ := cookiejar.New(nil) // never fails
 	client := &http.Client{Jar: jar, Timeout: harness.Patience}
 	resp, err := client.PostForm(base+"/sign-in/link", url.Values{"secret": {secret}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resp.Body.Close()
 	return &pages{t, client, base}
 }
@@ -44,9 +43,7 @@ func signInWith(t *testing.T, link string) *pages {
 func (p *pages) open(path string) *html.Node {
 	p.t.Helper()
 	resp, err := p.client.Get(p.base + path)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	defer resp.Body.Close()
 
 	page, err := html.Parse(resp.Body)

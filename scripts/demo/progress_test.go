@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
 
 func TestClusterIsCompleteWhenAllVoteAndHaveAllEvents(t *testing.T) {
 	const voter = `{"role": "voter", "state": "alive", "events": "complete"}`
@@ -19,9 +23,7 @@ func TestClusterIsCompleteWhenAllVoteAndHaveAllEvents(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, err := readProgress("[" + voter + "," + c.others + "]")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if p.done() != c.want {
 				t.Errorf("%s: done is %t, want %t", p, p.done(), c.want)
 			}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -66,9 +68,7 @@ func (p *aptProject) machine(folder, library string) *harness.Apt {
 func (p *aptProject) installs(a *harness.Apt, name, want string) {
 	p.t.Helper()
 	for _, args := range [][]string{{"update"}, {"install", name}} {
-		if err := a.Get(args...); err != nil {
-			p.t.Fatal(err)
-		}
+		require.NoError(p.t, a.Get(args...))
 	}
 	if got := a.Installed(); got != want {
 		p.t.Errorf("apt installed %q, want %q", got, want)
@@ -153,9 +153,7 @@ func TestDocumentedLineAllowsUnattendedUpgrades(t *testing.T) {
 	p.Run("releases", "acme/rocket", "--refresh", "1.1")
 
 	for _, a := range machines {
-		if err := a.Get("update"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, a.Get("update"))
 		before := upgrades(a)
 		a.Write(t, line[2], strings.ReplaceAll(line[1], "get.acme.org", "localhost"))
 		if after := upgrades(a); before != "" || after != "rocket 1.1" {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -56,9 +58,7 @@ packages:
 		t.Fatalf("a source with a component: got %v", err)
 	}
 	oneLine.Write(t, "etc/apt/sources.list", line+" stable/\n")
-	if err := oneLine.Get("update"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, oneLine.Get("update"))
 
 	// A release appears while the node's clock is wrong.
 	g.ReleaseDebs(t, "1.2", "xz")
@@ -86,9 +86,7 @@ packages:
 	}
 
 	// A withdrawal stops the file at once, and then it leaves the index. The host is down.
-	if err := late.Get("update"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, late.Get("update"))
 	g.Close()
 	n.Run("withdraw", "acme", "rocket", "1.3", "--reason", "Broken", "--yes")
 	if err := late.Get("install", "rocket"); err == nil || !strings.Contains(err.Error(), "410") {

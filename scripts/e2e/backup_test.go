@@ -17,6 +17,8 @@ import (
 	"time"
 
 	_ "github.com/duckdb/duckdb-go/v2" // the driver of the node's database
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 	"github.com/tallygate/tallygate/scripts/sample"
@@ -39,9 +41,7 @@ packages:
 func writeTemp(t *testing.T, name, content string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 	return path
 }
 
@@ -58,13 +58,10 @@ func restartWith(n *harness.Node, args ...string) {
 func changeDatabase(t *testing.T, n *harness.Node, statement string) {
 	t.Helper()
 	db, err := sql.Open("duckdb", filepath.Join(n.Dir, "analytics", "events.duckdb"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer db.Close()
-	if _, err := db.Exec(statement); err != nil {
-		t.Fatal(err)
-	}
+	_, err = db.Exec(statement)
+	require.NoError(t, err)
 }
 
 // storeStatus is a part of a node's status.
@@ -116,17 +113,13 @@ const (
 // short tests, the year is sparse.
 func startYearNode(t *testing.T) *harness.Node {
 	networks, err := sample.WriteNetworks(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n := harness.StartNodeWith(t, harness.NodeOptions{Args: append(networks, "--archive-after=-1"), Env: []string{"TALLYGATE_ADMIN_TOKEN=" + backupToken}})
 	n.Apply(yearCatalog)
 
 	year := sample.Year{Project: yearProject, End: time.Now(), Sparse: testing.Short()}
 	command := func(_ context.Context, args ...string) (string, error) { return n.Try(args...) }
-	if err := year.Import(t.Context(), t.TempDir(), command); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, year.Import(t.Context(), t.TempDir(), command))
 
 	// A day expires one day after its totals were computed. They are all computed after a restart, so that the metric
 	// counts each day once.
@@ -180,9 +173,7 @@ func adminGet(t *testing.T, n *harness.Node, path string) string {
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Admin+path, nil)
 	req.Header.Set("Authorization", "Bearer "+backupToken)
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != http.StatusOK || len(body) == 0 {
@@ -197,9 +188,7 @@ func startS3(t *testing.T) (address, credentials string) {
 	harness.Needs(t, "versitygw")
 	program, _ := harness.LookPath("versitygw")
 	root, host := t.TempDir(), harness.FreeAddress(t)
-	if err := os.Mkdir(filepath.Join(root, "bucket"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(filepath.Join(root, "bucket"), 0o700))
 
 	harness.StartProcess(t, "versitygw", exec.Command(program, "--port", host, "--access", "key", "--secret", "secret-secret", "posix", "--sidecar", t.TempDir(), root))
 	harness.WaitFor(t, "the S3 server", func() error {
@@ -299,9 +288,7 @@ func TestNodeWithoutAnalyticsRelaysTheStatistics(t *testing.T) {
 	describe := func(flags ...string) string {
 		file := edge.Run(append([]string{"backup", "-", passphrase}, flags...)...)
 		out, err := edge.TryWithInput(file, "restore", "-", "--dry-run", passphrase)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return out
 	}
 	if got := describe(); !strings.Contains(got, "statistics: none") {
@@ -390,9 +377,8 @@ func TestOwnExportsComeBackAsTheyWere(t *testing.T) {
 
 			for _, content := range contents {
 				n.Run("import", writeTemp(t, "export", content), "--owner", "acme")
-				if _, err := n.TryWithInput(content, "import", "-", "--owner", "acme"); err != nil {
-					t.Error(err)
-				}
+				_, err := n.TryWithInput(content, "import", "-", "--owner", "acme")
+				assert.NoError(t, err)
 			}
 			if got := fmt.Sprint(n.SQL(rows)); got != want {
 				t.Errorf("got  %s\nwant %s", got, want)

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -195,9 +196,7 @@ func (c *census) npmInstall(env, version string) func() {
 			c.t.Fatal("the settings have no line for package.json")
 		}
 		script, err := strconv.Unquote(line[1])
-		if err != nil {
-			c.t.Fatal(err)
-		}
+		require.NoError(c.t, err)
 
 		dir := filepath.Join(c.t.TempDir(), "node_modules")
 		harness.Command(c.t, "env", "DO_NOT_TRACK=", env, "npm_package_version="+version, "sh", "-c", `mkdir "$0" && cd "$0" && `+script, dir)
@@ -207,11 +206,8 @@ func (c *census) npmInstall(env, version string) func() {
 func (c *census) pull(tag, arch string) func() {
 	return func() {
 		ref, err := name.ParseReference(imageName(c.node, tag), name.Insecure)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		if _, err := remote.Image(ref, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}), remote.WithUserAgent("crane/0.20.0")); err != nil {
-			c.t.Fatal(err)
-		}
+		require.NoError(c.t, err)
+		_, err = remote.Image(ref, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}), remote.WithUserAgent("crane/0.20.0"))
+		require.NoError(c.t, err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -27,9 +29,7 @@ func TestClientWithoutCgoOperatesANode(t *testing.T) {
 	n := harness.StartNode(t, "--retention", "0")
 	token := strings.TrimSpace(n.Run("token", "create", "laptop"))
 	for name, content := range map[string]string{"catalog.yaml": clientCatalog, "access.log": clientLog} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 
 	check := func(code int, want string, args ...string) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -51,9 +52,7 @@ func TestPageCommandAndAssistantMakeOneComparison(t *testing.T) {
 				Previous struct{ Downloads int }
 			}
 			texts := callSummary(t, n, map[string]any{"owner": "acme", "from": tt.from, "to": tt.to})
-			if err := json.Unmarshal([]byte(texts[0]), &summary); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, json.Unmarshal([]byte(texts[0]), &summary))
 			if summary.Previous.Downloads != tt.before {
 				t.Errorf("the tool compares with %d downloads, want %d", summary.Previous.Downloads, tt.before)
 			}
@@ -82,15 +81,11 @@ func callSummary(t *testing.T, n *harness.Node, arguments map[string]any) (texts
 	t.Helper()
 	transport := &mcp.StreamableClientTransport{Endpoint: "http://node/v1/mcp", HTTPClient: &http.Client{Transport: n.Socket()}}
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "test"}, nil).Connect(t.Context(), transport, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer session.Close()
 
 	result, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: "summary", Arguments: arguments})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, content := range result.Content {
 		texts = append(texts, content.(*mcp.TextContent).Text)
 	}

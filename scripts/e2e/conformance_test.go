@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -78,36 +79,24 @@ func conformanceData(t *testing.T, reg *harness.Registry) []string {
 	digest := reg.Push(t, "acme/rocket-skates", "1.2", index)
 	single := reg.Push(t, "acme/rocket-skates", "single", image)
 	size, err := image.Size()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	hash, err := image.Digest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	mediaType, err := image.MediaType()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	signature, ok := mutate.Subject(harness.NewImage(t, harness.OCIFormat, "arm64"), v1.Descriptor{MediaType: mediaType, Digest: hash, Size: size}).(v1.Image)
 	if !ok {
 		t.Fatal("mutate.Subject didn't return an image")
 	}
 	reg.Push(t, "acme/rocket-skates", "signature", signature)
 	config, err := image.ConfigName()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	layers, err := image.Layers()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	blobs := []string{config.String()}
 	for _, layer := range layers {
 		of, err := layer.Digest()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		blobs = append(blobs, of.String())
 	}
 	return []string{

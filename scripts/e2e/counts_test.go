@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -36,15 +37,11 @@ type packageHistory struct {
 func (h *packageHistory) request(method, path, body string) string {
 	h.t.Helper()
 	req, err := http.NewRequestWithContext(h.t.Context(), method, "http://"+h.Admin+path, strings.NewReader(body))
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	req.Header.Set("Authorization", "Bearer "+operatorToken)
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, err)
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode >= http.StatusBadRequest {
@@ -166,9 +163,7 @@ func (h *packageHistory) checkCounts(step string, exists bool) {
 func (h *packageHistory) checkBadges() {
 	h.t.Helper()
 	h.Stop()
-	if err := os.RemoveAll(filepath.Join(h.Dir, "badges.json")); err != nil {
-		h.t.Fatal(err)
-	}
+	require.NoError(h.t, os.RemoveAll(filepath.Join(h.Dir, "badges.json")))
 	h.Start()
 	for _, path := range []string{"/package/installs-badge/" + h.id, "/installs-badge/" + h.owner + "/" + h.name + "?package-type=docker"} {
 		harness.WaitFor(h.t, "the badge "+path, func() error {
@@ -190,12 +185,8 @@ func TestCountsSurviveRenamesTransfersAndDeletion(t *testing.T) {
 	t.Cleanup(images.Close)
 	address := strings.TrimPrefix(images.URL, "http://")
 	ref, err := name.ParseReference(address+"/acme/skates:1.0", name.Insecure)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := remote.Write(ref, harness.NewImage(t, harness.OCIFormat, "amd64")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, remote.Write(ref, harness.NewImage(t, harness.OCIFormat, "amd64")))
 	h := &packageHistory{t: t, owner: "acme", name: "acme/skates"}
 	h.Node = harness.StartNodeWith(t, harness.NodeOptions{Env: []string{"TALLYGATE_ADMIN_TOKEN=" + operatorToken}})
 	h.Apply(`
@@ -224,9 +215,7 @@ networks: [{cidr: 0.0.0.0/0, network_type: business, company: Widgets, company_d
 		fmt.Fprintf(&past, `{"$time":%d,"$remote_address":"198.51.100.%d"}`+"\n", time.Now().AddDate(0, 0, -2-5*i).Unix(), i)
 	}
 	file := filepath.Join(t.TempDir(), "past.ndjson")
-	if err := os.WriteFile(file, []byte(past.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(past.String()), 0o600))
 	h.Run("import", file, "--owner", "acme", "--package", h.id)
 	h.AwaitEvents()
 	h.checkCounts("import", true)

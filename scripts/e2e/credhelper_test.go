@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -22,9 +24,7 @@ func TestCredentialHelperReplacesAnExpiredPassword(t *testing.T) {
 	program, current := filepath.Join(dir, "docker-credential-test"), filepath.Join(dir, "password")
 	write := func(path, text string, mode os.FileMode) {
 		t.Helper()
-		if err := os.WriteFile(path, []byte(text), mode); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), mode))
 	}
 	write(current, "first-secret", 0o600)
 	write(program, fmt.Sprintf(`#!/bin/sh

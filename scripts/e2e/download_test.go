@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -147,9 +149,7 @@ packages:
   - {owner: nobody, name: d, type: docker, backend_registry: ghcr.io, repository_name: acme/d}
 `
 	file := filepath.Join(t.TempDir(), "wrong.yaml")
-	if err := os.WriteFile(file, []byte(wrong), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(wrong), 0o600))
 	_, err := n.Try("apply", "-f", file)
 	if err == nil {
 		t.Fatal("an invalid file was applied")
@@ -172,9 +172,7 @@ func TestDryRunPrintsChangesWithoutApplyingThem(t *testing.T) {
 	n := harness.StartNode(t)
 	text := filesCatalog("https://origin.example")
 	plan, err := n.TryWithInput(text, "apply", "-f", "-", "--dry-run")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !strings.Contains(plan, "rocket") || !strings.Contains(plan, "+") {
 		t.Errorf("the plan lacks the new package:\n%s", plan)
 	}
@@ -183,9 +181,7 @@ func TestDryRunPrintsChangesWithoutApplyingThem(t *testing.T) {
 	}
 	n.Apply(text)
 	again, err := n.TryWithInput(text, "apply", "-f", "-")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if strings.Contains(again, "\n+") || strings.Contains(again, "\n~") {
 		t.Errorf("applying the same file again plans changes:\n%s", again)
 	}

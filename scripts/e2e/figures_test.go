@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -27,9 +28,7 @@ func fetchLink(t *testing.T, ctx context.Context, selector string) []byte {
 		t.Fatalf("%s: %v", selector, err)
 	}
 	data, err := base64.StdEncoding.DecodeString(encoded)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return data
 }
 
@@ -39,9 +38,7 @@ func newProfile(t *testing.T, ctx context.Context) context.Context {
 	fresh, cancel := chromedp.NewContext(ctx, chromedp.WithNewBrowserContext())
 	t.Cleanup(cancel)
 	// The first action creates the profile, which ends with that action's context.
-	if err := chromedp.Do(fresh, chromedp.Navigate("about:blank")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, chromedp.Do(fresh, chromedp.Navigate("about:blank")))
 	return fresh
 }
 
@@ -64,9 +61,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 		fmt.Fprintf(&past, `{"$time":%d,"$remote_address":"198.51.100.%d","$user_agent":%q,"$version":"1.%d"}`+"\n", time.Now().UTC().AddDate(0, 0, -days).Unix(), i%7, client, i%3)
 	}
 	file := filepath.Join(t.TempDir(), "past.ndjson")
-	if err := os.WriteFile(file, []byte(past.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(past.String()), 0o600))
 	n.Run("import", file, "--owner", "acme", "--package", "rocket")
 	n.AwaitEvents()
 	ctx := openTab(t)
@@ -85,9 +80,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 
 	// The CSV must have the same figures as SQL.
 	rows, err := csv.NewReader(strings.NewReader(string(fetchLink(t, ctx, "#file-menu a[href*='top/version'][href*='format=csv']")))).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	got, want := map[string]string{}, map[string]string{}
 	for _, row := range rows[1:] {
 		version := strings.TrimSuffix(strings.TrimPrefix(row[0], `="`), `"`) // spreadsheets would change some

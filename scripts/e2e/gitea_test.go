@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -99,12 +101,8 @@ packages:
 	g.upload(second, mac, program("1.1.0"))
 	g.upload(second, "rocket_1.1.0_all.deb", buildDeb(t, "1.1.0"))
 	expect("refresh", refresh("1.1.0", harness.Patience), "rocket 1.1.0 is served. It is the latest.")
-	if err := apt.Get("update"); err != nil {
-		t.Fatal(err)
-	}
-	if err := apt.Get("install", "rocket=1.1.0"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, apt.Get("update"))
+	require.NoError(t, apt.Get("install", "rocket=1.1.0"))
 	expect("latest", latest(), "1.1.0")
 	expect("installer", install(), "runs 1.1.0")
 
@@ -133,9 +131,7 @@ func buildDeb(t *testing.T, version string) string {
 		os.WriteFile(filepath.Join(dir, "DEBIAN", "control"), []byte(control), 0o644),
 		os.WriteFile(filepath.Join(dir, "rocket-version"), []byte(version), 0o644),
 	)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	harness.Command(t, "dpkg-deb", "--root-owner-group", "--build", dir, deb)
 	return harness.Command(t, "cat", deb)
 }

@@ -21,6 +21,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -92,9 +94,7 @@ func installGitea(t *testing.T, address, rootURL string) func(args ...string) *e
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	dir, err := os.MkdirTemp("", "gitea") // only its owner can enter the parent of t.TempDir
 	must(err)
@@ -142,15 +142,11 @@ func (g *giteaServer) git(at time.Time, args ...string) {
 func (g *giteaServer) call(method, path, contentType string, body io.Reader) string {
 	g.t.Helper()
 	req, err := http.NewRequest(method, g.URL+"/api/v1"+path, body)
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	require.NoError(g.t, err)
 	req.SetBasicAuth("acme", giteaPassword)
 	req.Header.Set("Content-Type", contentType)
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	require.NoError(g.t, err)
 	defer resp.Body.Close()
 
 	data, _ := io.ReadAll(resp.Body)

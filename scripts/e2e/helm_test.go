@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 func TestHelmPullsChartsThroughTheGateway(t *testing.T) {
 	harness.Needs(t, "helm")
 	helm, err := harness.LookPath("helm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dir := t.TempDir()
 	for _, name := range []string{"HELM_CACHE_HOME", "HELM_CONFIG_HOME", "HELM_DATA_HOME"} {
 		t.Setenv(name, filepath.Join(dir, name))
@@ -25,13 +25,9 @@ func TestHelmPullsChartsThroughTheGateway(t *testing.T) {
 	pages, releases := filepath.Join(dir, "pages"), filepath.Join(dir, "releases")
 	source := filepath.Join(dir, "rocket")
 	for _, d := range []string{pages, releases, source} {
-		if err := os.Mkdir(d, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Mkdir(d, 0o700))
 	}
-	if err := os.WriteFile(filepath.Join(source, "Chart.yaml"), []byte("apiVersion: v2\nname: rocket\nversion: 1.2.0\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(source, "Chart.yaml"), []byte("apiVersion: v2\nname: rocket\nversion: 1.2.0\n"), 0o600))
 	serve := func(dir string) string {
 		server := httptest.NewServer(http.FileServer(http.Dir(dir)))
 		t.Cleanup(server.Close)
@@ -40,9 +36,7 @@ func TestHelmPullsChartsThroughTheGateway(t *testing.T) {
 	origin, store := serve(pages), serve(releases)
 	harness.Command(t, helm, "package", source, "--destination", releases)
 	harness.Command(t, helm, "repo", "index", releases, "--url", store)
-	if err := os.Rename(filepath.Join(releases, "index.yaml"), filepath.Join(pages, "index.yaml")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Rename(filepath.Join(releases, "index.yaml"), filepath.Join(pages, "index.yaml")))
 
 	n := harness.StartNode(t)
 	n.Apply(`
@@ -54,9 +48,7 @@ packages:
 	harness.Command(t, helm, "repo", "add", "acme", "http://localhost:"+port+"/charts")
 	harness.Command(t, helm, "pull", "acme/rocket", "--destination", dir)
 	want, err := os.ReadFile(filepath.Join(releases, "rocket-1.2.0.tgz"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got, err := os.ReadFile(filepath.Join(dir, "rocket-1.2.0.tgz")); err != nil || string(got) != string(want) {
 		t.Errorf("helm saved %d bytes, %v; want %d", len(got), err, len(want))
 	}

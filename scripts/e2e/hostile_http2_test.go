@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
@@ -24,9 +25,7 @@ func TestHTTP2Floods(t *testing.T) {
 	cert, key := authority.Issue("get.acme.test")
 	n := harness.StartNode(t, "--gateway-tls-listen", "127.0.0.1:0", "--gateway-tls-cert", cert, "--gateway-tls-key", key)
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // a registry that never responds
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer silent.Close()
 	n.Apply(hostileCatalog(silent.Addr().String()))
 	before := n.PeakMemory()
@@ -36,9 +35,7 @@ func TestHTTP2Floods(t *testing.T) {
 	header := func(fields ...string) []byte {
 		block.Reset()
 		for i := 0; i < len(fields); i += 2 {
-			if err := encoder.WriteField(hpack.HeaderField{Name: fields[i], Value: fields[i+1], Sensitive: true}); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, encoder.WriteField(hpack.HeaderField{Name: fields[i], Value: fields[i+1], Sensitive: true}))
 		}
 		return bytes.Clone(block.Bytes())
 	}
@@ -69,14 +66,11 @@ func TestHTTP2Floods(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			conn, err := tls.Dial("tcp", n.GatewayTLS, &tls.Config{RootCAs: authority.ClientConfig().RootCAs, ServerName: "get.acme.test", NextProtos: []string{"h2"}})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer conn.Close()
 			_ = conn.SetDeadline(time.Now().Add(harness.Patience))
-			if _, err := io.WriteString(conn, http2.ClientPreface); err != nil {
-				t.Fatal(err)
-			}
+			_, err = io.WriteString(conn, http2.ClientPreface)
+			require.NoError(t, err)
 			framer := http2.NewFramer(conn, conn)
 			err = framer.WriteSettings()
 			sent := 0

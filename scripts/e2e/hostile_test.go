@@ -15,6 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -30,9 +33,7 @@ type recordingRegistry struct {
 func startRecordingRegistry(t *testing.T) *recordingRegistry {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	r := &recordingRegistry{address: l.Addr().String()}
 	go func() {
@@ -89,13 +90,9 @@ func hostileCatalog(registry string) string {
 func sendRaw(t *testing.T, address, request string) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(harness.Patience)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, conn.SetDeadline(time.Now().Add(harness.Patience)))
 	_, _ = io.WriteString(conn, request) // the server may close the connection early
 	answer, err := io.ReadAll(conn)
 	if os.IsTimeout(err) {
@@ -203,9 +200,7 @@ func TestHostileRequests(t *testing.T) {
 
 	t.Run("imports", func(t *testing.T) { hostileImports(t, n, token) })
 	t.Run("endless header, one byte per second", func(t *testing.T) {
-		if err := <-slowHeader; err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, <-slowHeader)
 	})
 	if !n.Running() {
 		t.Error("the node has exited")
@@ -217,9 +212,7 @@ func TestHostileRequests(t *testing.T) {
 func sendSlowHeader(t *testing.T, address string) <-chan error {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ended := make(chan error, 1)
 	go func() {
 		defer conn.Close()
@@ -246,12 +239,8 @@ func gzipSpaces(t *testing.T, size int64) string {
 	if err == nil {
 		_, err = io.CopyN(z, spaces{}, size)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := z.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, z.Close())
 	return b.String()
 }
 
@@ -269,12 +258,9 @@ func gzipRepeated(t *testing.T, text string, times int) string {
 	t.Helper()
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
-	if _, err := io.WriteString(z, strings.Repeat(text, times)); err != nil {
-		t.Fatal(err)
-	}
-	if err := z.Close(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := io.WriteString(z, strings.Repeat(text, times))
+	require.NoError(t, err)
+	require.NoError(t, z.Close())
 	return b.String()
 }
 
@@ -293,9 +279,7 @@ func hostileImports(t *testing.T, n *harness.Node, token string) {
 		{"line with invalid UTF-8", "identity", "{\"$time\":\"2026-11-01\",\"a\":\"\xff\"}\n", "can't be decoded"},
 	} {
 		req, err := http.NewRequest("POST", "http://"+n.Admin+"/v2/packages/acme/telemetry/import", strings.NewReader(tt.body))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		req.Header.Set("Authorization", "Bearer "+token)
 		req.Header.Set("Content-Encoding", tt.encoding)
 		resp, err := http.DefaultClient.Do(req)

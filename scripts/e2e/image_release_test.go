@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -37,13 +38,9 @@ func TestPullsOfLatestCountForTheirRelease(t *testing.T) {
 		{"@" + newest, "amd64"}, {":latest", "arm64"}, {":2.1", "arm64"}, {":alpine", "arm64"}, {":7310552", "amd64"}, {":nightly", "arm64"},
 	} {
 		ref, err := name.ParseReference(imageName(n, pull.reference), name.Insecure)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_, err = remote.Image(ref, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: pull.arch}), remote.WithUserAgent(fmt.Sprint("machine/", machine)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	n.AwaitEvents()
 
@@ -53,9 +50,7 @@ func TestPullsOfLatestCountForTheirRelease(t *testing.T) {
 
 	day := func(after int) string { return time.Now().UTC().AddDate(0, 0, after).Format(time.DateOnly) }
 	export, err := n.Fetch(http.MethodGet, "/v2/packages/acme/events?format=ndjson&counted=true&resolved_version=2.1.0&start_date="+day(-1)+"&end_date="+day(0), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got := strings.Count(string(export), "\n"); got != 3 {
 		t.Errorf("the export has %d pulls, want 3", got)
 	}
@@ -84,9 +79,7 @@ func awaitTop(t *testing.T, n *harness.Node, query, want string) {
 				Count int
 			}
 		}
-		if err := n.Call(http.MethodGet, "/v1/reports/acme/top?"+query, nil, &top); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.Call(http.MethodGet, "/v1/reports/acme/top?"+query, nil, &top))
 		if got := fmt.Sprint(top.Results); got != want {
 			return fmt.Errorf("got %s, want %s", got, want)
 		}

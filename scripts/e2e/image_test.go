@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -43,9 +45,7 @@ func TestPullsFollowAChangedRegistry(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "crane")
 	crane, err := harness.LookPath("crane")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n, old, before := startNodeWithImage(t)
 	next := startRegistry(t)
 	after := next.Push(t, "acme/rocket-skates", "1.2", harness.NewIndex(t, harness.DockerFormat))
@@ -69,9 +69,7 @@ func TestSkopeoCopyCountsOnce(t *testing.T) {
 	harness.Command(t, "skopeo", "copy", "--all", "--preserve-digests", "--src-tls-verify=false", "docker://"+imageName(n, ":1.2"), "dir:"+dir)
 
 	manifest, err := os.ReadFile(filepath.Join(dir, "manifest.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got := harness.DigestOf(manifest); got != digest {
 		t.Errorf("skopeo got %s, want %s", got, digest)
 	}
@@ -83,9 +81,7 @@ func TestCranePullCountsOnce(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "crane")
 	crane, err := harness.LookPath("crane")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n, _, digest := startNodeWithImage(t)
 	if got := strings.TrimSpace(harness.Command(t, crane, "digest", "--insecure", imageName(n, ":1.2"))); got != digest {
 		t.Errorf("crane got %s, want %s", got, digest)

@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -57,9 +59,7 @@ func TestInterruptedImportCountsOnce(t *testing.T) {
 			time.Now().Add(-100*time.Hour).Unix()+int64(i), i>>8&255, i&255, i%50, i)
 	}
 	file := filepath.Join(t.TempDir(), "old.ndjson")
-	if err := os.WriteFile(file, text.Bytes(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, text.Bytes(), 0o600))
 	clients := []struct {
 		name string
 		send func(url string) error
@@ -139,23 +139,17 @@ func TestEventExportIsCompatibleWithTheHostedService(t *testing.T) {
 	today := time.Now().UTC().Format(time.DateOnly)
 	yesterday := time.Now().UTC().AddDate(0, 0, -1).Format(time.DateOnly)
 	req, err := http.NewRequest("GET", fmt.Sprintf("http://%s/v2/packages/acme/events?start_date=%s&end_date=%s", n.Admin, yesterday, today), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req.Header.Set("Authorization", "Bearer "+importToken)
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		t.Fatalf("status %d", resp.StatusCode)
 	}
 	rows, err := csv.NewReader(resp.Body).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	const header = "id,type,package,pixel,version,time,referer,user_agent,platform,variables,origin_id,origin_latitude,origin_longitude,origin_country,origin_city,origin_postal,origin_connection_type,origin_company,origin_domain,dnt,confidence,endpoint_id,origin_state,mtc_quota_exceeded"
 	if len(rows) != downloads+1 || !slices.Equal(rows[0], strings.Split(header, ",")) {
 		t.Fatalf("%d rows, header %q", len(rows), rows[0])

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -38,9 +40,7 @@ packages:
 		t.Helper()
 		n.AwaitEvents()
 		days := url.Values{"from": {from.Format(time.DateOnly)}, "to": {to.Format(time.DateOnly)}}.Encode()
-		if err := n.Call(http.MethodGet, "/v1/reports/acme/installations?"+days, nil, &r); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.Call(http.MethodGet, "/v1/reports/acme/installations?"+days, nil, &r))
 		var totals struct {
 			Downloads     int
 			UniqueSources int `json:"unique_origins"`

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -40,9 +43,7 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	}
 	g.AwaitEvents()
 	rows, err := json.Marshal(g.SQL("select * from events"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	outputs := map[string]string{
 		"events": string(rows), "log": g.Log(), "export": g.Run("export"), "status": g.Run("status", "--output", "json"),
 		"explain": g.Run("explain", "https://localhost/v2/stored/manifests/1.2"), "credentials": g.Run("credential", "list", "--output", "json"),
@@ -79,23 +80,17 @@ func TestSecretsAreNotExposed(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 }
 
 // askAPI sends a GET request to the API with a token, and returns the body.
 func (g *privateGateway) askAPI(t *testing.T, path, token string) string {
 	t.Helper()
 	req, err := http.NewRequest(http.MethodGet, "http://"+g.Admin+path, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req.Header.Set("Authorization", "Bearer "+token)
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != http.StatusOK {

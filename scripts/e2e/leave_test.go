@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -50,9 +53,7 @@ collections:
 `, files.URL, index.URL, withTokens.Address, open.Address))
 	configs := map[string]string{"caddy": n.Run("export", "--format", "caddy"), "nginx": n.Run("export", "--format", "nginx")}
 	catalog := filepath.Join(t.TempDir(), "catalog.yaml")
-	if err := os.WriteFile(catalog, []byte(n.Run("export")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(catalog, []byte(n.Run("export")), 0o600))
 	n.Stop()
 	for format, config := range configs {
 		if offline := n.Run("export", "--format", format, "--file", catalog); offline != config {
@@ -70,9 +71,8 @@ collections:
 				target := t.TempDir()
 				harness.Command(t, "python3", "-m", "pip", "install", "--quiet", "--no-cache-dir", "--disable-pip-version-check", "--target", target,
 					"--index-url", "http://"+host+"/simple/", "--trusted-host", "localhost", "--trusted-host", "127.0.0.1", "rocket")
-				if _, err := os.Stat(filepath.Join(target, "rocket.py")); err != nil {
-					t.Error(err)
-				}
+				_, err := os.Stat(filepath.Join(target, "rocket.py"))
+				assert.NoError(t, err)
 			})
 			for name, digest := range digests {
 				t.Run("skopeo "+name, func(t *testing.T) {
@@ -87,9 +87,7 @@ collections:
 				t.Run("podman "+name, func(t *testing.T) {
 					harness.Needs(t, "podman")
 					dir, err := os.MkdirTemp("", "podman") // podman accepts only short paths
-					if err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, err)
 					t.Cleanup(func() { os.RemoveAll(dir) })
 					harness.Command(t, "podman", "--root", filepath.Join(dir, "root"), "--runroot", filepath.Join(dir, "run"), "--storage-driver", "vfs",
 						"pull", "--quiet", "--tls-verify=false", host+"/"+name+"@"+digest)
@@ -106,27 +104,20 @@ collections:
 // pullWithHelm creates a chart repository in the directory charts and pulls a chart from it.
 func pullWithHelm(t *testing.T, charts, host string) {
 	helm, err := harness.LookPath("helm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dir := t.TempDir()
 	for _, name := range []string{"HELM_CACHE_HOME", "HELM_CONFIG_HOME", "HELM_DATA_HOME"} {
 		t.Setenv(name, filepath.Join(dir, name))
 	}
 	source := filepath.Join(dir, "rocket")
-	if err := os.Mkdir(source, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(source, "Chart.yaml"), []byte("apiVersion: v2\nname: rocket\nversion: 1.2.0\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(source, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(source, "Chart.yaml"), []byte("apiVersion: v2\nname: rocket\nversion: 1.2.0\n"), 0o600))
 	harness.Command(t, helm, "package", source, "--destination", charts)
 	harness.Command(t, helm, "repo", "index", charts)
 	harness.Command(t, helm, "repo", "add", "acme", "http://"+host+"/charts")
 	harness.Command(t, helm, "pull", "acme/rocket", "--destination", dir)
-	if _, err := os.Stat(filepath.Join(dir, "rocket-1.2.0.tgz")); err != nil {
-		t.Error(err)
-	}
+	_, err = os.Stat(filepath.Join(dir, "rocket-1.2.0.tgz"))
+	assert.NoError(t, err)
 }
 
 // startWebServer starts Caddy or nginx with an exported configuration for localhost. It changes
@@ -135,9 +126,7 @@ func startWebServer(t *testing.T, format, config string) (host, log string) {
 	t.Helper()
 	harness.Needs(t, format)
 	binary, err := harness.LookPath(format)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	address := harness.FreeAddress(t)
 	_, port, _ := strings.Cut(address, ":")
 	dir := t.TempDir()
@@ -154,9 +143,7 @@ func startWebServer(t *testing.T, format, config string) (host, log string) {
 		cmd = exec.Command(binary, "-p", dir, "-e", "stderr", "-c", file)
 	}
 	cmd.Env = append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "XDG_DATA_HOME="+dir)
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(config), 0o600))
 	server := harness.StartProcess(t, format, cmd)
 	harness.WaitFor(t, format, func() error {
 		server.Alive()

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -97,9 +99,7 @@ packages:
 	log, written := filepath.Join(t.TempDir(), "access.log"), 0
 	write := func(lines int) {
 		f, err := os.OpenFile(log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer f.Close()
 
 		// The lines of a call are equal, and their version differs from those of other calls.
@@ -109,9 +109,7 @@ packages:
 		written += lines
 	}
 	rotate := func(suffix string) {
-		if err := os.Rename(log, log+suffix); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Rename(log, log+suffix))
 	}
 	follow := func(files ...string) *harness.Process {
 		args := append([]string{"import", "--follow", "--owner", "acme", "--data-dir", n.Dir}, files...)

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -90,13 +92,9 @@ func TestNodeWithoutItsVolumeIsRestoredAsAdvised(t *testing.T) {
 
 		// A file in place of the catalog's folder ends the start after it has created the keys.
 		obstacle := filepath.Join(empty.Dir, "replica")
-		if err := os.WriteFile(obstacle, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(obstacle, nil, 0o600))
 		harness.ExpectRefusal(t, harness.NodeOptions{Dir: empty.Dir})
-		if err := os.Remove(obstacle); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Remove(obstacle))
 
 		follow(t, empty)
 	})
@@ -130,9 +128,7 @@ func TestAdviceForAnArchiveWithoutACatalog(t *testing.T) {
 	})
 	t.Run("without the archive's list", func(t *testing.T) {
 		empty.Dir = t.TempDir()
-		if err := os.RemoveAll(filepath.Join(archive, "_restore")); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.RemoveAll(filepath.Join(archive, "_restore")))
 		runAsPrinted(t, fillIn(advisedRestores(t, empty, 1)[0]))
 		expectContinued(t, harness.StartNodeWith(t, empty))
 	})

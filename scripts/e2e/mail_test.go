@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -60,9 +62,7 @@ func startMailpit(t *testing.T, args ...string) *mailpit {
 	t.Helper()
 	m := &mailpit{harness.FreeAddress(t), harness.FreeAddress(t)}
 	path, err := harness.LookPath("mailpit")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	args = append(args, "--smtp", m.smtp, "--listen", m.api, "--database", filepath.Join(t.TempDir(), "mail.db"), "--disable-version-check", "--smtp-disable-rdns")
 	awaitServer(t, harness.StartProcess(t, "Mailpit", exec.Command(path, args...)), m.smtp)
 	awaitServer(t, nil, m.api)
@@ -101,9 +101,7 @@ func startPostfix(t *testing.T, cert, key, next string) string {
 	dir := t.TempDir()
 	queue, data := filepath.Join(dir, "queue"), filepath.Join(dir, "data")
 	host, port, err := net.SplitHostPort(next)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	writeFiles(t, map[string]string{
 		filepath.Join(dir, "main.cf"): fmt.Sprintf(`compatibility_level = 3.6
 queue_directory = %s
@@ -140,9 +138,7 @@ postlog unix-dgram n - n - 1 postlogd
 `,
 	})
 	// Its services have a user of their own.
-	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	harness.Command(t, "install", "-d", queue)
 	harness.Command(t, "install", "-d", "-o", "postfix", data)
 	harness.Command(t, "postfix", "-c", dir, "check") // creates the queue
@@ -168,8 +164,6 @@ func awaitServer(t *testing.T, p *harness.Process, address string) {
 func writeFiles(t *testing.T, files map[string]string) {
 	t.Helper()
 	for path, text := range files {
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 	}
 }

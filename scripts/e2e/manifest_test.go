@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -34,9 +36,7 @@ func TestManifestImportIsIdempotent(t *testing.T) {
 	t.Parallel()
 	origin := startOrigin(t)
 	file := filepath.Join(t.TempDir(), "manifest.json")
-	if err := os.WriteFile(file, []byte(manifestWithAllTypes(origin.URL)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(manifestWithAllTypes(origin.URL)), 0o600))
 	checkReimport := func(t *testing.T, n *harness.Node) {
 		t.Helper()
 		before := n.Catalog()
@@ -153,9 +153,7 @@ func TestManifestErrorsNameTheRuleAndField(t *testing.T) {
 func responseText(t *testing.T, resp *http.Response) string {
 	t.Helper()
 	var b strings.Builder
-	if err := resp.Write(&b); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, resp.Write(&b))
 	return b.String()
 }
 
@@ -163,9 +161,7 @@ func responseText(t *testing.T, resp *http.Response) string {
 func variables(t *testing.T, row map[string]any) map[string]string {
 	t.Helper()
 	data, err := json.Marshal(row["variables"])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var v map[string]string
 	if err := json.Unmarshal(data, &v); err != nil {
 		t.Fatalf("variables %s: %v", data, err)

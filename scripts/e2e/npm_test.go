@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -27,12 +28,8 @@ packages: [{owner: acme, name: rocket-skates, type: npm}]
 	write := func(path, text string) {
 		t.Helper()
 		full := filepath.Join(dir, path)
-		if err := os.MkdirAll(filepath.Dir(full), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(full, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(filepath.Dir(full), 0o755))
+		require.NoError(t, os.WriteFile(full, []byte(text), 0o600))
 	}
 	write("skates/package.json", `{"name":"rocket-skates","version":"2.0.1","dependencies":{"@scarf/scarf":"1.4.0"}}`)
 	write("skates/index.js", "module.exports = 1\n")
@@ -89,12 +86,8 @@ packages: [{owner: acme, name: rocket-skates, type: npm, id: "it's 1 $HOME"}]
 		"skates": `{"name":"rocket-skates","version":"2.0.1","scripts":{` + script + `}}`,
 		"app":    `{"name":"app","version":"1.0.0","private":true,"allowScripts":{"rocket-skates":true}}`,
 	} {
-		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name, "package.json"), []byte(manifest), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Mkdir(filepath.Join(dir, name), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name, "package.json"), []byte(manifest), 0o600))
 	}
 	npm := func(in, doNotTrack string, args ...string) {
 		t.Helper()

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -44,9 +45,7 @@ func watchErrors(t *testing.T, ctx context.Context) func() []string {
 	_, err := chromedp.Call(ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `
 		document.addEventListener("securitypolicyviolation", (e) => console.error("blocked by the policy: " + e.violatedDirective + " " + e.blockedURI));
 	`})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	found := make(chan string, 100)
 	report := func(s string) {
 		select {
@@ -54,7 +53,7 @@ func watchErrors(t *testing.T, ctx context.Context) func() []string {
 		default: // 100 are enough
 		}
 	}
-	if err := chromedp.Listen(ctx, func(ev any) {
+	require.NoError(t, chromedp.Listen(ctx, func(ev any) {
 		switch ev := ev.(type) {
 		case *runtime.EventExceptionThrown:
 			report("exception: " + ev.ExceptionDetails.Text)
@@ -71,9 +70,7 @@ func watchErrors(t *testing.T, ctx context.Context) func() []string {
 				report("log: " + ev.Entry.Text + " " + ev.Entry.URL)
 			}
 		}
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 	return func() (all []string) {
 		for len(found) > 0 {
 			all = append(all, <-found)
@@ -91,9 +88,7 @@ func checkAccessibility(t *testing.T, ctx context.Context, name string) {
 	}
 	evaluate[chromedp.Void](t, ctx, string(axe))
 	violations, err := chromedp.Run(ctx, browser.Violations(browser.AllRules))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, v := range violations {
 		t.Errorf("%s: %s", name, v)
 	}

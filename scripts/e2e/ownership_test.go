@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -25,9 +27,7 @@ func TestCorrectionsFollowThePackage(t *testing.T) {
 	n := correctedNode{harness.StartNode(t, "--trusted-proxies", "127.0.0.1"), t}
 	backup := filepath.Join(t.TempDir(), "backup")
 	passphrase := filepath.Join(t.TempDir(), "passphrase")
-	if err := os.WriteFile(passphrase, []byte("a passphrase of the test"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(passphrase, []byte("a passphrase of the test"), 0o600))
 	n.Run("backup", backup, "--passphrase-file", passphrase)
 	n.Apply(strings.Replace(correctionsCatalog, "name: rocket", "name: draft", 1))
 	n.download("/dl/1.0", user, 2)
@@ -72,9 +72,7 @@ func TestRenamingACompanyNamesExclusionsOfItsRecordedName(t *testing.T) {
 	n.Apply(correctionsCatalog + "networks: [{asn: 64500, network_type: business}]")
 	table := filepath.Join(t.TempDir(), "events.csv")
 	rows := "id,time,counted,asn,network_owner\none," + time.Now().UTC().Format(time.DateTime) + ",true,64500,Tidal Labs Inc.\n"
-	if err := os.WriteFile(table, []byte(rows), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(table, []byte(rows), 0o600))
 	n.Run("import", table, "--owner", "acme", "--package", "rocket")
 	n.awaitDownloads("rocket", 1)
 

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -47,9 +49,7 @@ func TestOnePeriodHasOneTotal(t *testing.T) {
 		}
 	}
 	file := filepath.Join(t.TempDir(), "events.ndjson")
-	if err := os.WriteFile(file, []byte(events.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(events.String()), 0o600))
 	n.Run("import", file, "--owner", "acme", "--package", "rocket")
 	n.AwaitEvents()
 
@@ -106,9 +106,7 @@ func sumOf(text, pattern string) (sum int) {
 func sumOfColumn(t *testing.T, text string, column int) (sum int) {
 	t.Helper()
 	rows, err := csv.NewReader(strings.NewReader(text)).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, row := range rows[1:] {
 		sum += sumOf(row[column], `^(\d+)$`)
 	}

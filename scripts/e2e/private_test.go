@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -64,9 +65,7 @@ func (g *privateGateway) storeCredential(t *testing.T, password string) (id stri
 	t.Helper()
 	id, err := g.TryWithInput(password, "credential", "set", "--registry", g.registry.Address, "--username", harness.Puller,
 		"--owner", "acme", "--token-host", g.realmHost(), "--serve-private", "--password-stdin")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return strings.TrimSpace(id)
 }
 
@@ -74,9 +73,7 @@ func (g *privateGateway) storeCredential(t *testing.T, password string) (id stri
 func (g *privateGateway) deleteToken(t *testing.T, name string) {
 	t.Helper()
 	var tokens []struct{ ID, Name string }
-	if err := json.Unmarshal([]byte(g.Run("token", "list", "--output", "json")), &tokens); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(g.Run("token", "list", "--output", "json")), &tokens))
 	for _, token := range tokens {
 		if token.Name == name {
 			g.Run("token", "delete", token.ID)
@@ -154,9 +151,7 @@ func (g *privateGateway) statuses(t *testing.T, image, authorization string) []i
 	for _, path := range []string{"manifests/1.2", "manifests/" + g.digest, "tags/list", "blobs/" + g.digest} {
 		for _, method := range []string{http.MethodGet, http.MethodHead} {
 			req, err := http.NewRequest(method, "https://"+g.GatewayTLS+"/v2/"+image+"/"+path, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			req.Host = "localhost"
 			req.Header.Set("Accept", "application/vnd.oci.image.index.v1+json")
 			client.Transport.(*http.Transport).TLSClientConfig.ServerName = "localhost"
@@ -164,9 +159,7 @@ func (g *privateGateway) statuses(t *testing.T, image, authorization string) []i
 				req.Header.Set("Authorization", authorization)
 			}
 			resp, err := client.Do(req)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			resp.Body.Close()
 			list = append(list, resp.StatusCode)
 		}
@@ -323,14 +316,10 @@ func TestClientTokensAreValidOnEveryNode(t *testing.T) {
 func (g *privateGateway) clientToken(t *testing.T, image, authorization string) string {
 	t.Helper()
 	req, err := http.NewRequest(http.MethodGet, "https://localhost"+g.tlsPort()+"/token?scope=repository:"+image+":pull", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req.Header.Set("Authorization", authorization)
 	resp, err := g.transport().RoundTrip(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	var answer struct{ Token string }
 	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || answer.Token == "" {
@@ -382,9 +371,7 @@ func assertNoSecrets(t *testing.T, g *privateGateway) {
 	t.Helper()
 	g.AwaitEvents()
 	rows, err := json.Marshal(g.SQL("select * from events"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, text := range []string{g.Log(), string(rows)} {
 		for _, secret := range []string{harness.PullerPassword, "tgt_", "Bearer ", "tg1."} {
 			if strings.Contains(text, secret) {

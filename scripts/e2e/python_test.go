@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -33,9 +36,7 @@ packages:
 
 	requirements := filepath.Join(t.TempDir(), "requirements.txt")
 	text := "--index-url " + simple + "\n--trusted-host localhost\nrocket==1.1\n"
-	if err := os.WriteFile(requirements, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(requirements, []byte(text), 0o600))
 	tests := map[string]struct {
 		version string
 		args    []string
@@ -58,9 +59,8 @@ packages:
 			before := n.Count("select count(*) from events where counted")
 			target := t.TempDir()
 			harness.Command(t, "python3", append([]string{"-m", "pip", "install", "--quiet", "--no-cache-dir", "--disable-pip-version-check", "--target", target}, tt.args...)...)
-			if _, err := os.Stat(filepath.Join(target, "rocket.py")); err != nil {
-				t.Error(err)
-			}
+			_, err := os.Stat(filepath.Join(target, "rocket.py"))
+			assert.NoError(t, err)
 			n.AwaitEvents()
 			rows := n.SQL(`select type, package, version, client, client_version is not null as has_client_version, platform, arch, status
 				from events where counted order by time desc`)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -82,9 +83,7 @@ func TestLinesOfTheReadmeInstallTheNextReleaseAndCountOnce(t *testing.T) {
 func releaseForLinux(t *testing.T, forge *harness.Gitea, version string) {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "rocket"), []byte("#!/bin/sh\necho "+version+"\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "rocket"), []byte("#!/bin/sh\necho "+version+"\n"), 0o755))
 	files := map[string][]byte{
 		fmt.Sprintf("rocket_%s_linux_%s.tar.gz", version, runtime.GOARCH): []byte(harness.Command(t, "tar", "czf", "-", "-C", dir, "rocket")),
 	}

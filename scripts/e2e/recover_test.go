@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -183,9 +185,7 @@ func TestRecoverRefusesANonVoterOfThree(t *testing.T) {
 func TestRecoverNeedsTheAddressOfTheVoter(t *testing.T) {
 	p := startNodePair(t, "--no-analytics")
 	p.survivor.Stop()
-	if err := os.Remove(filepath.Join(p.survivor.Dir, "peers.json")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(filepath.Join(p.survivor.Dir, "peers.json")))
 
 	p.refuses("recover --lost oslo", "add --join")
 	p.refuses("recover --lost oslo --join "+p.voterSeed, "still running (oslo)")
@@ -254,9 +254,7 @@ func TestRecoveryByRootOnAFullDisk(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	harness.Command(t, "chown", "-R", "0", disk)
 	p.recoverAndStart()

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -67,9 +68,7 @@ func TestThePixelsScriptCountsEachPageOfAnApplication(t *testing.T) {
 	n.Apply(`{organizations: [{name: acme}], pixels: [{owner: acme, name: site, id: px-site}]}`)
 
 	var list struct{ Pixels []struct{ SPA string } }
-	if err := n.Call(http.MethodGet, "/v1/pixels", nil, &list); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Call(http.MethodGet, "/v1/pixels", nil, &list))
 	_, port, _ := strings.Cut(n.Gateway, ":")
 	script := strings.Replace(list.Pixels[0].SPA, "/a.png", ":"+port+"/a.png", 1)
 

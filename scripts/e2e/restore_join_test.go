@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -193,17 +195,13 @@ func TestInterruptedJoinCanBeRepeated(t *testing.T) {
 	// statistics, and then afterwards.
 	for _, name := range []string{"database.id", "succession.json"} {
 		obstacle := filepath.Join(s.Dir, "analytics", name)
-		if err := errors.Join(os.RemoveAll(obstacle), os.MkdirAll(filepath.Join(obstacle, "full"), 0o700)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(os.RemoveAll(obstacle), os.MkdirAll(filepath.Join(obstacle, "full"), 0o700)))
 		if _, err := s.Try("restore", s.backup, "--replace", "--passphrase-file", s.passphrase); err == nil {
 			t.Fatalf("%s hasn't interrupted the restore", name)
 		}
 
 		_, err := os.Stat(filepath.Join(s.Dir, "restoring"))
-		if err := errors.Join(err, os.RemoveAll(obstacle)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(err, os.RemoveAll(obstacle)))
 	}
 
 	s.restore(s.backup, "--replace", joinedNote)
@@ -236,9 +234,7 @@ func (s *newServer) saveCatalog() string {
 func (s *newServer) stopAndLose(folders ...string) {
 	s.Stop()
 	for _, name := range folders {
-		if err := os.RemoveAll(filepath.Join(s.Dir, name)); err != nil {
-			s.t.Fatal(err)
-		}
+		require.NoError(s.t, os.RemoveAll(filepath.Join(s.Dir, name)))
 	}
 }
 

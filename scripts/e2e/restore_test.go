@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -28,9 +30,7 @@ func TestRestoreKeepsCredentialsAndCertificates(t *testing.T) {
 	cert, key := g.authority.Issue("get.acme.test")
 	g.Run("certificate", "set", "--domain", "get.acme.test", "--cert", cert, "--key", key)
 	data, err := os.ReadFile(cert)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	block, _ := pem.Decode(data)
 	serves := func(n *harness.Node) error {
 		config := g.authority.ClientConfig()
@@ -49,29 +49,21 @@ func TestRestoreKeepsCredentialsAndCertificates(t *testing.T) {
 
 	dir := t.TempDir()
 	passphrase := filepath.Join(dir, "passphrase")
-	if err := os.WriteFile(passphrase, []byte("correct horse battery staple\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(passphrase, []byte("correct horse battery staple\n"), 0o600))
 	file := filepath.Join(dir, "catalog.backup")
 	g.Run("backup", file, "--passphrase-file", passphrase)
 	backup, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if strings.Contains(string(backup), harness.PullerPassword) {
 		t.Error("the backup has an unencrypted password")
 	}
 	old := g.Dir
 	g.Stop()
-	if err := os.Rename(old, old+".gone"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Rename(old, old+".gone"))
 
 	restored := &harness.Node{Dir: t.TempDir()}
 	wrong := filepath.Join(dir, "wrong")
-	if err := os.WriteFile(wrong, []byte("not the passphrase\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(wrong, []byte("not the passphrase\n"), 0o600))
 	if out, err := restored.Try("restore", file, "--passphrase-file", wrong); err == nil {
 		t.Errorf("restore with a wrong passphrase succeeded: %s", out)
 	}
@@ -116,9 +108,7 @@ packages: [{owner: acme, name: cli, type: file, domains: [get.acme.test], incomi
 	download(n)
 	dir := t.TempDir()
 	passphrase, file := filepath.Join(dir, "passphrase"), filepath.Join(dir, "catalog.backup")
-	if err := os.WriteFile(passphrase, []byte("correct horse battery staple\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(passphrase, []byte("correct horse battery staple\n"), 0o600))
 	n.Run("backup", file, "--passphrase-file", passphrase)
 	n.Stop()
 

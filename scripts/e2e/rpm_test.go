@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -63,9 +65,7 @@ func expectBuildAfterSystemUpgrade(t *testing.T, client, repository string) {
 	t.Helper()
 	system := harness.NewRPMSystem(t, client, repository, "fc/")
 	system.Release = "41"
-	if err := system.Refresh(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, system.Refresh())
 	if out, err := system.Run("install", "rocket"); err == nil {
 		t.Fatalf("Fedora 41 got the build for another distribution:\n%s", out)
 	}
@@ -122,9 +122,7 @@ packages:
 	expectBuildAfterSystemUpgrade(t, client, repository)
 
 	// The cluster is restored, and the spare key replaces the signing key. Clients keep their files.
-	if err := os.WriteFile(dir+"/passphrase", []byte("correct horse battery staple\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(dir+"/passphrase", []byte("correct horse battery staple\n"), 0o600))
 	leader.Run("backup", dir+"/backup", "--passphrase-file", dir+"/passphrase", "--catalog-only")
 	n.Stop()
 	leader.Stop()
@@ -148,9 +146,7 @@ packages:
 	domain.forges.Store(false)
 
 	// A withdrawal stops the file at once, and then it leaves the index.
-	if err := late.Refresh(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, late.Refresh())
 	index := repository + "el9/stable/repodata/repomd.xml"
 	before := harness.AwaitText(t, index, "")
 	n.Run("withdraw", "acme", "rocket", "1.2", "--reason", "Broken", "--yes")

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -19,9 +21,7 @@ func TestNoNodeImportsIntoASealedMonth(t *testing.T) {
 	month := time.Date(now.Year()-1, now.Month(), 1, 12, 0, 0, 0, time.UTC)
 	importAt := func(n *harness.Node, at time.Time) error {
 		file := filepath.Join(t.TempDir(), "events.ndjson")
-		if err := os.WriteFile(file, fmt.Appendf(nil, `{"$time": %q, "$package": "rocket"}`+"\n", at.Format(time.RFC3339)), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{"$time": %q, "$package": "rocket"}`+"\n", at.Format(time.RFC3339)), 0o600))
 		_, err := n.Try("import", file, "--owner", "acme")
 		return err
 	}
@@ -29,9 +29,7 @@ func TestNoNodeImportsIntoASealedMonth(t *testing.T) {
 	listeners := clusterListeners(t)
 	archiving := harness.StartNode(t, append(listeners, "--name", "archiving", "--retention", "90d", "--archive-url", t.TempDir(), "--archive-retention", "0", "--log-level", "debug")...)
 	archiving.Apply("organizations: [{name: acme}]\npackages: [{owner: acme, name: rocket, type: npm}]")
-	if err := importAt(archiving, month); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, importAt(archiving, month))
 	awaitLog(t, archiving, month.Format(time.DateOnly)+" to ") // its totals
 
 	// Two days later, one start moves the month to a file, and the next one seals it.

@@ -22,6 +22,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -147,17 +149,14 @@ func TestFleetOfInstallationsIsCountedExactly(t *testing.T) {
 	for day, today := range simulateFleet() {
 		n.StepClock(t, time.Until(first.AddDate(0, 0, day)))
 		for _, r := range today {
-			if err := r.report(n); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, r.report(n))
 		}
 		runs = append(runs, today...)
 	}
 
 	const control = "9d1c7e52b8a64f03@example.org"
-	if _, err := postTelemetry(n, "/open", `{"contact": "`+control+`"}`, nil); err != nil {
-		t.Fatal(err)
-	}
+	_, err := postTelemetry(n, "/open", `{"contact": "`+control+`"}`, nil)
+	require.NoError(t, err)
 	n.AwaitEvents()
 
 	tracked := slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return r.optOut != "" })
@@ -309,9 +308,7 @@ func checkFleetReports(t *testing.T, n *harness.Node, period string, runs []run)
 		"values?by=variable:nodes", "installations?step=week",
 		"top?by=version&measure=events&filter=variable:status=failed&share=all",
 	} {
-		if err := n.Call(http.MethodGet, "/v1/reports/acme/"+report+"&package=beat&"+period, nil, &got); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.Call(http.MethodGet, "/v1/reports/acme/"+report+"&package=beat&"+period, nil, &got))
 	}
 
 	sum, median, _ := nodesOf(runs)
@@ -336,9 +333,7 @@ func signedIn(t *testing.T, n *harness.Node) *adminPages {
 
 	_, secret, _ := strings.Cut(strings.TrimSpace(n.Run("user", "sign-in-link")), "secret=")
 	resp, err := p.client.PostForm(p.base+"/sign-in/link", url.Values{"secret": {secret}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resp.Body.Close()
 	return p
 }
@@ -389,8 +384,6 @@ func readFiles(t *testing.T, dir string) string {
 		all.Write(data)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return all.String()
 }

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -39,9 +41,7 @@ var guideTimeLimit = regexp.MustCompile(`(Timeout: |timeout[=(]|-m )2`)
 func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 	t.Parallel()
 	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guides", "telemetry.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, functions, _ := strings.Cut(string(guide), "Report from your program\n")
 
 	for _, p := range guidePrograms {
@@ -65,9 +65,7 @@ func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 				t.Helper()
 				file := filepath.Join(dir, p.file)
 				source := p.before + strings.ReplaceAll(function, "https://get.acme.org", gateway) + p.after
-				if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
 
 				cmd := exec.CommandContext(t.Context(), p.command[0], append(p.command[1:], file, filepath.Join(dir, idFile), version)...)
 				cmd.Env = append(os.Environ(), "DO_NOT_TRACK="+doNotTrack, "NO_PROXY=*", "no_proxy=*")

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -20,12 +22,8 @@ func TestThreeWaysInGiveTheSameCounts(t *testing.T) {
 
 	site, program := t.TempDir(), strings.Repeat("rocket", 100_000)
 	for _, name := range []string{"dl/1.2/rocket-linux.tgz", "dl/1.2/SHA256SUMS", "dl/1.3/rocket-darwin.tgz"} {
-		if err := os.MkdirAll(filepath.Dir(filepath.Join(site, name)), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(site, name), []byte(program), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(site, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(site, name), []byte(program), 0o644))
 	}
 	origin := httptest.NewServer(http.FileServer(http.Dir(site)))
 	t.Cleanup(origin.Close)
@@ -94,9 +92,7 @@ func downloadFromTwoMachines(t *testing.T, folder, want string) {
 func locationOfTheGuide(t *testing.T) string {
 	t.Helper()
 	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs/guides/move-a-domain.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	_, rest, _ := strings.Cut(string(guide), "```nginx\n")
 	location, _, _ := strings.Cut(rest, "```")

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -49,12 +50,8 @@ func startAllTypesNode(t *testing.T) *allTypesNode {
 			len(deb), strings.TrimPrefix(harness.DigestOf(deb), "sha256:")),
 	} {
 		path := filepath.Join(files, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		require.NoError(t, os.WriteFile(path, data, 0o600))
 	}
 	origin := httptest.NewServer(http.FileServer(http.Dir(files)))
 	t.Cleanup(origin.Close)
@@ -94,9 +91,7 @@ func (c client) run(name string, args ...string) {
 	c.t.Helper()
 	harness.Needs(c.t, name)
 	path, err := harness.LookPath(name)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	cmd := exec.CommandContext(c.t.Context(), path, args...)
 	cmd.Dir = c.dir
 	cmd.Env = append(os.Environ(), "APT_CONFIG="+filepath.Join(c.dir, "apt.conf"))
@@ -123,9 +118,7 @@ func (c client) apt(s *allTypesNode) {
 	c.write("apt.conf", fmt.Sprintf(`Dir "%s"; Dir::Etc "."; Dir::Etc::sourceparts "-"; Dir::State "state"; Dir::State::status "%[1]s/status"; Dir::Cache "cache";
 		APT::Sandbox::User "root"; Acquire::http::Proxy "DIRECT"; Acquire::Languages "none";`, c.dir))
 	for _, dir := range []string{"state/lists/partial", "cache/archives/partial"} {
-		if err := os.MkdirAll(filepath.Join(c.dir, dir), 0o755); err != nil {
-			c.t.Fatal(err)
-		}
+		require.NoError(c.t, os.MkdirAll(filepath.Join(c.dir, dir), 0o755))
 	}
 	c.run("apt-get", "update")
 	c.run("apt-get", "download", "skates")
@@ -133,17 +126,13 @@ func (c client) apt(s *allTypesNode) {
 
 func (c client) write(name, text string) {
 	c.t.Helper()
-	if err := os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600))
 }
 
 // interruptDownload truncates a downloaded file, as if the connection had failed halfway.
 func (c client) interruptDownload(name string) {
 	c.t.Helper()
-	if err := os.Truncate(filepath.Join(c.dir, name), 4<<20); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, os.Truncate(filepath.Join(c.dir, name), 4<<20))
 }
 
 // anyNumber is for requests whose number depends on the client's version and speed.
@@ -342,9 +331,7 @@ func (s *allTypesNode) checkTotals(t *testing.T, want map[string]int) {
 
 	got = map[string]int{}
 	rows, err := csv.NewReader(strings.NewReader(admin("/download/top/package?owner=acme&format=csv"))).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, row := range rows[1:] {
 		got[row[1]], _ = strconv.Atoi(row[2])
 	}
@@ -366,9 +353,7 @@ func (s *allTypesNode) badge(t *testing.T, name, query string) int {
 	t.Helper()
 	resp := s.Get("GET", "gateway.localhost", "/installs-badge/acme/"+name+query)
 	svg, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	figure := regexp.MustCompile(`<title>downloads[a-z ]*: ([\d,]+)</title>`).FindSubmatch(svg)
 	if figure == nil {
 		t.Fatalf("the badge of %s%s has no number: %s\n%s", name, query, resp.Status, svg)
@@ -381,29 +366,21 @@ func (s *allTypesNode) badge(t *testing.T, name, query string) int {
 func (s *allTypesNode) operatorClient(t *testing.T) func(path string) string {
 	t.Helper()
 	jar, err := cookiejar.New(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	browser := &http.Client{Jar: jar, Timeout: harness.Patience}
 	t.Cleanup(browser.CloseIdleConnections)
 	resp, err := browser.PostForm("http://"+s.Admin+"/sign-in", url.Values{"token": {operatorToken}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resp.Body.Close()
 	return func(path string) string {
 		t.Helper()
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.Admin+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if strings.HasPrefix(path, "/v") {
 			req.Header.Set("Authorization", "Bearer "+operatorToken)
 		}
 		resp, err := browser.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer resp.Body.Close()
 		body, err := io.ReadAll(resp.Body)
 		if err != nil || resp.StatusCode != http.StatusOK {

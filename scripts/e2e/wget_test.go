@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -42,9 +44,7 @@ func TestWgetDownloadIsSavedAndRecorded(t *testing.T) {
 				t.Fatalf("wget: %v\n%s", err, out)
 			}
 			data, err := os.ReadFile(filepath.Join(dir, tt.saved))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if want := "bytes of /releases/1.2/rocket-linux.tgz"; string(data) != want {
 				t.Errorf("saved %q, want %q", data, want)
 			}

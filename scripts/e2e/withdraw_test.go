@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -106,9 +108,7 @@ packages:
 	shows(t, remote("withdraw", "acme", "file/rocket", "1.2", "--undo"), "a token can't", "exit status 1")
 	shows(t, remote("delete", "package", "acme", "file/rocket"), "only a person can delete it", "exit status 1")
 	var p struct{ ID string }
-	if err := n.Call("GET", "/v2/packages/acme/file/rocket", nil, &p); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Call("GET", "/v2/packages/acme/file/rocket", nil, &p))
 	shows(t, run(t, "curl", "-s", "-H", "Authorization: Bearer "+token, "-d", `{"ops":[{"approve":{"package_id":"`+p.ID+`","version":"1.2"}}]}`,
 		"http://"+n.Admin+"/v1/commands"), "a person must do this")
 	if _, err := n.Try("confirm", "acme", "file/rocket", "1.2", "rocket-1.2-windows-amd64.exe", strings.Repeat("0", 64)); !strings.Contains(fmt.Sprint(err), "no replaced file") {

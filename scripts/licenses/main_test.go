@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
 )
 
 func write(t *testing.T, files map[string]string) {
 	t.Helper()
 	for name, content := range files {
 		os.MkdirAll(filepath.Dir(name), 0o700)
-		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(name, []byte(content), 0o600))
 	}
 }
 
@@ -58,9 +58,7 @@ func enterRepository(t *testing.T) {
 
 func generate(t *testing.T) string {
 	t.Helper()
-	if err := run(false); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, run(false))
 	document, _ := os.ReadFile(noticesFile)
 	return string(document)
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -146,9 +148,7 @@ func TestOutagesFireTheirAlerts(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "test.yaml")
-			if err := os.WriteFile(file, []byte(s.promtoolTest(rules)), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(file, []byte(s.promtoolTest(rules)), 0o600))
 			harness.Command(t, "promtool", "test", "rules", file)
 		})
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestOnlyUsedPicturesAreKept(t *testing.T) {
@@ -20,12 +22,8 @@ func TestOnlyUsedPicturesAreKept(t *testing.T) {
 	}
 
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, fstest.MapFS{"sql-light.png": {}, "sql-dark.png": {}, "notes.txt": {}}); err != nil {
-		t.Fatal(err)
-	}
-	if err := removeOthers(dir, used); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.CopyFS(dir, fstest.MapFS{"sql-light.png": {}, "sql-dark.png": {}, "notes.txt": {}}))
+	require.NoError(t, removeOthers(dir, used))
 	if left, _ := fs.Glob(os.DirFS(dir), "*"); !slices.Equal(left, []string{"notes.txt", "sql-light.png"}) {
 		t.Errorf("left %v", left)
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // aptGet installs packages by creating programs of their names. Like the real one, it installs nothing if it lacks one of them.
@@ -36,9 +38,7 @@ func newMachine(t *testing.T, userID string) machine {
 		if err != nil {
 			t.Skipf("%s is not installed", tool)
 		}
-		if err := os.Symlink(path, filepath.Join(m.bin, tool)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Symlink(path, filepath.Join(m.bin, tool)))
 	}
 	m.add("id", "#!/bin/sh\necho "+userID)
 	m.add("apt-get", aptGet)
@@ -46,9 +46,7 @@ func newMachine(t *testing.T, userID string) machine {
 }
 
 func (m machine) add(program, script string) {
-	if err := os.WriteFile(filepath.Join(m.bin, program), []byte(script), 0o700); err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, os.WriteFile(filepath.Join(m.bin, program), []byte(script), 0o700))
 }
 
 func (m machine) has(program string) bool {

@@ -3,12 +3,16 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestFollowShowsFailuresAndCounts(t *testing.T) {
 	const quietTests = `package sample
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestPasses(t *testing.T) { t.Log("chatter") }
 func TestSkips(t *testing.T)  { t.Log("chatter"); t.Skip("needs root") }
@@ -41,9 +45,7 @@ func TestSkips(t *testing.T)  { t.Log("chatter"); t.Skip("needs root") }
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			var got strings.Builder
-			if err := follow(&got, eventsOf(t, quietTests+tt.source)); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, follow(&got, eventsOf(t, quietTests+tt.source)))
 
 			for _, want := range tt.want {
 				if !strings.Contains(got.String(), want) {
@@ -65,9 +67,7 @@ func TestFollowShowsATimeoutThatGoAttributesToAPassedTest(t *testing.T) {
 		{"Action":"fail","Package":"sample"}`
 
 	var got strings.Builder
-	if err := follow(&got, strings.NewReader(events)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, follow(&got, strings.NewReader(events)))
 	if !strings.Contains(got.String(), "test timed out") {
 		t.Errorf("the output lacks the timeout:\n%s", &got)
 	}

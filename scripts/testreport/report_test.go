@@ -8,11 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 const skippingTests = `package sample
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestPasses(t *testing.T)  { t.Log("curl is not installed, but this test runs") }
 func TestLong(t *testing.T)    { t.Skip("runs in make e2e-full: it takes minutes") }
@@ -35,9 +39,7 @@ func eventsOf(t *testing.T, source string) io.Reader {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{"go.mod": "module " + module + "sample\ngo 1.26\n", "sample_test.go": source} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 
 	goTest := exec.CommandContext(t.Context(), "go", "test", "-json", "-vet=off")
@@ -51,9 +53,7 @@ func eventsOf(t *testing.T, source string) io.Reader {
 
 func TestSkippedTestsAreCountedByReason(t *testing.T) {
 	results, err := readResults(eventsOf(t, skippingTests), func(event) {})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var got strings.Builder
 	writeSkipped(&got, results)
 

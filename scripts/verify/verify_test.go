@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // makefile notes each target that runs. The second one fails until the file bin/mended exists.
@@ -36,16 +38,13 @@ func commit(t *testing.T) {
 
 func runGit(t *testing.T, args ...string) {
 	t.Helper()
-	if _, err := git(t.Context(), args...); err != nil {
-		t.Fatal(err)
-	}
+	_, err := git(t.Context(), args...)
+	require.NoError(t, err)
 }
 
 func write(t *testing.T, file, text string) {
 	t.Helper()
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 }
 
 // verifyAll returns the targets that ran, and the output.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // history makes a repository whose second commit is release 0.9.9, and whose fourth is checked out.
@@ -38,9 +40,7 @@ func TestBuildsAreNamedAfterTheLastRelease(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.CopyFS(filepath.Join(dir, "scripts", "version"), os.DirFS(".")); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.CopyFS(filepath.Join(dir, "scripts", "version"), os.DirFS(".")))
 
 			shell := exec.CommandContext(t.Context(), "sh", "-ec", history+"commit=$(git rev-parse HEAD)\n"+tt.change+`
 				scripts/version/version.sh | sed "s/$(echo $commit | cut -c 1-12)/COMMIT/"`)

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestWidthTablesAreSortedAndComplete(t *testing.T) {
@@ -43,13 +45,9 @@ func TestUnknownCharactersHaveTheWidthOfAnEm(t *testing.T) {
 
 func TestDamagedWidthsReturnAnError(t *testing.T) {
 	zr, err := gzip.NewReader(bytes.NewReader(compressedWidths))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	data, err := io.ReadAll(zr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var half bytes.Buffer
 	zw := gzip.NewWriter(&half)
 	_, _ = zw.Write(data[:len(data)/2]) // writing to memory can't fail
@@ -73,9 +71,7 @@ func deflate(t *testing.T, s string) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w, err := flate.NewWriter(&b, flate.BestCompression)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, _ = w.Write([]byte(s)) // writing to memory can't fail
 	_ = w.Close()
 	return b.Bytes()
@@ -149,9 +145,7 @@ func TestAllLogosAreValidSVG(t *testing.T) {
 		}
 		encoded := strings.TrimPrefix(logo.URL("", Flat), "data:image/svg+xml;base64,")
 		svg, err := base64.StdEncoding.DecodeString(encoded)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		wellFormed(t, svg)
 	}
 	for name, slug := range map[string]string{"Node.js": "nodedotjs", "GitHub Actions": "githubactions", " docker ": "docker", "github-actions": "githubactions"} {

@@ -6,20 +6,18 @@ import (
 	"encoding/json"
 	"os"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // TestBadgesMatchBadgeMaker compares badges with those of the npm package badge-maker, which
 // golden/golden.mjs created. They must be identical.
 func TestBadgesMatchBadgeMaker(t *testing.T) {
 	file, err := os.Open("testdata/golden.ndjson.gz")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer file.Close()
 	zr, err := gzip.NewReader(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	lines := bufio.NewScanner(zr)
 	lines.Buffer(nil, 1<<20)
 	compared, withoutLogos := 0, 0
@@ -52,9 +50,7 @@ func TestBadgesMatchBadgeMaker(t *testing.T) {
 			t.Errorf("line %d: %s\n got %s\nwant %s", n, in, got, c.SVG)
 		}
 	}
-	if err := lines.Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, lines.Err())
 	if compared < 600 {
 		t.Errorf("only %d badges were compared", compared)
 	}

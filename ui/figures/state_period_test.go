@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/trend"
@@ -174,9 +176,7 @@ func comparedWith(t *testing.T, p period, with trend.With, now time.Time) period
 	t.Helper()
 	counted := func(context.Context, report.Query) (bool, error) { return true, nil }
 	c, err := trend.Reader{Now: now, CountedBefore: counted}.Compare(t.Context(), report.Query{}.During(p.span()), p.rule(with))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	earlier, _, _ := p.compared(with, now)
 	earlier.From, earlier.To = c.Earlier.From, c.Earlier.To

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/text"
 )
@@ -32,9 +33,7 @@ func glob(t *testing.T, patterns ...string) (files []string) {
 func readFile(t *testing.T, file string) []byte {
 	t.Helper()
 	content, err := fs.ReadFile(repositoryFiles, file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return content
 }
 
@@ -142,9 +141,7 @@ func TestPagesLinkToSectionsThatExist(t *testing.T) {
 func builtInBook(t *testing.T) *book {
 	t.Helper()
 	b, err := builtIn()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return b
 }
 

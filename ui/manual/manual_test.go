@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
 )
 
 func bookOf(t *testing.T, texts map[string]string) *book {
@@ -14,9 +16,7 @@ func bookOf(t *testing.T, texts map[string]string) *book {
 		files[name] = &fstest.MapFile{Data: []byte(text)}
 	}
 	b, err := readBook(files)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return b
 }
 

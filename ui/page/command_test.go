@@ -12,6 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table/template"
@@ -172,9 +175,7 @@ func TestCommandsRunAsShown(t *testing.T) {
 		} {
 			t.Run(name+" "+path, func(t *testing.T) {
 				incoming, err := template.ParseIncoming(path)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 
 				got := run(t, p)
 				var subject template.Subject
@@ -252,9 +253,8 @@ func TestUpdateCheckExamplesRun(t *testing.T) {
 		{"node", "node", "-e", "", "\nnewestVersion('1.1').then((version) => console.log(version))"},
 	} {
 		if run.program == "" {
-			if _, err := parser.ParseFile(token.NewFileSet(), "", "package p\n"+checks[i].Text, 0); err != nil {
-				t.Error(err)
-			}
+			_, err := parser.ParseFile(token.NewFileSet(), "", "package p\n"+checks[i].Text, 0)
+			assert.NoError(t, err)
 			continue
 		}
 		if _, err := exec.LookPath(run.needs); err != nil {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -56,9 +58,7 @@ func newTestSite(t *testing.T) *testSite {
 func (s *testSite) put(ops ...catalog.Op) {
 	s.t.Helper()
 	result, _ := s.store.Apply(catalog.NewCommand(s.now, nodeActor, ops...))
-	if err := result.Err(); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, result.Err())
 }
 
 func (s *testSite) permit(user, packageID string, role catalog.Role) {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -26,23 +28,17 @@ func (s *testSite) signIn(user string, scopes ...catalog.Scope) (opened access.O
 		secret, err = s.Access.NewToken(s.t.Context(), nodeActor, user, catalog.NewID(), scopes, time.Time{})
 		redeem = s.Access.RedeemToken
 	}
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 
 	opened.Secret, opened.Expires, err = redeem(s.t.Context(), secret, "")
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	return opened
 }
 
 func (s *testSite) start(cookies string, opened access.Opened, next string) http.Header {
 	s.t.Helper()
 	w := httptest.NewRecorder()
-	if err := s.StartSession(w, requestWithCookies("/sign-in", cookies), opened, next); err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, s.StartSession(w, requestWithCookies("/sign-in", cookies), opened, next))
 	return w.Header()
 }
 
@@ -168,9 +164,7 @@ func TestCookiesAreBoundToTLSWhereBrowsersUseIt(t *testing.T) {
 		New(tt.opts, nil, nil).SetCookie(w, r, SessionCookie, "secret", time.Now().Add(time.Hour))
 
 		c, err := http.ParseSetCookie(w.Header().Get("Set-Cookie"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if c.Name != tt.name || c.Secure != tt.secure || !c.HttpOnly || c.Path != tt.opts.Prefix+"/" {
 			t.Errorf("%s at %s: got %s", tt.name, tt.url, c)
 		}

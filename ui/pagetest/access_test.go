@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui"
@@ -91,9 +93,7 @@ func TestSignInLinksLeadUsersWithoutAPasswordToTheirAccount(t *testing.T) {
 	)))
 	for user, want := range map[string]string{"stranger": "/account", "reader": "/", "second": "/setup/account", fake.Member: "/", fake.Operator: "/setup"} {
 		link, _, err := s.opts.Access.NewSignInLink(t.Context(), catalog.Actor{Kind: "local"}, user)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s.leadsTo(s.post("/sign-in/link", url.Values{"secret": {link}}), want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/ui"
@@ -222,9 +223,7 @@ func (b *tab) check(window int64, schemes ...string) {
 		b.emulate("screen", scheme)
 		b.run(painted)
 		violations, err := chromedp.Run(b.ctx, browser.Violations(rules))
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		require.NoError(b.t, err)
 		for _, v := range violations {
 			b.t.Errorf("%s, %d pixels: %s", scheme, window, v)
 		}

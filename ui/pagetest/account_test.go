@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/access/providertest"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -33,9 +35,7 @@ func enrolling(o *fake.World) {
 func appCode(t *testing.T, key string) string {
 	t.Helper()
 	secret, err := base32.StdEncoding.DecodeString(strings.ReplaceAll(key, " ", ""))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	mac := hmac.New(sha1.New, secret)
 	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(fake.Clock().Unix()/30)))
 	sum := mac.Sum(nil)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/ui/page"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
@@ -36,18 +38,14 @@ func TestOverviewSize(t *testing.T) {
 func read(t *testing.T, r io.Reader) string {
 	t.Helper()
 	b, err := io.ReadAll(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(b)
 }
 
 func unzip(t *testing.T, zipped string) string {
 	t.Helper()
 	r, err := gzip.NewReader(strings.NewReader(zipped))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return read(t, r)
 }
 

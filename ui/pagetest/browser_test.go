@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -70,9 +71,7 @@ func showIn(t *testing.T, s *site, path, user string, width int64) *tab {
 	if errors.Is(err, browser.ErrMissing) {
 		t.Skip(err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	b := &tab{t, ctx}
 	b.leave()
 	t.Cleanup(b.leave)
@@ -83,9 +82,8 @@ func showIn(t *testing.T, s *site, path, user string, width int64) *tab {
 		cookies["tallygate"] = s.opts.SignIn(user)
 	}
 	for name, value := range cookies {
-		if _, err := chromedp.Call(ctx, network.SetCookie, network.SetCookieParams{Name: name, Value: value, URL: s.server.URL}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := chromedp.Call(ctx, network.SetCookie, network.SetCookieParams{Name: name, Value: value, URL: s.server.URL})
+		require.NoError(t, err)
 	}
 	b.emulate("screen", "light")
 	b.do(chromedp.EmulateViewport(width, 900), chromedp.Navigate(s.server.URL+path))
@@ -116,9 +114,7 @@ func (b *tab) settle() {
 
 func (b *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
-	if err := chromedp.Do(b.ctx, actions...); err != nil {
-		b.t.Fatal(err)
-	}
+	require.NoError(b.t, chromedp.Do(b.ctx, actions...))
 }
 
 // run runs a script in the page.
@@ -130,11 +126,10 @@ func (b *tab) run(script string) {
 // emulate sets the type of media, and the color scheme that the user prefers.
 func (b *tab) emulate(media, scheme string) {
 	b.t.Helper()
-	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: media, Features: []*emulation.MediaFeature{
+	_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: media, Features: []*emulation.MediaFeature{
 		{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},
-	}}); err != nil {
-		b.t.Fatal(err)
-	}
+	}})
+	require.NoError(b.t, err)
 }
 
 // eval runs a script in the page and returns its value. It waits for promises.

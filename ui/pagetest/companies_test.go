@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -169,9 +170,7 @@ func TestLinksOfCompaniesWorkWithAnyName(t *testing.T) {
 		equal(t, "heading in another period", s.see(d.link("7 days")).within("h1").text("bdi"), name)
 
 		file, err := url.Parse(d.link("CSV"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		equal(t, "filter of a file", file.Query()["company"], []string{name})
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
@@ -139,9 +141,7 @@ func TestFileContent(t *testing.T) {
 	} {
 		answer := s.get("/download/" + path)
 		body, err := io.ReadAll(answer.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		// Excel needs the byte order mark to detect UTF-8.
 		fmt.Fprintf(&all, "GET /download/%s\n%s; %s\n%s\n%s\n\n", path, answer.Header.Get("Content-Type"), answer.Header.Get("Content-Disposition"),
 			strings.Replace(strings.TrimSpace(string(body)), "\uFEFF", "(BOM)", 1), strings.Join(reports.Take(), "\n"))

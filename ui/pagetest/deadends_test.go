@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -25,9 +27,8 @@ func lingering(s *site) *site {
 		older := *session
 		older.ID, older.Hash, older.CreatedAt = "older", access.Hash("tgs_older"), session.CreatedAt.Add(-time.Hour)
 		earlier := catalog.NewCommand(older.CreatedAt, catalog.Actor{Kind: "local", Operator: true}, catalog.Op{Session: &older})
-		if result, _ := s.opts.Store.Apply(earlier); result.Err() != nil {
-			s.t.Fatal(result.Err())
-		}
+		result, _ := s.opts.Store.Apply(earlier)
+		require.NoError(s.t, result.Err())
 	}
 	at, _ := url.Parse(s.server.URL) // it is valid
 	s.client.Jar.SetCookies(at, []*http.Cookie{{Name: "tallygate", Value: "tgs_older"}})
@@ -59,9 +60,8 @@ func TestRefusedTokensAreToldTheCause(t *testing.T) {
 	} {
 		token.Name, token.Hash = token.ID, access.Hash(token.ID)
 		made := catalog.NewCommand(fake.Now.Add(-time.Hour), catalog.Actor{Kind: "local", Operator: true}, catalog.Op{Token: &token})
-		if result, _ := s.opts.Store.Apply(made); result.Err() != nil {
-			t.Fatal(result.Err())
-		}
+		result, _ := s.opts.Store.Apply(made)
+		require.NoError(t, result.Err())
 		s.submit("/sign-in", url.Values{"token": {token.ID}}, http.StatusForbidden).want(want)
 	}
 	s.submit("/sign-in", url.Values{"token": {"unknown"}}, http.StatusForbidden).want("mistyped or revoked")

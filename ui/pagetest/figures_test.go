@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -24,9 +25,7 @@ import (
 func TestChartHasDataForItsScript(t *testing.T) {
 	d := open(t, withNotes).as(fake.Member).see("/panel/series?in=p-server&from=2026-11-21&to=2026-11-24&step=day&by=client&line2=pip&shares=1")
 	var data bytes.Buffer
-	if err := json.Indent(&data, []byte(d.attr(".chart", "data-chart")), "", ""); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Indent(&data, []byte(d.attr(".chart", "data-chart")), "", ""))
 	matchFile(t, "chart data", strings.NewReplacer("\n\"", "\n\"", "\n", " ").Replace(data.String())+"\n")
 }
 

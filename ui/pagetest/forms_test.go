@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -228,9 +230,7 @@ func confirmEnding(s *site, action string, values url.Values) string {
 func (c submission) fill(d *doc) (action string, values url.Values) {
 	d.t.Helper()
 	typed, err := url.ParseQuery(c.fields)
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	require.NoError(d.t, err)
 	for _, form := range d.all("form") {
 		action = attr(form, "action")
 		fits := map[string]bool{} // the form has a field or button for what is typed

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/ui"
@@ -20,9 +21,7 @@ func TestAllPathsHaveThePrefix(t *testing.T) {
 		o.Prefix = prefix
 	}, func(o ui.Options) http.Handler { return http.StripPrefix(prefix, ui.New(o)) })
 	at, err := url.Parse(s.server.URL + prefix + "/")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	paths := map[string]int{} // by attribute
 	check := func(path string, d *doc) {
 		for n := range d.root.Descendants() {

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -35,9 +37,8 @@ func TestANewPackageOffersOnlyInstallersWithABuild(t *testing.T) {
 		form := s.see(pastedRepository).want(tt.offered, "/latest/"+tt.file).lacks(tt.missing)
 		form = s.sendIn(form, "#edit", http.StatusOK, "do", "try").want(tt.offered).lacks(tt.missing)
 
-		if err := storeList(); err != nil { // as the leader does for a saved package
-			t.Fatal(err)
-		}
+		// as the leader does for a saved package
+		require.NoError(t, storeList())
 		s.sendIn(form, "#edit", http.StatusSeeOther).want(tt.offered).lacks(tt.missing)
 	}
 }

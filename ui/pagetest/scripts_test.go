@@ -7,6 +7,7 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -59,9 +60,7 @@ func TestEmptyOverviewUpdatesWithTheFirstEvent(t *testing.T) {
 func TestClusterPageRefreshes(t *testing.T) {
 	s := open(t, well)
 	b := show(t, s, "/cluster", fake.Operator)
-	if err := s.opts.Cluster.Drain(t.Context(), "n1", true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.opts.Cluster.Drain(t.Context(), "n1", true))
 	b.until(`(elapse(), document.getElementById("node-n1").innerText.includes("draining"))`)
 }
 

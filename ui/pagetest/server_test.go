@@ -4,6 +4,8 @@ import (
 	"crypto/ed25519"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
@@ -22,9 +24,8 @@ func TestASingleNodeIsCalledServer(t *testing.T) {
 	} {
 		node := &catalog.Node{ID: step.node, Name: step.node, Region: "eu", State: step.state, PublicKey: make([]byte, ed25519.PublicKeySize)}
 		command := catalog.NewCommand(fake.Now, catalog.Actor{Kind: "node", Operator: true}, catalog.Op{Node: node})
-		if _, err := s.opts.Store.Propose(t.Context(), command); err != nil {
-			t.Fatal(err)
-		}
+		_, err := s.opts.Store.Propose(t.Context(), command)
+		require.NoError(t, err)
 
 		s.see("/cluster").want(step.add, "add-node NAME").within(".page-tabs").want(step.tab)
 		s.see("/search?q=cluster").want(step.tab)

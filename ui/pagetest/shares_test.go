@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -15,9 +17,7 @@ import (
 func (s *site) share(form url.Values) string {
 	s.t.Helper()
 	link, err := url.Parse(parsed(s.t, s.post("/shares", form)).text("#secret"))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	return link.Path
 }
 

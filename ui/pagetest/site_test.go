@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
@@ -118,9 +119,7 @@ func (s *site) as(user string) *site {
 		return s
 	}
 	link, _, err := s.opts.Access.NewSignInLink(s.t.Context(), catalog.Actor{Kind: "local"}, user)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	return s.signIn("/sign-in/link", url.Values{"secret": {link}})
 }
 
@@ -143,17 +142,13 @@ func (s *site) view() *catalog.View { return s.opts.Store.View() }
 func (s *site) do(method, path, body string, header ...string) *http.Response {
 	s.t.Helper()
 	r, err := http.NewRequestWithContext(s.t.Context(), method, s.server.URL+path, strings.NewReader(body))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	for pair := range slices.Chunk(header, 2) {
 		r.Header.Set(pair[0], pair[1])
 	}
 	r.Host = r.Header.Get("Host")
 	answer, err := s.client.Do(r)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	s.t.Cleanup(func() { _ = answer.Body.Close() })
 	return answer
 }
@@ -218,9 +213,7 @@ func (s *site) page(path string, status int) *doc {
 func parsed(t *testing.T, answer *http.Response) *doc {
 	t.Helper()
 	root, err := html.Parse(answer.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &doc{t, root}
 }
 

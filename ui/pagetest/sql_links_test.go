@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -15,9 +17,7 @@ import (
 func withDuckDB(t *testing.T) func(*fake.World) {
 	t.Helper()
 	events, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 64 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { events.Close(context.Background()) })
 	return func(o *fake.World) { o.Operate.SQL = sql.New(sql.Options{Store: events}) }
 }

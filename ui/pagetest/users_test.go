@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -50,9 +52,7 @@ func TestUsersPageNeedsNoPasswordWithAClusterToken(t *testing.T) {
 	s := open(t, nil)
 	scopes := []catalog.Scope{catalog.ScopeRead, catalog.ScopeCluster}
 	token, err := s.opts.Access.NewToken(t.Context(), access.Local.Actor(""), fake.Operator, "admin", scopes, time.Time{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s.signIn("/sign-in", url.Values{"token": {token}})
 
 	s.see("/users").want("Create user").lacks("Your own password")

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -58,13 +59,11 @@ func newTestChecker(t *testing.T, routes ...string) *testChecker {
 func (tc *testChecker) apply(op catalog.Op) {
 	tc.t.Helper()
 	cmd := catalog.NewCommand(tc.now, catalog.Actor{Kind: "local", Operator: true}, op)
-	if result, _ := tc.store.Apply(cmd); result.Err() != nil {
-		tc.t.Fatal(result.Err())
-	}
+	result, _ := tc.store.Apply(cmd)
+	require.NoError(tc.t, result.Err())
 	var err error
-	if tc.table, err = table.Build(tc.store.View(), table.Options{BaseDomain: "base.test"}); err != nil {
-		tc.t.Fatal(err)
-	}
+	tc.table, err = table.Build(tc.store.View(), table.Options{BaseDomain: "base.test"})
+	require.NoError(tc.t, err)
 }
 
 // route replaces the package's routes. paths has pairs of an incoming path and the path on the server.
@@ -106,9 +105,7 @@ func (tc *testChecker) after(d time.Duration) {
 	tc.t.Helper()
 	end := tc.now.Add(d)
 	for ; !tc.now.After(end); tc.now = tc.now.Add(time.Minute) {
-		if err := tc.update(tc.t.Context(), tc.now); err != nil {
-			tc.t.Fatal(err)
-		}
+		require.NoError(tc.t, tc.update(tc.t.Context(), tc.now))
 		for f := tc.due(tc.now); f != nil; f = tc.due(tc.now) {
 			tc.check(tc.t.Context(), f, tc.now)
 		}
@@ -251,9 +248,7 @@ func TestCorrectedRouteEndsAFailure(t *testing.T) {
 func TestUnreachableOrigin(t *testing.T) {
 	serve := func(address string) *httptest.Server {
 		l, err := net.Listen("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		s := &httptest.Server{Listener: l, Config: &http.Server{Handler: status(200)}}
 		s.Start()
 		t.Cleanup(s.Close)
@@ -346,9 +341,7 @@ func TestWhichFilesAreRequestedWhere(t *testing.T) {
 		tc.redirects = append(tc.redirects, report.Redirect{PackageID: "p", Path: "/dl/" + name, Domain: domain})
 	}
 	tc.failures = []report.Failure{{PackageID: "p", Path: "/dl/1", Domain: domain, Status: unavailable, Since: tc.now}}
-	if err := tc.update(t.Context(), tc.now); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.update(t.Context(), tc.now))
 	if f := tc.files[2]; len(tc.files) != 7 || f.target != (target{"https://a.test/1", "a.test", true, false}) || !f.missing.IsZero() {
 		t.Errorf("got %d files, among them %+v", len(tc.files), f)
 	}

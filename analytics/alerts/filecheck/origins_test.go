@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -166,9 +168,7 @@ func TestMirrorWithoutAFileIsAvoidedAfterTheStart(t *testing.T) {
 		Mirrors: []catalog.Mirror{{For: []string{"DE"}, Origin: o.server.URL + "/*"}},
 	}}}})
 	tc.redirects = []report.Redirect{{PackageID: "p", Path: "/dl/1.2.tgz", Domain: domain}, {PackageID: "p", Path: "/dl/1.3.tgz", Domain: domain}}
-	if err := tc.update(t.Context(), tc.now); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tc.update(t.Context(), tc.now))
 	o.update(tc.fileSets(t.Context()), o.now)
 	o.after(hostInterval)
 	o.serves("p", false)
@@ -200,9 +200,7 @@ func TestOriginIsAvoidedIfAFailoverHasItsFiles(t *testing.T) {
 				FailoverOrigins: []string{tc.origin.URL + "/*"},
 			}}}})
 			tc.redirects = []report.Redirect{{PackageID: "p", Path: "/dl/1.2.tgz", Domain: domain}, {PackageID: "p", Path: "/dl/1.3.tgz", Domain: domain}}
-			if err := tc.update(t.Context(), tc.now); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, tc.update(t.Context(), tc.now))
 			o.update(tc.fileSets(t.Context()), o.now)
 			o.after(hostInterval)
 			o.serves("p", tt.serves)

@@ -121,7 +121,7 @@ func TestHeartbeatsFollowTheSettingAndTheClustersState(t *testing.T) {
 		w := &world{status: http.StatusOK}
 		w.setting.Value.URL, w.setting.Paused = "https://monitor.test/a", true
 		s := New(Options{Setting: w.load, Alarm: w.findAlarm, Transport: w, Logger: slog.New(slog.DiscardHandler)})
-		go s.Run(t.Context(), 1) //nolint:errcheck // it ends with the test
+		go s.Run(t.Context(), 1)
 
 		for _, step := range []struct {
 			name     string
@@ -165,7 +165,7 @@ func TestOnlyFailedRequestsCountAsFailing(t *testing.T) {
 		s := New(Options{Setting: w.load, Alarm: w.findAlarm, Transport: w, Logger: slog.New(slog.DiscardHandler)})
 		term, endTerm := context.WithCancel(t.Context())
 		defer endTerm()
-		go s.Run(term, 1) //nolint:errcheck // it ends with the test
+		go s.Run(term, 1)
 
 		for _, step := range []struct {
 			name   string

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -54,9 +56,8 @@ func deleting(kind catalog.Kind, id string) catalog.Op {
 func (w *team) change(by catalog.Actor, ops ...catalog.Op) {
 	w.t.Helper()
 	for _, op := range ops {
-		if result, _ := w.store.Apply(catalog.NewCommand(w.now, by, op)); result.Err() != nil {
-			w.t.Fatal(result.Err())
-		}
+		result, _ := w.store.Apply(catalog.NewCommand(w.now, by, op))
+		require.NoError(w.t, result.Err())
 	}
 }
 
@@ -175,9 +176,8 @@ func TestASubscriptionEndsAfterTheMessageAboutItsEnd(t *testing.T) {
 func TestWithoutAPositionNothingOldIsAnnounced(t *testing.T) {
 	w := newTeam(t)
 	w.change(leesToken, fileAt("rocket", "other/rocket", "1.0"))
-	if err := w.node().announceChanges(t.Context(), 1, w.store.View()); err != nil { // this message is still pending
-		t.Fatal(err)
-	}
+	// this message is still pending
+	require.NoError(t, w.node().announceChanges(t.Context(), 1, w.store.View()))
 	w.change(leesToken, withRole("eve", catalog.RoleAdmin))
 
 	w.must(deletion(w.store.View().SecretByName(catalog.AnnouncedChanges).ID))

@@ -3,6 +3,8 @@ package notify
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestDiscordShowsTextAsItIs(t *testing.T) {
@@ -28,12 +30,8 @@ var withMarkup = Message{Title: "<!channel> & @everyone", Text: "__proto__ <c>\n
 func chatBody(t *testing.T, channel Channel, m Message) (decoded any) {
 	t.Helper()
 	data, err := json.Marshal(body(channel, m, "DETAILS", "STOP"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(data, &decoded); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(data, &decoded))
 	return decoded
 }
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -95,9 +97,7 @@ func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
 	hook.wantRequests(t, 2)
 
 	hook.status = http.StatusOK
-	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Test(t.Context(), byKim, "u-kim", sub.ID))
 	fail("gcr.io")
 	wantFields(t, hook.wantRequests(t, 4)[2], object{"kind": "test"})
 
@@ -110,9 +110,7 @@ func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
 func TestTestMessagesAreLimited(t *testing.T) {
 	w, s, _, sub := setup(t, Discord, usualKinds...)
 	for range maxTestsPerHour {
-		if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Test(t.Context(), byKim, "u-kim", sub.ID))
 	}
 	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); !errors.Is(err, ErrTooMany) {
 		t.Errorf("beyond the limit: got %v, want %v", err, ErrTooMany)

@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -77,9 +79,7 @@ func TestFailuresAreThoseOfTheSubjectAndKinds(t *testing.T) {
 		}, nil
 	}
 	w.subscribeTo(s, hook, OriginFailure)
-	if err := s.Subscribe(t.Context(), byKim, &Subscription{UserID: "u-kim", PackageID: "p-rocket", Channel: Webhook, Address: hook.URL, Kinds: usualKinds}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Subscribe(t.Context(), byKim, &Subscription{UserID: "u-kim", PackageID: "p-rocket", Channel: Webhook, Address: hook.URL, Kinds: usualKinds}))
 	w.round(s)
 	want := []string{"acme/rocket: domain of acme p-rocket", "acme/rocket: origin of acme p-rocket", "acme: origin of acme "}
 	if got := slices.Sorted(slices.Values(hook.values("title"))); !slices.Equal(got, want) || reads != 1 || !slices.Contains(hook.values("text"), "Wait.") {

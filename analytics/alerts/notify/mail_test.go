@@ -22,6 +22,7 @@ import (
 
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/oauth2"
 )
 
@@ -107,9 +108,7 @@ func (m *mailServer) start(t *testing.T, implicit bool) *Mail {
 	certificate.Close()
 	config := &tls.Config{Certificates: certificate.TLS.Certificates}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	port := listener.Addr().(*net.TCPAddr).Port
 	server := smtp.NewServer(m)
 	if implicit {
@@ -135,9 +134,7 @@ func TestOtherLoginMethodsAreTried(t *testing.T) {
 		s := &mailServer{methods: []string{"CRAM-MD5", "LOGIN", "PLAIN"}, works: "PLAIN"}
 		m := s.start(t, implicit)
 		m.Username, m.Password = "kim", "s3cret"
-		if err := sendMail(t, m); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, sendMail(t, m))
 		if _, bodies := s.box.received(); len(bodies) != 1 {
 			t.Errorf("%d messages arrived, want 1", len(bodies))
 		}
@@ -202,9 +199,7 @@ func TestAcceptedMessagesAreDelivered(t *testing.T) {
 
 func TestMailServersGetAFullHostName(t *testing.T) {
 	s := &mailServer{}
-	if err := sendMail(t, s.start(t, false)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, sendMail(t, s.start(t, false)))
 	for _, name := range s.names {
 		if !strings.Contains(name, ".") {
 			t.Errorf("EHLO %s, want a name with a dot or an address", name)
@@ -230,9 +225,7 @@ func TestMailServersWithOAuth(t *testing.T) {
 			s := &mailServer{methods: []string{"LOGIN", "XOAUTH2"}, works: "XOAUTH2", token: "t0ken"}
 			m := s.start(t, false)
 			m.Username, m.TokenURL, m.ClientID, m.ClientSecret, m.RefreshToken = "kim", provider.URL, "app", "s3cret", test.refreshToken
-			if err := sendMail(t, m); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, sendMail(t, m))
 			if _, bodies := s.box.received(); len(bodies) != 1 {
 				t.Errorf("%d messages arrived, want 1", len(bodies))
 			}
@@ -242,9 +235,7 @@ func TestMailServersWithOAuth(t *testing.T) {
 
 func TestRelayThatRefusesSTARTTLSGetsMailButNoPassword(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer listener.Close()
 	answers := map[string]string{"EHLO": "250-relay\r\n250-AUTH PLAIN\r\n250 STARTTLS", "STARTTLS": "454 4.7.0 TLS not available", "DATA": "354 go on", "": "220 relay"}
 	go func() {
@@ -395,22 +386,16 @@ func TestMessagesSayWhereTheirLinksWork(t *testing.T) {
 
 func TestOnlyTheTrustedCertificateItselfCanHaveAnyName(t *testing.T) {
 	public, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	// issue returns a certificate, which is self-signed if parent is nil.
 	issue := func(parent *x509.Certificate, subject string, names ...string) *x509.Certificate {
 		template := &x509.Certificate{
 			Subject: pkix.Name{CommonName: subject}, DNSNames: names, NotAfter: time.Now().Add(time.Hour), IsCA: parent == nil, BasicConstraintsValid: true,
 		}
 		der, err := x509.CreateCertificate(rand.Reader, template, cmp.Or(parent, template), public, key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		certificate, err := x509.ParseCertificate(der)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return certificate
 	}
 	authority, container, nameless := issue(nil, "authority"), issue(nil, "container", "localhost"), issue(nil, "relay.example.org")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/emersion/go-smtp"
+	"github.com/stretchr/testify/require"
 )
 
 // mailbox is a mail server that keeps all messages.
@@ -95,9 +96,8 @@ func TestAMailboxThatDoesNotExistGetsNoSubscription(t *testing.T) {
 func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 	w, s, box := setupMail(t)
 	sub := w.subscribe(s, Email, "kim@example.org")
-	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil { // it asks again, and confirms nothing
-		t.Fatal(err)
-	}
+	// it asks again, and confirms nothing
+	require.NoError(t, s.Test(t.Context(), byKim, "u-kim", sub.ID))
 
 	w.fail("ghcr.io")
 	w.round(s)
@@ -110,9 +110,7 @@ func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 	if err != nil {
 		t.Fatalf("got %v, want a link that confirms the subscription in %s", err, bodies[0])
 	}
-	if err := s.Confirm(t.Context(), byKim, found); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Confirm(t.Context(), byKim, found))
 
 	w.round(s)
 	headers, _ = box.wantMessages(t, 3)
@@ -136,9 +134,7 @@ func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 func TestSummariesByMailHaveTextAndAChart(t *testing.T) {
 	w, s, box := setupMail(t)
 	sub := w.subscribe(s, Email, "kim@example.org")
-	if err := s.Confirm(t.Context(), byKim, w.stored(s, sub)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Confirm(t.Context(), byKim, w.stored(s, sub)))
 
 	w.now = time.Date(2026, 12, 21, 0, 0, 1, 0, time.UTC) // Monday
 	w.round(s)

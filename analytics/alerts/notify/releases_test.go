@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -43,9 +45,7 @@ func (w *world) leader() (s *Service, round func(), publish func(*releases.List)
 		w.round(s)
 	}
 	return s, round, func(l *releases.List) {
-		if err := store.Save(w.t.Context(), 1, catalog.ReleaseLists+"https://github.com/acme/rocket", l); err != nil {
-			w.t.Fatal(err)
-		}
+		require.NoError(w.t, store.Save(w.t.Context(), 1, catalog.ReleaseLists+"https://github.com/acme/rocket", l))
 	}
 }
 

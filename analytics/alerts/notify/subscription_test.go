@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -87,9 +89,7 @@ func TestMessagesAreAboutTheirSubject(t *testing.T) {
 	} {
 		sub.UserID = "u-kim"
 		list, err := s.Preview(t.Context(), sub)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var kinds []Kind
 		for _, m := range list {
 			kinds = append(kinds, m.Kind)
@@ -155,9 +155,7 @@ func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
 
 func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
 	_, s, hook, sub := setup(t, Webhook, usualKinds...)
-	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Test(t.Context(), byKim, "u-kim", sub.ID))
 	_, secret, _ := strings.Cut(hook.wantRequests(t, 1)[0]["unsubscribe_url"].(string), "?secret=")
 
 	for _, wrong := range []string{"", secret + "x", strings.ToLower(secret), "u-kim." + sub.ID + "."} {
@@ -167,12 +165,8 @@ func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
 	}
 
 	got, err := s.BySecret(secret)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Unsubscribe(t.Context(), byKim, got.UserID, got.ID); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, s.Unsubscribe(t.Context(), byKim, got.UserID, got.ID))
 	if len(s.Of("u-kim")) != 0 {
 		t.Errorf("got %d subscriptions, want none", len(s.Of("u-kim")))
 	}
@@ -181,9 +175,7 @@ func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
 func TestOtherUsersCannotUseASubscription(t *testing.T) {
 	_, s, _, sub := setup(t, Webhook, usualKinds...)
 
-	if err := s.Unsubscribe(t.Context(), byKim, "u-eve", sub.ID); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Unsubscribe(t.Context(), byKim, "u-eve", sub.ID))
 	if len(s.Of("u-kim")) != 1 {
 		t.Errorf("after eve has unsubscribed, kim has %d subscriptions, want 1", len(s.Of("u-kim")))
 	}
@@ -271,9 +263,7 @@ func TestTheAuditLogNamesWhoChangedASubscription(t *testing.T) {
 	w := newWorld(t)
 	s := w.node()
 	sub := w.mustSubscribe(s, kimsSubscription(Webhook, "http://127.0.0.1:1/hook", usualKinds...))
-	if err := s.Unsubscribe(t.Context(), Recipient, sub.UserID, sub.ID); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Unsubscribe(t.Context(), Recipient, sub.UserID, sub.ID))
 
 	entries := slices.Collect(s.opts.View().Audit(catalog.AuditQuery{ID: sub.ID}))
 	if len(entries) != 2 || entries[0].Actor != Recipient || entries[1].Actor != byKim {

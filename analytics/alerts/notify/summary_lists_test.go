@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -40,9 +42,7 @@ func TestTheSummaryOfOnePackageHasVersionsAndPlatforms(t *testing.T) {
 			}}
 
 			m, err := s.summary(t.Context(), subject{name: "acme", owner: "acme"}, lastWeek(w.now))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 
 			_, lists, _ := strings.Cut(m.Text, "\n\n")
 			if lists != tt.want {

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -93,9 +95,7 @@ func TestWeeksBeginOnMonday(t *testing.T) {
 		"2026-12-20T23:59:59Z": "2026-12-14", "2026-12-21T00:00:00Z": "2026-12-21", "2027-01-01T05:00:00+14:00": "2026-12-28",
 	} {
 		at, err := time.Parse(time.RFC3339, day)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 
 		got := weekOf(at).Format(time.DateOnly)
 		if got != want {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -30,9 +32,7 @@ func TestWebhooksAreSigned(t *testing.T) {
 	t.Cleanup(hook.Close)
 	s := w.node()
 	sub := w.subscribe(s, Webhook, hook.URL)
-	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Test(t.Context(), byKim, "u-kim", sub.ID))
 	want, err := sign(sub.SigningKey, header.Get("Webhook-Id"), header.Get("Webhook-Timestamp"), body)
 	if err != nil || header.Get("Webhook-Signature") != want || header.Get("Webhook-Timestamp") != fmt.Sprint(w.now.Unix()) || header.Get("Content-Type") != "application/json" {
 		t.Errorf("got %v, %v, want signature %s", header, err, want)

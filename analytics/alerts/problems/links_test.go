@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -50,17 +53,13 @@ func (w *world) afterRename(paths ...string) *Finder {
 		{Tag: "v1.1", Files: []releases.File{{Name: "cli_1.1_linux_amd64.tgz"}}},
 		{Tag: "v1.0", Files: []releases.File{{Name: "cli_1.0_Linux.tgz"}}},
 	}}
-	if err := store.Save(w.t.Context(), 1, catalog.ReleaseLists+cliProject, list); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, store.Save(w.t.Context(), 1, catalog.ReleaseLists+cliProject, list))
 
 	f := w.finder()
 	f.opts.Releases = releases.NewLists(store, nil)
 	f.opts.Table = func(context.Context) *table.Table {
 		routes, err := table.Build(w.store.View(), table.Options{BaseDomain: "gate.test"})
-		if err != nil {
-			w.t.Error(err)
-		}
+		assert.NoError(w.t, err)
 		return routes
 	}
 	return f

@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -75,9 +77,8 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) apply(ago time.Duration, ops ...catalog.Op) {
 	w.t.Helper()
-	if result, _ := w.store.Apply(catalog.NewCommand(now.Add(ago), catalog.Actor{Kind: "local", Operator: true}, ops...)); result.Err() != nil {
-		w.t.Fatal(result.Err())
-	}
+	result, _ := w.store.Apply(catalog.NewCommand(now.Add(ago), catalog.Actor{Kind: "local", Operator: true}, ops...))
+	require.NoError(w.t, result.Err())
 }
 
 func (w *world) Failures(_ context.Context, q report.Query, limit int) ([]report.Failure, error) {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // memory is a folder in memory, with a clock of its own.
@@ -51,17 +53,13 @@ func (m *memory) Remove(_ context.Context, name string) error {
 func load(t *testing.T, m *memory, columns ...Column) *Table {
 	t.Helper()
 	table := &Table{Folder: m, Columns: append([]Column{{"time", "TIMESTAMP"}, {"owner", "VARCHAR"}}, columns...), Partitions: []string{"owner"}, TimeColumn: "time", Scratch: t.TempDir()}
-	if err := table.Load(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, table.Load(t.Context()))
 	return table
 }
 
 func commit(t *testing.T, table *Table, now time.Time, files ...File) {
 	t.Helper()
-	if err := table.Commit(t.Context(), files, now); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, table.Commit(t.Context(), files, now))
 }
 
 func TestACommitFollowsTheProtocol(t *testing.T) {

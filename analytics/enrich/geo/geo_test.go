@@ -17,6 +17,7 @@ import (
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 )
 
 type object = mmdbtype.Map
@@ -29,34 +30,23 @@ func names(s string) object { return object{"names": object{"en": text(s)}} }
 func build(t testing.TB, kind string, built time.Time, value object) []byte {
 	t.Helper()
 	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: kind, BuildEpoch: built.Unix(), IncludeReservedNetworks: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, cidr := range []string{"198.51.100.0/24", "2001:db8::/32"} {
 		_, network, err := net.ParseCIDR(cidr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := tree.Insert(network, value); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, tree.Insert(network, value))
 	}
 	var b bytes.Buffer
-	if _, err := tree.WriteTo(&b); err != nil {
-		t.Fatal(err)
-	}
+	_, err = tree.WriteTo(&b)
+	require.NoError(t, err)
 	return b.Bytes()
 }
 
 func write(t testing.TB, path string, data []byte) string {
 	t.Helper()
 	// Replace the file by renaming, as operators should. This changes the inode.
-	if err := os.WriteFile(path+".new", data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path+".new", data, 0o600))
+	require.NoError(t, os.Rename(path+".new", path))
 	return path
 }
 
@@ -240,21 +230,15 @@ func TestChangedFilesAreReloadedUnlessBroken(t *testing.T) {
 	}
 	// A copy over the file keeps its inode, and here its size.
 	same := build(t, "GeoLite2-Country", time.Now(), object{"country": object{"iso_code": text("FR")}})
-	if err := errors.Join(os.WriteFile(path, same, 0o600), os.Chtimes(path, old, old)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.WriteFile(path, same, 0o600), os.Chtimes(path, old, old)))
 	if changed, err := d.files[0].load(); !changed || err != nil {
 		t.Errorf("a file with another time isn't read: %v", err)
 	}
-	if err := errors.Join(os.Truncate(path, 9), os.Chtimes(path, old, old)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.Truncate(path, 9), os.Chtimes(path, old, old)))
 	if changed, _ := d.files[0].load(); !changed {
 		t.Error("a file with another size isn't read")
 	}
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(path))
 	d.check()
 	if got := d.Lookup(inside); got.Country != "FR" || d.Status()[0].Error == "" {
 		t.Errorf("after it was removed: %+v, %+v", got, d.Status())
@@ -298,9 +282,7 @@ func TestTwoFilesAreCombined(t *testing.T) {
 // There are more records than places in the cache.
 func TestEachNetworkHasItsOwnRecord(t *testing.T) {
 	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "x", IPVersion: 4})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	address := func(n int) [4]byte { return [4]byte{11, byte(n >> 8), byte(n), 0} }
 	for n := range 5000 {
 		ip := address(n)

@@ -19,6 +19,8 @@ import (
 	"testing/fstest"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func gzipped(data []byte) []byte {
@@ -163,13 +165,10 @@ func TestUpdateDoesNotWriteThroughALink(t *testing.T) {
 	serve(t, map[string][]byte{"/x": build(t, "x", time.Now(), dutch)}, time.Now())
 	o := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}
 	other := filepath.Join(t.TempDir(), "other")
-	if err := os.Symlink(other, o.File+receiptSuffix); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Symlink(other, o.File+receiptSuffix))
 
-	if _, _, err := o.Update(t.Context(), time.Now()); err != nil {
-		t.Fatal(err)
-	}
+	_, _, err := o.Update(t.Context(), time.Now())
+	require.NoError(t, err)
 	if _, err := os.Stat(other); err == nil {
 		t.Error("the receipt was written to the link's target")
 	}
@@ -180,9 +179,7 @@ func TestUpdateRemovesWhatKilledDownloadsLeft(t *testing.T) {
 	o := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}
 	abandoned, running := o.File+partSuffix+"1", o.File+partSuffix+"2"
 	for file, written := range map[string]time.Time{abandoned: time.Now().AddDate(0, 0, -1), running: time.Now()} {
-		if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, written, written)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, written, written)))
 	}
 
 	_, _, err := o.Update(t.Context(), time.Now())
@@ -281,9 +278,7 @@ func TestFailedUpdatesKeepTheFileAndHideSecrets(t *testing.T) {
 	for _, address := range []string{site + "/page", site + "/half", site + "/truncated.gz", site + "/damaged", site + "/none.tar", site + "/sum.tar.gz", site + "/missing", "https://down.test/x", "no address"} {
 		t.Run(address, func(t *testing.T) {
 			o := Origin{URL: strings.Replace(address, "https://", "https://user:hidden-word@", 1) + "?license_key=hidden-word", File: filepath.Join(t.TempDir(), "country.mmdb")}
-			if err := os.WriteFile(o.File, good, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(o.File, good, 0o600))
 			_, changed, err := o.Update(t.Context(), time.Now())
 			if err == nil || changed || strings.Contains(err.Error(), "hidden-word") {
 				t.Errorf("changed %v, %v", changed, err)

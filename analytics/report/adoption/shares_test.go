@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
@@ -44,9 +46,7 @@ func TestSharesCoverSevenDays(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			q := report.Query{From: march(tt.from), To: march(tt.to)}
 			s, err := ReadShares(t.Context(), tt.downloads, &catalog.Package{Type: catalog.File}, q, march(30).Add(9*time.Hour))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 
 			share := s.Percent(withdraw.NewRows(&catalog.Package{Type: catalog.File}, nil), "2.0.1")
 			if share != tt.share || s.Dates != tt.dates || s.IsCurrent != tt.isCurrent {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -70,9 +72,7 @@ func TestPackagesInFilters(t *testing.T) {
 		{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-gone"}},
 	} {
 		result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, op))
-		if result.Err() != nil {
-			t.Fatal(result.Err())
-		}
+		require.NoError(t, result.Err())
 	}
 
 	for _, c := range []struct{ owner, text, want string }{

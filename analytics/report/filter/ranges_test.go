@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -28,9 +30,7 @@ func TestRangesSelectRecordedVersions(t *testing.T) {
 		"page=<1.6":           "",
 	} {
 		filters, err := Reader{}.Terms([]string{term})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		ranges, err := ReadRanges(t.Context(), recorded, report.Query{Filters: filters})
 		if got := strings.Join(ranges.Apply(filters)[0].Values[1:], " "); err != nil || got != want {
 			t.Errorf("%s: got %q, %v; want %q", term, got, err, want)
@@ -59,9 +59,7 @@ func TestRangesAreNotStored(t *testing.T) {
 func TestRangesChangeNeitherEachOtherNorTheQuery(t *testing.T) {
 	filters := []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.*", "3.*"}}}
 	ranges, err := ReadRanges(t.Context(), recordedVersions("1.0 2.0 3.0"), report.Query{Filters: filters})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	if got := strings.Join(ranges.Apply(filters)[0].Values, " "); got != "1.* 3.* 1.0 3.0" {
 		t.Errorf("the ranges select %q", got)

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -29,9 +31,7 @@ var (
 // reader returns a reader for the last seven days of acme.
 func reader(t *testing.T) Reader {
 	s, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 	var events []*event.Event
 	add := func(p *catalog.Package, ago, n int, version, sender string) {
@@ -48,9 +48,8 @@ func reader(t *testing.T) Reader {
 	add(cli, 1, 2, "4.0-alpine", "")
 	add(signups, 1, 2, "1.0", event.Person)
 	add(shared, 10, 20, "latest", "")
-	if _, err := s.Write(t.Context(), []store.Message{{Node: "n", Sequence: 1, Events: events}}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = s.Write(t.Context(), []store.Message{{Node: "n", Sequence: 1, Events: events}})
+	require.NoError(t, err)
 
 	reports := report.New(s)
 	return Reader{
@@ -117,9 +116,8 @@ func TestBusiest(t *testing.T) {
 		if owner != "empty" {
 			ops = append(ops, catalog.Op{Package: &catalog.Package{ID: "p-" + owner, Owner: owner, Name: owner, Type: catalog.Event}})
 		}
-		if result, _ := objects.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, ops...)); result.Err() != nil {
-			t.Fatal(result.Err())
-		}
+		result, _ := objects.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, ops...))
+		require.NoError(t, result.Err())
 	}
 	for owners, want := range map[string]string{"empty acme orbit new": "orbit", "empty new": "new", "empty": "empty", "new acme": "acme"} {
 		if got := Busiest(t.Context(), reports, objects.View(), strings.Fields(owners), now); got != want {

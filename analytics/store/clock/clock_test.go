@@ -7,6 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 var noon = time.Date(2026, 12, 23, 12, 0, 0, 0, time.UTC)
@@ -40,9 +43,8 @@ func TestTimeIsInDoubtAfterAStep(t *testing.T) {
 // A node may be off at night. After a month off, it still deletes old data in the end.
 func TestWaitContinuesAfterRestarts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "clock.json")
-	if _, err := Open(Options{File: file, Last: noon}).after(0, noon); err != nil {
-		t.Fatal(err)
-	}
+	_, err := Open(Options{File: file, Last: noon}).after(0, noon)
+	require.NoError(t, err)
 	days := 0
 	for now := noon.AddDate(0, 1, 0); ; now = now.AddDate(0, 0, 1) {
 		g := Open(Options{File: file})
@@ -73,7 +75,7 @@ func TestTimeOfOtherNodesIsUsedIfItIsEarlier(t *testing.T) {
 			}
 		}})
 		ctx, cancel := context.WithCancel(t.Context())
-		go g.Serve(ctx) //nolint:errcheck // it ends with ctx
+		go g.Serve(ctx)
 		for _, c := range []struct{ off, ahead time.Duration }{{year, year}, {-year, 0}, {time.Hour + 1, time.Hour + 1}, {time.Hour, 0}} {
 			off <- c.off
 			time.Sleep(2 * checkInterval)
@@ -115,9 +117,8 @@ func TestNodesMayBeOffForTwoDays(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "clock.json")
 		g := Open(Options{File: file, Last: noon})
 		for _, running := range []time.Duration{0, 100 * time.Hour} {
-			if _, err := g.after(running, noon.Add(running)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := g.after(running, noon.Add(running))
+			require.NoError(t, err)
 		}
 		if _, err := Open(Options{File: file}).Time(noon.Add(100*time.Hour + off)); (err != nil) != doubt {
 			t.Errorf("off for %v: %v", off, err)
@@ -134,9 +135,8 @@ func TestLongDoubtEndsForGood(t *testing.T) {
 		}
 	}
 	// The end of the doubt is saved at once.
-	if _, err := g.after(doubtPeriod, later.Add(doubtPeriod)); err != nil {
-		t.Error(err)
-	}
+	_, err := g.after(doubtPeriod, later.Add(doubtPeriod))
+	assert.NoError(t, err)
 	if _, err := Open(o).Settled(later.Add(doubtPeriod + maxShift - time.Minute)); err != nil {
 		t.Errorf("after a restart: %v", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/zitadel/oidc/v3/example/server/storage"
 	"github.com/zitadel/oidc/v3/pkg/op"
 )
@@ -63,9 +64,7 @@ func New(t *testing.T) *Provider {
 	p.Store = storage.NewStorageWithClients(p.Users, map[string]*storage.Client{ClientID: storage.WebClient(ClientID, ClientSecret, ReturnURL)})
 	provider, err := op.NewProvider(&op.Config{CryptoKey: sha256.Sum256([]byte("test")), CodeMethodS256: true},
 		p.Store, op.StaticIssuer(issuer), op.WithAllowInsecure(), op.WithLogger(slog.New(slog.DiscardHandler)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	p.Server.Config.Handler = provider
 	p.Server.Start()
 
@@ -85,9 +84,7 @@ func (p *Provider) SignIn(target, name string) url.Values {
 	p.T.Helper()
 	follow := func(address string) *url.URL {
 		answer, err := p.Client.Get(address)
-		if err != nil {
-			p.T.Fatal(err)
-		}
+		require.NoError(p.T, err)
 		answer.Body.Close()
 		to, err := url.Parse(answer.Header.Get("Location"))
 		if err != nil || answer.StatusCode != http.StatusFound {
@@ -97,9 +94,7 @@ func (p *Provider) SignIn(target, name string) url.Values {
 	}
 
 	id := follow(target).Query().Get("authRequestID")
-	if err := p.Store.CheckUsernamePassword(name, "pw", id); err != nil {
-		p.T.Fatal(err)
-	}
+	require.NoError(p.T, p.Store.CheckUsernamePassword(name, "pw", id))
 
 	back := follow(p.Server.URL + "/authorize/callback?id=" + url.QueryEscape(id))
 	if !strings.HasPrefix(back.String(), ReturnURL+"?") {

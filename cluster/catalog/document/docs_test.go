@@ -5,14 +5,16 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Applies all examples in docs/reference/catalog.md, and in the guide for moving a domain.
 func TestDocumentedExamplesAreValid(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/reference/catalog.md")
-	noError(t, err)
+	require.NoError(t, err)
 	guide, err := os.ReadFile("../../../docs/guides/move-a-domain.md")
-	noError(t, err)
+	require.NoError(t, err)
 
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(append(text, guide...), -1)
 	if len(examples) < 10 {
@@ -33,7 +35,7 @@ func TestDocumentedExamplesAreValid(t *testing.T) {
 
 func TestDocumentationMentionsAllKeys(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/reference/catalog.md")
-	noError(t, err)
+	require.NoError(t, err)
 	for _, m := range regexp.MustCompile(`(?m)^[ {-]*([a-z_]+):`).FindAllStringSubmatch(fullFile, -1) {
 		if key := m[1]; !strings.Contains(string(text), key+":") && !strings.Contains(string(text), "`"+key+"`") {
 			t.Errorf("docs/reference/catalog.md doesn't mention %q", key)

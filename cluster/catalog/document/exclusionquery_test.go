@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -59,7 +61,7 @@ func TestEntriesOfInheritedExclusionsAreNotReadAgain(t *testing.T) {
 	w.apply(file)
 	for _, ref := range []catalog.Ref{{Kind: catalog.KindPackage, ID: "p-rocket"}, {Kind: catalog.KindOrganization, ID: w.store.View().OwnerID("acme")}} {
 		result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Delete: &ref}))
-		noError(t, result.Err())
+		require.NoError(t, result.Err())
 	}
 
 	w.opts.ReadFilters = refuseFilters

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -68,7 +70,7 @@ func TestExportedExclusionsApplyToBothClusters(t *testing.T) {
 	checkLines(t, other.exclusions(), w.exclusions()...)
 
 	result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: id}}))
-	noError(t, result.Err())
+	require.NoError(t, result.Err())
 	w.applyUnchanged(w.export())
 
 	other = newTestCatalog(t)
@@ -135,7 +137,7 @@ func TestAFileCreatesADeletedOwnerAgainWithItsCountsAndExclusions(t *testing.T) 
 	id := w.store.View().PackageByName("acme", catalog.NPM, "kite").ID
 	for _, ref := range []catalog.Ref{{Kind: catalog.KindPackage, ID: id}, {Kind: catalog.KindOrganization, ID: w.store.View().OwnerID("acme")}} {
 		result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Delete: &ref}))
-		noError(t, result.Err())
+		require.NoError(t, result.Err())
 	}
 
 	w.apply(file + "exclusions: [{import: march}]")
@@ -150,7 +152,7 @@ func TestExportsNameTheErasuresOfTheirOwners(t *testing.T) {
 	w.apply(rocketOfAcme)
 	erasure := catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "p-rocket", Variable: "login"}}
 	result, _ := w.store.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, erasure))
-	noError(t, result.Err())
+	require.NoError(t, result.Err())
 
 	w.applyUnchanged(w.export())
 	warnings := strings.Join(ErasureWarnings(w.store.View(), "acme"), "")

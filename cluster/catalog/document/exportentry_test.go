@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/text/unicode/norm"
 	"pgregory.net/rapid"
 
@@ -33,9 +34,7 @@ func TestApplyingExportedEntriesChangesNothing(t *testing.T) {
 		}
 
 		file, err := json.Marshal(sections)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !norm.NFC.IsNormal(file) {
 			t.Skip("reading a file normalizes its text")
 		}

@@ -3,6 +3,8 @@ package document
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -28,7 +30,7 @@ func TestAFileHasTheSameEffectAfterAWrongPrune(t *testing.T) {
 				cluster := &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Format: catalog.KeptFormat, Authorities: [][]byte{{1}}}
 				undo := &catalog.Approval{PackageID: "g", Version: "1.1"}
 				result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Cluster: cluster}, catalog.Op{Approve: undo}))
-				noError(t, result.Err())
+				require.NoError(t, result.Err())
 
 				w.opts.Prune = prune
 				w.apply(owner)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -158,7 +160,7 @@ func TestDiffShowsAChangedOrderAndIsSafeForTerminals(t *testing.T) {
 	w.apply(file("/a", "/b", ""))
 	plan, _ := w.plan(file("/b", "/a", "a\n"+strings.Repeat("é", 200)))
 	var diff strings.Builder
-	noError(t, plan.WriteDiff(&diff, true))
+	require.NoError(t, plan.WriteDiff(&diff, true))
 	checkLines(t, strings.Split(diff.String(), "\n"),
 		"\x1b[33m~ organization acme\x1b[0m",
 		"\x1b[32m+   description: \"a\\n"+strings.Repeat("é", 156)+"…\x1b[0m",

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -75,7 +78,7 @@ func TestExportRoundTrip(t *testing.T) {
 			v.Organization("acme"), v.UserByName("wile"), v.Claim("acme", "dl.acme.org"), v.Claim("acme", "later.acme.org").State, v.Claim("beep", "beep.example"),
 			slices.Collect(v.Packages()), slices.Collect(v.Collections()), slices.Collect(v.Pixels()), v.Count(catalog.KindNetwork),
 		})
-		noError(t, err)
+		require.NoError(t, err)
 		return regexp.MustCompile(`"(id|other)-\d+"`).ReplaceAllString(string(all), "ID")
 	}
 	if got, want := content(other), content(w); got != want {
@@ -154,7 +157,7 @@ func TestReadyDomainStaysReadyUnlessAFileAssertsIt(t *testing.T) {
 	ready := *w.store.View().Claim("acme", "get.acme.org")
 	ready.State = catalog.Ready
 	result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Domain: &ready}))
-	noError(t, result.Err())
+	require.NoError(t, result.Err())
 
 	w.applyUnchanged(`{` + packages + `}`)
 	w.applyUnchanged(w.export())
@@ -287,9 +290,7 @@ pixels: [{owner: beep, name: theirs}]
 	// Collections create a package for an image at its first pull.
 	made := &catalog.Package{ID: "made", Owner: "acme", Name: "tools/hammer", Type: catalog.Docker, Image: &catalog.Image{Registry: "quay.io", Repository: "tools/hammer"}}
 	result, _ := w.store.Apply(&catalog.Command{Format: 1, ID: "made", Time: now, Actor: operator, Ops: []catalog.Op{{Package: made}}})
-	if result.Err() != nil {
-		t.Fatal(result.Err())
-	}
+	require.NoError(t, result.Err())
 	w.opts.Prune = true
 	diff := w.apply(`
 owner: acme
@@ -323,9 +324,8 @@ func TestNewDomainsOfUsersArePending(t *testing.T) {
 	w.apply(`{organizations: [{name: acme}], domains: [{owner: acme, name: a.example}]}`)
 	kim := &catalog.User{ID: "kim", Name: "kim"}
 	admin := &catalog.Membership{ID: "m", OrganizationID: w.store.View().Organization("acme").ID, UserID: kim.ID, Role: catalog.RoleAdmin}
-	if r, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{User: kim}, catalog.Op{Membership: admin})); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	r, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{User: kim}, catalog.Op{Membership: admin}))
+	require.NoError(t, r.Err())
 	w.opts.Actor = catalog.Actor{Kind: "user", ID: kim.ID}
 	w.apply(`{packages: [{owner: acme, name: p, type: npm, domains: [a.example, b.example]}]}`)
 	v := w.store.View()
@@ -364,9 +364,8 @@ func TestCommandsStayWithinTheSizeLimit(t *testing.T) {
 		t.Errorf("got %d commands, the first with %d operations; want 3 and 10", len(cmds), len(cmds[0].Ops))
 	}
 	for _, cmd := range cmds {
-		if result, _ := w.store.Apply(cmd); result.Err() != nil {
-			t.Error(result.Err())
-		}
+		result, _ := w.store.Apply(cmd)
+		assert.NoError(t, result.Err())
 	}
 	large := &Plan{Changes: []Change{{After: &catalog.Package{LongDescription: strings.Repeat("a", catalog.MaxCommandBytes/5)}}}}
 	large.Changes, large.completed, large.from = slices.Repeat(large.Changes, 5), slices.Repeat(plan.Ops[1:2], 5), []int{0, 1, 2, 3, 4}
@@ -396,9 +395,8 @@ func TestTransferByFile(t *testing.T) {
 		t.Fatal(strings.Join(problems, "\n"))
 	}
 	for _, cmd := range plan.Commands(10, w.newID) {
-		if result, _ := w.store.Apply(cmd); result.Err() != nil {
-			t.Fatal(result.Err())
-		}
+		result, _ := w.store.Apply(cmd)
+		require.NoError(t, result.Err())
 		for k := range w.store.View().Packages() { // all packages must be served after each command
 			if k.Type == catalog.File && (len(k.Routes) != 1 || w.store.View().ServingDomain(k.Domains[0].Name).Owner != k.Owner) {
 				t.Fatalf("not served: %+v", k)

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -54,9 +56,8 @@ func TestOlderFilesChangeNoWithdrawal(t *testing.T) {
 	}
 	rocket := func() *catalog.Package { return w.store.View().PackageByName("acme", catalog.File, "rocket") }
 	undo := catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, catalog.Op{Approve: &catalog.Approval{PackageID: rocket().ID, Version: "1.10"}})
-	if result, _ := w.store.Apply(undo); result.Err() != nil {
-		t.Fatal(result.Err())
-	}
+	result, _ := w.store.Apply(undo)
+	require.NoError(t, result.Err())
 	for _, file := range older {
 		w.applyUnchanged(file)
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -46,9 +48,7 @@ func TestSubjects(t *testing.T) {
 		catalog.Op{Token: &catalog.Token{ID: "lous", UserID: "l", Name: "ci", Hash: fmt.Sprintf("%064d", 2)}},
 		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "kim", Name: "sdk", Type: catalog.NPM}},
 		catalog.Op{Pixel: &catalog.Pixel{ID: "attached", Owner: "kim", Name: "a", PackageID: "p"}}))
-	if err := result.Err(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, result.Err())
 	view := store.View()
 	change := func(kind catalog.Kind, id, before, after string) *catalog.AuditEntry {
 		return &catalog.AuditEntry{Kind: kind, ID: id, Label: id, Before: before, After: after}

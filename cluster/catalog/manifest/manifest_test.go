@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 )
@@ -34,9 +36,7 @@ func apply(t *testing.T, store *catalog.Store, manifest string, opts Options) (d
 		}
 	}
 	var b bytes.Buffer
-	if err := plan.WriteDiff(&b, false); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, plan.WriteDiff(&b, false))
 	return b.String(), nil
 }
 
@@ -82,9 +82,7 @@ const allRules = `{"rules": [
 func TestImportAllTypesOfRules(t *testing.T) {
 	v := mustImport(t, allRules)
 	var exported bytes.Buffer
-	if err := document.Export(v, &exported); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, document.Export(v, &exported))
 	_, got, _ := strings.Cut(exported.String(), "\n\n")
 	if got != allRulesExported {
 		t.Errorf("got\n%s\nwant\n%s", got, allRulesExported)
@@ -381,9 +379,7 @@ func TestFilesOfReleasedVersionsAreRead(t *testing.T) {
 	for _, file := range files {
 		t.Run(file, func(t *testing.T) {
 			data, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if filepath.Ext(file) == ".json" {
 				mustImport(t, string(data))
 				return

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -63,7 +64,7 @@ func (c *cluster) join(id, region string) {
 	}
 	c.mu.Unlock()
 	if first {
-		noError(c.t, c.start(id, false))
+		require.NoError(c.t, c.start(id, false))
 	}
 	key := make([]byte, 32)
 	copy(key, id)
@@ -352,12 +353,4 @@ func TestNodeThatCannotBePromotedIsSkipped(t *testing.T) {
 	c.eventually("the only voter", func() bool { return slices.Equal(c.voters(), []string{"a"}) })
 	c.join("d", "r1")
 	c.awaitVoters("a", "c", "d")
-}
-
-// noError ends the test at an error.
-func noError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
 }

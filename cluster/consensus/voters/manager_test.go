@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
 )
@@ -127,7 +128,7 @@ func runManager(t *testing.T, text string, lasts time.Duration, change func(*fak
 			change(s)
 		}
 		m, err := NewManager(Options{Planner: Planner{Self: self}, Cluster: s, Group: func() Group { return s }})
-		noError(t, err)
+		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), lasts)
 		defer cancel()
 		if err := m.Run(ctx, 7); !errors.Is(err, context.DeadlineExceeded) {
@@ -284,7 +285,7 @@ func TestNodeReceivingASnapshotIsNotStalled(t *testing.T) {
 func TestStepsAreCounted(t *testing.T) {
 	reg := prometheus.NewPedanticRegistry()
 	m, err := NewManager(Options{Registerer: reg})
-	noError(t, err)
+	require.NoError(t, err)
 	m.metrics.countStep(Promote, nil)
 	m.metrics.countStep(Promote, errors.New("no"))
 	found, err := reg.Gather()
@@ -305,7 +306,7 @@ func TestPromotionEndsThePausesOfACandidate(t *testing.T) {
 	s := &fakeCluster{applied: func(int) (uint64, error) { return 0, nil }}
 	_, s.members, s.servers = parseCluster("*a@r1 +b@r1 -c@r1")
 	m, err := NewManager(Options{Planner: Planner{Self: "a"}, Cluster: s})
-	noError(t, err)
+	require.NoError(t, err)
 	m.group, m.now, m.failures = s, func() time.Time { return noon }, map[string]*failure{"c": {pause: maxRetry}}
 	m.failed(Step{Action: Remove, NodeID: "b"}) // it says nothing about the node as a candidate
 	if !m.plan(t.Context(), 7) || len(m.failures) > 0 || !m.changed.Equal(noon) {

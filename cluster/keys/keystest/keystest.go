@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
@@ -18,9 +20,7 @@ type Cluster struct {
 func New(tb testing.TB) *Cluster {
 	tb.Helper()
 	k, a, err := keys.NewCluster()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	return &Cluster{Key: k, Authority: a}
 }
 
@@ -28,17 +28,11 @@ func New(tb testing.TB) *Cluster {
 func (c *Cluster) Ring(tb testing.TB, nodeID string, voter bool) *keys.Keyring {
 	tb.Helper()
 	ring, err := keys.OpenKeyring(tb.TempDir(), nodeID, c.Key, nil)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	if err := ring.SetAuthorities([][]byte{c.Authority.Certificate()}); err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
+	require.NoError(tb, ring.SetAuthorities([][]byte{c.Authority.Certificate()}))
 	Certify(tb, ring, c.Authority, voter, time.Now())
 	if voter {
-		if err := ring.SetAuthority(c.Authority); err != nil {
-			tb.Fatal(err)
-		}
+		require.NoError(tb, ring.SetAuthority(c.Authority))
 	}
 	return ring
 }
@@ -47,14 +41,8 @@ func (c *Cluster) Ring(tb testing.TB, nodeID string, voter bool) *keys.Keyring {
 func Certify(tb testing.TB, ring *keys.Keyring, a *keys.Authority, voter bool, now time.Time) {
 	tb.Helper()
 	csr, err := ring.CSR()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	der, err := a.Sign(csr, ring.Identity(), voter, now)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	if err := ring.SetCertificate(der); err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
+	require.NoError(tb, ring.SetCertificate(der))
 }

@@ -5,14 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestWriteFileLeavesAPrivateFileOrNothing(t *testing.T) {
 	dir := t.TempDir()
 	path, blocked := filepath.Join(dir, "file"), filepath.Join(dir, "directory")
-	if err := errors.Join(os.WriteFile(path, []byte("older"), 0o644), WriteFile(path, []byte("new")), os.Mkdir(blocked, 0o700)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.WriteFile(path, []byte("older"), 0o644), WriteFile(path, []byte("new")), os.Mkdir(blocked, 0o700)))
 	b, _ := os.ReadFile(path)
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 || string(b) != "new" {
 		t.Errorf("got %q, %v, %v", b, info, err)
@@ -30,9 +30,7 @@ func TestLockIsExclusiveUntilItIsClosed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
 	for range 2 {
 		held, err := Lock(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if _, err := Lock(path); err == nil {
 			t.Error("locked twice")
 		}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestRootGivesAwayOnlyTheDirectoriesThatItCreates(t *testing.T) {
@@ -17,9 +19,7 @@ func TestRootGivesAwayOnlyTheDirectoriesThatItCreates(t *testing.T) {
 	const nodeUser = 12345
 	data, elsewhere := t.TempDir(), t.TempDir()
 	created, link := filepath.Join(data, "a", "b"), filepath.Join(data, "link")
-	if err := errors.Join(os.Chown(data, nodeUser, nodeUser), os.Symlink(elsewhere, link), MkdirAll(created, 0o755), MkdirAll(link, 0o755)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.Chown(data, nodeUser, nodeUser), os.Symlink(elsewhere, link), MkdirAll(created, 0o755), MkdirAll(link, 0o755)))
 
 	for dir, want := range map[string]uint32{created: nodeUser, filepath.Dir(created): nodeUser, elsewhere: 0} {
 		var got syscall.Stat_t

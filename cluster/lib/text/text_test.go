@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/japanese"
@@ -55,14 +56,10 @@ func TestReaderDecodesAllEncodings(t *testing.T) {
 				lines[0] = "{" + lines[0]
 				end := rapid.SampledFrom([]string{"\n", "\r\n", "\r"}).Draw(t, "line end")
 				written, err := e.encoding.NewEncoder().Bytes([]byte(strings.Join(lines, end)))
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				sizes := rapid.SliceOfN(rapid.IntRange(1, 5000), 1, 4).Draw(t, "sizes")
 				r, err := NewReader(&chunks{text: written, sizes: sizes}, e.charset)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				got, err := io.ReadAll(r)
 				if want := norm.NFC.String(strings.Join(lines, "\n")); err != nil || string(got) != want {
 					t.Fatalf("read %q, %v; want %q", got, err, want)

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
 
@@ -18,9 +20,8 @@ func TestNetworkDelaysAndDropsPackets(t *testing.T) {
 		a, b := n.Transport(), n.Transport()
 		start := time.Now()
 		for range 1000 {
-			if _, err := a.WriteTo([]byte("hello"), b.Addr().String()); err != nil {
-				t.Fatal(err)
-			}
+			_, err := a.WriteTo([]byte("hello"), b.Addr().String())
+			require.NoError(t, err)
 		}
 		p := <-b.PacketCh()
 		if late := time.Since(start); late != 50*time.Millisecond || p.Timestamp.Sub(start) != late {
@@ -48,12 +49,9 @@ func TestStreamsEndAtAPartition(t *testing.T) {
 		}()
 		start := time.Now()
 		c, err := a.DialTimeout(b.Addr().String(), time.Second)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.Write([]byte("abc")); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		_, err = c.Write([]byte("abc"))
+		require.NoError(t, err)
 		if got, err := io.ReadAll(c); string(got) != "abc" || err != nil {
 			t.Fatalf("got %q, %v", got, err)
 		}

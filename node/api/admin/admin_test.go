@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -31,13 +33,6 @@ import (
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/routing/tools/serverconfig"
 )
-
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // local is a catalog without consensus.
 type local struct{ store *catalog.Store }
@@ -62,9 +57,7 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, access: access.New(access.Options{Catalog: c}), ready: []wire.Check{{Name: "catalog", OK: true}}}
 	built := func() *table.Table {
 		built, err := table.Build(c.View(), table.Options{BaseDomain: "base.test"})
-		if err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, err)
 		return built
 	}
 	f.api = New(Options{
@@ -125,14 +118,14 @@ func (f *fixture) tokenOf(user string) string {
 	f.t.Helper()
 	f.expect("POST", "/v1/users", `{"name":"`+user+`"}`, 201)
 	var made wire.Token
-	noError(f.t, json.Unmarshal([]byte(f.expect("POST", "/v1/tokens", `{"name":"all","user":"`+user+`"}`, 200)), &made))
+	require.NoError(f.t, json.Unmarshal([]byte(f.expect("POST", "/v1/tokens", `{"name":"all","user":"`+user+`"}`, 200)), &made))
 	return made.Secret
 }
 
 func (f *fixture) token(scopes ...catalog.Scope) string {
 	f.t.Helper()
 	secret, err := f.access.NewToken(f.t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, "test", scopes, time.Time{})
-	noError(f.t, err)
+	require.NoError(f.t, err)
 	return secret
 }
 
@@ -190,10 +183,10 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 		}
 	}
 	files, err := filepath.Glob("*.go")
-	noError(t, err)
+	require.NoError(t, err)
 	for _, file := range files {
 		source, err := os.ReadFile(file)
-		noError(t, err)
+		require.NoError(t, err)
 		for _, m := range regexp.MustCompile(`handle(?:\(a, |ForUsers\(a, |Stream\()"([^"]+)"`).FindAllStringSubmatch(string(source), -1) {
 			if !strings.Contains(fmt.Sprintf("%q", operations), `"`+m[1]+`"`) {
 				t.Errorf("%s is missing in this test", m[1])
@@ -205,9 +198,9 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 func TestSessionsAreRejectedFromOtherSites(t *testing.T) {
 	f := newFixture(t)
 	link, _, err := f.access.NewSignInLink(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName)
-	noError(t, err)
+	require.NoError(t, err)
 	session, _, err := f.access.Redeem(t.Context(), link, "")
-	noError(t, err)
+	require.NoError(t, err)
 	cookie := "session=" + session
 	if w := f.do(f.api.Remote(), "POST", "/v1/apply?name=c.yaml", goodFile, "Cookie", cookie, "Sec-Fetch-Site", "same-origin"); w.Code != 200 {
 		t.Errorf("same-origin request: %d %s", w.Code, w.Body)
@@ -265,7 +258,7 @@ packages:
 		t.Fatalf("got %d %s, want 422 application/problem+json", w.Code, w.Header().Get("Content-Type"))
 	}
 	var p api.Error
-	noError(t, json.Unmarshal(w.Body.Bytes(), &p))
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &p))
 	lines := map[int]bool{}
 	for _, e := range p.Errors {
 		if e.File != "wrong.yaml" || e.Message == "" {
@@ -433,7 +426,7 @@ func TestManyErrorsAreCounted(t *testing.T) {
 			fmt.Fprintf(&file, "  - "+tt.entry+"\n", i)
 		}
 		var p api.Error
-		noError(t, json.Unmarshal(f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", file.String()).Body.Bytes(), &p))
+		require.NoError(t, json.Unmarshal(f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", file.String()).Body.Bytes(), &p))
 		if p.Title != fmt.Sprint(tt.count, " errors in the file") || len(p.Errors) != 21 {
 			t.Fatalf("%s: got %q with %d lines, want %d errors in 21 lines", name, p.Title, len(p.Errors), tt.count)
 		}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
@@ -42,9 +44,9 @@ func TestApplyIsRetriedIfTheNodeIsBehind(t *testing.T) {
 		})
 		return err
 	}
-	noError(t, apply(leader, "https://one.example"))
+	require.NoError(t, apply(leader, "https://one.example"))
 	old := leader.View()
-	noError(t, apply(leader, "https://two.example"))
+	require.NoError(t, apply(leader, "https://two.example"))
 	if err := apply(&laggingCatalog{leader: leader, old: old, reads: 3}, "https://three.example"); err != nil {
 		t.Errorf("apply on a node that is behind: %v", err)
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -12,9 +14,9 @@ import (
 func TestASessionCannotSkipItsConfirmation(t *testing.T) {
 	f := newFixture(t)
 	link, _, err := f.access.NewSignInLink(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName)
-	noError(t, err)
+	require.NoError(t, err)
 	session, _, err := f.access.Redeem(t.Context(), link, "")
-	noError(t, err)
+	require.NoError(t, err)
 	cookie, token := "session="+session, "Bearer "+f.token(AllScopes...)
 
 	for _, request := range []string{

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -24,7 +26,7 @@ func TestPublicAPIOnBothListeners(t *testing.T) {
 	f.expect("GET", "/v1/audit", "", 200, `"acme"`)
 	// Sessions are accepted, except in cross-site requests.
 	session, _, err := f.access.RedeemToken(t.Context(), f.token(AllScopes...), "")
-	noError(t, err)
+	require.NoError(t, err)
 	for site, want := range map[string]int{"same-origin": 201, "cross-site": 403} {
 		if w := f.do(f.api.Remote(), "POST", "/v2/organizations", `{"name":"`+site+`"}`, "Cookie", "session="+session, "Sec-Fetch-Site", site); w.Code != want {
 			t.Errorf("%s: %d %s", site, w.Code, w.Body)

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -71,7 +73,7 @@ func TestSQLScope(t *testing.T) {
 		t.Fatal(err, result.Errors)
 	}
 	secret, err := f.access.NewToken(t.Context(), catalog.Actor{Kind: "node", Operator: true}, "kim", "test", []catalog.Scope{catalog.ScopeSQL}, time.Time{})
-	noError(t, err)
+	require.NoError(t, err)
 	ask := func(token, owner string) string {
 		w := f.do(f.api.Remote(), "POST", "/v1/sql", fmt.Sprintf(`{"query":"from events","owner":%q}`, owner), "Authorization", "Bearer "+token)
 		get := f.as(token, "GET", "/v1/sql?query=from+events&owner="+owner, "")
@@ -102,8 +104,8 @@ func TestSQLScope(t *testing.T) {
 func TestTruncatedSQLResultHasATrailer(t *testing.T) {
 	f := newFixture(t)
 	rows, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 64 << 20})
-	noError(t, err)
-	t.Cleanup(func() { rows.Close(context.Background()) }) //nolint:errcheck // the test is over
+	require.NoError(t, err)
+	t.Cleanup(func() { rows.Close(context.Background()) })
 	f.api.opts.SQL = sql.New(sql.Options{Store: rows, Dir: rows.ExportDir(), MaxRows: 3})
 	tests := map[string]struct{ query, want string }{
 		"complete result":  {"from range(3)", ""},
@@ -122,8 +124,8 @@ func TestTruncatedSQLResultHasATrailer(t *testing.T) {
 func TestGetSQLAnswersLikePost(t *testing.T) {
 	f := newFixture(t)
 	rows, err := store.Open(store.Options{Dir: t.TempDir(), Threads: 1, MemoryLimit: 64 << 20})
-	noError(t, err)
-	t.Cleanup(func() { rows.Close(context.Background()) }) //nolint:errcheck // the test is over
+	require.NoError(t, err)
+	t.Cleanup(func() { rows.Close(context.Background()) })
 	f.api.opts.SQL = sql.New(sql.Options{Store: rows, Dir: rows.ExportDir(), MaxRows: 3})
 
 	const query = "select range + 1 as n, 'ü & 100%' as s from range(4);"
@@ -159,9 +161,9 @@ func TestGetSQLIgnoresCookies(t *testing.T) {
 	f := newFixture(t)
 	f.api.opts.SQL = scopeEcho{}
 	link, _, err := f.access.NewSignInLink(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName)
-	noError(t, err)
+	require.NoError(t, err)
 	session, _, err := f.access.Redeem(t.Context(), link, "")
-	noError(t, err)
+	require.NoError(t, err)
 
 	for method, want := range map[string]int{"POST": http.StatusOK, "GET": http.StatusUnauthorized, "HEAD": http.StatusUnauthorized} {
 		w := f.do(f.api.Remote(), method, "/v1/sql?query=select+1", `{"query":"select 1"}`, "Cookie", "session="+session, "Sec-Fetch-Site", "same-origin")
@@ -194,13 +196,13 @@ func TestGetSQLHasNoLengthOrRanges(t *testing.T) {
 
 	for method, want := range map[string]string{"HEAD": "", "GET": "n\n1\n"} {
 		r, err := http.NewRequestWithContext(t.Context(), method, server.URL+"/v1/sql?query=select+1&format=csv", nil)
-		noError(t, err)
+		require.NoError(t, err)
 		r.Header.Set("Range", "bytes=0-1")
 		r.Header.Set("Accept-Encoding", "gzip")
 		answer, err := server.Client().Do(r)
-		noError(t, err)
+		require.NoError(t, err)
 		body, err := io.ReadAll(answer.Body)
-		noError(t, errors.Join(err, answer.Body.Close()))
+		require.NoError(t, errors.Join(err, answer.Body.Close()))
 
 		if answer.StatusCode != http.StatusOK || string(body) != want || answer.ContentLength != -1 {
 			t.Errorf("%s: got %d %q of length %d, want all of it without a length", method, answer.StatusCode, body, answer.ContentLength)

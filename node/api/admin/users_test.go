@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api/wire"
@@ -53,7 +55,7 @@ func TestUsers(t *testing.T) {
 func TestSessionByTokenHasItsScopes(t *testing.T) {
 	f := newFixture(t)
 	session, _, err := f.access.RedeemToken(t.Context(), f.token(catalog.ScopeRead), "")
-	noError(t, err)
+	require.NoError(t, err)
 	cookie := "session=" + session
 	if answer := f.do(f.api.Remote(), "GET", "/v1/users", "", "Cookie", cookie); answer.Code != http.StatusOK {
 		t.Errorf("read: got status %d, want 200", answer.Code)
@@ -67,7 +69,7 @@ func TestTokenOfDisabledOperatorIsRejected(t *testing.T) {
 	f := newFixture(t)
 	token := f.token(AllScopes...)
 	yes := true
-	noError(t, f.access.ChangeLogin(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, access.LoginChange{Disabled: &yes}))
+	require.NoError(t, f.access.ChangeLogin(t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, access.LoginChange{Disabled: &yes}))
 	if answer := f.do(f.api.Remote(), "GET", "/v1/status", "", "Authorization", "Bearer "+token); answer.Code != http.StatusUnauthorized {
 		t.Errorf("got status %d, want 401", answer.Code)
 	}
@@ -83,7 +85,7 @@ func TestDisablingAUserNamesOrganizationsWithoutAnOwner(t *testing.T) {
 	f.expect("PATCH", "/v1/users/lou", `{"email":"lou@example.org"}`, 200) // a login that isn't disabled
 	for _, step := range [][]string{{"kim", "alone"}, {"lou", "both", "guest"}} {
 		var user wire.KnownUser
-		noError(t, json.Unmarshal([]byte(f.expect("PATCH", "/v1/users/"+step[0], `{"disabled":true}`, 200)), &user))
+		require.NoError(t, json.Unmarshal([]byte(f.expect("PATCH", "/v1/users/"+step[0], `{"disabled":true}`, 200)), &user))
 		if slices.Sort(user.OnlyOwnerOf); !user.Disabled || !slices.Equal(user.OnlyOwnerOf, step[1:]) {
 			t.Errorf("got %+v, want the only owner of %s", user, step[1:])
 		}
@@ -117,8 +119,8 @@ func TestUsersAreListedWithHowTheySignIn(t *testing.T) {
 			catalog.Op{User: &catalog.User{ID: "u", Name: "kim"}},
 			catalog.Op{Login: &catalog.Login{ID: "u", Factor: &catalog.Factor{Sealed: []byte("x"), Confirmed: confirmed}, Identity: &catalog.Identity{Issuer: "https://id.example", Subject: "1"}}},
 			session("a", false), session("b", false), session("c", true)))
-		noError(t, err)
-		noError(t, result.Err())
+		require.NoError(t, err)
+		require.NoError(t, result.Err())
 		f.expect("GET", "/v1/users", "", 200, `"password": false`, fmt.Sprint(`"second_factor": `, confirmed), `"identity": "https://id.example"`, `"sessions": 2`)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/stretchr/testify/require"
 )
 
 func TestDocument(t *testing.T) {
@@ -30,9 +31,7 @@ func TestDocument(t *testing.T) {
 		t.Errorf("documented:\n%s\nserved:\n%s", got, want)
 	}
 	text, err := json.Marshal(api)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, want := range []string{"events_successfully_imported", "error_log_sample", "event_imports", "by-total", "application/vnd.apache.parquet"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the document doesn't contain %s", want)

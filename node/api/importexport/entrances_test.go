@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
@@ -23,7 +25,9 @@ func (r storeRecorder) Store(ctx context.Context, events []*event.Event) error {
 	return r.put(ctx, events)
 }
 
-func (r storeRecorder) Record(e *event.Event) { noError(r.t, r.put(r.t.Context(), []*event.Event{e})) }
+func (r storeRecorder) Record(e *event.Event) {
+	require.NoError(r.t, r.put(r.t.Context(), []*event.Event{e}))
+}
 
 // startCollecting creates the packages tool and pulse. It returns a function that posts to one as a trusted server would with curl.
 func (env *testEnv) startCollecting() (post func(pkg, body string)) {
@@ -36,12 +40,12 @@ func (env *testEnv) startCollecting() (post func(pkg, body string)) {
 	}
 
 	rules, err := table.Build(env.catalog.View(), table.Options{BaseDomain: "gate.test"})
-	noError(env.t, err)
+	require.NoError(env.t, err)
 	opts := routingtest.Options(env.t, rules)
 	opts.Recorder, opts.Enricher = storeRecorder{env}, env.handler.opts.Enricher
 	opts.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
 	gateway, err := routing.New(opts)
-	noError(env.t, err)
+	require.NoError(env.t, err)
 
 	return func(pkg, body string) {
 		r, w := httptest.NewRequest("POST", "/"+pkg, strings.NewReader(body)), httptest.NewRecorder()

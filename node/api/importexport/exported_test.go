@@ -5,12 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
 func TestPublicColumnsSurviveExportAndImport(t *testing.T) {
 	at, err := time.Parse(time.DateOnly, yesterday())
-	noError(t, err)
+	require.NoError(t, err)
 	e := &event.Event{
 		ID: event.NewID(at), Time: at, Owner: "acme", PackageID: "p-file", Package: "rocket", PackageType: "file",
 		Referer: "https://blog.example/post", Variables: []event.Variable{{Name: "edition", Value: "small"}},
@@ -25,7 +27,7 @@ func TestPublicColumnsSurviveExportAndImport(t *testing.T) {
 	e.PixelID, e.Pixel = "", "" // or it would be a view
 
 	from, to := newTestEnv(t), newTestEnv(t)
-	noError(t, from.put(t.Context(), []*event.Event{e}))
+	require.NoError(t, from.put(t.Context(), []*event.Event{e}))
 	to.sendFile(rocketPath, from.exportAs("ndjson"))
 
 	for _, c := range event.Columns {
@@ -43,14 +45,14 @@ func TestPublicColumnsSurviveExportAndImport(t *testing.T) {
 
 func TestAnExportOfAnEarlierVersionLosesItsCredentials(t *testing.T) {
 	at, err := time.Parse(time.DateOnly, yesterday())
-	noError(t, err)
+	require.NoError(t, err)
 	e := &event.Event{
 		ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p-file", Package: "rocket", PackageType: "file", Countable: true,
 		Variables: []event.Variable{{Name: "next", Value: "https://a.example/?token=x"}, {Name: "private_token", Value: "x"}},
 	}
 
 	from, to := newTestEnv(t), newTestEnv(t)
-	noError(t, from.put(t.Context(), []*event.Event{e}))
+	require.NoError(t, from.put(t.Context(), []*event.Event{e}))
 	export := from.exportAs("ndjson")
 	to.sendFile(rocketPath, export)
 	from.sendFile(rocketPath, export)

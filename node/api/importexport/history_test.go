@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -46,7 +48,7 @@ func (env *testEnv) replaceNode() {
 	env.imports, err = imports.Open(imports.Options{
 		Dir: env.t.TempDir(), Store: env.put, CanShare: env.handler.keepsRecords, CountImported: env.store.CountImported,
 	})
-	noError(env.t, err)
+	require.NoError(env.t, err)
 	env.handler.opts.Imports, env.handler.opts.States = env.imports, &peers.Imports{Own: env.imports, Peers: &peers.List{}}
 }
 
@@ -83,7 +85,7 @@ func (env *testEnv) exclude(x catalog.Exclusion) (remove func()) {
 func (env *testEnv) undo(owner string, i wire.Import) (redo func()) {
 	env.t.Helper()
 	id, err := env.handler.RecordedAs(env.t.Context(), owner, i.ID)
-	noError(env.t, err)
+	require.NoError(env.t, err)
 	return env.exclude(catalog.Exclusion{Owner: owner, Import: id})
 }
 
@@ -100,7 +102,7 @@ func (env *testEnv) expectCounted(want int) {
 	env.store.SetRules(judge.New(env.catalog.View()))
 	for !env.store.Judged() {
 		_, err := env.store.Rejudge(env.t.Context())
-		noError(env.t, err)
+		require.NoError(env.t, err)
 	}
 
 	if got := env.query("SELECT count(*) FROM events WHERE counted"); got != strconv.Itoa(want) {
@@ -247,7 +249,7 @@ func TestExportedEventsAreRecognized(t *testing.T) {
 			ID: event.NewID(time.Now()), Time: time.Now().AddDate(0, 0, -1), Type: event.BinaryDownload,
 			Owner: "acme", PackageID: "p-file", Countable: true, Status: http.StatusFound,
 		}
-		noError(env.t, env.put(env.t.Context(), []*event.Event{recorded}))
+		require.NoError(env.t, env.put(env.t.Context(), []*event.Event{recorded}))
 		env.sendFile(rocketPath, file(5))
 
 		for _, format := range []string{"ndjson", "csv"} {
@@ -370,7 +372,7 @@ func TestPeopleSeeTheirPartOfAnImport(t *testing.T) {
 		t.Helper()
 		var page importPage
 		_, _, answer := env.ask("GET", "/v2/imports/"+owner, user, nil, nil)
-		noError(t, json.Unmarshal([]byte(answer), &page))
+		require.NoError(t, json.Unmarshal([]byte(answer), &page))
 
 		var got []string
 		for _, i := range page.Imports {
@@ -406,7 +408,7 @@ func TestOthersWhoGetANameSeeNoneOfItsImports(t *testing.T) {
 		catalog.Op{Organization: &catalog.Organization{ID: "o3", Name: "acme"}},
 		catalog.Op{Membership: &catalog.Membership{ID: "m3", OrganizationID: "o3", UserID: "u-stranger", Role: catalog.RoleOwner}})
 	result, _ := env.catalog.Apply(taking)
-	noError(t, result.Err())
+	require.NoError(t, result.Err())
 
 	status, _, answer := env.ask("GET", "/v2/imports/acme", "eve", nil, nil)
 	if status != http.StatusOK || strings.Contains(answer, unmatched.ID) {
@@ -424,7 +426,7 @@ func TestStatesAreSharedOnceAllNodesAreUpgraded(t *testing.T) {
 	}
 
 	env.handler.opts.Format = func() int { return event.ImportRecordsFormat }
-	noError(t, env.imports.ShareAll(t.Context()))
+	require.NoError(t, env.imports.ShareAll(t.Context()))
 	if got := env.query("SELECT count(*) FROM imports WHERE state NOT LIKE '%secret%'"); got != "2" {
 		t.Errorf("got %s records without text of lines, want 2", got)
 	}

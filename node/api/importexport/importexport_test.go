@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"golang.org/x/text/encoding/unicode"
 
@@ -50,13 +51,6 @@ type testEnv struct {
 	sequence uint64
 }
 
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 var nodeActor = catalog.Actor{Kind: "node", Operator: true}
 
 func newTestEnv(t *testing.T) *testEnv {
@@ -64,11 +58,11 @@ func newTestEnv(t *testing.T) *testEnv {
 	env := &testEnv{t: t, catalog: catalog.NewStore()}
 	var err error
 	env.store, err = store.Open(store.Options{Dir: t.TempDir(), Threads: 1, Retention: 400 * 24 * time.Hour})
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { _ = env.store.Close(context.Background()) })
 	env.stores = &testStores{Store: env.store}
 	salts, err := enrich.OpenSalts(t.TempDir(), nil, nil)
-	noError(t, err)
+	require.NoError(t, err)
 	env.handler = New(Options{
 		View: env.catalog.View, Stores: env.stores, Expired: env.store.Expired, Enricher: enrich.New(salts, nil), Clients: useragent.New(),
 		Exports: exports.New(exports.Options{Store: env.store, Dir: env.store.ExportDir()}), Node: "n1", Region: "test", IdleTimeout: time.Hour,
@@ -98,7 +92,7 @@ func newTestEnv(t *testing.T) *testEnv {
 func (env *testEnv) apply(ops ...catalog.Op) {
 	env.t.Helper()
 	result, _ := env.catalog.Apply(catalog.NewCommand(time.Now(), nodeActor, ops...))
-	noError(env.t, result.Err())
+	require.NoError(env.t, result.Err())
 }
 
 // identify returns the identity for a token of the form USER or USER/SCOPE,SCOPE.
@@ -129,7 +123,7 @@ func (env *testEnv) put(ctx context.Context, events []*event.Event) error {
 func (env *testEnv) ask(method, path, token string, header map[string]string, body io.Reader) (int, http.Header, string) {
 	env.t.Helper()
 	req, err := http.NewRequestWithContext(env.t.Context(), method, env.server.URL+path, body)
-	noError(env.t, err)
+	require.NoError(env.t, err)
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -137,10 +131,10 @@ func (env *testEnv) ask(method, path, token string, header map[string]string, bo
 		req.Header.Set(name, value)
 	}
 	resp, err := env.server.Client().Do(req)
-	noError(env.t, err)
+	require.NoError(env.t, err)
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
-	noError(env.t, err)
+	require.NoError(env.t, err)
 	return resp.StatusCode, resp.Header, string(data)
 }
 
@@ -152,7 +146,7 @@ func (env *testEnv) importBody(path, text string, header map[string]string) wire
 		env.t.Fatalf("status %d: %s", status, answer)
 	}
 	var i wire.Import
-	noError(env.t, json.Unmarshal([]byte(answer), &i))
+	require.NoError(env.t, json.Unmarshal([]byte(answer), &i))
 	return i
 }
 
@@ -169,8 +163,8 @@ func (env *testEnv) awaitRunning(count int) {
 func (env *testEnv) decode(body string) *event.Event {
 	env.t.Helper()
 	in, err := env.handler.newUpload(env.t.Context(), http.Header{}, strings.NewReader(body), "acme", artifact{})
-	noError(env.t, err)
-	noError(env.t, in.open())
+	require.NoError(env.t, err)
+	require.NoError(env.t, in.open())
 	var events []*event.Event
 	for record, _, err := in.Next(); err == nil; record, _, err = in.Next() {
 		if e, why := in.Decode(record); e != nil {
@@ -189,12 +183,12 @@ func (env *testEnv) decode(body string) *event.Event {
 func (env *testEnv) query(sql string) string {
 	env.t.Helper()
 	rows, err := env.store.QueryContext(env.t.Context(), sql)
-	noError(env.t, err)
+	require.NoError(env.t, err)
 	defer rows.Close()
 	var out []string
 	for rows.Next() {
 		var s string
-		noError(env.t, rows.Scan(&s))
+		require.NoError(env.t, rows.Scan(&s))
 		out = append(out, s)
 	}
 	return strings.Join(out, "\n")
@@ -486,7 +480,7 @@ func TestTablesOfSpreadsheets(t *testing.T) {
 	const head, row = "id,type,package,time,version", "x-1,binary-download,p-file,2026-10-01 08:00:00,1.0"
 	text := head + "\n" + row + "\n"
 	utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(text, ",", "\t"))
-	noError(t, err)
+	require.NoError(t, err)
 	env := newTestEnv(t)
 	for name, body := range map[string]string{
 		"semicolons":          strings.ReplaceAll(text, ",", ";"),
@@ -582,7 +576,7 @@ func FuzzLines(f *testing.F) {
 	c.Apply(catalog.NewCommand(time.Now(), nodeActor, catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
 		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "p", Type: catalog.NPM}}))
 	salts, err := enrich.OpenSalts(f.TempDir(), nil, nil)
-	noError(f, err)
+	require.NoError(f, err)
 	h := New(Options{View: c.View, Clients: useragent.New(), Enricher: enrich.New(salts, nil)})
 	f.Fuzz(func(t *testing.T, line []byte) {
 		for name, body := range map[string]string{"lines": "{}\n" + string(line), "rows": "id,time,package,variables\n" + string(line)} {

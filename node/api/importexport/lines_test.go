@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/charmap"
 
 	"golang.org/x/text/encoding/unicode"
@@ -23,8 +24,8 @@ func gzipped(t *testing.T, text string) string {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
 	_, err := io.WriteString(z, text)
-	noError(t, err)
-	noError(t, z.Close())
+	require.NoError(t, err)
+	require.NoError(t, z.Close())
 	return b.String()
 }
 
@@ -33,11 +34,10 @@ func zipArchive(t *testing.T, names ...string) string {
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
 	for _, name := range names {
-		if _, err := z.Create(name); err != nil {
-			t.Fatal(err)
-		}
+		_, err := z.Create(name)
+		require.NoError(t, err)
 	}
-	noError(t, z.Close())
+	require.NoError(t, z.Close())
 	return b.String()
 }
 
@@ -49,9 +49,9 @@ func TestFormatDetection(t *testing.T) {
 		table  = "id,time,package,origin_city\nx,2026-11-02 09:30:00,rocket,Köln\n"
 	)
 	utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(table)
-	noError(t, err)
+	require.NoError(t, err)
 	latin, err := charmap.Windows1252.NewEncoder().String(table)
-	noError(t, err)
+	require.NoError(t, err)
 	for name, tt := range map[string]struct {
 		body, media string
 		failed      int64

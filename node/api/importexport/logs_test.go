@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -32,10 +33,10 @@ func form(t *testing.T, files ...string) (string, map[string]string) {
 	w := multipart.NewWriter(&body)
 	for i, file := range files {
 		part, err := w.CreateFormFile("log", fmt.Sprint("log.", i))
-		noError(t, err)
+		require.NoError(t, err)
 		io.WriteString(part, file)
 	}
-	noError(t, w.Close())
+	require.NoError(t, w.Close())
 	return body.String(), map[string]string{"Content-Type": w.FormDataContentType()}
 }
 
@@ -58,7 +59,7 @@ func TestLinesOfLogsCountOnce(t *testing.T) {
 	env := newTestEnv(t)
 	old, current := logLine(0, "1", 200)+logLine(1, "2", 200), logLine(1, "2", 200)+logLine(2, "3", 200)
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
-	noError(t, err)
+	require.NoError(t, err)
 
 	first := env.importBody(importPath, "\x00\x00\x00\x00\x00"+old, nil)
 	body, header := form(t, gzipOf(old), string(z.EncodeAll([]byte(current), nil)))
@@ -157,7 +158,7 @@ func TestMissingNetworkDatabasesAreNamedBeforeLinesAreStored(t *testing.T) {
 		env.expectDownloads("")
 	}}
 	in, err := env.handler.newUpload(t.Context(), http.Header{}, strings.NewReader(logLine(0, "1", 200)+logLine(1, "2", 200)), "acme", artifact{})
-	noError(t, err)
+	require.NoError(t, err)
 
 	state, err := env.handler.run(t.Context(), &q, in, env.catalog.View(), artifact{})
 	if err != nil || state.Imported != 2 || warnings != 1 {

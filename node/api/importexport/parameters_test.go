@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -34,7 +36,7 @@ func TestParametersAreCheckedAgainstTheDocument(t *testing.T) {
 			r.Pattern = "GET /v2/packages/{owner}/events"
 
 			w := httptest.NewRecorder()
-			noError(t, serve(w, r))
+			require.NoError(t, serve(w, r))
 			if got := strings.Join(api.Warnings(w.Header()), "; "); got != tt.warning {
 				t.Errorf("got the warning %q, want %q", got, tt.warning)
 			}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -20,7 +22,7 @@ func directoryWith(t *testing.T, ops ...catalog.Op) string {
 	t.Helper()
 	dir := t.TempDir()
 	_, err := Run(t.Context(), from(backupOf(t, catalogAfter(t, ops...))), Target{Dir: dir})
-	must(t, err)
+	require.NoError(t, err)
 	return dir
 }
 
@@ -37,7 +39,7 @@ func TestReplacingACatalogNamesWhatTheBackupLacks(t *testing.T) {
 		file := backupOf(t, catalogAfter(t, npmPackage("p", "anvil")))
 
 		r, err := Run(t.Context(), from(file), Target{Dir: dir, Replace: true})
-		must(t, err)
+		require.NoError(t, err)
 		if notes := slices.Concat(r.Histories, r.Corrections); len(notes) != 1 || !strings.Contains(notes[0], c.want) {
 			t.Errorf("%s: got %q, want one note with %q", name, notes, c.want)
 		}
@@ -46,17 +48,17 @@ func TestReplacingACatalogNamesWhatTheBackupLacks(t *testing.T) {
 
 func TestAJoinedPackageTakesItsEventsAndErasuresAlong(t *testing.T) {
 	dir := directoryWith(t, npmPackage("p", "anvil"), catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "p", Variable: "email"}})
-	must(t, storeWith(t, filepath.Join(dir, storeFolder), 1, 2).Close(t.Context()))
+	require.NoError(t, storeWith(t, filepath.Join(dir, storeFolder), 1, 2).Close(t.Context()))
 	file := backupOf(t, catalogAfter(t, npmPackage("first", "anvil")))
 
 	r, err := Run(t.Context(), from(file), Target{Dir: dir, Replace: true})
-	must(t, err)
+	require.NoError(t, err)
 	if len(r.Histories) != 1 || !strings.Contains(r.Histories[0], "moved 2 events from the ID p to the backup's ID first") {
 		t.Errorf("got %q", r.Histories)
 	}
 
 	restored, err := cluster.StoredCatalog(dir)
-	must(t, err)
+	require.NoError(t, err)
 	if got := slices.Collect(restored.ErasuresOf("first")); len(got) != 1 || got[0].Variable != "email" {
 		t.Errorf("the package has the erasures %+v, want that of email", got)
 	}

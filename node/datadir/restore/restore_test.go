@@ -35,30 +35,23 @@ const (
 	backupRetention = 900 * 24 * time.Hour
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func write(t *testing.T, path, text string) {
 	t.Helper()
-	must(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)))
+	require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)))
 }
 
 // storeWith opens the store in a directory, and adds a download for each of these messages of one stream.
 func storeWith(t *testing.T, dir string, sequences ...uint64) *store.Store {
 	t.Helper()
 	s, err := store.Open(store.Options{Dir: dir, Threads: 1})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { s.Close(context.Background()) })
 
 	for _, sequence := range sequences {
 		at := time.Date(2026, 3, int(sequence), 0, 0, 0, 0, time.UTC)
 		e := &event.Event{ID: event.NewID(at), Time: at, Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Countable: true}
 		_, err := s.Write(t.Context(), []store.Message{{Node: "n1", Incarnation: [16]byte{1}, Sequence: sequence, Events: []*event.Event{e}}})
-		must(t, err)
+		require.NoError(t, err)
 	}
 	return s
 }
@@ -76,7 +69,7 @@ func backupOf(t *testing.T, view *catalog.View) []byte {
 	salts := map[string][]byte{datadir.SaltAttachment + time.Now().UTC().Format("2006-01"): bytes.Repeat([]byte{7}, 32)}
 	sealer := keys.NewSealer(keystest.New(t).Ring(t, "first", true))
 	_, err := backup.Write(&file, view, sealer, backup.Options{Passphrase: passphrase, Now: time.Now(), Attachments: salts})
-	must(t, err)
+	require.NoError(t, err)
 	return file.Bytes()
 }
 
@@ -90,15 +83,15 @@ func fullBackup(t *testing.T) []byte {
 func backupThatLacks(t *testing.T, lacks string) []byte {
 	t.Helper()
 	path, contents, err := storeWith(t, t.TempDir(), 1, 2).Snapshot(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 	database, err := os.Open(path)
-	must(t, err)
+	require.NoError(t, err)
 	defer database.Close()
 	description, err := json.Marshal(status.CopyInfo{Contents: contents, Shortfall: status.Shortfall{Lacks: lacks}, Retention: new(backupRetention)})
-	must(t, err)
+	require.NoError(t, err)
 
 	var file bytes.Buffer
-	must(t, backup.WriteFull(&file, passphrase, backup.Full{Catalog: catalogBackup(t), Description: description, Database: database}))
+	require.NoError(t, backup.WriteFull(&file, passphrase, backup.Full{Catalog: catalogBackup(t), Description: description, Database: database}))
 	return file.Bytes()
 }
 
@@ -110,7 +103,7 @@ func from(file []byte) Source {
 func filesOf(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		content, _ := os.ReadFile(path)
 		files[path] = string(content)
 		return err
@@ -124,7 +117,7 @@ func TestRestoreForgetsTheReadersOfTheOldCluster(t *testing.T) {
 	write(t, readers, "{}")
 
 	r, err := Run(t.Context(), from(catalogBackup(t)), Target{Dir: dir})
-	must(t, err)
+	require.NoError(t, err)
 	if !r.HasSalt || !r.HasCatalog || r.HasStore || r.Statistics != nil {
 		t.Errorf("got %+v", r)
 	}
@@ -137,9 +130,9 @@ func TestRefusedBackupsChangeNothing(t *testing.T) {
 	file, parent := fullBackup(t), t.TempDir()
 	used := filepath.Join(parent, "used")
 	_, err := Run(t.Context(), from(file), Target{Dir: used})
-	must(t, err)
+	require.NoError(t, err)
 	write(t, filepath.Join(used, "spool", "readers.json"), "{}")
-	must(t, os.Mkdir(filepath.Join(parent, "empty"), 0o700))
+	require.NoError(t, os.Mkdir(filepath.Join(parent, "empty"), 0o700))
 	before := filesOf(t, parent)
 
 	cut := file[:len(file)-1]
@@ -167,13 +160,13 @@ func TestEventsOfTheDirectoryAreKept(t *testing.T) {
 	dir := t.TempDir()
 	storeDir := filepath.Join(dir, "analytics")
 	id, err := archive.DatabaseID(storeDir, store.DatabaseFile)
-	must(t, err)
+	require.NoError(t, err)
 	s := storeWith(t, storeDir, 2, 3)
 	_, err = s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
-	must(t, errors.Join(err, s.Close(t.Context())))
+	require.NoError(t, errors.Join(err, s.Close(t.Context())))
 
 	r, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
-	must(t, err)
+	require.NoError(t, err)
 	if summary, err := storeWith(t, storeDir).Summary(t.Context()); err != nil || summary.Downloads != 3 || r.Statistics.Summary != summary {
 		t.Errorf("got %+v, %v, and the result says %+v", summary, err, r.Statistics)
 	}
@@ -202,12 +195,12 @@ func TestEventsOfAMissingFileThatTheBackupLacksAreReported(t *testing.T) {
 		storeDir := filepath.Join(dir, "analytics")
 		s := storeWith(t, storeDir, c.inFile...)
 		_, err := s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
-		must(t, errors.Join(err, s.Close(t.Context())))
-		must(t, storeWith(t, storeDir, c.late...).Close(t.Context()))
-		must(t, os.RemoveAll(s.MonthFilesDir()))
+		require.NoError(t, errors.Join(err, s.Close(t.Context())))
+		require.NoError(t, storeWith(t, storeDir, c.late...).Close(t.Context()))
+		require.NoError(t, os.RemoveAll(s.MonthFilesDir()))
 
 		r, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
-		must(t, err)
+		require.NoError(t, err)
 		if !maps.Equal(r.GivenUp, c.want) {
 			t.Errorf("%s: given up %v, want %v", name, r.GivenUp, c.want)
 		}
@@ -218,13 +211,13 @@ func TestADamagedMonthFileThatTheBackupCannotReplaceIsKept(t *testing.T) {
 	dir := t.TempDir()
 	s := storeWith(t, filepath.Join(dir, "analytics"), 1, 2, 3)
 	_, err := s.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
-	must(t, err)
+	require.NoError(t, err)
 	name := s.MonthFiles()[0].Path
-	must(t, s.Close(t.Context()))
+	require.NoError(t, s.Close(t.Context()))
 	write(t, filepath.Join(s.MonthFilesDir(), name), "most rows")
 
 	r, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
-	must(t, err)
+	require.NoError(t, err)
 	if kept, err := os.ReadFile(filepath.Join(r.DamagedFiles, name)); string(kept) != "most rows" {
 		t.Errorf("got %q, %v", kept, err)
 	}
@@ -233,12 +226,12 @@ func TestADamagedMonthFileThatTheBackupCannotReplaceIsKept(t *testing.T) {
 func TestARestoreKeepsTheRetentionThatOnlyTheSpoolKnows(t *testing.T) {
 	dir := t.TempDir()
 	id, err := datadir.NodeID(dir)
-	must(t, err)
+	require.NoError(t, err)
 	readers := fmt.Sprintf(`{%q: {"told": "2026-03-01T00:00:00Z", "retention": %d}}`, id, backupRetention)
 	write(t, filepath.Join(dir, "spool", "readers.json"), readers)
 
 	r, err := Run(t.Context(), from(catalogBackup(t)), Target{Dir: dir, Replace: true})
-	must(t, err)
+	require.NoError(t, err)
 	if r.Retention == nil || *r.Retention != backupRetention {
 		t.Errorf("got %v, want %v", r.Retention, backupRetention)
 	}
@@ -250,7 +243,7 @@ func TestAFileOnTheSameDiskProvesACopyElsewhereOnlyOnANewServer(t *testing.T) {
 
 	for _, isNew := range []bool{true, false} {
 		_, err := Run(t.Context(), Source{Location: file, Passphrase: passphrase}, Target{Dir: dir, Replace: true})
-		must(t, err)
+		require.NoError(t, err)
 		if at, _ := datadir.LastLocalBackup(dir); at.IsZero() != isNew {
 			t.Errorf("new server: %t; the last local backup is of %v", isNew, at)
 		}
@@ -262,7 +255,7 @@ func TestABackupFromElsewhereIsNeverRecordedAsLocal(t *testing.T) {
 
 	for _, server := range []string{"a new server", "a used server"} {
 		_, err := Run(t.Context(), from(catalogBackup(t)), Target{Dir: dir, Replace: true})
-		must(t, err)
+		require.NoError(t, err)
 		if at, _ := datadir.LastLocalBackup(dir); !at.IsZero() {
 			t.Errorf("%s has a local backup of %v, want none", server, at)
 		}
@@ -280,7 +273,7 @@ func TestStatisticsReplaceADamagedDatabase(t *testing.T) {
 	source := from(fullBackup(t))
 	source.StatisticsOnly = true
 	r, err := Run(t.Context(), source, Target{Dir: dir})
-	must(t, err)
+	require.NoError(t, err)
 	if key, _ := os.ReadFile(filepath.Join(dir, "cluster.key")); string(key) != "stays" || r.Catalog != nil {
 		t.Error("the catalog was replaced")
 	}
@@ -304,7 +297,7 @@ func TestNodeDoesNotStartInPlaceOfAnInterruptedRestore(t *testing.T) {
 	}
 
 	_, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir})
-	must(t, err)
+	require.NoError(t, err)
 	write(t, left, "half")
 	if err := CheckFinished(dir); err != nil || exists(left) {
 		t.Errorf("in the directory of a node: got %v; the remains exist: %t", err, exists(left))
@@ -345,15 +338,15 @@ func TestNodeRemovesTheBackupThatAKilledRestoreWasMerging(t *testing.T) {
 func TestOnlyACompleteBackupFillsGaps(t *testing.T) {
 	for lacks, firstMissing := range map[string]uint64{"": 3, "its beginning": 1} {
 		dir := t.TempDir()
-		must(t, storeWith(t, filepath.Join(dir, "analytics"), 9).Close(t.Context()))
+		require.NoError(t, storeWith(t, filepath.Join(dir, "analytics"), 9).Close(t.Context()))
 		path := filepath.Join(dir, "analytics", peers.GapsFile)
 		write(t, path, `[{"node":"n1","from":1,"to":9}]`)
 
 		_, err := Run(t.Context(), from(backupThatLacks(t, lacks)), Target{Dir: dir, Replace: true})
-		must(t, err)
+		require.NoError(t, err)
 
 		gaps, err := peers.OpenGaps(path)
-		must(t, err)
+		require.NoError(t, err)
 		if got := gaps.List(); len(got) != 1 || got[0].From != firstMissing || got[0].To != 9 {
 			t.Errorf("got the gaps %+v, want the messages %d to 8", got, firstMissing)
 		}
@@ -369,7 +362,7 @@ func TestAFailedRestoreNamesTheStepAndTheFile(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		blocked := filepath.Join(dir, name)
-		must(t, os.Mkdir(blocked, 0o700))
+		require.NoError(t, os.Mkdir(blocked, 0o700))
 
 		_, err := Run(t.Context(), from(file), Target{Dir: dir})
 		if err == nil || !strings.Contains(err.Error(), step+": ") || strings.Count(err.Error(), blocked) != 1 {

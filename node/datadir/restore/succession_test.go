@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/store"
 )
@@ -11,13 +13,9 @@ import (
 func TestARestoreOfTheCatalogKeepsTheSuccessionOfTheStatistics(t *testing.T) {
 	r := &run{backup: &opened{}, storeDir: t.TempDir()}
 	want := archive.Succession{Database: "0000000c", Files: map[string]string{"day": "sum"}, LeftOut: map[string][]store.Position{"day": {{Node: "n2", Sequence: 9}}}}
-	if err := want.Save(r.storeDir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, want.Save(r.storeDir))
 
-	if err := r.installStatistics(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.installStatistics())
 	if got, err := archive.ReadSuccession(r.storeDir); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
@@ -26,9 +24,7 @@ func TestARestoreOfTheCatalogKeepsTheSuccessionOfTheStatistics(t *testing.T) {
 func TestALaterMergeKeepsTheRightOfAnEarlierOneButNotItsFiles(t *testing.T) {
 	r := &run{backup: &opened{}, storeDir: t.TempDir(), staged: t.TempDir()}
 	earlier := archive.Succession{Merged: []string{"n1/A"}, Files: map[string]string{"day": "sum"}}
-	if err := earlier.Save(r.storeDir); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, earlier.Save(r.storeDir))
 
 	if got, want := r.succession(), (archive.Succession{Merged: earlier.Merged}); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

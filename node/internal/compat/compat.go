@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 var release = flag.Bool("release", false, "add new interfaces to testdata/offered.txt; later versions must keep them")
@@ -34,10 +36,6 @@ func Keep(t *testing.T, now []string) {
 		return
 	}
 	all := slices.Compact(slices.Sorted(slices.Values(append(promised, now...))))
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, []byte(strings.Join(all, "\n")+"\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
+	require.NoError(t, os.WriteFile(file, []byte(strings.Join(all, "\n")+"\n"), 0o644))
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 )
 
@@ -17,18 +18,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func script(t *testing.T, text string) *Helper {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "docker-credential-test")
-	if err := os.WriteFile(path, []byte("#!/bin/sh\necho >>$0.runs\n"+text), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\necho >>$0.runs\n"+text), 0o700))
 	return New(path, "registry.example")
 }
 
 func (h *Helper) runs(t *testing.T) int {
 	t.Helper()
 	lines, err := os.ReadFile(h.program + ".runs")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return len(lines)
 }
 
@@ -102,13 +99,10 @@ func TestErrorsDontContainTheOutput(t *testing.T) {
 func TestPasswordIsKeptWhileTheProgramFails(t *testing.T) {
 	h := script(t, `[ -e "$0.broken" ] && exit 1
 `+newPassword)
-	if _, _, err := h.Get(t.Context(), ""); err != nil {
-		t.Fatal(err)
-	}
+	_, _, err := h.Get(t.Context(), "")
+	require.NoError(t, err)
 	broken := h.program + ".broken"
-	if err := os.WriteFile(broken, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(broken, nil, 0o600))
 	h.ran = time.Now().Add(-usedFor)
 	if _, password, err := h.Get(t.Context(), ""); err != nil || password != "password-1" || h.Problem() == nil {
 		t.Errorf("got %q, %v; problem %+v", password, err, h.Problem())
@@ -116,9 +110,7 @@ func TestPasswordIsKeptWhileTheProgramFails(t *testing.T) {
 	if _, _, err := h.Get(t.Context(), "password-1"); err == nil {
 		t.Error("a refused password was returned again")
 	}
-	if err := os.Remove(broken); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(broken))
 	h.ran = time.Now().Add(-usedFor)
 	if _, _, err := h.Get(t.Context(), ""); err != nil || h.Problem() != nil {
 		t.Errorf("after the program works again: %v, %+v", err, h.Problem())

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -19,9 +21,7 @@ func TestStepsStopLastInFirstOut(t *testing.T) {
 	for _, name := range []string{"store", "spool", "listeners"} {
 		s.Push(name, func(context.Context) error { order = append(order, name); return nil })
 	}
-	if err := s.Stop(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Stop(t.Context()))
 	if want := []string{"listeners", "spool", "store"}; !slices.Equal(order, want) {
 		t.Errorf("stopped %v, want %v", order, want)
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 var update = flag.Bool("update", false, "write the generated pages of docs/reference instead of comparing with them")
@@ -74,15 +76,11 @@ func (p *Page) Keep(t *testing.T, name string) {
 	file := filepath.Join(root(t), "docs", "reference", name)
 	want := strings.TrimSpace(p.text.String()) + "\n"
 	if *update {
-		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
 	}
 
 	stored, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	storedLines, wantLines := strings.Split(string(stored)+"(end)", "\n"), strings.Split(want+"(end)", "\n")
 	for i := range min(len(storedLines), len(wantLines)) {
 		if storedLines[i] != wantLines[i] {

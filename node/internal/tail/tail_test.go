@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // log is a followed file in a directory of its own.
@@ -32,9 +34,7 @@ func newLog(t *testing.T, text string) *log {
 
 func (l *log) check(err error) {
 	l.t.Helper()
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	require.NoError(l.t, err)
 }
 
 // write appends to the log, or to the file with a suffix.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	spans "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
@@ -50,9 +52,7 @@ func ask(ctx context.Context, t *testing.T, client http.RoundTripper, url string
 func TestRequestsAndTheirOriginsAreOneTrace(t *testing.T) {
 	bodies := collect(t)
 	tracer, err := New(t.Context(), Node{Name: "eu1", Region: "eu", Version: "1.2"}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }))
 	defer origin.Close()
 	client := tracer.Transport(http.DefaultTransport)
@@ -65,9 +65,7 @@ func TestRequestsAndTheirOriginsAreOneTrace(t *testing.T) {
 	r.RemoteAddr = "203.0.113.77:4711"
 	r.Header.Set("Authorization", "Bearer hidden")
 	tracer.Handler("gateway", mux).ServeHTTP(httptest.NewRecorder(), r)
-	if err := tracer.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tracer.Close(t.Context()))
 
 	body := <-bodies
 	for _, secret := range []string{"hidden", "secret-in-path", "203.0.113.77"} {
@@ -76,9 +74,7 @@ func TestRequestsAndTheirOriginsAreOneTrace(t *testing.T) {
 		}
 	}
 	var got collector.ExportTraceServiceRequest
-	if err := proto.Unmarshal(body, &got); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, proto.Unmarshal(body, &got))
 	for _, want := range []string{`"eu1"`, `"eu"`, `"1.2"`, `"get.acme.test"`, `"/file"`} {
 		if !strings.Contains(got.String(), want) {
 			t.Errorf("the spans lack %s", want)
@@ -106,9 +102,7 @@ func TestDoNotTrackRequestsAreNotTraced(t *testing.T) {
 	bodies := collect(t)
 	t.Setenv("OTEL_TRACES_SAMPLER", "always_on") // also if the parent isn't sampled
 	tracer, err := New(t.Context(), Node{}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	origin := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer origin.Close()
 	client := tracer.Transport(http.DefaultTransport)
@@ -121,13 +115,9 @@ func TestDoNotTrackRequestsAreNotTraced(t *testing.T) {
 		r.Header.Set(header, "1")
 		gateway.ServeHTTP(httptest.NewRecorder(), r)
 	}
-	if err := tracer.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tracer.Close(t.Context()))
 	var got collector.ExportTraceServiceRequest
-	if err := proto.Unmarshal(<-bodies, &got); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, proto.Unmarshal(<-bodies, &got))
 	if spans := got.ResourceSpans[0].ScopeSpans[0].Spans; len(spans) != 2 || !strings.Contains(got.String(), "/tracked") {
 		t.Errorf("got %d spans, want the two of /tracked: %v", len(spans), spans)
 	}
@@ -144,9 +134,7 @@ func TestTracingIsOffWithoutACollector(t *testing.T) {
 	if tracer.Handler("gateway", mux) != http.Handler(mux) || tracer.Transport(http.DefaultTransport) != http.DefaultTransport {
 		t.Error("the handler or the transport was wrapped")
 	}
-	if err := tracer.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, tracer.Close(t.Context()))
 	collect(t)
 	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT")+"/v1/traces")
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "")

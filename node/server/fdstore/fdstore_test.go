@@ -10,14 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-)
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/stretchr/testify/require"
+)
 
 // manager plays systemd's part. scripts/package/try.sh tests with the real one.
 type manager struct {
@@ -28,7 +23,7 @@ type manager struct {
 func newManager(t *testing.T) manager {
 	t.Helper()
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram", Name: filepath.Join(t.TempDir(), "notify")})
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close() })
 	return manager{t, conn}
 }
@@ -43,16 +38,16 @@ func (m manager) receive() (string, *os.File) {
 	m.t.Helper()
 	text, rights := make([]byte, 512), make([]byte, 512)
 	n, rightsLen, _, _, err := m.conn.ReadMsgUnix(text, rights)
-	noError(m.t, err)
+	require.NoError(m.t, err)
 	message := string(text[:n])
 	if rightsLen == 0 {
 		return message, nil
 	}
 
 	controls, err := syscall.ParseSocketControlMessage(rights[:rightsLen])
-	noError(m.t, err)
+	require.NoError(m.t, err)
 	fds, err := syscall.ParseUnixRights(&controls[0])
-	noError(m.t, err)
+	require.NoError(m.t, err)
 
 	_, name, _ := strings.Cut(message, "FDNAME=")
 	file := os.NewFile(uintptr(fds[0]), name)
@@ -64,12 +59,12 @@ func (m manager) receive() (string, *os.File) {
 func (m manager) stored() (string, *os.File) {
 	m.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(m.t, err)
+	require.NoError(m.t, err)
 	defer l.Close()
 
 	earlier := m.start()
-	noError(m.t, earlier.Put(l.Addr().String(), l.(*net.TCPListener)))
-	noError(m.t, earlier.sockets[l.Addr().String()].file.Close())
+	require.NoError(m.t, earlier.Put(l.Addr().String(), l.(*net.TCPListener)))
+	require.NoError(m.t, earlier.sockets[l.Addr().String()].file.Close())
 
 	message, file := m.receive()
 	if !strings.HasPrefix(message, "FDSTORE=1\n") || strings.Contains(message, ":") {
@@ -82,18 +77,18 @@ func TestConnectionWaitsForTheNextProcess(t *testing.T) {
 	m := newManager(t)
 	address, file := m.stored()
 	client, err := net.Dial("tcp", address)
-	noError(t, err)
+	require.NoError(t, err)
 	defer client.Close()
 
 	next := m.start(file)
 	next.CloseUnused(address)
 	l, err := next.Get(address)
-	noError(t, err)
+	require.NoError(t, err)
 	defer l.Close()
 	next.Clear() // as a node with peers does
 
 	conn, err := l.Accept()
-	noError(t, err)
+	require.NoError(t, err)
 	defer conn.Close()
 	if got, want := conn.RemoteAddr().String(), client.LocalAddr().String(); got != want {
 		t.Errorf("accepted %s, want %s", got, want)
@@ -104,7 +99,7 @@ func TestUnusedListenerFreesItsPortAtOnce(t *testing.T) {
 	m := newManager(t)
 	address, file := m.stored()
 	managersCopy, err := net.FileListener(file)
-	noError(t, err)
+	require.NoError(t, err)
 	defer managersCopy.Close()
 
 	next := m.start(file)
@@ -114,17 +109,17 @@ func TestUnusedListenerFreesItsPortAtOnce(t *testing.T) {
 	}
 
 	l, err := net.Listen("tcp", address)
-	noError(t, err)
+	require.NoError(t, err)
 	l.Close()
 }
 
 func TestNothingIsStoredWithoutSystemdOrAFixedPort(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
+	require.NoError(t, err)
 	defer l.Close()
 
 	for address, s := range map[string]*Store{l.Addr().String(): newStore("", nil, nil), "127.0.0.1:0": newManager(t).start()} {
-		noError(t, s.Put(address, l.(*net.TCPListener)))
+		require.NoError(t, s.Put(address, l.(*net.TCPListener)))
 		if s.Has(address) {
 			t.Errorf("%s is stored", address)
 		}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // machine runs a node with clocks that the test sets. Starting it again without stopping it is a crash.
@@ -126,9 +128,7 @@ func TestOnlyTheTimeBeforeTheStartOfAnOnlyMemberIsDown(t *testing.T) {
 			m.startAfter(time.Hour)
 		}},
 		{"an upgrade", 0, func(m *machine) {
-			if err := os.Remove(filepath.Join(m.dir, lastRanFile)); err != nil {
-				m.t.Fatal(err)
-			}
+			require.NoError(m.t, os.Remove(filepath.Join(m.dir, lastRanFile)))
 			m.startAfter(time.Hour)
 		}},
 		{"an earlier release ran meanwhile", 0, func(m *machine) {

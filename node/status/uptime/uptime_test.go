@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/node/status/probe"
 )
@@ -27,9 +29,7 @@ func at(clock string) time.Time {
 func open(t *testing.T, dir string) *Log {
 	t.Helper()
 	l, err := Open(dir, quiet)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return l
 }
 
@@ -58,9 +58,7 @@ func TestLogIsSaved(t *testing.T) {
 		t.Errorf("after a crash: got records %v, want the previous day", saved)
 	}
 	l.Save()
-	if err := os.WriteFile(filepath.Join(dir, "2026-12-01.json"), []byte("{"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "2026-12-01.json"), []byte("{"), 0o600))
 	l = open(t, dir)
 	regions := Merge(at("17 00:01:00"), l.Since(""))
 	if day := last(t, regions, "eu"); day.Up != 1 || day.Down != 0 || !day.Date.Equal(at("17 00:00:00")) {
@@ -149,7 +147,7 @@ func TestStateOfRegions(t *testing.T) {
 		if state := s.Service(t.Context()); state != nil {
 			t.Errorf("while the actor stalls: got %+v", state)
 		}
-		go s.Serve(t.Context()) //nolint:errcheck // ends with the test
+		go s.Serve(t.Context())
 		var got []string
 		first := s.Service(t.Context())
 		for _, r := range first.Regions {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -27,9 +29,7 @@ func TestBlobRedirectsArePassedUnchanged(t *testing.T) {
 				t.Errorf("pulled %s, want %s", got, digest(t, img))
 			}
 			layers, err := img.Layers()
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			path := "/v2/acme/app/blobs/" + digest(t, layers[0])
 			for _, method := range []string{http.MethodGet, http.MethodHead} {
 				resp := g.do(t, method, path)
@@ -221,9 +221,8 @@ func TestClientDisconnectStopsTheStream(t *testing.T) {
 	g := newGateway(t, host(catalog.Image{Registry: hostPort(server), Repository: "acme/app", PlainHTTP: true}))
 	sum, _ := compute("sha256:", nil)
 	resp := g.do(t, http.MethodGet, "/v2/acme/app/blobs/"+sum)
-	if _, err := io.CopyN(io.Discard, resp.Body, 1<<20); err != nil {
-		t.Fatal(err)
-	}
+	_, err := io.CopyN(io.Discard, resp.Body, 1<<20)
+	require.NoError(t, err)
 	_ = resp.Body.Close()
 	<-ended // or the test times out
 }

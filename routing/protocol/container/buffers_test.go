@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestReadChecksBodyLength(t *testing.T) {
@@ -57,9 +59,7 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 		var releases []func()
 		for range bigBudget / maxManifest {
 			_, release, err := b.read(t.Context(), strings.NewReader(body), -1, maxManifest)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			releases = append(releases, release)
 		}
 		// Small bodies never wait. Large ones wait until their client gives up.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -444,9 +445,8 @@ func TestPrivatePullsAreNotCached(t *testing.T) {
 	idx := index(t)
 	v.pushDirect(t, "acme/secret:1", idx)
 	g := newSecureGateway(t, host(v.privateImage("", "acme/secret")))
-	if _, err := crane.Pull(g.host()+"/acme/secret:1", g.craneOptions("alice", "secret")...); err != nil {
-		t.Fatal(err)
-	}
+	_, err := crane.Pull(g.host()+"/acme/secret:1", g.craneOptions("alice", "secret")...)
+	require.NoError(t, err)
 	if _, n := g.manifests.kept.Size(); n != 0 {
 		t.Errorf("%d manifests are cached, want none", n)
 	}

@@ -28,6 +28,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/crane"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -55,19 +56,13 @@ func startRegistry(t *testing.T, auth *tokenServer, more string) *registryProces
 		config += auth.config(t)
 	}
 	path := filepath.Join(t.TempDir(), "config.yml")
-	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(config), 0o600))
 	ctx, cancel := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(ctx, binary, "serve", path)
 	cmd.Env = append(os.Environ(), "OTEL_TRACES_EXPORTER=none")
 	stderr, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
 	addresses := make(chan string, 1)
 	done := make(chan struct{})
 	go func() {
@@ -128,16 +123,14 @@ func newTokenServer(t *testing.T, public ...string) *tokenServer {
 	t.Helper()
 	s := &tokenServer{public: public}
 	var err error
-	if s.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
-		t.Fatal(err)
-	}
+	s.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "token server"}, IsCA: true, BasicConstraintsValid: true,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}
-	if s.cert, err = x509.CreateCertificate(rand.Reader, template, template, &s.key.PublicKey, s.key); err != nil {
-		t.Fatal(err)
-	}
+	s.cert, err = x509.CreateCertificate(rand.Reader, template, template, &s.key.PublicKey, s.key)
+	require.NoError(t, err)
 	s.Server = httptest.NewServer(s)
 	t.Cleanup(s.Close)
 	return s
@@ -147,9 +140,7 @@ func (s *tokenServer) config(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "roots.pem")
 	roots := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.cert})
-	if err := os.WriteFile(path, roots, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, roots, 0o600))
 	return "auth: {token: {realm: '" + s.URL + "/token', service: 'test', issuer: 'tokens', rootcertbundle: '" + path + "'}}\n"
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/partial"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -38,9 +40,7 @@ func TestOneDomainWithSeveralRegistries(t *testing.T) {
 			b.from.pushDirect(t, b.image.Repository+":"+tag, img)
 		}
 		subject, err := partial.Descriptor(img)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		signature := mutate.Subject(mutate.MediaType(image(t), types.OCIManifestSchema1), *subject).(v1.Image)
 		b.from.pushDirect(t, b.image.Repository+":signature", signature)
 		h[b.name] = rule(b.image)
@@ -53,12 +53,9 @@ func TestOneDomainWithSeveralRegistries(t *testing.T) {
 				t.Errorf("got digest %s, %v; want %s", got, err, digest(t, img))
 			}
 			pulled, err := crane.Pull(g.host()+"/"+name+"@"+digest(t, img), opts...)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := pulled.RawConfigFile(); err != nil {
-				t.Error(err)
-			}
+			require.NoError(t, err)
+			_, err = pulled.RawConfigFile()
+			assert.NoError(t, err)
 			tags, err := crane.ListTags(g.host()+"/"+name, opts...)
 			if slices.Sort(tags); err != nil || !slices.Equal(tags, []string{"1", "2", "3", "signature"}) {
 				t.Errorf("got tags %v, %v; want 1, 2, 3 and signature", tags, err)

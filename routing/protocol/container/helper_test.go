@@ -25,6 +25,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -140,9 +141,7 @@ func newImageGateway(t testing.TB, what remote.Taggable) (*backend, *gateway) {
 func connections(t testing.TB, metrics prometheus.Gatherer) float64 {
 	t.Helper()
 	families, err := metrics.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, family := range families {
 		if family.GetName() == "tallygate_origin_connections" {
 			return family.GetMetric()[0].GetGauge().GetValue()
@@ -208,16 +207,12 @@ func (g *gateway) do(t testing.TB, method, path string, header ...string) *http.
 func doWith(t testing.TB, client *http.Client, method, url string, body io.Reader, header []string) *http.Response {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Add(header[i], header[i+1])
 	}
 	resp, err := client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return resp
 }
 
@@ -231,9 +226,7 @@ func text(t testing.TB, resp *http.Response) string {
 	t.Helper()
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(body)
 }
 
@@ -353,9 +346,7 @@ const signature = "?X-Sig=a%2Fb+c==&X-Odd=%7e~&x=%2b"
 func push(t testing.TB, to string, what remote.Taggable, opts ...remote.Option) {
 	t.Helper()
 	ref, err := name.ParseReference(to, name.Insecure)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	opts = append(opts, remote.WithContext(t.Context()))
 	switch what := what.(type) {
 	case v1.ImageIndex:
@@ -363,9 +354,7 @@ func push(t testing.TB, to string, what remote.Taggable, opts ...remote.Option) 
 	case v1.Image:
 		err = remote.Write(ref, what, opts...)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 // pushDirect pushes an image or index, bypassing the registry's middleware.
@@ -385,9 +374,7 @@ func (b *backend) pushDirect(t testing.TB, repository string, what remote.Taggab
 func image(t testing.TB) v1.Image {
 	t.Helper()
 	img, err := random.Image(2048, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return mutate.MediaType(img, types.DockerManifestSchema2)
 }
 
@@ -409,9 +396,7 @@ func index(t testing.TB) v1.ImageIndex {
 func digest(t testing.TB, of interface{ Digest() (v1.Hash, error) }) string {
 	t.Helper()
 	h, err := of.Digest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return h.String()
 }
 
@@ -448,8 +433,6 @@ func (g *gateway) pull(t testing.TB, reference string, opts ...crane.Option) str
 func childOf(t testing.TB, idx v1.ImageIndex) string {
 	t.Helper()
 	m, err := idx.IndexManifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return m.Manifests[1].Digest.String()
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 )
@@ -34,9 +36,7 @@ func shortIdleTimeout(o *origin.Options) {
 func newScriptedRegistry(t *testing.T, respond func(conn net.Conn, r *http.Request)) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	t.Cleanup(func() {
@@ -241,9 +241,7 @@ func TestTruncatedBlobsAbortTheConnection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := newGateway(t, host(catalog.Image{Registry: newScriptedRegistry(t, respond), Repository: "acme/app", PlainHTTP: true}), shortIdleTimeout)
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.URL+"/v2/acme/app/blobs/"+someSHA256, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			resp, err := plainClient.Do(req)
 			if err != nil {
 				return // the connection was closed before the header was sent

@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestRewriteLinks(t *testing.T) {
@@ -47,9 +49,7 @@ func TestRewriteLinks(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			base, err := url.Parse("https://registry.example/v2/acme/app/tags/list")
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if got := rewriteLinks(tt.lines, base, "acme/app", "rocket"); got != tt.want {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
 			}
@@ -67,9 +67,7 @@ func FuzzRewriteLinks(f *testing.F) {
 		f.Add(seed)
 	}
 	base, err := url.Parse("https://registry.example/v2/acme/app/tags/list")
-	if err != nil {
-		f.Fatal(err)
-	}
+	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, line string) {
 		if strings.ContainsAny(line, "\r\n\x00") {
 			return // net/http rejects such a header

@@ -11,6 +11,7 @@ import (
 
 	gcrname "github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -46,9 +47,7 @@ func TestTagPaginationStaysOnGateway(t *testing.T) {
 			defer server.Close()
 			g := newGateway(t, host(catalog.Image{Name: "deep/er/app", Registry: hostPort(server), Repository: "acme/app", PlainHTTP: true}))
 			repository, err := gcrname.NewRepository(g.host()+"/deep/er/app", gcrname.Insecure)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			got, err := remote.List(repository, remote.WithContext(t.Context()), remote.WithPageSize(2))
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("got tags %v, %v; want %v", got, err, want)
@@ -70,13 +69,9 @@ func TestListReferrers(t *testing.T) {
 	b.pushDirect(t, "acme/app:1", idx)
 	g := newGateway(t, host(catalog.Image{Name: "app", Registry: b.host(), Repository: "acme/app", PlainHTTP: true}))
 	ref, err := gcrname.NewDigest(g.host()+"/app@"+digest(t, idx), gcrname.Insecure)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	found, err := remote.Referrers(ref, remote.WithContext(t.Context()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if m, err := found.IndexManifest(); err != nil || len(m.Manifests) != 0 {
 		t.Errorf("got referrers %v, %v; want none", m, err)
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 var keptIndex = `{"schemaVersion":2,"manifests":[{"digest":"` + digestOfText("child") + `","platform":{"os":"linux","architecture":"arm64"}}]}`
@@ -88,9 +90,7 @@ func TestDamagedManifestFileIsReplaced(t *testing.T) {
 	opts := withFolder(t)
 	pullAndStop(t, opts)
 	name := fileNameOf(resolve("registry.test", "acme/app", false), digestOfText(keptIndex))
-	if err := os.Truncate(filepath.Join(opts.ManifestDir, name), 20); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Truncate(filepath.Join(opts.ManifestDir, name), 20))
 
 	pullAndStop(t, opts).expectAsked(t, "HEAD GET")
 	pullAndStop(t, opts).expectAsked(t, "HEAD")
@@ -99,9 +99,7 @@ func TestDamagedManifestFileIsReplaced(t *testing.T) {
 func TestPullsWorkIfManifestsCannotBeWritten(t *testing.T) {
 	full, blocked := withFolder(t), withFolder(t)
 	full.DiskHasRoom = func() bool { return false }
-	if err := os.WriteFile(blocked.ManifestDir, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(blocked.ManifestDir, nil, 0o600))
 
 	for name, opts := range map[string]Options{"the disk is nearly full": full, "the folder is a file": blocked} {
 		t.Run(name, func(t *testing.T) {

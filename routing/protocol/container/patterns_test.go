@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -55,9 +57,7 @@ func (h *testCatalog) apply(t *testing.T, ops ...catalog.Op) {
 func (h *testCatalog) host(t *testing.T, name string) *table.Host {
 	t.Helper()
 	built, err := table.Build(h.store.View(), table.Options{BaseDomain: "gw.example"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return built.Host(name)
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestWhichRefusalsAreTriedAgain(t *testing.T) {
@@ -41,9 +43,8 @@ func TestWhichRefusalsAreTriedAgain(t *testing.T) {
 					transport = p.forLogin(1)
 				}
 				req, _ := http.NewRequest(http.MethodGet, "https://registry.test/v2/acme/"+someLayer, nil)
-				if _, err := transport.RoundTrip(req); err != nil {
-					t.Fatal(err)
-				}
+				_, err := transport.RoundTrip(req)
+				require.NoError(t, err)
 
 				if got := fmt.Sprint(sent); got != tt.sent {
 					t.Errorf("it was sent after %s, want %s", got, tt.sent)

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -111,9 +113,7 @@ func TestRateLimitPausesOnlyRefusedRequests(t *testing.T) {
 					t.Helper()
 					req := httptest.NewRequest(http.MethodGet, url, nil)
 					resp, err := p.as(account).RoundTrip(req)
-					if err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, err)
 					return resp.StatusCode
 				}
 				if got := status(0, tt.refused); got != 429 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -178,9 +179,7 @@ func (g *gateway) login(t testing.TB, query string, header ...string) (answer to
 	resp := g.doTLS(t, http.MethodGet, "/token?"+query, header...)
 	body := text(t, resp)
 	if resp.StatusCode == http.StatusOK {
-		if err := json.Unmarshal([]byte(body), &answer); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(body), &answer))
 	}
 	return answer, resp.StatusCode
 }
@@ -191,9 +190,7 @@ func TestPrivatePullWithClientCredentials(t *testing.T) {
 	v.pushDirect(t, "acme/secret-skates:1", idx)
 	g := newSecureGateway(t, host(v.privateImage("skates", "acme/secret-skates")))
 	img, err := crane.Pull(g.host()+"/skates:1", append(g.craneOptions("alice", "secret"), crane.WithContext(t.Context()))...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if layers, err := img.Layers(); err != nil || len(layers) != 2 {
 		t.Fatalf("layers: %v, %v", layers, err)
 	}
@@ -220,9 +217,8 @@ func TestPrivatePullGrantsNoAccessToOthers(t *testing.T) {
 	v.pushDirect(t, "acme/secret:1", img)
 	h := host(v.privateImage("", "acme/secret"), catalog.Image{Name: "closed", Registry: v.host(), Repository: "acme/secret", PlainHTTP: true})
 	g := newSecureGateway(t, h)
-	if _, err := crane.Pull(g.host()+"/acme/secret:1", g.craneOptions("alice", "secret")...); err != nil {
-		t.Fatal(err)
-	}
+	_, err := crane.Pull(g.host()+"/acme/secret:1", g.craneOptions("alice", "secret")...)
+	require.NoError(t, err)
 	checkDenied := func(registry string) {
 		t.Helper()
 		if _, err := crane.Pull(g.host()+"/acme/secret:1", g.craneOptions("", "")...); err == nil {

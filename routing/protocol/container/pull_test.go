@@ -9,6 +9,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -121,9 +122,7 @@ func TestManifestHeadersAndBody(t *testing.T) {
 	img := image(t)
 	b, g := newImageGateway(t, img)
 	raw, err := img.RawManifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, reference := range []string{"1", digest(t, img), strings.Replace(digest(t, img), ":", "%3A", 1)} {
 		for _, method := range []string{http.MethodGet, http.MethodHead} {
 			resp := g.do(t, method, "/v2/acme/app/manifests/"+reference,
@@ -184,9 +183,7 @@ func TestAttachedManifestsAreNotCountedAsPulls(t *testing.T) {
 	b := newBackend(t, withTokens)
 	idx, signed := index(t), mutate.MediaType(image(t), types.OCIManifestSchema1)
 	list, err := idx.IndexManifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	subject := list.Manifests[0]
 	subject.Platform = nil
 	signature := mutate.Subject(signed, subject).(v1.Image)

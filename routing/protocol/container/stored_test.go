@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -31,15 +32,11 @@ type memoryVault struct {
 func newMemoryVault(t testing.TB) *memoryVault {
 	t.Helper()
 	key := make([]byte, 32)
-	rand.Read(key) //nolint:errcheck // never fails
+	rand.Read(key)
 	block, err := aes.NewCipher(key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	aead, err := cipher.NewGCMWithRandomNonce(block)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &memoryVault{credentials: map[[2]string]Credential{}, tokens: map[string]string{}, reads: map[string][]string{}, aead: aead}
 }
 
@@ -122,9 +119,7 @@ func TestPrivatePullWithGatewayToken(t *testing.T) {
 	g, _ := newGatewayWithVault(t, v)
 	for range 2 {
 		img, err := crane.Pull(g.host()+"/skates:1", append(g.craneOptions("anything", gatewayToken), crane.WithContext(t.Context()))...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if layers, err := img.Layers(); err != nil || len(layers) != 2 {
 			t.Fatalf("layers: %v, %v", layers, err)
 		}
@@ -402,13 +397,9 @@ func TestInvalidGatewayTokenClaimsAreRejected(t *testing.T) {
 		"no token":      gatewayClaims{Owner: "acme", Images: []string{"skates"}, Expires: 1 << 40},
 	} {
 		plain, err := json.Marshal(claims)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		sealed, err := s.Seal(plain)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		p := clientToken{kind: tokenGateway, value: encodeSealed(sealed)}
 		if resp := g.doTLS(t, http.MethodGet, "/v2/skates/manifests/1", "Authorization", "Bearer "+p.String()); resp.StatusCode != http.StatusUnauthorized {
 			t.Errorf("%s: got %s, want 401", name, resp.Status)

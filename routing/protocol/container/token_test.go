@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // roundTrip is a function that implements http.RoundTripper.
@@ -98,9 +100,7 @@ func TestEachRepositoryHasItsOwnToken(t *testing.T) {
 			{"http", "a.example", "acme/app"},
 		} {
 			got, err := tokens.token(t.Context(), d.tokenKey(ep, 0))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			seen[got] = true
 		}
 	}

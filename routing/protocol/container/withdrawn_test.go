@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -90,9 +92,8 @@ func TestWithdrawnImagesAreKnownAfterTheirTagsWereDeleted(t *testing.T) {
 	g := newGateway(t, h)
 	for _, tag := range []string{"1.4.2", "distroless-1.4.2"} {
 		var err error
-		if w.Digests[tag], err = g.Digest(t.Context(), h["acme/app"].Package, tag); err != nil {
-			t.Fatal(err)
-		}
+		w.Digests[tag], err = g.Digest(t.Context(), h["acme/app"].Package, tag)
+		require.NoError(t, err)
 	}
 	h = host(after.image("acme/app"))
 	h["acme/app"].Package.Withdrawn = []catalog.Withdrawal{w}

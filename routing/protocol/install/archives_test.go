@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestTheProgramIsFoundDespiteMisleadingNamesAndModes(t *testing.T) {
@@ -25,7 +27,7 @@ func TestTheProgramIsFoundDespiteMisleadingNamesAndModes(t *testing.T) {
 			if status != 0 || strings.Contains(string(got), otherProgram) {
 				f.Errorf("%q: got status %d and the command %q:\n%s", b, status, got, out)
 			}
-			must(f.T, os.RemoveAll(filepath.Dir(f.target)))
+			require.NoError(f.T, os.RemoveAll(filepath.Dir(f.target)))
 		}
 	})
 }
@@ -35,10 +37,10 @@ func TestUnzipMayWarnButNotFail(t *testing.T) {
 		var archive bytes.Buffer
 		zw := zip.NewWriter(&archive)
 		w, err := zw.Create(`r-1\rocket`)
-		must(f.T, err)
+		require.NoError(f.T, err)
 		_, err = io.WriteString(w, rocket)
-		must(f.T, err)
-		must(f.T, zw.Close())
+		require.NoError(f.T, err)
+		require.NoError(f.T, zw.Close())
 
 		f.offer("r.zip", archive.Bytes())
 		f.installs()

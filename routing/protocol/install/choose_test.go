@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // project is an entry of testdata/projects.txt.
@@ -20,9 +22,7 @@ type project struct {
 
 func readProjects(t *testing.T) []*project {
 	text, err := os.ReadFile("testdata/projects.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var projects []*project
 	for line := range strings.Lines(string(text)) {
 		fields := strings.Fields(line)
@@ -187,8 +187,6 @@ func TestParseSystem(t *testing.T) {
 func mustParse(t *testing.T, text string) System {
 	t.Helper()
 	s, err := ParseSystem(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // withoutProgram are archives in which no file is the program, and their commands.
@@ -70,8 +72,8 @@ func TestUpgradesReplaceOnlyRecordedExecutables(t *testing.T) {
 		f.installsArchive("one* two* sort*", "one two")
 
 		// The user replaces one of the programs, and has another whose name the next version uses.
-		must(f.T, os.WriteFile(f.command("one"), []byte(otherProgram), 0o755))
-		must(f.T, os.WriteFile(f.command("three"), []byte(otherProgram), 0o755))
+		require.NoError(f.T, os.WriteFile(f.command("one"), []byte(otherProgram), 0o755))
+		require.NoError(f.T, os.WriteFile(f.command("three"), []byte(otherProgram), 0o755))
 		if out := f.installsArchive("two* one* three*", "one three two"); strings.Count(out, "so it is kept") != 2 {
 			f.Errorf("want two warnings:\n%s", out)
 		}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // bundle is a program that comes with files, by their paths. A content that begins with "#!" is executable, one with
@@ -74,11 +76,11 @@ func (b bundle) tar(t *testing.T, version string) []byte {
 		content = strings.TrimPrefix(content, "-")
 		header.Size = int64(len(content))
 
-		must(t, w.WriteHeader(header))
+		require.NoError(t, w.WriteHeader(header))
 		_, err := w.Write([]byte(content))
-		must(t, err)
+		require.NoError(t, err)
 	}
-	must(t, w.Close())
+	require.NoError(t, w.Close())
 	return archive.Bytes()
 }
 
@@ -110,7 +112,7 @@ func (f *fixture) startedByBatchFile() string {
 		f.Fatalf("rocket.cmd is %q (%v)", starter, err)
 	}
 	version, err := os.ReadFile(filepath.Join(dir, strings.NewReplacer(`\`, "/", "%%", "%").Replace(string(m[1]))))
-	must(f.T, err)
+	require.NoError(f.T, err)
 	return string(version)
 }
 
@@ -185,7 +187,7 @@ func TestCompiledProgramGetsAFolderOnlyIfItNeedsFiles(t *testing.T) {
 
 			if _, err := exec.LookPath("ruby"); err == nil && f.isDash() {
 				keg, err := f.brew(b.tar(f.T, ""))
-				must(f.T, err)
+				require.NoError(f.T, err)
 				if command, _ := os.ReadFile(filepath.Join(keg, "bin/rocket")); (string(command) != compiled) != wantFolder {
 					f.Errorf("%s: the formula's command is %q", names, command)
 				}
@@ -231,8 +233,8 @@ func TestUpgradesKeepAFolderWithNewOrChangedFiles(t *testing.T) {
 		for _, name := range []string{"data/.db", "conf", "__pycache__/a.pyc"} {
 			folder := install()
 			file := filepath.Join(folder, name)
-			must(f.T, os.MkdirAll(filepath.Dir(file), 0o755))
-			must(f.T, os.WriteFile(file, []byte("b"), 0o644))
+			require.NoError(f.T, os.MkdirAll(filepath.Dir(file), 0o755))
+			require.NoError(f.T, os.WriteFile(file, []byte("b"), 0o644))
 			if !strings.HasSuffix(name, ".pyc") {
 				written[folder] = file
 			}
@@ -281,7 +283,7 @@ func TestOverlappingInstallationsLeaveAProgramThatRuns(t *testing.T) {
 	inShells(t, []string{"dash"}, func(f *fixture) {
 		f.installsBundle(withJar, "1")
 		script := filepath.Join(f.TempDir(), "install.sh")
-		must(f.T, os.WriteFile(script, f.script(), 0o644))
+		require.NoError(f.T, os.WriteFile(script, f.script(), 0o644))
 
 		// The second installation runs after one of the first one's renames.
 		for _, moved := range []string{"*/files", "*/program"} {
@@ -300,13 +302,13 @@ func TestPowerShellPutsTheProgramBackAfterAFailure(t *testing.T) {
 	inShells(t, []string{"pwsh"}, func(f *fixture) {
 		f.installs()
 		blocker := filepath.Join(filepath.Dir(f.target), "rocket.cmd")
-		must(f.T, os.Mkdir(blocker, 0o755))
+		require.NoError(f.T, os.Mkdir(blocker, 0o755))
 
 		f.offer("r.tar", f.anyBundle().tar(f.T, "2"))
 		if out, status := f.run(f.script()); status != 1 || !strings.Contains(out, "cannot replace") {
 			f.Errorf("status %d:\n%s", status, out)
 		}
-		must(f.T, os.Remove(blocker))
+		require.NoError(f.T, os.Remove(blocker))
 		f.holds(rocket)
 	})
 }
@@ -317,7 +319,7 @@ func TestEveryUserCanRunAProgramWithFiles(t *testing.T) {
 		f.run(slices.Concat([]byte("umask 077\n"), f.script()))
 
 		folder := filepath.Join(filepath.Dir(f.target), ".rocket.files")
-		must(f.T, filepath.Walk(folder, func(path string, info fs.FileInfo, err error) error {
+		require.NoError(f.T, filepath.Walk(folder, func(path string, info fs.FileInfo, err error) error {
 			if err == nil && info.Mode().Perm() != 0o644 && info.Mode().Perm() != 0o755 {
 				f.Errorf("%s has the mode %s", path, info.Mode())
 			}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // homebrew is the part of Homebrew that FormulaInstall uses. Its arguments are the folder to install to, and further programs.
@@ -37,7 +39,7 @@ func (f *fixture) brew(archive []byte) (keg string, err error) {
 	stage, keg := f.TempDir(), f.TempDir()
 	unpack := exec.CommandContext(f.Context(), "tar", "-xf", "-", "-C", stage)
 	unpack.Stdin = bytes.NewReader(archive)
-	must(f.T, unpack.Run())
+	require.NoError(f.T, unpack.Run())
 
 	brew := exec.CommandContext(f.Context(), need(f.T, "ruby"), "--disable-gems", "-e", homebrew+FormulaInstall, keg, strings.Join(f.programs, " "))
 	brew.Dir = stage
@@ -75,7 +77,7 @@ func TestFormulaInstallsTheSameFileAsTheScript(t *testing.T) {
 			}
 			if err == nil {
 				content, err := os.ReadFile(filepath.Join(keg, "bin/rocket"))
-				must(f.T, err)
+				require.NoError(f.T, err)
 				f.holds(string(content))
 			}
 		}

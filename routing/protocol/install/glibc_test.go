@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // compile returns a program that is linked with this system's glibc.
@@ -17,10 +19,10 @@ func (f *fixture) compile(flags ...string) string {
 	file := filepath.Join(f.TempDir(), "program")
 	cc := exec.CommandContext(f.Context(), need(f.T, "cc"), append(flags, "-xc", "-", "-o", file)...)
 	cc.Stdin = strings.NewReader("int main(void) { return 0; }")
-	must(f.T, cc.Run())
+	require.NoError(f.T, cc.Run())
 
 	program, err := os.ReadFile(file)
-	must(f.T, err)
+	require.NoError(f.T, err)
 	if !strings.Contains(string(program), "GLIBC_2.") {
 		f.Skip("glibc is not installed")
 	}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 var linuxShells = []string{"dash", "busybox ash", "bash", "zsh"}
@@ -46,7 +48,7 @@ func TestOldLibstdcxxStopsOnlyAnUpgradeIfNoBuildStarts(t *testing.T) {
 			f.offerBuilds(files)
 			f.fails(message)
 
-			must(f.T, os.Remove(f.target))
+			require.NoError(f.T, os.Remove(f.target))
 			out, status := f.run(f.script())
 			if status != 0 || !strings.Contains(out, "may not start until you install") {
 				f.Errorf("a first installation has status %d, want 0 and a warning:\n%s", status, out)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // commandsIn returns the names of the commands in a directory, without the endings of Windows.
@@ -99,8 +101,8 @@ func TestAFurtherProgramDoesNotReplaceTheMainOne(t *testing.T) {
 func TestTheNameInAnArchiveReplacesNoOtherProgram(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
 		other := filepath.Join(filepath.Dir(f.target), "cli"+filepath.Ext(f.target))
-		must(f.T, os.MkdirAll(filepath.Dir(other), 0o755))
-		must(f.T, os.WriteFile(other, []byte(otherProgram), 0o755))
+		require.NoError(f.T, os.MkdirAll(filepath.Dir(other), 0o755))
+		require.NoError(f.T, os.WriteFile(other, []byte(otherProgram), 0o755))
 
 		f.offer("r.tar", f.pack("r.tar", "cli*"))
 		out, status := f.run(f.script())

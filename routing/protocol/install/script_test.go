@@ -20,6 +20,8 @@ import (
 	"sync"
 	"testing"
 	"unicode"
+
+	"github.com/stretchr/testify/require"
 )
 
 const (
@@ -60,13 +62,6 @@ func need(t *testing.T, command string) string {
 	return file
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // inShells runs test in each shell, with a plain program on offer.
 func inShells(t *testing.T, shells []string, test func(*fixture)) {
 	t.Parallel()
@@ -80,7 +75,7 @@ func inShells(t *testing.T, shells []string, test func(*fixture)) {
 			f := &fixture{T: t, shell: strings.Fields(shell), home: filepath.Join(t.TempDir(), "Ann O'Neil [1]")}
 			f.shell[0] = need(t, f.shell[0])
 			need(t, "curl")
-			must(t, os.Mkdir(f.home, 0o755))
+			require.NoError(t, os.Mkdir(f.home, 0o755))
 			f.target = filepath.Join(f.home, ".local/bin/rocket")
 			f.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + f.home}
 			if shell == "pwsh" {
@@ -154,7 +149,7 @@ func (f *fixture) run(script []byte, words ...string) (output string, status int
 	}
 	out, err := cmd.CombinedOutput()
 	if exit := new(exec.ExitError); !errors.As(err, &exit) {
-		must(f.T, err)
+		require.NoError(f.T, err)
 	}
 	if _, err := os.Stat(filepath.Join(f.home, "pwned")); err == nil {
 		f.Fatalf("a text ran as a command:\n%s", out)
@@ -180,8 +175,8 @@ func (f *fixture) installs(words ...string) string {
 // fails checks that the script prints message and leaves the installed program alone.
 func (f *fixture) fails(message string, words ...string) {
 	f.Helper()
-	must(f.T, os.MkdirAll(filepath.Dir(f.target), 0o755))
-	must(f.T, os.WriteFile(f.target, []byte("old"), 0o755))
+	require.NoError(f.T, os.MkdirAll(filepath.Dir(f.target), 0o755))
+	require.NoError(f.T, os.WriteFile(f.target, []byte("old"), 0o755))
 	if out, status := f.run(f.script(), words...); status != 1 || !strings.Contains(out, message) {
 		f.Errorf("status %d, want 1 and %q:\n%s", status, message, out)
 	}
@@ -219,9 +214,9 @@ func (f *fixture) pathWith(commands ...string) string {
 		name, code, isScript := strings.Cut(command, "=")
 		file := filepath.Join(dir, name)
 		if isScript {
-			must(f.T, os.WriteFile(file, []byte("#!/bin/sh\n"+code), 0o755))
+			require.NoError(f.T, os.WriteFile(file, []byte("#!/bin/sh\n"+code), 0o755))
 		} else if _, err := os.Stat(file); err != nil {
-			must(f.T, os.Symlink(need(f.T, name), file))
+			require.NoError(f.T, os.Symlink(need(f.T, name), file))
 		}
 	}
 	return "PATH=" + dir
@@ -244,15 +239,15 @@ func (f *fixture) pack(file string, entries ...string) []byte {
 			}
 		}
 		header.Size = int64(len(content))
-		must(f.T, tw.WriteHeader(header))
+		require.NoError(f.T, tw.WriteHeader(header))
 		zipHeader := &zip.FileHeader{Name: header.Name, Method: zip.Deflate}
 		zipHeader.SetMode(os.FileMode(header.Mode))
 		w, err := zw.CreateHeader(zipHeader)
-		must(f.T, err)
+		require.NoError(f.T, err)
 		_, err = io.WriteString(io.MultiWriter(tw, w), content)
-		must(f.T, err)
+		require.NoError(f.T, err)
 	}
-	must(f.T, errors.Join(tw.Close(), zw.Close()))
+	require.NoError(f.T, errors.Join(tw.Close(), zw.Close()))
 	content := []byte(rocket)
 	if strings.HasSuffix(file, ".zip") {
 		return zipped.Bytes()
@@ -265,7 +260,7 @@ func (f *fixture) pack(file string, entries ...string) []byte {
 			cmd := exec.CommandContext(f.Context(), need(f.T, tool), "-c")
 			cmd.Stdin = bytes.NewReader(content)
 			compressed, err := cmd.Output()
-			must(f.T, err)
+			require.NoError(f.T, err)
 			return compressed
 		}
 	}
@@ -400,7 +395,7 @@ func TestScriptsSayThatTheVariableChoseTheVersion(t *testing.T) {
 
 func TestScriptFollowsCurlrcExceptForWriteOut(t *testing.T) {
 	inShells(t, []string{"dash", "zsh"}, func(f *fixture) {
-		must(f.T, os.WriteFile(filepath.Join(f.home, ".curlrc"), []byte("-w \"took %{time_total}\"\n-H \"DNT: 1\"\n"), 0o644))
+		require.NoError(f.T, os.WriteFile(filepath.Join(f.home, ".curlrc"), []byte("-w \"took %{time_total}\"\n-H \"DNT: 1\"\n"), 0o644))
 		f.installs()
 		f.wantOneDownload("", "1")
 	})
@@ -461,15 +456,15 @@ func TestPrintedCommandsWork(t *testing.T) {
 
 func TestScriptsReplaceARunningProgram(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
-		must(f.T, os.MkdirAll(filepath.Dir(f.target), 0o755))
+		require.NoError(f.T, os.MkdirAll(filepath.Dir(f.target), 0o755))
 		// A file that this process wrote could still be open in another test's child, and then wouldn't start.
-		must(f.T, exec.CommandContext(f.Context(), "cp", need(f.T, "dash"), f.target).Run())
+		require.NoError(f.T, exec.CommandContext(f.Context(), "cp", need(f.T, "dash"), f.target).Run())
 		running := exec.CommandContext(f.Context(), f.target)
 		input, err := running.StdinPipe()
-		must(f.T, err)
-		must(f.T, running.Start())
+		require.NoError(f.T, err)
+		require.NoError(f.T, running.Start())
 		f.installs()
-		must(f.T, errors.Join(input.Close(), running.Wait()))
+		require.NoError(f.T, errors.Join(input.Close(), running.Wait()))
 	})
 }
 
@@ -515,7 +510,7 @@ func TestScriptsFromHTTPSRefuseHTTP(t *testing.T) {
 		f.server = httptest.NewTLSServer(f)
 		defer f.server.Close()
 		ca := filepath.Join(f.TempDir(), "ca.pem")
-		must(f.T, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: f.server.Certificate().Raw}), 0o644))
+		require.NoError(f.T, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: f.server.Certificate().Raw}), 0o644))
 		f.env = append(f.env, "CURL_CA_BUNDLE="+ca, "SSL_CERT_FILE="+ca)
 
 		f.offer("rocket", []byte(rocket))
@@ -541,7 +536,7 @@ func TestCutScriptsRunNothing(t *testing.T) {
 			for n := len(script) - 1; n > 0 && (i < 2 || cuts == nil); n-- { // the control shows that a command would be noticed
 				if n%151 == 0 || n > len(script)-15 || i == 1 {
 					cuts = append(cuts, strconv.Itoa(n))
-					must(f.T, os.WriteFile(filepath.Join(dir, fmt.Sprint(i, "-", n)), append([]byte(trace), script[:n]...), 0o644))
+					require.NoError(f.T, os.WriteFile(filepath.Join(dir, fmt.Sprint(i, "-", n)), append([]byte(trace), script[:n]...), 0o644))
 				}
 			}
 			if f.lang == PowerShell {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -38,9 +40,7 @@ func TestMatch(t *testing.T) {
 // depends on @scarf/scarf 1.4.0, with SCARF_LOCAL_PORT set.
 func TestReadCapturedBody(t *testing.T) {
 	body, err := os.ReadFile("testdata/scarf-1.4.0.json")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	in, fault := Read(post(string(body)), false, time.Now())
 	if fault != nil {
 		t.Fatal(fault)

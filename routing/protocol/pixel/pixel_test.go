@@ -7,13 +7,13 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestImageIsOneTransparentPixel(t *testing.T) {
 	img, err := png.Decode(bytes.NewReader(imageBytes))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if b := img.Bounds(); b.Dx() != 1 || b.Dy() != 1 {
 		t.Errorf("got bounds %v, want 1x1", b)
 	}

@@ -16,6 +16,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
@@ -35,12 +38,9 @@ func makeWheel(t *testing.T, version string) []byte {
 	record := ""
 	add := func(name, text string) {
 		w, err := zw.Create(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Write([]byte(text)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		_, err = w.Write([]byte(text))
+		require.NoError(t, err)
 	}
 	for _, f := range files {
 		add(f.name, f.text)
@@ -48,9 +48,7 @@ func makeWheel(t *testing.T, version string) []byte {
 		record += fmt.Sprintf("%s,sha256=%s,%d\n", f.name, base64.RawURLEncoding.EncodeToString(digest[:]), len(f.text))
 	}
 	add(info+"RECORD", record+info+"RECORD,,\n")
-	if err := zw.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, zw.Close())
 	return b.Bytes()
 }
 
@@ -135,12 +133,10 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 	origin := staticIndex(t, "1.0", "1.1+local.2")
 	checkInstalled := func(t *testing.T, dir, version string) {
 		t.Helper()
-		if _, err := os.Stat(filepath.Join(dir, "rocket_skates.py")); err != nil {
-			t.Error(err)
-		}
-		if _, err := os.Stat(filepath.Join(dir, "rocket_skates-"+version+".dist-info")); err != nil {
-			t.Error(err)
-		}
+		_, err := os.Stat(filepath.Join(dir, "rocket_skates.py"))
+		assert.NoError(t, err)
+		_, err = os.Stat(filepath.Join(dir, "rocket_skates-"+version+".dist-info"))
+		assert.NoError(t, err)
 	}
 	t.Run("--index-url", func(t *testing.T) {
 		var n recorder
@@ -167,9 +163,7 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 		digest := sha256.Sum256(makeWheel(t, "1.1+local.2"))
 		requirements := filepath.Join(t.TempDir(), "requirements.txt")
 		text := "--index-url " + srv.URL + "/simple/\nrocket-skates==1.1+local.2 --hash=sha256:" + hex.EncodeToString(digest[:]) + "\n"
-		if err := os.WriteFile(requirements, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(requirements, []byte(text), 0o600))
 		pip(t, "install", "--no-cache-dir", "--trusted-host", "127.0.0.1", "--target", dir, "-r", requirements)
 		checkInstalled(t, dir, "1.1+local.2")
 		wantDownload(t, &n, "1.1+local.2")
@@ -189,9 +183,8 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 		first := gateway(t, origin.URL+"/simple/", &inner)
 		second := gateway(t, first.URL+"/simple/", &outer)
 		pip(t, "download", "--no-cache-dir", "--no-deps", "--index-url", second.URL+"/simple/", "--dest", dir, "rocket-skates<1.1")
-		if _, err := os.Stat(filepath.Join(dir, "rocket_skates-1.0-py3-none-any.whl")); err != nil {
-			t.Error(err)
-		}
+		_, err := os.Stat(filepath.Join(dir, "rocket_skates-1.0-py3-none-any.whl"))
+		assert.NoError(t, err)
 		for _, n := range []*recorder{&inner, &outer} {
 			wantDownload(t, n, "1.0")
 		}

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -20,9 +22,7 @@ import (
 func read(t *testing.T, resp *http.Response) string {
 	t.Helper()
 	data, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(data)
 }
 
@@ -299,9 +299,7 @@ func TestLargePagesAreCompressed(t *testing.T) {
 		t.Fatalf("got encodings %q and %q, want none and gzip", plain.Header.Get("Content-Encoding"), zipped.Header.Get("Content-Encoding"))
 	}
 	zr, err := gzip.NewReader(zipped.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	unzipped, err := io.ReadAll(zr)
 	if err != nil || string(unzipped) != read(t, plain) {
 		t.Errorf("compressed page differs: %v", err)
@@ -351,9 +349,7 @@ func TestCatalogFiles(t *testing.T) {
 		}
 		host := hostWith(p)
 		var page page
-		if err := json.Unmarshal([]byte(read(t, doGet(h, host, "/simple/rocket-skates/", "Accept: "+jsonType))), &page); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal([]byte(read(t, doGet(h, host, "/simple/rocket-skates/", "Accept: "+jsonType))), &page))
 		var names []string
 		for _, f := range page.Files {
 			names = append(names, f.Name)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -528,9 +529,7 @@ func TestMetrics(t *testing.T) {
 	get(h, host)
 	doGet(h, hostWith(&catalog.PythonProject{Project: "y", RepositoryURL: "https://none.example/"}), "/simple/y/")
 	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	got := map[string]float64{}
 	for _, family := range families {
 		for _, m := range family.GetMetric() {

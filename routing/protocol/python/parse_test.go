@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func mustURL(s string) *url.URL {
@@ -148,9 +150,7 @@ func TestParseHTML(t *testing.T) {
 <a href="x-1.0.tar.gz">twice</a>
 </body>`
 	got, err := parseHTML([]byte(page), mustURL("https://index.example/simple/x/"), "x")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	metadata := &flagOr[hashes]{true, hashes{"sha256=" + sum2}}
 	want := []*file{
 		{Name: "x-1.0.tar.gz", URL: "https://index.example/pool/x-1.0.tar.gz", host: "index.example", Hashes: hashes{"sha256=" + sum}, RequiresPython: ">=3.8", dist: distribution{kind: sdist, version: "1.0"}},
@@ -354,13 +354,9 @@ func checkPage(t *testing.T, p *page) {
 	v := newView(p, skatesProject(), "h.example")
 	base := mustURL("https://gateway.example/simple/rocket-skates/")
 	fromHTML, err := parseHTML(renderHTML(&v.page), base, "rocket-skates")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	fromJSON, err := parseJSON(renderJSON(&v.page), base, "rocket-skates")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if len(fromHTML.Files) != len(p.Files) || len(fromJSON.Files) != len(p.Files) {
 		t.Fatalf("page has %d files, but %d as HTML and %d as JSON", len(p.Files), len(fromHTML.Files), len(fromJSON.Files))
 	}

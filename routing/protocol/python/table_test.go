@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -24,9 +26,7 @@ func TestServeHTTPWithCompiledTable(t *testing.T) {
 		t.Fatal(result.Errors[0])
 	}
 	rules, err := table.Build(store.View(), table.Options{BaseDomain: "gateway.example"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	host := rules.Host("acme.gateway.gateway.example")
 	if host == nil {
 		t.Fatal("host acme.gateway.gateway.example not found")

@@ -3,6 +3,8 @@ package python
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestUploadTimeAndSizeOfAnHTMLPageReachBothFormats(t *testing.T) {
@@ -16,9 +18,7 @@ func TestUploadTimeAndSizeOfAnHTMLPageReachBothFormats(t *testing.T) {
 		{`data-upload-time data-size="-1"`, "", ""},
 	} {
 		p, err := parseHTML([]byte(`<a href="x-1.zip" `+tt.attributes+`>x-1.zip</a>`), mustURL("https://index.example/simple/x/"), "x")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 
 		if got := string(renderHTML(p)); !strings.Contains(got, `x-1.zip"`+tt.html+">") {
 			t.Errorf("%s: got %s, want a link with %q", tt.attributes, got, tt.html)

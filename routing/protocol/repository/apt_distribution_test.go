@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/distro"
@@ -219,9 +221,7 @@ func TestNamesThatDpkgInstallsAreListed(t *testing.T) {
 		earlier := &Index{Keys: good.Keys, Date: good.Date, Entries: slices.Clone(good.Entries)}
 		e := &earlier.Entries[2]
 		e.Content, e.Omitted = Content{SHA256: e.SHA256, Invalid: refusedByStricterRules + "; a name has two or more"}, refusedByStricterRules
-		if err := w.store.Save(t.Context(), 1, w.indexName("acme", ""), earlier); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.store.Save(t.Context(), 1, w.indexName("acme", ""), earlier))
 		w.run()
 		w.expect("1 1")
 	})

@@ -24,6 +24,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/clearsign"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
 	"github.com/ulikunitz/xz"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -132,9 +133,8 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) apply(ops ...catalog.Op) {
 	w.t.Helper()
-	if result, _ := w.catalog.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...)); result.Err() != nil {
-		w.t.Fatal(result.Err())
-	}
+	result, _ := w.catalog.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
+	require.NoError(w.t, result.Err())
 }
 
 // RoundTrip answers with the host's time, or with a part of a file.
@@ -160,9 +160,7 @@ func (w *world) RoundTrip(req *http.Request) (*http.Response, error) {
 
 func (w *world) newKeys() {
 	op, _, err := w.ChangeKeys(KeyChange{Owner: "acme", Force: true})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	w.apply(op)
 }
 
@@ -244,9 +242,7 @@ func (w *world) release(version string, files ...releases.File) {
 // expect stores the list, lets the leader work, and compares the versions that it has signed.
 func (w *world) expect(want string) *Index {
 	w.t.Helper()
-	if err := w.store.Save(w.t.Context(), 1, catalog.ReleaseLists+"https://host.test/acme/rocket", &w.list); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, w.store.Save(w.t.Context(), 1, catalog.ReleaseLists+"https://host.test/acme/rocket", &w.list))
 	time.Sleep(3500 * time.Millisecond)
 	x, _ := w.Index("acme", "")
 	var got []string
@@ -429,9 +425,8 @@ func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 			err = e.EncryptPrivateKeys([]byte(passphrase), nil)
 		}
 		text, failed := armored(openpgp.PrivateKeyType, func(w io.Writer) error { return e.SerializePrivateWithoutSigning(w, nil) })
-		if err = errors.Join(err, failed); err != nil {
-			t.Fatal(err)
-		}
+		err = errors.Join(err, failed)
+		require.NoError(t, err)
 		return text
 	}
 	ed := packet.Config{Algorithm: packet.PubKeyAlgoEdDSA, DefaultHash: crypto.SHA256}
@@ -445,9 +440,7 @@ func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 		return k, spare, err
 	}
 	own, spare, err := change(KeyChange{Key: key(packet.Config{RSABits: 2048}, "")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, c := range map[string]KeyChange{
 		"not the spare one": {Key: key(ed, "")},
 		"public":            {Key: own.Public, Force: true},

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 )
@@ -111,9 +113,7 @@ func TestIndexOfAnEarlierReleaseIsRepaired(t *testing.T) {
 		bad := &Index{Keys: good.Keys, Date: good.Date, SignedGeneral: good.SignedGeneral, Entries: []Entry{good.Entries[0]}}
 		bad.Entries[0].Stanza = "Description-md5: unknown\n" + bad.Entries[0].Stanza
 		bad.Former = []formerList{{Suite: Stable, Text: "Package: earlier\n\n", Replaced: good.Date}}
-		if err := w.store.Save(t.Context(), 1, w.indexName("acme", ""), bad); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, w.store.Save(t.Context(), 1, w.indexName("acme", ""), bad))
 
 		w.files.Clear()
 		w.run()

@@ -16,6 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -44,9 +46,7 @@ func TestClientsCannotUseUpTheFetchesOfOtherFiles(t *testing.T) {
 			_, err := files.Get(t.Context(), q)
 			return err
 		}
-		if err := get(numbered("acme", -1)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, get(numbered("acme", -1)))
 
 		time.Sleep(TTL)
 		const served = chosenAtOnce + chosenPerSecond*int(shortWait/time.Second)

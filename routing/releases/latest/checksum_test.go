@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -94,9 +96,7 @@ func (n *node) wait(d time.Duration) {
 	list := &releases.List{Marked: n.host.latest, Releases: n.uploaded}
 	_, lacking := list.Lacking(&list.Releases[0])
 	list.Releases[0].Uploading = len(lacking) > 0 && list.Releases[0].MayBeNew(time.Now())
-	if err := n.store.Save(n.t.Context(), 1, catalog.ReleaseLists+site+"/acme/rocket", list); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.store.Save(n.t.Context(), 1, catalog.ReleaseLists+site+"/acme/rocket", list))
 }
 
 // find returns the version to which "latest" leads for a file.

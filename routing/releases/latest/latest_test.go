@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -389,14 +390,12 @@ func newStore() *webapi.Store {
 func TestListOfTheLeaderComesFirst(t *testing.T) {
 	const project = site + "/acme/rocket"
 	store := newStore()
-	if err := store.Save(t.Context(), 1, catalog.ReleaseLists+project, &releases.List{Marked: "1.3", Releases: []releases.Release{
+	require.NoError(t, store.Save(t.Context(), 1, catalog.ReleaseLists+project, &releases.List{Marked: "1.3", Releases: []releases.Release{
 		{Tag: "1.3"},
 		{Tag: "1.2", Files: []releases.File{{Name: "linux"}}},
 		{Tag: "1.1", Files: []releases.File{{Name: "linux"}, {Name: "linux.sha256"}, {Name: "mac"}}},
 		{Tag: "latest", Files: []releases.File{{Name: "nightly"}}},
-	}}); err != nil {
-		t.Fatal(err)
-	}
+	}}))
 	for name, tt := range map[string]struct {
 		route, file, atHost, withdrawn string
 		outdated                       bool

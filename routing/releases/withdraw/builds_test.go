@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
@@ -25,9 +27,7 @@ func TestCommitsAndDatesComeLast(t *testing.T) {
 				Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil },
 			}
 			list, err := finder.Releases(t.Context(), image)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 
 			if got := slicesx.Join(list, " ", func(r Release) string { return r.Version }); got != tt.order {
 				t.Errorf("the order is %s, want %s", got, tt.order)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -20,9 +22,7 @@ func planAfter(t *testing.T, downloaded ...string) *Plan {
 	}}
 
 	plan, err := finder.Plan(t.Context(), &catalog.Package{Type: catalog.File}, "1.2.0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return plan
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -43,9 +45,7 @@ func TestOnlyChangesThatCannotServeAreRefused(t *testing.T) {
 		catalog.Op{Package: filePackage("loop", a, route("/loop/{v}", "https://a.example.org/loop/{v}"))},
 		catalog.Op{Package: filePackage("twice", a, route("/twice/{v}", origin), route("/twice/{v}", origin+"?2"))})
 	routed, err := table.Build(f.store.View(), table.Options{BaseDomain: "base.test"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	checker := Checker{Table: func() *table.Table { return routed }, Port: func(port string) bool { return port == "8080" }}
 	first := catalog.Op{Organization: &catalog.Organization{ID: "o3", Name: "first"}}
 	given := filePackage("to-orbit", "", route("/z/{v}", "https://orbit.gateway.base.test/z/{v}"))
@@ -120,9 +120,7 @@ func TestReservedPathsConcernOnlyNewRoutes(t *testing.T) {
 		catalog.Op{Package: filePackage("all", gate, route("/{name}", origin))})
 	f.apply("address", catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: gate}})
 	routed, err := table.Build(f.store.View(), table.Options{BaseDomain: "base.test", Reserved: func(_ *catalog.Address, path string) bool { return path == "/admin" }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	checker := Checker{Table: func() *table.Table { return routed }}
 	limited := admin("n", gate)
 	limited.Domains, limited.Routes[0].Domain = append(limited.Domains, catalog.PackageDomain{ID: "second", Name: other}), other

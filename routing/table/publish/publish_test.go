@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -56,9 +57,7 @@ func (f *fixture) add(name string) []catalog.Change {
 // await waits until the publisher serves the catalog.
 func (f *fixture) await(p *Publisher) {
 	f.t.Helper()
-	if err := p.Wait(f.t.Context(), f.store.View().Version()); err != nil {
-		f.t.Fatal(err)
-	}
+	require.NoError(f.t, p.Wait(f.t.Context(), f.store.View().Version()))
 }
 
 // serves reports whether a table has a rule for the package's path.

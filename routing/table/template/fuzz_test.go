@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // FuzzMatch matches any URL with any template. The values found must expand to the URL. The fuzzer reports a
@@ -28,9 +30,7 @@ func FuzzMatch(f *testing.F) {
 			return
 		}
 		again, err := in.Expand(values)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		// Clients don't send a raw "#", and {+v} may expand to one or to a "?".
 		if path, _, _ := strings.Cut(u, "?"); !strings.ContainsAny(path, "#") && !within(again, u) && !strings.Contains(tmpl, "{+") {
 			t.Fatalf("%s: found %q in %s, which expand to %s", tmpl, values, u, again)

@@ -4,6 +4,8 @@ import (
 	"flag"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // TestMain makes up for the fifth of its draws that rapid takes with -short: these are cheap.
@@ -15,9 +17,7 @@ func TestMain(m *testing.M) {
 func mustIncoming(t testing.TB, s string) *Incoming {
 	t.Helper()
 	in, err := ParseIncoming(s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return in
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/yosida95/uritemplate/v3"
 	"pgregory.net/rapid"
 )
@@ -46,9 +47,7 @@ func drawValues(t *rapid.T, in *Incoming, chars *rapid.Generator[string]) map[st
 // that clients make.
 func drawURL(t *rapid.T, in *Incoming) string {
 	url, err := in.Expand(drawValues(t, in, charGen))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	switch rapid.IntRange(0, 4).Draw(t, "client") {
 	case 0:
 		url = strings.NewReplacer("%2F", "%2f", "%C3%A9", "é").Replace(url)
@@ -74,9 +73,7 @@ func TestExpandReversesMatch(t *testing.T) {
 		}
 		matched++
 		again, err := in.Expand(values)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if !within(again, url) {
 			t.Fatalf("%s: found %q in %s, which expand to %s", in, values, url, again)
 		}
@@ -131,18 +128,14 @@ func TestExpandedURLsRoundTripExactly(t *testing.T) {
 			return
 		}
 		url, err := in.Expand(put)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		values, ok := matchURL(in, url)
 		if !ok {
 			return
 		}
 		matched++
 		again, err := in.Expand(values)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if again != url {
 			t.Fatalf("%s: found %q in %s, which expand to %s", in, values, url, again)
 		}
@@ -185,9 +178,7 @@ func TestMatchReversesExpand(t *testing.T) {
 					return
 				}
 				url, err := in.Expand(values)
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				got, ok := matchURL(in, url)
 				if !ok || !maps.Equal(got, values) {
 					t.Fatalf("%s with %q expands to %s, which matches %q, %v", tmpl, values, url, got, ok)
@@ -218,9 +209,7 @@ func TestOutgoingExpandsLikeURITemplate(t *testing.T) {
 		}
 		names := []string{"v", "w"}
 		o, err := expander(tmpl, names)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var c Captures
 		c.Reset(len(names))
 		for i, n := range names {
@@ -230,9 +219,7 @@ func TestOutgoingExpandsLikeURITemplate(t *testing.T) {
 		}
 		got := string(o.append(nil, o.all(), c.vars, "sig=")) // which keeps a "+"
 		want, err := uritemplate.MustNew(tmpl).Expand(library)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if got != want {
 			t.Fatalf("%q with %q expands to %q, in the library to %q", tmpl, values, got, want)
 		}

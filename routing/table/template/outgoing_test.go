@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestInvalidOutgoingTemplates(t *testing.T) {
@@ -100,9 +102,7 @@ func TestVariablesCannotChangeTheHost(t *testing.T) {
 		{"https://o.test{/v}.evil.test/", "", ""},
 	} {
 		o, err := ParseOutgoing(tt.out, []string{"v", "rest"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var s Subject
 		var c Captures
 		path := "/" + tt.rest
@@ -121,9 +121,7 @@ func locate(t *testing.T, in, out, url string) (string, error) {
 	t.Helper()
 	i := mustIncoming(t, in)
 	o, err := ParseOutgoing(out, i.Names())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var s Subject
 	var c Captures
 	path, query, _ := strings.Cut(url, "?")
@@ -137,9 +135,7 @@ func locate(t *testing.T, in, out, url string) (string, error) {
 func TestMatchesDoNotAllocate(t *testing.T) {
 	in := mustIncoming(t, "/files/{version}/{platform}/rocket-skates-{platform}-{version}.tar.gz")
 	out, err := ParseOutgoing("https://o.test/{version}/{platform}?x=1", in.Names())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var s Subject
 	var c Captures
 	buf := make([]byte, 0, 256)

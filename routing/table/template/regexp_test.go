@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestRegexpsFindTheValuesOfTheTemplate(t *testing.T) {
@@ -21,9 +23,7 @@ func TestRegexpsFindTheValuesOfTheTemplate(t *testing.T) {
 	} {
 		in := mustIncoming(t, source)
 		list, _, err := in.Regexps(false)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for url := range strings.FieldsSeq(urls) {
 			got := map[string]string{}
 			for _, re := range list {
@@ -61,9 +61,7 @@ func TestReplacement(t *testing.T) {
 		"/{a:2}":       "/$0  false true",
 	} {
 		out, err := ParseOutgoing("https://o.test"+source, []string{"a", "b"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		url, fragment, query, err := out.Replacement(func(v int) string { return fmt.Sprint("$", v) })
 		if got := fmt.Sprint(url+" "+fragment+" ", query, errors.Is(err, ErrNoRegexp)); got != "https://o.test"+want {
 			t.Errorf("%s: got %s, want %s", source, got, want)

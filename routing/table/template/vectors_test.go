@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // vectorDir has the test vectors of RFC 6570 and their extensions. They are outside of the
@@ -26,9 +28,7 @@ func readVectors(t *testing.T, name string) map[string]vectorGroup {
 	if errors.Is(err, fs.ErrNotExist) {
 		t.Skipf("test vectors not found: %v", err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var groups map[string]vectorGroup
 	if err := json.Unmarshal(b, &groups); err != nil {
 		t.Fatalf("%s: %v", name, err)
@@ -91,9 +91,7 @@ func decodeValues(t *testing.T, raw map[string]json.RawMessage) map[string]*stri
 	texts := map[string]*string{}
 	for name, b := range raw {
 		var v any
-		if err := json.Unmarshal(b, &v); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, json.Unmarshal(b, &v))
 		switch v := v.(type) {
 		case nil:
 			texts[name] = nil
@@ -109,9 +107,7 @@ func decodeValues(t *testing.T, raw map[string]json.RawMessage) map[string]*stri
 
 func decodeCase(t *testing.T, c []json.RawMessage) (tmpl string, want []string) {
 	t.Helper()
-	if err := json.Unmarshal(c[0], &tmpl); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal(c[0], &tmpl))
 	var one string
 	if json.Unmarshal(c[1], &one) == nil {
 		return tmpl, []string{one}
@@ -124,9 +120,7 @@ func decodeCase(t *testing.T, c []json.RawMessage) (tmpl string, want []string) 
 func variablesOf(t *testing.T, tmpl string, texts map[string]*string) ([]string, bool) {
 	t.Helper()
 	tokens, err := tokenize(nil, tmpl)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var names []string
 	for _, tok := range tokens {
 		if tok.name == "" {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // ours are the gateway's answers in these tests. Package node tests a comparison with a real one.
@@ -48,9 +50,8 @@ func newComparison(t *testing.T, oldURL string) *Comparison {
 	opts.Targets = otherHosts(func(http.ResponseWriter, *http.Request) {})
 	if oldURL != "" {
 		var err error
-		if opts.Old, err = NewOldServer(oldURL); err != nil {
-			t.Fatal(err)
-		}
+		opts.Old, err = NewOldServer(oldURL)
+		require.NoError(t, err)
 	}
 	return New(opts)
 }
@@ -59,15 +60,11 @@ func run(t *testing.T, c *Comparison, lines ...string) *Report {
 	t.Helper()
 	c.StartFile("log")
 	for i, line := range lines {
-		if err := c.AddLine(t.Context(), int64(i+1), line, false); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.AddLine(t.Context(), int64(i+1), line, false))
 	}
 
 	report, err := c.Finish(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return report
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestListsAsPeopleMakeThem(t *testing.T) {
@@ -73,9 +75,7 @@ func TestAListWithAHeadingHasRowsOfCSV(t *testing.T) {
 		}
 
 		for i, content := range strings.Split(tt.list, "\n") {
-			if err := c.AddLine(t.Context(), int64(i+1), content, false); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, c.AddLine(t.Context(), int64(i+1), content, false))
 		}
 		if got := urlsOf(c); got != tt.want || c.report.WithoutCount != tt.withoutCount {
 			t.Errorf("%q: got %q and %d without a count, want %q and %d", tt.list, got, c.report.WithoutCount, tt.want, tt.withoutCount)

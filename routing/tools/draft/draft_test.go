@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
@@ -28,15 +31,12 @@ func TestExplainDraft(t *testing.T) {
 	existing := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new("https://old.example/{version}")})
 	existing.ID, existing.Name = "old", "old"
 	claim := &catalog.Domain{ID: "claim", Owner: "acme", Name: "get.acme.test", State: catalog.Pending}
-	if r, _ := store.Apply(catalog.NewCommand(time.Now(), operator,
-		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: existing}, catalog.Op{Domain: claim})); r.Err() != nil {
-		t.Fatal(r.Err())
-	}
+	r, _ := store.Apply(catalog.NewCommand(time.Now(), operator,
+		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: existing}, catalog.Op{Domain: claim}))
+	require.NoError(t, r.Err())
 	view := store.View()
 	routed, err := table.Build(view, table.Options{BaseDomain: "gateway.test"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	edited := file(catalog.Route{IncomingPath: "/dl/{version}/x", OutgoingURL: new("https://new.example/{version}")})
 	edited.Domains = []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}
 	e, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", nil, catalog.Op{Package: edited})
@@ -161,9 +161,7 @@ func TestCheckOrigins(t *testing.T) {
 				t.Errorf("%s (private addresses allowed: %v): got %q %+v, want %q", tt.name, private, got, found, want)
 			}
 		}
-		if err := index.Close(); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, index.Close())
 		pool.CloseIdle()
 	}
 	if onDomain.Routes[0].Domain == "" || mirroredImage.Image.AlwaysProxy {

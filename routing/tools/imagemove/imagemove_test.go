@@ -17,6 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
@@ -94,9 +96,7 @@ func check(t *testing.T, password, from, to string, image catalog.Image, pulled 
 	pool := origin.New(origin.Options{AllowPrivate: true, HeaderTimeout: time.Minute, IdleTimeout: time.Minute})
 	t.Cleanup(pool.CloseIdle)
 	plan, err := imagemove.NewPlan(from+"/acme", to)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	image.Registry, image.PlainHTTP = from, true
 	checker := imagemove.NewChecker(container.New(container.Options{Origins: pool, Vault: vault{password: password}, PlainCredentials: true}))
 	p := &catalog.Package{ID: "p", Owner: "acme", Image: &image, Withdrawn: []catalog.Withdrawal{{Version: "0.9"}}}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/tools/imagemove"
 )
@@ -32,9 +34,8 @@ func newImages(t *testing.T, locations ...string) *images {
 
 func (c *images) apply(request string, ops ...catalog.Op) {
 	c.t.Helper()
-	if result, _ := c.Apply(catalog.NewCommand(c.now, catalog.Actor{Kind: "local", Name: "ann", Operator: true, RequestID: request}, ops...)); result.Err() != nil {
-		c.t.Fatal(result.Err())
-	}
+	result, _ := c.Apply(catalog.NewCommand(c.now, catalog.Actor{Kind: "local", Name: "ann", Operator: true, RequestID: request}, ops...))
+	require.NoError(c.t, result.Err())
 }
 
 func TestPlacesOfImages(t *testing.T) {

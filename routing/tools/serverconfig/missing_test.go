@@ -3,6 +3,8 @@ package serverconfig
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestWhatOnlyANodeServesIsNamed(t *testing.T) {
@@ -13,9 +15,7 @@ func TestWhatOnlyANodeServesIsNamed(t *testing.T) {
 `)
 	for _, format := range Formats {
 		var config strings.Builder
-		if err := Write(t.Context(), &config, rules, Options{Format: format}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, Write(t.Context(), &config, rules, Options{Format: format}))
 
 		got := strings.Join(Differences(config.String()), "\n")
 		for _, want := range []string{"/install.sh and .ps1 of acme/", "/install/", "/apt/ of acme/", "also if that is withdrawn", "still list withdrawn versions"} {

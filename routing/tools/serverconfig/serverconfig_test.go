@@ -19,6 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/routing"
@@ -41,9 +43,7 @@ func tableOf(t *testing.T, file string) *table.Table {
 		}
 	}
 	rules, err := table.Build(store.View(), table.Options{BaseDomain: "gate.test"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return rules
 }
 
@@ -115,9 +115,7 @@ func (c caddy) respond(method, uri string) (status int, location string) {
 func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 	rules := tableOf(t, routes)
 	gateway, err := routing.New(routingtest.Options(t, rules))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c := caddyOf(t, rules)
 
 	words := []string{
@@ -198,9 +196,7 @@ collections:
 `)
 	for _, format := range Formats {
 		var b strings.Builder
-		if err := Write(t.Context(), &b, rules, Options{Format: format, Owners: []string{"acme"}, TokenServer: noTokens}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, Write(t.Context(), &b, rules, Options{Format: format, Owners: []string{"acme"}, TokenServer: noTokens}))
 		all := strings.Join(Differences(b.String()), "\n")
 		if strings.Contains(all, "too long for nginx") != (format == "nginx") || strings.Contains(b.String(), "<a href='/simple/long/long-1.zip'>long-1.zip") != (format == "caddy") {
 			t.Errorf("%s: want the long page only for Caddy, and a difference only for nginx:\n%s", format, all)
@@ -230,9 +226,7 @@ var update = flag.Bool("update", false, "write the configurations in testdata")
 // The end-to-end tests run such configurations in the real servers. Run them, too, after go test -update.
 func TestConfigurationsOfAllKindsOfPackages(t *testing.T) {
 	file, err := os.ReadFile("testdata/catalog.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	rules := tableOf(t, string(file))
 	tokens := func(_ context.Context, registry, repository string) (realm, service string, err error) {
 		switch registry + " " + repository {
@@ -245,9 +239,7 @@ func TestConfigurationsOfAllKindsOfPackages(t *testing.T) {
 	}
 	for _, format := range Formats {
 		var got bytes.Buffer
-		if err := Write(t.Context(), &got, rules, Options{Format: format, Owners: []string{"acme"}, TokenServer: tokens}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, Write(t.Context(), &got, rules, Options{Format: format, Owners: []string{"acme"}, TokenServer: tokens}))
 		path := "testdata/" + format + ".conf"
 		if *update {
 			os.WriteFile(path, got.Bytes(), 0o644)
@@ -267,9 +259,7 @@ func TestWideClassesArePrintedAsByTheLibrary(t *testing.T) {
 		if err == nil {
 			err = new(match).withoutQuery(re)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if want, got := re.String(), printExpr(re); got != want {
 			t.Errorf("%s: got %s, want %s", src, got, want)
 		}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -23,9 +25,7 @@ func TestKeyRotationChangesTheAccountKey(t *testing.T) {
 	thumbprint := func(node int) string {
 		resp := c.nodes[node].Get("GET", domain, "/.well-known/acme-challenge/any")
 		text, err := io.ReadAll(resp.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_, print, _ := strings.Cut(string(text), "any.")
 		return print
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -112,9 +114,7 @@ func TestShortLivedCertificatesAreRenewedUnderLoad(t *testing.T) {
 	c.addDomain(0, "get.acme.org")
 	first := c.awaitCertificate(0, "get.acme.org")
 	root, err := c.issuer.root()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for node := range c.nodes {
 		c.awaitCertificate(node, "get.acme.org")
 	}

@@ -10,6 +10,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -40,19 +43,13 @@ packages:
 
 	// A short path, as podman creates sockets in it.
 	dir, err := os.MkdirTemp("/run", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer os.RemoveAll(dir)
 	root, err := c.issuer.getManagement("/roots/0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	trust, hosts := filepath.Join(dir, "root.pem"), filepath.Join(dir, "hosts")
 	for path, text := range map[string]string{trust: string(root), hosts: c.hosts[0] + " " + domain + "\n127.0.0.1 localhost\n"} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	// pip doesn't use the system's trust store.
 	t.Setenv("PIP_CERT", trust)
@@ -71,9 +68,8 @@ packages:
 	t.Run("pip", func(t *testing.T) {
 		run(t, "python3", "-m", "pip", "install", "--quiet", "--no-cache-dir", "--disable-pip-version-check", "--target", filepath.Join(dir, "python"),
 			"--index-url", "https://"+gateway+"/simple/", "rocket==1.2")
-		if _, err := os.Stat(filepath.Join(dir, "python", "rocket.py")); err != nil {
-			t.Error(err)
-		}
+		_, err := os.Stat(filepath.Join(dir, "python", "rocket.py"))
+		assert.NoError(t, err)
 	})
 	t.Run("skopeo", func(t *testing.T) {
 		run(t, "skopeo", "copy", "--preserve-digests", "docker://"+gateway+"/acme/rocket:1.2", "dir:"+filepath.Join(dir, "image"))

@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -58,9 +59,7 @@ const zone = ".example.net."
 func (n *dnsServer) addRecord(t *testing.T, kind, name, value string) {
 	t.Helper()
 	rr, err := dns.NewRR(fmt.Sprintf("%s. 1 IN %s %s", name, kind, value))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.records = append(n.records, rr)
@@ -83,7 +82,7 @@ func (n *dnsServer) pointTo(to string) {
 func (n *dnsServer) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	for _, server := range n.forwarders {
 		if r, err := dns.Exchange(q, server); err == nil && r.Rcode != dns.RcodeServerFailure {
-			w.WriteMsg(r) //nolint:errcheck // the issuer retries
+			w.WriteMsg(r)
 			return
 		}
 	}
@@ -108,24 +107,20 @@ func (n *dnsServer) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	if qtype == dns.TypeA && !strings.HasSuffix(name, zone) {
 		m.Answer = append(m.Answer, &dns.A{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(n.target)})
 	}
-	w.WriteMsg(m) //nolint:errcheck // the issuer retries
+	w.WriteMsg(m)
 }
 
 func startDNSServer(t *testing.T) *dnsServer {
 	t.Helper()
 	n := &dnsServer{target: "127.0.0.1"}
 	stream, err := net.Listen("tcp", "127.0.0.1:0") // pebble uses TCP
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.address = stream.Addr().String() // the port is usually free for UDP, too
 	packets, err := net.ListenPacket("udp", n.address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, server := range []*dns.Server{{PacketConn: packets, Handler: n}, {Listener: stream, Handler: n}} {
-		go server.ActivateAndServe()            //nolint:errcheck // returns when the test ends
-		t.Cleanup(func() { server.Shutdown() }) //nolint:errcheck // same
+		go server.ActivateAndServe()
+		t.Cleanup(func() { server.Shutdown() })
 	}
 	return n
 }
@@ -160,9 +155,7 @@ func (i *issuer) bind() (credentials string) {
 	i.settings["externalAccountBindingRequired"], i.settings["externalAccountMACKeys"] = true, map[string]string{keyID: key}
 	i.start()
 	credentials = filepath.Join(i.t.TempDir(), "accounts")
-	if err := os.WriteFile(credentials, []byte(i.Directory+" "+keyID+" "+key+"\n"), 0o600); err != nil {
-		i.t.Fatal(err)
-	}
+	require.NoError(i.t, os.WriteFile(credentials, []byte(i.Directory+" "+keyID+" "+key+"\n"), 0o600))
 	return credentials
 }
 
@@ -172,13 +165,9 @@ func (i *issuer) start() {
 	if err == nil {
 		err = os.WriteFile(i.config, config, 0o600)
 	}
-	if err != nil {
-		i.t.Fatal(err)
-	}
+	require.NoError(i.t, err)
 	program, err := harness.LookPath("pebble")
-	if err != nil {
-		i.t.Fatal(err)
-	}
+	require.NoError(i.t, err)
 	cmd := exec.Command(program, "-config", i.config, "-dnsserver", i.dns.address)
 	cmd.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=5", "PEBBLE_AUTHZREUSE=0")
 	i.process = harness.StartProcess(i.t, "pebble", cmd)
@@ -218,9 +207,7 @@ func (i *issuer) issued() int { return len(issuedLine.FindAllString(i.process.Lo
 func port(t *testing.T, address string) string {
 	t.Helper()
 	_, p, err := net.SplitHostPort(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return p
 }
 
@@ -253,9 +240,7 @@ func newCluster(t *testing.T, seconds int, byHTTP, byTLS bool) *testCluster {
 			return 9 // the discard port: no server
 		}
 		n, err := strconv.Atoi(port)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return n
 	}
 	return &testCluster{t: t, http: plain, https: secure, issuer: newIssuer(t, validate(plain, byHTTP), validate(secure, byTLS), seconds)}

@@ -13,6 +13,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // order is a request for a certificate.
@@ -36,9 +39,7 @@ type acmeProxy struct {
 func (i *issuer) addProxy() *acmeProxy {
 	i.t.Helper()
 	target, err := url.Parse(i.Directory)
-	if err != nil {
-		i.t.Fatal(err)
-	}
+	require.NoError(i.t, err)
 	p := &acmeProxy{t: i.t, limits: make(map[string]string), next: &httputil.ReverseProxy{
 		Transport: managementClient.Transport,
 		Rewrite: func(r *httputil.ProxyRequest) { // keeps the host, because clients sign it
@@ -46,11 +47,9 @@ func (i *issuer) addProxy() *acmeProxy {
 		},
 	}}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		i.t.Fatal(err)
-	}
+	require.NoError(i.t, err)
 	server := &http.Server{Handler: p}
-	go server.Serve(tls.NewListener(listener, i.authority.ServerConfig("localhost"))) //nolint:errcheck // ends with the test
+	go server.Serve(tls.NewListener(listener, i.authority.ServerConfig("localhost")))
 	i.t.Cleanup(func() { server.Close() })
 	i.Directory = "https://localhost:" + port(i.t, listener.Addr().String()) + "/dir"
 	return p
@@ -80,19 +79,17 @@ func (p *acmeProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.Header().Set("Retry-After", "3600")
 			w.WriteHeader(http.StatusTooManyRequests)
-			json.NewEncoder(w).Encode(map[string]any{"type": "urn:ietf:params:acme:error:rateLimited", "status": 429, "detail": detail}) //nolint:errcheck // the client sees the error
+			json.NewEncoder(w).Encode(map[string]any{"type": "urn:ietf:params:acme:error:rateLimited", "status": 429, "detail": detail})
 			return
 		}
 	case r.URL.Path == "/dir" && p.noRenewalInfo:
 		answer := &responseBuffer{ResponseWriter: w}
 		p.next.ServeHTTP(answer, r)
 		var directory map[string]any
-		if err := json.Unmarshal(answer.body.Bytes(), &directory); err != nil {
-			p.t.Error(err)
-		}
+		assert.NoError(p.t, json.Unmarshal(answer.body.Bytes(), &directory))
 		delete(directory, "renewalInfo")
 		w.Header().Del("Content-Length")
-		json.NewEncoder(w).Encode(directory) //nolint:errcheck // same
+		json.NewEncoder(w).Encode(directory)
 		return
 	}
 	p.next.ServeHTTP(w, r)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -24,9 +25,7 @@ func (i *issuer) requestReplacement(cert *x509.Certificate) {
 		"certificate": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw})),
 		"ariResponse": `{"suggestedWindow": {"start": "2026-01-01T00:00:00Z", "end": "2026-01-02T00:00:00Z"}}`,
 	})
-	if err != nil {
-		i.t.Fatal(err)
-	}
+	require.NoError(i.t, err)
 	resp, err := managementClient.Post("https://"+i.management+"/set-renewal-info/", "application/json", bytes.NewReader(body))
 	if err != nil || resp.StatusCode != http.StatusOK {
 		i.t.Fatal(resp, err)
@@ -82,9 +81,7 @@ func TestCertificatesAreRenewedOnRequest(t *testing.T) {
 func renewalID(t *testing.T, cert *x509.Certificate) string {
 	t.Helper()
 	id, err := acme.ARIUniqueIdentifier(cert)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return id
 }
 

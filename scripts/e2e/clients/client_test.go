@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -41,9 +43,7 @@ func newMachine(t *testing.T, e *testEnv, name string) *machine {
 	t.Helper()
 	// A short path, as the paths of sockets are limited to 107 bytes.
 	dir, err := os.MkdirTemp("/run", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	m := &machine{Host: e.newHost(name), t: t, dir: dir}
 	m.env = append(e.authority.Env(),
@@ -69,9 +69,7 @@ func (m *machine) login(domain, userAndPassword string) {
 	if err == nil {
 		err = os.WriteFile(m.path("config.json"), data, 0o600)
 	}
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	require.NoError(m.t, err)
 }
 
 // programPath returns the path of a client. It prefers the distribution's packages, which `make
@@ -182,9 +180,7 @@ address = %q
 platform = "linux/amd64"
 snapshotter = "native"
 `, m.path("root"), m.path("state"), m.path("c.sock"))
-		if err := os.WriteFile(m.path("config.toml"), []byte(config), 0o600); err != nil {
-			m.t.Fatal(err)
-		}
+		require.NoError(m.t, os.WriteFile(m.path("config.toml"), []byte(config), 0o600))
 		command := []string{programPath(ctr), "--address", m.path("c.sock")}
 		daemon := m.Start(m.t, containerd, m.env, programPath(containerd), "--config", m.path("config.toml"))
 		harness.WaitFor(m.t, containerd, func() error {

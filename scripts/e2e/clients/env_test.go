@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -105,10 +107,9 @@ func (e *testEnv) pushImages(t *testing.T, cases []*pullCase) {
 		}
 	}
 	e.gateway.Apply(catalog.String())
-	if _, err := e.gateway.TryWithInput(harness.PullerPassword, "credential", "set", "--registry", tokenRegistry, "--username", harness.Puller,
-		"--owner", "acme", "--token-host", tokenRealm, "--serve-private", "--password-stdin"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := e.gateway.TryWithInput(harness.PullerPassword, "credential", "set", "--registry", tokenRegistry, "--username", harness.Puller,
+		"--owner", "acme", "--token-host", tokenRealm, "--serve-private", "--password-stdin")
+	require.NoError(t, err)
 	e.token = strings.TrimSpace(e.gateway.Run("token", "create", "pulls", "--scopes", "read"))
 }
 

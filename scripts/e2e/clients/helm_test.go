@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -27,9 +29,7 @@ func (e *testEnv) testHelm(t *testing.T, r *report) {
 	run := func(args ...string) (string, error) { return m.run(append([]string{programPath("helm")}, args...)...) }
 
 	output, err := run("version", "--short")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r.rows = append(r.rows, &reportRow{name: "helm (charts)", version: regexp.MustCompile(`v\d+\.\d+\.\d+`).FindString(output), clientName: "helm"})
 
 	cases := []*chart{
@@ -43,25 +43,19 @@ func (e *testEnv) testHelm(t *testing.T, r *report) {
 	for _, c := range cases {
 		dir := filepath.Join(m.dir, c.packageName())
 		name := filepath.Base(c.repository)
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(dir, 0o700))
 		for file, text := range map[string]string{"Chart.yaml": "apiVersion: v2\nname: " + name + "\nversion: " + version + "\n", "values.yaml": "{}\n"} {
-			if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600))
 		}
 		m.login(c.registry, harness.Pusher+":"+harness.PusherPassword)
 		if _, err := run("package", dir, "--destination", dir); err != nil {
 			t.Fatal(err)
 		}
 		archive := filepath.Join(dir, name+"-"+version+".tgz")
-		if charts[c], err = os.ReadFile(archive); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := run("push", archive, "oci://"+c.registry+"/acme"); err != nil {
-			t.Fatal(err)
-		}
+		charts[c], err = os.ReadFile(archive)
+		require.NoError(t, err)
+		_, err := run("push", archive, "oci://"+c.registry+"/acme")
+		require.NoError(t, err)
 		catalog += e.catalogEntry(&c.image)
 	}
 	e.gateway.Apply(catalog)
@@ -94,9 +88,7 @@ func (e *testEnv) testHelm(t *testing.T, r *report) {
 				m.login(c.domain, harness.Puller+":"+harness.PullerPassword)
 			}
 			before := e.countedPulls(&c.image)
-			if err := pull(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, pull())
 			e.gateway.AwaitEvents()
 			rows := e.gateway.SQL(`select client, version from events where counted and package = '%s'`, c.packageName())
 			if before != 0 || len(rows) != 1 || rows[0]["client"] != "helm" || rows[0]["version"] != version {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -145,9 +147,7 @@ func (e *testEnv) pull(t *testing.T, m *machine, pull puller, i *image) {
 		m.login(i.domain, login)
 	}
 	digests, err := pull(t, i.reference(), login)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !slices.Contains(digests, i.digest) {
 		t.Errorf("the client got %v, want %s", digests, i.digest)
 	}
@@ -229,9 +229,8 @@ func (e *testEnv) checkRepeatedPulls(i *image) func(*testing.T) {
 		first, second := newMachine(t, e, "first"), newMachine(t, e, "second")
 		before := e.countedPulls(i)
 		for n, m := range []*machine{first, first, second} {
-			if _, err := openSkopeo(m)(t, i.reference(), ""); err != nil {
-				t.Fatal(err)
-			}
+			_, err := openSkopeo(m)(t, i.reference(), "")
+			require.NoError(t, err)
 			e.awaitCounted(t, i, before+[]int{1, 1, 2}[n])
 		}
 	}

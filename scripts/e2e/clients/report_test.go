@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // report lists the tested clients for docs/reference/clients.md.
@@ -56,9 +58,7 @@ func (r *report) write(t *testing.T) {
 		return
 	}
 	out, err := exec.Command("docker-registry", "--version").Output()
-	if err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, err)
 	fields := strings.Fields(string(out))
 	var b strings.Builder
 	b.WriteString(reportHead)
@@ -66,7 +66,5 @@ func (r *report) write(t *testing.T) {
 		fmt.Fprintf(&b, "| %s | %s | `%s` |\n", row.name, row.version, row.clientName)
 	}
 	fmt.Fprintf(&b, reportTail, strings.TrimSuffix(fields[len(fields)-1], "+ds1"))
-	if err := os.WriteFile(*write, []byte(b.String()), 0o644); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, os.WriteFile(*write, []byte(b.String()), 0o644))
 }

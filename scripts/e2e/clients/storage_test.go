@@ -29,7 +29,7 @@ type storage struct {
 
 func newStorage(host string) *storage {
 	key := make([]byte, 16)
-	rand.Read(key) //nolint:errcheck // never fails
+	rand.Read(key)
 	return &storage{host: host, key: key}
 }
 

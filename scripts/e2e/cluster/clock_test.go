@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -85,15 +87,11 @@ func TestClusterWorksWhileOneClockIsWrong(t *testing.T) {
 func (m *member) signIn(t *testing.T) []*http.Cookie {
 	t.Helper()
 	jar, err := cookiejar.New(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	site := &url.URL{Scheme: "http", Host: m.host.Address + ":8090", Path: "/sign-in"}
 	browser := &http.Client{Jar: jar, Timeout: harness.Patience, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	resp, err := browser.PostForm(site.String(), url.Values{"token": {adminToken}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	resp.Body.Close()
 	if resp.StatusCode != http.StatusSeeOther || len(resp.Cookies()) == 0 {
 		t.Fatalf("sign-in on %s: %s", m.name, resp.Status)

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -280,9 +282,8 @@ packages:
 // createOrganization creates the owner of the packages that [member.write] changes.
 func (m *member) createOrganization(t *testing.T) {
 	t.Helper()
-	if _, err := m.api(context.Background(), http.MethodPost, "/v1/apply", "organizations: [{name: acme}]\n"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := m.api(context.Background(), http.MethodPost, "/v1/apply", "organizations: [{name: acme}]\n")
+	require.NoError(t, err)
 }
 
 // location returns where the node redirects a download of package p, or an empty string if it
@@ -353,9 +354,7 @@ func report(t *testing.T, format string, args ...any) {
 	t.Log(line)
 	if path := os.Getenv("TALLYGATE_FIGURES"); path != "" {
 		f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		fmt.Fprintf(f, "%s: %s\n", t.Name(), line)
 		f.Close()
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -37,9 +39,7 @@ func (c *testCluster) awaitWrites(when string) {
 			return err
 		})
 		for _, other := range c.running() {
-			if err := other.awaitRedirect(ctx, "steady", value); err != nil {
-				c.t.Error(err)
-			}
+			assert.NoError(c.t, other.awaitRedirect(ctx, "steady", value))
 		}
 	}
 }
@@ -82,9 +82,8 @@ func TestClusterRestartsAfterFortyDays(t *testing.T) {
 		return nil
 	})
 	c.wan.SetPaths(harness.Path{})
-	if _, err := c.nodes[0].write(context.Background(), "steady", "without-"+skewed.name); err != nil {
-		t.Error(err)
-	}
+	_, err := c.nodes[0].write(context.Background(), "steady", "without-"+skewed.name)
+	assert.NoError(t, err)
 	skewed.StepClock(t, 40*24*time.Hour)
 	c.awaitMembers(4, 3)
 	c.awaitWrites("clock-corrected")

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -85,12 +87,11 @@ func TestAcknowledgedEventsSurviveKilledGateways(t *testing.T) {
 // createEventPackage creates a package for the events of [member.sendEvent].
 func (m *member) createEventPackage(t *testing.T) {
 	t.Helper()
-	if _, err := m.api(context.Background(), http.MethodPost, "/v1/apply", `
+	_, err := m.api(context.Background(), http.MethodPost, "/v1/apply", `
 packages:
   - {owner: acme, name: telemetry, type: event, domains: [get.acme.test], incoming_path: /events}
-`); err != nil {
-		t.Fatal(err)
-	}
+`)
+	require.NoError(t, err)
 }
 
 // awaitStored waits until every node has stored these events exactly once.

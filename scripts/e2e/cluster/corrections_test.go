@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -77,9 +79,7 @@ func TestExclusionsWaitForAnUpgradeAndReachLaterNodes(t *testing.T) {
 	awaitRows(3, 3)
 
 	var exclusion struct{ ID string }
-	if err := json.Unmarshal([]byte(created), &exclusion); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(created), &exclusion))
 	late.Run("delete", "exclusion", "acme", exclusion.ID)
 	awaitRows(6, 0)
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -102,13 +104,10 @@ func startBehindDNS(t *testing.T, specs []nodeSpec) *dnsCluster {
 	c.awaitMembers(3, 3)
 
 	c.nodes[0].createOrganization(t)
-	if _, err := c.nodes[0].write(t.Context(), "tool", "stable"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[0].write(t.Context(), "tool", "stable")
+	require.NoError(t, err)
 	for _, m := range c.nodes {
-		if err := m.awaitRedirect(t.Context(), "tool", "stable"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.awaitRedirect(t.Context(), "tool", "stable"))
 	}
 
 	for region, address := range resolverAddresses {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -114,7 +116,5 @@ func truncate(t *testing.T, path string, r *rand.Rand) {
 	if b = bytes.TrimRight(b, "\x00"); err == nil && len(b) > 0 { // raft logs are preallocated
 		err = os.Truncate(path, r.Int64N(int64(len(b)/2+1)))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -36,13 +38,10 @@ func TestInvalidDataOnEveryPort(t *testing.T) {
 	c.awaitMembers(3, 3)
 	c.nodes[0].createOrganization(t)
 	ctx := context.Background()
-	if _, err := c.nodes[0].write(ctx, "steady", "before"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[0].write(ctx, "steady", "before")
+	require.NoError(t, err)
 	for _, m := range c.nodes {
-		if err := m.awaitRedirect(ctx, "steady", "before"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.awaitRedirect(ctx, "steady", "before"))
 	}
 	before := map[string]resources{}
 	for _, m := range c.nodes {
@@ -57,9 +56,7 @@ func TestInvalidDataOnEveryPort(t *testing.T) {
 	foreign := harness.NewAuthority(t)
 	cert, key := foreign.Issue("node.tallygate.internal")
 	pair, err := tls.LoadX509KeyPair(cert, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	l := startLoad(t, c.nodes, "steady", false)
 	start := time.Now()
 	var fuzzers sync.WaitGroup
@@ -128,7 +125,7 @@ func sendGarbage(address string, random *rand.Rand, foreign tls.Certificate) {
 		return
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(300 * time.Millisecond)) //nolint:errcheck // later calls return the error
+	conn.SetDeadline(time.Now().Add(300 * time.Millisecond))
 	b := make([]byte, random.IntN(2048))
 	for i := range b {
 		b[i] = byte(random.Uint32())
@@ -151,14 +148,14 @@ func sendGarbage(address string, random *rand.Rand, foreign tls.Certificate) {
 			Certificates: []tls.Certificate{foreign}, InsecureSkipVerify: true, // an attacker accepts any server
 			NextProtos: protocols[random.IntN(len(protocols))],
 		})
-		c.Write(b)                                    //nolint:errcheck // the node should refuse it
-		io.Copy(io.Discard, io.LimitReader(c, 1<<20)) //nolint:errcheck // same
+		c.Write(b)
+		io.Copy(io.Discard, io.LimitReader(c, 1<<20))
 		return
 	case 7: // nothing, until the deadline
 		b = nil
 	}
-	conn.Write(b)                                    //nolint:errcheck // the node should refuse it
-	io.Copy(io.Discard, io.LimitReader(conn, 1<<20)) //nolint:errcheck // same
+	conn.Write(b)
+	io.Copy(io.Discard, io.LimitReader(conn, 1<<20))
 }
 
 // sendPacket sends a random UDP packet.
@@ -175,7 +172,7 @@ func sendPacket(address string, random *rand.Rand) {
 	if random.IntN(2) == 0 {
 		copy(b, "\xf4\x24")
 	}
-	conn.Write(b) //nolint:errcheck // most of the ports are TCP only
+	conn.Write(b)
 }
 
 // resources are what a process has in use.
@@ -184,13 +181,11 @@ type resources struct{ descriptors, goroutines int }
 func (m *member) resources(t *testing.T) resources {
 	t.Helper()
 	body, err := m.api(context.Background(), http.MethodGet, "/metrics", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r := resources{descriptors: m.OpenFiles()}
 	for line := range strings.Lines(string(body)) {
 		if value, ok := strings.CutPrefix(line, "go_goroutines "); ok {
-			fmt.Sscan(value, &r.goroutines) //nolint:errcheck // zero is an error below
+			fmt.Sscan(value, &r.goroutines)
 		}
 	}
 	if r.goroutines == 0 {

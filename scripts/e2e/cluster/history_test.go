@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/stretchr/testify/require"
 )
 
 // history records writes and their responses. Each write sets a key (a package) to a new value.
@@ -44,7 +45,7 @@ func (c *testCluster) startHistory(writers int) (h *history, stop func()) {
 // writeTo writes until ctx ends, to one node after the other.
 func (h *history) writeTo(ctx context.Context, writer int, nodes []*member) {
 	for n := 0; ctx.Err() == nil; n++ {
-		h.write(nodes[(writer+n)%len(nodes)], writer, fmt.Sprintf("key%d", (writer+n)%4), fmt.Sprintf("w%d-%d", writer, n)) //nolint:errcheck // recorded
+		h.write(nodes[(writer+n)%len(nodes)], writer, fmt.Sprintf("key%d", (writer+n)%4), fmt.Sprintf("w%d-%d", writer, n))
 	}
 }
 
@@ -181,9 +182,7 @@ func (m *member) finalValues(t *testing.T) map[string]string {
 	final := map[string]string{}
 	for _, key := range []string{"key0", "key1", "key2", "key3"} {
 		location, err := m.location(context.Background(), key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		value, _ := strings.CutPrefix(location, "http://origin.acme.test/")
 		final[key], _, _ = strings.Cut(value, "/")
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -53,9 +55,7 @@ func (c *testCluster) propagate(delay time.Duration, changes int) {
 		arrived := make(chan arrival, len(c.nodes))
 		for _, m := range c.nodes {
 			go func() {
-				if err := m.awaitRedirect(ctx, "moving", value); err != nil {
-					t.Error(err)
-				}
+				assert.NoError(t, m.awaitRedirect(ctx, "moving", value))
 				arrived <- arrival{m.name, time.Since(start).Round(time.Millisecond)}
 			}()
 		}

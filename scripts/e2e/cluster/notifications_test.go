@@ -19,6 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -64,18 +66,14 @@ func TestNoNotificationIsLostWhenLeadersAreKilled(t *testing.T) {
 	c.awaitMembers(3, 3)
 	c.nodes[0].createOrganization(t)
 	listener, err := net.Listen("tcp", "10.1.0.1:0") // the region's bridge
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	messages := &webhook{ids: make(map[string][]string)}
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: messages}}
 	server.Start()
 	t.Cleanup(server.Close)
 	c.nodes[0].Run("user", "create", "kim", "--operator")
 	_, err = c.nodes[0].TryWithInput(server.URL, "notifications", "create", "--user", "kim", "--owner", "acme", "--kinds", "domain-failure", "--channel", "webhook", "--webhook-stdin")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	kills := shortOrLong(2, 20)
 	for i := range kills {
 		domain := fmt.Sprintf("get%d.acme.test", i)
@@ -99,27 +97,18 @@ func TestNoNotificationIsLostWhenLeadersAreKilled(t *testing.T) {
 func (c *testCluster) addExpiringDomain(domain string) {
 	c.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{domain}, NotBefore: time.Now().AddDate(0, 0, -89), NotAfter: time.Now().AddDate(0, 0, 1)}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	text := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
 	body, err := json.Marshal(map[string]string{"domain": domain, "certificate": text("CERTIFICATE", cert), "key": text("PRIVATE KEY", private)})
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	c.nodes[0].Run("domain", "add", domain, "--owner", "acme")
-	if _, err := c.nodes[0].api(context.Background(), http.MethodPost, "/v1/certificates", string(body)); err != nil {
-		c.t.Fatal(err)
-	}
+	_, err = c.nodes[0].api(context.Background(), http.MethodPost, "/v1/certificates", string(body))
+	require.NoError(c.t, err)
 }

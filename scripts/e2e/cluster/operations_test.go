@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -73,27 +76,20 @@ func TestDrainLeaveAndKeyRotationUnderLoad(t *testing.T) {
 	c.nodes[0].createOrganization(t)
 	c.awaitEqualCatalogs()
 	ctx := context.Background()
-	if _, err := c.nodes[0].write(ctx, "steady", "one"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[0].write(ctx, "steady", "one")
+	require.NoError(t, err)
 	c.awaitEqualCatalogs()
 	for _, m := range c.nodes {
-		if err := m.awaitRedirect(ctx, "steady", "one"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.awaitRedirect(ctx, "steady", "one"))
 	}
 
 	// Drain: the node keeps serving, but is no longer ready.
 	l := startLoad(t, c.nodes, "steady", false)
 	ready := func(m *member) int {
 		req, err := http.NewRequest(http.MethodGet, "http://"+m.host.Address+":8090/readyz", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		resp, err := m.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		resp.Body.Close()
 		return resp.StatusCode
 	}
@@ -174,9 +170,7 @@ func TestDrainLeaveAndKeyRotationUnderLoad(t *testing.T) {
 func keyOf(t *testing.T, m *member) string {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(m.Dir, "cluster.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(data)
 }
 
@@ -186,9 +180,8 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 	c.awaitMembers(3, 3)
 	ctx := context.Background()
 	c.nodes[0].createOrganization(t)
-	if _, err := c.nodes[0].write(ctx, "steady", "kept"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[0].write(ctx, "steady", "kept")
+	require.NoError(t, err)
 	c.awaitEqualCatalogs()
 	one, two, three := c.nodes[0], c.nodes[1], c.nodes[2]
 	recover := func(args ...string) (string, error) { return one.Try(append([]string{"recover"}, args...)...) }
@@ -197,9 +190,7 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 	}
 	two.Kill()
 	three.Kill()
-	if err := one.awaitRedirect(ctx, "steady", "kept"); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, one.awaitRedirect(ctx, "steady", "kept"))
 	attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
 	if _, err := one.write(attempt, "steady", "alone"); err == nil {
 		t.Error("a write succeeded with one of three voters")
@@ -227,9 +218,8 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 		t.Errorf("redirect to %q, %v", got, err)
 	}
 	within, cancel := context.WithTimeout(ctx, harness.Patience)
-	if _, err := one.write(within, "steady", "recovered"); err != nil {
-		t.Error(err)
-	}
+	_, err = one.write(within, "steady", "recovered")
+	assert.NoError(t, err)
 	cancel()
 	// A lost voter that returns must not start a second history. It exits.
 	if output := harness.ExpectRefusal(t, two.Options()); !strings.Contains(output, "was permanently removed") {
@@ -240,7 +230,5 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 	three.Dir = fresh.Dir
 	three.Start()
 	c.awaitMembers(2, 1)
-	if err := three.awaitRedirect(ctx, "steady", "recovered"); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, three.awaitRedirect(ctx, "steady", "recovered"))
 }

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -52,7 +54,7 @@ var actions = []action{
 		m.Kill()
 		c.excuseEvents(m)
 		c.replaceDisk(m)
-		c.start(m) //nolint:errcheck // heal starts it again
+		c.start(m)
 	}, (*chaos).recoverVoters},
 	{"new address", false, func(c *chaos, m *member) {
 		c.stop(m)
@@ -60,7 +62,7 @@ var actions = []action{
 		c.moves++
 		c.wan.Move(m.host, byte(20+c.moves))
 		c.dns.Unlock()
-		c.start(m) //nolint:errcheck // heal starts it again
+		c.start(m)
 	}, (*chaos).start},
 	{"key rotate", false, func(c *chaos, m *member) { c.command(m, "key", "rotate") }, (*chaos).start},
 	{"key rotate --force", false, func(c *chaos, m *member) { c.command(m, "key", "rotate", "--force") }, (*chaos).copyNewKey},
@@ -204,7 +206,7 @@ func (c *chaos) stop(m *member) {
 func (c *chaos) upgrade(m *member) {
 	m.Stop()
 	m.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = "" })
-	c.start(m) //nolint:errcheck // heal starts it again
+	c.start(m)
 }
 
 // stepBack starts the last released version on a node's data. It must refuse data of a newer format
@@ -231,7 +233,7 @@ func (c *chaos) startClients(pair int) (stop func()) {
 		done.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				if at := c.sendEvent(m); at != nil {
-					c.history.write(at, i, fmt.Sprintf("key%d", (i+n)%4), fmt.Sprintf("p%d-w%d-%d", pair, i, n)) //nolint:errcheck // recorded
+					c.history.write(at, i, fmt.Sprintf("key%d", (i+n)%4), fmt.Sprintf("p%d-w%d-%d", pair, i, n))
 				}
 				select {
 				case <-ctx.Done():
@@ -280,9 +282,7 @@ func (c *chaos) other(m *member) *member {
 func (c *chaos) lose(m *member) {
 	c.t.Helper()
 	all, err := c.other(m).members()
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, err)
 	healthy, voters := 0, 0
 	for _, s := range all {
 		if s.Role == "replica" {
@@ -398,9 +398,7 @@ func (c *chaos) keyFile(m *member) string { return filepath.Join(c.logs, m.name+
 // copyKey gives the operator of a node a copy of the cluster's current key.
 func (c *chaos) copyKey(m *member) {
 	c.t.Helper()
-	if err := os.WriteFile(c.keyFile(m), []byte(keyOf(c.t, c.other(m))), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, os.WriteFile(c.keyFile(m), []byte(keyOf(c.t, c.other(m))), 0o600))
 }
 
 // replaceDisk gives a stopped node an empty data directory.
@@ -475,14 +473,10 @@ func (c *chaos) restore(m *member) {
 	m.Run("restore", backup, "--replace")
 	clear(c.departures)     // they were from the old cluster
 	c.history.forget(begun) // the backup may lack these changes
-	if err := c.start(m); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, c.start(m))
 	for _, other := range others {
 		c.replaceDisk(other)
-		if err := c.start(other); err != nil {
-			c.t.Fatal(err)
-		}
+		require.NoError(c.t, c.start(other))
 	}
 }
 

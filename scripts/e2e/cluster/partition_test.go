@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -15,14 +17,11 @@ func TestIsolatedRegionKeepsServingAndReconnects(t *testing.T) {
 	c.awaitMembers(5, 5)
 	ctx := context.Background()
 	c.nodes[0].createOrganization(t)
-	if _, err := c.nodes[0].write(ctx, "steady", "before"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[0].write(ctx, "steady", "before")
+	require.NoError(t, err)
 	c.awaitEqualCatalogs()
 	for _, m := range c.nodes {
-		if err := m.awaitRedirect(ctx, "steady", "before"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.awaitRedirect(ctx, "steady", "before"))
 	}
 
 	l := startLoad(t, c.nodes, "steady", false)

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -85,9 +87,7 @@ func (c *poweredCluster) restartAlone(nodes ...*member) {
 		starting.Go(func() { failures[i] = m.TryStart() })
 	}
 	starting.Wait()
-	if err := errors.Join(failures...); err != nil {
-		c.t.Fatal(err)
-	}
+	require.NoError(c.t, errors.Join(failures...))
 
 	for _, m := range nodes {
 		c.witness.checkReturned(m)

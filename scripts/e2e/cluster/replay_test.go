@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -99,9 +101,8 @@ func TestReplayedTrafficChangesNothing(t *testing.T) {
 	captured := &capture{segments: map[flow][]segment{}}
 	c.wan.Tap(captured.add)
 	for i, m := range c.nodes {
-		if _, err := m.write(ctx, "steady", fmt.Sprint("old", i)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := m.write(ctx, "steady", fmt.Sprint("old", i))
+		require.NoError(t, err)
 		c.awaitEqualCatalogs()
 	}
 	c.nodes[2].Stop()
@@ -111,24 +112,19 @@ func TestReplayedTrafficChangesNothing(t *testing.T) {
 	c.awaitDead("us1")
 	c.nodes[1].Start()
 	c.awaitMembers(3, 3)
-	if _, err := c.nodes[1].write(ctx, "steady", "new"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[1].write(ctx, "steady", "new")
+	require.NoError(t, err)
 	c.wan.Tap(nil)
 	c.awaitEqualCatalogs()
 	before, err := c.nodes[0].status()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	packets := captured.packets
 	streams := captured.streams()
 	answered := 0
 	for range 2 {
 		for i, p := range packets {
-			if err := c.wan.Inject(p); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, c.wan.Inject(p))
 			if i%64 == 0 {
 				time.Sleep(time.Millisecond) // don't overflow the receivers' buffers
 			}
@@ -145,9 +141,7 @@ func TestReplayedTrafficChangesNothing(t *testing.T) {
 	c.awaitEqualCatalogs()
 	c.awaitMembers(3, 3)
 	after, err := c.nodes[0].status()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if after.Catalog.Digest != before.Catalog.Digest {
 		t.Errorf("replayed traffic changed the catalog from version %d to %d", before.Catalog.Version, after.Catalog.Version)
 	}
@@ -170,8 +164,8 @@ func replayStream(address string, stream []byte) bool {
 		return false
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(300 * time.Millisecond)) //nolint:errcheck // later calls return the error
-	conn.Write(stream)                                       //nolint:errcheck // the node may close the connection early
+	conn.SetDeadline(time.Now().Add(300 * time.Millisecond))
+	conn.Write(stream)
 	n, _ := io.Copy(io.Discard, conn)
 	return n > 0
 }

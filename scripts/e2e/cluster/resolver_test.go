@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -62,15 +64,11 @@ func startResolver(t *testing.T, address string, nameServers []*member) *net.Res
 		"root.hints":   rootHints,
 		"root.zone":    rootZone + delegation.String(),
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 
 	unbound, err := harness.LookPath("unbound")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	harness.StartProcess(t, "unbound at "+address, exec.Command(unbound, "-d", "-c", filepath.Join(dir, "unbound.conf")))
 
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -14,13 +17,10 @@ func TestRollingRestartUnderLoad(t *testing.T) {
 	c.awaitMembers(5, 5)
 	ctx := context.Background()
 	c.nodes[0].createOrganization(t)
-	if _, err := c.nodes[0].write(ctx, "steady", "one"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[0].write(ctx, "steady", "one")
+	require.NoError(t, err)
 	for _, m := range c.nodes {
-		if err := m.awaitRedirect(ctx, "steady", "one"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.awaitRedirect(ctx, "steady", "one"))
 	}
 	l := startLoad(t, c.nodes, "steady", true)
 	start := time.Now()
@@ -29,9 +29,8 @@ func TestRollingRestartUnderLoad(t *testing.T) {
 		m.Start()
 		c.awaitMembers(5, 5)
 	}
-	if _, err := c.nodes[2].write(ctx, "after", "one"); err != nil {
-		t.Error(err)
-	}
+	_, err = c.nodes[2].write(ctx, "after", "one")
+	assert.NoError(t, err)
 	l.end(t)
 	c.awaitEqualCatalogs()
 	report(t, "rolling restart of 5 nodes in %v under load: %d downloads, %d of them retried on another node, 0 failed",
@@ -45,24 +44,17 @@ func TestNodeWithoutPeersServesItsStoredCatalog(t *testing.T) {
 	replica := c.startNode(1, nodeSpec{"us1", "us"}, "--voter", "never")
 	ctx := context.Background()
 	c.nodes[0].createOrganization(t)
-	if _, err := c.nodes[0].write(ctx, "steady", "known"); err != nil {
-		t.Fatal(err)
-	}
-	if err := replica.awaitRedirect(ctx, "steady", "known"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[0].write(ctx, "steady", "known")
+	require.NoError(t, err)
+	require.NoError(t, replica.awaitRedirect(ctx, "steady", "known"))
 	replica.Stop()
 	c.nodes[0].Kill()
 	replica.Start()
-	if err := replica.awaitRedirect(ctx, "steady", "known"); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, replica.awaitRedirect(ctx, "steady", "known"))
 	attempt, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	if _, err := replica.write(attempt, "steady", "other"); err == nil {
 		t.Error("a write succeeded without a leader")
 	}
-	if err := replica.awaitRedirect(ctx, "steady", "known"); err != nil {
-		t.Error(err)
-	}
+	assert.NoError(t, replica.awaitRedirect(ctx, "steady", "known"))
 }

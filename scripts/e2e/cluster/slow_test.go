@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -21,9 +23,8 @@ func (m *member) setDescriptions(t *testing.T, count int, word string) {
 	for i := range count {
 		fmt.Fprintf(&file, "  - {name: large-%d, description: %s}\n", i, strings.Repeat(word, 50_000/len(word)))
 	}
-	if _, err := m.api(context.Background(), http.MethodPost, "/v1/apply", file.String()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := m.api(context.Background(), http.MethodPost, "/v1/apply", file.String())
+	require.NoError(t, err)
 }
 
 // A new member with a link of 10 Mbit/s receives a catalog of 30 MB and becomes a voter. After an

@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -27,9 +30,8 @@ func TestUnauthorizedNodesAreRefused(t *testing.T) {
 	first.createOrganization(t)
 	ctx := context.Background()
 	c.awaitEqualCatalogs()
-	if _, err := edge.write(ctx, "steady", "before"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := edge.write(ctx, "steady", "before")
+	require.NoError(t, err)
 
 	otherCluster := harness.StartNodeWith(t, harness.NodeOptions{Host: c.newMember(3, nodeSpec{"alien", "eu"}).host})
 	otherKey := filepath.Join(otherCluster.Dir, "cluster.key")
@@ -106,9 +108,7 @@ func TestUnauthorizedNodesAreRefused(t *testing.T) {
 	c.awaitEqualCatalogs()
 	for _, m := range c.nodes {
 		within, cancel := context.WithTimeout(ctx, harness.Patience)
-		if err := m.awaitRedirect(within, "steady", "before"); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, m.awaitRedirect(within, "steady", "before"))
 		cancel()
 	}
 }

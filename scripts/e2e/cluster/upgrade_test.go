@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -55,9 +57,7 @@ func buildNextFormat(t *testing.T) (binary, format string) {
 	t.Helper()
 	dir := t.TempDir()
 	source, err := os.ReadFile(filepath.Join(harness.Root(), "cluster/catalog/command.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var now int
 	if m := regexp.MustCompile(`const Format = (\d+)`).FindSubmatch(source); m != nil {
 		now, _ = strconv.Atoi(string(m[1]))
@@ -72,27 +72,19 @@ func buildNextFormat(t *testing.T) (binary, format string) {
 			from = edited
 		}
 		source, err := os.ReadFile(from)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		before, after := formats.Replace(e.old), formats.Replace(e.new)
 		if strings.Count(string(source), before) != 1 {
 			t.Fatalf("%s must have this text exactly once: %s", e.file, before)
 		}
 		to := filepath.Join(dir, fmt.Sprintf("%d.go", i))
-		if err := os.WriteFile(to, []byte(strings.Replace(string(source), before, after, 1)), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(to, []byte(strings.Replace(string(source), before, after, 1)), 0o600))
 		overlay.Replace[path] = to
 	}
 	data, err := json.Marshal(overlay)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	file := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(file, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, data, 0o600))
 	binary = filepath.Join(dir, "tallygate")
 	build := exec.Command("go", "build", "-overlay", file, "-ldflags", "-X github.com/tallygate/tallygate/node/version.Version=next", "-o", binary, "./node/tallygate")
 	build.Dir = harness.Root()
@@ -114,14 +106,11 @@ func TestRollingUpgradeToANewCatalogFormat(t *testing.T) {
 	ctx := context.Background()
 	c.nodes[0].createOrganization(t)
 	c.awaitEqualCatalogs()
-	if _, err := c.nodes[0].write(ctx, "steady", "one"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.nodes[0].write(ctx, "steady", "one")
+	require.NoError(t, err)
 	c.awaitEqualCatalogs()
 	for _, m := range c.nodes {
-		if err := m.awaitRedirect(ctx, "steady", "one"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, m.awaitRedirect(ctx, "steady", "one"))
 	}
 	created, err := c.nodes[0].api(ctx, http.MethodPost, "/v1/commands",
 		`{"ops":[{"organization":{"id":"01a20f00-0000-7000-8000-000000000001","name":"before"}}]}`)

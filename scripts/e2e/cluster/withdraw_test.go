@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -39,9 +41,7 @@ func TestEveryNodeRefusesAWithdrawnVersion(t *testing.T) {
 	}
 
 	begun := time.Now()
-	if err := withdraw("1"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, withdraw("1"))
 	t.Log("the command took", time.Since(begun).Round(time.Millisecond))
 	ended := time.Now()
 	for _, m := range c.nodes {
@@ -49,9 +49,7 @@ func TestEveryNodeRefusesAWithdrawnVersion(t *testing.T) {
 	}
 
 	away.Stop()
-	if err := withdraw("2"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, withdraw("2"))
 	away.Start()
 	awaitGone(away, "2", "it has started again", time.Now())
 

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -261,9 +263,7 @@ func (w *witness) checkNothingIsLost() {
 func (w *witness) checkPackages(m *member) {
 	w.t.Helper()
 	last := w.versions[slices.Max(slices.Collect(maps.Keys(w.versions)))]
-	if err := m.awaitRedirect(w.t.Context(), last, last); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, m.awaitRedirect(w.t.Context(), last, last))
 
 	for _, name := range w.packages {
 		if location, err := m.location(w.t.Context(), name); location == "" {
@@ -285,9 +285,7 @@ func (w *witness) checkEvents(m *member) {
 	var status struct {
 		Recording struct{ Streams []struct{ Lost int } }
 	}
-	if err := m.Call(http.MethodGet, "/v1/status", nil, &status); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, m.Call(http.MethodGet, "/v1/status", nil, &status))
 	for _, stream := range status.Recording.Streams {
 		if stream.Lost > 0 {
 			w.t.Errorf("%s reports %d lost messages, although it has all events", m.name, stream.Lost)

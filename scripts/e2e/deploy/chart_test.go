@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -30,17 +31,13 @@ func helm(t *testing.T, server, values string, args ...string) (string, error) {
 	t.Helper()
 	harness.Needs(t, "helm")
 	program, err := harness.LookPath("helm")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	dir := t.TempDir()
 	kubeconfig := fmt.Sprintf(`{current-context: test, contexts: [{name: test, context: {cluster: test, namespace: downloads}}],
 		clusters: [{name: test, cluster: {server: %q}}]}`, server)
 	for name, text := range map[string]string{"kubeconfig": "---\n" + kubeconfig, "values.yaml": values} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
@@ -116,9 +113,7 @@ type manifest struct {
 func render(t *testing.T, values string, args ...string) manifest {
 	t.Helper()
 	out, err := helm(t, noCluster, values, append([]string{"template", "gate", chart}, args...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	var r manifest
 	for documents := yaml.NewDecoder(strings.NewReader(out)); ; {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -83,15 +84,11 @@ func (c *container) awaitThreeVoters(t *testing.T) {
 func startCompose(t *testing.T) (nodes []*container, key string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(packages, "compose.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var file struct {
 		Services map[string]struct{ Environment map[string]string }
 	}
-	if err := yaml.Unmarshal(text, &file); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, yaml.Unmarshal(text, &file))
 	names := map[string]string{}
 	for name := range file.Services {
 		names[name] = fmt.Sprintf("10.77.0.%d", 10+len(names))

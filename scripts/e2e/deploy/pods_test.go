@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -40,13 +42,10 @@ func startFirstPod(t *testing.T, host *harness.Host) (first *container, secret s
 	first.awaitReady(t)
 
 	key, err := first.command("key", "show")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	secret = t.TempDir()
-	if err := os.WriteFile(filepath.Join(secret, "cluster.key"), []byte(key), 0o440); err != nil { // as Kubernetes mounts it
-		t.Fatal(err)
-	}
+	// as Kubernetes mounts it
+	require.NoError(t, os.WriteFile(filepath.Join(secret, "cluster.key"), []byte(key), 0o440))
 	return first, secret
 }
 

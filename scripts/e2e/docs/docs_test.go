@@ -21,6 +21,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -163,9 +166,7 @@ func TestDocumentedCommandsWork(t *testing.T) {
 	nextCert, nextKey := authority.Issue("get.acme.org")
 	dir := t.TempDir()
 	readme, err := os.ReadFile(harness.Root() + "/README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	_, catalog, _ := strings.Cut(string(readme), "```yaml\n")
 	catalog, _, _ = strings.Cut(catalog, "```")
 	write(t, dir+"/catalog.yaml", catalog)
@@ -185,28 +186,21 @@ func TestDocumentedCommandsWork(t *testing.T) {
 		t.Helper()
 		write(t, file, commands)
 		home, err := os.MkdirTemp("", "home") // the path of t.TempDir is too long for sockets
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer os.RemoveAll(home)
-		if _, err := reader.TryWithin(3*harness.Patience, nil, slices.Concat(run, []string{"BASH_ENV=" + dir + "/" + session, "HOME=" + home, "bash", file})...); err != nil {
-			t.Error(err)
-		}
+		_, err = reader.TryWithin(3*harness.Patience, nil, slices.Concat(run, []string{"BASH_ENV=" + dir + "/" + session, "HOME=" + home, "bash", file})...)
+		assert.NoError(t, err)
 	}
 
 	var pages []string
 	for _, pattern := range []string{"/README.md", "/CONTRIBUTING.md", "/docs/*.md", "/docs/*/*.md"} {
 		found, err := filepath.Glob(harness.Root() + pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		pages = append(pages, found...)
 	}
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		commands := extractCommands(t, string(text))
 		runsBehindNAT := filepath.Base(page) == onlyInStory || filepath.Base(page) == growingGuide
 		if strings.TrimSpace(commands) == "" || runsBehindNAT {
@@ -321,7 +315,5 @@ func extractCommands(t *testing.T, page string) string {
 
 func write(t *testing.T, file, text string) {
 	t.Helper()
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -16,9 +18,7 @@ func growing(t *testing.T, network *harness.Network, authority *harness.Authorit
 	t.Helper()
 	harness.Needs(t, "pebble", "openssl")
 	pebble, err := harness.LookPath("pebble")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	cert, key := authority.Issue("eu2.example.org")
 	config := t.TempDir() + "/pebble.json"

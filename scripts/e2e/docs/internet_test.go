@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -36,12 +37,8 @@ func serveInternet(t *testing.T, network *harness.Network, authority *harness.Au
 	t.Cleanup(transport.CloseIdleConnections)
 	for _, tag := range []string{"ghcr.io/acme/rocket", "ghcr.io/acme/rocket:1.2", "ghcr.io/acme/skates"} {
 		image, err := name.ParseReference(tag)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := remote.Write(image, harness.NewImage(t, harness.OCIFormat, "amd64"), remote.WithTransport(transport)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, remote.Write(image, harness.NewImage(t, harness.OCIFormat, "amd64"), remote.WithTransport(transport)))
 	}
 }
 
@@ -63,9 +60,7 @@ func newGitHub(t *testing.T, versions ...string) http.Handler {
 	}
 
 	list, err := json.Marshal(releases)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	mux.Handle("/repos/acme/rocket/releases", serveBytes(list))
 	mux.Handle("/repos/acme/rocket/security-advisories", serveBytes([]byte("[]")))
 	mux.Handle("/acme/rocket/releases/latest", http.RedirectHandler("/acme/rocket/releases/tag/v"+versions[0], http.StatusFound))
@@ -126,8 +121,6 @@ func serveBytes(content []byte) http.Handler {
 func read(t *testing.T, file string) []byte {
 	t.Helper()
 	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return content
 }

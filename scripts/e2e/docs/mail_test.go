@@ -11,6 +11,7 @@ import (
 
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -29,10 +30,8 @@ func serveMail(t *testing.T, network *harness.Network, authority *harness.Author
 	server.ErrorLog = log.New(io.Discard, "", 0)
 
 	listener, err := net.Listen("tcp", network.Listen(mailServer)+":587")
-	if err != nil {
-		t.Fatal(err)
-	}
-	go server.Serve(listener) //nolint:errcheck // returns when closed
+	require.NoError(t, err)
+	go server.Serve(listener)
 	t.Cleanup(func() { _ = server.Close() })
 	return dir
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -78,7 +80,7 @@ func (in *installation) eraseSealedAddresses() {
 	defer stop()
 
 	preview, err := in.node.Fetch(http.MethodPost, "/v1/owners/acme/erasures/preview", map[string]string{"package": "rocket", "variable": "email"})
-	must(in.t, err)
+	require.NoError(in.t, err)
 	if !strings.Contains(string(preview), "tallygate erase-sealed") {
 		in.t.Errorf("an erasure doesn't name the command for sealed months:\n%s", preview)
 	}
@@ -98,7 +100,7 @@ func (in *installation) eraseSealedAddresses() {
 // recreateLog takes the steps of the guide "Analyze elsewhere".
 func (in *installation) recreateLog() {
 	in.node.Stop()
-	must(in.t, os.RemoveAll(filepath.Join(in.dir, "_delta_log")))
+	require.NoError(in.t, os.RemoveAll(filepath.Join(in.dir, "_delta_log")))
 	in.round()
 
 	in.askTrino("CALL delta.system.unregister_table('tallygate', 'recorded_events')")

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -25,7 +27,7 @@ type s3Server struct {
 func startS3(t *testing.T) s3Server {
 	root, address := t.TempDir(), harness.FreeAddress(t)
 	s := s3Server{endpoint: "http://" + address, bucket: filepath.Join(root, "events")}
-	must(t, os.Mkdir(s.bucket, 0o700))
+	require.NoError(t, os.Mkdir(s.bucket, 0o700))
 
 	// The sidecar keeps attributes where the file system can't.
 	harness.StartProcess(t, "S3", exec.Command(tool(t, "versitygw"), "--quiet", "--port", address, "--access", accessKey, "--secret", secretKey, "posix", "--sidecar", t.TempDir(), root))
@@ -56,9 +58,9 @@ func (s s3Server) trinoProperties() []string {
 // tool returns the file that a link in .tools leads to.
 func tool(t *testing.T, name string) string {
 	path, err := harness.LookPath(name)
-	must(t, err)
+	require.NoError(t, err)
 	path, err = filepath.EvalSymlinks(path)
-	must(t, err)
+	require.NoError(t, err)
 	return path
 }
 
@@ -72,9 +74,9 @@ func startTrino(t *testing.T, properties ...string) trino {
 
 	for name, address := range map[string]string{"coordinator": coordinator, "worker": harness.FreeAddress(t)} {
 		dir := t.TempDir()
-		must(t, os.MkdirAll(filepath.Join(dir, "etc", "catalog"), 0o700))
-		must(t, os.Mkdir(filepath.Join(dir, "plugin"), 0o700))
-		must(t, os.Symlink(filepath.Join(home, "plugin", "delta-lake"), filepath.Join(dir, "plugin", "delta-lake")))
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "etc", "catalog"), 0o700))
+		require.NoError(t, os.Mkdir(filepath.Join(dir, "plugin"), 0o700))
+		require.NoError(t, os.Symlink(filepath.Join(home, "plugin", "delta-lake"), filepath.Join(dir, "plugin", "delta-lake")))
 
 		_, port, _ := net.SplitHostPort(address)
 		config := []string{"coordinator=false", "http-server.http.port=" + port, "discovery.uri=http://" + coordinator}
@@ -153,12 +155,5 @@ func fetchJSON(req *http.Request, into any) error {
 
 func writeLines(t *testing.T, file string, lines ...string) {
 	t.Helper()
-	must(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	_ "github.com/duckdb/duckdb-go/v2"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -102,7 +103,7 @@ func (in *installation) createViews() {
 func dataOfFirstRelease(t *testing.T) string {
 	dir := t.TempDir()
 	harness.Command(t, "tar", "-C", dir, "-xmzf", "../released/testdata/bc6605d/data.tar.gz")
-	must(t, os.RemoveAll(filepath.Join(dir, "a", "clock.json"))) // after so long a pause, the node would doubt its clock for a day
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "a", "clock.json"))) // after so long a pause, the node would doubt its clock for a day
 	return filepath.Join(dir, "a")
 }
 
@@ -179,9 +180,9 @@ func (in *installation) round() {
 func (in *installation) passDays() {
 	in.node.Stop()
 	db, err := sql.Open("duckdb", filepath.Join(in.node.Dir, "analytics", "events.duckdb"))
-	must(in.t, err)
+	require.NoError(in.t, err)
 	_, err = db.Exec(`UPDATE rolled_days SET built = built - INTERVAL 2 DAYS; UPDATE archive_files SET created = created - INTERVAL 2 DAYS`)
-	must(in.t, errors.Join(err, db.Close()))
+	require.NoError(in.t, errors.Join(err, db.Close()))
 	in.round()
 }
 
@@ -236,7 +237,7 @@ func (in *installation) awaitSealedMonths() {
 
 func (in *installation) logFiles(pattern string) []string {
 	files, err := filepath.Glob(filepath.Join(in.dir, "_delta_log", pattern))
-	must(in.t, err)
+	require.NoError(in.t, err)
 	return files
 }
 
@@ -254,7 +255,7 @@ func (in *installation) removeCommitsBeforeCheckpoint() {
 	version := strings.TrimSuffix(in.logFiles("*.checkpoint.parquet")[0], ".checkpoint.parquet")
 	for _, commit := range in.logFiles("*.json") {
 		if commit < version {
-			must(in.t, os.Remove(commit))
+			require.NoError(in.t, os.Remove(commit))
 		}
 	}
 	in.askTrino("CALL delta.system.flush_metadata_cache()")
@@ -283,7 +284,7 @@ func (in *installation) queryAllTheTime() (stop func()) {
 func (in *installation) askTrino(query string) []string {
 	in.t.Helper()
 	rows, err := in.trino.query(query)
-	must(in.t, err)
+	require.NoError(in.t, err)
 	return slices.Sorted(slices.Values(rows))
 }
 

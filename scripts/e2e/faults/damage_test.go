@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -43,9 +45,7 @@ func TestDownloadsContinueWithDamagedEventFiles(t *testing.T) {
 				if err == nil {
 					err = os.WriteFile(path, tt.damage(data), 0o600)
 				}
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 			}
 			n.Start()
 			checkDownload(t, n)

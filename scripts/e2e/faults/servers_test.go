@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -32,19 +33,13 @@ func startDNSServer(t *testing.T) *dnsServer {
 	harness.NeedsSandbox(t)
 	s := &dnsServer{addresses: map[string]string{}}
 	conn, err := net.ListenPacket("udp", "127.0.0.1:53")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	server := &dns.Server{PacketConn: conn, Handler: s}
-	go server.ActivateAndServe() //nolint:errcheck // returns when closed
+	go server.ActivateAndServe()
 	t.Cleanup(func() { conn.Close() })
 	config := filepath.Join(t.TempDir(), "resolv.conf")
-	if err := os.WriteFile(config, []byte("nameserver 127.0.0.1\noptions timeout:1 attempts:1\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Mount(config, "/etc/resolv.conf", "", syscall.MS_BIND, ""); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(config, []byte("nameserver 127.0.0.1\noptions timeout:1 attempts:1\n"), 0o644))
+	require.NoError(t, syscall.Mount(config, "/etc/resolv.conf", "", syscall.MS_BIND, ""))
 	t.Cleanup(func() { _ = syscall.Unmount("/etc/resolv.conf", syscall.MNT_DETACH) })
 	return s
 }
@@ -89,12 +84,10 @@ func addAddress(t *testing.T, address string) {
 func serve(t *testing.T, address string, handler http.HandlerFunc) {
 	t.Helper()
 	l, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := &http.Server{Handler: handler}
 	s.SetKeepAlivesEnabled(false)
-	go s.Serve(l) //nolint:errcheck // returns when closed
+	go s.Serve(l)
 	t.Cleanup(func() { s.Close() })
 }
 
@@ -124,14 +117,10 @@ func sendEvent(t *testing.T, n *harness.Node, value string) int {
 	t.Helper()
 	client := &http.Client{Timeout: harness.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 	req, err := http.NewRequest("POST", "http://"+n.Gateway+"/events", strings.NewReader(fmt.Sprintf(`{"v":%q}`, value)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	req.Host = "get.acme.test"
 	resp, err := client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	_, _ = io.Copy(io.Discard, resp.Body)
 	return resp.StatusCode

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -61,12 +63,8 @@ func TestEventsOfADamagedSpoolAreCountedLoggedAndShown(t *testing.T) {
 		t.Fatalf("files of the spool: %v, %v", files, err)
 	}
 	data, err := os.ReadFile(files[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(files[0], data[:len(data)/2], 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(files[0], data[:len(data)/2], 0o600))
 
 	startWith(n, "--name", "one")
 	lost := awaitStoredOrLost(t, n, 40)

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -32,7 +34,7 @@ type bucket struct {
 
 func startBucket(t *testing.T, network *harness.Network, authority *harness.Authority, timeline *harness.Timeline) *bucket {
 	b := &bucket{t: t, time: timeline, address: harness.FreeAddress(t), root: t.TempDir(), attributes: t.TempDir()}
-	must(t, os.Mkdir(b.root+"/backups", 0o700))
+	require.NoError(t, os.Mkdir(b.root+"/backups", 0o700))
 	b.acceptOnly(secretKey)
 
 	network.Serve(authority, storage, &httputil.ReverseProxy{
@@ -63,7 +65,7 @@ func (b *bucket) acceptOnly(secret string) {
 	}
 
 	program, err := harness.LookPath("versitygw")
-	must(b.t, err)
+	require.NoError(b.t, err)
 	b.server = b.time.Start(nil, "the S3 server", program,
 		program, "--quiet", "--port", b.address, "--access", accessKey, "--secret", secret, "posix", "--sidecar", b.attributes, b.root)
 

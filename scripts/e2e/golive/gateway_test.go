@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -36,7 +38,7 @@ type gateway struct {
 func (g *gateway) moveTo(host *harness.Host) {
 	g.server = newMachine(g.t, host, g.issuer.roots)
 	home := g.server.root + "/root"
-	must(g.t, syscall.Mount(harness.SmallDisk(g.t, "640m"), home, "", syscall.MS_BIND, ""))
+	require.NoError(g.t, syscall.Mount(harness.SmallDisk(g.t, "640m"), home, "", syscall.MS_BIND, ""))
 	g.t.Cleanup(func() { _ = syscall.Unmount(home, syscall.MNT_DETACH) })
 
 	g.node = &harness.Node{Dir: home + "/data"}
@@ -87,11 +89,11 @@ func (g *gateway) request() *x509.Certificate {
 	ctx, cancel := context.WithTimeout(g.t.Context(), harness.Patience)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, g.fileURL, nil)
-	must(g.t, err)
+	require.NoError(g.t, err)
 	req.Header.Set("User-Agent", "curl/8.5.0")
 
 	resp, err := transport.RoundTrip(req)
-	must(g.t, err)
+	require.NoError(g.t, err)
 	defer resp.Body.Close()
 	if !strings.Contains(resp.Header.Get("Location"), forge) {
 		g.t.Fatalf("%s: got %s to %q, want a redirect to the forge", g.fileURL, resp.Status, resp.Header.Get("Location"))

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -45,7 +46,7 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 	harness.Needs(t, "pebble", "curl", "setcap", "setpriv")
 	network := harness.NewNetwork(t, internet)
 	home, err := os.MkdirTemp("", "home") // others can't enter t.TempDir
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(home) })
 	zone := startDNS(t, network, home)
 	authority := harness.NewAuthority(t)
@@ -54,13 +55,13 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 	server, visitor := network.Host("server", "203.0.113.7"), network.Host("visitor", "203.0.113.99")
 
 	readme, err := os.ReadFile(harness.Root() + "/README.md")
-	must(t, err)
+	require.NoError(t, err)
 	_, catalog, _ := strings.Cut(string(readme), "```yaml\n")
 	catalog, _, _ = strings.Cut(catalog, "```")
 	_, block, _ := strings.Cut(string(readme), "```sh skip: scripts/e2e/golive runs it\n")
 	block, _, _ = strings.Cut(block, "```")
-	must(t, os.WriteFile(home+"/catalog.yaml", []byte(catalog), 0o644))
-	must(t, os.WriteFile(home+"/roots.pem", roots, 0o644))
+	require.NoError(t, os.WriteFile(home+"/catalog.yaml", []byte(catalog), 0o644))
+	require.NoError(t, os.WriteFile(home+"/roots.pem", roots, 0o644))
 	harness.Command(t, "install", "-D", harness.Binary(), home+"/bin/tallygate")
 	harness.Command(t, "chown", "-R", "65534", home)
 	// shell runs a line as a user without rights, who answers questions with Enter.
@@ -100,7 +101,7 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 			said = setup.Log.String()
 		case strings.HasPrefix(line, "curl "):
 			_, err = visitor.Try(nil, shell(line)...)
-			must(t, err)
+			require.NoError(t, err)
 			if file, err := os.ReadFile(home + "/linux.tgz"); string(file) != "/acme/rocket/releases/download/v1.2/rocket-linux.tgz" {
 				t.Fatalf("downloaded %q, %v", file, err)
 			}
@@ -114,7 +115,7 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 			})
 		default:
 			said, err = server.Try(nil, shell(line)...)
-			must(t, err)
+			require.NoError(t, err)
 		}
 		t.Logf("%.1f s: %s\n%s", time.Since(begun).Seconds(), line, said)
 	}
@@ -137,13 +138,6 @@ func TestReadmeLeadsToADownloadOverHTTPS(t *testing.T) {
 	})
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // zone has the DNS records of all names.
 type zone struct {
 	mu      sync.Mutex
@@ -153,7 +147,7 @@ type zone struct {
 
 func (z *zone) add(t *testing.T, record string) {
 	rr, err := dns.NewRR(record)
-	must(t, err)
+	require.NoError(t, err)
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	z.records = append(z.records, rr)
@@ -200,17 +194,17 @@ func startDNS(t *testing.T, network *harness.Network, dir string) *zone {
 	for _, name := range []string{"resolver", "ns.acme.org"} {
 		address := network.Listen(name) + ":53"
 		packets, err := net.ListenPacket("udp", address)
-		must(t, err)
+		require.NoError(t, err)
 		stream, err := net.Listen("tcp", address)
-		must(t, err)
+		require.NoError(t, err)
 		for _, s := range []*dns.Server{{PacketConn: packets}, {Listener: stream}} {
 			s.Handler = z.server(name == "resolver")
-			go s.ActivateAndServe() //nolint:errcheck // returns when the test ends
+			go s.ActivateAndServe()
 			t.Cleanup(func() { _ = s.Shutdown() })
 		}
 	}
-	must(t, os.WriteFile(dir+"/resolv.conf", []byte("nameserver 203.0.113.53\n"), 0o644))
-	must(t, syscall.Mount(dir+"/resolv.conf", "/etc/resolv.conf", "", syscall.MS_BIND, "")) // only in the sandbox
+	require.NoError(t, os.WriteFile(dir+"/resolv.conf", []byte("nameserver 203.0.113.53\n"), 0o644))
+	require.NoError(t, syscall.Mount(dir+"/resolv.conf", "/etc/resolv.conf", "", syscall.MS_BIND, "")) // only in the sandbox
 	t.Cleanup(func() { _ = syscall.Unmount("/etc/resolv.conf", syscall.MNT_DETACH) })
 	return z
 }
@@ -225,12 +219,12 @@ type issuer struct {
 func startIssuer(t *testing.T, network *harness.Network, authority *harness.Authority) *issuer {
 	cert, key := authority.Issue("localhost")
 	config := t.TempDir() + "/pebble.json"
-	must(t, os.WriteFile(config, fmt.Appendf(nil, `{"pebble": {
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, `{"pebble": {
 		"listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:15000", "certificate": %q, "privateKey": %q,
 		"httpPort": 80, "tlsPort": 443, "keyAlgorithm": "ecdsa", "retryAfter": {"authz": 1, "order": 1},
 		"profiles": {"default": {"description": "90 days", "validityPeriod": 7776000}}}}`, cert, key), 0o600))
 	program, err := harness.LookPath("pebble")
-	must(t, err)
+	require.NoError(t, err)
 	var sandbox *harness.Host
 	i := &issuer{}
 	i.process = sandbox.Start(t, "pebble", []string{"PEBBLE_VA_NOSLEEP=1"}, program, "-config", config, "-dnsserver", "203.0.113.54:53")
@@ -263,7 +257,7 @@ func startIssuer(t *testing.T, network *harness.Network, authority *harness.Auth
 		return err
 	})
 	own, err := os.ReadFile(authority.File)
-	must(t, err)
+	require.NoError(t, err)
 	i.roots = append(i.roots, own...)
 	return i
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -97,7 +99,7 @@ func awaitLeader(t *testing.T, nodes []*harness.Node) (leader *harness.Node) {
 func (o *outside) setUpWithCommands(n *harness.Node) {
 	file := func(secret string) string {
 		name := filepath.Join(o.t.TempDir(), "secret")
-		must(o.t, os.WriteFile(name, []byte(secret+"\n"), 0o600))
+		require.NoError(o.t, os.WriteFile(name, []byte(secret+"\n"), 0o600))
 		return name
 	}
 	n.Run("safeguards", "archive", bucketURL, "--access-key-file", file(accessKey), "--secret-key-file", file(secretKey), "--passphrase-file", file(passphrase))
@@ -107,11 +109,11 @@ func (o *outside) setUpWithCommands(n *harness.Node) {
 	n.Run("user", "create", "kim", "--operator")
 	n.Run("notifications", "create", "--user", "kim", "--owner", "kim", "--email", ownerAddress)
 	link, err := url.Parse(o.confirmationLink())
-	must(o.t, err)
+	require.NoError(o.t, err)
 
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: harness.Patience}
 	resp, err := client.PostForm("http://"+n.Admin+link.Path, link.Query())
-	must(o.t, err)
+	require.NoError(o.t, err)
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		o.t.Fatalf("confirm the address: %s", resp.Status)

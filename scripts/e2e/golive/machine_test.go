@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -27,7 +29,7 @@ var standIns = map[string]string{
 func newMachine(t *testing.T, host *harness.Host, trusted []byte) *machine {
 	dir := "/run/machines/" + host.Name // in the sandbox's memory
 	for _, name := range []string{"root", "changes", "work"} {
-		must(t, os.MkdirAll(filepath.Join(dir, name), 0o755))
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, name), 0o755))
 	}
 
 	m := &machine{Host: host, t: t, root: dir + "/root"}
@@ -35,7 +37,7 @@ func newMachine(t *testing.T, host *harness.Host, trusted []byte) *machine {
 		t.Skip("needs an overlay file system: ", err)
 	}
 	for _, name := range []string{"/dev", "/proc"} {
-		must(t, syscall.Mount(name, m.root+name, "", syscall.MS_BIND|syscall.MS_REC, ""))
+		require.NoError(t, syscall.Mount(name, m.root+name, "", syscall.MS_BIND|syscall.MS_REC, ""))
 	}
 
 	m.run(`rm -rf /etc/apt/sources.list* /etc/apt/apt.conf.d/* /etc/yum.repos.d /etc/tallygate /var/lib/tallygate
@@ -48,13 +50,13 @@ func newMachine(t *testing.T, host *harness.Host, trusted []byte) *machine {
 	}
 
 	m.write("/usr/local/bin/tallygate", "")
-	must(t, syscall.Mount(harness.Binary(), m.root+"/usr/local/bin/tallygate", "", syscall.MS_BIND, ""))
+	require.NoError(t, syscall.Mount(harness.Binary(), m.root+"/usr/local/bin/tallygate", "", syscall.MS_BIND, ""))
 	return m
 }
 
 func (m *machine) write(name, content string) {
 	_ = os.Remove(m.root + name) // it may be a link to a file outside
-	must(m.t, os.WriteFile(m.root+name, []byte(content), 0o755))
+	require.NoError(m.t, os.WriteFile(m.root+name, []byte(content), 0o755))
 }
 
 func (m *machine) shell(script string) []string {
@@ -65,6 +67,6 @@ func (m *machine) shell(script string) []string {
 func (m *machine) run(script string) string {
 	m.t.Helper()
 	out, err := m.Try(nil, m.shell("yes | {\n"+script+"\n}")...)
-	must(m.t, err)
+	require.NoError(m.t, err)
 	return out
 }

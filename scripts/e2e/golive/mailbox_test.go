@@ -15,6 +15,7 @@ import (
 
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -47,8 +48,8 @@ func startMailbox(t *testing.T, network *harness.Network, authority *harness.Aut
 	server.ErrorLog = log.New(io.Discard, "", 0)
 
 	listener, err := net.Listen("tcp", network.Listen(mailServer)+":587")
-	must(t, err)
-	go server.Serve(listener) //nolint:errcheck // returns when closed
+	require.NoError(t, err)
+	go server.Serve(listener)
 	t.Cleanup(func() { _ = server.Close() })
 	return box
 }

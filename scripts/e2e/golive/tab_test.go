@@ -9,6 +9,7 @@ import (
 	cdpbrowser "github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/cdproto/security"
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -26,14 +27,14 @@ func openTab(t *testing.T) *tab {
 	if errors.Is(err, browser.ErrMissing) {
 		t.Skip(err)
 	}
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(stop)
 
 	b := &tab{t, ctx, t.TempDir()}
 	_, err = chromedp.Call(ctx, security.SetIgnoreCertificateErrors, security.SetIgnoreCertificateErrorsParams{Ignore: true})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = chromedp.Call(ctx, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: b.downloads})
-	must(t, err)
+	require.NoError(t, err)
 	return b
 }
 
@@ -52,7 +53,7 @@ func (b *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 func (b *tab) texts(selector string) []string {
 	b.t.Helper()
 	list, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]string](fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.innerText)`, selector)))
-	must(b.t, err)
+	require.NoError(b.t, err)
 	return list
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Patience limits each wait for something that must happen: a condition, a response, the end of a
@@ -45,9 +47,7 @@ func Command(t *testing.T, name string, args ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	out, err := output(exec.CommandContext(ctx, name, args...))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return out
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
+	"github.com/stretchr/testify/require"
 )
 
 // CountryDatabase writes a database with the countries of networks, by CIDR, and returns its path.
@@ -37,25 +38,16 @@ func FreeDatabase(t *testing.T, kind string) string {
 func writeDatabase[T any](t *testing.T, kind string, networks map[string]T, record func(T) mmdbtype.Map) string {
 	t.Helper()
 	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: kind, RecordSize: 24, IncludeReservedNetworks: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for cidr, value := range networks {
 		_, network, err := net.ParseCIDR(cidr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := tree.Insert(network, record(value)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, tree.Insert(network, record(value)))
 	}
 	f, err := os.Create(filepath.Join(t.TempDir(), "networks.mmdb"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.Close()
-	if _, err := tree.WriteTo(f); err != nil {
-		t.Fatal(err)
-	}
+	_, err = tree.WriteTo(f)
+	require.NoError(t, err)
 	return f.Name()
 }

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
 
@@ -24,9 +26,7 @@ func SmallDisk(t *testing.T, size string) (dir string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, syscall.Unmount(dir, syscall.MNT_DETACH))
 	})
 	return dir
 }
@@ -36,9 +36,7 @@ func FillDisk(t *testing.T, dir string) (remove func()) {
 	t.Helper()
 	path := filepath.Join(dir, "filler")
 	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	block := make([]byte, 64<<10)
 	for size := len(block); size > 0; {
 		if _, err := f.Write(block[:size]); errors.Is(err, syscall.ENOSPC) {
@@ -49,9 +47,7 @@ func FillDisk(t *testing.T, dir string) (remove func()) {
 	}
 	f.Close()
 	return func() {
-		if err := os.Remove(path); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Remove(path))
 	}
 }
 
@@ -84,18 +80,13 @@ func NewDisk(t *testing.T) *Disk {
 		t.Skip("needs root to mount file systems")
 	}
 	d := &Disk{Dir: t.TempDir(), t: t, image: filepath.Join(t.TempDir(), "disk")}
-	if err := os.WriteFile(d.image, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Truncate(d.image, 1<<30); err != nil { // sparse
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(d.image, nil, 0o600))
+	// sparse
+	require.NoError(t, os.Truncate(d.image, 1<<30))
 	Command(t, "mkfs.ext4", "-q", "-J", "size=8", "-N", "4096", d.image) // small tables are quick to copy
 	d.mount()
 	t.Cleanup(func() {
-		if err := syscall.Unmount(d.Dir, syscall.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
+		assert.NoError(t, syscall.Unmount(d.Dir, syscall.MNT_DETACH))
 	})
 	return d
 }
@@ -128,9 +119,7 @@ func (d *Disk) detach() {
 	d.t.Helper()
 	Command(d.t, "umount", d.Dir)
 	Command(d.t, "cp", "--sparse=always", d.image, d.image+".copy")
-	if err := os.Rename(d.image+".copy", d.image); err != nil {
-		d.t.Fatal(err)
-	}
+	require.NoError(d.t, os.Rename(d.image+".copy", d.image))
 }
 
 // writeLimits are the files that limit the writes of a control group to a disk, for cgroup v1 and
@@ -144,9 +133,7 @@ var writeLimits = []struct{ root, file, rule string }{
 func (d *Disk) LimitWrites(n *Node, writes int) {
 	d.t.Helper()
 	info, err := os.Stat(d.Dir)
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	require.NoError(d.t, err)
 	device, pid := info.Sys().(*syscall.Stat_t).Dev, []byte(strconv.Itoa(n.process.cmd.Process.Pid))
 	for _, limit := range writeLimits {
 		var group string
@@ -155,9 +142,7 @@ func (d *Disk) LimitWrites(n *Node, writes int) {
 		}
 		d.t.Cleanup(func() {
 			_ = os.WriteFile(filepath.Join(limit.root, "cgroup.procs"), pid, 0o600) // fails if the node has ended
-			if err := os.Remove(group); err != nil {
-				d.t.Error(err)
-			}
+			assert.NoError(d.t, os.Remove(group))
 		})
 		rule := fmt.Sprintf(limit.rule, unix.Major(device), unix.Minor(device), writes)
 		if err = os.WriteFile(filepath.Join(group, limit.file), []byte(rule), 0o600); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/stretchr/testify/require"
 )
 
 // Format is the set of media types of an image: Docker's or OCI's.
@@ -28,22 +29,16 @@ func NewImage(t *testing.T, format Format, arch string) v1.Image {
 	image = mutate.ConfigMediaType(image, format.config)
 	for range 2 {
 		layer, err := random.Layer(4096, format.layer)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if image, err = mutate.AppendLayers(image, layer); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		image, err = mutate.AppendLayers(image, layer)
+		require.NoError(t, err)
 	}
 	config, err := image.ConfigFile()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	config = config.DeepCopy()
 	config.OS, config.Architecture = "linux", arch
-	if image, err = mutate.ConfigFile(image, config); err != nil {
-		t.Fatal(err)
-	}
+	image, err = mutate.ConfigFile(image, config)
+	require.NoError(t, err)
 	return image
 }
 

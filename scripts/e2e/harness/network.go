@@ -16,6 +16,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // Network is a bridge in the sandbox, with hosts on it. It doesn't use loopback addresses, because
@@ -39,9 +42,7 @@ func NewNetwork(t *testing.T, names map[string]string) *Network {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		fmt.Fprintf(&hosts, "%s %s\n", names[name], name)
 	}
-	if err := os.WriteFile(n.hosts, []byte(hosts.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(n.hosts, []byte(hosts.String()), 0o600))
 	// Set a MAC address. Otherwise the bridge takes the lowest one of its links, which may change
 	// when a host joins and then breaks neighbor tables for seconds.
 	n.ip("link", "add", n.bridge, "address", "02:00:0a:4d:00:01", "type", "bridge")
@@ -64,9 +65,7 @@ func (n *Network) Listen(name string) (address string) {
 func (n *Network) Serve(authority *Authority, name string, handler http.Handler) {
 	n.t.Helper()
 	l, err := tls.Listen("tcp", n.Listen(name)+":443", authority.ServerConfig(name))
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	// Don't log canceled handshakes.
 	server := &http.Server{Handler: handler, ErrorLog: log.New(io.Discard, "", 0)}
 	go server.Serve(l) //nolint:errcheck // returns when closed
@@ -90,9 +89,8 @@ func (n *Network) Transport(authority *Authority) *http.Transport {
 
 func (n *Network) ip(args ...string) {
 	n.t.Helper()
-	if _, err := output(exec.Command("ip", args...)); err != nil {
-		n.t.Error(err)
-	}
+	_, err := output(exec.Command("ip", args...))
+	assert.NoError(n.t, err)
 }
 
 // Host is a network namespace with one address.
@@ -110,9 +108,8 @@ func (h *Host) LimitRate(rate string) {
 	Needs(h.network.t, "tc")
 	for _, at := range [][]string{{"-n", h.Name, "qdisc", "replace", "dev", "eth0"}, {"qdisc", "replace", "dev", h.link}} {
 		limit := append(at, "root", "tbf", "rate", rate, "burst", "64kb", "latency", "200ms")
-		if _, err := output(exec.Command("tc", limit...)); err != nil {
-			h.network.t.Fatal(err)
-		}
+		_, err := output(exec.Command("tc", limit...))
+		require.NoError(h.network.t, err)
 	}
 }
 

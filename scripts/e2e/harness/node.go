@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // NodeOptions configures a node. The zero value is a node on loopback addresses with an empty data
@@ -69,9 +71,7 @@ func StartNodeWith(t *testing.T, opts NodeOptions) *Node {
 // Start starts the node, also again after [Node.Stop] or [Node.Kill], with the same data directory.
 func (n *Node) Start() {
 	n.t.Helper()
-	if err := n.TryStart(); err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, n.TryStart())
 }
 
 // TryStart is [Node.Start] for a node that may exit, because its cluster refuses it.
@@ -157,9 +157,7 @@ func (n *Node) ChangeOptions(change func(*NodeOptions)) { change(&n.opts) }
 func (n *Node) OpenFiles() int {
 	n.t.Helper()
 	all, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.process.cmd.Process.Pid))
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return len(all)
 }
 
@@ -270,9 +268,7 @@ func (n *Node) Socket() *http.Transport {
 func (n *Node) Run(args ...string) string {
 	n.t.Helper()
 	out, err := n.Try(args...)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return out
 }
 
@@ -296,9 +292,7 @@ func (n *Node) Apply(catalog string) {
 func (n *Node) SQL(query string, args ...any) []map[string]any {
 	n.t.Helper()
 	rows, err := n.TrySQL(fmt.Sprintf(query, args...))
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return rows
 }
 
@@ -358,31 +352,23 @@ func (n *Node) GetAdmin(path string) (status int, body string) {
 	n.t.Helper()
 	resp := n.do("http://"+n.Admin+path, http.MethodGet, "")
 	data, err := io.ReadAll(resp.Body)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	return resp.StatusCode, string(data)
 }
 
 func (n *Node) do(url, method, host string, headers ...string) *http.Response {
 	n.t.Helper()
 	req, err := http.NewRequest(method, url, nil)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	req.Host = host
 	for i := 0; i+1 < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])
 	}
 	resp, err := noRedirects.Do(req)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	body, err := io.ReadAll(resp.Body)
 	resp.Body.Close()
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	require.NoError(n.t, err)
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	return resp
 }

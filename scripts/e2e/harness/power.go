@@ -4,6 +4,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
 
@@ -37,9 +38,7 @@ func CutPower(disks map[*Node]*Disk) {
 func (d *Disk) shutDown() {
 	d.t.Helper()
 	dir, err := os.Open(d.Dir)
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	require.NoError(d.t, err)
 	defer dir.Close()
 
 	if err := unix.IoctlSetPointerInt(int(dir.Fd()), ext4Shutdown, ext4NoLogFlush); err != nil {

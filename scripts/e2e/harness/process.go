@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Process is a program that runs until the test ends.
@@ -36,9 +38,7 @@ func startProcess(t *testing.T, name string, cmd *exec.Cmd, logFile string, star
 	p := &Process{Log: &Log{}, t: t, name: name, cmd: cmd, exited: make(chan struct{})}
 	if logFile != "" {
 		file, err := os.OpenFile(logFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { file.Close() })
 		p.Log.file = file
 	}
@@ -47,9 +47,7 @@ func startProcess(t *testing.T, name string, cmd *exec.Cmd, logFile string, star
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
 	cmd.SysProcAttr.Setpgid = true
-	if err := start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, start())
 	go func() {
 		cmd.Wait() //nolint:errcheck // it may have been killed
 		close(p.exited)
@@ -101,9 +99,7 @@ func (p *Process) AwaitExit(codes ...int) {
 // Stop ends the program with SIGTERM and returns its exit code.
 func (p *Process) Stop() int {
 	p.t.Helper()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, p.cmd.Process.Signal(syscall.SIGTERM))
 	select {
 	case <-p.exited:
 	case <-time.After(Patience):
@@ -115,9 +111,7 @@ func (p *Process) Stop() int {
 // signal sends a signal to the program and its children.
 func (p *Process) signal(s syscall.Signal) {
 	p.t.Helper()
-	if err := syscall.Kill(-p.cmd.Process.Pid, s); err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, syscall.Kill(-p.cmd.Process.Pid, s))
 }
 
 // PeakMemory returns the program's highest resident memory, in bytes (VmHWM of proc(5)), or zero

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // wheel returns a wheel (PEP 427) with one module.
@@ -28,12 +30,9 @@ func wheel(t *testing.T, name, version string) (fileName string, data []byte) {
 	z := zip.NewWriter(&buf)
 	add := func(name, text string) {
 		w, err := z.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Store})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Write([]byte(text)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		_, err = w.Write([]byte(text))
+		require.NoError(t, err)
 	}
 	for _, f := range files {
 		sum := sha256.Sum256([]byte(f.text))
@@ -42,9 +41,7 @@ func wheel(t *testing.T, name, version string) (fileName string, data []byte) {
 	}
 	fmt.Fprintf(&record, "%sRECORD,,\n", info)
 	add(info+"RECORD", record.String())
-	if err := z.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, z.Close())
 	return name + "-" + version + "-py3-none-any.whl", buf.Bytes()
 }
 

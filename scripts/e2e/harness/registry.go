@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 )
 
 // RegistryOptions configures a docker-registry. The zero value is a registry without
@@ -78,9 +79,7 @@ func StartRegistry(t *testing.T, opts RegistryOptions) *Registry {
 		fmt.Fprintf(&text, "middleware:\n  storage:\n    - name: redirect\n      options: {baseurl: '%s'}\n", opts.BlobsURL)
 	}
 	config := filepath.Join(dir, "config.yml")
-	if err := os.WriteFile(config, []byte(text.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(config, []byte(text.String()), 0o600))
 	process := StartProcess(t, "the registry "+opts.Name, exec.Command("docker-registry", "serve", config))
 	r.process = process
 	WaitFor(t, "the registry", func() error {
@@ -102,9 +101,7 @@ func (r *Registry) Push(t *testing.T, repository, tag string, what remote.Taggab
 		options = append(options, name.Insecure)
 	}
 	ref, err := name.ParseReference(r.opts.Name+"/"+repository+":"+tag, options...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	via := r.opts.Transport
 	if via == nil {
 		via = http.DefaultTransport
@@ -122,13 +119,9 @@ func (r *Registry) Push(t *testing.T, repository, tag string, what remote.Taggab
 	default:
 		err = remote.Put(ref, what, remote.WithTransport(via)) // only the manifest
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	digest, err := what.(interface{ Digest() (v1.Hash, error) }).Digest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return digest.String()
 }
 

@@ -5,15 +5,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Releases returns the released commits, the oldest first.
 func Releases(t *testing.T) (commits []string) {
 	t.Helper()
 	list, err := os.ReadFile(filepath.Join(Root(), "scripts", "releases.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	for line := range strings.Lines(string(list)) {
 		fields := strings.Fields(line)

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Gitea is a fake Gitea server with the releases of acme/rocket. Like the real Gitea, it reports no digests.
@@ -37,9 +39,7 @@ type giteaRelease struct {
 func StartGitea(t *testing.T, address string) *Gitea {
 	t.Helper()
 	l, err := net.Listen("tcp", address+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g := &Gitea{files: map[string][]byte{}, requests: map[string]int{}}
 	g.Server = &httptest.Server{Listener: l, Config: &http.Server{Handler: g}}
 	g.Start()
@@ -108,12 +108,8 @@ func Deb(t *testing.T, control, content, compression string) []byte {
 func writeBelow(t *testing.T, dir, name, content string) {
 	t.Helper()
 	name = filepath.Join(dir, name)
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(name, []byte(content), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
+	require.NoError(t, os.WriteFile(name, []byte(content), 0o644))
 }
 
 // Apt is this machine's apt with a root directory of its own.
@@ -163,14 +159,10 @@ func (a *Apt) Get(args ...string) error {
 func (a *Apt) Await(t *testing.T, version string) {
 	t.Helper()
 	WaitFor(t, "rocket "+version, func() error {
-		if err := a.Get("update"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, a.Get("update"))
 		return a.Get("install", "--simulate", "rocket="+strings.ReplaceAll(version, "-", "~"))
 	})
-	if err := a.Get("install", "rocket"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, a.Get("install", "rocket"))
 	if got := a.Installed(); got != version {
 		t.Fatalf("apt installed %q, want %s", got, version)
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // RPM describes a package for all architectures. It installs the file /NAME-version, which has its version and release.
@@ -47,9 +49,7 @@ func (p RPM) Build(t *testing.T, tool string) []byte {
 	dir := t.TempDir()
 	recipe, file := filepath.Join(dir, "recipe"), filepath.Join(dir, "package.rpm")
 	program, err := LookPath(tool)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 
 	if tool == "nfpm" {
 		writeBelow(t, dir, "content", p.content())
@@ -82,9 +82,8 @@ func NewRPMSystem(t *testing.T, tool, repository, folder string) *RPMSystem {
 	writeBelow(t, s.root, "etc/zypp/repos.d/acme.repo", strings.ReplaceAll(AwaitText(t, repository+folder+"acme.repo", ""), keys, s.root+keys))
 
 	if tool == "zypper" {
-		if _, err := s.run("rpm", "--root", s.root, "--import", s.root+keys); err != nil {
-			t.Fatal(err)
-		}
+		_, err := s.run("rpm", "--root", s.root, "--import", s.root+keys)
+		require.NoError(t, err)
 	}
 	return s
 }
@@ -121,9 +120,7 @@ func (s *RPMSystem) Refresh() (err error) {
 // Expect refreshes the index, runs a command for the package rocket, and compares the version that is then installed.
 func (s *RPMSystem) Expect(t *testing.T, command, want string) {
 	t.Helper()
-	if err := s.Refresh(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Refresh())
 
 	out, err := s.Run(command, "rocket")
 	got, _ := os.ReadFile(s.root + "/rocket-version")

@@ -6,6 +6,8 @@ import (
 	"net/http/cookiejar"
 	"net/url"
 	"strings"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Session reads the admin pages of a node as its operator, without a browser.
@@ -34,15 +36,11 @@ func (s *Session) Page(path string) string {
 func (s *Session) read(resp *http.Response, err error) string {
 	t := s.node.t
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 
 	page, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if resp.StatusCode != http.StatusOK {
 		t.Fatalf("%s: %s: %s", resp.Request.URL, resp.Status, page)
 	}

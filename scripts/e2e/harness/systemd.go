@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Systemd stands in for systemd's file descriptor store of one service. It holds the listeners that a node
@@ -28,9 +30,7 @@ func NewSystemd(t *testing.T) *Systemd {
 	NeedsSandbox(t) // for its /run: a temporary directory's path may be too long for a socket
 
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram", Name: "/run/notify-" + rand.Text()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := &Systemd{t: t, socket: socket, files: map[string]*os.File{}}
 
 	var receiving sync.WaitGroup

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
 
@@ -59,14 +61,10 @@ func NewWAN(t *testing.T, regions ...string) *WAN {
 		t: t, regions: make(map[string]byte), hosts: filepath.Join(t.TempDir(), "hosts"),
 		paths: make(map[[2]byte]Path), queues: make(map[[2]byte]chan packet), random: rand.New(rand.NewPCG(1, 2)),
 	}
-	if err := os.WriteFile(w.hosts, []byte("127.0.0.1 localhost\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(w.hosts, []byte("127.0.0.1 localhost\n"), 0o600))
 	for _, setting := range []string{"ip_forward=1", "conf/all/rp_filter=0", "conf/default/rp_filter=0", "conf/all/send_redirects=0", "conf/default/send_redirects=0"} {
 		name, value, _ := strings.Cut(setting, "=")
-		if err := os.WriteFile("/proc/sys/net/ipv4/"+name, []byte(value), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile("/proc/sys/net/ipv4/"+name, []byte(value), 0o600))
 	}
 	w.openTUN()
 	t.Cleanup(w.close)
@@ -110,9 +108,7 @@ func (w *WAN) openTUN() {
 		w.t.Skipf("no TUN device: %v", err)
 	}
 	request, err := unix.NewIfreq("wan0")
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
 	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
 		w.t.Skipf("no TUN device: %v", err)
@@ -253,7 +249,6 @@ func (w *WAN) Move(h *Host, number byte) {
 
 func (w *WAN) ip(args ...string) {
 	w.t.Helper()
-	if _, err := output(exec.Command("ip", args...)); err != nil {
-		w.t.Error(err)
-	}
+	_, err := output(exec.Command("ip", args...))
+	assert.NoError(w.t, err)
 }

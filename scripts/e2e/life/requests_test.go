@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -36,12 +37,8 @@ func startOrigin(t *testing.T) string {
 	address := server.Listener.Addr().String()
 	for _, version := range versions {
 		ref, err := name.ParseReference(address+"/"+repository+":"+version, name.Insecure)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := remote.Write(ref, harness.NewImage(t, harness.OCIFormat, "amd64")); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
+		require.NoError(t, remote.Write(ref, harness.NewImage(t, harness.OCIFormat, "amd64")))
 	}
 	return address
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -44,9 +46,7 @@ type world struct {
 // newWorld starts one node, with two owners and a package of each kind.
 func newWorld(t *testing.T) *world {
 	dir, err := os.MkdirTemp("", "life") // t.TempDir can be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 
 	w := &world{
@@ -148,9 +148,7 @@ func (w *world) await(what string, reached func() error) {
 
 func (w *world) must(err error) {
 	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 }
 
 // number returns a number that is greater than all before, also after a restore.

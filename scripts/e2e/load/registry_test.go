@@ -15,6 +15,7 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -48,7 +49,7 @@ func newRegistry(t *testing.T, change func(*registry)) *registry {
 	r := &registry{lifetime: 5 * time.Minute, manifests: map[string]storedManifest{}, blobs: map[string][]byte{}}
 	change(r)
 	r.storage = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		w.Write(r.blobs[strings.TrimPrefix(q.URL.Path, "/")]) //nolint:errcheck // the client is gone
+		w.Write(r.blobs[strings.TrimPrefix(q.URL.Path, "/")])
 	}))
 	t.Cleanup(r.storage.Close)
 	r.Server = httptest.NewUnstartedServer(r)
@@ -76,28 +77,18 @@ func (r *registry) add(t *testing.T, repository, tag string) string {
 	t.Helper()
 	index := harness.NewIndex(t, harness.OCIFormat)
 	raw, err := index.RawManifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	media, err := index.MediaType()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := storedManifest{string(media), harness.DigestOf(raw), raw}
 	r.manifests[repository+":"+tag], r.manifests[repository+":"+s.digest] = s, s
 	manifest, err := index.IndexManifest()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, child := range manifest.Manifests {
 		img, err := index.Image(child.Digest)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		raw, err := img.RawManifest()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		r.manifests[repository+":"+child.Digest.String()] = storedManifest{string(child.MediaType), child.Digest.String(), raw}
 		r.addBlobs(t, img)
 	}
@@ -107,23 +98,15 @@ func (r *registry) add(t *testing.T, repository, tag string) string {
 func (r *registry) addBlobs(t *testing.T, img v1.Image) {
 	t.Helper()
 	config, err := img.RawConfigFile()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r.blobs[harness.DigestOf(config)] = config
 	layers, err := img.Layers()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, layer := range layers {
 		body, err := layer.Compressed()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		b, err := io.ReadAll(body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		r.blobs[harness.DigestOf(b)] = b
 	}
 }
@@ -152,7 +135,7 @@ func (r *registry) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	_, digest, _ := strings.Cut(path, "/blobs/")
 	if r.blobSize > 0 {
 		w.Header().Set("Content-Length", strconv.FormatInt(r.blobSize, 10))
-		io.CopyN(w, zeros{}, r.blobSize) //nolint:errcheck // the client is gone
+		io.CopyN(w, zeros{}, r.blobSize)
 		return
 	}
 	http.Redirect(w, q, r.storage.URL+"/"+digest, http.StatusTemporaryRedirect)
@@ -176,7 +159,7 @@ func (r *registry) serveManifest(w http.ResponseWriter, q *http.Request, key str
 	w.Header().Set("Docker-Content-Digest", s.digest)
 	w.Header().Set("Content-Length", strconv.Itoa(len(s.body)))
 	if q.Method == http.MethodGet {
-		w.Write(s.body) //nolint:errcheck // the client is gone
+		w.Write(s.body)
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -81,9 +83,7 @@ func forEachVersion(t *testing.T, test func(t *testing.T, released string)) {
 func read(t *testing.T, file string) string {
 	t.Helper()
 	data, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(data)
 }
 
@@ -121,9 +121,7 @@ func catalog(n *harness.Node) string {
 func credentials(t *testing.T, n *harness.Node) string {
 	t.Helper()
 	var list []struct{ Owner, Registry, Username string }
-	if err := json.Unmarshal([]byte(n.Run("credential", "list", "--output", "json")), &list); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(n.Run("credential", "list", "--output", "json")), &list))
 	var b strings.Builder
 	for _, c := range list {
 		fmt.Fprintln(&b, c.Owner, c.Registry, c.Username)

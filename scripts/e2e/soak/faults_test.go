@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -86,11 +88,9 @@ func startServer(t *testing.T, address string, handler http.HandlerFunc) *testSe
 
 func (s *testServer) start() {
 	l, err := net.Listen("tcp", s.address)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	require.NoError(s.t, err)
 	s.server = &http.Server{Handler: s}
-	go s.server.Serve(l) //nolint:errcheck // returns when closed
+	go s.server.Serve(l)
 }
 
 func (s *testServer) stop() { s.server.Close() }

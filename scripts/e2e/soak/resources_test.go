@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // resource is a metric that must not grow during the run.
@@ -48,9 +50,7 @@ func (c *testCluster) startMonitor(path string) *monitor {
 	out := io.Discard
 	if path != "" {
 		file, err := os.Create(path)
-		if err != nil {
-			c.t.Fatal(err)
-		}
+		require.NoError(c.t, err)
 		c.t.Cleanup(func() { file.Close() })
 		out = file
 	}

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -58,16 +60,13 @@ func TestRestoredBackupServesAndKeepsCounting(t *testing.T) {
 
 	dir := t.TempDir()
 	backup, passphrase := filepath.Join(dir, "backup"), filepath.Join(dir, "passphrase")
-	if err := os.WriteFile(passphrase, []byte("a passphrase for the tour\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(passphrase, []byte("a passphrase for the tour\n"), 0o600))
 	lost.Run("backup", backup, "--passphrase-file", passphrase)
 	lost.Kill()
 
 	empty := &harness.Node{Dir: t.TempDir()}
-	if _, err := empty.Try("restore", backup, "--passphrase-file", passphrase); err != nil {
-		t.Fatal(err)
-	}
+	_, err := empty.Try("restore", backup, "--passphrase-file", passphrase)
+	require.NoError(t, err)
 	restored := harness.StartNodeWith(t, harness.NodeOptions{Dir: empty.Dir})
 
 	downloadFile(t, restored, "1.1.0")

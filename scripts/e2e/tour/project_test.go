@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -70,9 +71,7 @@ func onLocalhost(address string) string {
 func imageAt(t *testing.T, host string) name.Reference {
 	t.Helper()
 	ref, err := name.ParseReference(host+"/acme/rocket:2.0.0", name.Insecure)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return ref
 }
 
@@ -82,15 +81,11 @@ var client = &http.Client{Timeout: harness.Patience}
 func get(t *testing.T, address string) string {
 	t.Helper()
 	resp, err := client.Get(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer resp.Body.Close()
 
 	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if resp.StatusCode != http.StatusOK {
 		t.Fatalf("GET %s: %s: %s", address, resp.Status, body)
 	}
@@ -131,9 +126,7 @@ func downloadWheel(t *testing.T, n *harness.Node) {
 	}
 
 	wheel, err := index.Parse(link[1])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	got := harness.DigestOf([]byte(get(t, wheel.String())))
 	if want := "sha256:" + link[2]; got != want {
 		t.Errorf("the wheel has the digest %s, want %s", got, want)

@@ -19,6 +19,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -114,9 +116,7 @@ func stopped(tb testing.TB, o Options) *Badges {
 	tb.Helper()
 	o.Catalog = func() Catalog { return sample }
 	b, err := New(o)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	return b
 }
 
@@ -152,9 +152,7 @@ func get(h http.Handler, url string, header ...string) *http.Response {
 func body(t testing.TB, r *http.Response) string {
 	t.Helper()
 	b, err := io.ReadAll(r.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(b)
 }
 
@@ -164,9 +162,7 @@ func title(t testing.TB, r *http.Response) string {
 	var doc struct {
 		Title string `xml:"title"`
 	}
-	if err := xml.Unmarshal([]byte(body(t, r)), &doc); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, xml.Unmarshal([]byte(body(t, r)), &doc))
 	return doc.Title
 }
 
@@ -174,9 +170,7 @@ func title(t testing.TB, r *http.Response) string {
 func counterValue(t *testing.T, c prometheus.Counter) float64 {
 	t.Helper()
 	var m dto.Metric
-	if err := c.Write(&m); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Write(&m))
 	return m.GetCounter().GetValue()
 }
 
@@ -640,9 +634,8 @@ func TestNewChecksOptions(t *testing.T) {
 	}
 	registry := prometheus.NewRegistry()
 	o := Options{Catalog: func() Catalog { return sample }, Reports: &fakeReports{}, Registerer: registry}
-	if _, err := New(o); err != nil {
-		t.Error(err)
-	}
+	_, err := New(o)
+	assert.NoError(t, err)
 	if _, err := New(o); err == nil {
 		t.Error("no error for metrics that are already registered")
 	}

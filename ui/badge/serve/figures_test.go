@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestInvalidFilesAreReplaced(t *testing.T) {
@@ -18,9 +20,7 @@ func TestInvalidFilesAreReplaced(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "badges.json")
-			if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(file, []byte(c.content), 0o600))
 			b := stopped(t, Options{Reports: &fakeReports{downloads: []int64{9}}, File: file})
 			if n := b.figures.count.Load(); n != 0 {
 				t.Fatalf("%d counts were read, want 0", n)
@@ -43,9 +43,7 @@ func TestFailedSavesAreRepeated(t *testing.T) {
 	if !b.figures.dirty.Load() {
 		t.Error("the counts are marked as saved")
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(dir, 0o700))
 	b.figures.save()
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 {
