@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 	"go.uber.org/goleak"
@@ -55,12 +56,9 @@ func start(t testing.TB, o Options) *node {
 	return run(t, o)
 }
 
-// patience is a limit that only a hang reaches.
-const patience = 2 * time.Minute
-
 // supervise runs the services of a node until ctx ends.
 func supervise(ctx context.Context, a *Analytics) (done <-chan error) {
-	super := suture.New("test", suture.Spec{EventHook: func(suture.Event) {}, FailureBackoff: 50 * time.Millisecond, Timeout: patience})
+	super := suture.New("test", suture.Spec{EventHook: func(suture.Event) {}, FailureBackoff: 50 * time.Millisecond, Timeout: testwait.Timeout})
 	for _, s := range a.Services() {
 		super.Add(s)
 	}
@@ -76,7 +74,7 @@ func run(t testing.TB, o Options) *node {
 	done := supervise(ctx, a)
 	n := &node{Analytics: a, t: t, options: o}
 	n.stop = sync.OnceFunc(func() {
-		ctx, end := context.WithTimeout(context.Background(), patience)
+		ctx, end := context.WithTimeout(context.Background(), testwait.Timeout)
 		defer end()
 		if err := a.recorder.Flush(ctx); err != nil {
 			t.Logf("flush: %v", err)
@@ -94,7 +92,7 @@ func run(t testing.TB, o Options) *node {
 // stored waits until all events in the spool are stored.
 func (n *node) stored() {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 	defer cancel()
 	require.NoError(n.t, n.recorder.Flush(ctx))
 	testwait.Until(n.t, "all spooled events stored", func() bool {
@@ -136,7 +134,7 @@ func (n *node) rowsBy(column string) map[string]int {
 }
 
 func (n *node) put(path string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 	defer cancel()
 	return n.Recorder().Store(ctx, []*event.Event{{Type: event.Custom, Owner: "acme", PackageID: "p1", Path: path, Countable: true, Status: 200}})
 }
@@ -156,38 +154,56 @@ func TestRecordedEventsAreStored(t *testing.T) {
 		l := <-feed
 		seen[l.Path] = l
 	}
-	if l := seen["/recorded"]; !l.Counted || l.Owner != "acme" || l.Status != 302 || l.ID == "" || l.Pixel != "readme" || !l.Bot || time.Since(l.Time) > time.Minute {
-		t.Errorf("subscriber received %+v", l)
-	}
+	recorded := seen["/recorded"]
+	assert.True(t, recorded.Counted, "the subscriber's event is counted")
+	assert.Equal(t, "acme", recorded.Owner, "Owner")
+	assert.Equal(t, 302, recorded.Status, "Status")
+	assert.NotEmpty(t, recorded.ID, "ID")
+	assert.Equal(t, "readme", recorded.Pixel, "Pixel")
+	assert.True(t, recorded.Bot, "the subscriber's event is from a bot")
+	assert.LessOrEqual(t, time.Since(recorded.Time), time.Minute, "age of the event")
+
 	cancel()
 	cancel()
 	if _, open := <-feed; open {
 		t.Error("the subscription still delivers events after cancel")
 	}
+
 	n.stored()
-	if got := n.query(`SELECT string_agg(path || ' ' || node || ' ' || region || ' ' || counted, '; ' ORDER BY path) FROM events`); got != "/recorded edge-1 eu true; /stored edge-1 eu true" {
-		t.Errorf("rows: %s", got)
-	}
+	got := n.query(`SELECT string_agg(path || ' ' || node || ' ' || region || ' ' || counted, '; ' ORDER BY path) FROM events`)
+	assert.Equal(t, "/recorded edge-1 eu true; /stored edge-1 eu true", got, "path, node, region and counted of the rows")
+
 	st := n.Status(t.Context())
-	if st.Recorder.Recorded != 2 || st.Store.Events != 2 || st.Streams[0].Events != 2 || st.Streams[0].Error != "" || st.Spool.Error != "" || st.Spool.Incarnation == "" {
-		t.Errorf("status %+v", st)
-	}
+	assert.EqualValues(t, 2, st.Recorder.Recorded, "recorded events")
+	assert.EqualValues(t, 2, st.Store.Events, "stored events")
+	assert.EqualValues(t, 2, st.Streams[0].Events, "events read from the stream")
+	assert.Empty(t, st.Streams[0].Error, "error of the stream")
+	assert.Empty(t, st.Spool.Error, "error of the spool")
+	assert.NotEmpty(t, st.Spool.Incarnation, "incarnation of the spool")
+
 	if err := n.Ready(); err != nil {
 		t.Errorf("not ready: %v", err)
 	}
+
 	// A single node has all events.
-	if from, err := n.AwaitRecorded(t.Context()); err != nil || from == nil || n.ReportsLack().Any() || n.Incomplete().Any() || n.HasAllOf(t.Context(), "other") || n.Expired(time.Now()) {
-		t.Errorf("exports %v, %v; reports lack %q", from, err, n.ReportsLack())
-	}
-	if only := n.LastCopy(t.Context()); only.Batches == 0 {
-		t.Errorf("only the node has %+v", only)
-	}
+	from, err := n.AwaitRecorded(t.Context())
+	require.NoError(t, err)
+	assert.NotNil(t, from, "source of exports")
+	assert.False(t, n.ReportsLack().Any(), "reports lack %q", n.ReportsLack())
+	assert.False(t, n.Incomplete().Any(), "the store lacks %q", n.Incomplete())
+	assert.False(t, n.HasAllOf(t.Context(), "other"), "the store has all events of an unknown node")
+	assert.False(t, n.Expired(time.Now()), "today has expired")
+
+	assert.NotZero(t, n.LastCopy(t.Context()).Batches, "batches that only this node has")
+
 	feed, _ = n.Subscribe()
 	n.stop()
 	n.Recorder().Record(&event.Event{})
-	if _, open := <-feed; open || n.recorder.Stats().Dropped != 1 || n.StoreErr() == nil || n.Status(t.Context()).Store.Error == "" {
-		t.Errorf("after Close: status %+v", n.Status(t.Context()))
-	}
+	_, open := <-feed
+	assert.False(t, open, "the subscription is open after Close")
+	assert.EqualValues(t, 1, n.recorder.Stats().Dropped, "events dropped after Close")
+	assert.Error(t, n.StoreErr(), "StoreErr after Close")
+	assert.NotEmpty(t, n.Status(t.Context()).Store.Error, "error in the store's status after Close")
 }
 
 func TestReportedWaitsForStoredEvents(t *testing.T) {
@@ -196,17 +212,16 @@ func TestReportedWaitsForStoredEvents(t *testing.T) {
 		n.mustPut("/x")
 	}
 	var last, all uint64
-	if !n.Reported(t.Context(), func(done, total uint64) { last, all = done, total }) || last != all {
-		t.Errorf("%d of %d messages reported", last, all)
-	}
-	if n.paths()["/x"] != 3 {
-		t.Errorf("rows %v", n.paths())
-	}
+	assert.True(t, n.Reported(t.Context(), func(done, total uint64) { last, all = done, total }), "reports have caught up")
+	assert.Equal(t, all, last, "messages done at the last progress call")
+	assert.Equal(t, 3, n.paths()["/x"], "stored events")
+
+	// The readers must continue after a failed pause.
 	ended, end := context.WithCancel(t.Context())
 	end()
-	if _, err := n.manager.Pause(ended); err == nil { // the readers must continue
-		t.Fatal("no error")
-	}
+	_, err := n.manager.Pause(ended)
+	require.Error(t, err, "Pause with a canceled context")
+
 	resume, err := n.manager.Pause(t.Context())
 	require.NoError(t, err)
 	defer resume()
@@ -228,31 +243,30 @@ func TestNodesWithoutStoreOnlyRecord(t *testing.T) {
 	require.NoError(t, err)
 	a.Recorder().Record(&event.Event{Path: "/x"})
 	if _, err := a.Reports().Totals(t.Context(), report.Query{}); !errors.Is(err, report.ErrDisabled) {
-		t.Errorf("reports: %v", err)
+		t.Errorf("reports: %v, want %v", err, report.ErrDisabled)
 	}
-	if a.Status(t.Context()).Store != nil || a.Ready() != nil {
-		t.Errorf("status %+v, ready %v", a.Status(t.Context()), a.Ready())
-	}
-	if _, err := a.AwaitRecorded(t.Context()); !errors.Is(err, exports.ErrDisabled) || a.Expired(time.Time{}) || a.StoreErr() != nil {
-		t.Errorf("exports: %v; store: %v", err, a.StoreErr())
-	}
+	assert.Nil(t, a.Status(t.Context()).Store, "status of the store")
+	assert.NoError(t, a.Ready(), "Ready")
+
+	_, err = a.AwaitRecorded(t.Context())
+	assert.ErrorIs(t, err, exports.ErrDisabled, "exports")
+	assert.False(t, a.Expired(time.Time{}), "a day has expired without a store")
+	assert.NoError(t, a.StoreErr(), "StoreErr")
+
 	a.spool.SetPosition("a", 2)
 	a.spool.SetPosition("b", 1)
-	if got := a.reported(); got != 2 {
-		t.Errorf("reports have %d messages, want those of the node that is ahead", got)
-	}
+	assert.EqualValues(t, 2, a.reported(), "reported messages, by the node that is ahead")
+
 	for _, s := range a.Services() {
-		if name := fmt.Sprint(s); name == "store" || name == "ingest writer" {
-			t.Errorf("service %q runs without a store", name)
-		}
+		assert.NotContains(t, []string{"store", "ingest writer"}, fmt.Sprint(s), "a service of the store runs without a store")
 	}
-	// flushes without a supervisor
+
+	// Close flushes the recorder, even without a supervisor.
 	require.NoError(t, a.Close(t.Context()))
 	n := start(t, Options{Dir: dir})
 	n.stored()
-	if n.paths()["/x"] != 1 || n.rowsBy("node")["id1"] != 1 {
-		t.Errorf("rows %v", n.paths())
-	}
+	assert.Equal(t, 1, n.paths()["/x"], "stored events with the path /x")
+	assert.Equal(t, 1, n.rowsBy("node")["id1"], "stored events of node id1")
 }
 
 func TestOpenRejectsInvalidOptions(t *testing.T) {
@@ -335,9 +349,9 @@ func TestEventsAreStoredAfterTheStreamIsReset(t *testing.T) {
 			n.mustPut(fmt.Sprint(name, i))
 		}
 		n.stored()
-		if got, lost := n.paths(), n.manager.Streams()[0].Lost; !maps.Equal(got, want) || lost != 0 {
-			t.Fatalf("%s: got %v, want %v; %d counted as lost", name, got, want, lost)
-		}
+		require.Equal(t, want, n.paths(), "%s: stored events by path", name)
+		require.Zero(t, n.manager.Streams()[0].Lost, "%s: messages counted as lost", name)
+
 		n.stop()
 	}
 	live("new", 2)
@@ -401,12 +415,13 @@ func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
 	resume()
 	n.mustPut("/11")
 	n.stored()
-	if got := n.query(`SELECT string_agg(path, '' ORDER BY sequence) || (SELECT payload::VARCHAR FROM unreadable) FROM events_all`); got != "/1/3/6/7/9/11garbage" {
-		t.Errorf("rows, and what was set aside: %s", got)
-	}
-	if st := n.Status(t.Context()).Streams[0]; st.Lost != 4 || st.Unreadable != 1 {
-		t.Errorf("status %+v, want 4 lost messages and 1 unreadable", st)
-	}
+	got := n.query(`SELECT string_agg(path, '' ORDER BY sequence) || (SELECT payload::VARCHAR FROM unreadable) FROM events_all`)
+	assert.Equal(t, "/1/3/6/7/9/11garbage", got, "stored paths, followed by the unreadable message")
+
+	st := n.Status(t.Context()).Streams[0]
+	assert.EqualValues(t, 4, st.Lost, "lost messages")
+	assert.EqualValues(t, 1, st.Unreadable, "unreadable messages")
+
 	gaps, err := peers.OpenGaps(n.options.Dir + "/analytics/gaps.json")
 	require.NoError(t, err)
 	gap := func(from, to uint64) ingest.Gap {
@@ -420,7 +435,7 @@ func TestReadingContinuesAfterMissingAndUnreadableMessages(t *testing.T) {
 func TestOptionsReachTheirComponents(t *testing.T) {
 	n := start(t, Options{SpoolBytes: 5 << 20, MonthsInDatabase: 1, Archive: Archive{URL: t.TempDir()}})
 	if limit := streamOf(t, n.Analytics).CachedInfo().Config.MaxBytes; limit != 5<<20 {
-		t.Errorf("the spool has a limit of %d bytes", limit)
+		t.Errorf("the spool has a limit of %d bytes, want 5 MiB", limit)
 	}
 	at := time.Now().UTC().Truncate(24 * time.Hour).Add(time.Second)
 	events := []*event.Event{{Time: at.Add(-time.Second), Owner: "acme"}, {Time: at, Owner: "acme"}}
@@ -428,20 +443,31 @@ func TestOptionsReachTheirComponents(t *testing.T) {
 	n.stored()
 	_, err := n.store.MoveMonth(t.Context(), time.Date(at.Year(), at.Month()+2, 1, 0, 0, 0, 0, time.UTC))
 	require.NoError(t, err)
+
 	st, files := n.Status(t.Context()).Store, n.store.MonthFiles()
-	if len(files) != 1 || st.Files != 1 || st.FileEvents != 2 || st.FileBytes != files[0].Bytes || st.Bytes == 0 || st.Bucket == nil ||
-		!st.Oldest.Equal(events[0].Time) || !st.Newest.Equal(at) {
-		t.Errorf("status %+v, files %+v", st, files)
-	}
+	require.Len(t, files, 1, "month files")
+	assert.Equal(t, 1, st.Files, "Files")
+	assert.EqualValues(t, 2, st.FileEvents, "FileEvents")
+	assert.Equal(t, files[0].Bytes, st.FileBytes, "FileBytes")
+	assert.NotZero(t, st.Bytes, "Bytes")
+	assert.NotNil(t, st.Bucket, "Bucket")
+	assert.WithinDuration(t, events[0].Time, st.Oldest, 0, "Oldest")
+	assert.WithinDuration(t, at, st.Newest, 0, "Newest")
 }
 
 // A node of an earlier release has no clock.json.
 func TestLastWriteOfTheDatabaseTellsWhetherTheClockIsInDoubt(t *testing.T) {
 	const hour = time.Hour
 	for _, c := range []struct {
+		name           string
 		database, log  time.Duration // ages
 		settled, doubt bool
-	}{{100 * hour, 0, true, false}, {0, 100 * hour, true, false}, {2 * hour, 2 * hour, false, false}, {100 * hour, 100 * hour, false, true}} {
+	}{
+		{name: "only the log is recent", database: 100 * hour, settled: true},
+		{name: "only the database is recent", log: 100 * hour, settled: true},
+		{name: "off for hours", database: 2 * hour, log: 2 * hour},
+		{name: "off for days", database: 100 * hour, log: 100 * hour, doubt: true},
+	} {
 		dir := t.TempDir()
 		for name, age := range map[string]time.Duration{"events.duckdb": c.database, "events.duckdb.wal": c.log} {
 			path := filepath.Join(dir, "analytics", name)
@@ -449,16 +475,12 @@ func TestLastWriteOfTheDatabaseTellsWhetherTheClockIsInDoubt(t *testing.T) {
 		}
 		a, err := Open(Options{Dir: dir, NodeID: "id1", MinFree: 1})
 		require.NoError(t, err)
-		if _, err := a.DayTime(time.Now()); (err == nil) != c.settled {
-			t.Errorf("%+v: DayTime returned the error %v", c, err)
-		}
+
+		_, err = a.DayTime(time.Now())
+		assert.Equal(t, c.settled, err == nil, "%s: the time is settled; DayTime returned %v", c.name, err)
 		doubt := a.Status(t.Context()).Clock
-		if (doubt != "") != c.doubt {
-			t.Errorf("%+v: the status says %q about the clock", c, doubt)
-		}
-		if !a.Unshared() {
-			t.Error("the unused database may be the last copy")
-		}
+		assert.Equal(t, c.doubt, doubt != "", "%s: the clock is in doubt; its status is %q", c.name, doubt)
+		assert.True(t, a.Unshared(), "%s: the unused database may be the last copy", c.name)
 		a.Close(t.Context())
 	}
 }

@@ -6,12 +6,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/exports"
@@ -66,9 +65,9 @@ func TestNodeThatCatchesUpGivesNoFraction(t *testing.T) {
 	c.settled(a, gateway)
 
 	b, release := c.restartBehind(b)
-	if n, err := b.exported(t.Context()); n != 43 || err != nil {
-		t.Errorf("beside a complete store: %d events, %v", n, err)
-	}
+	n, err := b.exported(t.Context())
+	assert.NoError(t, err, "export while a complete store runs")
+	assert.EqualValues(t, 43, n, "exported events while a complete store runs")
 
 	a.stop()
 	for _, asked := range []*node{b, gateway} {
@@ -81,12 +80,13 @@ func TestNodeThatCatchesUpGivesNoFraction(t *testing.T) {
 
 	release()
 	got := b.backUp()
-	if got.Contents.Rows != 43 || got.Lacks != "" || !slices.Equal(got.Away, []string{"a"}) {
-		t.Errorf("backup: %+v", got)
-	}
-	if n, err := gateway.exported(t.Context()); n != 43 || err != nil {
-		t.Errorf("afterwards: %d events, %v", n, err)
-	}
+	assert.EqualValues(t, 43, got.Contents.Rows, "rows in the backup")
+	assert.Empty(t, got.Lacks, "what the backup lacks")
+	assert.Equal(t, []string{"a"}, got.Away, "nodes that were down during the backup")
+
+	n, err = gateway.exported(t.Context())
+	assert.NoError(t, err, "export after catching up")
+	assert.EqualValues(t, 43, n, "exported events after catching up")
 }
 
 func TestEventsOfANodeThatIsDownComeFromTheStoreThatHasThem(t *testing.T) {
@@ -104,15 +104,17 @@ func TestEventsOfANodeThatIsDownComeFromTheStoreThatHasThem(t *testing.T) {
 
 	archived := make(chan status.Shortfall, 1)
 	go func() { archived <- b.awaitArchived(t.Context()) }()
-	if got := b.backUp(); got.Contents.Rows != 19 || got.Node != "a" || got.Lacks != "" || got.Retention == nil {
-		t.Errorf("backup: %+v", got)
-	}
-	if got := <-archived; !strings.Contains(got.Lacks, "events of node g") {
-		t.Errorf("the archive of b lacks %+v", got)
-	}
-	if n, err := b.exported(t.Context()); n != 19 || err != nil {
-		t.Errorf("export: %d events, %v", n, err)
-	}
+	got := b.backUp()
+	assert.EqualValues(t, 19, got.Contents.Rows, "rows in the backup")
+	assert.Equal(t, "a", got.Node, "node that made the backup")
+	assert.Empty(t, got.Lacks, "what the backup lacks")
+	assert.NotNil(t, got.Retention, "retention in the backup")
+
+	assert.Contains(t, (<-archived).Lacks, "events of node g", "what the archive of b lacks")
+
+	n, err := b.exported(t.Context())
+	assert.NoError(t, err, "export")
+	assert.EqualValues(t, 19, n, "exported events")
 }
 
 func TestBackupsAreIncompleteAfterADatabaseIsLost(t *testing.T) {
@@ -123,17 +125,13 @@ func TestBackupsAreIncompleteAfterADatabaseIsLost(t *testing.T) {
 	c.settled(a, gateway)
 	gateway.stop() // so no stream shows a gap
 	earlier := &status.EarlierBackup{Name: "monday.backup", History: a.backUp().History}
-	if got := a.backUpAfter(earlier); got.Contents.Rows != 3 || got.Lacks != "" {
-		t.Fatalf("before the loss: %+v", got)
-	}
+	got := a.backUpAfter(earlier)
+	require.EqualValues(t, 3, got.Contents.Rows, "rows in the backup before the loss")
+	require.Empty(t, got.Lacks, "what the backup lacks before the loss")
 
 	a.stop()
 	require.NoError(t, os.RemoveAll(filepath.Join(a.options.Dir, "analytics")))
 	a = c.restart(a)
-	if got := a.backUpAfter(earlier); !strings.Contains(got.Lacks, "events that monday.backup has") {
-		t.Errorf("after the loss: %+v", got)
-	}
-	if got := a.backUp(); got.Lacks != "" {
-		t.Errorf("after the events were given up: %+v", got)
-	}
+	assert.Contains(t, a.backUpAfter(earlier).Lacks, "events that monday.backup has", "what the backup lacks after the loss")
+	assert.Empty(t, a.backUp().Lacks, "what the backup lacks after the events were given up")
 }

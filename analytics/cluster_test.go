@@ -353,9 +353,8 @@ func compareReports(t *testing.T, got, want peers.Reports) {
 		call := func(r peers.Reports) string {
 			out := reflect.ValueOf(r).MethodByName(method.Name).Call(args)
 			text, err := json.Marshal(out[0].Interface())
-			if err != nil || !out[1].IsNil() {
-				t.Errorf("%s: %v, %v", method.Name, out[1], err)
-			}
+			assert.NoError(t, err, "encoding the result of %s", method.Name)
+			assert.True(t, out[1].IsNil(), "%s failed: %v", method.Name, out[1])
 			return string(text)
 		}
 		if got, want := call(got), call(want); got != want {
@@ -393,7 +392,7 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 		t.Errorf("hashes %s and %s", got, want)
 	}
 	if rows := a.query(`SELECT count(*) || ' ' || count(*) FILTER (counted) FROM events`); strings.HasPrefix(rows, "0") {
-		t.Errorf("rows: %s", rows)
+		t.Errorf("all and counted rows: %s, want some rows", rows)
 	}
 	testwait.Until(t, "the gateway sees that both stores are up to date", func() bool {
 		st := gateway.Status(t.Context()).Spool
@@ -409,27 +408,32 @@ func TestAnalyticsNodesStoreTheSameRows(t *testing.T) {
 	}
 	compareReports(t, gateway.Reports(), report.New(a.store))
 	if _, err := gateway.Reports().Top(t.Context(), q, "nonsense", 5); !errors.Is(err, report.ErrQuery) {
-		t.Errorf("invalid dimension: %v", err)
+		t.Errorf("invalid dimension: %v, want %v", err, report.ErrQuery)
 	}
+
 	var out bytes.Buffer
 	result, err := gateway.SQL().Write(t.Context(), &out, sql.All, `SELECT count(*) AS n FROM events`, sql.CSV)
-	if err != nil || result.Rows != 1 || !strings.HasPrefix(out.String(), "n\n") {
-		t.Errorf("SQL %q, %+v, %v", out.String(), result, err)
-	}
+	require.NoError(t, err)
+	assert.EqualValues(t, 1, result.Rows, "rows of the SQL result")
+	assert.Regexp(t, "^n\n", out.String(), "SQL result as CSV")
+
 	var refused *sql.Refused
 	if _, err := gateway.SQL().Write(t.Context(), io.Discard, sql.All, `SELECT * FROM glob('*')`, sql.CSV); !errors.As(err, &refused) {
-		t.Errorf("forbidden statement: %v", err)
+		t.Errorf("forbidden statement: %v, want a refusal", err)
 	}
-	if page, err := gateway.SQL().Page(t.Context(), sql.All, `SELECT 1 AS one, NULL AS none`, 10); err != nil || *page.Rows[0][0] != "1" || page.Rows[0][1] != nil {
-		t.Errorf("page %+v, %v", page, err)
-	}
+	page, err := gateway.SQL().Page(t.Context(), sql.All, `SELECT 1 AS one, NULL AS none`, 10)
+	require.NoError(t, err)
+	assert.Equal(t, "1", *page.Rows[0][0], "cell with a number")
+	assert.Nil(t, page.Rows[0][1], "cell with NULL")
+
 	a.stop()
-	if got, err := gateway.Reports().Totals(t.Context(), report.Query{Owner: "acme"}); err != nil || got != want {
-		t.Errorf("totals from the second node: %+v, %v; want %+v", got, err, want)
-	}
+	got, err := gateway.Reports().Totals(t.Context(), report.Query{Owner: "acme"})
+	require.NoError(t, err, "totals from the second node")
+	assert.Equal(t, want, got, "totals from the second node")
+
 	b.stop()
 	if _, err := gateway.Reports().Totals(t.Context(), report.Query{Owner: "acme"}); !errors.Is(err, peers.ErrNoAnalytics) {
-		t.Errorf("without analytics nodes: %v", err)
+		t.Errorf("without analytics nodes: %v, want %v", err, peers.ErrNoAnalytics)
 	}
 }
 
@@ -450,9 +454,9 @@ func TestNodesShareTheSalt(t *testing.T) {
 	}
 	c.cutOff("g", true)
 	gateway := c.start("g", false)
-	if !gateway.Status(t.Context()).Salt.Local || sourceID(gateway) == sourceID(a) {
-		t.Error("an unreachable node doesn't use a salt of its own")
-	}
+	assert.True(t, gateway.Status(t.Context()).Salt.Local, "an unreachable node uses its own salt")
+	assert.NotEqual(t, sourceID(a), sourceID(gateway), "source ID on an unreachable node")
+
 	c.cutOff("g", false)
 	testwait.Until(t, "the node uses the cluster's salt", func() bool { return !gateway.Status(t.Context()).Salt.Local })
 	if sourceID(gateway) != sourceID(a) {
@@ -474,7 +478,8 @@ func TestNodesWithoutAnalyticsKnowExpiredDays(t *testing.T) {
 	c.settled(a, gateway)
 	a.expire(old)
 	gateway.expired = &peers.Expired{Self: "b", Peers: c.list, Caller: caller{c, "b"}} // asks again
-	if !a.Expired(old) || a.Expired(time.Now()) || gateway.Expired(old.AddDate(0, 0, 1)) || !gateway.Expired(old) {
-		t.Error("wrong days are deleted")
-	}
+	assert.True(t, a.Expired(old), "the old day has expired on the analytics node")
+	assert.False(t, a.Expired(time.Now()), "today has expired on the analytics node")
+	assert.False(t, gateway.Expired(old.AddDate(0, 0, 1)), "the day after the old one has expired on the gateway")
+	assert.True(t, gateway.Expired(old), "the old day has expired on the gateway")
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -43,9 +43,10 @@ func (c *cluster) whole(stores []*node, paths ...string) {
 			st := n.Status(c.t.Context())
 			return st.Store.Events >= int64(len(want)) && st.CatchUp.From == "" && !n.Incomplete().Any() && c.peer(id).Complete
 		})
-		if got, st := n.paths(), n.catchUp.Status(); !maps.Equal(got, want) || st.Gaps != 0 || st.Problem != "" {
-			c.t.Errorf("%s has %v, want %v; %+v", id, got, want, st)
-		}
+		got, st := n.paths(), n.catchUp.Status()
+		assert.Equal(c.t, want, got, "events of node %s by path", id)
+		assert.Zero(c.t, st.Gaps, "gaps of node %s", id)
+		assert.Empty(c.t, st.Problem, "catch-up problem of node %s", id)
 	}
 }
 
@@ -113,14 +114,17 @@ func TestNewNodeKeepsWhatItStoresDuringACopy(t *testing.T) {
 	paused, copying, release := pauseCopy(t)
 	b := c.start("b", true, paused)
 	copying()
-	if st := b.catchUp.Status(); st.From != "a" || st.Gaps != 1 || c.peer("b").Complete || !b.Incomplete().Any() || b.HasAllOf(t.Context(), "a") {
-		t.Errorf("during the copy: %+v, %+v", st, c.peer("b"))
-	}
+
+	st := b.catchUp.Status()
+	assert.Equal(t, "a", st.From, "source of the copy")
+	assert.Equal(t, 1, st.Gaps, "gaps during the copy")
+	assert.False(t, c.peer("b").Complete, "b announces a complete store during the copy")
+	assert.True(t, b.Incomplete().Any(), "b lacks events during the copy")
+	assert.False(t, b.HasAllOf(t.Context(), "a"), "b has all events of a during the copy")
+
 	testwait.Until(t, "a answers the reports of b", func() bool { return !b.ReportsLack().Any() })
 	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true }) // gossip is late
-	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Events: 1}) {
-		t.Errorf("before b has the events of a, only a has %+v", only)
-	}
+	assert.Equal(t, LastCopy{Stored: true, Events: 1}, a.lastCopyNow(), "what only a has before b has its events")
 	g.mustPut("/during")
 	c.settled(a, b, g)
 	g.purge()
@@ -141,9 +145,10 @@ func TestStoresWithMissingFilesAreCopied(t *testing.T) {
 	a, b := c.start("a", true), c.start("b", true)
 	a.mustPut("/old")
 	c.settled(a, b)
-	if moved, err := b.store.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil || !moved {
-		t.Fatal(moved, err)
-	}
+	moved, err := b.store.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
+	require.NoError(t, err)
+	require.True(t, moved, "a month was moved to a file")
+
 	b.stop()
 	require.NoError(t, os.Remove(filepath.Join(b.store.MonthFilesDir(), b.store.MonthFiles()[0].Path)))
 	c.whole([]*node{c.restart(b)}, "/old")
@@ -155,9 +160,9 @@ func TestAStoreWithoutPeersNamesTheMonthsOfMissingFiles(t *testing.T) {
 	a := c.start("a", true)
 	a.mustPut("/old")
 	c.settled(a)
-	if moved, err := a.store.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0)); err != nil || !moved {
-		t.Fatal(moved, err)
-	}
+	moved, err := a.store.MoveMonth(t.Context(), time.Now().AddDate(1, 0, 0))
+	require.NoError(t, err)
+	require.True(t, moved, "a month was moved to a file")
 
 	a.stop()
 	file := a.store.MonthFiles()[0]

@@ -258,9 +258,8 @@ func TestKilledNodesNeitherLoseNorRepeatEvents(t *testing.T) {
 			}
 		}
 		for e, times := range stored {
-			if times > 1 || !tried[e] {
-				t.Errorf("%s: %s stored %d times, tried %v", id, e, times, tried[e])
-			}
+			assert.LessOrEqual(t, times, 1, "%s: rows of event %s", id, e)
+			assert.True(t, tried[e], "%s: event %s is stored, but was never sent", id, e)
 		}
 		for _, s := range nodes[id].manager.Streams() {
 			if s.Lost > 0 {

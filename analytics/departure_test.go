@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -80,9 +81,8 @@ func TestNodeNotHeardOfSinceTheStartMayHaveAStore(t *testing.T) {
 	c.updatePeer("a", func(p *peers.Peer) { p.Unheard = true })
 	c.updatePeer("g", func(*peers.Peer) {})
 	b := c.start("b", true)
-	if a, g := b.catchUp.HasStoreOf(t.Context(), "a"), b.catchUp.HasStoreOf(t.Context(), "g"); a || !g {
-		t.Errorf("b has the store of the unknown node: %v, of the gateway: %v", a, g)
-	}
+	assert.False(t, b.catchUp.HasStoreOf(t.Context(), "a"), "b has the store of the unknown node")
+	assert.True(t, b.catchUp.HasStoreOf(t.Context(), "g"), "b has the store of the gateway")
 }
 
 func TestNodesThatAreLostTogetherAreRemovedInTurn(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -43,7 +44,6 @@ func TestHeldRowsAreALastCopy(t *testing.T) {
 	a.putOld(100)
 	c.settled(a, b)
 
-	if !a.lastCopyNow().Held || b.lastCopyNow().Held {
-		t.Errorf("only a has %+v, and only b %+v", a.lastCopyNow(), b.lastCopyNow())
-	}
+	assert.True(t, a.lastCopyNow().Held, "the archiving node has the last copy of held rows")
+	assert.False(t, b.lastCopyNow().Held, "the node without an archive has the last copy of held rows")
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -74,18 +75,18 @@ func TestSpoolIsTheLastCopyUnlessARunningStoreHasIt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "a")
 	a, g := c.start("a", true), c.start("g", false)
-	if only := g.lastCopyNow(); only != (LastCopy{}) || g.Unshared() || a.Unshared() {
-		t.Errorf("without events, only g has %+v", only)
-	}
+	assert.Zero(t, g.lastCopyNow(), "what only g has before any event")
+	assert.False(t, g.Unshared(), "g may have unshared events before any event")
+	assert.False(t, a.Unshared(), "a may have unshared events before any event")
+
 	g.mustPut("/x")
 	if only := g.LastCopy(t.Context()); only != (LastCopy{}) {
 		t.Errorf("while a runs, only g has %+v", only)
 	}
 	testwait.Until(t, "a has reported its position", func() bool { return g.spool.Unshipped() == 0 })
 	a.stop() // its disk may be lost
-	if only := g.lastCopyNow(); only != (LastCopy{Batches: 1}) || !g.Unshared() {
-		t.Errorf("while a is down, only g has %+v", only)
-	}
+	assert.Equal(t, LastCopy{Batches: 1}, g.lastCopyNow(), "what only g has while a is down")
+	assert.True(t, g.Unshared(), "g may have unshared events while a is down")
 }
 
 func TestTotalsAndUnreadableStoresAreLastCopies(t *testing.T) {
@@ -96,15 +97,12 @@ func TestTotalsAndUnreadableStoresAreLastCopies(t *testing.T) {
 	c.settled(a)
 	a.expire(old)
 	a.purge()
-	if only := a.lastCopyNow(); only != (LastCopy{Stored: true}) {
-		t.Errorf("with totals of expired days: %+v", only)
-	}
+	assert.Equal(t, LastCopy{Stored: true}, a.lastCopyNow(), "last copy with totals of expired days")
 	require.NoError(t, a.store.Close(t.Context()))
 	c.start("b", true)
 	c.updatePeer("b", func(p *peers.Peer) { p.Complete = true })
-	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Unreadable: true}) || !a.Unshared() {
-		t.Errorf("with a store that can't be read: %+v", only)
-	}
+	assert.Equal(t, LastCopy{Stored: true, Unreadable: true}, a.lastCopyNow(), "last copy with an unreadable store")
+	assert.True(t, a.Unshared(), "an unreadable store may have unshared events")
 }
 
 func TestSpoolThatCannotBeOpenedIsNotEmpty(t *testing.T) {
@@ -117,9 +115,9 @@ func TestSpoolThatCannotBeOpenedIsNotEmpty(t *testing.T) {
 	require.NoError(t, err)
 	defer taken.Close()
 	g = c.start("g", false, func(o *Options) { o.Dir, o.Cluster.NATSListen = g.options.Dir, taken.Addr().String() })
-	if only := g.LastCopy(t.Context()); !only.Unopened || !g.Unshared() {
-		t.Errorf("LastCopy is %+v and Unshared %v, so the node may leave with its event", only, g.Unshared())
-	}
+	only := g.LastCopy(t.Context())
+	assert.True(t, only.Unopened, "the last copy includes the unopened spool: %+v", only)
+	assert.True(t, g.Unshared(), "an unopened spool may have unshared events")
 }
 
 func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
@@ -135,13 +133,12 @@ func TestStreamOfANodeThatIsDownIsNoCopy(t *testing.T) {
 	c.settled(a, g)
 	g.stop()
 	resume()
-	if only := a.lastCopyNow(); only != (LastCopy{Stored: true, Events: 2}) || !a.Unshared() {
-		t.Errorf("a may leave or be replaced, although only it has an event: %+v", only)
-	}
+	assert.Equal(t, LastCopy{Stored: true, Events: 2}, a.lastCopyNow(), "what only a has while g is down")
+	assert.True(t, a.Unshared(), "a may have unshared events while g is down")
+
 	testwait.Until(t, "b objects to the removal of a", func() bool { return !b.catchUp.HasStoreOf(t.Context(), "a") })
-	if b.HasAllOf(t.Context(), "a") || b.HasAllOf(t.Context(), "g") {
-		t.Error("a node may be removed although b lacks its event")
-	}
+	assert.False(t, b.HasAllOf(t.Context(), "a"), "a may be removed although b lacks its event")
+	assert.False(t, b.HasAllOf(t.Context(), "g"), "g may be removed although b lacks its event")
 }
 
 func TestShorterRetentionOfAnotherNodeDeletesNothingHere(t *testing.T) {
@@ -218,9 +215,9 @@ func TestLeavingNodeAcknowledgesNoEventThatNobodyWouldRead(t *testing.T) {
 	resume() // the cluster refused
 	g.mustPut("/after")
 	c.settled(a, g)
-	if paths := a.paths(); len(paths) != 2 || paths["/late"] != 0 {
-		t.Errorf("stored %v, want the two acknowledged events", paths)
-	}
+	paths := a.paths()
+	assert.Len(t, paths, 2, "stored paths: only the acknowledged events")
+	assert.Zero(t, paths["/late"], "rows of the refused event")
 }
 
 func TestDatabaseFromBeforeNoAnalyticsMayBeTheLastCopy(t *testing.T) {
@@ -252,7 +249,7 @@ func TestAStoreWithUnnoticedDamageIsHealedBeforeItCountsAsACopy(t *testing.T) {
 	}
 	require.NoError(t, err)
 
-	if only := b.LastCopy(t.Context()); only != (LastCopy{}) || a.store.FilesLost() != 1 || a.paths()["/old"] != 1 {
-		t.Errorf("only b has %+v; a has noticed %d losses, and has %v", only, a.store.FilesLost(), a.paths())
-	}
+	assert.Zero(t, b.LastCopy(t.Context()), "what only b has")
+	assert.EqualValues(t, 1, a.store.FilesLost(), "lost files that a has noticed")
+	assert.Equal(t, 1, a.paths()["/old"], "rows of the damaged file on a")
 }

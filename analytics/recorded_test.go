@@ -8,6 +8,7 @@ import (
 	mathrand "math/rand/v2"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive"
@@ -55,7 +56,7 @@ func TestExportsWaitForAllAcknowledgedEvents(t *testing.T) {
 	testwait.Until(t, "the first node knows that no other one has more events", func() bool { return !a.ReportsLack().Any() })
 	gateway.stop()
 	if _, err := a.AwaitRecorded(t.Context()); !errors.Is(err, archive.ErrAway) {
-		t.Errorf("while a node is off: %v", err)
+		t.Errorf("while a node is off: %v, want %v", err, archive.ErrAway)
 	}
 	c.updatePeer("g", func(p *peers.Peer) { p.Removed = true })
 	if _, err := a.AwaitRecorded(t.Context()); err != nil {
@@ -89,16 +90,17 @@ func TestExportsAreNotWrittenByANodeThatIsBehind(t *testing.T) {
 	reachable(false)
 	all := exports.Query{Kind: exports.Events, Format: exports.NDJSON}
 	if result, err := from.Write(t.Context(), io.Discard, all); !errors.Is(err, store.ErrUnavailable) {
-		t.Errorf("while only a node that is behind can be reached: %d events, %v", result.Rows, err)
+		t.Errorf("while only a node that is behind can be reached: %d events, %v, want %v", result.Rows, err, store.ErrUnavailable)
 	}
-	if result, err := b.Exports().Write(t.Context(), io.Discard, all); err != nil || result.Rows != 50 {
-		t.Errorf("other exports: %d events, %v", result.Rows, err)
-	}
+	result, err := b.Exports().Write(t.Context(), io.Discard, all)
+	require.NoError(t, err, "an export that awaits no events")
+	assert.EqualValues(t, 50, result.Rows, "rows of an export that awaits no events")
+
 	reachable(true)
 	resume()
 	c.settled(a, b, gateway)
 	reachable(false)
-	if result, err := from.Write(t.Context(), io.Discard, all); err != nil || result.Rows != 120 {
-		t.Errorf("after it has caught up: %d events, %v", result.Rows, err)
-	}
+	result, err = from.Write(t.Context(), io.Discard, all)
+	require.NoError(t, err, "export after the node has caught up")
+	assert.EqualValues(t, 120, result.Rows, "exported rows after the node has caught up")
 }

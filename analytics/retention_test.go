@@ -3,10 +3,10 @@ package analytics
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -24,15 +24,16 @@ func TestMembersFollowTheLongestRetention(t *testing.T) {
 
 	joined.stop()
 	testwait.Until(t, "a is complete", func() bool { return c.peer("a").Complete })
-	if got := short.backUp(); got.Node != "a" || len(got.Longer) > 0 {
-		t.Errorf("while a runs: %+v", got)
-	}
+	got := short.backUp()
+	assert.Equal(t, "a", got.Node, "source of the backup while a runs")
+	assert.Empty(t, got.Longer, "nodes with a longer retention than the backup while a runs")
 
 	testwait.Until(t, "s is complete, and has heard from a", func() bool { return c.peer("s").Complete && short.spool.Retentions()["a"] == long })
 	a.stop()
-	if got := short.backUp(); got.Node != "s" || got.Lacks != "" || !slices.Contains(got.Longer, "a") {
-		t.Errorf("while a is down: %+v", got)
-	}
+	got = short.backUp()
+	assert.Equal(t, "s", got.Node, "source of the backup while a is down")
+	assert.Empty(t, got.Lacks, "what the backup lacks while a is down")
+	assert.Contains(t, got.Longer, "a", "nodes with a longer retention than the backup while a is down")
 }
 
 func TestABackupHasTheOtherOldEventsOfAStoreThatLostAFile(t *testing.T) {
@@ -55,9 +56,9 @@ func TestABackupHasTheOtherOldEventsOfAStoreThatLostAFile(t *testing.T) {
 	testwait.Until(t, "a lacks only the file", func() bool { return c.peer("s").Complete && !a.catchUp.Lacks().WithoutFiles().Any() })
 
 	for _, asked := range []*node{a, short} {
-		if got := asked.backUp(); got.Node != "a" || got.Lacks == "" {
-			t.Errorf("got %+v, want an incomplete copy of a", got)
-		}
+		got := asked.backUp()
+		assert.Equal(t, "a", got.Node, "source of the backup that %s was asked for", asked.self)
+		assert.NotEmpty(t, got.Lacks, "what the backup lacks that %s was asked for", asked.self)
 	}
 }
 
@@ -75,9 +76,10 @@ func TestAShorterRetentionIsAnnouncedAndCountsAtOnceForLeaving(t *testing.T) {
 	b = c.restart(b)
 
 	store := b.Status(t.Context()).Store
-	if store.Retention != a.Retention() || len(store.Shortenings) != 1 || store.Shortenings[0].Events != 1 {
-		t.Errorf("status: %+v", store)
-	}
+	assert.Equal(t, a.Retention(), store.Retention, "retention of b during the delay")
+	require.Len(t, store.Shortenings, 1, "announced shortenings")
+	assert.EqualValues(t, 1, store.Shortenings[0].Events, "events that the shortening will delete")
+
 	if only := a.lastCopyNow(); !only.Stored {
 		t.Errorf("a may leave, although b is about to delete its old event: %+v", only)
 	}

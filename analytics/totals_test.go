@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -25,9 +26,7 @@ func (n *node) copied() {
 	n.t.Helper()
 	testwait.Until(n.t, n.self+" has copied a store", func() bool {
 		st := n.catchUp.Status()
-		if st.Problem != "" {
-			n.t.Fatal(st.Problem)
-		}
+		require.Empty(n.t, st.Problem, "catch-up problem of node %s", n.self)
 		return !st.Copied.IsZero()
 	})
 }
@@ -115,9 +114,8 @@ func TestStoreCopiesRowsThatItsFirstSourceHadDeleted(t *testing.T) {
 	c.updatePeer("a", func(p *peers.Peer) { p.Left = false })
 	a = c.restart(a)
 	c.whole([]*node{n}, "/old")
-	if only := a.lastCopyNow(); only != (LastCopy{}) || !b.catchUp.Status().Copied.IsZero() {
-		t.Errorf("only a has %+v; b: %+v", only, b.catchUp.Status())
-	}
+	assert.Zero(t, a.lastCopyNow(), "what only a has")
+	assert.True(t, b.catchUp.Status().Copied.IsZero(), "b has copied a store needlessly: %+v", b.catchUp.Status())
 }
 
 func TestStoreWithPartOfAnExpiredDayCopiesTheOtherDays(t *testing.T) {
