@@ -84,9 +84,9 @@ func TestColumnsAreReadAsTheyWereWritten(t *testing.T) {
 	require.NoError(t, err)
 
 	got, err := readRows(t.Context(), s.engine.writer, "rowid", "events_raw ORDER BY rowid")
-	if err != nil || len(got) != len(want) {
-		t.Fatalf("%d rows, %v", len(got), err)
-	}
+	require.NoError(t, err)
+	require.Len(t, got, len(want), "rows read")
+
 	for i := range want {
 		if !reflect.DeepEqual(got[i], want[i]) {
 			t.Errorf("got  %+v %+v\nwant %+v %+v", got[i], got[i].Event, want[i], want[i].Event)

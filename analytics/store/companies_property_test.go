@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -64,9 +65,8 @@ func TestFiltersOnCompaniesAgreeWithAModel(t *testing.T) {
 		ofRows := q.Where(report.Filter{Dimension: report.ByVersion, Values: []string{"1.0"}})
 		for source, q := range map[string]report.Query{"rollups": q, "rows": ofRows} {
 			totals, err := report.New(s).Totals(t.Context(), q)
-			if err != nil || totals.Downloads != int64(len(passing)) {
-				t.Errorf("%+v from %s: %d downloads, want %d: %v", q.Filters, source, totals.Downloads, len(passing), err)
-			}
+			require.NoError(t, err, "%+v from %s", q.Filters, source)
+			assert.Equal(t, int64(len(passing)), totals.Downloads, "downloads with the filters %+v from %s", q.Filters, source)
 		}
 
 		condition, args, err := report.Where(q.Filters)

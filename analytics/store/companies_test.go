@@ -23,9 +23,9 @@ func TestSpellingsOfACompanyAreOneRow(t *testing.T) {
 	mustWrite(t, s, message(1, from("ORBIT-AS-AP - ORBIT WORKS LTD", 60), from("Valley Bank", 3), from("", 3)))
 	mustWrite(t, s, message(2, from("Orbit Works, Inc.", 3), from("ORBIT WORKS GmbH", 0)))
 	repeat(t, s.Roll, now)
-	if days, err := s.Expire(t.Context(), now.Add(2*expireGrace)); err != nil || days != 1 {
-		t.Fatalf("%d days expired: %v", days, err)
-	}
+	days, err := s.Expire(t.Context(), now.Add(2*expireGrace))
+	require.NoError(t, err)
+	require.Equal(t, 1, days, "expired days")
 
 	top := func(filters ...report.Filter) (text string) {
 		t.Helper()

@@ -66,9 +66,9 @@ func newRandomHistory(t *testing.T, seed uint64) *randomHistory {
 	h.write(400)
 	repeat(t, h.store.Roll, later)
 	repeat(t, h.store.MoveMonth, later)
-	if days, err := h.store.Expire(t.Context(), later); err != nil || days == 0 {
-		t.Fatalf("%d days expired: %v", days, err)
-	}
+	days, err := h.store.Expire(t.Context(), later)
+	require.NoError(t, err)
+	require.NotZero(t, days, "expired days")
 
 	name := h.store.folder.fileName(h.store.MonthFiles()[1].Path)
 	newer := columnNames(columnsWhere(event.Columns, func(c *event.Column) bool { return c.Since > 0 }))

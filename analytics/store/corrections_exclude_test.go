@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -48,9 +48,8 @@ func TestExcludedRowsStayInFiles(t *testing.T) {
 
 	files := s.MonthFiles()
 	c.applyTo(t, s, excluding("version!=1.0"))
-	if !slices.Equal(files, s.MonthFiles()) || !files[0].Current {
-		t.Errorf("an exclusion that changes no row has turned %+v into %+v", files, s.MonthFiles())
-	}
+	assert.Equal(t, files, s.MonthFiles(), "month files after an exclusion that changes no row")
+	assert.True(t, files[0].Current, "the corrected file is current")
 }
 
 func TestCorrectedFilesKeepPositionsAndAge(t *testing.T) {
@@ -112,9 +111,9 @@ func TestReadersKeepTheirRowsDuringAnExclusion(t *testing.T) {
 
 	c.applyTo(t, s, excluding("version=spam"))
 	const included = `SELECT count(*) FROM events_all WHERE exclusion IS NULL`
-	if n, err := column[int](t.Context(), reader, included); err != nil || n[0] != 2 {
-		t.Errorf("the earlier reader has %v rows, %v, want 2", n, err)
-	}
+	n, err := column[int](t.Context(), reader, included)
+	require.NoError(t, err)
+	assert.Equal(t, 2, n[0], "included rows that the earlier reader sees")
 
 	discard(t.Context(), reader)
 	mustExec(t, s, "CHECKPOINT")
@@ -168,9 +167,9 @@ func TestAnExclusionKeepsTheTotalsOfExpiredDaysInAFile(t *testing.T) {
 	}
 	repeat(t, s.MoveMonth, later)
 	repeat(t, s.Roll, time.Now())
-	if days, err := s.Expire(t.Context(), later); err != nil || days != 1 {
-		t.Fatalf("%d days expired: %v", days, err)
-	}
+	days, err := s.Expire(t.Context(), later)
+	require.NoError(t, err)
+	require.Equal(t, 1, days, "expired days")
 
 	newCatalog(t).applyTo(t, s, excluding("version=spam"))
 	repeat(t, s.Roll, later)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -248,32 +249,35 @@ func TestExclusionsTakeEventsOutOfReportsUntilTheyAreDeleted(t *testing.T) {
 		c.tell(s)
 		rejudge(t, s)
 		for range 2 { // from rows, then from totals
-			if totals, err := reports.Totals(t.Context(), q); err != nil || totals.Downloads != downloads {
-				t.Errorf("got %+v, %v, want %d downloads", totals, err, downloads)
-			}
+			totals, err := reports.Totals(t.Context(), q)
+			require.NoError(t, err)
+			assert.Equal(t, downloads, totals.Downloads, "downloads in the report")
+
 			expectRows(t, s, `SELECT sum(downloads) FROM daily`, fmt.Sprint(downloads))
 			repeat(t, s.Roll, later)
 		}
 
 		found, err := reports.Installations(t.Context(), q, report.Month)
+		require.NoError(t, err)
 		var active int64
 		for _, p := range found.Points {
 			active += p.Count
 		}
-		if err != nil || active != installations {
-			t.Errorf("got %d installations, %v, want %d", active, err, installations)
-		}
-		if listed, err := reports.Latest(t.Context(), q, 10); err != nil || len(listed) != 4 {
-			t.Errorf("got %d events in the list, %v, want all", len(listed), err)
-		}
+		assert.Equal(t, installations, active, "active installations")
+
+		listed, err := reports.Latest(t.Context(), q, 10)
+		require.NoError(t, err)
+		assert.Len(t, listed, 4, "latest events, which include excluded ones")
+
 		expectRows(t, s, `SELECT counted, uncounted FROM events ORDER BY time, version, type`, reasons)
 	}
 
 	spam := excluding("version=spam")
 	preview, err := reports.Preview(t.Context(), judge.Selection(spam.Exclusion))
-	if want := (report.PreviewDay{Downloads: 2, UpdateChecks: 1, Requests: 3}); err != nil || len(preview.Days) != 2 || preview.Total() != want {
-		t.Errorf("got the preview %+v, %v", preview, err)
-	}
+	require.NoError(t, err)
+	assert.Len(t, preview.Days, 2, "days in the preview")
+	assert.Equal(t, report.PreviewDay{Downloads: 2, UpdateChecks: 1, Requests: 3}, preview.Total(), "total of the preview")
+
 	c.must(spam)
 	expect(1, 0, "true,NULL; false,excluded; false,excluded; false,excluded")
 	c.must(deleting(catalog.KindExclusion, "version=spam"))
@@ -318,14 +322,13 @@ func TestReportsNameTheDaysThatAreBeingCorrected(t *testing.T) {
 	if _, err := s.Rejudge(t.Context()); err == nil {
 		t.Fatal("the pass wasn't interrupted")
 	}
-	if got := corrected("acme"); got.Days != 1 || !got.First.Equal(day) || corrected("other").Days != 0 {
-		t.Errorf("during the pass: %+v, and for another owner %+v", got, corrected("other"))
-	}
+	got := corrected("acme")
+	assert.Equal(t, 1, got.Days, "days being corrected during the pass")
+	assert.WithinDuration(t, day, got.First, 0, "first day being corrected")
+	assert.Zero(t, corrected("other").Days, "days being corrected for another owner")
 
 	rejudge(t, s)
-	if got := corrected("acme"); got.Days != 0 {
-		t.Errorf("after the pass: %+v", got)
-	}
+	assert.Zero(t, corrected("acme").Days, "days being corrected after the pass")
 }
 
 // One store knows the exclusion when the day expires, and the other doesn't. Its greater total must not bring the spam back.
@@ -337,14 +340,16 @@ func TestExpiredDaysKeepTheNewerJudgement(t *testing.T) {
 		repeat(t, s.Roll, later)
 
 		c.tell(s)
-		if days, err := s.Expire(t.Context(), later); err != nil || days != 0 {
-			t.Fatalf("%d days expired before they were judged: %v", days, err)
-		}
+		days, err := s.Expire(t.Context(), later)
+		require.NoError(t, err)
+		require.Zero(t, days, "days that expired before they were judged")
+
 		rejudge(t, s)
 		repeat(t, s.Roll, later)
-		if days, err := s.Expire(t.Context(), later); err != nil || days != 1 {
-			t.Fatalf("%d days expired: %v", days, err)
-		}
+		days, err = s.Expire(t.Context(), later)
+		require.NoError(t, err)
+		require.Equal(t, 1, days, "days that expired after they were judged")
+
 		return s
 	}
 	behind, current := newCatalog(t), newCatalog(t)
@@ -355,9 +360,10 @@ func TestExpiredDaysKeepTheNewerJudgement(t *testing.T) {
 		require.NoError(t, mergeFrom(t, s, stores[1]))
 		expectRows(t, s, `SELECT sum(downloads) FROM daily`, "1")
 		totals, err := s.DayTotals(t.Context(), later)
-		if err != nil || len(totals) != 1 || totals[0].Events != 2 || totals[0].Excluded != 1 {
-			t.Errorf("got the totals %+v, %v", totals, err)
-		}
+		require.NoError(t, err)
+		require.Len(t, totals, 1, "days with totals")
+		assert.EqualValues(t, 2, totals[0].Events, "events of the merged day")
+		assert.EqualValues(t, 1, totals[0].Excluded, "excluded events of the merged day")
 	}
 }
 
@@ -398,7 +404,7 @@ func TestErasedValuesLeaveTheDisk(t *testing.T) {
 	settle(time.Now().Add(2 * time.Hour))
 	s = restart(t, s)
 	if found := filesWithSecret(); !slices.Equal(found, []string{".duckdb", ".parquet"}) {
-		t.Fatalf("before the erasure, the value is in %v", found)
+		t.Fatalf("before the erasure, the value is in %v, want the database and a month file", found)
 	}
 
 	c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
@@ -442,23 +448,23 @@ func TestErasureRewritesFilesWithExpiredDays(t *testing.T) {
 	later := now.Add(26 * time.Hour)
 	repeat(t, s.Roll, later)
 	repeat(t, s.MoveMonth, later)
-	if days, err := s.Expire(t.Context(), later); err != nil || days == 0 {
-		t.Fatalf("%d days expired: %v", days, err)
-	}
+	days, err := s.Expire(t.Context(), later)
+	require.NoError(t, err)
+	require.NotZero(t, days, "expired days")
 
 	s.opts.MonthsInDatabase = -1 // which doesn't keep old files as they are
 	c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
 	c.tell(s)
 	before, _ := s.Status(t.Context())
 	rejudge(t, s)
-	if after, err := s.Status(t.Context()); err != nil || after.Events != before.Events {
-		t.Errorf("the status has %d events instead of %d: %v", after.Events, before.Events, err)
-	}
+	after, err := s.Status(t.Context())
+	require.NoError(t, err)
+	assert.Equal(t, before.Events, after.Events, "events in the status after the erasure")
 
 	repeat(t, s.MoveMonth, later)
-	if files := s.MonthFiles(); len(files) != 1 || files[0].Rows != 1 {
-		t.Errorf("got the files %+v, want one without the expired row", files)
-	}
+	files := s.MonthFiles()
+	require.Len(t, files, 1, "month files")
+	assert.EqualValues(t, 1, files[0].Rows, "rows in the file, which must lose its expired row")
 }
 
 func TestScrubWaitsForReadersWithoutBlockingOthers(t *testing.T) {
@@ -469,12 +475,12 @@ func TestScrubWaitsForReadersWithoutBlockingOthers(t *testing.T) {
 
 	reader, err := s.Conn(t.Context())
 	require.NoError(t, err)
-	if scrubbed, err := s.Scrub(t.Context(), later); scrubbed || err != nil {
-		t.Errorf("with a reader: %v, %v", scrubbed, err)
-	}
+	scrubbed, err := s.Scrub(t.Context(), later)
+	assert.NoError(t, err, "with a reader")
+	assert.False(t, scrubbed, "scrubbed while a reader is open")
 
 	reader.Close()
-	if scrubbed, err := s.Scrub(t.Context(), later); !scrubbed || err != nil {
-		t.Errorf("without it: %v, %v", scrubbed, err)
-	}
+	scrubbed, err = s.Scrub(t.Context(), later)
+	assert.NoError(t, err, "without a reader")
+	assert.True(t, scrubbed, "scrubbed after the reader has closed")
 }

@@ -3,11 +3,12 @@ package store
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // A statement can fail in any of DuckDB's threads.
@@ -16,9 +17,9 @@ func TestFailedStatementsKeepTheirErrors(t *testing.T) {
 	for range 20 {
 		_, err := s.QueryContext(t.Context(), `SELECT sum(CASE WHEN i = 900000 THEN ('x' || i)::INTEGER ELSE 1 END) FROM range(1000000) t(i)`)
 		var de *duckdb.Error
-		if !errors.As(err, &de) || de.Type != duckdb.ErrorTypeConversion || !strings.HasPrefix(de.Msg, "Conversion Error: Could not convert string 'x900000'") {
-			t.Fatalf("got %v", err)
-		}
+		require.ErrorAs(t, err, &de)
+		require.Equal(t, duckdb.ErrorTypeConversion, de.Type, "type of the error %q", err)
+		require.Regexp(t, `^Conversion Error: Could not convert string 'x900000'`, de.Msg)
 	}
 }
 
@@ -31,9 +32,7 @@ func TestStatementsStopWithTheirContext(t *testing.T) {
 		ended <- err
 	}()
 	cancel()
-	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorIs(t, <-ended, context.Canceled)
 }
 
 func TestHeavyWorkWaitsForMemory(t *testing.T) {
@@ -43,15 +42,16 @@ func TestHeavyWorkWaitsForMemory(t *testing.T) {
 	cancel()
 	later := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 	err := s.Heavy(t.Context(), func() error {
-		if rolled, err := s.Roll(ended, later); rolled || !errors.Is(err, context.Canceled) {
-			t.Errorf("rolled up beside a statement: %v, %v", rolled, err)
-		}
+		rolled, err := s.Roll(ended, later)
+		assert.False(t, rolled, "rolled up while a statement has the memory")
+		assert.ErrorIs(t, err, context.Canceled, "the rollup must wait for the statement")
+
 		return s.Heavy(ended, fail)
 	})
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("a second statement didn't wait: %v", err)
 	}
-	if rolled, err := s.Roll(t.Context(), later); !rolled || err != nil {
-		t.Errorf("not rolled up afterwards: %v", err)
-	}
+	rolled, err := s.Roll(t.Context(), later)
+	assert.NoError(t, err)
+	assert.True(t, rolled, "rolled up after the statement")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -47,12 +48,10 @@ func TestWritesAreAtomicOnAFullDisk(t *testing.T) {
 	if out, err := exec.Command("mount", "-o", "remount,size=256m", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for deadline := time.Now().Add(2 * time.Minute); ; {
-		if _, failed = s.Write(t.Context(), []Message{batch(sequence)}); failed == nil || time.Now().After(deadline) {
-			break
-		}
-	}
-	require.NoError(t, failed)
+	testwait.For(t, "a write succeeds on the larger disk", func() error {
+		_, err := s.Write(t.Context(), []Message{batch(sequence)})
+		return err
+	})
 	mustWrite(t, s, batch(sequence+1))
 	want := fmt.Sprintf("%d,%d", (sequence+1)*500, sequence+1)
 	const rows = `SELECT count(*), count(DISTINCT sequence) FROM events_raw`
@@ -64,10 +63,10 @@ func TestStoreOpensOnceTheDiskHasSpace(t *testing.T) {
 	dir := smallDisk(t, "16k")
 	s := open(t, Options{Dir: dir})
 	if err := s.Err(); !errors.Is(err, ErrUnavailable) {
-		t.Fatalf("on a full disk: %v", err)
+		t.Fatalf("on a full disk: %v, want %v", err, ErrUnavailable)
 	}
 	if _, err := s.QueryContext(t.Context(), "SELECT 1"); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("query: %v", err)
+		t.Errorf("query: %v, want %v", err, ErrUnavailable)
 	}
 	if _, err := s.Write(t.Context(), []Message{message(1, fullEventWithoutUniqueID())}); err == nil {
 		t.Error("write on a full disk succeeded")
@@ -91,18 +90,19 @@ func TestDisposableWorkStopsBeforeTheDiskIsFull(t *testing.T) {
 			held, other int // MiB
 			want        error
 		}{
-			{"enough space", 8, 0, nil},
-			{"stopping wouldn't help", 1, 19, nil},
-			{"less than twice MinFree is left", 20, 0, ErrDisk},
-			{"later work", 0, 0, nil},
+			{name: "enough space", held: 8},
+			{name: "stopping wouldn't help", held: 1, other: 19},
+			{name: "less than twice MinFree is left", held: 20, want: ErrDisk},
+			{name: "later work"},
 		} {
 			work, done := s.Disposable(t.Context())
 			err := errors.Join(os.WriteFile(filepath.Join(dir, "other"), make([]byte, c.other<<20), 0o600),
 				os.WriteFile(filepath.Join(s.ExportDir(), "copy"), make([]byte, c.held<<20), 0o600))
+			require.NoError(t, err, c.name)
+
 			time.Sleep(maintainInterval * 3 / 2)
-			if cause := context.Cause(work); err != nil || !errors.Is(cause, c.want) {
-				t.Errorf("%s: ended with %v, want %v, %v", c.name, cause, c.want, err)
-			}
+			assert.ErrorIs(t, context.Cause(work), c.want, "%s: why the work was stopped", c.name)
+
 			done()
 			synctest.Wait()
 		}

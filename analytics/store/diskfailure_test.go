@@ -46,16 +46,16 @@ func loseDatabase(t *testing.T, dir string) {
 	room := uint64(fileSize(log)) + 100
 	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: room, Max: room}))
 	if _, err := s.Write(t.Context(), one(2)); !errors.Is(err, errLost) {
-		t.Fatalf("write that exceeds the limit: %v", err)
+		t.Fatalf("write that exceeds the limit: %v, want %v", err, errLost)
 	}
 	if _, err := s.Write(t.Context(), one(2)); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("next write: %v", err)
+		t.Errorf("next write: %v, want %v", err, ErrUnavailable)
 	}
 	if _, err := s.QueryContext(t.Context(), "SELECT 1"); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("next query: %v", err)
+		t.Errorf("next query: %v, want %v", err, ErrUnavailable)
 	}
 	if err := s.Err(); !errors.Is(err, errLost) {
-		t.Errorf("Err: %v", err)
+		t.Errorf("Err: %v, want %v", err, errLost)
 	}
 	cancel()
 	<-served

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // expectFailure checks that an error wraps its cause, and names its step and its file once each.
@@ -31,7 +33,7 @@ func TestErrorsOfTheDatabaseNameTheStepAndTheFile(t *testing.T) {
 	expectFailure(t, s.Err(), ErrUnavailable, "read positions", s.Path())
 
 	// Here, DuckDB names the file itself.
-	succeed(t, os.WriteFile(s.Path(), []byte(strings.Repeat("no database ", 2000)), 0o600))
+	require.NoError(t, os.WriteFile(s.Path(), []byte(strings.Repeat("no database ", 2000)), 0o600))
 	_, err := s.Write(t.Context(), []Message{message(1)})
 	expectFailure(t, err, ErrUnavailable, "open database", s.Path())
 }
@@ -43,7 +45,7 @@ func TestErrorsOfMonthFilesNameTheStepAndTheFile(t *testing.T) {
 	move := func() error { return errOf(s.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2))) }
 	expectFailure(t, move(), ErrDamaged, "verify month file", path)
 
-	succeed(t, os.Remove(s.folder.fileName(path)))
+	require.NoError(t, os.Remove(s.folder.fileName(path)))
 	expectFailure(t, move(), fs.ErrNotExist, "verify month file", path)
 
 	err := s.HealFile(t.Context(), path, fetching(intact[:100]))
@@ -53,17 +55,17 @@ func TestErrorsOfMonthFilesNameTheStepAndTheFile(t *testing.T) {
 func TestErrorsOfTheFileSystemGetTheStepButNoSecondPath(t *testing.T) {
 	s := open(t, Options{})
 	mustWrite(t, s, message(1, downloadOf("old", time.Now().AddDate(-1, 0, 0))))
-	succeed(t, os.Remove(s.MonthFilesDir()))
+	require.NoError(t, os.Remove(s.MonthFilesDir()))
 	mustClose(t, s)
 	err := Install(s.opts.Dir, t.TempDir())
 	expectFailure(t, err, fs.ErrNotExist, "move the restored month files", s.MonthFilesDir())
 
 	s = open(t, s.opts)
-	succeed(t, os.Remove(s.MonthFilesDir()))
-	succeed(t, os.WriteFile(s.MonthFilesDir(), nil, 0o600))
+	require.NoError(t, os.Remove(s.MonthFilesDir()))
+	require.NoError(t, os.WriteFile(s.MonthFilesDir(), nil, 0o600))
 	_, err = s.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2))
 	expectFailure(t, err, syscall.ENOTDIR, "write month file", s.MonthFilesDir())
 
-	succeed(t, os.Mkdir(filepath.Join(s.opts.Dir, HoldFile), 0o700))
+	require.NoError(t, os.Mkdir(filepath.Join(s.opts.Dir, HoldFile), 0o700))
 	expectFailure(t, errOf(s.HeldFor()), syscall.EISDIR, "read which archive", HoldFile)
 }

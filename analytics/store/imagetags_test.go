@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -22,7 +24,7 @@ func pullOfTag(tag, digest string) *event.Event {
 
 func addTag(t *testing.T, s *Store, name, digest string) {
 	t.Helper()
-	succeed(t, s.AddTag(t.Context(), imagetags.Tag{PackageID: "a", Digest: digest, Name: name}))
+	require.NoError(t, s.AddTag(t.Context(), imagetags.Tag{PackageID: "a", Digest: digest, Name: name}))
 }
 
 // storeWithPulls returns a store whose downloads by release are [pullsByRelease], once the lookup of [addAlpine] is made.
@@ -51,7 +53,7 @@ func expectReleases(t *testing.T, s *Store, want map[string]int64) {
 	t.Helper()
 	q := report.Query{Owner: "acme"}
 	rows, err := report.New(s).Top(t.Context(), q, report.ByResolvedVersion, 20)
-	succeed(t, err)
+	require.NoError(t, err)
 
 	got := map[string]int64{}
 	for _, row := range rows {
@@ -62,7 +64,7 @@ func expectReleases(t *testing.T, s *Store, want map[string]int64) {
 	}
 
 	totals, err := report.New(s).Totals(t.Context(), q.Where(report.Filter{Dimension: report.ByResolvedVersion, Values: []string{"3.1.0"}}))
-	succeed(t, err)
+	require.NoError(t, err)
 	if totals.Downloads != want["3.1.0"] {
 		t.Errorf("the filter finds %d downloads, want %d", totals.Downloads, want["3.1.0"])
 	}
@@ -99,11 +101,11 @@ func TestReleasesKeepTheirPulls(t *testing.T) {
 	})
 	t.Run("after a restore from a copy", func(t *testing.T) {
 		restored := open(t, Options{})
-		succeed(t, mergeFrom(t, restored, s))
+		require.NoError(t, mergeFrom(t, restored, s))
 		expectReleases(t, restored, pullsByRelease)
 	})
 	t.Run("after a merge with a store that knows no tags", func(t *testing.T) {
-		succeed(t, mergeFrom(t, s, open(t, Options{})))
+		require.NoError(t, mergeFrom(t, s, open(t, Options{})))
 		expectReleases(t, s, pullsByRelease)
 	})
 }
@@ -112,13 +114,13 @@ func TestLateTagNamesExpiredPullsAndReachesTheArchive(t *testing.T) {
 	s := storeWithPulls(t)
 	expireAllRows(t, s)
 	before, err := s.TotalsStamp(t.Context())
-	succeed(t, err)
+	require.NoError(t, err)
 
 	addAlpine(t, s)
 	expectReleases(t, s, pullsByRelease)
 
 	after, err := s.TotalsStamp(t.Context())
-	succeed(t, err)
+	require.NoError(t, err)
 	if after == before {
 		t.Error("the stamp of the totals hasn't changed")
 	}
@@ -148,8 +150,8 @@ func TestUpgradeResolvesStoredPulls(t *testing.T) {
 			s = restart(t, s)
 
 			addAlpine(t, s)
-			succeed(t, s.fillDigests(t.Context()))
-			succeed(t, s.fillDigests(t.Context())) // adds nothing
+			require.NoError(t, s.fillDigests(t.Context()))
+			require.NoError(t, s.fillDigests(t.Context())) // adds nothing
 			expectReleases(t, s, tt.want)
 		})
 	}
@@ -183,7 +185,7 @@ func TestUnresolvedPulls(t *testing.T) {
 	expect := func(before time.Time, want ...string) {
 		t.Helper()
 		list, err := s.Unresolved(t.Context(), before)
-		succeed(t, err)
+		require.NoError(t, err)
 
 		got := slicesx.Map(list, func(p imagetags.Pulled) string {
 			return fmt.Sprint(p.PackageID, ":", p.Asked, " ", p.Pulls)

@@ -2,7 +2,6 @@ package store
 
 import (
 	"crypto/rand"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store/lookup"
@@ -34,8 +34,9 @@ func expectStates(t *testing.T, s *Store, owner string, want ...string) {
 		got = append(got, strings.Trim(string(state), `"`))
 	}
 	slices.Sort(got)
-	if err != nil || !slices.Equal(got, want) {
-		t.Errorf("imports of %s: got %.40q and error %v, want %.40q", owner, got, err, want)
+	require.NoError(t, err, "imports of %s", owner)
+	if !slices.Equal(got, want) { // a state can be too long to print
+		t.Errorf("imports of %s: got %.40q, want %.40q", owner, got, want)
 	}
 }
 
@@ -141,11 +142,11 @@ func TestALineIsFoundOnlyForItsPixelAndComparedByItsVariables(t *testing.T) {
 	mustWrite(t, s, message(1, view("docs", "free")))
 
 	rows, err := s.FindRows(t.Context(), []*event.Event{view("docs", "free"), view("docs", "pro"), view("blog", "free")})
+	require.NoError(t, err)
+
 	differs := map[int]bool{}
 	for _, row := range rows {
 		differs[row.Event] = row.Differs
 	}
-	if want := map[int]bool{0: false, 1: true}; err != nil || !maps.Equal(differs, want) {
-		t.Errorf("got %v and error %v, want %v", differs, err, want)
-	}
+	assert.Equal(t, map[int]bool{0: false, 1: true}, differs, "whether the row differs, for each event that was found")
 }

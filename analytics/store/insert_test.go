@@ -1,9 +1,11 @@
 package store
 
 import (
-	"slices"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -23,14 +25,13 @@ func TestATextIsStoredAlikeAsAConstantAndAsAValue(t *testing.T) {
 			mustWrite(t, s, message(sequence, sent(text), sent(neighbor)))
 
 			rows, err := readRows(t.Context(), s.engine.writer, "0", "events_raw WHERE sequence = ? AND position = 0", sequence)
-			if err != nil || len(rows) != 1 {
-				t.Fatalf("%q: got %d rows and the error %v", text, len(rows), err)
-			}
+			require.NoError(t, err, "%q", text)
+			require.Len(t, rows, 1, "rows with the text %q", text)
 
 			got, want := rows[0], clean(text)
-			if got.Path != want || got.UserAgent != want || !slices.Equal(got.Variables, []event.Variable{{Name: want, Value: want}}) {
-				t.Errorf("%q beside %q: got %+v", text, neighbor, got.Event)
-			}
+			assert.Equal(t, want, got.Path, "path %q in a batch with %q", text, neighbor)
+			assert.Equal(t, want, got.UserAgent, "user agent %q in a batch with %q", text, neighbor)
+			assert.Equal(t, []event.Variable{{Name: want, Value: want}}, got.Variables, "variable %q in a batch with %q", text, neighbor)
 		}
 	}
 }

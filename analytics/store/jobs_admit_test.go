@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // occupy takes slots of a store, which must be free.
@@ -47,9 +49,8 @@ func TestWorkThatWaitsHoldsUpOnlyWhatItWaitsFor(t *testing.T) {
 
 			finish()
 			synctest.Wait()
-			if slices.Contains(running, false) || r.free != slots {
-				t.Errorf("%s: in the end, %v have run and %v is free", name, running, r.free)
-			}
+			assert.NotContains(t, running, false, "%s: every job must have run in the end", name)
+			assert.Equal(t, slots, r.free, "%s: free slots in the end", name)
 		})
 	}
 }

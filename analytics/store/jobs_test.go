@@ -8,6 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // jobsAreDue is a time at which [storeWithDueJobs] has work for all jobs. A bubble's clock begins on 1 January 2000.
@@ -68,7 +71,7 @@ func TestEachPairOfJobsEndsWithTheRightFigures(t *testing.T) {
 
 			t.Run(first.name+" and "+second.name, func(t *testing.T) {
 				dir := filepath.Join(t.TempDir(), "store")
-				succeed(t, os.CopyFS(dir, os.DirFS(template)))
+				require.NoError(t, os.CopyFS(dir, os.DirFS(template)))
 				if second.name == closing.name { // a bubble can't tell that closing waits
 					runPair(t, dir, first, second)
 					return
@@ -107,16 +110,16 @@ func runPair(t *testing.T, dir string, first, second testJob) {
 
 	// Closing interrupts other work, and a scrub closes the database too.
 	closes := second.name == closing.name || first.name == "scrub"
-	if !closes && (firstErr != nil || secondErr != nil) {
-		t.Errorf("the first returned %v, and the second %v", firstErr, secondErr)
+	if !closes {
+		assert.NoError(t, firstErr, "first job")
+		assert.NoError(t, secondErr, "second job")
 	}
-	if s.engine.runner.free != s.opts.slots() || len(s.running) > 0 {
-		t.Errorf("%v is free, and %d jobs seem to run", s.engine.runner.free, len(s.running))
-	}
+	assert.Equal(t, s.opts.slots(), s.engine.runner.free, "free slots after both jobs")
+	assert.Empty(t, s.running, "jobs still listed as running")
 
 	s = restart(t, s)
 	c.tell(s)
 	rejudge(t, s)
-	succeed(t, errOf(s.RecountPulls(t.Context())))
+	require.NoError(t, errOf(s.RecountPulls(t.Context())))
 	expectRows(t, s, `SELECT (SELECT count(*) FROM events), (SELECT count(*) FROM downloads), sum(downloads) FROM daily`, "4,3,3")
 }

@@ -3,6 +3,8 @@ package store
 import (
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // joinAndOpen gives the rows of one package the ID "kept".
@@ -11,9 +13,9 @@ func joinAndOpen(t *testing.T, s *Store, from string, want Joined) *Store {
 	mustClose(t, s)
 
 	joined, err := Join(t.Context(), s.opts, map[string]string{from: "kept"})
-	if err != nil || joined[from] != want {
-		t.Fatalf("got %+v, %v, want %+v", joined, err, want)
-	}
+	require.NoError(t, err)
+	require.Equal(t, want, joined[from], "what was joined from package %s", from)
+
 	return open(t, s.opts)
 }
 
@@ -33,7 +35,7 @@ func TestJoinCountsPullsAgainAndLeavesExpiredDays(t *testing.T) {
 	later := now.Add(48 * time.Hour)
 	repeat(t, s.Roll, later)
 	_, err := s.Expire(t.Context(), later)
-	succeed(t, err)
+	require.NoError(t, err)
 
 	s = joinAndOpen(t, s, "img", Joined{Events: 1, ExpiredDays: 1})
 	expectRows(t, s, `SELECT package_id, sum(downloads) FROM daily GROUP BY 1 ORDER BY 1`, "img,1; kept,1; other,1")

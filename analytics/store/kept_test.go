@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -18,10 +21,10 @@ func TestListOfAVariableCoversTheKeptDays(t *testing.T) {
 	mustWrite(t, s, message(3, kept))
 
 	rows, from, err := report.TopOfKept(t.Context(), report.New(s), report.Query{}, report.OfVariable("ci"), 10)
-	succeed(t, err)
-	if len(rows) != 1 || rows[0].Key != "true" {
-		t.Errorf("got %+v, want only the kept download", rows)
-	}
+	require.NoError(t, err)
+	require.Len(t, rows, 1, "values of the variable: only the kept download counts")
+	assert.Equal(t, "true", rows[0].Key, "value of the variable")
+
 	if !from.Equal(firstKeptDay) {
 		t.Errorf("the list begins on %v, want %v", from, firstKeptDay)
 	}

@@ -1,11 +1,12 @@
 package store
 
 import (
-	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -42,9 +43,9 @@ func TestServeMaintainsTheStore(t *testing.T) {
 		s.engine.mu.Lock()
 		err := s.engine.closeInstance(t.Context(), s.engine.db.Swap(nil))
 		s.engine.mu.Unlock()
-		if err != nil || !errors.Is(s.Err(), ErrUnavailable) {
-			t.Fatal(err, s.Err())
-		}
+		require.NoError(t, err)
+		require.ErrorIs(t, s.Err(), ErrUnavailable)
+
 		after(time.Second, "2 days, 2 months, 1 files: old aside")
 	})
 }

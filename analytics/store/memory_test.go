@@ -5,10 +5,12 @@ import (
 	"database/sql"
 	"errors"
 	"os"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 )
@@ -16,21 +18,21 @@ import (
 // A commit copies the new rows into the table, so they need twice their memory.
 func TestACommitThatRanOutOfMemoryIsRecognized(t *testing.T) {
 	db, err := sql.Open("duckdb", "?memory_limit=32MB&threads=1")
-	succeed(t, err)
+	require.NoError(t, err)
 	defer db.Close()
 	conn, err := db.Conn(t.Context())
-	succeed(t, err)
+	require.NoError(t, err)
 	defer conn.Close()
 
-	succeed(t, run(t.Context(), conn, `SET temp_directory = ''`, `CREATE TABLE t AS SELECT 'first' AS s`,
+	require.NoError(t, run(t.Context(), conn, `SET temp_directory = ''`, `CREATE TABLE t AS SELECT 'first' AS s`,
 		`BEGIN`, `INSERT INTO t SELECT repeat('x', 200) || i FROM range(100_000) r(i)`))
 	if err := run(t.Context(), conn, `COMMIT`); !errors.Is(MemoryError(err), report.ErrMemory) {
 		t.Errorf("the commit returned %v, want a lack of memory", err)
 	}
 
-	if err := run(t.Context(), conn, `COMMIT`); err == nil || errors.Is(MemoryError(err), report.ErrMemory) {
-		t.Errorf("a commit without a transaction returned %v, want another error", err)
-	}
+	err = run(t.Context(), conn, `COMMIT`)
+	assert.Error(t, err, "a commit without a transaction")
+	assert.NotErrorIs(t, MemoryError(err), report.ErrMemory, "a commit without a transaction")
 }
 
 // The bubble's clock advances only while the query waits.
@@ -64,14 +66,17 @@ func TestACopyThatRanOutOfMemoryIsRepeatedWhileQueriesWait(t *testing.T) {
 				return run(t.Context(), conn, statement)
 			})
 
-			if (err != nil) != c.fails || errors.Is(MemoryError(err), report.ErrMemory) != c.lacksMemory {
-				t.Errorf("%s: %v", name, err)
-			}
-			if !slices.Equal(waits, c.queryWaits) || queryWaits() {
-				t.Errorf("%s: queries waited: %v, and afterwards: %v", name, waits, queryWaits())
-			}
-			if files, _ := os.ReadDir(s.ExportDir()); len(files) > 1 || c.fails && len(files) > 0 {
-				t.Errorf("%s: files are left: %v", name, files)
+			assert.Equal(t, c.fails, err != nil, "%s: the copy fails; it returned %v", name, err)
+			assert.Equal(t, c.lacksMemory, errors.Is(MemoryError(err), report.ErrMemory), "%s: the copy lacks memory; it returned %v", name, err)
+
+			assert.Equal(t, c.queryWaits, waits, "%s: whether queries waited during each attempt", name)
+			assert.False(t, queryWaits(), "%s: queries still wait after the copy", name)
+
+			files, _ := os.ReadDir(s.ExportDir())
+			if c.fails {
+				assert.Empty(t, files, "%s: files left by the failed copy", name)
+			} else {
+				assert.LessOrEqual(t, len(files), 1, "%s: files besides the copy are left: %v", name, files)
 			}
 		})
 	}
@@ -89,9 +94,7 @@ func TestAWaitForMemoryEndsWithTheDatabase(t *testing.T) {
 		synctest.Wait()
 
 		s.engine.cancelInstance() // as closing does first
-		if err := <-ended; !errors.Is(err, ErrUnavailable) {
-			t.Errorf("the statement that waited: %v", err)
-		}
+		assert.ErrorIs(t, <-ended, ErrUnavailable, "the statement that waited")
 
 		release()
 		if err := s.Heavy(t.Context(), statement); err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -109,23 +110,23 @@ func TestMergeKeepsTheFullerVersionOfAnExpiredDay(t *testing.T) {
 					mustWrite(t, s, message(uint64(i+1), pullOf("img", byte(i+1), day)))
 				}
 				repeat(t, s.Roll, later)
-				if _, err := s.Expire(t.Context(), later); err != nil || s.Expired(day) != v.expired {
-					t.Fatalf("expired: %v, %v", s.Expired(day), err)
-				}
+				_, err := s.Expire(t.Context(), later)
+				require.NoError(t, err)
+				require.Equal(t, v.expired, s.Expired(day), "the day has expired before the merge")
+
 				return s
 			}
 			s := fill(test.ours)
 			require.NoError(t, mergeFrom(t, s, fill(test.theirs)))
 			repeat(t, s.Roll, later)
 			got := query(t, s, `SELECT (SELECT count(*) FROM events), sum(downloads) FROM rollup_hours JOIN rolled_days USING (day)`)
-			if got != test.want || s.Expired(day) != (got[0] == '0') {
-				t.Errorf("rows and total: %s, want %s; expired: %v", got, test.want, s.Expired(day))
-			}
+			assert.Equal(t, test.want, got, "rows and total")
+			assert.Equal(t, got[0] == '0', s.Expired(day), "the day has expired after the merge, with the rows and total %s", got)
+
 			if test.want == "1,1" { // unless the rows would be deleted here, too
 				s.opts.Retention = month
-				if err := mergeFrom(t, s, fill(test.theirs)); err != nil || !s.Expired(day) {
-					t.Errorf("with the same retention: %v", err)
-				}
+				require.NoError(t, mergeFrom(t, s, fill(test.theirs)), "with the same retention")
+				assert.True(t, s.Expired(day), "the day has expired after a merge with the same retention")
 			}
 		})
 	}
@@ -147,7 +148,7 @@ func TestMergeFindsRowsInAnyHour(t *testing.T) {
 	expectRows(t, ours, `SELECT count(*), count(*) FILTER (counted) FROM events`, "12,9")
 
 	path, err := ours.Receive(strings.NewReader("not a database"))
-	if err != nil || ours.Merge(t.Context(), path) == nil || dirSize(ours.IncomingDir()) > 0 {
-		t.Errorf("a damaged copy was merged or kept: %v", err)
-	}
+	require.NoError(t, err)
+	assert.Error(t, ours.Merge(t.Context(), path), "merge of a damaged copy")
+	assert.Zero(t, dirSize(ours.IncomingDir()), "bytes left of the damaged copy")
 }

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -41,14 +42,15 @@ func TestOldMonthsMoveToFilesInHiveLayout(t *testing.T) {
 	s := openWithMonthFiles(t, Options{}, 9)
 	expectRows(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events_archived), (SELECT count(*) FROM events)`, "1,9,10")
 	for _, f := range s.MonthFiles() {
-		if !strings.HasPrefix(f.Path, "owner=acme/month=20") || f.Missing || !f.Current {
-			t.Errorf("%+v", f)
-		}
+		assert.Regexp(t, `^owner=acme/month=20`, f.Path, "path of a month file")
+		assert.False(t, f.Missing, "%s is missing", f.Path)
+		assert.True(t, f.Current, "%s is current", f.Path)
+
 		name := literal(filepath.Join(s.MonthFilesDir(), f.Path))
-		if got := query(t, s, `SELECT string_agg(name || ' ' || coalesce(type, '') || ' ' || coalesce(logical_type, ''), ', ' ORDER BY name) FROM parquet_schema(`+name+`) WHERE name IN ('id', 'owner', 'sequence', 'time')`); got !=
-			"id BYTE_ARRAY , sequence INT64 , time INT64 TimestampType(isAdjustedToUTC=0, unit=TimeUnit(MILLIS=<null>, MICROS=MicroSeconds(), NANOS=<null>))" {
-			t.Errorf("Parquet columns: %s", got)
-		}
+		columns := query(t, s, `SELECT string_agg(name || ' ' || coalesce(type, '') || ' ' || coalesce(logical_type, ''), ', ' ORDER BY name) FROM parquet_schema(`+name+`) WHERE name IN ('id', 'owner', 'sequence', 'time')`)
+		const want = "id BYTE_ARRAY , sequence INT64 , time INT64 TimestampType(isAdjustedToUTC=0, unit=TimeUnit(MILLIS=<null>, MICROS=MicroSeconds(), NANOS=<null>))"
+		assert.Equal(t, want, columns, "Parquet columns")
+
 		if got := query(t, s, `SELECT count(*) FROM (SELECT package_id, lag(package_id) OVER (ORDER BY file_row_number) AS before FROM read_parquet(`+name+`, file_row_number = true)) WHERE before > package_id`); got != "0" {
 			t.Errorf("%s packages aren't in order", got)
 		}
@@ -77,13 +79,18 @@ func TestLargePackagesAreSplitByTime(t *testing.T) {
 	mustExec(t, s, `UPDATE archive_files SET created = created + INTERVAL 1 YEAR`)
 	s = restart(t, s)
 	mustWrite(t, s, message(2, &event.Event{Time: begin.Add(-time.Hour), Owner: "acme", PackageID: "e"}))
-	if st, err := s.Status(t.Context()); err != nil || !st.Oldest.Equal(begin.Add(-time.Hour)) || !st.Newest.Equal(begin.Add(9*time.Hour)) {
-		t.Errorf("status %+v, %v", st, err)
-	}
+	st, err := s.Status(t.Context())
+	require.NoError(t, err)
+	assert.WithinDuration(t, begin.Add(-time.Hour), st.Oldest, 0, "oldest event")
+	assert.WithinDuration(t, begin.Add(9*time.Hour), st.Newest, 0, "newest event")
+
 	repeat(t, s.MoveMonth, time.Now().Add(48*time.Hour))
-	if st, err := s.Status(t.Context()); err != nil || st.Events != 11 || st.MonthFiles.Rows != 11 || st.MonthFiles.Files != 5 || st.MonthFiles.Bytes != dirSize(s.MonthFilesDir()) {
-		t.Errorf("after a late row: status %+v, %v", st, err)
-	}
+	st, err = s.Status(t.Context())
+	require.NoError(t, err)
+	assert.EqualValues(t, 11, st.Events, "events after a late row")
+	assert.EqualValues(t, 11, st.MonthFiles.Rows, "rows in month files after a late row")
+	assert.Equal(t, 5, st.MonthFiles.Files, "month files after a late row")
+	assert.Equal(t, dirSize(s.MonthFilesDir()), st.MonthFiles.Bytes, "bytes of month files after a late row")
 }
 
 func TestLateRowsMoveToFilesAfterADay(t *testing.T) {
@@ -94,21 +101,20 @@ func TestLateRowsMoveToFilesAfterADay(t *testing.T) {
 	mustWrite(t, s, message(2, late))
 	repeat(t, s.MoveMonth, time.Now().Add(23*time.Hour))
 	expectRows(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events)`, "2,5")
-	if moved, err := s.MoveMonth(t.Context(), time.Now().Add(25*time.Hour)); err != nil || !moved {
-		t.Fatal(moved, err)
-	}
-	if got := query(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events)`); got != "1,5" || len(s.MonthFiles()) != files {
-		t.Errorf("a day later: %s, %d files, want %d", got, len(s.MonthFiles()), files)
-	}
+
+	moved, err := s.MoveMonth(t.Context(), time.Now().Add(25*time.Hour))
+	require.NoError(t, err)
+	require.True(t, moved, "the late row was moved after a day")
+
+	got := query(t, s, `SELECT (SELECT count(*) FROM events_raw), (SELECT count(*) FROM events)`)
+	assert.Equal(t, "1,5", got, "rows in the database, and all rows, a day later")
+	assert.Len(t, s.MonthFiles(), files, "month files a day later")
+
 	// The replaced file stays for a while, because queries may still be reading it.
 	repeat(t, s.MoveMonth, time.Now().Add(30*time.Minute))
-	if n := len(filesIn(t, s)); n != files+2 { // with its marker
-		t.Errorf("%d files on disk", n)
-	}
+	assert.Len(t, filesIn(t, s), files+2, "files on disk, with the replaced file and its marker")
 	repeat(t, s.MoveMonth, time.Now().Add(time.Hour))
-	if n := len(filesIn(t, s)); n != files {
-		t.Errorf("%d files on disk after the grace period", n)
-	}
+	assert.Len(t, filesIn(t, s), files, "files on disk after the grace period")
 }
 
 func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
@@ -119,9 +125,9 @@ func TestLeftoverFilesAreRemovedAtStart(t *testing.T) {
 		require.NoError(t, os.WriteFile(name, []byte("half"), 0o600))
 	}
 	s = restart(t, s)
-	if _, err := os.Stat(filepath.Dir(filepath.Dir(leftover))); !errors.Is(err, os.ErrNotExist) {
-		t.Error(err)
-	}
+	_, err := os.Stat(filepath.Dir(filepath.Dir(leftover)))
+	assert.ErrorIs(t, err, os.ErrNotExist, "the folder of the leftover file must be removed")
+
 	expectRows(t, s, `SELECT count(*) FROM events`, "4")
 	if aside, _ := filepath.Glob(s.MonthFilesDir() + ".*"); len(aside) > 0 {
 		t.Errorf("moved aside: %q", aside)
@@ -154,12 +160,13 @@ func TestFilesOfAnotherDatabaseAreKept(t *testing.T) {
 		require.NoError(t, err)
 		s = open(t, s.opts)
 		kept, err := filepath.Glob(s.MonthFilesDir() + ".unrecorded-*/" + file)
-		if err != nil || len(kept) != 1 || !strings.Contains(log.String(), "moved month files aside") {
-			t.Errorf("older %v: kept %q, %v, log: %s", older, kept, err, log.String())
-		}
-		if left, err := os.ReadDir(s.MonthFilesDir()); err != nil || len(left) != 0 {
-			t.Errorf("older %v: remaining files %v, %v", older, left, err)
-		}
+		require.NoError(t, err)
+		assert.Len(t, kept, 1, "files moved aside (older database: %v)", older)
+		assert.Contains(t, log.String(), "moved month files aside", "log (older database: %v)", older)
+
+		left, err := os.ReadDir(s.MonthFilesDir())
+		require.NoError(t, err, "older database: %v", older)
+		assert.Empty(t, left, "files left in place (older database: %v)", older)
 	}
 }
 
@@ -174,23 +181,29 @@ func TestMissingAndDamagedFilesAreReported(t *testing.T) {
 		if err = os.RemoveAll(name); left != nil {
 			err = errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, left, 0o600))
 		}
+		require.NoError(t, err, damage)
+
 		log.Reset()
 		s = restart(t, s)
-		if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), f.Path) || err != nil {
-			t.Errorf("%s: %v, log: %s", damage, err, log.String())
-		}
-		if st, err := s.Status(t.Context()); err != nil || !slices.Equal(st.MonthFiles.MissingMonths, []string{f.Oldest.Format("2006-01")}) || st.MonthFiles.Missing != 1 || st.Events != 4-f.Rows {
-			t.Errorf("%s: %+v, %v", damage, st, err)
-		}
+		assert.Contains(t, log.String(), "level=ERROR", "log with a %s file", damage)
+		assert.Contains(t, log.String(), f.Path, "log with a %s file", damage)
+
+		st, err := s.Status(t.Context())
+		require.NoError(t, err, damage)
+		assert.Equal(t, []string{f.Oldest.Format("2006-01")}, st.MonthFiles.MissingMonths, "missing months with a %s file", damage)
+		assert.Equal(t, 1, st.MonthFiles.Missing, "missing files with a %s file", damage)
+		assert.Equal(t, 4-f.Rows, st.Events, "events with a %s file", damage)
 	}
+
 	late := pullOf("img", 2, f.Oldest) // its month must not be rewritten without the missing rows
 	late.Owner = "acme"
 	mustWrite(t, s, message(2, late))
 	repeat(t, s.MoveMonth, time.Now().Add(48*time.Hour))
 	repeat(t, s.Roll, time.Now().Add(48*time.Hour))
-	if path, _, err := s.Snapshot(t.Context()); !errors.Is(err, ErrMissing) || dirSize(s.ExportDir()) > 0 {
-		t.Errorf("Snapshot without the missing rows: %q, %v, %d bytes are left", path, err, dirSize(s.ExportDir()))
-	}
+	_, _, err = s.Snapshot(t.Context())
+	assert.ErrorIs(t, err, ErrMissing, "snapshot without the missing rows")
+	assert.Zero(t, dirSize(s.ExportDir()), "bytes left by the refused snapshot")
+
 	require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, content, 0o600)))
 	s = restart(t, s)
 	repeat(t, s.Roll, time.Now().Add(48*time.Hour))
@@ -253,12 +266,13 @@ func TestSnapshotsAndRollupsWaitForTheFileOfAMove(t *testing.T) {
 		if !errors.Is(besideMove, context.DeadlineExceeded) {
 			t.Errorf("the snapshot didn't wait: %v", besideMove)
 		}
-		if _, c, err := s.SnapshotOfReadable(t.Context()); err != nil || c.Rows != 1 {
-			t.Errorf("after the move: %d rows, %v", c.Rows, err)
-		}
-		if rolled, err := s.Roll(t.Context(), time.Now()); !rolled || err != nil {
-			t.Errorf("not rolled up after the move: %v", err)
-		}
+		_, c, err := s.SnapshotOfReadable(t.Context())
+		require.NoError(t, err, "after the move")
+		assert.EqualValues(t, 1, c.Rows, "rows in a snapshot after the move")
+
+		rolled, err := s.Roll(t.Context(), time.Now())
+		assert.NoError(t, err)
+		assert.True(t, rolled, "rolled up after the move")
 	})
 }
 
@@ -277,9 +291,8 @@ func TestAMoveThatWaitsForItsTurnEndsWithTheDatabase(t *testing.T) {
 		synctest.Wait()
 
 		s.engine.cancelInstance() // as closing does first
-		if err := <-ended; err != nil || len(filesIn(t, s)) > 0 {
-			t.Errorf("files %q, %v", filesIn(t, s), err)
-		}
+		require.NoError(t, <-ended)
+		assert.Empty(t, filesIn(t, s), "files left by the interrupted move")
 
 		s = restart(t, s)
 		repeat(t, s.MoveMonth, time.Now().Add(time.Hour))
@@ -299,13 +312,15 @@ func TestAMoveIsRepeatedAfterAWriteToItsMonth(t *testing.T) {
 		mustWrite(t, s, current)
 		return nil
 	})
-	if _, err := s.MoveMonth(t.Context(), time.Now().Add(time.Hour)); err != nil || len(filesIn(t, s)) > 0 {
-		t.Errorf("files %q, %v", filesIn(t, s), err)
-	}
+	_, err := s.MoveMonth(t.Context(), time.Now().Add(time.Hour))
+	require.NoError(t, err)
+	assert.Empty(t, filesIn(t, s), "files left by a move during which the month changed")
+
 	s.opts.Fault = once("month file written", fail)
-	if _, err := s.MoveMonth(t.Context(), time.Now().Add(time.Hour)); err == nil || len(filesIn(t, s)) > 0 {
-		t.Errorf("after a failure: files %q, %v", filesIn(t, s), err)
-	}
+	_, err = s.MoveMonth(t.Context(), time.Now().Add(time.Hour))
+	assert.Error(t, err, "a move with a fault")
+	assert.Empty(t, filesIn(t, s), "files left by the failed move")
+
 	repeat(t, s.MoveMonth, time.Now().Add(time.Hour))
 	expectRows(t, s, `SELECT count(*) FROM events_archived`, "2")
 	compare(t, s, first, late, current)
@@ -319,11 +334,10 @@ func TestReplacedRowsLeaveTheirFiles(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		st, err := s.Status(t.Context())
+		require.NoError(t, err)
 		current := !slices.ContainsFunc(s.MonthFiles(), func(f MonthFile) bool { return !f.Current })
 		got := fmt.Sprintf("%s of %d events; %d rows in %d files, current: %v", query(t, s, `SELECT count(*) FROM events`), st.Events, st.MonthFiles.Rows, st.MonthFiles.Files, current)
-		if got != want || err != nil {
-			t.Errorf("got %s, %v, want %s", got, err, want)
-		}
+		assert.Equal(t, want, got)
 	}
 	write(1, "a", at)
 	write(2, "b", at.Add(time.Hour))
@@ -332,9 +346,10 @@ func TestReplacedRowsLeaveTheirFiles(t *testing.T) {
 	expect("2 of 2 events; 2 rows in 1 files, current: false")
 	s = restart(t, s)
 	expect("2 of 2 events; 2 rows in 1 files, current: false")
-	if st, _ := s.Status(t.Context()); !st.Oldest.Equal(at) || st.Newest.Year() == at.Year() {
-		t.Errorf("events from %v to %v", st.Oldest, st.Newest)
-	}
+	st, _ := s.Status(t.Context())
+	assert.WithinDuration(t, at, st.Oldest, 0, "oldest event")
+	assert.NotEqual(t, at.Year(), st.Newest.Year(), "year of the newest event")
+
 	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	expect("2 of 2 events; 1 rows in 1 files, current: true")
 	write(4, "b", time.Now())
@@ -350,9 +365,8 @@ func TestGoneRowsAreLeftOutWithoutADelimJoin(t *testing.T) {
 	mustWrite(t, s, message(2, &event.Event{ID: [16]byte{2}, Time: time.Now(), PackageID: "p", UniqueID: "a"}))
 
 	plan := query(t, s, `EXPLAIN SELECT count(*) FROM events_archived`)
-	if !strings.Contains(plan, "ANTI") || strings.Contains(plan, "DELIM") {
-		t.Errorf("the plan is\n%s", plan)
-	}
+	assert.Contains(t, plan, "ANTI", "query plan")
+	assert.NotContains(t, plan, "DELIM", "query plan")
 }
 
 func TestFilesCoverTheirFirstAndLastMoment(t *testing.T) {
@@ -360,9 +374,9 @@ func TestFilesCoverTheirFirstAndLastMoment(t *testing.T) {
 	for _, missing := range []bool{false, true} {
 		a := monthFileSet{files: map[string]file{"f": {oldest: oldest, newest: newest, missing: missing}}}
 		for at, within := range map[int64]bool{oldest - 1: false, oldest: true, newest: true, newest + 1: false} {
-			if has, lacks := a.has(at, at), a.lacks(dayOf(at)); has != (within && !missing) || lacks != (within && missing) {
-				t.Errorf("missing %v, at %d: has %v, lacks %v", missing, at, has, lacks)
-			}
+			has, lacks := a.has(at, at), a.lacks(dayOf(at))
+			assert.Equal(t, within && !missing, has, "the set has rows (file missing: %v, time %d)", missing, at)
+			assert.Equal(t, within && missing, lacks, "the set lacks rows (file missing: %v, time %d)", missing, at)
 		}
 	}
 }
@@ -385,12 +399,11 @@ func TestRowsOfAllMissingFilesOfAMonthAreGivenUp(t *testing.T) {
 
 	mustClose(t, damaged)
 	mustClose(t, emptyBackup)
-	succeed(t, os.RemoveAll(damaged.MonthFilesDir()))
+	require.NoError(t, os.RemoveAll(damaged.MonthFilesDir()))
 
 	loss, err := GivenUp(t.Context(), damaged.opts, emptyBackup.opts.Dir)
-	if loss.Events["2024-03"] != 3 || err != nil {
-		t.Errorf("got %v, %v; want 3 events of 2024-03", loss, err)
-	}
+	assert.NoError(t, err)
+	assert.EqualValues(t, 3, loss.Events["2024-03"], "events of 2024-03 that are given up, in %+v", loss)
 }
 
 func TestADayWhoseRowsWereGivenUpKeepsItsTotalsUntilItChanges(t *testing.T) {
@@ -401,19 +414,19 @@ func TestADayWhoseRowsWereGivenUpKeepsItsTotalsUntilItChanges(t *testing.T) {
 	mustWrite(t, s, message(1, pullOf("a", 1, changed), pullOf("b", 2, changed), pullOf("a", 3, unchanged), pullOf("b", 4, unchanged)))
 	repeat(t, s.MoveMonth, now)
 	repeat(t, s.Roll, now)
-	succeed(t, os.RemoveAll(s.MonthFilesDir()))
+	require.NoError(t, os.RemoveAll(s.MonthFilesDir()))
 	s = restart(t, s)
 
 	path, contents, err := s.SnapshotOfReadable(t.Context())
-	succeed(t, err)
+	require.NoError(t, err)
 	backup, err := os.ReadFile(path)
-	succeed(t, err)
+	require.NoError(t, err)
 	mustClose(t, s)
 
 	restored := s.opts
 	restored.Dir = t.TempDir()
-	succeed(t, Unpack(t.Context(), restored, bytes.NewReader(backup), contents))
-	succeed(t, AddTo(t.Context(), s.opts, restored.Dir))
+	require.NoError(t, Unpack(t.Context(), restored, bytes.NewReader(backup), contents))
+	require.NoError(t, AddTo(t.Context(), s.opts, restored.Dir))
 
 	s = open(t, restored)
 	repeat(t, s.Roll, now)
@@ -431,18 +444,19 @@ func TestExpiredRowsOfAMissingFileAreNotGivenUp(t *testing.T) {
 		mustWrite(t, s, message(1, pullOf("img", 1, march), pullOf("img", 2, march.AddDate(0, 0, 20))))
 		repeat(t, s.MoveMonth, now)
 		repeat(t, s.Roll, now)
-		if n, err := s.Expire(t.Context(), now); n != 1 || err != nil {
-			t.Fatalf("%d days expired, %v", n, err)
-		}
+		n, err := s.Expire(t.Context(), now)
+		require.NoError(t, err)
+		require.Equal(t, 1, n, "expired days")
+
 		mustClose(t, s)
 		return s
 	}
 	damaged, backup := storeWithOneExpiredDay(), storeWithOneExpiredDay()
-	succeed(t, os.RemoveAll(damaged.MonthFilesDir()))
+	require.NoError(t, os.RemoveAll(damaged.MonthFilesDir()))
 
-	if loss, err := GivenUp(t.Context(), damaged.opts, backup.opts.Dir); len(loss.Events) > 0 || err != nil {
-		t.Errorf("a complete backup lacks %v, %v", loss, err)
-	}
+	loss, err := GivenUp(t.Context(), damaged.opts, backup.opts.Dir)
+	assert.NoError(t, err)
+	assert.Empty(t, loss.Events, "events that a complete backup lacks")
 }
 
 func TestDaysOfMissingFilesDontExpire(t *testing.T) {
@@ -452,20 +466,22 @@ func TestDaysOfMissingFilesDontExpire(t *testing.T) {
 	name := s.folder.fileName(f.Path)
 	require.NoError(t, os.Rename(name, aside))
 
-	for _, when := range []string{"before a restart", "after it"} {
-		if n, err := s.Expire(t.Context(), now); n != 0 || err != nil {
-			t.Errorf("%s: %d days expired, %v", when, n, err)
-		}
+	for _, when := range []string{"before a restart", "after a restart"} {
+		n, err := s.Expire(t.Context(), now)
+		assert.NoError(t, err, when)
+		assert.Zero(t, n, "expired days %s", when)
+
 		months := s.MissingMonths()
-		if len(months) != 1 || months[0].From.Format(time.DateOnly) != f.Oldest.UTC().Format("2006-01")+"-01" {
-			t.Errorf("%s: missing months %v", when, months)
-		}
+		require.Len(t, months, 1, "missing months %s", when)
+		assert.Equal(t, f.Oldest.UTC().Format("2006-01")+"-01", months[0].From.Format(time.DateOnly), "start of the missing month %s", when)
+
 		s = restart(t, s)
 	}
 
 	require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.Rename(aside, name)))
 	s = restart(t, s)
-	if n, err := s.Expire(t.Context(), now); n != 1 || err != nil || s.MissingMonths() != nil {
-		t.Errorf("with the file: %d days expired, %v; missing months %v", n, err, s.MissingMonths())
-	}
+	n, err := s.Expire(t.Context(), now)
+	require.NoError(t, err)
+	assert.Equal(t, 1, n, "expired days once the file is back")
+	assert.Nil(t, s.MissingMonths(), "missing months once the file is back")
 }

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // Kinds of damage that keep a file's size, and its first and last bytes.
@@ -24,11 +27,11 @@ func damageFile(t *testing.T, s *Store, kind string) (path string, intact []byte
 	t.Helper()
 	path = s.MonthFiles()[0].Path
 	intact, err := os.ReadFile(s.folder.fileName(path))
-	succeed(t, err)
+	require.NoError(t, err)
 
 	damaged := slices.Clone(intact)
 	damages[kind](damaged)
-	succeed(t, os.WriteFile(s.folder.fileName(path), damaged, 0o600))
+	require.NoError(t, os.WriteFile(s.folder.fileName(path), damaged, 0o600))
 	return path, intact
 }
 
@@ -41,21 +44,21 @@ func TestADamagedFileIsMissingUntilAVerifiedOneReplacesIt(t *testing.T) {
 	for kind := range damages {
 		path, intact := damageFile(t, s, kind)
 		if _, _, err := s.Snapshot(t.Context()); !errors.Is(err, ErrMissing) {
-			t.Errorf("%s: a copy for another node: %v", kind, err)
+			t.Errorf("%s: a copy for another node: %v, want %v", kind, err, ErrMissing)
 		}
 		s = restart(t, s)
 		expectRows(t, s, "SELECT count(*) FROM events", "1")
 
 		other := slices.Clone(intact)
 		other[10]++
-		if err := s.HealFile(t.Context(), path, fetching(other)); !errors.Is(err, ErrDamaged) || !s.Partial() {
-			t.Errorf("%s: healing with a damaged copy: %v", kind, err)
-		}
+		err := s.HealFile(t.Context(), path, fetching(other))
+		assert.ErrorIs(t, err, ErrDamaged, "%s: healing with a damaged copy", kind)
+		assert.True(t, s.Partial(), "%s: the file is still missing after healing with a damaged copy", kind)
 
-		succeed(t, s.HealFile(t.Context(), path, fetching(intact)))
+		require.NoError(t, s.HealFile(t.Context(), path, fetching(intact)))
 		expectRows(t, s, "SELECT count(DISTINCT e::VARCHAR) FROM events e", "2")
 		if files := filesIn(t, s); len(files) != 1 {
-			t.Errorf("%s: files: %q", kind, files)
+			t.Errorf("%s: files: %q, want one", kind, files)
 		}
 	}
 }
@@ -72,14 +75,14 @@ func TestARunningStoreNoticesWhatHappensToItsFiles(t *testing.T) {
 			expectRows(t, s, "SELECT count(*) FROM events", events)
 		}
 		putBack := func() {
-			succeed(t, os.WriteFile(s.folder.fileName(path), intact, 0o600))
+			require.NoError(t, os.WriteFile(s.folder.fileName(path), intact, 0o600))
 			expectAfter(presenceInterval, "2")
 		}
 
 		expectAfter(0, "1")
 		putBack()
 
-		succeed(t, os.Remove(s.folder.fileName(path)))
+		require.NoError(t, os.Remove(s.folder.fileName(path)))
 		expectAfter(presenceInterval, "1")
 		putBack()
 
@@ -97,7 +100,7 @@ func TestDamageIsNotRewrittenWithANewChecksum(t *testing.T) {
 	mustWrite(t, s, message(2, downloadOf("late", s.MonthFiles()[0].Oldest)))
 
 	if _, err := s.MoveMonth(t.Context(), time.Now().AddDate(0, 0, 2)); !errors.Is(err, ErrDamaged) {
-		t.Errorf("the move returned %v", err)
+		t.Errorf("the move returned %v, want %v", err, ErrDamaged)
 	}
 }
 
@@ -108,7 +111,7 @@ func TestTotalsAreNotComputedFromADamagedFile(t *testing.T) {
 	mustWrite(t, s, message(2, downloadOf("late", s.MonthFiles()[0].Oldest)))
 
 	if _, err := s.Roll(t.Context(), time.Now()); !errors.Is(err, ErrDamaged) {
-		t.Errorf("the rollup returned %v", err)
+		t.Errorf("the rollup returned %v, want %v", err, ErrDamaged)
 	}
 }
 
@@ -119,11 +122,11 @@ func TestOlderFilesTakeTheChecksumOfTheArchive(t *testing.T) {
 	path, _ := damageFile(t, s, "a bit that DuckDB doesn't notice")
 	s = restart(t, s)
 
-	succeed(t, s.VerifyFiles(t.Context()))
-	succeed(t, s.VerifyFile(t.Context(), path, listed))
-	if f := s.MonthFiles()[0]; !f.Missing || f.SHA256 != listed {
-		t.Errorf("got %+v, want a missing file with the checksum %s", f, listed)
-	}
+	require.NoError(t, s.VerifyFiles(t.Context()))
+	require.NoError(t, s.VerifyFile(t.Context(), path, listed))
+	f := s.MonthFiles()[0]
+	assert.True(t, f.Missing, "the damaged file counts as missing")
+	assert.Equal(t, listed, f.SHA256, "checksum of the file")
 }
 
 func TestARestoreKeepsTheDatabaseOfADamagedFile(t *testing.T) {
@@ -169,25 +172,24 @@ func TestADamagedFileThatNoBackupReplacesIsNotGivenUp(t *testing.T) {
 	mustClose(t, s)
 	mustClose(t, emptyBackup)
 
-	succeed(t, AddTo(t.Context(), s.opts, emptyBackup.opts.Dir))
+	require.NoError(t, AddTo(t.Context(), s.opts, emptyBackup.opts.Dir))
 	loss, err := GivenUp(t.Context(), s.opts, emptyBackup.opts.Dir)
-	if err != nil || !slices.Equal(loss.Files, []string{s.folder.fileName(path)}) {
-		t.Errorf("got %+v, %v", loss, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, []string{s.folder.fileName(path)}, loss.Files, "damaged files that the backup doesn't replace")
 }
 
 func TestAReadableCopyWithAWrongChecksumReplacesNothing(t *testing.T) {
 	s := openWithMonthFiles(t, Options{}, 1)
 	path, copied := damageFile(t, s, "a sector of the rows")
-	succeed(t, s.VerifyFiles(t.Context()))
+	require.NoError(t, s.VerifyFiles(t.Context()))
 	before, err := checksumOf(s.folder.fileName(path))
-	succeed(t, err)
+	require.NoError(t, err)
 
 	damages["a bit that DuckDB doesn't notice"](copied)
 	if err := s.HealFile(t.Context(), path, fetching(copied)); !errors.Is(err, ErrDamaged) {
 		t.Errorf("got %v, want %v", err, ErrDamaged)
 	}
-	if after, err := checksumOf(s.folder.fileName(path)); err != nil || after != before {
-		t.Errorf("the file was replaced: %v", err)
-	}
+	after, err := checksumOf(s.folder.fileName(path))
+	require.NoError(t, err)
+	assert.Equal(t, before, after, "checksum of the file, which must not be replaced")
 }

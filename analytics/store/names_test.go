@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -86,9 +87,10 @@ func TestChangesOfOwnersUpdateAllNames(t *testing.T) {
 		s.Identify(nil, []catalog.Change{c.change})
 		s.Identify(nil, []catalog.Change{{Kind: catalog.KindMembership, After: member}}) // must not undo it
 		waiting := s.identities.waiting.Load()
-		if _, _, all := s.identities.take(); all != c.all || waiting != c.all {
-			t.Errorf("change %d: all %v, waiting %v, want %v", i, all, waiting, c.all)
-		}
+		_, _, all := s.identities.take()
+		assert.Equal(t, c.all, all, "change %d: all names are updated", i)
+		assert.Equal(t, c.all, waiting, "change %d: readers wait for the update", i)
+
 		if s.identities.waiting.Load() != waiting {
 			t.Errorf("change %d: a second reader wouldn't wait for the names that the first one updates", i)
 		}

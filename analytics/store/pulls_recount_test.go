@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -49,13 +52,14 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 		}
 		return nil
 	})
-	if n, err := s.RecountPulls(t.Context()); n == 0 || err != nil {
-		t.Fatalf("got %d corrected, %v", n, err)
-	}
+	n, err := s.RecountPulls(t.Context())
+	require.NoError(t, err)
+	require.NotZero(t, n, "corrected pulls")
+
 	if got := query(t, s, rows); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	if n, err := s.RecountPulls(t.Context()); n != 0 || err != nil {
-		t.Errorf("again: got %d corrected, %v", n, err)
-	}
+	n, err = s.RecountPulls(t.Context())
+	assert.NoError(t, err, "second recount")
+	assert.Zero(t, n, "pulls corrected by a second recount")
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -218,9 +219,9 @@ func TestRecentPullsInMemoryAreLimited(t *testing.T) {
 		m.set(pullKey{source: [16]byte{byte(i)}}, nil, c)
 	}
 	m.shrink(now, 10*time.Minute)
-	if m.size > maxPulls/2 || m.size < maxPulls/8 {
-		t.Errorf("%d rows in memory", m.size)
-	}
+	assert.LessOrEqual(t, m.size, maxPulls/2, "pulls in memory")
+	assert.GreaterOrEqual(t, m.size, maxPulls/8, "pulls in memory")
+
 	total := 0
 	for _, c := range m.chains {
 		total += len(c)
@@ -238,9 +239,7 @@ func TestOrderOfRowsIsTotal(t *testing.T) {
 	ascending := []order{{}, {position: 1}, {sequence: 1}, {incarnation: [16]byte{15: 1}}, {node: "a"}, {time: 1}}
 	for i, a := range ascending {
 		for j, b := range ascending {
-			if got := a.compare(b); got != cmp.Compare(i, j) {
-				t.Errorf("%+v compared with %+v: %d", a, b, got)
-			}
+			assert.Equal(t, cmp.Compare(i, j), a.compare(b), "%+v compared with %+v", a, b)
 		}
 	}
 }

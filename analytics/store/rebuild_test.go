@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -22,18 +23,13 @@ func dayOf2024(month time.Month, day int) time.Time {
 	return time.Date(2024, month, day, 9, 41, 7, 0, time.UTC)
 }
 
-func succeed(t *testing.T, err error) {
-	t.Helper()
-	require.NoError(t, err)
-}
-
 // moveToFiles computes the totals, expires days, and writes all month files.
 func moveToFiles(t *testing.T, s *Store) {
 	t.Helper()
 	later := time.Now().AddDate(0, 0, 2)
 	repeat(t, s.Roll, time.Now())
 	_, err := s.Expire(t.Context(), later)
-	succeed(t, err)
+	require.NoError(t, err)
 	repeat(t, s.MoveMonth, later)
 }
 
@@ -83,9 +79,9 @@ func (c *copiesOf) find(text string) string {
 
 func (c *copiesOf) put(path, from string) {
 	content, err := os.ReadFile(from)
-	succeed(c.t, err)
-	succeed(c.t, os.MkdirAll(filepath.Dir(c.name(path)), 0o700))
-	succeed(c.t, os.WriteFile(c.name(path), content, 0o600))
+	require.NoError(c.t, err)
+	require.NoError(c.t, os.MkdirAll(filepath.Dir(c.name(path)), 0o700))
+	require.NoError(c.t, os.WriteFile(c.name(path), content, 0o600))
 	if !slices.Contains(c.Paths, path) {
 		c.Paths = slices.Insert(c.Paths, 0, path)
 	}
@@ -98,22 +94,22 @@ func (c *copiesOf) add(s *Store) {
 	}
 
 	days, err := s.RecentDays(c.t.Context())
-	succeed(c.t, err)
+	require.NoError(c.t, err)
 	for _, day := range days {
 		name := filepath.Join(s.ExportDir(), "day")
 		_, err := s.WriteDay(c.t.Context(), day, name)
-		succeed(c.t, err)
+		require.NoError(c.t, err)
 		c.put("days/"+day.Path, name)
 	}
 
 	totals, err := s.WriteTotals(c.t.Context())
-	succeed(c.t, err)
-	succeed(c.t, os.Rename(totals, filepath.Join(c.o.Dir, DatabaseFile)))
+	require.NoError(c.t, err)
+	require.NoError(c.t, os.Rename(totals, filepath.Join(c.o.Dir, DatabaseFile)))
 }
 
 func (c *copiesOf) rebuild() Options {
 	c.t.Helper()
-	succeed(c.t, Rebuild(c.t.Context(), c.o, c.Copies))
+	require.NoError(c.t, Rebuild(c.t.Context(), c.o, c.Copies))
 	return c.o
 }
 
@@ -125,9 +121,8 @@ func expectRestored(t *testing.T, s *Store, versions, months string) {
 	expectRows(t, s, `FROM archive_gone`, "")
 
 	folders, _ := filepath.Glob(s.MonthFilesDir() + "*")
-	if files := filesIn(t, s); len(files) != len(s.MonthFiles()) || len(folders) != 1 {
-		t.Errorf("the directory has %q and %q", files, folders)
-	}
+	assert.Len(t, filesIn(t, s), len(s.MonthFiles()), "files on disk, one for each listed month file")
+	assert.Len(t, folders, 1, "folders of month files")
 }
 
 func expectSame(t *testing.T, got, want *Store, queries ...string) {
@@ -212,7 +207,7 @@ func TestRebuildReadsFilesOfOlderSchemas(t *testing.T) {
 	added := columnNames(columnsWhere(event.Columns, func(c *event.Column) bool { return c.Since > 0 }))
 	for _, path := range []string{original.MonthFiles()[1].Path, c.find("2024-04-10"), c.find("2024-04-12")} {
 		name := filepath.Join(original.ExportDir(), filepath.Base(path))
-		succeed(t, os.Rename(c.name(path), name))
+		require.NoError(t, os.Rename(c.name(path), name))
 		mustExec(t, original, "COPY (SELECT * EXCLUDE ("+added+") FROM "+literal(name)+") TO "+literal(name+".old")+" (FORMAT parquet)")
 		c.put(path, name+".old")
 	}
@@ -231,14 +226,14 @@ func TestRebuildNamesTheDamagedFiles(t *testing.T) {
 	damaged := []string{c.find("2024-04"), c.find("2024-06-01")}
 	for _, path := range damaged {
 		content, err := os.ReadFile(c.name(path))
-		succeed(t, err)
+		require.NoError(t, err)
 		name := filepath.Join(original.ExportDir(), filepath.Base(path))
-		succeed(t, os.WriteFile(name, content, 0o600))
+		require.NoError(t, os.WriteFile(name, content, 0o600))
 		offsets, err := column[int](t.Context(), original.engine.instance(), "SELECT data_page_offset FROM parquet_metadata("+literal(name)+") WHERE path_in_schema = 'version'")
-		succeed(t, err)
+		require.NoError(t, err)
 
 		copy(content[offsets[0]:], bytes.Repeat([]byte{0xff}, 16))
-		succeed(t, os.WriteFile(c.name(path), content, 0o600))
+		require.NoError(t, os.WriteFile(c.name(path), content, 0o600))
 	}
 
 	expectRestored(t, open(t, c.rebuild()), "1 2 5 6 8", "Mar May")
@@ -251,7 +246,7 @@ func TestErasureDuringARestoreLeavesNoFileWithTheValue(t *testing.T) {
 	o := newCopies(t, springStore(t, Options{})).rebuild()
 	c := newCatalog(t)
 	c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
-	succeed(t, Correct(t.Context(), o, c.View()))
+	require.NoError(t, Correct(t.Context(), o, c.View()))
 
 	s := open(t, o)
 	files := literal(filepath.Join(s.MonthFilesDir(), "*", "*", "*.parquet"))
@@ -263,8 +258,8 @@ func TestErasureDuringARestoreLeavesNoFileWithTheValue(t *testing.T) {
 func restoreInto(t *testing.T, s *Store, rebuilt Options) *Store {
 	t.Helper()
 	mustClose(t, s)
-	succeed(t, AddTo(t.Context(), s.opts, rebuilt.Dir))
-	succeed(t, Install(rebuilt.Dir, s.opts.Dir))
+	require.NoError(t, AddTo(t.Context(), s.opts, rebuilt.Dir))
+	require.NoError(t, Install(rebuilt.Dir, s.opts.Dir))
 	return open(t, s.opts)
 }
 
@@ -328,17 +323,17 @@ func TestInterruptedInstallLeavesOneOfTheStoresWhole(t *testing.T) {
 	to := previous.opts.Dir
 	crash := func() *Store {
 		dir := t.TempDir()
-		succeed(t, os.CopyFS(dir, os.DirFS(to)))
+		require.NoError(t, os.CopyFS(dir, os.DirFS(to)))
 		return open(t, Options{Dir: dir})
 	}
 
-	succeed(t, bringRestoredFiles(rebuilt.Dir, to))
+	require.NoError(t, bringRestoredFiles(rebuilt.Dir, to))
 	expectRestored(t, crash(), "previous", "Apr")
 
-	succeed(t, renameDatabase(filepath.Join(rebuilt.Dir, DatabaseFile), to))
+	require.NoError(t, renameDatabase(filepath.Join(rebuilt.Dir, DatabaseFile), to))
 	expectRestored(t, crash(), "1 2 3 4 5 6", "Mar Apr May")
 
-	succeed(t, os.RemoveAll(previous.MonthFilesDir()))
+	require.NoError(t, os.RemoveAll(previous.MonthFilesDir()))
 	expectRestored(t, crash(), "1 2 3 4 5 6", "Mar Apr May")
 }
 
@@ -349,12 +344,11 @@ func TestInterruptedInstallOfAStoreWithoutFilesDeletesThePreviousOnes(t *testing
 	mustClose(t, restored)
 
 	to := previous.opts.Dir
-	succeed(t, bringRestoredFiles(restored.opts.Dir, to))
-	succeed(t, renameDatabase(restored.Path(), to))
+	require.NoError(t, bringRestoredFiles(restored.opts.Dir, to))
+	require.NoError(t, renameDatabase(restored.Path(), to))
 	open(t, Options{Dir: to})
 
 	left, err := filepath.Glob(filepath.Join(to, monthFilesFolder+"*", "*"))
-	if err != nil || len(left) > 0 {
-		t.Errorf("got %v and the error %v, want no files", left, err)
-	}
+	require.NoError(t, err)
+	assert.Empty(t, left, "month files of the previous store")
 }

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -37,9 +38,10 @@ func TestRecentDaysExcludeMonthsInFiles(t *testing.T) {
 	again := *old
 	again.ID = [16]byte{2}
 	mustWrite(t, s, message(2, &again))
-	if days, err := s.RecentDays(t.Context()); err != nil || len(days) != 1 || !days[0].Corrects {
-		t.Errorf("after an event in a month file was replaced: got %+v, %v, want one day that corrects its month", days, err)
-	}
+	days, err := s.RecentDays(t.Context())
+	require.NoError(t, err)
+	require.Len(t, days, 1, "recent days after an event in a month file was replaced")
+	assert.True(t, days[0].Corrects, "the day of the replaced event corrects its month")
 }
 
 func TestDaysAreWrittenByOwnerUntilTheyAreInMonthFiles(t *testing.T) {
@@ -66,14 +68,15 @@ func TestDaysAreWrittenByOwnerUntilTheyAreInMonthFiles(t *testing.T) {
 	}
 	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	if _, err := s.WriteDay(t.Context(), days[0], file); !errors.Is(err, ErrMoved) {
-		t.Errorf("after the move: %v", err)
+		t.Errorf("after the move: %v, want %v", err, ErrMoved)
 	}
 	// The file of this day would have fewer events than before, although its totals are unchanged.
 	mustWrite(t, s, message(2, at("acme", 1)))
 	repeat(t, s.Roll, time.Now())
-	if days, err := s.RecentDays(t.Context()); err != nil || len(days) != 1 || !days[0].Changed.IsZero() {
-		t.Errorf("a late event of a month in files: %+v, %v", days, err)
-	}
+	days, err = s.RecentDays(t.Context())
+	require.NoError(t, err)
+	require.Len(t, days, 1, "recent days after a late event of a month in files")
+	assert.True(t, days[0].Changed.IsZero(), "the late event's day has the change time %v, want none", days[0].Changed)
 }
 
 // A move has committed, but not yet replaced the month files. The day's file would lack its rows.
@@ -95,9 +98,7 @@ func TestADayThatIsWrittenDuringAMoveIsRefused(t *testing.T) {
 	s.folder.monthFiles.Store(s.folder.monthFiles.Load().clone())
 	s.engine.mu.Unlock()
 
-	if err := <-written; !errors.Is(err, ErrMoved) {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorIs(t, <-written, ErrMoved)
 }
 
 // A sort of millions of rows takes all memory of a small node.
@@ -107,11 +108,11 @@ func TestOnlyDaysThatFitInMemoryAreSorted(t *testing.T) {
 		at := dayOf2024(3, 5)
 		mustWrite(t, s, message(1, &event.Event{Time: at, PackageID: "c"}, &event.Event{Time: at, PackageID: "a"}, &event.Event{Time: at, PackageID: "b"}))
 		days, err := s.RecentDays(t.Context())
-		succeed(t, err)
+		require.NoError(t, err)
 
 		file := filepath.Join(s.ExportDir(), "day.parquet")
 		_, err = s.WriteDay(t.Context(), days[0], file)
-		succeed(t, err)
+		require.NoError(t, err)
 
 		expectRows(t, s, "SELECT string_agg(package_id, ' ') FROM read_parquet("+literal(file)+")", want)
 
@@ -131,7 +132,7 @@ func TestFilesForTheArchiveWaitForOtherLargeJobs(t *testing.T) {
 		occupy(s, needsBulk)
 
 		days, err := s.RecentDays(t.Context())
-		succeed(t, err)
+		require.NoError(t, err)
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -4,22 +4,25 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // openHolding returns a store that holds March to May 2024 in files for an archive, and a time at which they may expire.
 func openHolding(t *testing.T) (s *Store, later time.Time) {
 	t.Helper()
 	dir := t.TempDir()
-	succeed(t, Hold(dir, "archive"))
+	require.NoError(t, Hold(dir, "archive"))
 	return springStore(t, Options{Dir: dir, Retention: 30 * 24 * time.Hour}), time.Now().AddDate(0, 0, 3)
 }
 
 func expectFinalMonths(t *testing.T, s *Store, now time.Time, first time.Month) []FinalMonth {
 	t.Helper()
 	months, err := s.FinalMonths(t.Context(), now)
-	if err != nil || len(months) == 0 || months[0].Start.Month() != first {
-		t.Fatalf("got the final months %+v and error %v, want them to begin with %s", months, err, first)
-	}
+	require.NoError(t, err)
+	require.NotEmpty(t, months, "final months")
+	require.Equal(t, first, months[0].Start.Month(), "first final month")
+
 	return months
 }
 
@@ -27,7 +30,7 @@ func TestAMonthWithAMissingFileIsNotFinal(t *testing.T) {
 	s, later := openHolding(t)
 	march := expectFinalMonths(t, s, later, time.March)[0]
 
-	succeed(t, os.Remove(s.folder.fileName(march.Files[0].Path)))
+	require.NoError(t, os.Remove(s.folder.fileName(march.Files[0].Path)))
 	expectFinalMonths(t, s, later, time.April)
 }
 
@@ -41,9 +44,9 @@ func TestAMonthThatWasRewrittenExpiresOnlyWithItsNewFiles(t *testing.T) {
 	moveToFiles(t, s)
 	rewritten := expectFinalMonths(t, s, later, time.March)[0]
 
-	succeed(t, s.ExpireMonth(t.Context(), copied, later))
+	require.NoError(t, s.ExpireMonth(t.Context(), copied, later))
 	expectRows(t, s, inMarch, "3")
 
-	succeed(t, s.ExpireMonth(t.Context(), rewritten, later))
+	require.NoError(t, s.ExpireMonth(t.Context(), rewritten, later))
 	expectRows(t, s, inMarch, "0")
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -22,21 +23,22 @@ func TestExpiredRowsAreDeletedAndLateOnesDropped(t *testing.T) {
 	now := time.Now().Add(48 * time.Hour)
 	expire := func(want int) {
 		t.Helper()
-		if n, err := s.Expire(t.Context(), now); err != nil || n != want {
-			t.Fatalf("%d days, want %d, %v", n, want, err)
-		}
+		n, err := s.Expire(t.Context(), now)
+		require.NoError(t, err)
+		require.Equal(t, want, n, "expired days")
 	}
 	expire(0) // days without rollups are kept
 	repeat(t, s.Roll, now)
-	if n, err := s.Expire(t.Context(), time.Now()); err != nil || n != 0 {
-		t.Fatalf("%d days expired within the grace period, %v", n, err)
-	}
+	n, err := s.Expire(t.Context(), time.Now())
+	require.NoError(t, err)
+	require.Zero(t, n, "days that expired within the grace period")
+
 	expire(1)
 	expire(0)
 	for sequence := uint64(2); sequence < 4; sequence++ {
-		if r := mustWrite(t, s, message(sequence, pullOf("img", 3, old), pullOf("img", byte(sequence+2), time.Now()))); r.Expired != 1 || len(r.Rows) != 1 {
-			t.Errorf("%+v", r)
-		}
+		r := mustWrite(t, s, message(sequence, pullOf("img", 3, old), pullOf("img", byte(sequence+2), time.Now())))
+		assert.Equal(t, 1, r.Expired, "events of message %d dropped as expired", sequence)
+		assert.Len(t, r.Rows, 1, "stored rows of message %d", sequence)
 	}
 	expectRows(t, s, `SELECT (SELECT count(*) FROM events), (SELECT sum(downloads) FROM daily), (SELECT count(*) FROM rolled_days WHERE expired)`, "3,4,1")
 	if n := strings.Count(log.String(), "dropped events older than --retention"); n != 1 {
@@ -62,9 +64,9 @@ func TestWrongClocksDeleteNoEvents(t *testing.T) {
 		{now.Add(25 * time.Hour), 1},
 		{now.AddDate(0, 2, 0), 0},
 	} {
-		if n, err := s.Expire(t.Context(), c.now); err != nil || n != c.want {
-			t.Errorf("at %v: %d days expired, want %d, %v", c.now, n, c.want, err)
-		}
+		n, err := s.Expire(t.Context(), c.now)
+		require.NoError(t, err, "at %v", c.now)
+		assert.Equal(t, c.want, n, "expired days at %v", c.now)
 	}
 	expectRows(t, s, "SELECT count(*) FROM events", "1")
 }
@@ -80,15 +82,16 @@ func TestRowsInFilesExpireDayByDay(t *testing.T) {
 	mustExec(t, s, `UPDATE rolled_days SET built = now()::TIMESTAMP + INTERVAL 36 HOURS WHERE day = '2024-03-10'`)
 	expire := func(now time.Time, days string, files int) {
 		t.Helper()
-		if _, err := s.Expire(t.Context(), now); err != nil || len(s.MonthFiles()) != files {
-			t.Errorf("%d files, want %d, %v", len(s.MonthFiles()), files, err)
-		}
+		_, err := s.Expire(t.Context(), now)
+		require.NoError(t, err)
+		assert.Len(t, s.MonthFiles(), files, "month files after the expiry at %v", now)
 		expectRows(t, s, `SELECT day(time), counted FROM events ORDER BY time`, days)
 	}
 	expire(now, "10,true; 31,true", 1)
-	if periods, ok := s.ExpiredPeriods(); !ok || !slices.Equal(periods, []Period{{From: march(1), To: march(2)}}) {
-		t.Errorf("expired: %v, %v", periods, ok)
-	}
+	periods, ok := s.ExpiredPeriods()
+	require.True(t, ok, "the expired periods are known")
+	assert.Equal(t, []Period{{From: march(1), To: march(2)}}, periods, "expired periods")
+
 	for day, want := range map[int]bool{0: false, 1: true, 2: false} {
 		if s.Expired(march(day)) != want {
 			t.Errorf("day %d has expired: %v", day, !want)
@@ -109,9 +112,9 @@ func TestOnlyTheLastMinuteOfPullsOutlivesItsDay(t *testing.T) {
 	expire := func(now time.Time) {
 		t.Helper()
 		repeat(t, s.Roll, now)
-		if n, err := s.Expire(t.Context(), now); n != 1 || err != nil {
-			t.Fatalf("%d days expired, %v", n, err)
-		}
+		n, err := s.Expire(t.Context(), now)
+		require.NoError(t, err)
+		require.Equal(t, 1, n, "expired days")
 	}
 	named := pullOf("img", 3, midnight.Add(-time.Hour))
 	named.UniqueID = "u"
@@ -123,9 +126,9 @@ func TestOnlyTheLastMinuteOfPullsOutlivesItsDay(t *testing.T) {
 
 	// Exports ask which days are complete.
 	for at, want := range map[time.Time]time.Time{now.Add(-time.Second): midnight, now: {}} {
-		if since, err := s.KeptSince(t.Context(), at); !since.Equal(want) || err != nil {
-			t.Errorf("at %v: kept since %v, %v, want %v", at, since, err, want)
-		}
+		since, err := s.KeptSince(t.Context(), at)
+		assert.NoError(t, err, "at %v", at)
+		assert.WithinDuration(t, want, since, 0, "KeptSince at %v", at)
 	}
 	for days, want := range map[int]time.Time{-5: midnight, 2: midnight.AddDate(0, 0, 2)} {
 		if until := s.DeletesUntil(now.Add(time.Duration(24*days+5) * time.Hour)); !until.Equal(want) {
@@ -146,9 +149,9 @@ func TestReplacedRowsOfFilesStayDeletedWhenDaysExpire(t *testing.T) {
 	}
 	expect := func(when string) {
 		t.Helper()
-		if got := query(t, s, `SELECT unique_id FROM events ORDER BY ALL`); got != "april; kept; march" || !s.Expired(march(1)) {
-			t.Errorf("%s: events %s, expired: %v", when, got, s.Expired(march(1)))
-		}
+		got := query(t, s, `SELECT unique_id FROM events ORDER BY ALL`)
+		assert.Equal(t, "april; kept; march", got, "events %s", when)
+		assert.True(t, s.Expired(march(1)), "the first day is expired %s", when)
 	}
 	for uniqueID, day := range map[string]int{"expired": 1, "march": 10, "kept": 11, "april": 40} {
 		write(uniqueID, march(day))
@@ -156,9 +159,10 @@ func TestReplacedRowsOfFilesStayDeletedWhenDaysExpire(t *testing.T) {
 	repeat(t, s.MoveMonth, now)
 	write("march", time.Now())
 	repeat(t, s.Roll, now)
-	if n, err := s.Expire(t.Context(), now); n != 1 || err != nil {
-		t.Fatalf("%d days expired, %v", n, err)
-	}
+	n, err := s.Expire(t.Context(), now)
+	require.NoError(t, err)
+	require.Equal(t, 1, n, "expired days")
+
 	expect("after expiry")
 	write("april", time.Now())
 	expect("after a change of another file")
@@ -173,9 +177,10 @@ func TestExpiryWaitsForOtherWorkOrMakesItStartAgain(t *testing.T) {
 	mustWrite(t, s, message(1, pullOf("img", 1, first), pullOf("img", 1, first.AddDate(0, 0, 9))))
 	repeat(t, s.Roll, now)
 	expire := func(when string, want int) error {
-		if n, err := s.Expire(t.Context(), now); n != want || err != nil {
-			t.Errorf("%s: %d days expired, want %d, %v", when, n, want, err)
-		}
+		n, err := s.Expire(t.Context(), now)
+		assert.NoError(t, err, when)
+		assert.Equal(t, want, n, "expired days %s", when)
+
 		return nil
 	}
 	s.opts.Clustered, s.started = func() bool { return true }, now.Add(1-startGrace)
@@ -225,14 +230,17 @@ func TestDayTotalsHaveTheCountedEventsOfEachDay(t *testing.T) {
 	repeat(t, s.Roll, now)
 	write(3, 5)
 	_, err := s.Expire(t.Context(), now)
-	got, failed := s.DayTotals(t.Context(), march(5))
+	require.NoError(t, err)
+
+	got, err := s.DayTotals(t.Context(), march(5))
+	require.NoError(t, err)
 	slices.SortFunc(got, func(a, b DayTotal) int { return a.Day.Compare(b.Day) })
-	if want := []DayTotal{{Day: march(1), Events: 3, Expired: true}, {Day: march(3), Events: 3}, {Day: march(4), Events: 3}}; !slices.Equal(got, want) || err != nil || failed != nil {
-		t.Errorf("got %v, %v, %v, want %v", got, err, failed, want)
-	}
-	if since, err := s.KeptSince(t.Context(), now.Add(-time.Hour)); !since.Equal(march(3)) || err != nil {
-		t.Errorf("kept since %v, %v, want the day without rollups", since, err)
-	}
+	want := []DayTotal{{Day: march(1), Events: 3, Expired: true}, {Day: march(3), Events: 3}, {Day: march(4), Events: 3}}
+	assert.Equal(t, want, got, "totals by day")
+
+	since, err := s.KeptSince(t.Context(), now.Add(-time.Hour))
+	assert.NoError(t, err)
+	assert.WithinDuration(t, march(3), since, 0, "KeptSince must be the day without rollups")
 }
 
 func TestARestoreNamesTheArchiveInAnEmptyHoldFile(t *testing.T) {

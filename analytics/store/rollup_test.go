@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/duckdb/duckdb-go/v2"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -53,9 +54,9 @@ func TestDaysAreRolledUpAfterTheirEnd(t *testing.T) {
 		{time.Date(2026, 11, 12, 1, 30, 0, 0, time.UTC), true, 2},
 	} {
 		rolled, err := s.Roll(t.Context(), c.now)
-		if err != nil || rolled != c.rolled || len(rolledDays(t, s)) != c.days {
-			t.Errorf("at %v: %v, %v, days %v", c.now, rolled, err, rolledDays(t, s))
-		}
+		require.NoError(t, err, "at %v", c.now)
+		assert.Equal(t, c.rolled, rolled, "a day was rolled up at %v", c.now)
+		assert.Len(t, rolledDays(t, s), c.days, "days with rollups at %v", c.now)
 	}
 }
 
@@ -65,19 +66,20 @@ func TestLateRowsUpdateRollups(t *testing.T) {
 	mustWrite(t, s, onDay(1, 10), onDay(2, 11))
 	repeat(t, s.Roll, now)
 	mustWrite(t, s, onDay(3, 10))
-	if got := rolledDays(t, s); len(got) != 1 || got[11] != 1 {
-		t.Fatalf("after a late row: %v", got)
-	}
+	require.Equal(t, map[int]int{11: 1}, rolledDays(t, s), "rolled-up downloads by day after a late row")
+
 	s = restart(t, s) // it must find the pending days
-	if rolled, err := s.Roll(t.Context(), now); !rolled || err != nil {
-		t.Fatal(rolled, err)
-	}
-	if got := rolledDays(t, s); len(got) != 2 || got[10] != 2 {
-		t.Errorf("after rolling up again: %v", got)
-	}
-	if rolled, err := s.Roll(t.Context(), now); rolled || err != nil {
-		t.Error(rolled, err)
-	}
+	rolled, err := s.Roll(t.Context(), now)
+	require.NoError(t, err)
+	require.True(t, rolled, "the late row's day was rolled up after a restart")
+
+	got := rolledDays(t, s)
+	require.Len(t, got, 2, "days with rollups after rolling up again")
+	assert.Equal(t, 2, got[10], "rolled-up downloads of the late row's day")
+
+	rolled, err = s.Roll(t.Context(), now)
+	assert.NoError(t, err)
+	assert.False(t, rolled, "rolled up although no day is pending")
 }
 
 func TestRollupIsRepeatedAfterConcurrentWrites(t *testing.T) {
@@ -96,9 +98,7 @@ func TestRollupIsRepeatedAfterConcurrentWrites(t *testing.T) {
 	for i, want := range []int{0, 0, 1} {
 		_, err := s.Roll(t.Context(), now)
 		require.NoError(t, err)
-		if got := rolledDays(t, s); len(got) != want {
-			t.Errorf("try %d: %v", i, got)
-		}
+		assert.Len(t, rolledDays(t, s), want, "days with rollups after attempt %d", i)
 	}
 	if got := rolledDays(t, s); got[10] != 3 {
 		t.Errorf("downloads by day %v, want 3 on day 10", got)
@@ -110,15 +110,13 @@ func TestFailedRollupsAreRepeated(t *testing.T) {
 	for _, step := range []string{"rolling", "rolled"} {
 		s := open(t, Options{Fault: once(step, fail)})
 		mustWrite(t, s, onDay(1, 10))
-		if _, err := s.Roll(t.Context(), now); err == nil {
-			t.Errorf("%s: no error", step)
-		}
-		if got := rolledDays(t, s); len(got) != 0 {
-			t.Errorf("%s: %v", step, got)
-		}
-		if _, err := s.Roll(t.Context(), now); err != nil || len(rolledDays(t, s)) != 1 {
-			t.Errorf("%s, second attempt: %v, %v", step, err, rolledDays(t, s))
-		}
+		_, err := s.Roll(t.Context(), now)
+		assert.Error(t, err, "rollup with a fault at %q", step)
+		assert.Empty(t, rolledDays(t, s), "days with rollups after a fault at %q", step)
+
+		_, err = s.Roll(t.Context(), now)
+		require.NoError(t, err, "second attempt after a fault at %q", step)
+		assert.Len(t, rolledDays(t, s), 1, "days with rollups after a fault at %q and a second attempt", step)
 	}
 }
 
@@ -130,9 +128,9 @@ func TestLateEventsAreRolledUpTogether(t *testing.T) {
 	now := yesterday.Add(48 * time.Hour)
 	roll := func(want bool) {
 		t.Helper()
-		if rolled, err := s.roll(t.Context(), now, 1); err != nil || rolled != want {
-			t.Errorf("rolled up %v, want %v, %v", rolled, want, err)
-		}
+		rolled, err := s.roll(t.Context(), now, 1)
+		require.NoError(t, err)
+		assert.Equal(t, want, rolled, "the day was rolled up")
 	}
 	roll(true)
 	for sequence := uint64(2); sequence < 5; sequence++ {
@@ -240,18 +238,18 @@ func TestImportsEndTheWaitBetweenRollups(t *testing.T) {
 			m.Events = append(m.Events, &event.Event{Time: at, Type: event.BinaryDownload, Owner: "acme", Countable: true})
 		}
 		mustWrite(t, s, m)
-		if rolled, err := s.roll(t.Context(), time.Now(), 1); err != nil || !rolled {
-			t.Errorf("import %d: rolled up %v, %v", sequence, rolled, err)
-		}
+		rolled, err := s.roll(t.Context(), time.Now(), 1)
+		require.NoError(t, err, "import %d", sequence)
+		assert.True(t, rolled, "rolled up right after import %d", sequence)
 	}
 }
 
 func TestAFailingDayDoesNotDelayOthers(t *testing.T) {
 	s := open(t, Options{RollRows: 1, Fault: once("rolling", fail)})
 	mustWrite(t, s, onDay(1, 1), onDay(2, 2))
-	if _, err := s.roll(t.Context(), time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), 1); err == nil {
-		t.Error("no error")
-	}
+	_, err := s.roll(t.Context(), time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), 1)
+	assert.Error(t, err, "rollup with a fault")
+
 	mustRoll(t, s, 1)
 }
 
@@ -300,9 +298,9 @@ func TestRollupsIncludeWritesThatWereRepeatedMeanwhile(t *testing.T) {
 	for i, step := range []string{"rolling", "rolling month"} {
 		s.opts.Fault = once(step, func() error {
 			s.opts.Fault = once("committed", fail)
-			if _, err := s.Write(t.Context(), visit(byte(i+2))); err == nil {
-				t.Error("no error")
-			}
+			_, err := s.Write(t.Context(), visit(byte(i+2)))
+			assert.Error(t, err, "write with a fault during %q", step)
+
 			mustWrite(t, s, visit(byte(i+2))...)
 			return nil
 		})

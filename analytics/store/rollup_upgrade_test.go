@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -64,9 +65,9 @@ func TestSourcesOfDownloadsAreRightAtEachStepOfTheUpgrade(t *testing.T) {
 	expectOneSource := func(when string) {
 		t.Helper()
 		points, err := report.New(s).Series(t.Context(), downloadSourcesIn(1, 31), report.Month)
-		if err != nil || len(points) != 1 || points[0].Count != 1 {
-			t.Errorf("%s: %v, %v, want 1 source", when, points, err)
-		}
+		require.NoError(t, err, when)
+		require.Len(t, points, 1, "%s: months in the series", when)
+		assert.EqualValues(t, 1, points[0].Count, "%s: sources of downloads", when)
 	}
 
 	repeat(t, s.RollMonth, time.Now())
@@ -106,8 +107,7 @@ func TestDaysThatExpiredWithReadersHaveOnlyAllSources(t *testing.T) {
 		"a package without readers":      {ofPackage, report.DownloadSources},
 	} {
 		got, err := trend.Reader{Reports: report.New(s), Now: time.Now()}.KnownSources(t.Context(), c.query)
-		if err != nil || got.Measure != c.want {
-			t.Errorf("%s: %s, %v, want %s", name, got.Measure, err, c.want)
-		}
+		require.NoError(t, err, name)
+		assert.Equal(t, c.want, got.Measure, "%s: Measure", name)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -83,9 +84,9 @@ func TestOnlyAStartThatConvertsAnnouncesIt(t *testing.T) {
 	downgradeTo12(t, s)
 	mustClose(t, restart(t, restart(t, s)))
 
-	if got := log.String(); strings.Count(got, "way_back") != 1 || !strings.Contains(got, "from=12") {
-		t.Errorf("got %s", got)
-	}
+	got := log.String()
+	assert.Equal(t, 1, strings.Count(got, "way_back"), "announcements of a conversion in the log:\n%s", got)
+	assert.Contains(t, got, "from=12", "log")
 }
 
 func TestUpgradeFromVersion9(t *testing.T) {

@@ -64,13 +64,13 @@ func TestRestoredStoresContinueFromTheSnapshot(t *testing.T) {
 	defer file.Close()
 	received, err := to.Receive(file)
 	require.NoError(t, err)
-	if positions, err := to.Verify(t.Context(), received, contents); err != nil || len(positions) != 2 || positions[0].Sequence+positions[1].Sequence != 300 {
-		t.Fatalf("positions %v, %v; want 300 messages of two streams", positions, err)
-	}
+	positions, err := to.Verify(t.Context(), received, contents)
+	require.NoError(t, err)
+	require.Len(t, positions, 2, "positions of streams in the copy")
+	require.EqualValues(t, 300, positions[0].Sequence+positions[1].Sequence, "messages in the copy, by the positions %v", positions)
+
 	refused := errors.New("not now")
-	if err := to.Restore(t.Context(), received, func() error { return refused }); !errors.Is(err, refused) {
-		t.Errorf("restored: %v", err)
-	}
+	assert.ErrorIs(t, to.Restore(t.Context(), received, func() error { return refused }), refused, "a restore that the caller refuses")
 	require.NoError(t, to.Restore(t.Context(), received, func() error { return nil }))
 	if _, err := os.Stat(to.IncomingDir()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the directory for copies is left: %v", err)
@@ -115,9 +115,9 @@ func TestDaysOfACopyHaveChanged(t *testing.T) {
 	s, before := open(t, Options{}), time.Now().Truncate(time.Microsecond)
 	replaceBy(t, s, other)
 	days, err := s.RecentDays(t.Context())
-	if err != nil || len(days) != 1 || days[0].Changed.Before(before) {
-		t.Errorf("days %+v, %v; want one that has changed since %v", days, err, before)
-	}
+	require.NoError(t, err)
+	require.Len(t, days, 1, "recent days")
+	assert.False(t, days[0].Changed.Before(before), "the day changed at %v, before the copy was installed at %v", days[0].Changed, before)
 }
 
 // Background work holds a connection and needs the writer's lock. Restore holds the lock and waits
@@ -177,13 +177,13 @@ func TestDamagedSnapshotsAreRejected(t *testing.T) {
 	} {
 		received, err := to.Receive(bytes.NewReader(c.data))
 		require.NoError(t, err)
-		if _, err := to.Verify(t.Context(), received, c.want); !errors.Is(err, ErrSnapshot) {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err = to.Verify(t.Context(), received, c.want)
+		assert.ErrorIs(t, err, ErrSnapshot, name)
 	}
-	if _, err := to.Receive(io.MultiReader(bytes.NewReader(whole), iotest.ErrReader(fail()))); err == nil || dirSize(to.IncomingDir()) > 0 {
-		t.Errorf("an interrupted copy: %v, %d bytes are left", err, dirSize(to.IncomingDir()))
-	}
+
+	_, err = to.Receive(io.MultiReader(bytes.NewReader(whole), iotest.ErrReader(fail())))
+	assert.Error(t, err, "an interrupted copy")
+	assert.Zero(t, dirSize(to.IncomingDir()), "bytes left of an interrupted copy")
 }
 
 func TestHashDependsOnRowsButNotOnTheirOrder(t *testing.T) {

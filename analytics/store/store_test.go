@@ -87,9 +87,8 @@ func TestInvalidValuesAreCorrected(t *testing.T) {
 		Variables: []event.Variable{{Name: "k\xff", Value: "v\xc3"}, {Name: "k\xff", Value: "again"}, {Name: "", Value: "no name"}},
 	}, &event.Event{Time: time.Time{}}, &event.Event{Time: time.UnixMicro(1 << 62)}))
 	got := query(t, s, `SELECT path, user_agent, platform, latitude, variables::VARCHAR FROM events LIMIT 1`)
-	if want := "/a\uFFFD b,nul\uFFFDbyte,\uFFFD,NULL,{k\uFFFD=again, '': no name}"; got != want && got != strings.ReplaceAll(want, "'': ", "''=") {
-		t.Errorf("got %q", got)
-	}
+	want := "/a\uFFFD b,nul\uFFFDbyte,\uFFFD,NULL,{k\uFFFD=again, '': no name}"
+	assert.Contains(t, []string{want, strings.ReplaceAll(want, "'': ", "''=")}, got, "stored values, in either notation of an empty key")
 	expectRows(t, s, `SELECT max(time)::VARCHAR, min(time)::VARCHAR FROM events`, "9999-12-31 23:59:59,0001-01-01 00:00:00")
 	places := message(2)
 	for _, p := range [][2]float64{{0, 1}, {1, 0}, {-90, -180}, {-91, 1}, {1, -181}} {
@@ -123,9 +122,9 @@ func TestRepeatedMessagesAreStoredOnce(t *testing.T) {
 	one := func() *event.Event { return &event.Event{Time: time.Now(), Type: event.Custom} }
 	mustWrite(t, s, message(1, one()), message(2, one(), one()))
 	r := mustWrite(t, s, message(1, one()), message(2, one()), message(3, one()), message(3, one()))
-	if r.Repeated != 3 || len(r.Rows) != 1 {
-		t.Errorf("%d rows, %d repeated", len(r.Rows), r.Repeated)
-	}
+	assert.Equal(t, 3, r.Repeated, "repeated messages")
+	assert.Len(t, r.Rows, 1, "stored rows")
+
 	other := message(1, one())
 	other.Incarnation[0] = 9
 	mustWrite(t, s, other, Message{Node: "n2", Incarnation: [16]byte{2}, Sequence: 7})
@@ -133,13 +132,15 @@ func TestRepeatedMessagesAreStoredOnce(t *testing.T) {
 	mustWrite(t, s, message(3, one()), other)
 	expectRows(t, s, `SELECT count(*) FROM events`, "5")
 	offsets, err := s.Offsets(t.Context(), "n1")
-	if err != nil || len(offsets) != 2 || offsets[message(0).Incarnation] != 3 || offsets[other.Incarnation] != 1 {
-		t.Errorf("offsets %v, %v", offsets, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, offsets, 2, "offsets of node n1")
+	assert.EqualValues(t, 3, offsets[message(0).Incarnation], "offset of the first incarnation")
+	assert.EqualValues(t, 1, offsets[other.Incarnation], "offset of the other incarnation")
+
 	positions, err := s.Positions(t.Context())
-	if err != nil || len(positions) != 3 || !slices.Contains(positions, Position{"n2", "02000000-0000-0000-0000-000000000000", 7}) {
-		t.Errorf("positions %v, %v", positions, err)
-	}
+	require.NoError(t, err)
+	assert.Len(t, positions, 3, "positions")
+	assert.Contains(t, positions, Position{"n2", "02000000-0000-0000-0000-000000000000", 7})
 }
 
 func TestFailedWritesStoreAllOrNothingAndCanBeRepeated(t *testing.T) {
@@ -189,24 +190,24 @@ func TestMessagesOfNewerVersionsAreReadAfterAnUpgrade(t *testing.T) {
 		aside(1, event.ErrVersion, packed), aside(2, event.ErrVersion, []byte{9, 1, 2}),
 		aside(3, errors.New("the store couldn't take it"), packed), message(4, fullEvent()))
 	for _, want := range []int{20, 0} {
-		if n, err := s.Reread(t.Context()); n != want || err != nil {
-			t.Fatalf("%d events read, %v, want %d", n, err, want)
-		}
+		n, err := s.Reread(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, want, n, "events read again")
 	}
 	expectRows(t, s, `SELECT sequence FROM unreadable ORDER BY ALL`, "2; 3")
 	expectRows(t, s, `SELECT count(*), count(DISTINCT id) FROM events`, "21,21")
 	// The position in the stream is unchanged.
-	if r := mustWrite(t, s, message(4), message(5)); r.Repeated != 1 {
-		t.Errorf("%+v", r)
-	}
+	r := mustWrite(t, s, message(4), message(5))
+	assert.Equal(t, 1, r.Repeated, "repeated messages")
+
 	var many []Message // for more than one transaction
 	for i := range uint64(rereadMessages + 1) {
 		many = append(many, aside(6+i, event.ErrVersion, packed))
 	}
 	mustWrite(t, s, many...)
-	if n, err := s.Reread(t.Context()); n != 20*len(many) || err != nil {
-		t.Errorf("%d events read, %v, want %d", n, err, 20*len(many))
-	}
+	n, err := s.Reread(t.Context())
+	assert.NoError(t, err)
+	assert.Equal(t, 20*len(many), n, "events read again in several transactions")
 }
 
 // Pages, metrics and imports ask for the status during long writes. If they waited, the test would hang.
@@ -214,9 +215,11 @@ func TestStatusDoesNotWaitForWrites(t *testing.T) {
 	s := open(t, Options{})
 	s.engine.mu.Lock()
 	defer s.engine.mu.Unlock()
-	if st, err := s.Status(t.Context()); err != nil || st.Events != 0 || !st.Oldest.IsZero() || s.Expired(time.Now()) {
-		t.Errorf("%+v, %v", st, err)
-	}
+	st, err := s.Status(t.Context())
+	require.NoError(t, err)
+	assert.Zero(t, st.Events, "events of an empty store")
+	assert.True(t, st.Oldest.IsZero(), "an empty store has an oldest event at %v", st.Oldest)
+	assert.False(t, s.Expired(time.Now()), "today has expired")
 }
 
 // The pool opens connections when they are needed. All must have the same settings, regardless of
@@ -240,9 +243,10 @@ func TestConnectionsHaveTheSameSettings(t *testing.T) {
 		var now time.Time
 		err = conn.QueryRowContext(t.Context(), `SELECT current_setting('TimeZone'), current_setting('parquet_metadata_cache'), now()::TIMESTAMP`).
 			Scan(&zone, &cached, &now)
-		if ahead := time.Until(now).Abs(); err != nil || zone != "UTC" || !cached || ahead > time.Hour {
-			t.Errorf("connection %d: time zone %s, cache %v, clock off by %v, %v", i, zone, cached, ahead, err)
-		}
+		require.NoError(t, err, "connection %d", i)
+		assert.Equal(t, "UTC", zone, "connection %d: time zone", i)
+		assert.True(t, cached, "connection %d: Parquet metadata is cached", i)
+		assert.WithinDuration(t, time.Now(), now, time.Hour, "connection %d: current time", i)
 	}
 }
 
@@ -255,16 +259,13 @@ func TestDatabasesInUseOrOfNewerVersionsAreRefused(t *testing.T) {
 	mustExec(t, s, fmt.Sprintf(`INSERT INTO schema_migrations VALUES (%d, now()::TIMESTAMP)`, schemaVersion+1))
 	mustClose(t, s)
 	for range 2 { // the first attempt must release the lock
-		if _, err := Open(Options{Dir: dir}); !errors.Is(err, ErrVersion) {
-			t.Errorf("got %v", err)
-		}
+		_, err := Open(Options{Dir: dir})
+		assert.ErrorIs(t, err, ErrVersion)
 	}
 	if _, err := s.Write(t.Context(), []Message{message(1)}); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("write after Close: %v", err)
+		t.Errorf("write after Close: %v, want %v", err, ErrUnavailable)
 	}
-	if err := s.Restore(t.Context(), "copy", fail); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("Restore after Close: %v", err)
-	}
+	assert.ErrorIs(t, s.Restore(t.Context(), "copy", fail), ErrUnavailable, "Restore after Close")
 }
 
 func TestDatabaseIsReopenedAfterAFatalError(t *testing.T) {
@@ -272,19 +273,21 @@ func TestDatabaseIsReopenedAfterAFatalError(t *testing.T) {
 	mustWrite(t, s, message(1, fullEventWithoutUniqueID()))
 	failed, leftover := s.engine.instance(), filepath.Join(s.ExportDir(), "result.parquet")
 	s.opts.Fault = once("written", func() error { return &duckdb.Error{Type: duckdb.ErrorTypeFatal} })
-	if _, err := s.Write(t.Context(), []Message{message(2)}); err == nil {
-		t.Error("no error")
-	}
+	_, err := s.Write(t.Context(), []Message{message(2)})
+	assert.Error(t, err, "write with a fatal error")
+
 	require.NoError(t, os.WriteFile(leftover, []byte("half"), 0o600))
 	mustWrite(t, s, message(2, fullEventWithoutUniqueID()))
-	if s.engine.instance() == failed || fileSize(leftover) > 0 {
-		t.Error("the failed instance or its temporary files are still there")
-	}
+	assert.True(t, s.engine.instance() != failed, "the database was reopened")
+	assert.Zero(t, fileSize(leftover), "size of the failed instance's temporary file")
+
 	expectRows(t, s, `SELECT count(*) FROM events`, "2")
 	st, err := s.Status(t.Context())
-	if err != nil || st.Events != 2 || st.Bytes == 0 || st.Newest.IsZero() {
-		t.Errorf("status %+v, %v", st, err)
-	}
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, st.Events, "Events")
+	assert.NotZero(t, st.Bytes, "Bytes")
+	assert.False(t, st.Newest.IsZero(), "the status lacks the time of the newest event")
+
 	for err, want := range map[error]bool{&duckdb.Error{Type: duckdb.ErrorTypeInternal}: true, errors.New("database has been invalidated"): true, &duckdb.Error{Type: duckdb.ErrorTypeIO}: false} {
 		if isFatal(err) != want {
 			t.Errorf("%#v is fatal: %v", err, !want)
@@ -311,9 +314,10 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	_, err = other.Exec("CREATE TABLE other (n INTEGER)")
 	require.NoError(t, err)
 	const warning = "its log keeps growing"
-	if s.engine.checkpointIfDue(t.Context()); strings.Contains(log.String(), warning) || s.engine.checkpoints.failingSince.IsZero() {
-		t.Errorf("the first failure is logged, or the checkpoint succeeded: %s", &log)
-	}
+	s.engine.checkpointIfDue(t.Context())
+	assert.NotContains(t, log.String(), warning, "the first failure must not be logged")
+	assert.False(t, s.engine.checkpoints.failingSince.IsZero(), "the checkpoint succeeded despite an open transaction")
+
 	s.engine.checkpoints.failingSince = time.Now().Add(-checkpointWarnAfter - time.Second)
 	if s.engine.checkpointIfDue(t.Context()); !strings.Contains(log.String(), warning) {
 		t.Errorf("no warning about the growing log: %s", &log)
@@ -323,16 +327,16 @@ func TestIdleStoresMakeACheckpoint(t *testing.T) {
 	if s.engine.checkpointIfDue(t.Context()); !s.engine.checkpoints.failingSince.IsZero() {
 		t.Errorf("no checkpoint: %s", &log)
 	}
-	if after := fileSize(s.Path() + ".wal"); before < checkpointQuiet || after >= before {
-		t.Errorf("log of %d bytes before, %d after", before, after)
-	}
+	after := fileSize(s.Path() + ".wal")
+	assert.GreaterOrEqual(t, before, int64(checkpointQuiet), "size of the write-ahead log before the checkpoint")
+	assert.Less(t, after, before, "size of the write-ahead log after the checkpoint")
 
 	// A store that is never idle makes one after enough rows.
 	s.engine.checkpoints.rowsInLog = checkpointRows - len(events)
 	mustWrite(t, s, message(2, events...))
-	if size := fileSize(s.Path() + ".wal"); size >= checkpointQuiet || s.engine.checkpoints.rowsInLog != 0 {
-		t.Errorf("log of %d bytes and %d rows", size, s.engine.checkpoints.rowsInLog)
-	}
+	size := fileSize(s.Path() + ".wal")
+	assert.Less(t, size, int64(checkpointQuiet), "size of the write-ahead log of a busy store")
+	assert.Zero(t, s.engine.checkpoints.rowsInLog, "rows in the write-ahead log of a busy store")
 }
 
 // A ROLLBACK that fails for lack of memory leaves its connection in this state.
@@ -347,16 +351,15 @@ func TestWritesContinueAfterATransactionThatDidNotEnd(t *testing.T) {
 		t.Fatal("a write in an aborted transaction succeeded")
 	}
 	mustWrite(t, s, message(2, fullEventWithoutUniqueID()))
-	if got := query(t, s, "SELECT count(*) FROM events_raw"); got != "2" || s.engine.instance() != db {
-		t.Errorf("%s rows, want 2; reopened: %t", got, s.engine.instance() != db)
-	}
+	expectRows(t, s, "SELECT count(*) FROM events_raw", "2")
+	assert.True(t, s.engine.instance() == db, "the database must not be reopened")
 }
 
 func TestFailedBeginsLeaveNoTransactionInThePool(t *testing.T) {
 	s := open(t, Options{})
-	if _, err := begin(t.Context(), s.engine.instance(), "BEGIN; SELECT error('aborted')"); err == nil {
-		t.Fatal("no error")
-	}
+	_, err := begin(t.Context(), s.engine.instance(), "BEGIN; SELECT error('aborted')")
+	require.Error(t, err, "begin with a failing statement")
+
 	for range s.engine.instance().Stats().Idle + 1 {
 		conn, err := s.Conn(t.Context())
 		require.NoError(t, err)
@@ -368,9 +371,9 @@ func TestFailedBeginsLeaveNoTransactionInThePool(t *testing.T) {
 func TestCloseWorksAfterABadConnection(t *testing.T) {
 	s := open(t, Options{})
 	// database/sql does this when it can't roll back a transaction.
-	if err := s.engine.writer.Raw(func(any) error { return driver.ErrBadConn }); !errors.Is(err, driver.ErrBadConn) {
-		t.Fatal(err)
-	}
+	err := s.engine.writer.Raw(func(any) error { return driver.ErrBadConn })
+	require.ErrorIs(t, err, driver.ErrBadConn)
+
 	if err := s.Close(t.Context()); err != nil {
 		t.Errorf("close: %v", err)
 	}
@@ -434,13 +437,15 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 			got = newDayRanges(slicesx.Map(listed, func(e uniqueEntry) int64 { return e.day }))
 			return err
 		}, func() {})
+		require.NoError(t, err, "unique ID %q", id)
+
 		var want dayRanges
 		for _, day := range days {
 			first := dayOf(now.AddDate(0, 0, -day).UnixMicro())
 			want = append(want, dayRange{first, first + 1})
 		}
-		if err != nil || !slices.Equal(got, want) {
-			t.Errorf("%q: days %v are searched, want %v, %v", id, got, want, err)
+		if !slices.Equal(got, want) {
+			t.Errorf("unique ID %q: days %v are searched, want %v", id, got, want)
 		}
 	}
 	expect("a", 0)
@@ -449,17 +454,15 @@ func TestUniqueIDsAreSearchedOnTheirDays(t *testing.T) {
 	expect("d")
 	repeat(t, s.Roll, now.AddDate(0, 3, 0))
 	repeat(t, s.RollMonth, now.AddDate(0, 3, 0))
-	if r := mustWrite(t, s, named("c", 3), named("e", 3)); r.Replaced != 1 || len(r.Rows) != 2 {
-		t.Errorf("%+v", r)
-	}
+	r := mustWrite(t, s, named("c", 3), named("e", 3))
+	assert.Equal(t, 1, r.Replaced, "replaced rows")
+	assert.Len(t, r.Rows, 2, "stored rows")
 }
 
 func TestAFolderThatWouldReplaceAColumnIsRefused(t *testing.T) {
 	for _, folder := range []string{"version=2", "Region=eu", "owner=me", "month=1"} {
 		_, err := Open(Options{Dir: filepath.Join(t.TempDir(), folder, "data")})
-		if err == nil || !strings.Contains(err.Error(), folder) {
-			t.Errorf("below %s: got %v, want an error that names the folder", folder, err)
-		}
+		assert.ErrorContains(t, err, folder, "the error must name the folder")
 	}
 
 	open(t, Options{Dir: filepath.Join(t.TempDir(), "env=prod", "version")})

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -26,9 +27,8 @@ func TestAUniqueIDAndItsHashAreTheSame(t *testing.T) {
 		require.NoError(t, run(t.Context(), s.engine.writer, "DROP TABLE unique_ids", uniqueTable))
 
 		found, err := s.FindRows(t.Context(), []*event.Event{withID(plain, ""), withID(event.HashedID(plain), "")})
-		if err != nil || len(found) != 2 {
-			t.Errorf("stored as %s: got %+v and the error %v, want the row for both forms", uniqueID, found, err)
-		}
+		require.NoError(t, err, "stored as %s", uniqueID)
+		assert.Len(t, found, 2, "rows found for the plain and the hashed ID, stored as %s", uniqueID)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -79,9 +80,8 @@ func TestDamagedLogIsKept(t *testing.T) {
 	open(t, Options{Dir: dir})
 
 	aside, _ := filepath.Glob(filepath.Join(dir, "*.damaged-*"))
-	if len(aside) != 1 || fileSize(aside[0]) != int64(len(log)) {
-		t.Errorf("got the copies %q, want one of %d bytes", aside, len(log))
-	}
+	require.Len(t, aside, 1, "copies of the damaged log")
+	assert.Equal(t, int64(len(log)), fileSize(aside[0]), "size of the copy")
 }
 
 func TestLogOfADamagedDatabaseStaysInPlace(t *testing.T) {
@@ -91,9 +91,9 @@ func TestLogOfADamagedDatabaseStaysInPlace(t *testing.T) {
 
 	s := open(t, Options{Dir: dir})
 	aside, _ := filepath.Glob(filepath.Join(dir, "*.damaged-*"))
-	if s.Err() == nil || len(aside) > 0 || fileSize(s.opts.logPath()) != size {
-		t.Errorf("got %v, the copies %q and a log of %d bytes, want an error and %d bytes", s.Err(), aside, fileSize(s.opts.logPath()), size)
-	}
+	assert.Error(t, s.Err(), "opening a damaged database")
+	assert.Empty(t, aside, "copies of the log")
+	assert.Equal(t, size, fileSize(s.opts.logPath()), "size of the log")
 }
 
 // The spool keeps events for some days only, so a quiet node must not leave them in the log.

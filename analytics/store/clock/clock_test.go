@@ -3,6 +3,7 @@ package clock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -33,9 +34,10 @@ func TestTimeIsInDoubtAfterAStep(t *testing.T) {
 			{31 * time.Hour, noon.Add(step + 26*time.Hour), false},
 		} {
 			now, err := g.after(c.running, c.now)
-			if errors.Is(err, ErrDoubt) != c.doubt || !now.Equal(c.now) || (g.Doubt() != nil) != c.doubt {
-				t.Errorf("step %v, after %v at %v: %v, %v; want doubt %v", step, c.running, c.now, now, err, c.doubt)
-			}
+			when := fmt.Sprintf("step %v, after %v at %v", step, c.running, c.now)
+			assert.Equal(t, c.doubt, errors.Is(err, ErrDoubt), "%s: the time is in doubt; the error is %v", when, err)
+			assert.WithinDuration(t, c.now, now, 0, "%s: returned time", when)
+			assert.Equal(t, c.doubt, g.Doubt() != nil, "%s: Doubt returns an error: %v", when, g.Doubt())
 		}
 	}
 }
@@ -80,9 +82,9 @@ func TestTimeOfOtherNodesIsUsedIfItIsEarlier(t *testing.T) {
 			off <- c.off
 			time.Sleep(2 * checkInterval)
 			now := time.Now().Add(c.ahead)
-			if got, err := g.Time(now); err != nil || !got.Equal(now.Add(-c.ahead)) {
-				t.Errorf("%v ahead: %v, %v", c.off, got, err)
-			}
+			got, err := g.Time(now)
+			assert.NoError(t, err, "clock %v ahead of other nodes", c.off)
+			assert.WithinDuration(t, now.Add(-c.ahead), got, 0, "time with a clock %v ahead of other nodes", c.off)
 		}
 		cancel()
 		synctest.Wait()
@@ -105,9 +107,11 @@ func TestNoDayEndsSoonAfterAStep(t *testing.T) {
 			{64 * time.Minute, noon.Add(64 * time.Minute), false},
 			{5 * time.Hour, noon.Add(5 * time.Hour), false},
 		} {
-			if now, err := g.settledAfter(c.running, c.now); errors.Is(err, ErrDoubt) != c.doubt || !now.Equal(c.now) || g.Doubt() != nil {
-				t.Errorf("step %v, after %v at %v: %v, %v; want doubt %v", step, c.running, c.now, now, err, c.doubt)
-			}
+			now, err := g.settledAfter(c.running, c.now)
+			when := fmt.Sprintf("step %v, after %v at %v", step, c.running, c.now)
+			assert.Equal(t, c.doubt, errors.Is(err, ErrDoubt), "%s: the time is in doubt; the error is %v", when, err)
+			assert.WithinDuration(t, c.now, now, 0, "%s: returned time", when)
+			assert.NoError(t, g.Doubt(), "%s: a short step must not stop deletions", when)
 		}
 	}
 }
@@ -121,7 +125,7 @@ func TestNodesMayBeOffForTwoDays(t *testing.T) {
 			require.NoError(t, err)
 		}
 		if _, err := Open(Options{File: file}).Time(noon.Add(100*time.Hour + off)); (err != nil) != doubt {
-			t.Errorf("off for %v: %v", off, err)
+			t.Errorf("off for %v: got the error %v, want doubt: %t", off, err, doubt)
 		}
 	}
 }
@@ -130,9 +134,9 @@ func TestLongDoubtEndsForGood(t *testing.T) {
 	o := Options{File: filepath.Join(t.TempDir(), "clock.json"), Last: noon}
 	g, later := Open(o), noon.AddDate(0, 1, 0)
 	for _, running := range []time.Duration{0, doubtPeriod - time.Minute} {
-		if _, err := g.settledAfter(running, later.Add(running)); err == nil || !errors.Is(err, g.Doubt()) {
-			t.Errorf("after %v: %v, want %v", running, err, g.Doubt())
-		}
+		_, err := g.settledAfter(running, later.Add(running))
+		assert.Error(t, err, "the time must be in doubt after %v", running)
+		assert.ErrorIs(t, err, g.Doubt(), "after %v", running)
 	}
 	// The end of the doubt is saved at once.
 	_, err := g.after(doubtPeriod, later.Add(doubtPeriod))
