@@ -19,6 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive/delta"
@@ -87,15 +88,15 @@ func (m *fakeStore) add(t *testing.T, n int, size int) {
 func (m *fakeStore) check(t *testing.T, to Destination) {
 	t.Helper()
 	present, err := to.List(t.Context(), "owner=")
-	if err != nil || len(present) != len(m.list) {
-		t.Errorf("%d objects, want %d: %v, %v", len(present), len(m.list), present, err)
-	}
+	require.NoError(t, err)
+	assert.Len(t, present, len(m.list), "month files in the bucket")
+
 	for _, f := range m.list {
 		want, err := os.ReadFile(filepath.Join(m.dir, filepath.FromSlash(f.Path)))
 		require.NoError(t, err)
-		if got, err := to.Read(t.Context(), f.Path); err != nil || string(got) != string(want) {
-			t.Errorf("%s differs: %v", f.Path, err)
-		}
+		got, err := to.Read(t.Context(), f.Path)
+		require.NoError(t, err, "reading %s from the bucket", f.Path)
+		assert.Equal(t, string(want), string(got), "content of %s in the bucket", f.Path)
 	}
 }
 
@@ -181,12 +182,11 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 
 	// After a restart, nothing is copied again. Another node must not write to the bucket.
 	writes = 0
-	if err := newArchive(t, to, "n1", m, 0).Sync(t.Context()); err != nil || writes != 0 {
-		t.Errorf("%v, %d copies", err, writes)
-	}
-	if err := newArchive(t, to, "n2", m, 0).Sync(t.Context()); !errors.Is(err, ErrOther) || writes != 0 {
-		t.Errorf("another node: %v, %d copies", err, writes)
-	}
+	require.NoError(t, newArchive(t, to, "n1", m, 0).Sync(t.Context()))
+	assert.Zero(t, writes, "writes after a restart")
+
+	assert.ErrorIs(t, newArchive(t, to, "n2", m, 0).Sync(t.Context()), ErrOther, "another node")
+	assert.Zero(t, writes, "writes of another node")
 
 	// If copying a file fails, no file is removed.
 	m.list = m.list[1:]
@@ -194,19 +194,21 @@ func TestSyncCopiesAndRemovesFiles(t *testing.T) {
 		m.add(t, n, 5000)
 	}
 	fail = "000000000005"
-	if err := a.Sync(t.Context()); !errors.Is(err, errTest) {
-		t.Errorf("error %v", err)
-	}
-	if st := a.Status(); st.Files != 4 || st.Pending != 1 || st.Error == "" || st.Updated.IsZero() {
-		t.Errorf("%+v", st)
-	}
-	if present, err := to.List(t.Context(), "owner="); err != nil || len(present) != 5 {
-		t.Errorf("%d files, %v", len(present), err)
-	}
+	assert.ErrorIs(t, a.Sync(t.Context()), errTest)
+	st := a.Status()
+	assert.Equal(t, 4, st.Files, "copied files after a failed copy")
+	assert.Equal(t, 1, st.Pending, "pending files after a failed copy")
+	assert.NotEmpty(t, st.Error, "error in the status after a failed copy")
+	assert.False(t, st.Updated.IsZero(), "the status has lost the time of the last update")
+
+	present, err := to.List(t.Context(), "owner=")
+	require.NoError(t, err)
+	assert.Len(t, present, 5, "month files in the bucket after a failed copy")
+
 	fail, writes = "", 0
-	if err := a.Sync(t.Context()); err != nil || writes != 1 {
-		t.Errorf("%v, %d copies, want one", err, writes)
-	}
+	require.NoError(t, a.Sync(t.Context()))
+	assert.Equal(t, 1, writes, "writes in the round after the failure")
+
 	settle(t, a)
 	m.check(t, to)
 
@@ -250,9 +252,8 @@ func TestOnlyOneNodeCopiesToABucket(t *testing.T) {
 	if one != nil {
 		one, other = other, one
 	}
-	if one != nil || !errors.Is(other, ErrOther) {
-		t.Errorf("errors %v, %v", one, other)
-	}
+	require.NoError(t, one, "one of the two nodes must succeed")
+	assert.ErrorIs(t, other, ErrOther, "the other node")
 }
 
 // A database that can't be opened has no files, and a new one has different files.
@@ -350,9 +351,9 @@ func expectEvents(t *testing.T, what, dir string, n int) {
 
 	var rows, events int
 	err = db.QueryRowContext(t.Context(), `SELECT count(*), count(DISTINCT id) FROM read_parquet([`+strings.Join(files, ", ")+`], hive_partitioning = true) WHERE owner IN ('acme', 'other')`).Scan(&rows, &events)
-	if err != nil || rows != n || events != n {
-		t.Errorf("%s: %d rows of %d events, want %d, %v", what, rows, events, n, err)
-	}
+	require.NoError(t, err, what)
+	assert.Equal(t, n, rows, "%s: rows in the archive", what)
+	assert.Equal(t, n, events, "%s: distinct events in the archive", what)
 }
 
 // While events are written, moved and rewritten in the store, the files in the bucket contain each
@@ -391,9 +392,7 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 	write("acme", now)
 	check("a later event of the same day", 3)
 	require.NoError(t, repeat(t, s.MoveMonth, now.AddDate(0, 0, 2)))
-	if len(s.MonthFiles()) != 1 {
-		t.Fatalf("month files %v", s.MonthFiles())
-	}
+	require.Len(t, s.MonthFiles(), 1, "month files")
 	check("after a month was moved", 3)
 	write("acme", old.Add(time.Minute))
 	check("a late event of that month", 4)
@@ -421,10 +420,12 @@ func TestBucketContainsEachEventOnce(t *testing.T) {
 		written := time.Now().Add(later)
 		require.NoError(t, os.Chtimes(name, written, written))
 		before, err := os.Stat(name)
+		require.NoError(t, err)
+
 		check("no new events", 5)
-		if after, err2 := os.Stat(name); err != nil || err2 != nil || os.SameFile(before, after) == rewritten {
-			t.Errorf("file time %v after now: rewritten is not %v, %v, %v", later, rewritten, err, err2)
-		}
+		after, err := os.Stat(name)
+		require.NoError(t, err)
+		assert.Equal(t, rewritten, !os.SameFile(before, after), "a file dated %v from now is rewritten", later)
 	}
 	write("acme", yesterday)
 	check("a late event of yesterday", 5)
@@ -464,9 +465,11 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 			require.NoError(t, os.Chtimes(filepath.Join(dir, recentDir, name), later, later))
 		}
 		err := repeat(t, s.MoveMonth, now.AddDate(0, 0, 2))
-		if step == "before the move" && (!errors.Is(err, errTest) || len(s.MonthFiles()) != 1) {
-			t.Fatalf("the move wasn't interrupted: %v, %v", err, s.MonthFiles())
+		if step == "before the move" {
+			require.ErrorIs(t, err, errTest, "the first move must be interrupted")
+			require.Len(t, s.MonthFiles(), 1, "month files after the interrupted move")
 		}
+
 		copied := filepath.Join(t.TempDir(), "copy")
 		for last, ended := 0, false; !ended; last++ { // the next copy is interrupted, and the node restarts
 			require.NoError(t, errors.Join(os.RemoveAll(copied), os.CopyFS(copied, os.DirFS(dir))))
@@ -492,7 +495,7 @@ func TestFilesThatAppearDuringASyncAreCopied(t *testing.T) {
 	}}, "n1", m, 0)
 	require.NoError(t, a.Sync(t.Context()))
 	m.check(t, to)
-	if st := a.Status(); st.Files != 2 || st.Pending != 0 {
-		t.Errorf("%+v", st)
-	}
+	st := a.Status()
+	assert.Equal(t, 2, st.Files, "copied files")
+	assert.Zero(t, st.Pending, "pending files")
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/judge"
@@ -127,9 +128,8 @@ func TestRestoreAfterAnInterruptedRound(t *testing.T) {
 	h.age()
 	h.download("p", daysAgo(2), "corrected")
 	after := figures(t, h.Store)
-	if len(h.MonthFiles()) != 1 || !h.Expired(daysAgo(350)) {
-		t.Fatalf("the store has the files %v and %s", h.MonthFiles(), after)
-	}
+	require.Len(t, h.MonthFiles(), 1, "month files of a store with %s", after)
+	require.True(t, h.Expired(daysAgo(350)), "the oldest day has expired in a store with %s", after)
 
 	// Which of the two it is for each event doesn't matter.
 	daysOf := func(figures string) string { days, _, _ := strings.Cut(figures, ";"); return days }
@@ -138,9 +138,12 @@ func TestRestoreAfterAnInterruptedRound(t *testing.T) {
 		ended = newArchive(t, &stoppingDestination{Destination: directory(copied), last: last}, "n1", h, 0).Sync(t.Context()) == nil
 
 		s, _ := restored(t, copied)
-		if got := figures(t, s); daysOf(got) != daysOf(before) && daysOf(got) != daysOf(after) || ended && got != after {
-			t.Errorf("stopped after step %d:\ngot  %s\nwant %s\nor   %s", last/2, got, before, after)
+		got := figures(t, s)
+		assert.Contains(t, []string{daysOf(before), daysOf(after)}, daysOf(got), "restored totals of a round that stopped after step %d", last/2)
+		if ended {
+			assert.Equal(t, after, got, "restored figures of a complete round")
 		}
+
 		require.NoError(t, s.Close(t.Context()))
 	}
 }
@@ -225,7 +228,7 @@ func archiveOfEachKind(t *testing.T) (h *history, dir string, names map[string]s
 		}
 	}
 	if len(names) != 4 {
-		t.Fatalf("files %q", listFiles(t, dir))
+		t.Fatalf("files %q, want one of each of four kinds", listFiles(t, dir))
 	}
 	return h, dir, names
 }
@@ -255,9 +258,9 @@ func TestDamagedArchivesAreRefused(t *testing.T) {
 			copied := copyOfDir(t, dir)
 			content, err := os.ReadFile(filepath.Join(copied, name))
 			require.NoError(t, errors.Join(err, damage(filepath.Join(copied, name), content)))
-			if err := check(t.Context(), copied); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), name) {
-				t.Errorf("%s %s: got %v", how, kind, err)
-			}
+			err = check(t.Context(), copied)
+			assert.ErrorIs(t, err, ErrDamaged, "%s %s", how, kind)
+			assert.ErrorContains(t, err, name, "%s %s", how, kind)
 
 			// The node notices a wrong size.
 			if how != "changed" {
@@ -267,9 +270,7 @@ func TestDamagedArchivesAreRefused(t *testing.T) {
 		}
 	}
 
-	if err := check(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "there is no archive") {
-		t.Errorf("an empty directory: got %v", err)
-	}
+	assert.ErrorContains(t, check(t.Context(), t.TempDir()), "there is no archive", "an empty directory")
 }
 
 func TestDamagedFilesCanBeSkipped(t *testing.T) {
@@ -282,9 +283,11 @@ func TestDamagedFilesCanBeSkipped(t *testing.T) {
 	o := store.Options{Dir: t.TempDir(), Threads: 1}
 	o.Dir, err = b.Rebuild(t.Context(), o)
 	require.NoError(t, err)
-	if got, err := store.Summarize(t.Context(), o); err != nil || got.Downloads != 2 || got.Events != 1 || len(b.Skipped) != 1 {
-		t.Errorf("got %+v, %v, skipped %v", got, err, b.Skipped)
-	}
+	got, err := store.Summarize(t.Context(), o)
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, got.Downloads, "restored downloads")
+	assert.EqualValues(t, 1, got.Events, "restored events")
+	assert.Len(t, b.Skipped, 1, "skipped files")
 }
 
 // syncingDestination runs a round of the node before the first file of events is read.
@@ -309,9 +312,8 @@ func TestArchiveOfARunningNodeCanBeChecked(t *testing.T) {
 		h.download("p", daysAgo(3), "")
 		require.NoError(t, newArchiveWithSummary(t, directory(dir), "n1", h, 0).Sync(t.Context()))
 	}}
-	if err := b.Check(t.Context()); err != nil || b.Summary().Downloads != 4 {
-		t.Errorf("got %v, %+v", err, b.Summary())
-	}
+	require.NoError(t, b.Check(t.Context()))
+	assert.EqualValues(t, 4, b.Summary().Downloads, "downloads in the archive's summary")
 }
 
 func TestArchiveOfAnEarlierRelease(t *testing.T) {
@@ -328,9 +330,7 @@ func TestArchiveOfAnEarlierRelease(t *testing.T) {
 	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
 	require.NoError(t, check(t.Context(), dir))
 	require.NoError(t, os.Remove(filepath.Join(dir, listFile)))
-	if err := check(t.Context(), dir); !errors.Is(err, ErrDamaged) {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorIs(t, check(t.Context(), dir), ErrDamaged, "an upgraded archive without its list")
 }
 
 // successor returns the archive of a restored node with a database of its own.
@@ -350,9 +350,8 @@ func TestRestoredNodeTakesTheArchiveOver(t *testing.T) {
 		t.Errorf("the restore has changed the archive to %q", listFiles(t, dir))
 	}
 
-	if err := successor(t, dir, "n3", s, Succession{Nodes: []string{"stranger"}}).Sync(t.Context()); !errors.Is(err, ErrOther) {
-		t.Errorf("a node that was restored from another cluster: got %v", err)
-	}
+	err := successor(t, dir, "n3", s, Succession{Nodes: []string{"stranger"}}).Sync(t.Context())
+	assert.ErrorIs(t, err, ErrOther, "a node that was restored from another cluster")
 
 	(&history{Store: s, t: t, node: "n2", sequence: 10}).download("p", daysAgo(3), "")
 	second := successor(t, dir, "n2", s, b.Succession())
@@ -362,18 +361,17 @@ func TestRestoredNodeTakesTheArchiveOver(t *testing.T) {
 
 	files = listFiles(t, dir)
 	former.download("p", daysAgo(1), "")
-	if err := newArchive(t, directory(dir), "n1", former, 0).Sync(t.Context()); !errors.Is(err, ErrOther) || !strings.Contains(err.Error(), "has taken it over") {
-		t.Errorf("the former node: got %v", err)
-	}
+	err = newArchive(t, directory(dir), "n1", former, 0).Sync(t.Context())
+	assert.ErrorIs(t, err, ErrOther, "the former node")
+	assert.ErrorContains(t, err, "has taken it over", "the former node")
+
 	if !slices.Equal(listFiles(t, dir), files) {
 		t.Errorf("the former node has changed the archive to %q", listFiles(t, dir))
 	}
 
 	// Another node is restored from a backup of the first. The second doesn't take the archive back.
 	require.NoError(t, successor(t, dir, "n3", former, Succession{Nodes: []string{"n1"}}).Sync(t.Context()))
-	if err := second.Sync(t.Context()); !errors.Is(err, ErrOther) {
-		t.Errorf("the second node: got %v", err)
-	}
+	assert.ErrorIs(t, second.Sync(t.Context()), ErrOther, "the second node")
 }
 
 func TestAMergedArchiveCanBeTakenOverLaterButOnlyFromItsWriter(t *testing.T) {
@@ -403,9 +401,9 @@ func TestAMergedArchiveCanBeTakenOverLaterButOnlyFromItsWriter(t *testing.T) {
 	a := successor(t, dir, "n2", s, left)
 	settle(t, a)
 	expectRestored(t, "after the takeover", dir, figures(t, s))
-	if left, err := ReadSuccession(a.opts.Dir); err != nil || left.inherits(b.claim) {
-		t.Errorf("after the takeover: got %+v, %v, want no further right", left, err)
-	}
+	left, err = ReadSuccession(a.opts.Dir)
+	require.NoError(t, err, "after the takeover")
+	assert.False(t, left.inherits(b.claim), "the node keeps its right to the archive after the takeover: %+v", left)
 }
 
 // Each restored node keeps the month's file. The second dies at any step of its first round.
@@ -421,9 +419,9 @@ func TestKeptMonthCountsOnceInTheNextRestore(t *testing.T) {
 		ended = a.Sync(t.Context()) == nil
 
 		third, _ := restored(t, copied)
-		if got := figures(t, third); got != want || len(third.MonthFiles()) != 1 {
-			t.Errorf("stopped after step %d: files %v\ngot  %s\nwant %s", last/2, third.MonthFiles(), got, want)
-		}
+		assert.Equal(t, want, figures(t, third), "stopped after step %d: restored figures", last/2)
+		assert.Len(t, third.MonthFiles(), 1, "stopped after step %d: restored month files", last/2)
+
 		require.NoError(t, third.Close(t.Context()))
 	}
 }
@@ -489,9 +487,9 @@ func TestArchiveRecordsRetentionAndShortfall(t *testing.T) {
 
 	b, err := OpenBackup(t.Context(), dir, "")
 	require.NoError(t, err)
-	if b.Summary().Events != 1 || *b.Retention() != retention || !slices.Equal(b.Shortfall().Away, []string{"quito"}) {
-		t.Errorf("got %+v", b.list)
-	}
+	assert.EqualValues(t, 1, b.Summary().Events, "events in the archive's summary")
+	assert.Equal(t, retention, *b.Retention(), "recorded retention")
+	assert.Equal(t, []string{"quito"}, b.Shortfall().Away, "nodes recorded as down")
 }
 
 func TestLossOfAnOnlyCopyIsNotForgotten(t *testing.T) {
@@ -501,16 +499,14 @@ func TestLossOfAnOnlyCopyIsNotForgotten(t *testing.T) {
 
 	require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, names["month"])), os.Truncate(filepath.Join(dir, names["totals"]), 100)))
 	require.NoError(t, a.Sync(t.Context()))
-	if err := check(t.Context(), dir); !errors.Is(err, ErrDamaged) || !strings.Contains(a.Status().Error, "has lost 2 files") {
-		t.Errorf("got %v, and the status %+v", err, a.Status())
-	}
+	assert.ErrorIs(t, check(t.Context(), dir), ErrDamaged)
+	assert.Contains(t, a.Status().Error, "has lost 2 files", "error in the status")
 
 	// As the message says.
 	require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, names["totals"])), os.Remove(filepath.Join(dir, listFile))))
 	require.NoError(t, a.Sync(t.Context()))
-	if err := check(t.Context(), dir); err != nil || a.Status().Error != "" {
-		t.Errorf("got %v, and the status %+v", err, a.Status())
-	}
+	require.NoError(t, check(t.Context(), dir), "after the remedy")
+	assert.Empty(t, a.Status().Error, "error in the status after the remedy")
 }
 
 func TestFilesWrittenAfterTheRestoreAreKept(t *testing.T) {
@@ -551,32 +547,37 @@ func TestCatalogAndSalts(t *testing.T) {
 		require.NoError(t, a.Sync(t.Context()))
 		b, err := OpenBackup(t.Context(), dir, "")
 		require.NoError(t, err)
-		if got, _, err := b.Catalog(t.Context()); err != nil || string(got) != wantCatalog {
-			t.Errorf("%s: got the catalog %q, %v", what, got, err)
-		}
-		if got, err := b.Salts(t.Context(), passphrase); err != nil || !maps.EqualFunc(got, wantSalts, slices.Equal) {
-			t.Errorf("%s: got the salts %q, %v", what, got, err)
+
+		gotCatalog, _, err := b.Catalog(t.Context())
+		require.NoError(t, err, what)
+		assert.Equal(t, wantCatalog, string(gotCatalog), "%s: catalog", what)
+
+		gotSalts, err := b.Salts(t.Context(), passphrase)
+		require.NoError(t, err, what)
+		if !maps.EqualFunc(gotSalts, wantSalts, slices.Equal) {
+			t.Errorf("%s: got the salts %q, want %q", what, gotSalts, wantSalts)
 		}
 	}
 	expect("without a passphrase", "", nil)
 
 	a.opts.Passphrase = passphrase
 	expect("with one", "version 0 for long enough", salts)
-	if sealed, err := to.Read(t.Context(), saltName("2026-11", "c1")); err != nil || strings.Contains(string(sealed), "November") {
-		t.Errorf("the salt is stored as %q, %v", sealed, err)
-	}
-	if require.NoError(t, a.Sync(t.Context())); catalog.writes != 1 {
-		t.Errorf("an unchanged catalog was written %d times", catalog.writes)
-	}
+	sealed, err := to.Read(t.Context(), saltName("2026-11", "c1"))
+	require.NoError(t, err)
+	assert.NotContains(t, string(sealed), "November", "the stored salt must be encrypted")
+
+	require.NoError(t, a.Sync(t.Context()))
+	assert.EqualValues(t, 1, catalog.writes, "writes of an unchanged catalog")
 
 	catalog.version, salts = 1, map[string][]byte{"2026-12": []byte("of December")}
 	expect("in the next month", "version 1 for long enough", salts)
 
 	catalog.cluster, salts = "c2", map[string][]byte{"2026-12": []byte("of another cluster")}
 	expect("after a restore from a file", "version 1 for long enough", salts)
-	if b, err := OpenBackup(t.Context(), dir, ""); err != nil || len(b.OtherCatalogs()) != 1 || !slices.Contains(listFiles(t, dir), saltName("2026-12", "c1")) {
-		t.Errorf("the earlier catalog or its salt is gone: %q, %v", listFiles(t, dir), err)
-	}
+	b, err := OpenBackup(t.Context(), dir, "")
+	require.NoError(t, err)
+	assert.Len(t, b.OtherCatalogs(), 1, "catalogs of earlier clusters")
+	assert.Contains(t, listFiles(t, dir), saltName("2026-12", "c1"), "the earlier cluster's salt must stay")
 
 	a.opts.Passphrase, salts = "", map[string][]byte{"2027-01": []byte("of January")}
 	expect("after the passphrase was removed", "version 1 for long enough", nil)
@@ -592,7 +593,7 @@ func TestASaltWithTheEarlierPassphraseDoesNotPreventARestore(t *testing.T) {
 	b, err := OpenBackup(t.Context(), dir, "")
 	require.NoError(t, err)
 	salts, err := b.Salts(t.Context(), "the later one")
-	if err != nil || len(salts) > 0 || !slices.Equal(b.UnreadableSalts, []string{saltName("2026-11", "c1")}) {
-		t.Errorf("got %q and %v, and %q are unreadable", salts, err, b.UnreadableSalts)
-	}
+	require.NoError(t, err)
+	assert.Empty(t, salts, "readable salts")
+	assert.Equal(t, []string{saltName("2026-11", "c1")}, b.UnreadableSalts, "unreadable salts")
 }

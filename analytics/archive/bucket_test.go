@@ -1,13 +1,12 @@
 package archive
 
 import (
-	"errors"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
@@ -26,9 +25,8 @@ func TestATypedURLIsABucketWithoutSecrets(t *testing.T) {
 		"https://s3.test/logs/a/../b":          "in its prefix",
 	} {
 		err := Bucket{URL: address}.CheckURL()
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
-			t.Errorf("%q: got %v, want %q", address, err, want)
-		}
+		require.ErrorContains(t, err, want, "%q", address)
+		assert.NotContains(t, err.Error(), "hush", "the error for %q must hide the secret", address)
 	}
 }
 
@@ -37,12 +35,13 @@ func TestATypedBucketIgnoresTheEnvironment(t *testing.T) {
 	t.Setenv("AWS_REGION", "eu-1")
 
 	typed := Bucket{URL: "s3://logs/a/"}
-	if l, err := typed.location(); err != nil || l.endpoint.Host != amazonHost || l.region != "" {
-		t.Errorf("got %+v and %v", l, err)
-	}
-	if got, want := typed.Place(), Place("https://S3.eu-west-1.amazonaws.com:443/logs/a?region=eu-west-1"); got != want || got == Place(typed.URL) {
-		t.Errorf("got the place %q, want %q, and another one for a flag", got, want)
-	}
+	l, err := typed.location()
+	require.NoError(t, err)
+	assert.Equal(t, amazonHost, l.endpoint.Host, "host")
+	assert.Empty(t, l.region, "region")
+
+	assert.Equal(t, Place("https://S3.eu-west-1.amazonaws.com:443/logs/a?region=eu-west-1"), typed.Place(), "place of the typed URL")
+	assert.NotEqual(t, Place(typed.URL), typed.Place(), "the same URL in a flag uses the environment, so it is another place")
 }
 
 func TestErrorsOfATypedBucketHideItsKeys(t *testing.T) {
@@ -54,7 +53,6 @@ func TestErrorsOfATypedBucketHideItsKeys(t *testing.T) {
 	require.NoError(t, err)
 
 	_, err = to.Read(t.Context(), "file")
-	if !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "Credential=***/") {
-		t.Errorf("got %v, want a denial without the key", err)
-	}
+	assert.ErrorIs(t, err, fs.ErrPermission)
+	assert.ErrorContains(t, err, "Credential=***/", "the error must hide the key")
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
@@ -211,9 +212,11 @@ func TestS3URLsUseTheFirstSourceOfCredentials(t *testing.T) {
 			}
 
 			data, err := b.Read(t.Context(), "day")
-			if _, asked := c.requests(); err != nil || string(data) != "id" || len(asked) > 0 {
-				t.Errorf("got %q, %v after asking for %q; want the file with the same keys", data, err, asked)
-			}
+			_, asked := c.requests()
+			require.NoError(t, err)
+			assert.Equal(t, "id", string(data), "content of the file")
+			assert.Empty(t, asked, "requests for keys after the first write")
+
 			_, err = os.Stat(filepath.Join(c.home, "logs/a/b/day"))
 			require.NoError(t, err)
 		})
@@ -243,12 +246,12 @@ func TestMissingCredentialsAreExplained(t *testing.T) {
 			require.NoError(t, err)
 
 			_, err = b.Read(t.Context(), "day")
-			if !strings.Contains(fmt.Sprint(err), tt.want) || errors.Is(err, fs.ErrNotExist) {
-				t.Errorf("got %v, want %q, and no missing object", err, tt.want)
-			}
-			if signers, asked := c.requests(); len(signers) > 0 || len(asked) != tt.requests {
-				t.Errorf("requests to S3 by %q and for %q; want only %d for keys", signers, asked, tt.requests)
-			}
+			assert.ErrorContains(t, err, tt.want)
+			assert.NotErrorIs(t, err, fs.ErrNotExist, "missing credentials must not look like a missing object")
+
+			signers, asked := c.requests()
+			assert.Empty(t, signers, "signers of requests to S3")
+			assert.Len(t, asked, tt.requests, "requests for keys")
 		})
 	}
 }
@@ -257,7 +260,7 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 	c := newCloud(t)
 	file := c.write(t, "keys", "[default]\n")
 	if _, err := Open("s3://logs", file); !strings.Contains(fmt.Sprint(err), "has no keys") {
-		t.Errorf("got %v for a file without keys", err)
+		t.Errorf("got %v for a file without keys, want \"has no keys\"", err)
 	}
 
 	c.write(t, "keys", profileWith("default", "old"))
@@ -266,14 +269,13 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 	require.NoError(t, writeDay(t, b))
 	c.write(t, "keys", profileWith("default", "new"))
 	require.NoError(t, writeDay(t, b))
-	if signers, _ := c.requests(); !slices.Equal(signers, []string{"old", "new"}) {
-		t.Errorf("signed by %q", signers)
-	}
+	signers, _ := c.requests()
+	assert.Equal(t, []string{"old", "new"}, signers, "signers of requests to S3")
 
 	require.NoError(t, os.Remove(file))
-	if _, err := b.Read(t.Context(), "day"); err == nil || errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("got %v without the file; want an error, and no missing object", err)
-	}
+	_, err = b.Read(t.Context(), "day")
+	assert.Error(t, err, "reading without the credentials file")
+	assert.NotErrorIs(t, err, fs.ErrNotExist, "a missing credentials file must not look like a missing object")
 }
 
 func TestExpiredKeysAreRenewed(t *testing.T) {
@@ -304,9 +306,9 @@ func TestValidKeysOutlastAFailedRenewal(t *testing.T) {
 
 	c.change(func() { c.down = true })
 	creds.Expire()
-	if keys, err := creds.GetWithContext(nil); err != nil || keys.AccessKeyID != "instance" {
-		t.Errorf("got %q, %v; want the earlier keys", keys.AccessKeyID, err)
-	}
+	keys, err := creds.GetWithContext(nil)
+	require.NoError(t, err)
+	assert.Equal(t, "instance", keys.AccessKeyID, "key after the failed renewal")
 }
 
 func TestMetadataBypassesTheProxy(t *testing.T) {
@@ -342,14 +344,23 @@ func TestOtherURLsUseTheVariablesOrNoKeys(t *testing.T) {
 		signers   []string // of two writes
 		want      string   // in their error
 	}{
-		"private bucket":         {keyVariables, only("variable", 403), []string{"variable", "variable"}, ""},
-		"open bucket":            {"", only("", 403), []string{"", ""}, ""},
-		"unrelated keys":         {keyVariables, only("", 403), []string{"variable", "", ""}, ""},
-		"service without keys":   {keyVariables, only("", 400), []string{"variable", "", ""}, ""},
-		"unrelated role":         {webVariables + containerVariables + "AWS_PROFILE=gone AWS_ACCESS_KEY_ID=half", only("", 403), []string{"", ""}, ""},
-		"unrelated endpoint":     {"AWS_ENDPOINT_URL_S3=invalid AWS_REGION=other", only("", 403), []string{"", ""}, ""},
-		"private, without keys":  {"", only("variable", 403), []string{"", ""}, "had no credentials; set --archive-credentials"},
-		"private, with bad keys": {keyVariables, only("other", 403), []string{"variable", "", "variable", ""}, "Deniedvariable"},
+		"private bucket":       {variables: keyVariables, rejects: only("variable", 403), signers: []string{"variable", "variable"}},
+		"open bucket":          {rejects: only("", 403), signers: []string{"", ""}},
+		"unrelated keys":       {variables: keyVariables, rejects: only("", 403), signers: []string{"variable", "", ""}},
+		"service without keys": {variables: keyVariables, rejects: only("", 400), signers: []string{"variable", "", ""}},
+		"unrelated role": {
+			variables: webVariables + containerVariables + "AWS_PROFILE=gone AWS_ACCESS_KEY_ID=half",
+			rejects:   only("", 403),
+			signers:   []string{"", ""},
+		},
+		"unrelated endpoint":    {variables: "AWS_ENDPOINT_URL_S3=invalid AWS_REGION=other", rejects: only("", 403), signers: []string{"", ""}},
+		"private, without keys": {rejects: only("variable", 403), signers: []string{"", ""}, want: "had no credentials; set --archive-credentials"},
+		"private, with bad keys": {
+			variables: keyVariables,
+			rejects:   only("other", 403),
+			signers:   []string{"variable", "", "variable", ""},
+			want:      "Deniedvariable",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -360,12 +371,15 @@ func TestOtherURLsUseTheVariablesOrNoKeys(t *testing.T) {
 			require.NoError(t, err)
 
 			err = errors.Join(writeDay(t, b), writeDay(t, b))
-			if (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
-				t.Errorf("got %v, want %q", err, tt.want)
+			if tt.want == "" {
+				assert.NoError(t, err)
+			} else {
+				assert.ErrorContains(t, err, tt.want)
 			}
-			if signers, asked := c.requests(); !slices.Equal(signers, tt.signers) || len(asked) > 0 {
-				t.Errorf("signed by %q after asking for %q, want %q", signers, asked, tt.signers)
-			}
+
+			signers, asked := c.requests()
+			assert.Equal(t, tt.signers, signers, "signers of requests to S3")
+			assert.Empty(t, asked, "requests for keys")
 		})
 	}
 }
@@ -383,18 +397,19 @@ func TestEveryOperationFallsBackToNoKeys(t *testing.T) {
 	}
 
 	require.NoError(t, open().Add(t.Context(), "a/day", strings.NewReader("id"), 2))
-	if err := open().Add(t.Context(), "a/day", strings.NewReader("id"), 2); !errors.Is(err, ErrExists) {
-		t.Errorf("second Add: %v", err)
-	}
-	if files, err := open().List(t.Context(), "a/"); err != nil || len(files) != 1 {
-		t.Errorf("List: %v, %v", files, err)
-	}
-	if data, err := open().Read(t.Context(), "a/day"); err != nil || string(data) != "id" {
-		t.Errorf("Read: %q, %v", data, err)
-	}
+	assert.ErrorIs(t, open().Add(t.Context(), "a/day", strings.NewReader("id"), 2), ErrExists, "second Add")
+
+	files, err := open().List(t.Context(), "a/")
+	require.NoError(t, err, "List")
+	assert.Len(t, files, 1, "listed files")
+
+	data, err := open().Read(t.Context(), "a/day")
+	require.NoError(t, err, "Read")
+	assert.Equal(t, "id", string(data), "content of the file")
+
 	require.NoError(t, open().Remove(t.Context(), "a/day"))
 	if _, err := open().Read(t.Context(), "a/day"); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("Read of a removed file: %v", err)
+		t.Errorf("Read of a removed file: %v, want %v", err, fs.ErrNotExist)
 	}
 }
 
@@ -404,9 +419,7 @@ func TestWrongRegionIsExplained(t *testing.T) {
 	c.change(func() { c.rejects = func(string) int { return http.StatusBadRequest } })
 	b, err := Open("s3://logs", "")
 	require.NoError(t, err)
-	if err := writeDay(t, b); !strings.Contains(fmt.Sprint(err), "not in us-2; put ?region=eu-1") {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorContains(t, writeDay(t, b), "not in us-2; put ?region=eu-1")
 }
 
 func TestS3Addresses(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -36,9 +37,9 @@ func TestDatabasesHaveTheirOwnIDs(t *testing.T) {
 	}
 	first := id()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "events"), nil, 0o600))
-	if again := id(); again != first || first == firstDatabase {
-		t.Errorf("after a restart: %q, want %q", again, first)
-	}
+	assert.Equal(t, first, id(), "ID after a restart")
+	assert.NotEqual(t, firstDatabase, first, "a new database must not get the ID that stands for databases of released versions")
+
 	require.NoError(t, os.Remove(filepath.Join(dir, "events")))
 	if next := id(); next == first {
 		t.Errorf("a new database has the ID %q of the lost one", next)
@@ -65,7 +66,7 @@ func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 			}
 			before := run(lost, 7)
 			if len(before) != 3 {
-				t.Fatalf("files %q", before)
+				t.Fatalf("files %q, want 3", before)
 			}
 			after := run("5e6f7a8b", 19) // the same month
 			for _, name := range before {
@@ -77,9 +78,9 @@ func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 				t.Errorf("files %q, want two more", after)
 			}
 			// It replaces its own files.
-			if rewritten := run("5e6f7a8b", 31); len(rewritten) != 5 || slices.Equal(rewritten, after) {
-				t.Errorf("files %q after the month was rewritten", rewritten)
-			}
+			rewritten := run("5e6f7a8b", 31)
+			assert.Len(t, rewritten, 5, "files after the month was rewritten")
+			assert.NotEqual(t, after, rewritten, "the rewritten month must have a new file")
 		})
 	}
 }
@@ -92,20 +93,20 @@ func TestMonthsExpireByATrustedClock(t *testing.T) {
 	m.list = nil
 	expiry := time.Date(2026, 5, 2, 0, 0, 0, 0, time.UTC)
 	for _, tt := range []struct {
+		name      string
 		now       time.Time
 		doubt     error
 		retention time.Duration
 		files     int
 	}{
-		{expiry.AddDate(9, 0, 0), nil, 0, 2},
-		{expiry.AddDate(9, 0, 0), errTest, 24 * time.Hour, 2},
-		{expiry.Add(-time.Second), nil, 24 * time.Hour, 2},
-		{expiry.Add(time.Second), nil, 24 * time.Hour, 1},
+		{name: "no retention", now: expiry.AddDate(9, 0, 0), files: 2},
+		{name: "a clock in doubt", now: expiry.AddDate(9, 0, 0), doubt: errTest, retention: 24 * time.Hour, files: 2},
+		{name: "just before the expiry", now: expiry.Add(-time.Second), retention: 24 * time.Hour, files: 2},
+		{name: "just after the expiry", now: expiry.Add(time.Second), retention: 24 * time.Hour, files: 1},
 	} {
 		a := newArchive(t, to, "n1", m, tt.retention)
 		a.opts.Clock = func(time.Time) (time.Time, error) { return tt.now, tt.doubt }
-		if settle(t, a); len(eventFiles(t, dir)) != tt.files {
-			t.Errorf("%+v: files %q", tt, eventFiles(t, dir))
-		}
+		settle(t, a)
+		assert.Len(t, eventFiles(t, dir), tt.files, "%s: files in the archive", tt.name)
 	}
 }

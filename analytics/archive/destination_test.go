@@ -7,11 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -49,34 +49,45 @@ func TestDestinations(t *testing.T) {
 			return string(text)
 		}
 		if _, err := to.Read(t.Context(), name); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("read a missing file: %v", err)
+			t.Errorf("read a missing file: %v, want %v", err, fs.ErrNotExist)
 		}
 		if err := to.Remove(t.Context(), name); err != nil {
 			t.Errorf("remove a missing file: %v", err)
 		}
-		if err := to.Add(t.Context(), name, strings.NewReader("one"), 3); err != nil || read() != "one" {
-			t.Errorf("add: %v", err)
+
+		err := to.Add(t.Context(), name, strings.NewReader("one"), 3)
+		require.NoError(t, err, "add")
+		assert.Equal(t, "one", read(), "content after Add")
+
+		err = to.Add(t.Context(), name, strings.NewReader("two"), 3)
+		assert.ErrorIs(t, err, ErrExists, "add again")
+		assert.Equal(t, "one", read(), "content after the refused Add")
+
+		err = to.Replace(t.Context(), name, strings.NewReader("three"), 5)
+		require.NoError(t, err, "replace")
+		assert.Equal(t, "three", read(), "content after Replace")
+
+		if to == folder {
+			info, err := os.Stat(filepath.Join(dir, name))
+			require.NoError(t, err)
+			assert.Equal(t, "-rw-r-----", info.Mode().Perm().String(), "permissions of the file")
 		}
-		if err := to.Add(t.Context(), name, strings.NewReader("two"), 3); !errors.Is(err, ErrExists) || read() != "one" {
-			t.Errorf("add again: %v", err)
-		}
-		if err := to.Replace(t.Context(), name, strings.NewReader("three"), 5); err != nil || read() != "three" {
-			t.Errorf("replace: %v", err)
-		}
-		if info, err := os.Stat(filepath.Join(dir, name)); to == folder && (err != nil || info.Mode().Perm() != 0o640) {
-			t.Errorf("the file is not readable for exactly its owner and group: %v", err)
-		}
+
 		for prefix, want := range map[string]int{"": 1, "owner=": 1, "owner=a/": 1, "other=": 0, "other/": 0} {
-			if files, err := to.List(t.Context(), prefix); err != nil || len(files) != want || want > 0 && files[name].Size != 5 {
-				t.Errorf("list %q: %v, %v", prefix, files, err)
+			files, err := to.List(t.Context(), prefix)
+			require.NoError(t, err, "list %q", prefix)
+			require.Len(t, files, want, "files with the prefix %q", prefix)
+			if want > 0 {
+				assert.EqualValues(t, 5, files[name].Size, "size of the file, listed with the prefix %q", prefix)
 			}
 		}
+
 		if err := to.Remove(t.Context(), name); err != nil {
 			t.Errorf("remove: %v", err)
 		}
-		if files, err := to.List(t.Context(), ""); err != nil || len(files) > 0 {
-			t.Errorf("after remove: %v, %v", files, err)
-		}
+		files, err := to.List(t.Context(), "")
+		require.NoError(t, err, "after remove")
+		assert.Empty(t, files, "files after Remove")
 	}
 }
 
@@ -96,20 +107,22 @@ func TestConcurrentAddsOfALargeObject(t *testing.T) {
 	if one != nil {
 		one, other = other, one
 	}
-	if one != nil || !errors.Is(other, ErrExists) {
-		t.Errorf("concurrent adds: %v, %v", one, other)
-	}
+	require.NoError(t, one, "one of the concurrent adds must succeed")
+	assert.ErrorIs(t, other, ErrExists, "the other add")
+
 	var got bytes.Buffer
-	if err := to.Get(t.Context(), "a/large", &got); err != nil || got.Len() != size || bytes.Index(got.Bytes(), []byte("ab")) != partSize-1 {
-		t.Errorf("got %d bytes or other content, want %d: %v", got.Len(), size, err)
-	}
+	require.NoError(t, to.Get(t.Context(), "a/large", &got))
+	assert.Equal(t, size, got.Len(), "size of the object")
+	assert.Equal(t, partSize-1, bytes.Index(got.Bytes(), []byte("ab")), "offset of the bytes that span two parts")
+
 	to.name = "nowhere"
-	if err := to.Add(t.Context(), "a/b", large, 1); err == nil || errors.Is(err, ErrExists) {
-		t.Errorf("add to a missing bucket: %v", err)
-	}
-	if _, err := to.Read(t.Context(), "a/b"); err == nil || errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("read from a missing bucket: %v", err)
-	}
+	err = to.Add(t.Context(), "a/b", large, 1)
+	assert.Error(t, err, "add to a missing bucket")
+	assert.NotErrorIs(t, err, ErrExists, "add to a missing bucket")
+
+	_, err = to.Read(t.Context(), "a/b")
+	assert.Error(t, err, "read from a missing bucket")
+	assert.NotErrorIs(t, err, fs.ErrNotExist, "read from a missing bucket")
 }
 
 func TestExportToABucket(t *testing.T) {
@@ -122,13 +135,11 @@ func TestExportToABucket(t *testing.T) {
 			got = append(got, rest)
 		}
 	}
-	if !slices.Equal(got, wantFiles) {
-		t.Errorf("objects %q", got)
-	}
+	assert.Equal(t, wantFiles, got, "objects in the bucket")
+
 	text, err := os.ReadFile(filepath.Join(dir, "of/mine", wantFiles[4]))
-	if err != nil || string(text) != "head\nacme\nacme\nacme\n" {
-		t.Errorf("object %q, %v", text, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "head\nacme\nacme\nacme\n", string(text), "content of %s", wantFiles[4])
 }
 
 func TestOpenChecksTheAddress(t *testing.T) {
@@ -136,8 +147,11 @@ func TestOpenChecksTheAddress(t *testing.T) {
 		"https://s3.test/b": true, "https://s3.test/b/p/q?region=eu": true, "http://127.0.0.1:1/b": true, t.TempDir() + "/new": true,
 		"s3:///b": false, "ftp://s3.test/b": false, "https:///b": false, "https://s3.test/": false, "https://k:s@s3.test/b": false, "": false, "relative": false, "://": false,
 	} {
-		if _, err := Open(address, ""); (err == nil) != ok || err != nil && !errors.Is(err, ErrURL) {
-			t.Errorf("%q: %v", address, err)
+		_, err := Open(address, "")
+		if ok {
+			assert.NoError(t, err, "address %q", address)
+		} else {
+			assert.ErrorIs(t, err, ErrURL, "address %q", address)
 		}
 	}
 	wide := filepath.Join(t.TempDir(), "credentials")
@@ -148,9 +162,9 @@ func TestOpenChecksTheAddress(t *testing.T) {
 		}
 	}
 	for err, remedy := range map[error]bool{syscall.EROFS: true, syscall.EACCES: true, syscall.ENOSPC: false} {
-		if got := addWriteRemedy("/exports", err); !errors.Is(got, err) || strings.Contains(got.Error(), "ReadWritePaths=/exports") != remedy {
-			t.Errorf("%v: got %v", err, got)
-		}
+		got := addWriteRemedy("/exports", err)
+		require.ErrorIs(t, got, err)
+		assert.Equal(t, remedy, strings.Contains(got.Error(), "ReadWritePaths=/exports"), "the error %q has the remedy", got)
 	}
 }
 
@@ -163,7 +177,7 @@ func TestFilesBehindSymbolicLinksAreListed(t *testing.T) {
 	)
 	require.NoError(t, err)
 
-	if files, err := directory(root).List(t.Context(), "owner="); err != nil || files["owner=acme/a.parquet"].Size != 4 {
-		t.Errorf("got %v, %v", files, err)
-	}
+	files, err := directory(root).List(t.Context(), "owner=")
+	require.NoError(t, err)
+	assert.EqualValues(t, 4, files["owner=acme/a.parquet"].Size, "size of the linked file in %v", files)
 }

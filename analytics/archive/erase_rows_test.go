@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -74,9 +75,8 @@ func TestFilesOfEachSchemaAreErasedLikeTheStore(t *testing.T) {
 		require.NoError(t, err)
 
 		got, want := askFiles(t, rowsWithTypes, original+".new"), askFiles(t, rowsWithTypes, inSchema(t, h, version))
-		if got != want || changed != 3 {
-			t.Errorf("version %d: %d rows changed, want 3\ngot  %s\nwant %s", version, changed, got, want)
-		}
+		assert.Equal(t, want, got, "schema version %d: rows of the erased file", version)
+		assert.EqualValues(t, 3, changed, "schema version %d: changed rows", version)
 	}
 }
 
@@ -92,9 +92,9 @@ func TestFewRowsOfALargeFileAreErased(t *testing.T) {
 
 	askFiles(t, `COPY (SELECT f.* REPLACE (i AS sequence, uuid()::BLOB AS id, repeat(md5(i::VARCHAR), 3) AS user_agent, if(i %% 50 = 0, 'p', 'q') AS package_id)
 		FROM read_parquet('%[1]s', hive_partitioning = false) f, range(%[2]d) r(i)) TO '%[1]s.full' (FORMAT parquet)`, one, rows)
-	if changed, err := h.eraser().Erase(t.Context(), one+".full", one+".new"); changed != rows/50 || err != nil {
-		t.Fatalf("%d rows changed, %v", changed, err)
-	}
+	changed, err := h.eraser().Erase(t.Context(), one+".full", one+".new")
+	require.NoError(t, err)
+	require.Equal(t, rows/50, changed, "changed rows")
 
 	if wrong := askFiles(t, "SELECT count(*) FROM read_parquet('%s.new') WHERE (package_id = 'p') <> (variables IS NULL)", one); wrong != "0" {
 		t.Errorf("%s rows have the changes of others", wrong)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/judge"
@@ -87,9 +88,9 @@ func personalArchive(t *testing.T) (h *history, dir string) {
 	}
 	list, err := readList(t.Context(), to)
 	require.NoError(t, err)
-	if len(list.Kept) != 1 || len(list.Seals.Months[daysAgo(200).Format(monthLayout)].Spares) != 1 {
-		t.Fatalf("the list lacks a kept or a spare file: %+v", list)
-	}
+	require.Len(t, list.Kept, 1, "kept files in the list")
+	require.Len(t, list.Seals.Months[daysAgo(200).Format(monthLayout)].Spares, 1, "spare files of the sealed month")
+
 	return h, dir
 }
 
@@ -120,7 +121,7 @@ func expectErased(t *testing.T, what string, h *history, dir string) {
 	got := askFiles(t, `SELECT string_agg(concat(version, variables), ' ' ORDER BY version)
 		FROM read_parquet('%s/**/month=*/*.parquet', hive_partitioning = false) WHERE version <> '4'`, dir)
 	if got != "1 2 3 8 9" {
-		t.Errorf("%s: the files have %q", what, got)
+		t.Errorf("%s: the files have %q, want 1 2 3 8 9", what, got)
 	}
 }
 
@@ -131,9 +132,9 @@ func TestErasuresReachSealedSpareAndKeptFiles(t *testing.T) {
 	for _, dryRun := range []bool{true, false} {
 		got, err := eraseSealed(t, h, directory(dir), dryRun)
 		want := status.SealedErasure{Checked: 4, Files: 3, Events: 3, Months: []string{daysAgo(200).Format(monthLayout)}}
-		if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Fatalf("dry run %v: got %+v, %v", dryRun, got, err)
-		}
+		require.NoError(t, err, "dry run %v", dryRun)
+		require.Equal(t, fmt.Sprintf("%+v", want), fmt.Sprintf("%+v", got), "result with dry run %v", dryRun)
+
 		if dryRun && !slices.Equal(listFiles(t, dir), before) {
 			t.Errorf("after a dry run, the files are %v, want %v", listFiles(t, dir), before)
 		}
@@ -147,9 +148,10 @@ func TestErasuresReachSealedSpareAndKeptFiles(t *testing.T) {
 			t.Errorf("a running query would fail: %v", err)
 		}
 	}
-	if again, err := eraseSealed(t, h, directory(dir), false); again.Files > 0 || err != nil {
-		t.Errorf("a second time: %+v, %v", again, err)
-	}
+
+	again, err := eraseSealed(t, h, directory(dir), false)
+	assert.NoError(t, err, "second erasure")
+	assert.Zero(t, again.Files, "files changed by a second erasure")
 
 	expectErased(t, "afterwards", h, dir)
 	expectRestored(t, "afterwards", dir, figures(t, h.Store))
@@ -195,9 +197,10 @@ func TestAnErasureLeavesDamagedFilesAlone(t *testing.T) {
 
 		expectSkipped := func(others int) {
 			got, err := eraseSealed(t, h, directory(dir), false)
-			if err != nil || got.Files != others || len(got.Skipped) != 1 || !strings.Contains(got.Skipped[0], name+" is missing or damaged") {
-				t.Errorf("%s: got %+v, %v", name, got, err)
-			}
+			require.NoError(t, err, "with damage to %s", name)
+			assert.Equal(t, others, got.Files, "changed files with damage to %s", name)
+			require.Len(t, got.Skipped, 1, "skipped files with damage to %s", name)
+			assert.Contains(t, got.Skipped[0], name+" is missing or damaged")
 		}
 
 		// Only the checksum shows this damage.
@@ -225,12 +228,12 @@ func (d truncatingDestination) Replace(ctx context.Context, name string, from io
 
 func TestAnErasureUsesNoFileThatReadsBackWrongly(t *testing.T) {
 	h, dir := personalArchive(t)
-	if _, err := eraseSealed(t, h, truncatingDestination{directory(dir)}, false); err == nil || !strings.Contains(err.Error(), "wrong checksum") {
-		t.Errorf("got %v", err)
-	}
+	_, err := eraseSealed(t, h, truncatingDestination{directory(dir)}, false)
+	assert.ErrorContains(t, err, "wrong checksum")
+
 	expectIntactArchive(t, "after the failure", dir)
 
-	_, err := eraseSealed(t, h, directory(dir), false)
+	_, err = eraseSealed(t, h, directory(dir), false)
 	require.NoError(t, err)
 	expectErased(t, "repeated", h, dir)
 }
@@ -247,19 +250,20 @@ func TestAKeptFileWithoutASealIsErasedAfterItsMerge(t *testing.T) {
 	peer.download("p", daysAgo(200), "")
 	peer.age()
 	got, err := ofNextDatabase(t, to, peer, nodeRetention).EraseSealed(t.Context(), peer.eraser(), false)
-	if err != nil || got.Files != 0 || len(got.Unmerged) != 1 {
-		t.Fatalf("before the merge: %+v, %v", got, err)
-	}
+	require.NoError(t, err, "before the merge")
+	require.Zero(t, got.Files, "changed files before the merge")
+	require.Len(t, got.Unmerged, 1, "reported as unmerged before the merge")
 
 	h, a := restoreInto(t, peer, to, dir, false)
 	got, err = a.EraseSealed(t.Context(), h.eraser(), false)
-	if err != nil || got.Files != 1 || got.Unmerged != nil {
-		t.Fatalf("after the merge: %+v, %v", got, err)
-	}
+	require.NoError(t, err, "after the merge")
+	require.Equal(t, 1, got.Files, "changed files after the merge")
+	require.Nil(t, got.Unmerged, "reported as unmerged after the merge")
 
 	syncAt(t, a, oneDay)
-	if len(filesWith(t, dir, "version = '1'")) != 1 || filesWith(t, dir, hasEmail) != nil || a.Status().Unmerged != nil {
-		t.Errorf("the archive has %v, and the status %+v", listFiles(t, dir), a.Status())
-	}
+	assert.Len(t, filesWith(t, dir, "version = '1'"), 1, "files with the erased event, among %v", listFiles(t, dir))
+	assert.Nil(t, filesWith(t, dir, hasEmail), "files with the email address")
+	assert.Nil(t, a.Status().Unmerged, "unmerged months")
+
 	expectRestored(t, "afterwards", dir, figures(t, h.Store))
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/judge"
@@ -51,7 +52,7 @@ func TestArchiveGetsTheFilesThatAnExclusionHasCorrected(t *testing.T) {
 	expectRestored(t, "without the catalog", dir, want)
 	settle(t, newArchive(t, directory(dir), "n1", h, 0))
 	files, err := filepath.Glob(filepath.Join(dir, "owner=acme", "*", "*"))
-	if err != nil || len(files) != 1 || filepath.Base(files[0]) != filepath.Base(h.MonthFiles()[0].Path) {
-		t.Errorf("the archive has %v, %v, want only the corrected file", files, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, files, 1, "month files in the archive")
+	assert.Equal(t, filepath.Base(h.MonthFiles()[0].Path), filepath.Base(files[0]), "the archive must have the corrected file")
 }

@@ -92,16 +92,18 @@ func TestFinishedDaysAreExportedOnce(t *testing.T) {
 	r := &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}
 	s := newExport(t, r, to, fixedClock(noon))
 	require.NoError(t, s.Once(t.Context()))
-	if got := listFiles(t, dir); !slices.Equal(got, wantFiles) {
-		t.Errorf("files %q", got)
-	}
+	assert.Equal(t, wantFiles, listFiles(t, dir), "exported files")
+
 	text, err := os.ReadFile(filepath.Join(dir, "_tallygate", "2026-11-23.json"))
 	require.NoError(t, err)
 	var done Done
-	if err := json.Unmarshal(text, &done); err != nil || done.Day != "2026-11-23" || done.Node != "n1" || !done.At.Equal(noon) || len(done.Files) != 2 ||
-		done.Files[0] != (File{Name: "owner=acme/date=2026-11-23/events.csv", Rows: 3, Bytes: 20}) {
-		t.Errorf("list %s, %v", text, err)
-	}
+	require.NoError(t, json.Unmarshal(text, &done), "the day's list: %s", text)
+	assert.Equal(t, "2026-11-23", done.Day, "Day")
+	assert.Equal(t, "n1", done.Node, "Node")
+	assert.WithinDuration(t, noon, done.At, 0, "At")
+	require.Len(t, done.Files, 2, "files in the day's list")
+	assert.Equal(t, File{Name: "owner=acme/date=2026-11-23/events.csv", Rows: 3, Bytes: 20}, done.Files[0], "first file in the day's list")
+
 	if left := listFiles(t, s.opts.Dir); len(left) > 0 {
 		t.Errorf("temporary files left: %q", left)
 	}
@@ -110,9 +112,9 @@ func TestFinishedDaysAreExportedOnce(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(dir, "owner=acme", "date=2026-11-23", "events.csv")))
 	r.rows["acme"], r.asked = 100, nil
 	require.NoError(t, newExport(t, r, to, fixedClock(noon)).Once(t.Context()))
-	if want := []string{"acme 2026-11-24", "empty 2026-11-24", "other 2026-11-24"}; !slices.Equal(r.asked, want) || len(listFiles(t, dir)) != len(wantFiles)-1 {
-		t.Errorf("exported again: %q", r.asked)
-	}
+	want := []string{"acme 2026-11-24", "empty 2026-11-24", "other 2026-11-24"}
+	assert.Equal(t, want, r.asked, "queries of the second leader")
+	assert.Len(t, listFiles(t, dir), len(wantFiles)-1, "files after the second leader's export")
 }
 
 // DuckDB reads the folder owner=null as no owner.
@@ -140,30 +142,30 @@ func TestRecentFilesAreReplacedByTheExport(t *testing.T) {
 		rows              int64
 		inRecent, inFinal int64
 	}{
-		{0, 1, 1, 0},
-		{time.Minute, 2, 1, 0},
-		{recentInterval, 2, 2, 0},
-		{2 * recentInterval, 0, 0, 0}, // the package has another owner
-		{13 * time.Hour, 3, 3, 0},     // the day is over, but the delay isn't
-		{14 * time.Hour, 4, 0, 4},
-		{15 * time.Hour, 5, 0, 4},
+		{after: 0, rows: 1, inRecent: 1},
+		{after: time.Minute, rows: 2, inRecent: 1},
+		{after: recentInterval, rows: 2, inRecent: 2},
+		{after: 2 * recentInterval, rows: 0},          // the package has another owner
+		{after: 13 * time.Hour, rows: 3, inRecent: 3}, // the day is over, but the delay isn't
+		{after: 14 * time.Hour, rows: 4, inFinal: 4},
+		{after: 15 * time.Hour, rows: 5, inFinal: 4},
 	} {
 		now, r.rows["acme"] = noon.Add(step.after), step.rows
 		require.NoError(t, e.Once(t.Context()))
 		for name, want := range map[string]int64{recent: step.inRecent, final: step.inFinal} {
 			text, err := os.ReadFile(filepath.Join(dir, name))
-			if got := int64(strings.Count(string(text), "acme")); got != want || err != nil && !os.IsNotExist(err) {
-				t.Errorf("after %v: %s has %d rows, want %d, %v", step.after, name, got, want, err)
+			if !os.IsNotExist(err) {
+				require.NoError(t, err, "after %v", step.after)
 			}
+			assert.EqualValues(t, want, strings.Count(string(text), "acme"), "after %v: rows in %s", step.after, name)
 		}
 	}
 
 	// The next leader deletes what a previous one left.
 	require.NoError(t, to.Add(t.Context(), recent, strings.NewReader("x"), 1))
 	require.NoError(t, newExport(t, r, to, e.opts.Now).Once(t.Context()))
-	if _, err := to.Read(t.Context(), recent); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("%s: %v", recent, err)
-	}
+	_, err := to.Read(t.Context(), recent)
+	assert.ErrorIs(t, err, os.ErrNotExist, "the recent file of a previous leader must be deleted")
 }
 
 func TestDaysAreExportedAfterADelay(t *testing.T) {
@@ -173,7 +175,7 @@ func TestDaysAreExportedAfterADelay(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 1}}, to, fixedClock(when)).Once(t.Context()))
 		if _, err := to.Read(t.Context(), "_tallygate/2026-11-23.json"); (err == nil) != want {
-			t.Errorf("at %s: %v", now, err)
+			t.Errorf("at %s: reading the day's list returned %v; want it to exist: %v", now, err, want)
 		}
 	}
 }
@@ -184,17 +186,14 @@ func TestFailedExportsLeaveNoFiles(t *testing.T) {
 	to, dir := newDirectory(t)
 	r := &fakeExports{rows: map[string]int64{"acme": 2}, fail: func(exports.Query) error { return exports.ErrBusy }}
 	s := newExport(t, r, to, fixedClock(noon))
-	if err := s.Once(t.Context()); !errors.Is(err, exports.ErrBusy) {
-		t.Errorf("error %v", err)
-	}
-	if got := append(listFiles(t, dir), listFiles(t, s.opts.Dir)...); len(got) > 0 {
-		t.Errorf("files %q", got)
-	}
+	assert.ErrorIs(t, s.Once(t.Context()), exports.ErrBusy)
+	assert.Empty(t, listFiles(t, dir), "files of a failed export")
+	assert.Empty(t, listFiles(t, s.opts.Dir), "temporary files of a failed export")
+
 	s.opts.Complete = func(context.Context) (Exports, error) { return nil, errTest }
 	r.fail = nil
-	if err := s.Once(t.Context()); !errors.Is(err, errTest) || len(listFiles(t, dir)) > 0 {
-		t.Errorf("incomplete store: %v", err)
-	}
+	assert.ErrorIs(t, s.Once(t.Context()), errTest, "incomplete store")
+	assert.Empty(t, listFiles(t, dir), "files exported from an incomplete store")
 }
 
 func TestExportRunsEachMinuteUntilLeadershipEnds(t *testing.T) {
@@ -205,12 +204,14 @@ func TestExportRunsEachMinuteUntilLeadershipEnds(t *testing.T) {
 		s.opts.OnResult = func(err error) { results[err == nil], r.fail = results[err == nil]+1, nil }
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour+time.Second)
 		defer cancel()
-		if err := s.Run(ctx); !errors.Is(err, context.DeadlineExceeded) || results[false] != 1 || results[true] != 120 {
-			t.Errorf("got %v after the results %v, want one failure and 120 successes", err, results)
-		}
-		if lists, err := to.List(t.Context(), listDir); err != nil || len(lists) != 3 { // two were due at the start, which is at midnight
-			t.Errorf("got the days %v, %v", lists, err)
-		}
+		assert.ErrorIs(t, s.Run(ctx), context.DeadlineExceeded)
+		assert.Equal(t, 1, results[false], "failed rounds")
+		assert.Equal(t, 120, results[true], "successful rounds")
+
+		// Two days were due at the start, which is at midnight.
+		lists, err := to.List(t.Context(), listDir)
+		require.NoError(t, err)
+		assert.Len(t, lists, 3, "exported days")
 	})
 }
 
@@ -223,9 +224,10 @@ func (writeOnly) Get(context.Context, string, io.Writer) error { return fs.ErrPe
 func TestExportsNeedNoPermissionToRead(t *testing.T) {
 	to, dir := newDirectory(t)
 	require.NoError(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 3, "other": 1}}, writeOnly{to}, fixedClock(noon)).Once(t.Context()))
-	if text, err := to.Read(t.Context(), wantFiles[6]); err != nil || string(text) != "head\nother\n" || !slices.Equal(listFiles(t, dir), wantFiles) {
-		t.Errorf("got %q, %v in the files %q", text, err, listFiles(t, dir))
-	}
+	text, err := to.Read(t.Context(), wantFiles[6])
+	require.NoError(t, err)
+	assert.Equal(t, "head\nother\n", string(text), "content of %s", wantFiles[6])
+	assert.Equal(t, wantFiles, listFiles(t, dir), "exported files")
 }
 
 func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
@@ -246,22 +248,19 @@ func TestFinishedDaysWaitForNodesThatCannotBeReached(t *testing.T) {
 	away = fmt.Errorf("%w: n2", ErrAway)
 	r.rows["acme"] = 4
 	for _, at := range []time.Time{due, due.Add(awayTimeout - time.Second)} {
-		if got := run(at); !slices.Equal(got, []string{recent}) {
-			t.Errorf("while a node is off: %q", got)
-		}
+		assert.Equal(t, []string{recent}, run(at), "files at %v, while a node is off", at)
 	}
-	if text, err := os.ReadFile(filepath.Join(dir, recent)); err != nil || strings.Count(string(text), "acme") != 4 {
-		t.Errorf("recent events of the finished day: %q, %v", text, err)
-	}
-	if got := run(due.Add(awayTimeout)); !slices.Equal(got, done) {
-		t.Errorf("after a long time: %q", got)
-	}
+	text, err := os.ReadFile(filepath.Join(dir, recent))
+	require.NoError(t, err, "recent events of the finished day")
+	assert.Equal(t, 4, strings.Count(string(text), "acme"), "rows in the recent file of the finished day")
+
+	assert.Equal(t, done, run(due.Add(awayTimeout)), "files once the wait for the node has timed out")
 
 	// The next day is exported as soon as the node is back.
 	due, away = due.AddDate(0, 0, 1), nil
 	run(due)
-	_, err := os.Stat(filepath.Join(dir, "_tallygate", "2026-11-25.json"))
-	assert.NoError(t, err)
+	_, err = os.Stat(filepath.Join(dir, "_tallygate", "2026-11-25.json"))
+	assert.NoError(t, err, "the next day's list, once the node is back")
 }
 
 func TestNoDayIsExportedWhileTheClockIsInDoubt(t *testing.T) {
@@ -272,9 +271,10 @@ func TestNoDayIsExportedWhileTheClockIsInDoubt(t *testing.T) {
 	for _, want := range []struct{ files, done int }{{0, 0}, {5, 2}} {
 		require.NoError(t, s.Once(t.Context()))
 		lists, err := to.List(t.Context(), listDir)
-		if files := listFiles(t, dir); err != nil || len(files) != want.files || len(lists) != want.done {
-			t.Errorf("with the clock in doubt (%v): files %q, %v", doubt, files, err)
-		}
+		require.NoError(t, err)
+		assert.Len(t, listFiles(t, dir), want.files, "files with the clock error %v", doubt)
+		assert.Len(t, lists, want.done, "finished days with the clock error %v", doubt)
+
 		doubt = nil
 	}
 	if _, err := to.Read(t.Context(), listDir+"2026-11-24.json"); err == nil {
@@ -304,17 +304,18 @@ func TestExportsContinueWhatOtherLeadersWrite(t *testing.T) {
 	}}
 	require.NoError(t, newExport(t, &fakeExports{rows: map[string]int64{"acme": 3}}, hooked, fixedClock(noon)).Once(t.Context()))
 	for _, name := range append(kept, second) {
-		if text, err := to.Read(t.Context(), name); err != nil || string(text) != "theirs" {
-			t.Errorf("%s: %q, %v", name, text, err)
-		}
+		text, err := to.Read(t.Context(), name)
+		require.NoError(t, err, name)
+		assert.Equal(t, "theirs", string(text), "content of the other leader's %s", name)
 	}
 	if _, err := to.Read(t.Context(), "owner=acme/date=2026-11-23/events.csv"); err == nil {
 		t.Error("both plans were followed")
 	}
 	var done Done
-	if text, _ := to.Read(t.Context(), listDir+"2026-11-22.json"); json.Unmarshal(text, &done) != nil || !slices.Equal(done.Files, []File{{Name: first}}) {
-		t.Errorf("list %s", text)
-	}
+	text, _ := to.Read(t.Context(), listDir+"2026-11-22.json")
+	require.NoError(t, json.Unmarshal(text, &done), "the day's list: %s", text)
+	assert.Equal(t, []File{{Name: first}}, done.Files, "files in the day's list")
+
 	if moved(map[string]string{"deleted": "acme"}, map[string]string{"new": "acme"}) {
 		t.Error("a new or deleted package delays the export")
 	}

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"errors"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
@@ -18,9 +18,8 @@ import (
 
 func expectNamedOnce(t *testing.T, err, cause error, name string) {
 	t.Helper()
-	if !errors.Is(err, cause) || strings.Count(err.Error(), name) != 1 {
-		t.Errorf("got %v, want %q with %s once", err, cause, name)
-	}
+	require.ErrorIs(t, err, cause, name)
+	assert.Equal(t, 1, strings.Count(err.Error(), name), "occurrences of %s in the error %q", name, err)
 }
 
 func TestAnUnreadableFileIsNamedOnce(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -156,9 +157,10 @@ func expectCorrection(t *testing.T, h *history, a *Archive, dir string) {
 		syncAt(t, a, later)
 	}
 
-	if s := a.Status(); s.Unmerged != nil || s.Sealed == nil {
-		t.Errorf("unmerged months are %v, and sealed ones %v", s.Unmerged, s.Sealed)
-	}
+	s := a.Status()
+	assert.Nil(t, s.Unmerged, "unmerged months")
+	assert.NotNil(t, s.Sealed, "sealed months")
+
 	if got := filesWith(t, dir, "version = '2' AND exclusion IS NULL"); got != nil {
 		t.Errorf("files without the correction: %v", got)
 	}

@@ -1,9 +1,9 @@
 package archive
 
 import (
-	"reflect"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/status"
@@ -19,9 +19,9 @@ func TestALeftoverStaysUntilItsOwnPlaceIsMerged(t *testing.T) {
 	}
 	expect := func(want ...Leftover) {
 		t.Helper()
-		if got, err := ReadLeftovers(a.opts.Dir); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("got %v and %v, want %v", got, err, want)
-		}
+		got, err := ReadLeftovers(a.opts.Dir)
+		require.NoError(t, err)
+		assert.Equal(t, want, got, "leftovers")
 	}
 
 	months := []string{"2026-03"}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -21,7 +22,7 @@ func TestOnlyTheConversionOfAnOlderListIsAnnounced(t *testing.T) {
 	require.NoError(t, writePacked(t.Context(), to, listFile, list))
 	settle(t, a)
 
-	if got := log.String(); strings.Count(got, "way_back") != 1 || !strings.Contains(got, "data=archive from=2") {
-		t.Errorf("got %s", got)
-	}
+	got := log.String()
+	assert.Equal(t, 1, strings.Count(got, "way_back"), "announcements of a conversion in the log:\n%s", got)
+	assert.Contains(t, got, "data=archive from=2", "log")
 }

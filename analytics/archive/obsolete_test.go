@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
@@ -108,9 +109,9 @@ func TestDaysStayIfTheirMonthFileIsLostBeforeItIsCopied(t *testing.T) {
 	}
 
 	s, backup := restored(t, dir)
-	if rowsOf(t, s) != want || backup.Shortfall().Lacks == "" {
-		t.Errorf("restored %q with the shortfall %+v, want %q and a warning", rowsOf(t, s), backup.Shortfall(), want)
-	}
+	assert.Equal(t, want, rowsOf(t, s), "restored rows")
+	assert.NotEmpty(t, backup.Shortfall().Lacks, "the archive's warning about what it lacks")
+
 	if kept, _ := filepath.Glob(filepath.Join(dir, recentDir, "owner=other", "*", "*")); len(kept) > 0 {
 		t.Errorf("erasures wouldn't reach the other owner's %q", kept)
 	}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -38,9 +39,8 @@ func TestFindOccupantGivesUpOnAFileThatHangs(t *testing.T) {
 			if got != nil {
 				err = got.ListErr
 			}
-			if (got != nil) != (hanging == listFile) || !errors.Is(err, context.Canceled) {
-				t.Errorf("got %+v and %v", got, err)
-			}
+			assert.Equal(t, hanging == listFile, got != nil, "an occupant is found: %+v", got)
+			assert.ErrorIs(t, err, context.Canceled)
 		})
 	}
 }

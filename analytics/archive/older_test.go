@@ -2,12 +2,12 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
@@ -36,9 +36,9 @@ func TestAnOldImageOverwritesNothing(t *testing.T) {
 		id := a.opts.Database
 		syncAt(t, a, 0)
 
-		if id == firstDatabase || a.opts.Database != id || len(a.Status().Unmerged) != 1 {
-			t.Errorf("the ID became %s, and then %s; status: %+v", id, a.opts.Database, a.Status())
-		}
+		assert.NotEqual(t, firstDatabase, id, "the old image must get a new database ID")
+		assert.Equal(t, id, a.opts.Database, "database ID after the second round")
+		assert.Len(t, a.Status().Unmerged, 1, "unmerged months")
 	}
 	expectRestored(t, "after going back", dir, figures(t, newer.Store))
 }
@@ -78,9 +78,7 @@ func TestAStoreThatCatchesUpKeepsItsID(t *testing.T) {
 	image := historyUpTo(t, 1)
 	a := newArchive(t, to, "n1", image, 0)
 	a.opts.Await = func(context.Context) status.Shortfall { return status.Shortfall{Lacks: "events of node n1"} }
-	if err := a.Sync(t.Context()); !errors.Is(err, errCatchingUp) {
-		t.Errorf("while another node has the events: %v", err)
-	}
+	assert.ErrorIs(t, a.Sync(t.Context()), errCatchingUp, "while another node has the events")
 
 	a.opts.Await = func(context.Context) status.Shortfall {
 		image.download("p", daysAgo(1), "")
@@ -141,7 +139,7 @@ func TestANewerCatalogIsKeptUnderAnotherName(t *testing.T) {
 		kept += string(content)
 	}
 	if kept != "version 7 for long enough" {
-		t.Errorf("kept: %q", kept)
+		t.Errorf("kept: %q, want version 7", kept)
 	}
 }
 
@@ -172,9 +170,9 @@ func TestADamagedIDIsReplaced(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, store.DatabaseFile), nil, 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, idFile), []byte("01x3abcd"), 0o600))
 
-	if id, err := DatabaseID(dir, store.DatabaseFile); err != nil || !validID.MatchString(id) {
-		t.Errorf("got %q, %v", id, err)
-	}
+	id, err := DatabaseID(dir, store.DatabaseFile)
+	require.NoError(t, err)
+	assert.Regexp(t, validID, id)
 }
 
 func TestAStoreThatNeverCatchesUpIsArchivedUnderANewID(t *testing.T) {
@@ -201,7 +199,7 @@ func TestAnOldImageKeepsTheArchivesCatalogEvenWithAHigherVersion(t *testing.T) {
 	start(2, 7)
 
 	image := start(1, 9) // its catalog was changed before the first round
-	if kept, err := to.Read(t.Context(), image.Status().NewerCatalog); err != nil || string(kept) != "version 7 for long enough" {
-		t.Errorf("kept: %q, %v", kept, err)
-	}
+	kept, err := to.Read(t.Context(), image.Status().NewerCatalog)
+	require.NoError(t, err, "reading the kept catalog")
+	assert.Equal(t, "version 7 for long enough", string(kept), "kept catalog")
 }

@@ -1,6 +1,10 @@
 package archive
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestABucketInTheHostMovesIntoThePath(t *testing.T) {
 	for typed, want := range map[string]string{
@@ -9,8 +13,7 @@ func TestABucketInTheHostMovesIntoThePath(t *testing.T) {
 		"https://logs.s3.us-west-004.backblazeb2.com/a":  "https://s3.us-west-004.backblazeb2.com/logs/a",
 		"https://account.r2.cloudflarestorage.com/logs":  "https://account.r2.cloudflarestorage.com/logs",
 	} {
-		if got := PathStyle(typed); got != want || PathStyle(want) != want {
-			t.Errorf("%s: got %s and then %s, want %s", typed, got, PathStyle(got), want)
-		}
+		assert.Equal(t, want, PathStyle(typed), "path style of %s", typed)
+		assert.Equal(t, want, PathStyle(want), "a URL in path style must not change")
 	}
 }

@@ -5,11 +5,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
@@ -48,9 +49,8 @@ func TestAProbeJudgesAPrefixAndLeavesItAsItWas(t *testing.T) {
 				t.Errorf("got %v, want %v", err, c.want)
 			}
 			claimed, _ := readClaim(t.Context(), to)
-			if after := listFiles(t, dir); !slices.Equal(after, before) || claimed.Node != c.writer {
-				t.Errorf("got %v of node %q, want %v of %q", after, claimed.Node, before, c.writer)
-			}
+			assert.Equal(t, before, listFiles(t, dir), "files after the probe")
+			assert.Equal(t, c.writer, claimed.Node, "the archive's writer after the probe")
 		})
 	}
 }
@@ -77,9 +77,8 @@ func TestAProbeNamesTheRightThatTheKeysLack(t *testing.T) {
 		require.NoError(t, err)
 
 		_, err = Probe(t.Context(), newArchive(t, to, "n1", &fakeStore{}, 0).opts)
-		if err == nil || !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("without %s: got %v, want %q", denied, err, want)
-		}
+		require.Error(t, err, "probe without %s", denied)
+		assert.Regexp(t, "^"+regexp.QuoteMeta(want), err.Error(), "error of a probe without %s", denied)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/exports"
@@ -123,16 +124,18 @@ func TestExportsHaveEachEventOnceAfterARenameAtAnyStep(t *testing.T) {
 		if err := packages.export(t, to, fixedClock(noon)).Once(t.Context()); err != nil {
 			t.Fatalf("stopped at step %d: %v", last, err)
 		}
-		if got := events(t, dir); !maps.Equal(got, eachOnce) {
-			t.Errorf("stopped at step %d: events %v in %q", last, got, listFiles(t, dir))
-		}
-		if files := listFiles(t, dir); !slices.Contains(files, listDir+"2026-11-23.json") || slices.Contains(files, recentDir+"2026-11-23"+planSuffix) {
-			t.Errorf("stopped at step %d: the day isn't done: %q", last, files)
-		}
+		assert.Equal(t, eachOnce, events(t, dir), "stopped at step %d: rows of each event in %q", last, listFiles(t, dir))
+		files := listFiles(t, dir)
+		assert.Contains(t, files, listDir+"2026-11-23.json", "stopped at step %d: the day must have its list", last)
+		assert.NotContains(t, files, recentDir+"2026-11-23"+planSuffix, "stopped at step %d: the day's plan must be deleted", last)
+
 		for name, info := range before {
-			if now, err := os.Stat(filepath.Join(dir, name)); !strings.HasPrefix(name, recentDir) && (err != nil || !os.SameFile(now, info)) {
-				t.Errorf("stopped at step %d: %s has changed, %v", last, name, err)
+			if strings.HasPrefix(name, recentDir) {
+				continue
 			}
+			now, err := os.Stat(filepath.Join(dir, name))
+			require.NoError(t, err, "stopped at step %d", last)
+			assert.True(t, os.SameFile(now, info), "stopped at step %d: %s was replaced", last, name)
 		}
 	}
 }
@@ -147,21 +150,21 @@ func TestRecentFilesFollowARename(t *testing.T) {
 	packages["anvil"], packages["bolt"] = "apex", "apex"
 	now = now.Add(recentInterval)
 	stopping.steps, stopping.last = 0, 0
-	if err := e.Once(t.Context()); !errors.Is(err, errTest) || !maps.Equal(events(t, dir), eachOnce) {
-		t.Errorf("while nothing can be written: %v, %v", err, events(t, dir))
-	}
+	assert.ErrorIs(t, e.Once(t.Context()), errTest, "while nothing can be written")
+	assert.Equal(t, eachOnce, events(t, dir), "rows of each event while nothing can be written")
+
 	stopping.last = 1 << 30
 	tried := stopping.steps
 	now = now.Add(recentRetry - time.Second)
-	if err := e.Once(t.Context()); err != nil || stopping.steps != tried {
-		t.Errorf("tried again too early: %v", err)
-	}
+	require.NoError(t, e.Once(t.Context()), "before the retry is due")
+	assert.Equal(t, tried, stopping.steps, "steps at the destination before the retry is due")
+
 	now = now.Add(time.Second)
-	if err := e.Once(t.Context()); err != nil || !maps.Equal(events(t, dir), eachOnce) {
-		t.Errorf("after a rename: %v, %v", err, events(t, dir))
-	}
+	require.NoError(t, e.Once(t.Context()), "after a rename")
+	assert.Equal(t, eachOnce, events(t, dir), "rows of each event after a rename")
+
 	if _, err := to.Read(t.Context(), "_recent/owner=acme/date=2026-11-24/events.csv"); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the file of the former name: %v", err)
+		t.Errorf("the file of the former name: %v, want %v", err, fs.ErrNotExist)
 	}
 }
 
@@ -177,13 +180,14 @@ func TestDaysAreExportedWhileOwnersDontChange(t *testing.T) {
 		return nil
 	}}
 	e := packages.export(t, hooked, fixedClock(noon))
-	if err := e.Once(t.Context()); err == nil || slices.ContainsFunc(listFiles(t, dir), func(name string) bool { return !strings.HasPrefix(name, recentDir) }) {
-		t.Errorf("exported during a transfer, %v", err)
+	assert.Error(t, e.Once(t.Context()), "export during a transfer")
+	for _, name := range listFiles(t, dir) {
+		assert.True(t, strings.HasPrefix(name, recentDir), "the final file %s was exported during a transfer", name)
 	}
+
 	if err := e.Once(t.Context()); err == nil {
 		t.Error("exported before analytics nodes can be expected to know the new owner")
 	}
-	if err := e.Once(t.Context()); err != nil || !maps.Equal(events(t, dir), eachOnce) {
-		t.Errorf("after the transfer: %v, %v", err, events(t, dir))
-	}
+	require.NoError(t, e.Once(t.Context()), "after the transfer")
+	assert.Equal(t, eachOnce, events(t, dir), "rows of each event after the transfer")
 }

@@ -13,9 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive/s3test"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestBucketAddresses(t *testing.T) {
@@ -49,20 +51,23 @@ func TestFilesAreAddedToServicesWithoutConditions(t *testing.T) {
 				s3test.WriteError(w, http.StatusForbidden, "AccessDenied")
 				return
 			}
-			if h := r.Header; h.Get("Content-Type") != "text/csv" || h.Get("Content-Md5") == "" || !strings.Contains(h.Get("Authorization"), "/eu-1/s3/") {
-				t.Errorf("headers %v, want a type, a checksum and a signature for the region", h)
-			}
+			h := r.Header
+			assert.Equal(t, "text/csv", h.Get("Content-Type"), "Content-Type")
+			assert.NotEmpty(t, h.Get("Content-Md5"), "Content-Md5")
+			assert.Contains(t, h.Get("Authorization"), "/eu-1/s3/", "the signature must name the region")
+
 			plain.ServeHTTP(w, r)
 		}))
 		t.Cleanup(s.Close)
 		b, err := openBucket(s.URL+"/logs?region=eu-1", credentials)
 		require.NoError(t, err)
 		err = b.Add(t.Context(), "day.csv", strings.NewReader("id"), 2)
-		if data, _ := os.ReadFile(filepath.Join(dir, "day.csv")); err != nil || string(data) != "id" {
-			t.Errorf("status %d: got %q, %v; want the file", status, data, err)
-		}
+		require.NoError(t, err, "Add to a service that answers conditions with %d", status)
+		data, _ := os.ReadFile(filepath.Join(dir, "day.csv"))
+		assert.Equal(t, "id", string(data), "file at a service that answers conditions with %d", status)
+
 		if _, err := b.Read(t.Context(), "day.csv"); !errors.Is(err, fs.ErrPermission) {
-			t.Errorf("got %v for a forbidden read", err)
+			t.Errorf("got %v for a forbidden read, want %v", err, fs.ErrPermission)
 		}
 	}
 }
@@ -100,15 +105,12 @@ func startS3(t *testing.T, bucket string) (address, credentials, dir string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it was killed
 	})
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	testwait.For(t, "the S3 server listens", func() error {
 		c, err := net.Dial("tcp", address)
 		if err == nil {
 			c.Close()
-			break
 		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
+		return err
+	})
 	return address, credentials, dir
 }

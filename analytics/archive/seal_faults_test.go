@@ -5,10 +5,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/retention"
@@ -38,9 +38,8 @@ func TestAnEmptyMountPointIsNotTakenForTheArchive(t *testing.T) {
 		require.NoError(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
 		err := failAt(t, a, afterGrace)
 		h.age()
-		if got := rowsOf(t, h.Store); got != "1 2 3" || !errors.Is(err, errOtherArchive) {
-			t.Errorf("the node has %q, and the round says: %v", got, err)
-		}
+		assert.Equal(t, "1 2 3", rowsOf(t, h.Store), "rows on the node")
+		assert.ErrorIs(t, err, errOtherArchive, "round with an empty mount point")
 
 		require.NoError(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+".away", dir)))
 		syncAt(t, a, 3*oneDay)
@@ -138,9 +137,9 @@ func TestFilesStayIfARestoreLeftTheirRowsOut(t *testing.T) {
 	withNodeRetention(a, 0)
 	syncAt(t, a, 5*oneDay)
 
-	if _, err := os.Stat(old[0]); err != nil || slices.Contains(a.Status().Unmerged, daysAgo(200).Format(monthLayout)) {
-		t.Errorf("the only file with event 2: %v; the archive: %+v", err, a.Status())
-	}
+	_, err = os.Stat(old[0])
+	require.NoError(t, err, "the only file with event 2")
+	assert.NotContains(t, a.Status().Unmerged, daysAgo(200).Format(monthLayout), "unmerged months")
 }
 
 // stageRestore restores an archive as the command does, into the directory of a history unless that is nil. It returns the
@@ -183,9 +182,7 @@ func TestARestoredNodeWaitsForItsArchiveToBeMounted(t *testing.T) {
 	_, a := takeOver(t, to, dir, nil)
 
 	require.NoError(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
-	if err := failAt(t, a, afterGrace); !errors.Is(err, errOtherArchive) {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorIs(t, failAt(t, a, afterGrace), errOtherArchive)
 
 	require.NoError(t, errors.Join(os.Remove(dir), os.Rename(dir+".away", dir)))
 	syncAt(t, a, afterGrace)

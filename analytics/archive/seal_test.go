@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/retention"
@@ -71,21 +72,21 @@ func TestArchiveKeepsTheMonthsThatTheNodeDeletes(t *testing.T) {
 
 	// A day without events can't get any that the table would lack.
 	first := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
-	if !h.Expired(first) || !h.Expired(first.AddDate(0, 1, -1)) || h.Expired(first.AddDate(0, 1, 0)) {
-		t.Errorf("the month of %v hasn't expired as a whole", first)
-	}
+	assert.True(t, h.Expired(first), "the sealed month's first day, %v, has expired", first)
+	assert.True(t, h.Expired(first.AddDate(0, 1, -1)), "the sealed month's last day has expired")
+	assert.False(t, h.Expired(first.AddDate(0, 1, 0)), "the day after the sealed month has expired")
 
-	if list, err := readList(t.Context(), to); err != nil || list.Format < 2 {
-		t.Errorf("earlier versions would use the list %+v, %v", list, err)
-	}
+	list, err := readList(t.Context(), to)
+	require.NoError(t, err)
+	assert.GreaterOrEqual(t, list.Format, 2, "format of the list, which earlier versions must refuse")
 }
 
 func TestRestoreGetsOnlyTheTotalsOfSealedMonths(t *testing.T) {
 	h, to, dir := sealedArchive(t)
 	s, b := restored(t, dir)
-	if got, want := figures(t, s), figures(t, h.Store); got != want || len(b.fetched) != 2 {
-		t.Errorf("from the files %v:\ngot  %s\nwant %s", b.fetched, got, want)
-	}
+	got, want := figures(t, s), figures(t, h.Store)
+	assert.Equal(t, want, got, "figures restored from %v", b.fetched)
+	assert.Len(t, b.fetched, 2, "files that the restore fetched")
 
 	a, succession := ofNextDatabase(t, to, s, nodeRetention), b.Succession()
 	succession.Database = a.opts.Database
@@ -177,9 +178,8 @@ func TestAMonthThatChangesWhileItIsSealedWaits(t *testing.T) {
 	to, dir := newDirectory(t)
 	a := keeping(newArchive(t, to, "n1", lateStore{h}, nodeRetention), 0)
 	syncAt(t, a, afterGrace)
-	if got := rowsOf(t, h.Store); got != "2 3 4" || len(a.Status().Sealed) != 1 {
-		t.Errorf("the node has %q, and %v is sealed", got, a.Status().Sealed)
-	}
+	assert.Equal(t, "2 3 4", rowsOf(t, h.Store), "rows on the node")
+	assert.Len(t, a.Status().Sealed, 1, "sealed months")
 
 	h.age()
 	syncAt(t, a, afterGrace)
@@ -226,9 +226,9 @@ func TestWithoutTheSettingTheNodeDeletesDaysByItself(t *testing.T) {
 	h.age()
 	syncAt(t, a, afterGrace)
 	expectTable(t, "after the retention", dir, "3")
-	if list, err := readList(t.Context(), to); err != nil || list.Format != listFormat {
-		t.Errorf("earlier versions can't use the list %+v, %v", list, err)
-	}
+	list, err := readList(t.Context(), to)
+	require.NoError(t, err)
+	assert.Equal(t, listFormat, list.Format, "format of the list")
 }
 
 func TestALostSealedFileIsReportedAndBreaksNoQuery(t *testing.T) {
@@ -240,9 +240,7 @@ func TestALostSealedFileIsReportedAndBreaksNoQuery(t *testing.T) {
 	a.opts.OnRound = func(s status.Shortfall) { reported = s }
 	require.NoError(t, a.Sync(t.Context()))
 	expectTable(t, "without a file", dir, "2 3")
-	if got := a.Status().Error; !strings.Contains(got, "has lost 1 file") {
-		t.Errorf("the problem is %q", got)
-	}
+	assert.Contains(t, a.Status().Error, "has lost 1 file", "error in the status")
 	if reported.Lacks == "" {
 		t.Error("the round counts as a complete backup, although a restore would fail")
 	}
@@ -265,9 +263,10 @@ func TestAMonthWithEventsOfAnEarlierDatabaseIsNotSealed(t *testing.T) {
 	a := ofNextDatabase(t, to, h, nodeRetention)
 	syncAt(t, a, afterGrace)
 
-	if s := a.Status(); rowsOf(t, h.Store) != "1" || s.Sealed != nil || !slices.Contains(s.Unmerged, daysAgo(200).Format(monthLayout)) {
-		t.Errorf("the node has %q, and the archive %+v", rowsOf(t, h.Store), s)
-	}
+	s := a.Status()
+	assert.Equal(t, "1", rowsOf(t, h.Store), "rows on the node")
+	assert.Nil(t, s.Sealed, "sealed months")
+	assert.Contains(t, s.Unmerged, daysAgo(200).Format(monthLayout), "unmerged months")
 }
 
 // zeroMonth overwrites the beginning of the archive's file of a day's month.
@@ -290,9 +289,9 @@ func TestOnlyIntactFilesAreSealed(t *testing.T) {
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
 	a.verified = a.opts.Now() // it isn't the file's turn
 	require.NoError(t, a.Sync(t.Context()))
-	if got := rowsOf(t, h.Store); got != "2 3" || !strings.Contains(a.Status().TableError, "wrong checksum") {
-		t.Errorf("the node has %q, and the archive %+v", got, a.Status())
-	}
+	assert.Equal(t, "2 3", rowsOf(t, h.Store), "rows on the node")
+	assert.Contains(t, a.Status().TableError, "wrong checksum", "table error in the status")
+
 	syncAt(t, a, afterGrace)
 	expectTable(t, "after the file was written again", dir, "1 2 3")
 
@@ -300,9 +299,7 @@ func TestOnlyIntactFilesAreSealed(t *testing.T) {
 	zeroMonth(t, dir, daysAgo(400))
 	b, err := OpenBackup(t.Context(), dir, "")
 	require.NoError(t, err)
-	if err := b.Check(t.Context()); !errors.Is(err, ErrDamaged) {
-		t.Errorf("a check of a damaged sealed file: %v", err)
-	}
+	assert.ErrorIs(t, b.Check(t.Context()), ErrDamaged, "check of a damaged sealed file")
 }
 
 func TestAStoreThatLacksEventsSealsNothing(t *testing.T) {
@@ -313,17 +310,14 @@ func TestAStoreThatLacksEventsSealsNothing(t *testing.T) {
 	a.opts.Await = func(context.Context) status.Shortfall { return status.Shortfall{Lacks: "events of node b"} }
 	syncAt(t, a, 0)
 	syncAt(t, a, afterGrace)
-	if got := rowsOf(t, h.Store); got != "1 2 3" || a.Status().Sealed != nil {
-		t.Fatalf("the node has %q, and sealed months are %v", got, a.Status().Sealed)
-	}
+	require.Equal(t, "1 2 3", rowsOf(t, h.Store), "rows on a node that lacks events")
+	require.Nil(t, a.Status().Sealed, "months sealed by a node that lacks events")
 
 	h.download("p", daysAgo(200), "")
 	h.age()
 	a.opts.Await = nil
 	syncAt(t, a, afterGrace)
-	if got := rowsOf(t, h.Store); got != "3" {
-		t.Errorf("after catching up, the node has %q", got)
-	}
+	assert.Equal(t, "3", rowsOf(t, h.Store), "rows on the node after catching up")
 	expectTable(t, "after catching up", dir, "1 2 3 4")
 }
 
@@ -334,9 +328,9 @@ func TestAStoreRemembersThatItHoldsItsRows(t *testing.T) {
 	s, err := store.Open(store.Options{Dir: filepath.Dir(h.MonthFilesDir()), Retention: nodeRetention, Clock: func(now time.Time) (time.Time, error) { return now, nil }})
 	require.NoError(t, err)
 	defer s.Close(context.Background())
-	if days, err := s.Expire(t.Context(), time.Now().Add(afterGrace)); days > 0 || err != nil {
-		t.Errorf("without its archive, %d days expired, %v", days, err)
-	}
+	days, err := s.Expire(t.Context(), time.Now().Add(afterGrace))
+	assert.NoError(t, err)
+	assert.Zero(t, days, "days that expired without the archive")
 }
 
 func TestWithoutItsSealsAnArchiveIsLeftAlone(t *testing.T) {
@@ -345,9 +339,8 @@ func TestWithoutItsSealsAnArchiveIsLeftAlone(t *testing.T) {
 	before := listFiles(t, dir)
 
 	err := newArchive(t, to, "n1", h, nodeRetention).Sync(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "new prefix") || !slices.Equal(listFiles(t, dir), before) {
-		t.Errorf("got %v, and the files %v", err, listFiles(t, dir))
-	}
+	assert.ErrorContains(t, err, "new prefix")
+	assert.Equal(t, before, listFiles(t, dir), "files after the refused round")
 }
 
 func TestTheRoundThatSealsAMonthCopiesItsTotals(t *testing.T) {
@@ -375,9 +368,8 @@ func TestEmptyDaysOfASealedMonthStayClosedAfterAMerge(t *testing.T) {
 	defer merged.Close(context.Background())
 
 	first := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
-	if !merged.Expired(first) || !merged.Expired(first.AddDate(0, 1, -1)) {
-		t.Errorf("the month of %v is open again", first)
-	}
+	assert.True(t, merged.Expired(first), "the sealed month's first day, %v, stays expired", first)
+	assert.True(t, merged.Expired(first.AddDate(0, 1, -1)), "the sealed month's last day stays expired")
 }
 
 type unremovable struct{ Destination }
@@ -394,13 +386,10 @@ func TestARoundThatFailsElsewhereReportsItsSeals(t *testing.T) {
 	require.NoError(t, replaceBytes(t.Context(), to, restoreDir+"totals-0000000000000000.duckdb", []byte("obsolete")))
 	a.opts.Destination = unremovable{to}
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
-	if a.Sync(t.Context()) == nil || !h.Expired(daysAgo(200)) {
-		t.Fatal("the round should fail, and seal the month all the same")
-	}
+	require.Error(t, a.Sync(t.Context()), "a round that can't remove a file")
+	require.True(t, h.Expired(daysAgo(200)), "the failed round has sealed the month")
 
-	if sealed := a.Status().Sealed; !slices.Contains(sealed, daysAgo(200).Format(monthLayout)) {
-		t.Errorf("the status has the months %q", sealed)
-	}
+	assert.Contains(t, a.Status().Sealed, daysAgo(200).Format(monthLayout), "sealed months")
 }
 
 func TestSealsAreReportedDuringTheFirstRound(t *testing.T) {
@@ -441,9 +430,9 @@ func TestAMonthIsReportedAsSealedOnceItIsDeleted(t *testing.T) {
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
 
 	require.NoError(t, a.Sync(t.Context())) // sealing isn't part of the backup
-	if s := a.Status(); s.TableError == "" || len(s.Sealed) != 2 {
-		t.Errorf("the status is %+v, want the error and two months", s)
-	}
+	s := a.Status()
+	assert.NotEmpty(t, s.TableError, "table error in the status")
+	assert.Len(t, s.Sealed, 2, "sealed months")
 }
 
 func TestAShorterRetentionDeletesNoSealedMonthDuringItsDelay(t *testing.T) {

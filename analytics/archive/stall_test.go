@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // delayedDestination calls delay before it writes a month file.
@@ -62,12 +64,12 @@ func TestOnlyARoundWithoutProgressIsReported(t *testing.T) {
 				go func() { result <- a.Sync(t.Context()) }()
 
 				time.Sleep(time.Hour)
-				if got := a.Status(); (got.Error != "") != c.reported || got.FailingSince.IsZero() == c.reported {
-					t.Errorf("after an hour: got %+v", got)
-				}
-				if err := <-result; (err == nil) != c.completes {
-					t.Errorf("the round has ended with %v", err)
-				}
+				got := a.Status()
+				assert.Equal(t, c.reported, got.Error != "", "an error is reported after an hour: %q", got.Error)
+				assert.Equal(t, c.reported, !got.FailingSince.IsZero(), "a time of failure is reported after an hour: %v", got.FailingSince)
+
+				err := <-result
+				assert.Equal(t, c.completes, err == nil, "the round completes; it returned %v", err)
 			})
 		})
 	}
@@ -83,15 +85,15 @@ func TestAHangThatCannotBeCanceledIsReportedAlsoAfterARestart(t *testing.T) {
 
 		time.Sleep(time.Hour)
 		for _, archive := range []*Archive{a, NewArchive(options)} {
-			if got := archive.Status(); got.Error != errStalled.Error() || !got.FailingSince.Equal(begun) {
-				t.Errorf("got %+v", got)
-			}
+			got := archive.Status()
+			assert.Equal(t, errStalled.Error(), got.Error, "error in the status (restarted: %t)", archive != a)
+			assert.WithinDuration(t, begun, got.FailingSince, 0, "start of the failure (restarted: %t)", archive != a)
 		}
 
 		close(mounted)
 		time.Sleep(time.Minute)
 		if got := a.Status(); got.Error != "" {
-			t.Errorf("after the hang: got %+v", got)
+			t.Errorf("after the hang: got %+v, want no error", got)
 		}
 	})
 }

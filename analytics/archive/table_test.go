@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive/delta"
@@ -92,9 +93,9 @@ func syncAt(t *testing.T, a *Archive, later time.Duration) {
 	t.Helper()
 	a.opts.Now = func() time.Time { return time.Now().Add(later) }
 	require.NoError(t, a.Sync(t.Context()))
-	if s := a.Status(); s.Error+s.TableError != "" {
-		t.Fatalf("status %+v", s)
-	}
+	s := a.Status()
+	require.Empty(t, s.Error, "error of the round after %v", later)
+	require.Empty(t, s.TableError, "table error of the round after %v", later)
 }
 
 // apply gives the store a catalog, and lets it correct its rows.
@@ -147,9 +148,9 @@ func TestViewsOfTheTableAreThoseOfTheNode(t *testing.T) {
 		require.NoError(t, rows.Scan(&want))
 		require.NoError(t, rows.Close())
 
-		if got := askTable(t, dir, query); got != want || !strings.Contains(got, "transferred") {
-			t.Errorf("%s:\ngot  %s\nwant %s", view, got, want)
-		}
+		got := askTable(t, dir, query)
+		assert.Equal(t, want, got, "rows of the view %s", view)
+		assert.Contains(t, got, "transferred", "rows of the view %s", view)
 	}
 }
 
@@ -199,7 +200,7 @@ func TestTableHasEachEventOnceAfterARoundThatEndsAtAnyStep(t *testing.T) {
 		ended = stopping.steps <= last
 
 		if got := askTable(t, dir, versions); got != "1 2" && got != "1 3" {
-			t.Errorf("stopped after step %d: %q", last, got)
+			t.Errorf("stopped after step %d: %q, want the versions 1 2 or 1 3", last, got)
 		}
 		syncAt(t, newArchive(t, directory(dir), "n1", h, 0), 0)
 		expectTable(t, fmt.Sprint("continued after step ", last), dir, "1 3")
@@ -257,9 +258,9 @@ func TestADamagedLogStopsOnlyTheTable(t *testing.T) {
 	a := newArchive(t, to, "n1", h, 0)
 	require.NoError(t, a.Sync(t.Context()))
 	expectRestored(t, "with a damaged log", dir, figures(t, h.Store))
-	if got := a.Status().TableError; !strings.Contains(got, "is damaged") || !strings.Contains(got, "remove") {
-		t.Errorf("the problem is %q", got)
-	}
+	got := a.Status().TableError
+	assert.Contains(t, got, "is damaged", "table error in the status")
+	assert.Contains(t, got, "remove", "the table error must name the remedy")
 
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, delta.LogDir)))
 	syncAt(t, a, 0)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -44,22 +45,22 @@ func TestStoreAndArchiveHealEachOther(t *testing.T) {
 	} {
 		fault()
 		a := start()
-		if err := check(t.Context(), dir); err != nil || rowsOf(t, h.Store) != "1 2 3" || a.Status().Error != "" {
-			t.Errorf("%s: the store has %q; the archive: %v, %s", name, rowsOf(t, h.Store), err, a.Status().Error)
-		}
+		require.NoError(t, check(t.Context(), dir), "%s: check of the archive", name)
+		assert.Equal(t, "1 2 3", rowsOf(t, h.Store), "%s: rows in the store", name)
+		assert.Empty(t, a.Status().Error, "%s: error in the status", name)
 	}
 
 	// Neither replaces the other, even if the store hasn't noticed yet.
 	damaged := map[string][]byte{local: flipBit(t, local, 20), archived: flipBit(t, archived, 30)}
 	a := newArchive(t, to, "n1", h, 0)
 	require.NoError(t, a.Sync(t.Context()))
-	if !h.Partial() || !strings.Contains(a.Status().Error, path) {
-		t.Errorf("with both damaged: %+v", a.Status())
-	}
+	assert.True(t, h.Partial(), "the store lacks a file when both copies are damaged")
+	assert.Contains(t, a.Status().Error, path, "error in the status when both copies are damaged")
+
 	for name, want := range damaged {
-		if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s was replaced or deleted: %v", name, err)
-		}
+		got, err := os.ReadFile(name)
+		require.NoError(t, err, "a damaged file must not be deleted")
+		assert.True(t, bytes.Equal(want, got), "the damaged file %s was replaced", name)
 	}
 }
 
@@ -81,7 +82,7 @@ func TestADamagedSealedFileIsReportedUntilItIsPutBack(t *testing.T) {
 	flipBit(t, filepath.Join(dir, name), 20)
 	syncAt(t, a, afterGrace+2*oneDay)
 	if a.Status().Error != "" {
-		t.Errorf("afterwards: %+v", a.Status())
+		t.Errorf("afterwards: %+v, want no error", a.Status())
 	}
 }
 
@@ -109,7 +110,7 @@ func TestFilesThatACrashLeftUnfinishedAreDeleted(t *testing.T) {
 	for _, after := range []time.Duration{0, 2 * oneDay} {
 		syncAt(t, a, after)
 		if _, err := os.Stat(left); (err == nil) != (after == 0) {
-			t.Errorf("after %v: %v", after, err)
+			t.Errorf("after %v: Stat returned %v; want %s to exist: %v", after, err, left, after == 0)
 		}
 	}
 }

@@ -2,13 +2,13 @@ package delta
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -90,9 +90,9 @@ func TestALogAtTheLowestProtocolKeepsItsTimestamps(t *testing.T) {
 	}
 	commit(t, load(t, m, Column{"sender", "VARCHAR"}), m.now)
 
-	if s := load(t, m).state; s.protocol.Reader != 1 || !strings.Contains(s.metadata.Schema, `"type":"timestamp"`) {
-		t.Errorf("after a checkpoint and a new column, the table has %+v and %s", s.protocol, s.metadata.Schema)
-	}
+	s := load(t, m).state
+	assert.Equal(t, 1, s.protocol.Reader, "reader version after a checkpoint and a new column")
+	assert.Contains(t, s.metadata.Schema, `"type":"timestamp"`, "schema after a checkpoint and a new column")
 }
 
 func TestOnlyChangesAreCommitted(t *testing.T) {
@@ -105,9 +105,10 @@ func TestOnlyChangesAreCommitted(t *testing.T) {
 
 	id := load(t, m).state.metadata.ID
 	commit(t, load(t, m, Column{"sender", "VARCHAR"}), m.now, f)
-	if got := string(m.files[commitName(1)]); !strings.Contains(got, "sender") || !strings.Contains(got, id) || strings.Contains(got, `"add"`) {
-		t.Errorf("the commit of a new column is %s", got)
-	}
+	got := string(m.files[commitName(1)])
+	assert.Contains(t, got, "sender", "the commit must have the new column")
+	assert.Contains(t, got, id, "the commit must keep the table's ID")
+	assert.NotContains(t, got, `"add"`, "the commit of a new column must add no file")
 }
 
 func TestTheLogStaysShortAndIsContinuedFromItsCheckpoint(t *testing.T) {
@@ -118,18 +119,22 @@ func TestTheLogStaysShortAndIsContinuedFromItsCheckpoint(t *testing.T) {
 	for i := range rounds {
 		m.now = m.now.Add(50 * time.Minute)
 		table := load(t, m)
-		if i > 2 && (!table.Has(kept.Path) || !table.Has(day(i-1)) || !table.Needs(day(i-2), m.now) || table.Needs(day(i-3), m.now)) {
-			t.Fatalf("in round %d, the table has %v and has removed %v", i, table.state.files, table.state.removed)
+		if i > 2 {
+			round := fmt.Sprintf("round %d, with the files %v and the removed files %v", i, table.state.files, table.state.removed)
+			require.True(t, table.Has(kept.Path), "the table has the kept file in %s", round)
+			require.True(t, table.Has(day(i-1)), "the table has the previous round's file in %s", round)
+			require.True(t, table.Needs(day(i-2), m.now), "queries need the file that was removed last in %s", round)
+			require.False(t, table.Needs(day(i-3), m.now), "queries need a file that was removed earlier in %s", round)
 		}
 		commit(t, table, m.now, kept, File{Path: day(i)})
 	}
 
-	if _, exists := m.files[commitName(29)]; exists || m.files[commitName(30)] == nil || m.files[checkpointName(30)] == nil {
-		t.Errorf("the log doesn't begin with the checkpoint of a day ago: %v", m.written)
-	}
-	if got := string(m.files[lastCheckpoint]); got != `{"size":6,"version":60}` {
-		t.Errorf("the last checkpoint is %s", got)
-	}
+	_, exists := m.files[commitName(29)]
+	assert.False(t, exists, "the log keeps a commit from before the checkpoint of a day ago: %v", m.written)
+	assert.NotNil(t, m.files[commitName(30)], "commit of a day ago, in the log %v", m.written)
+	assert.NotNil(t, m.files[checkpointName(30)], "checkpoint of a day ago, in the log %v", m.written)
+
+	assert.Equal(t, `{"size":6,"version":60}`, string(m.files[lastCheckpoint]), "last checkpoint")
 }
 
 func TestASecondWriterOverwritesNoCommit(t *testing.T) {
@@ -137,9 +142,10 @@ func TestASecondWriterOverwritesNoCommit(t *testing.T) {
 	first, second := load(t, m), load(t, m)
 	commit(t, first, m.now, File{Path: "first"})
 
-	if err := second.Commit(t.Context(), []File{{Path: "second"}}, m.now); err == nil || !second.Needs("anything", m.now) {
-		t.Errorf("got %v, want an error and that nothing may be deleted", err)
-	}
+	err := second.Commit(t.Context(), []File{{Path: "second"}}, m.now)
+	assert.Error(t, err, "commit of the second writer")
+	assert.True(t, second.Needs("anything", m.now), "after a failed commit, every file counts as needed")
+
 	if !load(t, m).Has("first") {
 		t.Error("the first commit is lost")
 	}
@@ -157,8 +163,6 @@ func TestLogsThatCannotBeContinued(t *testing.T) {
 		for file, content := range files {
 			m.files[file], m.written[file] = []byte(content), m.now
 		}
-		if err := (&Table{Folder: m}).Load(t.Context()); !errors.Is(err, ErrLog) {
-			t.Errorf("%s: got %v", name, err)
-		}
+		assert.ErrorIs(t, (&Table{Folder: m}).Load(t.Context()), ErrLog, name)
 	}
 }

@@ -1,9 +1,11 @@
 package engines
 
 import (
-	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // The views themselves are compared with a node's in package archive, and run in Trino by the end-to-end tests.
@@ -20,14 +22,13 @@ func TestStatementsNameTheArchive(t *testing.T) {
 		{DuckDB, "s3://bucket/a", "FROM delta_scan('s3://bucket/a')"},
 	} {
 		at, err := ParseLocation(tt.archive)
-		if got := strings.Join(Statements(tt.engine, at), ";\n"); err != nil || !strings.Contains(got, tt.want) {
-			t.Errorf("%s, %s: no %s in:\n%s\n%v", tt.engine, tt.archive, tt.want, got, err)
-		}
+		require.NoError(t, err, "%s, %s", tt.engine, tt.archive)
+		got := strings.Join(Statements(tt.engine, at), ";\n")
+		assert.Contains(t, got, tt.want, "%s, %s", tt.engine, tt.archive)
 	}
 
 	for _, archive := range []string{"", "archive", "https://s3.example.org", "ftp://host/bucket"} {
-		if _, err := ParseLocation(archive); !errors.Is(err, ErrLocation) {
-			t.Errorf("%q: got %v", archive, err)
-		}
+		_, err := ParseLocation(archive)
+		assert.ErrorIs(t, err, ErrLocation, "location %q", archive)
 	}
 }
