@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -75,9 +75,9 @@ func (n *node) count() int {
 func (n *node) run(q Request, body Records, want error, events int) Import {
 	n.t.Helper()
 	state, err := n.Run(n.t.Context(), q, body, n.decoder)
-	if !errors.Is(err, want) || n.count() != events {
-		n.t.Fatalf("key %q: got error %v and %d events, want %v and %d", q.Key, err, n.count(), want, events)
-	}
+	require.ErrorIs(n.t, err, want, "upload with the key %q", q.Key)
+	require.Equal(n.t, events, n.count(), "all stored events after the upload with the key %q", q.Key)
+
 	return state
 }
 
@@ -113,9 +113,8 @@ func (n *node) crash(q Request, text string, batches int) {
 // expectLog compares the log of an import, as "line class: message".
 func (n *node) expectLog(i Import, want ...string) {
 	n.t.Helper()
-	if got := summary(n.logOf(i)); !slices.Equal(got, want) || i.Logged != len(want) {
-		n.t.Errorf("got the log %q with the length %d, want %q", got, i.Logged, want)
-	}
+	assert.Equal(n.t, want, summary(n.logOf(i)), "log of the import")
+	assert.Equal(n.t, len(want), i.Logged, "number of log entries in the import's state")
 }
 
 func (n *node) logOf(i Import) (list []Log) {

@@ -10,7 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
@@ -46,22 +47,23 @@ func TestImportsCountLines(t *testing.T) {
 	}
 	const bad, missing, column = "4 error: is bad", "6 warning: no such package", "0 warning: a column"
 	n.expectLog(i, bad, missing, column, "10 info: 5 events imported, 2 failed")
-	if got := summary(slices.Concat(i.Errors, i.Warnings)); !slices.Equal(got, []string{bad, column, missing}) {
-		t.Errorf("got the samples %q", got)
-	}
-	if again := n.send(keyed("k"), text, nil, 4); len(again.Warnings) != 3 || !strings.Contains(again.Warnings[2].Message, "already imported on 2001-09-09") {
-		t.Errorf("got the warnings %v for the same file", again.Warnings)
-	}
+	assert.Equal(t, []string{bad, column, missing}, summary(slices.Concat(i.Errors, i.Warnings)), "samples of errors and warnings")
+
+	again := n.send(keyed("k"), text, nil, 4)
+	require.Len(t, again.Warnings, 3, "warnings for the same file")
+	assert.Contains(t, again.Warnings[2].Message, "already imported on 2001-09-09", "last warning for the same file")
+
 	i.Spans = nil
-	if got, err := n.Get("acme", i.ID); err != nil || !reflect.DeepEqual(got, i) {
-		t.Errorf("Get: %+v, %v", got, err)
-	}
-	_, err := n.Get("other", i.ID)
-	for _, err := range []error{err, n.Log("other", i.ID, io.Discard), n.Abort("other", i.ID)} {
-		if !errors.Is(err, ErrNotFound) || len(n.List("other", nil, 10)) > 0 {
-			t.Errorf("another owner got the error %v", err)
-		}
-	}
+	saved, err := n.Get("acme", i.ID)
+	require.NoError(t, err)
+	assert.Equal(t, i, saved, "state that Get returns")
+
+	_, err = n.Get("other", i.ID)
+	assert.ErrorIs(t, err, ErrNotFound, "Get by another owner")
+	assert.ErrorIs(t, n.Log("other", i.ID, io.Discard), ErrNotFound, "Log by another owner")
+	assert.ErrorIs(t, n.Abort("other", i.ID), ErrNotFound, "Abort by another owner")
+	assert.Empty(t, n.List("other", nil, 10), "imports of another owner")
+
 	families, _ := reg.Gather()
 	metrics := map[string]float64{}
 	for _, f := range families {
@@ -95,9 +97,10 @@ func TestLogsAndSamplesAreLimited(t *testing.T) {
 		i := n.send(acme, strings.Repeat("bad\nmissing\n", 6000), nil, 0)
 		log := summary(n.logOf(i))
 		want := []string{"10000 warning: no such package", "10001 warning: the log is full; further errors are only counted", "12000 info: 0 events imported, 12000 failed"}
-		if len(log) != 10_002 || !slices.Equal(log[9999:], want) || len(i.Errors) != 10 || len(i.Warnings) != 10 {
-			t.Errorf("%d entries that end with %q, %d errors, %d warnings", len(log), log[len(log)-3:], len(i.Errors), len(i.Warnings))
-		}
+		require.Equal(t, 10_002, len(log), "log entries") // Len would print them all
+		assert.Equal(t, want, log[9999:], "end of the log")
+		assert.Len(t, i.Errors, 10, "samples of errors")
+		assert.Len(t, i.Warnings, 10, "samples of warnings")
 	})
 }
 
@@ -110,9 +113,11 @@ func TestRunningImportsShowTheirProgress(t *testing.T) {
 			fmt.Fprintln(u, "b")
 		}
 		synctest.Wait()
-		if list := n.List("acme", []Status{Importing}, 10); len(list) != 1 || list[0].Imported != 4 {
-			t.Errorf("got the list %+v", list)
+		list := n.List("acme", []Status{Importing}, 10)
+		if assert.Len(t, list, 1, "running imports") {
+			assert.EqualValues(t, 4, list[0].Imported, "events imported so far")
 		}
+
 		n.expectLog(u.finish(), "3 info: 3 events imported, 0 failed", "0 warning: "+repeatable, "4 info: 4 events imported, 0 failed")
 	})
 }
@@ -133,7 +138,7 @@ func TestImportsWaitForAFullSpool(t *testing.T) {
 		room = begun.Add(time.Hour)
 		n.expectLog(n.send(acme, "b\n", event.ErrUnavailable, 2), "1 error: events can't be stored right now"+retryAdvice)
 		if time.Since(begun) != 30*time.Second {
-			t.Errorf("the import gave up after %v", time.Since(begun))
+			t.Errorf("the import gave up after %v, want 30s", time.Since(begun))
 		}
 	})
 }
@@ -153,9 +158,9 @@ func TestNothingIsStoredThatTheStateDoesNotName(t *testing.T) {
 func TestEmptyBodiesAreImported(t *testing.T) {
 	n := newNode(t, Options{})
 	for _, text := range []string{"", "\n\n", " "} {
-		if state := n.send(acme, text, nil, 0); state.Status != Done || state.Total != 0 {
-			t.Errorf("%q: %+v", text, state)
-		}
+		state := n.send(acme, text, nil, 0)
+		assert.Equal(t, Done, state.Status, "status for the body %q", text)
+		assert.Zero(t, state.Total, "total for the body %q", text)
 	}
 }
 
@@ -217,9 +222,10 @@ func TestAbortEndsOneImport(t *testing.T) {
 		require.NoError(t, n.Abort("acme", id))
 		state := u.wait(ErrAborted)
 		n.expectLog(state, "5 error: the import was aborted")
-		if err := n.Abort("acme", id); err != nil || state.Status != Aborted || state.Imported != 5 {
-			t.Errorf("state %+v; second Abort: %v", state, err)
-		}
+		assert.Equal(t, Aborted, state.Status, "status")
+		assert.EqualValues(t, 5, state.Imported, "imported events")
+		assert.NoError(t, n.Abort("acme", id), "second Abort")
+
 		other.finish()
 	})
 }
@@ -263,14 +269,21 @@ func TestRepeatedUploadsCountOnce(t *testing.T) {
 				tt.interrupt(n, q)
 				n.restart()
 				list := n.List("acme", []Status{Aborted}, 10)
-				if len(list) != 1 || len(list[0].Errors) != 1 || !strings.HasSuffix(list[0].Errors[0].Message, retryAdvice) || !slices.Contains(n.logOf(list[0]), list[0].Errors[0]) {
-					t.Fatalf("imports %+v", list)
-				}
+				require.Len(t, list, 1, "aborted imports")
+				require.Len(t, list[0].Errors, 1, "errors of the aborted import")
+				require.Regexp(t, regexp.QuoteMeta(retryAdvice)+"$", list[0].Errors[0].Message, "the error must end with the advice to retry")
+				require.Contains(t, n.logOf(list[0]), list[0].Errors[0], "log of the aborted import")
+
 				q.Owner, q.Former, n.batches = "beta", []string{"acme"}, nil // the owner is renamed in between
 				i := n.send(q, body(total), nil, total)
-				if i.ID != list[0].ID || !i.CreatedAt.Equal(list[0].CreatedAt) || i.Logged != len(n.logOf(i)) || i.Owner != "beta" || i.Status != Done || i.Imported != total || i.Total != total {
-					t.Errorf("state %+v", i)
-				}
+				assert.Equal(t, list[0].ID, i.ID, "ID of the continued import")
+				assert.WithinDuration(t, list[0].CreatedAt, i.CreatedAt, 0, "creation time of the continued import")
+				assert.Equal(t, len(n.logOf(i)), i.Logged, "number of log entries in the import's state")
+				assert.Equal(t, "beta", i.Owner, "Owner")
+				assert.Equal(t, Done, i.Status, "Status")
+				assert.EqualValues(t, total, i.Imported, "Imported")
+				assert.EqualValues(t, total, i.Total, "Total")
+
 				if q.Key != "" {
 					n.send(q, body(total), nil, total)
 				}
@@ -302,18 +315,17 @@ func TestContinuedImportsIncludeTheInterruptedLine(t *testing.T) {
 	n := newNode(t, Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	state, err := n.Run(ctx, keyed("canceled"), lines(body(10)), callbackDecoder{at: "line 4", end: cancel})
-	if !errors.Is(err, context.Canceled) {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, err, context.Canceled)
 	n.expectLog(state, "4 error: the client disconnected"+retryAdvice)
-	if state := n.send(keyed("canceled"), body(10), nil, 10); state.Imported != 10 || len(state.Errors) != 0 {
-		t.Errorf("state %+v", state)
-	}
+	state = n.send(keyed("canceled"), body(10), nil, 10)
+	assert.EqualValues(t, 10, state.Imported, "imported events after a canceled upload")
+	assert.Empty(t, state.Errors, "errors after a canceled upload was continued")
+
 	const text = "\n\nhead\none\n\"two\n\"\nthree\n"
 	n.run(keyed("table"), tableRows(broken(text[:15])), ErrBody, 11)
-	if state := n.run(keyed("table"), tableRows(strings.NewReader(text)), nil, 13); state.Imported != 3 || state.Failed != 0 {
-		t.Errorf("state %+v", state)
-	}
+	state = n.run(keyed("table"), tableRows(strings.NewReader(text)), nil, 13)
+	assert.EqualValues(t, 3, state.Imported, "imported rows after a truncated table")
+	assert.Zero(t, state.Failed, "failed rows after a truncated table")
 }
 
 // A log grows after its import and is imported again. Its key, which depends on the content, has
@@ -324,11 +336,11 @@ func TestGrownLogsImportOnlyNewLines(t *testing.T) {
 		imported               int64
 		total                  int
 	}{
-		"whole lines":         {"a\nb\n", "a\nb\nc\na\n", "k1", 2, 4},
-		"truncated last line": {"a\nbad", "a\nbad luck\nc\n", "k1" + CutLine, 1, 2},
-		"two earlier keys":    {"a\nb\n", "a\nb\nc\n", "k0,k1", 1, 3},
-		"unknown earlier key": {"a\nb\n", "a\nb\nc\n", "k2", 3, 5},
-		"no new lines":        {"a\nb", "a\nb\n", "k1", 0, 2},
+		"whole lines":         {first: "a\nb\n", then: "a\nb\nc\na\n", continues: "k1", imported: 2, total: 4},
+		"truncated last line": {first: "a\nbad", then: "a\nbad luck\nc\n", continues: "k1" + CutLine, imported: 1, total: 2},
+		"two earlier keys":    {first: "a\nb\n", then: "a\nb\nc\n", continues: "k0,k1", imported: 1, total: 3},
+		"unknown earlier key": {first: "a\nb\n", then: "a\nb\nc\n", continues: "k2", imported: 3, total: 5},
+		"no new lines":        {first: "a\nb", then: "a\nb\n", continues: "k1", imported: 0, total: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, Options{})
@@ -352,9 +364,9 @@ func TestRepeatedImportsIncludeLinesOfNewPackages(t *testing.T) {
 		then, key, continues string
 		total                int
 	}{
-		"the same file":                     {"a\nlate x\nbad\nb\nlate y\n", "k", "", 4},
-		"a longer file":                     {"a\nlate x\nbad\nb\nlate y\nc\n", "grown", "k", 5},
-		"a file with a truncated last line": {"a\nlate x\nbad\nb\nlate yy\nc\n", "grown", "k" + CutLine, 5},
+		"the same file":                     {then: "a\nlate x\nbad\nb\nlate y\n", key: "k", total: 4},
+		"a longer file":                     {then: "a\nlate x\nbad\nb\nlate y\nc\n", key: "grown", continues: "k", total: 5},
+		"a file with a truncated last line": {then: "a\nlate x\nbad\nb\nlate yy\nc\n", key: "grown", continues: "k" + CutLine, total: 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, q, first := newNode(t, Options{}), keyed("k"), "a\nlate x\nbad\nb\nlate y\n"
@@ -369,9 +381,10 @@ func TestRepeatedImportsIncludeLinesOfNewPackages(t *testing.T) {
 			q = keyed(tt.key, strings.Fields(tt.continues)...)
 			q.Artifacts = "a late"
 			for range 2 {
-				if state := n.send(q, tt.then, nil, tt.total); state.Failed != 1 || state.Imported != int64(tt.total) {
-					t.Errorf("state %+v", state)
-				}
+				state := n.send(q, tt.then, nil, tt.total)
+				assert.EqualValues(t, 1, state.Failed, "failed lines")
+				assert.Equal(t, int64(tt.total), state.Imported, "imported events")
+
 				n.restart()
 			}
 		})
@@ -397,16 +410,17 @@ func TestOversizedBodiesAreBounded(t *testing.T) {
 		events      int
 		problem     string
 	}{
-		"the longest line": {"", endless[:MaxRecord-1], 2, ""},
-		"a longer line":    {"", endless[:MaxRecord], 1, "1 error: the line" + long},
-		"a line of 40 MB":  {"", endless[:40<<20], 1, "1 error: the line" + long},
-		"an endless line":  {"", endless, 0, "1 error: the line" + long},
-		"many line breaks": {"", strings.Repeat("\n", 1<<20), 1, ""},
-		"the longest row":  {"head\n", endless[:MaxRecord], 2, ""},
-		"a row of 40 MB":   {"head\n", endless[:40<<20], 1, "2 error: the row" + long},
-		"an endless row":   {"head\n", endless, 0, "2 error: the line" + long},
-		"a quote that isn't closed in a row's size": {"head\n\"", strings.Repeat(endless[:1<<10]+"\n", 300), 301, ""},
-		"another encoding":                          {"", "caf\xe9", 1, "1 error: " + text.Undecodable + "; " + text.SaveAsUTF8},
+		"the longest line": {text: endless[:MaxRecord-1], events: 2},
+		"a longer line":    {text: endless[:MaxRecord], events: 1, problem: "1 error: the line" + long},
+		"a line of 40 MB":  {text: endless[:40<<20], events: 1, problem: "1 error: the line" + long},
+		"an endless line":  {text: endless, events: 0, problem: "1 error: the line" + long},
+		"many line breaks": {text: strings.Repeat("\n", 1<<20), events: 1},
+		"the longest row":  {start: "head\n", text: endless[:MaxRecord], events: 2},
+		"a row of 40 MB":   {start: "head\n", text: endless[:40<<20], events: 1, problem: "2 error: the row" + long},
+		"an endless row":   {start: "head\n", text: endless, events: 0, problem: "2 error: the line" + long},
+		"another encoding": {text: "caf\xe9", events: 1, problem: "1 error: " + text.Undecodable + "; " + text.SaveAsUTF8},
+
+		"a quote that isn't closed in a row's size": {start: "head\n\"", text: strings.Repeat(endless[:1<<10]+"\n", 300), events: 301},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, Options{})
@@ -427,7 +441,7 @@ func TestOversizedBodiesAreBounded(t *testing.T) {
 				t.Errorf("got the errors %q, want %q", got, tt.problem)
 			}
 			if used := after.TotalAlloc - before.TotalAlloc; used > 16<<20 {
-				t.Errorf("%d MiB were allocated", used>>20)
+				t.Errorf("%d MiB were allocated, want at most 16", used>>20)
 			}
 		})
 	}
@@ -447,15 +461,18 @@ func TestListsHaveTheNewestImports(t *testing.T) {
 		for _, i := range n.List("acme", []Status{Done}, 20) {
 			got = append(got, i.ID)
 		}
-		if !slices.Equal(got, want[:7]) || len(n.List("acme", nil, 20)) != 9 || len(n.List("beta", nil, 20)) != 1 {
-			t.Errorf("got %v, want %v and three others", got, want[:7])
-		}
+		assert.Equal(t, want[:7], got, "finished imports, newest first")
+		assert.Len(t, n.List("acme", nil, 20), 9, "all imports of acme")
+		assert.Len(t, n.List("beta", nil, 20), 1, "imports of beta")
+
 		if files, _ := filepath.Glob(filepath.Join(n.options.Dir, want[7]+"*")); len(files) > 0 {
 			t.Errorf("a forgotten import has the files %v", files)
 		}
-		if log := n.logOf(Import{Owner: "acme", ID: IDOf("acme", acme.Target, "oldest")}); len(log) > 0 || n.Running(time.Now()) != 1 || n.Running(time.Now().Add(-time.Hour)) != 0 {
-			t.Errorf("the running import has the log %v, or isn't counted from its start", log)
-		}
+		log := n.logOf(Import{Owner: "acme", ID: IDOf("acme", acme.Target, "oldest")})
+		assert.Empty(t, log, "log of the running import")
+		assert.Equal(t, 1, n.Running(time.Now()), "running imports")
+		assert.Zero(t, n.Running(time.Now().Add(-time.Hour)), "running imports that began over an hour ago")
+
 		running.finish()
 	})
 }
@@ -465,9 +482,9 @@ func TestDamagedStateFilesAreSetAside(t *testing.T) {
 	path, unfinished := n.statePath(n.send(acme, "a", nil, 1).ID), filepath.Join(n.options.Dir, ".new-1")
 	require.NoError(t, errors.Join(os.WriteFile(path, []byte("{"), 0o600), os.WriteFile(unfinished, nil, 0o600)))
 	n.restart()
-	if _, err := os.Stat(path + ".damaged"); err != nil || len(n.List("acme", nil, 1)) > 0 {
-		t.Errorf("the state is listed, or lost: %v", err)
-	}
+	assert.FileExists(t, path+".damaged")
+	assert.Empty(t, n.List("acme", nil, 1), "imports listed from a damaged state")
+
 	if _, err := os.Stat(unfinished); err == nil {
 		t.Error("an unfinished file stays")
 	}
@@ -478,9 +495,10 @@ func TestStateAndLogContainNoInput(t *testing.T) {
 	n := newNode(t, Options{})
 	id := n.send(acme, "bad 203.0.113.7\n203.0.113.8\n", ErrBody, 1).ID
 	for _, path := range []string{n.statePath(id), n.logPath(id)} {
-		if data, err := os.ReadFile(path); err != nil || bytes.Contains(data, []byte("203.0.113")) || bytes.Contains(data, []byte("tag_key")) {
-			t.Errorf("%s: %s, %v", path, data, err)
-		}
+		data, err := os.ReadFile(path)
+		require.NoError(t, err, path)
+		assert.NotContains(t, string(data), "203.0.113", path)
+		assert.NotContains(t, string(data), "tag_key", path)
 	}
 	if bytes.Equal(n.key, newNode(t, Options{}).key) {
 		t.Error("two nodes have the same key")
@@ -500,16 +518,16 @@ func FuzzRecords(f *testing.F) {
 				if err != nil {
 					break
 				}
-				if line <= last || len(record) > MaxRecord {
-					t.Fatalf("%s: line %d after %d, %d bytes", name, line, last, len(record))
-				}
+				require.Greater(t, line, last, "%s: line numbers must increase", name)
+				require.LessOrEqual(t, len(record), MaxRecord, "%s: length of a record", name)
+
 				last = line
 				if total += len(record); total > len(text) {
-					t.Fatalf("%s: %d bytes of %d", name, total, len(text))
+					t.Fatalf("%s: the records have %d bytes, but the input only %d", name, total, len(text))
 				}
 			}
 			if last > int64(bytes.Count(text, []byte{'\n'}))+2 {
-				t.Fatalf("%s: line %d", name, last)
+				t.Fatalf("%s: line %d is past the end of the input", name, last)
 			}
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -24,23 +25,23 @@ func TestInterruptedImportsAreRecognizedByTheirLines(t *testing.T) {
 		events int // after the second body
 		all    int // after amber's whole log of 1,500 lines
 	}{
-		"the same log":                        {400, logOf("amber", 1500), nil, 1500, 3000}, // a finished import can be repeated
-		"the same log after 1,000 lines":      {1200, logOf("amber", 1500), nil, 1500, 3000},
-		"the same log, interrupted earlier":   {400, logOf("amber", 20), ErrBody, 400, 1500},
-		"another log":                         {400, logOf("birch", 100), nil, 500, 1600},
-		"another log, interrupted":            {400, logOf("birch", 100), ErrBody, 400, 1500}, // it breaks off before it is told apart
-		"another log, after one line":         {1, logOf("birch", 100), nil, 100, 1600},
-		"a log that differs in its last line": {400, logOf("amber", 399) + "birch\n", nil, 800, 1900},
-		"a log that is only the beginning":    {400, logOf("amber", 30), nil, 430, 1530},
+		"the same log":                        {sent: 400, then: logOf("amber", 1500), events: 1500, all: 3000}, // a finished import can be repeated
+		"the same log after 1,000 lines":      {sent: 1200, then: logOf("amber", 1500), events: 1500, all: 3000},
+		"the same log, interrupted earlier":   {sent: 400, then: logOf("amber", 20), want: ErrBody, events: 400, all: 1500},
+		"another log":                         {sent: 400, then: logOf("birch", 100), events: 500, all: 1600},
+		"another log, interrupted":            {sent: 400, then: logOf("birch", 100), want: ErrBody, events: 400, all: 1500}, // it breaks off before it is told apart
+		"another log, after one line":         {sent: 1, then: logOf("birch", 100), events: 100, all: 1600},
+		"a log that differs in its last line": {sent: 400, then: logOf("amber", 399) + "birch\n", events: 800, all: 1900},
+		"a log that is only the beginning":    {sent: 400, then: logOf("amber", 30), events: 430, all: 1530},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, Options{})
 			n.send(acme, logOf("amber", tt.sent), ErrBody, tt.sent)
 			n.restart()
 			n.send(acme, tt.then, tt.want, tt.events)
-			if state := n.send(acme, logOf("amber", 1500), nil, tt.all); state.Imported != 1500 || state.Total != 1500 {
-				t.Errorf("state %+v", state)
-			}
+			state := n.send(acme, logOf("amber", 1500), nil, tt.all)
+			assert.EqualValues(t, 1500, state.Imported, "imported events of the whole log")
+			assert.EqualValues(t, 1500, state.Total, "total of the whole log")
 		})
 	}
 }
@@ -183,10 +184,10 @@ func TestABodyIsImportedOnlyOnceAtATime(t *testing.T) {
 		first, second Request
 		wait          time.Duration
 	}{
-		"without a key":         {step{}, acme, acme, 10 * time.Second},
-		"after an interruption": {step{q: acme, want: ErrBody, events: 50}, acme, acme, 10 * time.Second},
-		"with the same key":     {step{}, keyed("k"), keyed("k"), 0},
-		"a log that grows":      {step{q: keyed("monday"), events: 50}, keyed("tuesday", "monday"), keyed("wednesday", "monday"), 0},
+		"without a key":         {first: acme, second: acme, wait: 10 * time.Second},
+		"after an interruption": {before: step{q: acme, want: ErrBody, events: 50}, first: acme, second: acme, wait: 10 * time.Second},
+		"with the same key":     {first: keyed("k"), second: keyed("k")},
+		"a log that grows":      {before: step{q: keyed("monday"), events: 50}, first: keyed("tuesday", "monday"), second: keyed("wednesday", "monday")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -197,9 +198,11 @@ func TestABodyIsImportedOnlyOnceAtATime(t *testing.T) {
 				first, begun := n.start(tt.first, logOf("amber", 100)), time.Now()
 				refused := n.send(tt.second, logOf("amber", 100), ErrRunning, tt.before.events)
 				n.send(acme, logOf("birch", 100), nil, tt.before.events+100)
-				if state := first.finish(); refused.ID != state.ID || time.Since(begun) != tt.wait || n.count() != 200 {
-					t.Errorf("refused after %v because of %q, want %v and %q; %d events", time.Since(begun), refused.ID, tt.wait, state.ID, n.count())
-				}
+
+				state := first.finish()
+				assert.Equal(t, state.ID, refused.ID, "import that the refusal names")
+				assert.Equal(t, tt.wait, time.Since(begun), "wait before the refusal")
+				assert.Equal(t, 200, n.count(), "stored events")
 			})
 		})
 	}
@@ -323,18 +326,17 @@ func TestBodiesThatDifferAfterTheHeadAreRefused(t *testing.T) {
 		key, then   string
 		first, want error
 	}{
-		"without a key":                  {"", other, ErrBody, ErrDiverged},
-		"shorter, without a key":         {"", logOf("amber", 2000), ErrBody, ErrDiverged},
-		"with the key of another":        {"nightly", other, ErrBody, ErrOtherBody},
-		"with the key of one that ended": {"nightly", other, nil, ErrOtherBody},
+		"without a key":                  {then: other, first: ErrBody, want: ErrDiverged},
+		"shorter, without a key":         {then: logOf("amber", 2000), first: ErrBody, want: ErrDiverged},
+		"with the key of another":        {key: "nightly", then: other, first: ErrBody, want: ErrOtherBody},
+		"with the key of one that ended": {key: "nightly", then: other, want: ErrOtherBody},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, q := newNode(t, Options{}), keyed(tt.key)
 			first := n.send(q, amber, tt.first, 3000)
 			clear(n.byID)
-			if refused := n.send(q, tt.then, tt.want, 0); (refused.ID == first.ID) != (tt.key == "") {
-				t.Errorf("refused because of the import %q", refused.ID)
-			}
+			refused := n.send(q, tt.then, tt.want, 0)
+			assert.Equal(t, tt.key == "", refused.ID == first.ID, "the refusal names the first import, %q; it names %q", first.ID, refused.ID)
 			if state := n.send(q, amber, nil, 0); state.ID != first.ID {
 				t.Error("the first body is another import now")
 			}
@@ -346,9 +348,9 @@ func TestContinuedImportsKeepTheirProblems(t *testing.T) {
 	n := newNode(t, Options{})
 	n.send(acme, "a\nbad\nmissing\n", ErrBody, 1)
 	i := n.send(acme, "a\nbad\nmissing\nbad\n", nil, 1)
-	if got := summary(slices.Concat(i.Errors, i.Warnings)); i.Failed != 3 || !slices.Equal(got, []string{"2 error: is bad", "4 error: is bad", "3 warning: no such package"}) {
-		t.Errorf("%d lines failed: %q", i.Failed, got)
-	}
+	got := summary(slices.Concat(i.Errors, i.Warnings))
+	assert.EqualValues(t, 3, i.Failed, "failed lines")
+	assert.Equal(t, []string{"2 error: is bad", "4 error: is bad", "3 warning: no such package"}, got, "samples of errors and warnings")
 }
 
 // The rows of a table mean something else under another header.
@@ -364,7 +366,7 @@ func TestInterruptedImportsAreReadAgainIfPackagesHaveChanged(t *testing.T) {
 	n.send(Request{Owner: "acme", Artifacts: "old"}, logOf("amber", 6000), ErrBody, 6000)
 	clear(n.byID)
 	if state := n.send(Request{Owner: "acme", Artifacts: "new"}, logOf("amber", 6100), nil, 6100); state.Imported != 6100 {
-		t.Errorf("%d events imported", state.Imported)
+		t.Errorf("%d events imported, want 6100", state.Imported)
 	}
 }
 
@@ -375,9 +377,8 @@ func TestStatesHave16BitsForEachLine(t *testing.T) {
 		for _, s := range state.Spans {
 			size += len(s.Mark)
 		}
-		if size > n*tagSize || len(state.Spans) > 2 {
-			t.Errorf("%d lines: %d keyed bytes in %d spans", n, size, len(state.Spans))
-		}
+		assert.LessOrEqual(t, size, n*tagSize, "keyed bytes for %d lines", n)
+		assert.LessOrEqual(t, len(state.Spans), 2, "spans for %d lines", n)
 	}
 }
 
@@ -446,9 +447,9 @@ func TestTagsOfReleasedVersionsExpire(t *testing.T) {
 	for _, now := range []time.Time{expiry.Add(-time.Second), expiry} {
 		n.options.Now = func() time.Time { return now }
 		n.restart()
-		if data, err := os.ReadFile(n.statePath(id)); err != nil || strings.Contains(string(data), `"tags"`) != now.Before(expiry) {
-			t.Errorf("%v before the tags expire: %.200s, %v", expiry.Sub(now), data, err)
-		}
+		data, err := os.ReadFile(n.statePath(id))
+		require.NoError(t, err)
+		assert.Equal(t, now.Before(expiry), strings.Contains(string(data), `"tags"`), "the state has tags %v before they expire: %.200s", expiry.Sub(now), data)
 	}
 }
 
@@ -499,9 +500,7 @@ func TestImportsThatContinueTheSameLinesAreRivals(t *testing.T) {
 		"the followed one went on":     {ours: following, other: Import{ID: "known", UpdatedAt: time.Unix(2, 0)}, want: true},
 		"the followed one is the same": {ours: following, other: before["known"].Import, want: false},
 	} {
-		if got := (&run{state: tt.ours}).competesWith(&tt.other, before); got != tt.want {
-			t.Errorf("%s: got %t", name, got)
-		}
+		assert.Equal(t, tt.want, (&run{state: tt.ours}).competesWith(&tt.other, before), "%s: the imports compete", name)
 	}
 }
 
@@ -519,9 +518,7 @@ func TestImportsOfReleasedVersionsTookOverByTheirSeries(t *testing.T) {
 		"finished before":      {Import{Status: Done, Series: "a"}, false},
 		"of this release":      {Import{Status: Done, UpdatedAt: later, Series: "a", Marked: true}, false},
 	} {
-		if got := (knownImports{"b": {Import: tt.Import}}).followed(interrupted); got != tt.want {
-			t.Errorf("%s: got %t", name, got)
-		}
+		assert.Equal(t, tt.want, (knownImports{"b": {Import: tt.Import}}).followed(interrupted), "%s: it has taken over the interrupted import", name)
 	}
 }
 
@@ -532,7 +529,5 @@ func TestNewestImportWithAKeyIsChosen(t *testing.T) {
 	for owner, updated := range map[string]int64{"a": 1, "b": 3, "c": 2} {
 		all.add([]Match{{Import: Import{ID: IDOf(owner, "", "k"), Owner: owner, UpdatedAt: time.Unix(updated, 0)}}})
 	}
-	if got := all.withKey(&q, "k"); got.Owner != "b" {
-		t.Errorf("got that of %s, want b", got.Owner)
-	}
+	assert.Equal(t, "b", all.withKey(&q, "k").Owner, "owner of the chosen import")
 }

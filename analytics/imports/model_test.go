@@ -176,9 +176,7 @@ func (w *world) send(t *rapid.T, key, text string, calm bool) (err error) {
 		_, err = w.nodes[node].Run(context.Background(), q, w.records(body), w)
 	}()
 	t.Logf("key %q, %d bytes: %v", key, len(text), err)
-	if w.broken != "" {
-		t.Fatal(w.broken)
-	}
+	require.Empty(t, w.broken, "violation that the store has seen")
 	switch {
 	case err == nil:
 		w.sizes = append(w.sizes, len(text))
@@ -255,9 +253,7 @@ func TestNoLineCountsTwice(t *testing.T) {
 			}
 			w.late = w.late || rapid.IntRange(0, 4).Draw(t, "create") == 4
 			err := w.send(t, key, text, i == len(sizes))
-			if refused(err) {
-				t.Fatal(err)
-			}
+			require.False(t, refused(err), "the upload was refused: %v", err)
 			if err == nil && key == "" { // the next body would be a new import
 				break
 			}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
@@ -69,9 +70,9 @@ func TestRowsReadCommonTableFormats(t *testing.T) {
 		}
 	}
 	in := bufio.NewReaderSize(strings.NewReader(strings.Repeat("a,b\n", 10)+"c\n"), Buffer)
-	if rows := NewRows(in, func(fields []string) bool { return slices.Contains(fields, "c") }); rows != nil || in.Buffered() != 42 {
-		t.Errorf("%v, %d bytes left", rows, in.Buffered())
-	}
+	rows := NewRows(in, func(fields []string) bool { return slices.Contains(fields, "c") })
+	assert.Nil(t, rows, "reader for a table whose header comes too late")
+	assert.Equal(t, 42, in.Buffered(), "unread bytes")
 }
 
 func TestRowsReadWhatEncodingCSVWrites(t *testing.T) {
@@ -96,9 +97,8 @@ func TestRowsReadWhatEncodingCSVWrites(t *testing.T) {
 			}
 			got, complete := r.Fields(record, nil)
 			same := func(a, b string) bool { return strings.TrimSpace(a) == strings.TrimSpace(b) }
-			if !slices.EqualFunc(got, want, same) || !complete {
-				t.Fatalf("%q: %q, want %q", b.String(), got, want)
-			}
+			require.True(t, slices.EqualFunc(got, want, same), "row %d of %q: got %q, want %q", i, b.String(), got, want)
+			require.True(t, complete, "row %d of %q is complete", i, b.String())
 		}
 	})
 }
@@ -106,8 +106,6 @@ func TestRowsReadWhatEncodingCSVWrites(t *testing.T) {
 func TestLongArraysAreRecognized(t *testing.T) {
 	long := strings.Repeat("1,", MaxRecord)
 	for text, want := range map[string]bool{" [" + long: true, "{" + long: false, "[1]\n" + long: false, "[1]": false} {
-		if got := StartsWithLongArray(bufio.NewReaderSize(strings.NewReader(text), Buffer)); got != want {
-			t.Errorf("%.10q: got %t", text, got)
-		}
+		assert.Equal(t, want, StartsWithLongArray(bufio.NewReaderSize(strings.NewReader(text), Buffer)), "%.10q starts with a long array", text)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // sharedBatches returns the number of batches that [Manager.ShareAll] stores.
@@ -27,9 +29,8 @@ func TestAStateIsSharedUntilTheSpoolTakesIt(t *testing.T) {
 	n.sharedBatches(full)
 
 	n.stored = nil
-	if next, last := n.sharedBatches(nil), n.sharedBatches(nil); next != 1 || last != 0 {
-		t.Errorf("the next rounds stored %d and %d batches, want 1 and 0", next, last)
-	}
+	assert.Equal(t, 1, n.sharedBatches(nil), "batches stored once the spool has room")
+	assert.Zero(t, n.sharedBatches(nil), "batches stored in the round after that")
 }
 
 func TestAnImportThatContinuesWhileItsStateIsSharedIsSharedAgain(t *testing.T) {

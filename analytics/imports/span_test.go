@@ -1,11 +1,13 @@
 package imports
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // The power fails at the 30th batch. The state is on the disk, but of the spool only 999 lines are.
@@ -15,7 +17,7 @@ func TestImportsAreCompleteAfterAPowerFailure(t *testing.T) {
 		n.crash(q, body(10_000), 30)
 		maps.DeleteFunc(n.byID, func(_, line string) bool { return len(line) > len("line 999") })
 		if state := n.send(q, body(10_000), nil, 10_000); state.Imported != 10_000 {
-			t.Errorf("key %q: %d events imported", q.Key, state.Imported)
+			t.Errorf("key %q: %d events imported, want 10000", q.Key, state.Imported)
 		}
 	}
 }
@@ -35,9 +37,8 @@ func TestOnlyMissingLinesAreStoredAgain(t *testing.T) {
 			clear(n.byID)
 			state = n.send(q, log, nil, []int{22, 1, 1, 4, 1, 1}[i])
 		}
-		if len(state.Spans) != 2 || len(n.List("acme", nil, 1)[0].Spans) > 0 {
-			t.Errorf("got the spans %v, want one for the old lines and one for the new one, and none in a list", state.Spans)
-		}
+		assert.Len(t, state.Spans, 2, "spans: one for the old lines and one for the new line")
+		assert.Empty(t, n.List("acme", nil, 1)[0].Spans, "spans of a listed import")
 	}
 }
 
@@ -55,9 +56,9 @@ func TestStatesOfLargeImportsStopGrowing(t *testing.T) {
 	var end int64
 	for at, s := range i.Spans {
 		end += int64(s.Records)
-		if s.Lines != end || !bytes.Equal(s.Mark, mark(int(end/maxRecords))) || s.Pending != (at != 1) {
-			t.Fatalf("span %d is %+v", at, s)
-		}
+		require.Equal(t, end, s.Lines, "last line of span %d", at)
+		require.Equal(t, mark(int(end/maxRecords)), s.Mark, "mark of span %d", at)
+		require.Equal(t, at != 1, s.Pending, "span %d is pending", at)
 	}
 }
 
@@ -79,7 +80,7 @@ func TestOnlySpansThatFitIntoMemoryAreReadAgain(t *testing.T) {
 	i.markUnsynced()
 	for at, s := range i.Spans {
 		if s.Pending != (at == 0) {
-			t.Errorf("span %d is %+v", at, s)
+			t.Errorf("span %d is %+v, want only the first span to be pending", at, s)
 		}
 	}
 	if n := len(headSpans([]Span{{Bytes: maxHeld - 1}, {Bytes: 1}, {Bytes: 1}})); n != 2 {

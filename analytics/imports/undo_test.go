@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -83,16 +85,16 @@ func TestAnUndoneFileReplacesItsEvents(t *testing.T) {
 
 	q := undoing(hashed("a"), first)
 	second := n.send(q, body(20), nil, 20)
-	if second.ID == first.ID || second.RecordedAs != second.ID {
-		t.Errorf("got %s recorded as %s after %s", second.ID, second.RecordedAs, first.ID)
-	}
+	assert.NotEqual(t, first.ID, second.ID, "the upload after an undo must get a new ID")
+	assert.Equal(t, second.ID, second.RecordedAs, "ID under which the second import's events are recorded")
+
 	n.send(q, body(20), nil, 20)
 	n.expectImports(map[string]int{second.RecordedAs: 20})
 
 	third := n.send(undoing(hashed("a"), first, second), body(20), nil, 20)
-	if third.RecordedAs == first.RecordedAs || third.RecordedAs == second.RecordedAs {
-		t.Errorf("%s is used again", third.RecordedAs)
-	}
+	assert.NotEqual(t, first.RecordedAs, third.RecordedAs, "the third import must not be recorded as the first")
+	assert.NotEqual(t, second.RecordedAs, third.RecordedAs, "the third import must not be recorded as the second")
+
 	n.expectImports(map[string]int{third.RecordedAs: 20})
 }
 
