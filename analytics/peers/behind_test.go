@@ -2,12 +2,13 @@ package peers
 
 import (
 	"context"
-	"errors"
 	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/spool"
@@ -20,9 +21,8 @@ func TestQueryOfAStoreThatStaysBehindFailsWithTheCause(t *testing.T) {
 		_, err := own.serve(t.Context(), reportRequest{Method: "totals"}, io.Discard)
 
 		received := failureOf(err).resolve()
-		if !errors.Is(received, report.ErrBehind) || !tryNext(received) {
-			t.Errorf("another node gets %+v", received)
-		}
+		assert.ErrorIs(t, received, report.ErrBehind, "error that another node receives")
+		assert.True(t, tryNext(received), "the next node is tried after %+v", received)
 	})
 }
 

@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
@@ -80,9 +80,11 @@ func TestCopiesAreTriedInOrderAndRepeatedAfterAPause(t *testing.T) {
 		t.Helper()
 		tried = nil
 		c.copyFromPeer(t.Context())
-		if st := c.Status(); !slices.Equal(tried, want) || st.Lacks != "events of node a" || st.From != "" || !strings.Contains(st.Problem, "disk full") {
-			t.Errorf("tried %v, want %v; %+v", tried, want, st)
-		}
+		st := c.Status()
+		assert.Equal(t, want, tried, "nodes asked for a copy")
+		assert.Equal(t, "events of node a", st.Lacks, "what the store lacks")
+		assert.Empty(t, st.From, "source of a running copy")
+		assert.Contains(t, st.Problem, "disk full", "problem in the status")
 	}
 	check("near", "far")
 	last := c.failed["far"]
@@ -90,26 +92,26 @@ func TestCopiesAreTriedInOrderAndRepeatedAfterAPause(t *testing.T) {
 	check("near")
 	c.failed["far"] = copyFailure{last.err, time.Now().Add(-maxPause), maxPause}
 	check("near", "far")
-	if last.pause <= 0 || c.failed["far"].pause != maxPause {
-		t.Errorf("pauses of %v and %v", last.pause, c.failed["far"].pause)
-	}
+	assert.Positive(t, last.pause, "pause after the first failure")
+	assert.Equal(t, maxPause, c.failed["far"].pause, "pause after a failure that followed the longest pause")
 
 	// Stores that lack most of ours copy first.
 	_, err := c.opts.Store.Write(t.Context(), []store.Message{{Node: "b", Sequence: farBehind + 1}})
 	require.NoError(t, err)
 	tried = nil
-	if c.copyFromPeer(t.Context()); len(tried) > 0 || !c.Lacks().Any() {
-		t.Errorf("tried %v, and lacks %q", tried, c.Lacks())
-	}
+	c.copyFromPeer(t.Context())
+	assert.Empty(t, tried, "nodes asked for a copy although they are far behind")
+	assert.True(t, c.Lacks().Any(), "the store still lacks events")
 }
 
 func TestStoreSendsOneCopyAtATime(t *testing.T) {
 	c := newCatchUp(t, newList())
 	c.copies <- struct{}{}
 	_, err := ask[struct{}](t.Context(), directCaller{c.Handlers()[PathCopy], 0}, "b", PathCopy, nil, io.Discard)
-	if f, ok := errors.AsType[*Failure](err); !ok || f.Code != codeCopying {
-		t.Errorf("got %v", err)
-	}
+	var failure *Failure
+	require.ErrorAs(t, err, &failure, "request during another copy")
+	assert.Equal(t, codeCopying, failure.Code, "code of the failure %q", err)
+
 	<-c.copies
 
 	gap := ingest.Gap{Node: "a", From: 1, To: 2}
@@ -117,12 +119,14 @@ func TestStoreSendsOneCopyAtATime(t *testing.T) {
 	var sent bytes.Buffer
 	var head copyHead
 	_, err = ask[struct{}](t.Context(), directCaller{c.Handlers()[PathCopy], 0}, "b", PathCopy, nil, &sent)
-	if err := errors.Join(err, readHead(&sent, &head)); err != nil || !slices.Equal(head.Gaps, []ingest.Gap{gap}) || head.Size != int64(sent.Len()) {
-		t.Errorf("head %+v of %d bytes, %v", head, sent.Len(), err)
-	}
-	if left, _ := os.ReadDir(c.opts.Store.ExportDir()); len(left) > 0 || len(c.copies) > 0 {
-		t.Errorf("files %v are left, or the next copy must wait", left)
-	}
+	require.NoError(t, err)
+	require.NoError(t, readHead(&sent, &head))
+	assert.Equal(t, []ingest.Gap{gap}, head.Gaps, "gaps in the head of the copy")
+	assert.Equal(t, int64(sent.Len()), head.Size, "size in the head of the copy")
+
+	left, _ := os.ReadDir(c.opts.Store.ExportDir())
+	assert.Empty(t, left, "files left after the copy")
+	assert.Empty(t, c.copies, "the slot for the next copy must be free")
 }
 
 // An archive ignores missing files, so they must not replace the knowledge of missing events.
@@ -141,7 +145,7 @@ func TestALostFileHidesNoMissingEvents(t *testing.T) {
 		nodes.Set(append(others, Peer{ID: "b", Analytics: true, Alive: true}, Peer{ID: "a", Left: true})...)
 		c.copyFromPeer(t.Context())
 		if got := c.Lacks().Gaps; got != "events of node a" {
-			t.Errorf("with %+v, it lacks %q", others, got)
+			t.Errorf("with %+v, it lacks %q, want events of node a", others, got)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
@@ -70,8 +71,11 @@ func TestCoveragesBehaveLikeSetsOfMessages(t *testing.T) {
 			m := store.Position{Node: nodes[n%2], Incarnation: incarnations[n/2%2], Sequence: uint64(1 + n/4)}
 			lacks := has(b, m) && !has(a, m)
 			contains = contains && !lacks
-			if within(missing, m) != lacks || has(merged, m) != (has(a, m) || has(b, m)) {
-				t.Fatalf("message %v of\n%+v and\n%+v:\nmissing %v, common gaps %v", m, a, b, missing, merged.Gaps)
+			if got := within(missing, m); got != lacks {
+				t.Fatalf("message %v is missing: %t, want %t\nours    %+v\ntheirs  %+v\nmissing %v", m, got, lacks, a, b, missing)
+			}
+			if got, want := has(merged, m), has(a, m) || has(b, m); got != want {
+				t.Fatalf("the merge has message %v: %t, want %t\nours   %+v\ntheirs %+v\ncommon gaps %v", m, got, want, a, b, merged.Gaps)
 			}
 		}
 		if a.Contains(b) != contains {
@@ -104,9 +108,7 @@ func TestStoreContainsAnotherOnlyIfItKeepsItsRows(t *testing.T) {
 		"its first day will expire here":    {ours: limited, other: expired(5, 8), want: false},
 		"files are missing here":            {ours: Coverage{Partial: true}, other: Coverage{}, want: false},
 	} {
-		if got := test.ours.Contains(test.other); got != test.want {
-			t.Errorf("%s: got %v", name, got)
-		}
+		assert.Equal(t, test.want, test.ours.Contains(test.other), "%s: our store contains the other", name)
 	}
 }
 
@@ -174,7 +176,7 @@ func TestMissingFilesAreGivenUpOnlyForAStoreWithTheirEvents(t *testing.T) {
 		{ours: partial(upTo(30)), theirs: upTo(9), ok: false},
 	} {
 		if err := c.checkCopy(step.ours, step.theirs); (err == nil) != step.ok {
-			t.Errorf("step %d: %v", i, err)
+			t.Errorf("step %d: got the error %v; want the copy to be accepted: %t", i, err, step.ok)
 		}
 	}
 }
@@ -239,9 +241,7 @@ func TestStoreOfANodeThatIsDownIsJudgedByItsLastAnswer(t *testing.T) {
 		}
 		list.Set(step.nodes...)
 		c.recordSurvey(step.nodes, answers)
-		if got := c.HasStoreOf(t.Context(), "a"); got != step.want {
-			t.Errorf("%s: got %v", step.what, got)
-		}
+		assert.Equal(t, step.want, c.HasStoreOf(t.Context(), "a"), "%s: this node has the store of a", step.what)
 	}
 }
 
@@ -267,12 +267,13 @@ func TestGapsAreSavedAndJoined(t *testing.T) {
 	}
 	g, err = OpenGaps(path)
 	require.NoError(t, err)
-	if got := g.List(); !slices.Equal(got, want) || g.Lacks() != "events of node b" {
-		t.Errorf("%+v, want %+v; lacks %q", got, want, g.Lacks())
-	}
+	assert.Equal(t, want, g.List(), "gaps after reopening")
+	assert.Equal(t, "events of node b", g.Lacks(), "what the store lacks after reopening")
+
 	// A copy fills some. Those that are left are no news when a reader finds them again.
 	require.NoError(t, errors.Join(g.Set(want[:1]), g.SetLacks(""), g.Add(want[0])))
-	if g, err = OpenGaps(path); err != nil || !slices.Equal(g.List(), want[:1]) || g.Lacks() != "" {
-		t.Errorf("after a copy: %+v, %v", g, err)
-	}
+	g, err = OpenGaps(path)
+	require.NoError(t, err, "after a copy")
+	assert.Equal(t, want[:1], g.List(), "gaps after a copy")
+	assert.Empty(t, g.Lacks(), "what the store lacks after a copy")
 }

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -53,25 +56,26 @@ func TestExportsComeFromTheNearestWorkingNode(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		result, err := e.Write(t.Context(), &out, exports.Query{Kind: exports.Events, Format: exports.CSV, Owner: "acme", From: day, PackageIDs: []string{"p"}})
-		if err != nil || result.Rows != 200_000 || out.String() != big {
-			t.Errorf("%s: %d bytes, %+v, %v", name, out.Len(), result, err)
-		}
+		require.NoError(t, err, name)
+		assert.EqualValues(t, 200_000, result.Rows, "%s: exported rows", name)
+		assert.True(t, out.String() == big, "%s: the %d bytes received differ from the %d bytes sent", name, out.Len(), len(big))
+
 		if _, err := e.Write(t.Context(), &out, exports.Query{Owner: "busy"}); !errors.Is(err, exports.ErrBusy) {
-			t.Errorf("%s: busy: %v", name, err)
+			t.Errorf("%s: busy: %v, want %v", name, err, exports.ErrBusy)
 		}
 		if _, err := e.Write(t.Context(), &out, exports.Query{Owner: "other"}); !errors.Is(err, exports.ErrQuery) {
-			t.Errorf("%s: invalid query: %v", name, err)
+			t.Errorf("%s: invalid query: %v, want %v", name, err, exports.ErrQuery)
 		}
 		out.Reset()
-		if _, err := e.Write(t.Context(), &out, exports.Query{Owner: "cut"}); err == nil || errors.Is(err, ErrNoAnalytics) {
-			t.Errorf("%s: truncated export: %v", name, err)
-		}
+		_, err = e.Write(t.Context(), &out, exports.Query{Owner: "cut"})
+		assert.Error(t, err, "%s: truncated export", name)
+		assert.NotErrorIs(t, err, ErrNoAnalytics, "%s: truncated export", name)
 	}
 }
 
 func TestErrorWithoutAnalyticsNodesIsReadable(t *testing.T) {
 	alone := &Remote{Self: "edge", Peers: newList(Peer{ID: "edge", Alive: true}), Caller: importNodes{}}
-	if _, err := alone.Latest(t.Context(), report.Query{}, 1); !errors.Is(err, ErrNoAnalytics) || strings.Contains(err.Error(), "%!") {
-		t.Error(err)
-	}
+	_, err := alone.Latest(t.Context(), report.Query{}, 1)
+	require.ErrorIs(t, err, ErrNoAnalytics)
+	assert.NotContains(t, err.Error(), "%!", "the message has a formatting mistake")
 }

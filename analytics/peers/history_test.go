@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -26,28 +28,38 @@ func TestOnlyARetentionMayEndTheEventsOfABackup(t *testing.T) {
 		store  Coverage
 		isLoss bool
 	}{
-		{"new events", read, Coverage{Positions: []store.Position{at("first", 60)}}, false},
-		{"an empty data directory", read, Coverage{}, true},
-		{"an old disk image after an import of old events", imported, Coverage{Positions: []store.Position{at("first", 5)}}, true},
-		{"an archive without an expired stream", read, Coverage{RetainsFrom: ago(9)}, false},
-		{"an old disk image with new events", read, Coverage{Positions: []store.Position{at("first", 5), at("second", 90)}}, true},
-		{"the copy of a node with a shorter retention", forever, Coverage{Expired: expiredUntil(30)}, true},
-		{"a shortened retention", forever, Coverage{Expired: expiredUntil(30), RetainsFrom: ago(30)}, false},
-		{"daily expiry", month, Coverage{Expired: expiredUntil(30), RetainsFrom: ago(30)}, false},
-		{"expiry, and then a longer retention", month, Coverage{Expired: expiredUntil(30)}, false},
-		{"an import from before expired days", history{KeptSince: ago(200), Expired: expiredUntil(30)}, Coverage{Expired: expiredUntil(30)}, false},
+		{name: "new events", backup: read, store: Coverage{Positions: []store.Position{at("first", 60)}}},
+		{name: "an empty data directory", backup: read, store: Coverage{}, isLoss: true},
+		{
+			name:   "an old disk image after an import of old events",
+			backup: imported,
+			store:  Coverage{Positions: []store.Position{at("first", 5)}},
+			isLoss: true,
+		},
+		{name: "an archive without an expired stream", backup: read, store: Coverage{RetainsFrom: ago(9)}},
+		{
+			name:   "an old disk image with new events",
+			backup: read,
+			store:  Coverage{Positions: []store.Position{at("first", 5), at("second", 90)}},
+			isLoss: true,
+		},
+		{name: "the copy of a node with a shorter retention", backup: forever, store: Coverage{Expired: expiredUntil(30)}, isLoss: true},
+		{name: "a shortened retention", backup: forever, store: Coverage{Expired: expiredUntil(30), RetainsFrom: ago(30)}},
+		{name: "daily expiry", backup: month, store: Coverage{Expired: expiredUntil(30), RetainsFrom: ago(30)}},
+		{name: "expiry, and then a longer retention", backup: month, store: Coverage{Expired: expiredUntil(30)}},
+		{
+			name:   "an import from before expired days",
+			backup: history{KeptSince: ago(200), Expired: expiredUntil(30)},
+			store:  Coverage{Expired: expiredUntil(30)},
+		},
 	} {
-		if got := c.backup.isMissingFrom(c.store, now); got != c.isLoss {
-			t.Errorf("%s: is a loss: %t", c.name, got)
-		}
+		assert.Equal(t, c.isLoss, c.backup.isMissingFrom(c.store, now), "%s: the store has lost events of the backup", c.name)
 	}
 }
 
 func TestALaterBackupNeedsEachMonthThatCounted(t *testing.T) {
 	had := history{Months: map[string]bool{"2019-05": true, "2019-06": false}}
 	for later, want := range map[string]bool{`{"months": {"2019-05": false}}`: false, `{"months": {"2019-06": true}}`: true, `{"months": {}}`: true, ``: false} {
-		if got := had.hasMonthsMissingFrom([]byte(later)); got != want {
-			t.Errorf("%s: got %t", later, got)
-		}
+		assert.Equal(t, want, had.hasMonthsMissingFrom([]byte(later)), "months are missing from the later backup %#q", later)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/imports"
@@ -107,11 +108,10 @@ func TestImportsOfAllNodesAreListed(t *testing.T) {
 
 	delete(nodes, "b") // it is unreachable in the remaining cases
 
-	t.Run("an unknown import may be that of an unreachable node", func(t *testing.T) {
+	t.Run("an unknown import may be on an unreachable node", func(t *testing.T) {
 		_, err := a.Get(t.Context(), "acme", onB.ID)
-		if err == nil || errors.Is(err, imports.ErrNotFound) {
-			t.Errorf("got %v, want an error other than %q", err, imports.ErrNotFound)
-		}
+		assert.Error(t, err)
+		assert.NotErrorIs(t, err, imports.ErrNotFound)
 	})
 	t.Run("the list leaves an unreachable node out", func(t *testing.T) {
 		states, _ := a.List(t.Context(), acme)
@@ -255,9 +255,7 @@ func TestRepeatedUploadsToAnotherNodeCountOnce(t *testing.T) {
 			first := interruptImport(t, a, q, body)
 
 			second := completeImport(t, b, q, body)
-			if second.ID != first.ID {
-				t.Errorf("the second upload has the ID %s, want that of the first, %s", second.ID, first.ID)
-			}
+			assert.Equal(t, first.ID, second.ID, "the second upload must continue the first import")
 			if second.Status != imports.Done {
 				t.Errorf("the second upload is %s, want %s", second.Status, imports.Done)
 			}

@@ -4,6 +4,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestAwaitLastsAsLongAsTheStoreGetsCloser(t *testing.T) {
@@ -26,9 +29,8 @@ func TestAwaitLastsAsLongAsTheStoreGetsCloser(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			got, err := Await(t.Context(), SettleTime, func() (Lack, error) { return c.after(time.Since(start)), nil })
-			if err != nil || got.String() != c.want {
-				t.Errorf("%s: it lacks %q, %v; want %q", name, got, err, c.want)
-			}
+			require.NoError(t, err, name)
+			assert.Equal(t, c.want, got.String(), "%s: what the store lacks after the wait", name)
 		})
 	}
 }

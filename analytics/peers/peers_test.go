@@ -8,13 +8,13 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
@@ -93,12 +93,13 @@ func TestTruncatedResponsesAreErrors(t *testing.T) {
 		return text.Len(), end, err
 	}
 	n, end, err := read(0)
-	if err != nil || n < 700_000 || end != "end" {
-		t.Fatalf("%d bytes, %q, %v", n, end, err)
-	}
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, n, 700_000, "bytes of the whole response")
+	require.Equal(t, "end", end, "result of the whole response")
+
 	for _, cut := range []int{1, 4, 5, 6, 1000, 65_000, n / 2, n} {
 		if _, _, err := read(cut); !errors.Is(err, ErrCutShort) {
-			t.Errorf("cut after %d bytes: %v", cut, err)
+			t.Errorf("cut after %d bytes: %v, want %v", cut, err, ErrCutShort)
 		}
 	}
 }
@@ -106,9 +107,9 @@ func TestTruncatedResponsesAreErrors(t *testing.T) {
 func TestTimesKeepTheirPrecision(t *testing.T) {
 	sent := time.Date(2026, 12, 1, 10, 0, 0, 123456789, time.UTC)
 	h := handle(func(context.Context, struct{}, io.Writer) (any, error) { return sent, nil })
-	if got, err := ask[time.Time](t.Context(), directCaller{h, 0}, "n", "/", nil, io.Discard); err != nil || !got.Equal(sent) {
-		t.Errorf("%v became %v, %v", sent, got, err)
-	}
+	got, err := ask[time.Time](t.Context(), directCaller{h, 0}, "n", "/", nil, io.Discard)
+	require.NoError(t, err)
+	assert.WithinDuration(t, sent, got, 0, "received time")
 }
 
 func TestErrorsAfterDataAreReturned(t *testing.T) {
@@ -121,9 +122,10 @@ func TestErrorsAfterDataAreReturned(t *testing.T) {
 	var text bytes.Buffer
 	_, err := ask[struct{}](t.Context(), directCaller{h, 0}, "n", "/", nil, &text)
 	var f *Failure
-	if text.String() != "some" || !errors.As(err, &f) || f.Code != "late" || f.Message != "too late" {
-		t.Errorf("%q, %v", &text, err)
-	}
+	assert.Equal(t, "some", text.String(), "data before the error")
+	require.ErrorAs(t, err, &f)
+	assert.Equal(t, "late", f.Code, "Code")
+	assert.Equal(t, "too late", f.Message, "Message")
 }
 
 // Released versions send and expect exactly these bytes.
@@ -144,8 +146,12 @@ func TestResponsesKeepTheirFormat(t *testing.T) {
 		}
 		var text bytes.Buffer
 		value, err := ask[int](t.Context(), fixedResponse(response), "n", "/", nil, &text)
-		if text.String() != "some" || failure == nil && (value != 7 || err != nil) || failure != nil && !errors.Is(err, sql.ErrBusy) {
-			t.Errorf("read %q, %d, %v from %q", &text, value, err, response)
+		assert.Equal(t, "some", text.String(), "data of the response %q", response)
+		if failure == nil {
+			assert.NoError(t, err, "response %q", response)
+			assert.Equal(t, 7, value, "result of the response %q", response)
+		} else {
+			assert.ErrorIs(t, err, sql.ErrBusy, "response %q", response)
 		}
 	}
 }
@@ -157,9 +163,7 @@ func FuzzReply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		var text bytes.Buffer
 		_, _ = ask[copyHead](t.Context(), fixedResponse(answer), "n", "/", nil, &text) // must not panic
-		if text.Len() > len(answer) {
-			t.Errorf("%d bytes of %d", text.Len(), len(answer))
-		}
+		assert.LessOrEqual(t, text.Len(), len(answer), "the data can't be longer than the response")
 	})
 }
 
@@ -186,8 +190,7 @@ func FuzzCopyHead(f *testing.F) {
 		again, err := encodeHead(head)
 		require.NoError(t, err)
 		var back copyHead
-		if err := readHead(bytes.NewReader(again), &back); err != nil || !reflect.DeepEqual(head, back) {
-			t.Errorf("%+v became %+v, %v", head, back, err)
-		}
+		require.NoError(t, readHead(bytes.NewReader(again), &back))
+		assert.Equal(t, head, back, "head after encoding and decoding")
 	})
 }

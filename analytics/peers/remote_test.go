@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/exports"
@@ -31,15 +32,15 @@ func TestIncompleteStoreAnswersOnlyIfNoCompleteOneDoes(t *testing.T) {
 			return exports.Result{}, err
 		})}
 	}
-	for _, test := range []struct {
+	for name, test := range map[string]struct {
 		lacks string
 		other Peer
 		want  string
 	}{
-		{"", Peer{ID: "other", Complete: true}, "own"},
-		{"events", Peer{ID: "other", Complete: true}, "other"},
-		{"events", Peer{ID: "other"}, "own"},
-		{"events", Peer{ID: "unreachable", Complete: true}, "own"},
+		"both are complete":               {other: Peer{ID: "other", Complete: true}, want: "own"},
+		"only the other is complete":      {lacks: "events", other: Peer{ID: "other", Complete: true}, want: "other"},
+		"neither is complete":             {lacks: "events", other: Peer{ID: "other"}, want: "own"},
+		"the complete one is unreachable": {lacks: "events", other: Peer{ID: "unreachable", Complete: true}, want: "own"},
 	} {
 		test.other.Analytics, test.other.Alive = true, true
 		r := &Remote{
@@ -47,38 +48,38 @@ func TestIncompleteStoreAnswersOnlyIfNoCompleteOneDoes(t *testing.T) {
 			Own: named("own"), Lacks: func() Lack { return Lack{Gaps: test.lacks} }, Logger: slog.New(slog.DiscardHandler),
 		}
 		var got strings.Builder
-		if _, err := (RemoteExports{Remote: r}).Write(t.Context(), &got, exports.Query{}); err != nil || got.String() != test.want {
-			t.Errorf("%+v: answered by %q, %v", test, &got, err)
-		}
+		_, err := (RemoteExports{Remote: r}).Write(t.Context(), &got, exports.Query{})
+		require.NoError(t, err, name)
+		assert.Equal(t, test.want, got.String(), "%s: store that answered", name)
 	}
 }
 
 func TestErrorsKeepTheirIdentityOnOtherNodes(t *testing.T) {
 	for _, c := range codes {
 		h := handle(func(context.Context, struct{}, io.Writer) (any, error) { return nil, c.err })
-		if _, err := ask[int](t.Context(), directCaller{h, 0}, "n", "/", nil, io.Discard); !errors.Is(err, c.err) {
-			t.Errorf("%s: got %v", c.code, err)
-		}
-	}
-	if f := failureOf(&sql.Failed{Err: errors.New("no such column")}).resolve(); !errors.As(f, new(*sql.Failed)) {
-		t.Errorf("a failed statement: %#v", f)
-	}
-	if r, ok := errors.AsType[*sql.Refused](failureOf(&sql.Refused{Reason: "why"}).resolve()); !ok || r.Reason != "why" {
-		t.Errorf("a refused statement: %#v", r)
+		_, err := ask[int](t.Context(), directCaller{h, 0}, "n", "/", nil, io.Discard)
+		assert.ErrorIs(t, err, c.err, "code %s", c.code)
 	}
 
+	assert.ErrorAs(t, failureOf(&sql.Failed{Err: errors.New("no such column")}).resolve(), new(*sql.Failed), "a failed statement")
+
+	var refused *sql.Refused
+	require.ErrorAs(t, failureOf(&sql.Refused{Reason: "why"}).resolve(), &refused, "a refused statement")
+	assert.Equal(t, "why", refused.Reason, "reason of the refusal")
+
 	old := (&Failure{Code: "refused", Message: "refused: why"}).resolve()
-	if !errors.As(old, new(*sql.Refused)) || old.Error() != "refused: why" {
-		t.Errorf("a statement that an earlier release refused: %#v", old)
-	}
+	require.ErrorAs(t, old, new(*sql.Refused), "a statement that an earlier release refused")
+	assert.EqualError(t, old, "refused: why", "a statement that an earlier release refused")
 }
 
 func TestExportsNeedAStoreWithNoMoreGaps(t *testing.T) {
 	recorded := Recorded{Gaps: []ingest.Gap{{Node: "a", From: 5, To: 10}}}
 	for ok, has := range map[bool]Coverage{true: upTo(30, 5, 10), false: upTo(30, 5, 11)} {
 		err := recorded.check(t.Context(), &Queries{Coverage: func(context.Context) (Coverage, error) { return has, nil }})
-		if ok && err != nil || !ok && !errors.Is(err, store.ErrUnavailable) {
-			t.Errorf("gaps %v: %v", has.Gaps, err)
+		if ok {
+			assert.NoError(t, err, "a store with the gaps %v", has.Gaps)
+		} else {
+			assert.ErrorIs(t, err, store.ErrUnavailable, "a store with the gaps %v", has.Gaps)
 		}
 	}
 }
@@ -101,13 +102,11 @@ func TestExpiredDaysAreRequestedAgainAndKept(t *testing.T) {
 			{expiredEvery, nil, true},
 		} {
 			time.Sleep(step.after)
-			if nodes["a"] = step.handler; e.Contains(day) != step.want {
-				t.Errorf("step %d: got %v", i, !step.want)
-			}
+			nodes["a"] = step.handler
+			assert.Equal(t, step.want, e.Contains(day), "step %d: the day has expired", i)
 		}
-		if e.Contains(day.Add(-1)) || e.Contains(periods[0].To) {
-			t.Error("times outside the period have expired")
-		}
+		assert.False(t, e.Contains(day.Add(-1)), "the moment before the period has expired")
+		assert.False(t, e.Contains(periods[0].To), "the moment after the period has expired")
 	})
 }
 
@@ -273,26 +272,26 @@ func TestNextNodeIsAskedOnlyIfItMayHelpAndNothingWasWritten(t *testing.T) {
 			return exports.Result{}, err
 		})}
 	}
-	for _, c := range []struct {
+	for name, c := range map[string]struct {
 		own, near *Queries
 		want      string
 	}{
-		{writing("own", store.ErrUnavailable), writing("near", nil), "own"},
-		{writing("", exports.ErrBusy), writing("near", nil), ""},
-		{nil, writing("near", store.ErrUnavailable), "near"},
-		{nil, writing("", exports.ErrBusy), ""},
-		{nil, writing("", exports.ErrDisabled), "far"},
-		{nil, writing("", report.ErrDisabled), "far"},
-		{nil, writing("", sql.ErrDisabled), "far"},
+		"the own store fails after writing": {own: writing("own", store.ErrUnavailable), near: writing("near", nil), want: "own"},
+		"the own store is busy":             {own: writing("", exports.ErrBusy), near: writing("near", nil), want: ""},
+		"the near node fails after writing": {near: writing("near", store.ErrUnavailable), want: "near"},
+		"the near node is busy":             {near: writing("", exports.ErrBusy), want: ""},
+		"the near node has no exports":      {near: writing("", exports.ErrDisabled), want: "far"},
+		"the near node has no reports":      {near: writing("", report.ErrDisabled), want: "far"},
+		"the near node has no SQL":          {near: writing("", sql.ErrDisabled), want: "far"},
 	} {
 		r := &Remote{
 			Own: c.own, Peers: List{{ID: "1", Analytics: true, Alive: true}, {ID: "2", Analytics: true, Alive: true}}, Logger: slog.New(slog.DiscardHandler),
 			Caller: importNodes{"1": c.near.Handlers()[PathExport], "2": writing("far", nil).Handlers()[PathExport]},
 		}
 		var got strings.Builder
-		if _, err := (RemoteExports{Remote: r}).Write(t.Context(), &got, exports.Query{}); got.String() != c.want || (err == nil) != (c.want == "far") {
-			t.Errorf("got %q, %v, want %q", &got, err, c.want)
-		}
+		_, err := (RemoteExports{Remote: r}).Write(t.Context(), &got, exports.Query{})
+		assert.Equal(t, c.want, got.String(), "%s: output", name)
+		assert.Equal(t, c.want == "far", err == nil, "%s: the export succeeds; it returned %v", name, err)
 	}
 }
 
@@ -320,7 +319,7 @@ func TestStreamsOfReachableMembersAreRead(t *testing.T) {
 		}
 		// Shared servers have all streams, but that of a new node may not exist yet.
 		if _, err := m.RecordedBy(t.Context(), "hidden"); (err == nil) != shared {
-			t.Errorf("with shared servers (%v): %v", shared, err)
+			t.Errorf("with shared servers (%v): %v, want an error only without shared servers", shared, err)
 		}
 	}
 

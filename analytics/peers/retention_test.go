@@ -1,9 +1,10 @@
 package peers
 
 import (
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
@@ -40,8 +41,11 @@ func TestShorterRetentionIsCopiedLast(t *testing.T) {
 		"the stream has the rest":        {ours: upTo(5, 2, 4), node: away, streams: open, reading: true},
 	} {
 		reading, err := (&CatchUp{}).checkLastResort(test.ours, from, []Peer{from.Peer, test.node}, test.others, test.streams)
-		if reading != test.reading || (err == nil) != (test.waits == "") || err != nil && !strings.Contains(err.Error(), test.waits) {
-			t.Errorf("%s: got %v, %v", name, reading, err)
+		assert.Equal(t, test.reading, reading, "%s: streams are read first", name)
+		if test.waits == "" {
+			assert.NoError(t, err, name)
+		} else {
+			assert.ErrorContains(t, err, test.waits, name)
 		}
 	}
 }
@@ -56,8 +60,7 @@ func TestAnArchivingStoreReadsStreamsBeforeItCopies(t *testing.T) {
 	streams := []status.Stream{{Node: "a", Sequence: 5, Segments: []spool.Segment{{Incarnation: "1", First: 1}}}}
 	for _, ours.holdsRows = range []bool{false, true} {
 		reading, err := (&CatchUp{}).checkLastResort(ours, from, []Peer{from.Peer}, nil, streams)
-		if reading != ours.holdsRows || err != nil {
-			t.Errorf("holds rows: %v; reads first: %v, %v", ours.holdsRows, reading, err)
-		}
+		assert.NoError(t, err, "the store holds rows: %t", ours.holdsRows)
+		assert.Equal(t, ours.holdsRows, reading, "streams are read first (the store holds rows: %t)", ours.holdsRows)
 	}
 }

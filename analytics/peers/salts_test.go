@@ -12,9 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/enrich"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // saltCluster is a cluster of nodes with salts. Messages between them can be lost.
@@ -135,7 +137,7 @@ func TestNodesAgreeOnASaltDespiteLostMessages(t *testing.T) {
 		}
 		wg.Wait()
 		if len(got) != 1 {
-			t.Fatalf("seed %d: %d salts", seed, len(got))
+			t.Fatalf("seed %d: %d salts, want 1", seed, len(got))
 		}
 	}
 }
@@ -156,9 +158,9 @@ func TestSaltNeedsAMajority(t *testing.T) {
 	c := newSaltCluster(t, "a", "b", "c", "d") // half of them are not enough
 	c.setAway("b", true)
 	c.setAway("c", true)
-	if _, err := c.nodes["a"].Get(t.Context(), c.month); !errors.Is(err, errNoVoters) {
-		t.Errorf("got %v", err)
-	}
+	_, err := c.nodes["a"].Get(t.Context(), c.month)
+	assert.ErrorIs(t, err, errNoVoters)
+
 	if c.version != 0 {
 		t.Error("the catalog has the hash of a salt that only one node has")
 	}
@@ -172,18 +174,15 @@ func TestSaltIsKeptWhenAllVotersAreReplaced(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = old.Serve(ctx) }()
-	for old.Status().Local {
-		time.Sleep(time.Millisecond)
-	}
+	testwait.Until(t, "the old node uses the cluster's salt", func() bool { return !old.Status().Local })
 	cancel()
 	<-done
 	c.mu.Lock()
 	c.hash, c.version = nil, 0
 	c.mu.Unlock()
 	c.setVoters("a")
-	if got := c.salt("a"); !bytes.Equal(got, old.Backup()[c.month]) {
-		t.Errorf("salt %x", got)
-	}
+	got := c.salt("a")
+	assert.Equal(t, old.Backup()[c.month], got, "salt of the new voters")
 }
 
 func TestLostSaltIsReplacedOnceAllVotersRespond(t *testing.T) {
@@ -191,12 +190,12 @@ func TestLostSaltIsReplacedOnceAllVotersRespond(t *testing.T) {
 	c.hash, c.version = []byte("of a lost salt"), 7
 	c.setAway("c", true)
 	if _, err := c.nodes["a"].Get(t.Context(), c.month); !errors.Is(err, errNoVoters) {
-		t.Errorf("while a voter is unreachable: %v", err)
+		t.Errorf("while a voter is unreachable: %v, want %v", err, errNoVoters)
 	}
 	c.setAway("c", false)
-	if salt := c.salt("a"); !bytes.Equal(c.salt("b"), salt) || !bytes.Equal(enrich.HashSalt(salt), c.hash) {
-		t.Errorf("salt %x", salt)
-	}
+	salt := c.salt("a")
+	assert.Equal(t, salt, c.salt("b"), "b must have the same salt as a")
+	assert.Equal(t, enrich.HashSalt(salt), c.hash, "hash of the salt in the catalog")
 }
 
 func TestFirstSaltOfAClusterIsThatOfItsLeader(t *testing.T) {
@@ -204,7 +203,6 @@ func TestFirstSaltOfAClusterIsThatOfItsLeader(t *testing.T) {
 	own := enrich.NewSalt()
 	require.NoError(t, c.nodes["a"].Local.Keep(c.month, own))
 	salts, _, err := c.nodes["a"].Local.Known(c.month)
-	if err != nil || !bytes.Equal(c.salt("b"), salts[0]) {
-		t.Errorf("the leader's clients count twice: %v", err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, salts[0], c.salt("b"), "b must get the leader's salt, or the leader's clients count twice")
 }

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"net/http"
 	"reflect"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -37,13 +37,14 @@ func TestStatementsKeepTheirScopeOnOtherNodes(t *testing.T) {
 	remote := Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": own.Handlers()[PathStatement]}, Logger: slog.New(slog.DiscardHandler)}
 	for _, scope := range []sql.Scope{sql.All, {}, {Owner: "acme"}, {Owner: "acme", Packages: []string{}}, {Owner: "acme", Packages: []string{"p"}}} {
 		var out bytes.Buffer
-		if _, err := remote.Write(t.Context(), &out, scope, "SELECT 1", sql.CSV); err != nil || out.String() != fmt.Sprintf("%+v SELECT 1 csv", scope) {
-			t.Errorf("%+v: %q, %v", scope, &out, err)
-		}
-		_, err := remote.Page(t.Context(), scope, "page", 7)
-		if got := fmt.Sprint(err, remote.Check(t.Context(), scope, "check")); got != fmt.Sprintf("%+v page 7 %+v check", scope, scope) {
-			t.Errorf("%+v: %s", scope, got)
-		}
+		_, err := remote.Write(t.Context(), &out, scope, "SELECT 1", sql.CSV)
+		require.NoError(t, err, "scope %+v", scope)
+		assert.Equal(t, fmt.Sprintf("%+v SELECT 1 csv", scope), out.String(), "arguments that Write received")
+
+		_, err = remote.Page(t.Context(), scope, "page", 7)
+		assert.EqualError(t, err, fmt.Sprintf("%+v page 7", scope), "arguments that Page received")
+		assert.EqualError(t, remote.Check(t.Context(), scope, "check"), fmt.Sprintf("%+v check", scope), "arguments that Check received")
+
 		if got := roundTrip(t, scope); !reflect.DeepEqual(got, scope) {
 			t.Errorf("%#v arrives as %#v", scope, got)
 		}
@@ -73,9 +74,10 @@ func TestOlderNodesRefuseStatementsWithAScope(t *testing.T) {
 		return nil, unknownMethod(in.Method)
 	})
 	remote := Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": http.Handler(older)}, Logger: slog.New(slog.DiscardHandler)}
-	if result, err := remote.Write(t.Context(), io.Discard, sql.All, "SELECT 1", sql.CSV); err != nil || result.Rows != 1 {
-		t.Errorf("statement without a scope: %+v, %v", result, err)
-	}
+	result, err := remote.Write(t.Context(), io.Discard, sql.All, "SELECT 1", sql.CSV)
+	require.NoError(t, err, "statement without a scope")
+	assert.EqualValues(t, 1, result.Rows, "rows of a statement without a scope")
+
 	for name, err := range map[string]error{
 		"write": func() error {
 			_, err := remote.Write(t.Context(), io.Discard, sql.Scope{Owner: "acme"}, "SELECT 1", sql.CSV)
@@ -84,8 +86,6 @@ func TestOlderNodesRefuseStatementsWithAScope(t *testing.T) {
 		"page":  func() error { _, err := remote.Page(t.Context(), sql.Scope{Owner: "acme"}, "SELECT 1", 1); return err }(),
 		"check": remote.Check(t.Context(), sql.Scope{Owner: "acme"}, "SELECT 1"),
 	} {
-		if err == nil || !strings.Contains(err.Error(), "doesn't support") {
-			t.Errorf("%s with a scope: %v", name, err)
-		}
+		assert.ErrorContains(t, err, "doesn't support", "%s with a scope", name)
 	}
 }

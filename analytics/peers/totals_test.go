@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -40,9 +41,8 @@ func TestExpiredDaysAreCopiedOnlyIfThatAddsEvents(t *testing.T) {
 		if test.retained {
 			from = time.Time{}
 		}
-		if got := mergeGain([]dayPair{test.pair}, from, test.totals); (got != "") != test.want {
-			t.Errorf("%s: got %q", name, got)
-		}
+		gain := mergeGain([]dayPair{test.pair}, from, test.totals)
+		assert.Equal(t, test.want, gain != "", "%s: a merge gains something: %q", name, gain)
 	}
 }
 
@@ -64,8 +64,6 @@ func TestTotalsAreComparedForDaysThatExpiredElsewhere(t *testing.T) {
 	} {
 		c.opts.Caller = importNodes{"a": handle(func(context.Context, time.Time, io.Writer) (any, error) { return []store.DayTotal{test.theirs}, nil })}
 		other := Other{Peer{ID: test.node}, Coverage{Totals: test.serves, Expired: []store.Period{{}}, DeletesUntil: day.AddDate(0, 0, 1)}}
-		if got := c.TotalsAreIn(t.Context(), Coverage{}, other); got != test.want {
-			t.Errorf("%s: got %v", name, got)
-		}
+		assert.Equal(t, test.want, c.TotalsAreIn(t.Context(), Coverage{}, other), "%s: the other store has our totals", name)
 	}
 }
