@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -59,14 +60,15 @@ func TestAShorterRetentionWaitsOverRestarts(t *testing.T) {
 	k := m.start(6, days(40), "400d")
 
 	want := Change{From: 400 * day, To: 40 * day, At: m.now.Add(day)}
-	if got, _ := k.Pending(); got == nil || *got != want || k.Planned() != 40*day {
-		t.Errorf("pending: %+v, want %+v", got, want)
-	}
+	got, _ := k.Pending()
+	assert.Equal(t, &want, got, "pending change")
+	assert.Equal(t, 40*day, k.Planned(), "planned retention")
 
 	m.now = want.At
-	if got, _ := k.Pending(); got != nil || k.InForce() != 40*day {
-		t.Errorf("after the delay, %v is in force and %+v pending", k.InForce(), got)
-	}
+	got, _ = k.Pending()
+	assert.Nil(t, got, "pending change after the delay")
+	assert.Equal(t, 40*day, k.InForce(), "retention in force after the delay")
+
 	m.start(0, days(40), "40d")
 
 	m.Delay = 0
@@ -162,14 +164,14 @@ func TestADelayOfAnOldImageBeginsAgainForTheArchive(t *testing.T) {
 	k := m.start(30, nil, "400d")
 	k.Inherit(Default)
 	if got := *k.OfArchive(days(0)); got != Forever {
-		t.Errorf("%s is in force", Flag(got))
+		t.Errorf("%s is in force, want forever", Flag(got))
 	}
 }
 
 func TestARestoreThatKnowsNoRetentionInventsNone(t *testing.T) {
-	if got, err := Restore(t.TempDir(), nil, nil); got != nil || err != nil {
-		t.Errorf("got %v, %v", got, err)
-	}
+	got, err := Restore(t.TempDir(), nil, nil)
+	assert.NoError(t, err)
+	assert.Nil(t, got, "restored retention")
 }
 
 func TestARetentionIsSavedOnceTheDiskWorksAgain(t *testing.T) {
