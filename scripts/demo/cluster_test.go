@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -53,9 +54,7 @@ func TestClusterSurvivesTheLossOfItsLeader(t *testing.T) {
 
 	t.Log("a second demo leaves the running one alone")
 	err := runCluster(t.Context(), &o, strings.NewReader(""), io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "already") {
-		t.Errorf("got %v, want an error about the running node", err)
-	}
+	assert.ErrorContains(t, err, "already", "a second demo must report the running node")
 	c.interrupt()
 
 	t.Log("the next run works, even on other ports")
@@ -81,9 +80,7 @@ func TestFailedNodeShowsItsLog(t *testing.T) {
 	require.NoError(t, os.WriteFile(o.tallygate, []byte("#!/bin/sh\necho the disk is full\nexit 1\n"), 0o700))
 
 	err := runCluster(t.Context(), &o, strings.NewReader(""), io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "the disk is full") {
-		t.Errorf("got %v, want the node's log", err)
-	}
+	assert.ErrorContains(t, err, "the disk is full", "the error must quote the node's log")
 }
 
 func TestRefusedOptionsNameARemedy(t *testing.T) {
@@ -91,9 +88,7 @@ func TestRefusedOptionsNameARemedy(t *testing.T) {
 		"NODES=1 or NODES=3": {nodes: 2},
 		"leave DATA out":     {nodes: 3, dataDir: ".demo"},
 	} {
-		if err := o.chooseDirectory(); err == nil || !strings.Contains(err.Error(), remedy) {
-			t.Errorf("%+v: got %v, want an error with %q", o, err, remedy)
-		}
+		assert.ErrorContains(t, o.chooseDirectory(), remedy, "%+v", o)
 	}
 }
 
@@ -105,9 +100,8 @@ func TestClusterAvoidsADefaultPortInUse(t *testing.T) {
 	}
 
 	all, err := o.clusterPorts()
-	if err != nil || all[2].nats == taken {
-		t.Errorf("got %v, %v, want ports without %s", all, err, taken)
-	}
+	require.NoError(t, err)
+	assert.NotEqual(t, taken, all[2].nats, "the third node's NATS port must avoid the port in use")
 }
 
 func clusterOptions(t *testing.T) options {

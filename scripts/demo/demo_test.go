@@ -56,15 +56,12 @@ func TestOriginContentIsReproducible(t *testing.T) {
 	if digestAt(t, first, "1.8") == digestAt(t, first, "1.9") {
 		t.Error("1.8 and 1.9 have the same digest")
 	}
-	if digestAt(t, first, "latest") != digestAt(t, first, "1.9") {
-		t.Error("latest is not 1.9")
-	}
+	assert.Equal(t, digestAt(t, first, "1.9"), digestAt(t, first, "latest"), "latest must have the digest of 1.9")
 	for _, path := range []string{"/releases/1.0/hello-linux.tgz", "/packages/demo_hello-1.0-py3-none-any.whl", "/packages/demo_hello-1.9-py3-none-any.whl", "/simple/demo-hello/"} {
 		status, a := get(t, "http://"+first.Addr+path)
 		_, b := get(t, "http://"+second.Addr+path)
-		if status != http.StatusOK || !bytes.Equal(a, b) {
-			t.Errorf("%s: got status %d, with %d and %d bytes", path, status, len(a), len(b))
-		}
+		assert.Equal(t, http.StatusOK, status, "%s: status", path)
+		assert.Equal(t, harness.DigestOf(a), harness.DigestOf(b), "digest of %s at two origins", path)
 	}
 	for _, path := range []string{"/releases/1.0/hello-amiga.tgz", "/releases/../hello-linux.tgz", "/simple/other/", "/"} {
 		if status, _ := get(t, "http://"+first.Addr+path); status != http.StatusNotFound {
@@ -98,22 +95,21 @@ func TestArchivesAreValid(t *testing.T) {
 	_, body := get(t, "http://"+o.Addr+"/releases/2.5/hello-macos.tgz")
 	z, err := gzip.NewReader(bytes.NewReader(body))
 	require.NoError(t, err)
-	if h, err := tar.NewReader(z).Next(); err != nil || h.Name != "hello-2.5/README" {
-		t.Errorf("the tarball has %v, %v", h, err)
-	}
+	h, err := tar.NewReader(z).Next()
+	require.NoError(t, err, "reading the tarball")
+	assert.Equal(t, "hello-2.5/README", h.Name, "first file of the tarball")
+
 	_, body = get(t, "http://"+o.Addr+"/packages/demo_hello-1.0-py3-none-any.whl")
 	wheel, err := zip.NewReader(bytes.NewReader(body), int64(len(body)))
-	if err != nil || len(wheel.File) != 4 {
-		t.Errorf("the wheel has %v, %v", wheel, err)
-	}
+	require.NoError(t, err, "reading the wheel")
+	assert.Len(t, wheel.File, 4, "files of the wheel")
 }
 
 func TestPullCommandUsesAnInstalledClient(t *testing.T) {
 	for installed, want := range map[string]string{"skopeo": "skopeo inspect", "crane": "crane manifest", "podman": "podman pull", "docker": "docker pull", "none": "curl"} {
 		got := pullCommand("localhost:8080", func(client string) bool { return client == installed })
-		if !strings.HasPrefix(got, want) || !strings.Contains(got, "localhost:8080/") {
-			t.Errorf("with %s installed: got %q", installed, got)
-		}
+		assert.Regexp(t, "^"+regexp.QuoteMeta(want), got, "with %s installed", installed)
+		assert.Contains(t, got, "localhost:8080/", "with %s installed", installed)
 	}
 }
 
@@ -133,9 +129,8 @@ func startDemo(t *testing.T, dataDir string) *runningDemo {
 	go func() {
 		code, err := run(ctx, &options{tallygate: harness.Binary(), dataDir: dataDir, makeUp: true, sparse: testing.Short(), address: "127.0.0.1"}, writer, io.Discard)
 		writer.Close()
-		if err != nil || code != 0 {
-			t.Errorf("exited with code %d, %v", code, err)
-		}
+		assert.NoError(t, err, "running the demo")
+		assert.Zero(t, code, "exit code of the demo")
 		close(ended)
 	}()
 	d := &runningDemo{dataDir: dataDir, stop: func() { cancel(); <-ended }}
@@ -163,9 +158,9 @@ func (d *runningDemo) command(t *testing.T, args ...string) string {
 func TestSuggestedDownloadWorks(t *testing.T) {
 	d := startDemo(t, t.TempDir())
 	url := regexp.MustCompile(`http://localhost:\d+/dl/1.0/linux.tgz`).FindString(d.text)
-	if status, body := get(t, url); status != http.StatusOK || len(body) == 0 {
-		t.Errorf("%s: status %d, %d bytes", url, status, len(body))
-	}
+	status, body := get(t, url)
+	assert.Equal(t, http.StatusOK, status, "%s: status", url)
+	assert.NotEmpty(t, body, "%s: body", url)
 }
 
 func TestRestartKeepsUserChanges(t *testing.T) {
@@ -175,9 +170,8 @@ func TestRestartKeepsUserChanges(t *testing.T) {
 	first.command(t, "create", "package", "demo", "type=event", "name=mine", "incoming_path=/mine", "domain=localhost")
 	first.stop()
 	catalog := startDemo(t, dir).command(t, "export")
-	if strings.Contains(catalog, "hello-events") || !strings.Contains(catalog, "name: mine") {
-		t.Errorf("the second start changed the catalog to\n%s", catalog)
-	}
+	assert.NotContains(t, catalog, "hello-events", "the second start must not bring back a deleted package")
+	assert.Contains(t, catalog, "name: mine", "the second start must keep the user's package")
 }
 
 func TestDemoDoesNotChangeARunningNode(t *testing.T) {
@@ -187,9 +181,9 @@ func TestDemoDoesNotChangeARunningNode(t *testing.T) {
 	// The first line has the version, and the leader may still store secrets.
 	_, before, _ := strings.Cut(d.command(t, "export"), "\n")
 	code, err := run(t.Context(), &options{tallygate: harness.Binary(), dataDir: d.dataDir, address: "127.0.0.1"}, io.Discard, io.Discard)
-	if code != 1 || err == nil || !strings.Contains(err.Error(), "already") {
-		t.Errorf("second demo with the same directory: got code %d, %v, want an error", code, err)
-	}
+	assert.Equal(t, 1, code, "second demo with the same directory: exit code")
+	assert.ErrorContains(t, err, "already", "second demo with the same directory")
+
 	// Start a second demo with another directory, and with settings for the first node in its
 	// environment.
 	t.Setenv("TALLYGATE_DATA_DIR", d.dataDir)
@@ -205,9 +199,8 @@ func TestPortInUse(t *testing.T) {
 	require.NoError(t, err)
 	defer listener.Close()
 	opts := &options{address: "127.0.0.1", port: listener.Addr().(*net.TCPAddr).Port}
-	if _, _, err := opts.ports(); err == nil || !strings.Contains(err.Error(), "PORT=") {
-		t.Errorf("got error %v, want one that suggests PORT=", err)
-	}
+	_, _, err = opts.ports()
+	assert.ErrorContains(t, err, "PORT=")
 }
 
 func digestAt(t *testing.T, o *origin, tag string) string {

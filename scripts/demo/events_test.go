@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -28,9 +30,7 @@ func TestMadeUpYear(t *testing.T) {
 	}
 
 	t.Run("the welcome text says that it is made up", func(t *testing.T) {
-		if !strings.Contains(d.text, "are made up") {
-			t.Errorf("got %s", d.text)
-		}
+		assert.Contains(t, d.text, "are made up")
 	})
 
 	t.Run("the origin has its releases", func(t *testing.T) {
@@ -49,9 +49,7 @@ func TestMadeUpYear(t *testing.T) {
 	})
 
 	t.Run("the node doesn't keep the made-up networks", func(t *testing.T) {
-		if got := d.command(t, "status", "--output", "json"); strings.Contains(got, "made-up-networks") {
-			t.Errorf("got the status %s", got)
-		}
+		assert.NotContains(t, d.command(t, "status", "--output", "json"), "made-up-networks", "status")
 	})
 
 	t.Run("the headline has a cause", func(t *testing.T) {
@@ -59,23 +57,18 @@ func TestMadeUpYear(t *testing.T) {
 		p := signIn(t, d)
 
 		got := text(p.panel(p.open("/?owner=demo"), "summary"))
-		if !strings.Contains(got, "most of it automation") || !strings.Contains(got, "Example Motors") {
-			t.Errorf("got %q", got)
-		}
+		assert.Contains(t, got, "most of it automation")
+		assert.Contains(t, got, "Example Motors")
 	})
 
 	t.Run("each value of the overview has the same number behind its link", func(t *testing.T) { checkOverviewLinks(t, d) })
 
 	t.Run("an existing directory gets no events", func(t *testing.T) {
 		other := startDemo(t, t.TempDir())
-		if !other.isTrue(t, `SELECT count(*) = 0 FROM downloads`) {
-			t.Error("it has downloads")
-		}
+		assert.True(t, other.isTrue(t, `SELECT count(*) = 0 FROM downloads`), "the demo must have no downloads")
 
 		// The second demo also finds the ports in use.
-		if !strings.Contains(other.text, "is in use, so downloads are at localhost:") {
-			t.Errorf("got %s", other.text)
-		}
+		assert.Contains(t, other.text, "is in use, so downloads are at localhost:", "welcome text of the second demo")
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"golang.org/x/net/html"
 )
 
@@ -35,9 +36,8 @@ func checkOverviewLinks(t *testing.T, d *runningDemo) {
 		seen[v.list] = true
 
 		got := numberBehind(p, v)
-		if got != v.count || got == 0 {
-			t.Errorf("%s: %s has %d, and %s has %d", v.list, v.label, v.count, v.href, got)
-		}
+		assert.Equal(t, v.count, got, "list %s: the number for %s behind its link %s", v.list, v.label, v.href)
+		assert.NotZero(t, got, "list %s: the number for %s behind its link %s", v.list, v.label, v.href)
 	}
 	t.Logf("followed %d values of %d lists", len(values), len(seen))
 

@@ -47,9 +47,9 @@ func (p *pages) open(path string) *html.Node {
 	defer resp.Body.Close()
 
 	page, err := html.Parse(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		p.t.Fatalf("%s: %s, %v", path, resp.Status, err)
-	}
+	require.NoError(p.t, err, path)
+	require.Equal(p.t, http.StatusOK, resp.StatusCode, "%s: status", path)
+
 	return page
 }
 
