@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -156,8 +157,7 @@ func TestDocumentedLineAllowsUnattendedUpgrades(t *testing.T) {
 		require.NoError(t, a.Get("update"))
 		before := upgrades(a)
 		a.Write(t, line[2], strings.ReplaceAll(line[1], "get.acme.org", "localhost"))
-		if after := upgrades(a); before != "" || after != "rocket 1.1" {
-			t.Errorf("it upgrades %q without the line, and %q with it", before, after)
-		}
+		assert.Empty(t, before, "upgrades without the line")
+		assert.Equal(t, "rocket 1.1", upgrades(a), "upgrades with the line")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -54,9 +55,7 @@ packages:
 	oneLine.Write(t, "acme.asc", harness.AwaitText(t, repository+"acme.asc", ""))
 	line := "deb [signed-by=" + oneLine.Root() + "/acme.asc] " + repository
 	oneLine.Write(t, "etc/apt/sources.list", line+" stable main\n")
-	if err := oneLine.Get("update"); err == nil || !strings.Contains(err.Error(), "does not have a Release file") {
-		t.Fatalf("a source with a component: got %v", err)
-	}
+	require.ErrorContains(t, oneLine.Get("update"), "does not have a Release file", "a source with a component")
 	oneLine.Write(t, "etc/apt/sources.list", line+" stable/\n")
 	require.NoError(t, oneLine.Get("update"))
 
@@ -89,9 +88,7 @@ packages:
 	require.NoError(t, late.Get("update"))
 	g.Close()
 	n.Run("withdraw", "acme", "rocket", "1.3", "--reason", "Broken", "--yes")
-	if err := late.Get("install", "rocket"); err == nil || !strings.Contains(err.Error(), "410") {
-		t.Fatalf("a withdrawn version: got %v", err)
-	}
+	require.ErrorContains(t, late.Get("install", "rocket"), "410", "a withdrawn version")
 	harness.WaitFor(t, "an index without 1.3", func() error {
 		if err := late.Get("update"); err != nil || late.Get("install", "--simulate", "rocket=1.3") == nil {
 			return fmt.Errorf("apt still offers it, or: %w", err)
@@ -100,9 +97,9 @@ packages:
 	})
 	n.AwaitEvents()
 	all, counted := n.Count("select count(*) from events where uncounted is distinct from 'withdrawn'"), n.Count("select count(distinct version) from events where counted and platform = 'linux' and arch in ('amd64', 'arm64')")
-	if all != 4 || counted != 4 {
-		t.Errorf("got %d events and downloads of %d versions, want 4 of each", all, counted)
-	}
+	assert.Equal(t, 4, all, "events, apart from withdrawn versions")
+	assert.Equal(t, 4, counted, "versions with counted downloads")
+
 	harness.WaitFor(t, "an installation from the mirror", func() error { return late.Get("install", "rocket") })
 	late.Await(t, "1.2")
 }

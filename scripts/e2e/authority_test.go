@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -35,8 +37,9 @@ func TestRegistryWithAPrivateCA(t *testing.T) {
 			n := harness.StartNode(t, tt.args...)
 			n.Apply(fmt.Sprintf("organizations: [{name: acme}]\npackages:\n  - {owner: acme, name: app, type: docker, backend_registry: \"localhost:%s\", repository_name: acme/app, always_proxy: true, domains: [localhost]}\n", port))
 			resp := n.Get(http.MethodGet, "localhost", "/v2/acme/app/manifests/1.2", "Accept", "application/vnd.oci.image.index.v1+json")
-			if resp.StatusCode != tt.status || tt.status == http.StatusOK && resp.Header.Get("Docker-Content-Digest") != digest {
-				t.Errorf("got %s, digest %s", resp.Status, resp.Header.Get("Docker-Content-Digest"))
+			assert.Equal(t, tt.status, resp.StatusCode, "status")
+			if tt.status == http.StatusOK {
+				assert.Equal(t, digest, resp.Header.Get("Docker-Content-Digest"), "Docker-Content-Digest")
 			}
 		})
 	}

@@ -176,9 +176,10 @@ func adminGet(t *testing.T, n *harness.Node, path string) string {
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK || len(body) == 0 {
-		t.Fatalf("%s: %s, %v: %s", path, resp.Status, err, body)
-	}
+	require.NoError(t, err, path)
+	require.Equal(t, http.StatusOK, resp.StatusCode, "status of %s, with the body %s", path, body)
+	require.NotEmpty(t, body, "%s: body", path)
+
 	return string(body)
 }
 
@@ -217,9 +218,9 @@ func TestAYearComesBackFromEachKindOfBackup(t *testing.T) {
 		empty := &harness.Node{Dir: t.TempDir()}
 		for _, step := range [][]string{{"restore", "--dry-run"}, {"restore"}} {
 			out, err := empty.Try(slices.Concat(step, source, []string{"--passphrase-file", passphrase})...)
-			if err != nil || !strings.Contains(out, "4 packages") || !strings.Contains(out, "expired days") {
-				t.Fatalf("%s: %v\n%s", step, err, out)
-			}
+			require.NoError(t, err, "%s printed:\n%s", step, out)
+			require.Contains(t, out, "4 packages", "%s", step)
+			require.Contains(t, out, "expired days", "%s", step)
 		}
 
 		n := harness.StartNodeWith(t, harness.NodeOptions{Dir: empty.Dir, Args: append(args, yearRetention, "--archive-after=-1")})
@@ -248,9 +249,9 @@ func TestAYearComesBackFromEachKindOfBackup(t *testing.T) {
 		// The first line has the catalog's version, which also grows when the node notes the use of a token.
 		_, inFile, _ := strings.Cut(original.Run("export", "--file", file, "--passphrase-file", passphrase), "\n")
 		_, onNode, _ := strings.Cut(original.Run("export"), "\n")
-		if inFile != onNode || !strings.Contains(inFile, "name: rocket") {
-			t.Errorf("the catalog in the file is\n%s\nwant\n%s", inFile, onNode)
-		}
+		assert.Equal(t, onNode, inFile, "the catalog in the file must equal the node's")
+		assert.Contains(t, inFile, "name: rocket", "the catalog in the file")
+
 		restore(t, []string{file})
 	})
 
@@ -296,9 +297,9 @@ func TestNodeWithoutAnalyticsRelaysTheStatistics(t *testing.T) {
 	}
 	dir := t.TempDir()
 	_, err := edge.Try("backup", filepath.Join(dir, "half"), passphrase, "--require-statistics")
-	if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
-		t.Errorf("with --require-statistics: %v, and the files %v", err, left)
-	}
+	left, _ := os.ReadDir(dir)
+	assert.Error(t, err, "with --require-statistics")
+	assert.Empty(t, left, "files left by a failed backup with --require-statistics")
 
 	store := harness.StartNode(t, append(clusterListeners(t), "--name", "store", "--join", listeners[1], "--cluster-key-file", filepath.Join(edge.Dir, "cluster.key"))...)
 	edge.Get("GET", "get.acme.test", "/dl/1.0/linux.tgz")
@@ -309,12 +310,13 @@ func TestNodeWithoutAnalyticsRelaysTheStatistics(t *testing.T) {
 		}
 		return err
 	})
-	if got := describe(); !strings.Contains(got, "1 download and 1 event") || strings.Contains(got, "salt: none") {
-		t.Errorf("with an analytics node:\n%s", got)
-	}
-	if got := describe("--catalog-only", "--no-salt"); !strings.Contains(got, "statistics: none") || !strings.Contains(got, "salt: none") {
-		t.Errorf("without statistics and salt:\n%s", got)
-	}
+	got := describe()
+	assert.Contains(t, got, "1 download and 1 event", "with an analytics node")
+	assert.NotContains(t, got, "salt: none", "with an analytics node")
+
+	got = describe("--catalog-only", "--no-salt")
+	assert.Contains(t, got, "statistics: none", "without statistics and salt")
+	assert.Contains(t, got, "salt: none", "without statistics and salt")
 
 	edge.Run("backup", filepath.Join(store.Dir, "inside"), passphrase)
 	if _, err := os.Stat(filepath.Join(edge.Dir, "last-backup-of-statistics-on-same-disk")); err != nil {
@@ -387,7 +389,6 @@ func TestOwnExportsComeBackAsTheyWere(t *testing.T) {
 	}
 
 	cut := writeTemp(t, "cut", files["Parquet"][0][:2000])
-	if _, err := original.Try("import", cut, "--owner", "acme"); err == nil || !strings.Contains(err.Error(), "Parquet file is incomplete or damaged") {
-		t.Errorf("a cut file: got %v", err)
-	}
+	_, err := original.Try("import", cut, "--owner", "acme")
+	assert.ErrorContains(t, err, "Parquet file is incomplete or damaged", "a cut file")
 }

@@ -40,9 +40,8 @@ func TestClientWithoutCgoOperatesANode(t *testing.T) {
 		cmd.Dir = dir
 		cmd.Env = []string{"HOME=" + dir, "TALLYGATE_ADDR=http://" + n.Admin, "TALLYGATE_TOKEN=" + token, "TALLYGATE_PASSPHRASE=a passphrase of the test"}
 		out, err := cmd.CombinedOutput()
-		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
-			t.Fatalf("tallygate %s: got %v, want exit code %d and %q in:\n%s", strings.Join(args, " "), err, code, want, out)
-		}
+		require.Equal(t, code, cmd.ProcessState.ExitCode(), "exit code of tallygate %s: %v\n%s", strings.Join(args, " "), err, out)
+		require.Contains(t, string(out), want, "output of tallygate %s", strings.Join(args, " "))
 	}
 
 	check(0, "rocket", "apply", "-f", "catalog.yaml")

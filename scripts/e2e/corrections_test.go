@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -125,9 +128,8 @@ func TestFiguresAreCorrected(t *testing.T) {
 	n.awaitRows(2, "variables['email'] is not null")
 	for variable, says := range map[string]string{"email": "is in 2 stored events", "emial": `similar names are not erased: "email" (2 events)`} {
 		_, err := n.Try("create", "erasure", "acme", "package=rocket", "variable="+variable)
-		if err == nil || !strings.Contains(err.Error(), says) || !strings.Contains(err.Error(), "add --yes") {
-			t.Fatalf("erasing %s without --yes: got %v, want a refusal with %q", variable, err, says)
-		}
+		require.ErrorContains(t, err, says, "erasing %s without --yes", variable)
+		require.ErrorContains(t, err, "add --yes", "erasing %s without --yes", variable)
 	}
 	n.prints("create erasure acme package=rocket variable=email --yes")
 	n.download("/dl/1.0?email=lee@acme.test", user, 1)
@@ -179,7 +181,6 @@ func (n correctedNode) undoAndRepeatImport() {
 	n.awaitDownloads("skates", 2)
 	n.awaitRows(3, "package = 'skates'")
 
-	if _, err := n.Try("create", "exclusion", "acme", "import=unknown"); err == nil || !strings.Contains(err.Error(), "tallygate get imports acme") {
-		n.t.Errorf("an unknown import: got %v", err)
-	}
+	_, err := n.Try("create", "exclusion", "acme", "import=unknown")
+	assert.ErrorContains(n.t, err, "tallygate get imports acme", "an unknown import")
 }

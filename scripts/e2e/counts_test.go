@@ -44,9 +44,9 @@ func (h *packageHistory) request(method, path, body string) string {
 	require.NoError(h.t, err)
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode >= http.StatusBadRequest {
-		h.t.Fatalf("%s %s: %s, %v\n%s", method, path, resp.Status, err, data)
-	}
+	require.NoError(h.t, err, "%s %s", method, path)
+	require.Less(h.t, resp.StatusCode, http.StatusBadRequest, "status of %s %s, with the body %s", method, path, data)
+
 	return string(data)
 }
 

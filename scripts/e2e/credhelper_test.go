@@ -65,7 +65,7 @@ packages:
 		return nil
 	}
 	if err := pull(); err != nil {
-		t.Fatal(err, g.Run("status"))
+		t.Fatalf("the pull failed: %v\n%s", err, g.Run("status"))
 	}
 	write(current, "second-secret", 0o600)
 	harness.WaitFor(t, "the new password to be used", pull)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -22,9 +24,9 @@ func TestDownloadsContinueOnAFullDisk(t *testing.T) {
 	}
 	acknowledged := 0
 	client := &http.Client{Timeout: harness.Patience}
-	if _, status, err := post(client, n.Gateway, "get.acme.test", "/events", `{"when":"before"}`); err != nil || status != 200 {
-		t.Fatalf("status %d, %v", status, err)
-	}
+	_, status, err := post(client, n.Gateway, "get.acme.test", "/events", `{"when":"before"}`)
+	require.NoError(t, err)
+	require.Equal(t, 200, status, "status of an event before the disk is full")
 	acknowledged++
 
 	free := harness.FillDisk(t, n.Dir)
@@ -102,9 +104,9 @@ func TestDownloadsContinueOnAReadOnlyDisk(t *testing.T) {
 	client := &http.Client{Timeout: harness.Patience}
 	acknowledged := 0
 	for range 20 {
-		if _, status, err := post(client, n.Gateway, "get.acme.test", "/events", `{"when":"before"}`); err != nil || status != http.StatusOK {
-			t.Fatalf("status %d, %v", status, err)
-		}
+		_, status, err := post(client, n.Gateway, "get.acme.test", "/events", `{"when":"before"}`)
+		require.NoError(t, err)
+		require.Equal(t, http.StatusOK, status, "status of an event before the disk is read-only")
 		acknowledged++
 	}
 	allStored := func() error {

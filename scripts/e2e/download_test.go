@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -84,23 +85,50 @@ func TestStatusAndLocation(t *testing.T) {
 		status                   int
 		location                 string
 	}{
-		{"template", "GET", "get.acme.test", "/dl/2.0/darwin.tgz", 302, origin.URL + "/releases/2.0/rocket-darwin.tgz"},
-		{"HEAD", "HEAD", "get.acme.test", "/dl/2.0/darwin.tgz", 302, origin.URL + "/releases/2.0/rocket-darwin.tgz"},
-		{"reserved expansion keeps slashes and encoding", "GET", "get.acme.test", "/raw/a/b%20c?x=1", 302, origin.URL + "/raw/a/b%20c?from=gateway&x=1"},
-		{"parameter of the outgoing URL takes precedence", "GET", "get.acme.test", "/raw/a?from=client", 302, origin.URL + "/raw/a?from=gateway"},
-		{"no outgoing URL", "GET", "get.acme.test", "/ping", 200, ""},
-		{"host in capitals, with a port and a dot", "GET", "GET.acme.test.:8080", "/ping", 200, ""},
-		{"unknown path", "GET", "get.acme.test", "/nothing", 404, ""},
-		{"unknown host", "GET", "unknown.test", "/dl/2.0/darwin.tgz", 404, ""},
-		{"incomplete path", "GET", "get.acme.test", "/dl/2.0/", 404, ""},
-		{"registry catalog", "GET", "get.acme.test", "/v2/_catalog", 404, ""},
+		{
+			name:     "template",
+			method:   "GET",
+			host:     "get.acme.test",
+			path:     "/dl/2.0/darwin.tgz",
+			status:   302,
+			location: origin.URL + "/releases/2.0/rocket-darwin.tgz",
+		},
+		{
+			name:     "HEAD",
+			method:   "HEAD",
+			host:     "get.acme.test",
+			path:     "/dl/2.0/darwin.tgz",
+			status:   302,
+			location: origin.URL + "/releases/2.0/rocket-darwin.tgz",
+		},
+		{
+			name:     "reserved expansion keeps slashes and encoding",
+			method:   "GET",
+			host:     "get.acme.test",
+			path:     "/raw/a/b%20c?x=1",
+			status:   302,
+			location: origin.URL + "/raw/a/b%20c?from=gateway&x=1",
+		},
+		{
+			name:     "parameter of the outgoing URL takes precedence",
+			method:   "GET",
+			host:     "get.acme.test",
+			path:     "/raw/a?from=client",
+			status:   302,
+			location: origin.URL + "/raw/a?from=gateway",
+		},
+		{name: "no outgoing URL", method: "GET", host: "get.acme.test", path: "/ping", status: 200},
+		{name: "host in capitals, with a port and a dot", method: "GET", host: "GET.acme.test.:8080", path: "/ping", status: 200},
+		{name: "unknown path", method: "GET", host: "get.acme.test", path: "/nothing", status: 404},
+		{name: "unknown host", method: "GET", host: "unknown.test", path: "/dl/2.0/darwin.tgz", status: 404},
+		{name: "incomplete path", method: "GET", host: "get.acme.test", path: "/dl/2.0/", status: 404},
+		{name: "registry catalog", method: "GET", host: "get.acme.test", path: "/v2/_catalog", status: 404},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			resp := n.Get(tt.method, tt.host, tt.path)
-			if resp.StatusCode != tt.status || resp.Header.Get("Location") != tt.location {
-				t.Errorf("got status %d, location %q, want %d, %q", resp.StatusCode, resp.Header.Get("Location"), tt.status, tt.location)
-			}
+			assert.Equal(t, tt.status, resp.StatusCode, "status")
+			assert.Equal(t, tt.location, resp.Header.Get("Location"), "Location")
 		})
 	}
 }
@@ -173,16 +201,15 @@ func TestDryRunPrintsChangesWithoutApplyingThem(t *testing.T) {
 	text := filesCatalog("https://origin.example")
 	plan, err := n.TryWithInput(text, "apply", "-f", "-", "--dry-run")
 	require.NoError(t, err)
-	if !strings.Contains(plan, "rocket") || !strings.Contains(plan, "+") {
-		t.Errorf("the plan lacks the new package:\n%s", plan)
-	}
+	assert.Contains(t, plan, "rocket", "the plan lacks the new package")
+	assert.Contains(t, plan, "+", "the plan lacks the new package")
+
 	if got := n.Get("GET", "get.acme.test", "/ping").StatusCode; got != 404 {
 		t.Errorf("a dry run created a route: got status %d, want 404", got)
 	}
 	n.Apply(text)
 	again, err := n.TryWithInput(text, "apply", "-f", "-")
 	require.NoError(t, err)
-	if strings.Contains(again, "\n+") || strings.Contains(again, "\n~") {
-		t.Errorf("applying the same file again plans changes:\n%s", again)
-	}
+	assert.NotContains(t, again, "\n+", "applying the same file again plans changes")
+	assert.NotContains(t, again, "\n~", "applying the same file again plans changes")
 }

@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -88,9 +91,8 @@ func TestAcknowledgedEventsSurviveAKill(t *testing.T) {
 	})
 	n.Kill()
 	wg.Wait()
-	if len(acknowledged) < events/4 || len(acknowledged) >= events {
-		t.Fatalf("%d of %d acknowledged: the node was killed too early or too late", len(acknowledged), events)
-	}
+	require.GreaterOrEqual(t, len(acknowledged), events/4, "acknowledged events: the node was killed too early")
+	require.Less(t, len(acknowledged), events, "acknowledged events: the node was killed too late")
 
 	n.Start()
 	n.AwaitEvents()
@@ -116,9 +118,10 @@ func TestAcknowledgedEventsSurviveAKill(t *testing.T) {
 	}
 	attempts := map[int]bool{}
 	for id, attempt := range rows {
-		if attempt < 1 || attempt > events || attempts[attempt] {
-			t.Errorf("row %s has attempt %d, which is invalid or a duplicate", id, attempt)
-		}
+		assert.GreaterOrEqual(t, attempt, 1, "attempt of the row %s", id)
+		assert.LessOrEqual(t, attempt, events, "attempt of the row %s", id)
+		assert.False(t, attempts[attempt], "the row %s repeats attempt %d", id, attempt)
+
 		attempts[attempt] = true
 	}
 	t.Logf("%d attempted, %d acknowledged, %d rows", events, len(acknowledged), total)

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/csv"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
@@ -89,12 +89,14 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 	for _, row := range n.SQL("SELECT version, count(*) AS n, count(DISTINCT origin_id) AS sources FROM events WHERE client = 'curl' AND counted AND time > now() - INTERVAL 28 DAY GROUP BY version") {
 		want[fmt.Sprint(row["version"])] = fmt.Sprint(row["n"], " of ", row["sources"])
 	}
-	if len(want) != 3 || !maps.Equal(got, want) {
-		t.Errorf("CSV has %v with header %v, SQL has %v", got, rows[0], want)
-	}
-	if parquet := string(fetchLink(t, ctx, "#file-menu a[href*='top/version'][href*='format=parquet']")); !strings.HasPrefix(parquet, "PAR1") || !strings.HasSuffix(parquet, "PAR1") {
-		t.Errorf("not a Parquet file: %.80q", parquet)
-	}
+	assert.Len(t, want, 3, "versions according to SQL")
+	assert.Equal(t, want, got, "the CSV file, with the header %v, must agree with SQL", rows[0])
+
+	parquet := string(fetchLink(t, ctx, "#file-menu a[href*='top/version'][href*='format=parquet']"))
+	const magic = "PAR1"
+	require.GreaterOrEqual(t, len(parquet), len(magic), "size of the Parquet file")
+	assert.Equal(t, magic, parquet[:len(magic)], "start of the Parquet file %.80q", parquet)
+	assert.Equal(t, magic, parquet[len(parquet)-len(magic):], "end of the Parquet file")
 
 	// A shared link shows the package without signing in, until it is revoked.
 	steps(t, ctx,
@@ -116,9 +118,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 	steps(t, visitor, chromedp.Navigate(link), browser.Visible("h1"))
 	awaitText(t, visitor, "h1", "This link is not valid")
 
-	for _, c := range pageErrors() {
-		t.Error(c)
-	}
+	assert.Empty(t, pageErrors(), "errors in the browser")
 }
 
 // TestMembersCannotChangeAnything opens the pages of an organization as a member, who can only
@@ -148,7 +148,6 @@ func TestMembersCannotChangeAnything(t *testing.T) {
 	status, err := chromedp.Run(ctx, chromedp.Evaluate[int](`fetch("/packages/delete", { method: "POST", body: new URLSearchParams({
 		package: [...document.querySelectorAll(".facts dt")].find((e) => e.innerText === "ID").nextElementSibling.innerText, confirm: "rocket", version: "1",
 	}) }).then((r) => r.status)`, chromedp.EvalAwaitPromise))
-	if err != nil || status != 403 {
-		t.Errorf("deleting a package as a member: got status %d, %v, want 403", status, err)
-	}
+	require.NoError(t, err, "deleting a package as a member")
+	assert.Equal(t, 403, status, "deleting a package as a member: status")
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -29,9 +30,9 @@ func TestCountryIsRecordedButNotTheAddress(t *testing.T) {
 	n.Get("GET", "get.acme.test", "/ping", "X-Forwarded-For", address+", not an address")
 	n.AwaitEvents()
 	rows := n.SQL("select distinct country from events where path like '/dl/%%'")
-	if len(rows) != 1 || rows[0]["country"] != "DE" {
-		t.Errorf("countries are %v, want DE", rows)
-	}
+	require.Len(t, rows, 1, "countries of the downloads")
+	assert.Equal(t, "DE", rows[0]["country"], "country")
+
 	n.Stop()
 
 	addr := netip.MustParseAddr(address)

@@ -92,31 +92,27 @@ func startGiteaServer(t *testing.T) *giteaServer {
 // other users may be unable to read the checkout. So the directory has a copy of the program.
 func installGitea(t *testing.T, address, rootURL string) func(args ...string) *exec.Cmd {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		require.NoError(t, err)
-	}
 	dir, err := os.MkdirTemp("", "gitea") // only its owner can enter the parent of t.TempDir
-	must(err)
+	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 
 	account, err := user.Current()
-	must(err)
+	require.NoError(t, err)
 	var credential *syscall.Credential
 	if os.Getuid() == 0 {
 		account, err = user.Lookup("nobody")
-		must(err)
+		require.NoError(t, err)
 		uid, _ := strconv.ParseUint(account.Uid, 10, 32)
 		gid, _ := strconv.ParseUint(account.Gid, 10, 32)
 		credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 	}
 
 	installed, err := harness.LookPath("gitea")
-	must(err)
+	require.NoError(t, err)
 	program, settings := filepath.Join(dir, "gitea"), filepath.Join(dir, "app.ini")
 	harness.Command(t, "cp", installed, program)
 	host, port, _ := net.SplitHostPort(address)
-	must(os.WriteFile(settings, fmt.Appendf(nil, giteaSettings, account.Username, dir, host, port, rootURL), 0o600))
+	require.NoError(t, os.WriteFile(settings, fmt.Appendf(nil, giteaSettings, account.Username, dir, host, port, rootURL), 0o600))
 	harness.Command(t, "chown", "-R", account.Uid, dir)
 
 	return func(args ...string) *exec.Cmd {
@@ -150,9 +146,8 @@ func (g *giteaServer) call(method, path, contentType string, body io.Reader) str
 	defer resp.Body.Close()
 
 	data, _ := io.ReadAll(resp.Body)
-	if resp.StatusCode >= 300 {
-		g.t.Fatalf("%s %s: %s: %s", method, path, resp.Status, data)
-	}
+	require.Less(g.t, resp.StatusCode, 300, "status of %s %s, with the body %s", method, path, data)
+
 	var object struct{ ID int }
 	json.Unmarshal(data, &object) // a deletion has none
 	return fmt.Sprint(path, "/", object.ID)

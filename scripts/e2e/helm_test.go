@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -49,9 +50,10 @@ packages:
 	harness.Command(t, helm, "pull", "acme/rocket", "--destination", dir)
 	want, err := os.ReadFile(filepath.Join(releases, "rocket-1.2.0.tgz"))
 	require.NoError(t, err)
-	if got, err := os.ReadFile(filepath.Join(dir, "rocket-1.2.0.tgz")); err != nil || string(got) != string(want) {
-		t.Errorf("helm saved %d bytes, %v; want %d", len(got), err, len(want))
-	}
+	got, err := os.ReadFile(filepath.Join(dir, "rocket-1.2.0.tgz"))
+	require.NoError(t, err)
+	assert.Equal(t, harness.DigestOf(want), harness.DigestOf(got), "digest of the chart: helm saved %d of %d bytes", len(got), len(want))
+
 	n.AwaitEvents()
 	rows := n.SQL(`select package, version, client, status, origin_host from events where counted`)
 	if len(rows) != 1 {

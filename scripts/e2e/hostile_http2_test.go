@@ -47,20 +47,20 @@ func TestHTTP2Floods(t *testing.T) {
 		limit int  // how often to send the frames
 		send  func(f *http2.Framer, i int) error
 	}{
-		{"canceled requests (CVE-2023-44487)", false, 50000, func(f *http2.Framer, i int) error {
+		{name: "canceled requests (CVE-2023-44487)", close: false, limit: 50000, send: func(f *http2.Framer, i int) error {
 			stream := uint32(2*i + 1)
 			if err := f.WriteHeaders(http2.HeadersFrameParam{StreamID: stream, BlockFragment: request, EndStream: true, EndHeaders: true}); err != nil {
 				return err
 			}
 			return f.WriteRSTStream(stream, http2.ErrCodeCancel)
 		}},
-		{"endless header (CVE-2023-45288)", true, 10000, func(f *http2.Framer, i int) error {
+		{name: "endless header (CVE-2023-45288)", close: true, limit: 10000, send: func(f *http2.Framer, i int) error {
 			if i == 0 {
 				return f.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: request, EndStream: true})
 			}
 			return f.WriteContinuation(1, false, more)
 		}},
-		{"pings without reading the responses (CVE-2019-9512)", true, 5000000, func(f *http2.Framer, _ int) error {
+		{name: "pings without reading the responses (CVE-2019-9512)", close: true, limit: 5000000, send: func(f *http2.Framer, _ int) error {
 			return f.WritePing(false, [8]byte{})
 		}},
 	} {
@@ -77,7 +77,8 @@ func TestHTTP2Floods(t *testing.T) {
 			for ; err == nil && sent < tt.limit; sent++ {
 				err = tt.send(framer, sent)
 			}
-			if (err == nil || strings.Contains(err.Error(), "timeout")) && tt.close {
+			isOpen := err == nil || strings.Contains(err.Error(), "timeout")
+			if tt.close && isOpen {
 				t.Errorf("the connection is still open after %d frames: %v", sent, err)
 			}
 			if resp := n.Get("GET", "get.acme.test", "/dl/1/linux.tgz"); resp.StatusCode != 302 {

@@ -129,56 +129,104 @@ func TestHostileRequests(t *testing.T) {
 		contains      string // in the response
 	}{
 		// Request length
-		{"length and chunks", image + contentLength + "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n" + hidden, 200, ""},
-		{"length and chunks on a folded line", image + contentLength + "Transfer-Encoding:\r\n chunked\r\n\r\n0\r\n\r\n" + hidden, 200, ""},
-		{"chunks in HTTP/1.0", strings.Replace(image, "1.1", "1.0", 1) + "Connection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n" + hidden, 200, ""},
-		{"body of a GET request", image + contentLength + "\r\n0\r\n\r\n" + hidden, 200, ""},
-		{"two lengths", image + "Content-Length: 0\r\n" + contentLength + "\r\n" + hidden, 400, ""},
-		{"two lengths in one header", image + "Content-Length: 0, 9\r\n\r\n" + hidden, 400, ""},
-		{"length with a sign", image + "Content-Length: +0\r\n\r\n" + hidden, 400, ""},
-		{"unknown transfer coding", image + "Transfer-Encoding: xchunked\r\n\r\n" + hidden, 501, ""},
-		{"two transfer codings", image + "Transfer-Encoding: chunked\r\nTransfer-Encoding: identity\r\n\r\n" + hidden, 501, ""},
-		{"space before the colon", image + "Transfer-Encoding : chunked\r\n\r\n" + hidden, 400, ""},
-		{"carriage return in a header", image + "X: a\rTransfer-Encoding: chunked\r\n\r\n" + hidden, 400, ""},
-		{"null byte in a header", image + "X: a\x00b\r\n\r\n" + hidden, 400, ""},
-		{"chunk extension ending in a line feed", event + "Transfer-Encoding: chunked\r\n\r\n2;\n{}\r\n0\r\n\r\n" + hidden, 400, "incomplete"},
-		{"chunk longer than its length", event + "Transfer-Encoding: chunked\r\n\r\n1\r\n{}\r\n0\r\n\r\n" + hidden, 400, "incomplete"},
+		{name: "length and chunks", request: image + contentLength + "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n" + hidden, status: 200},
+		{
+			name:    "length and chunks on a folded line",
+			request: image + contentLength + "Transfer-Encoding:\r\n chunked\r\n\r\n0\r\n\r\n" + hidden,
+			status:  200,
+		},
+		{
+			name:    "chunks in HTTP/1.0",
+			request: strings.Replace(image, "1.1", "1.0", 1) + "Connection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n" + hidden,
+			status:  200,
+		},
+		{name: "body of a GET request", request: image + contentLength + "\r\n0\r\n\r\n" + hidden, status: 200},
+		{name: "two lengths", request: image + "Content-Length: 0\r\n" + contentLength + "\r\n" + hidden, status: 400},
+		{name: "two lengths in one header", request: image + "Content-Length: 0, 9\r\n\r\n" + hidden, status: 400},
+		{name: "length with a sign", request: image + "Content-Length: +0\r\n\r\n" + hidden, status: 400},
+		{name: "unknown transfer coding", request: image + "Transfer-Encoding: xchunked\r\n\r\n" + hidden, status: 501},
+		{name: "two transfer codings", request: image + "Transfer-Encoding: chunked\r\nTransfer-Encoding: identity\r\n\r\n" + hidden, status: 501},
+		{name: "space before the colon", request: image + "Transfer-Encoding : chunked\r\n\r\n" + hidden, status: 400},
+		{name: "carriage return in a header", request: image + "X: a\rTransfer-Encoding: chunked\r\n\r\n" + hidden, status: 400},
+		{name: "null byte in a header", request: image + "X: a\x00b\r\n\r\n" + hidden, status: 400},
+		{
+			name:     "chunk extension ending in a line feed",
+			request:  event + "Transfer-Encoding: chunked\r\n\r\n2;\n{}\r\n0\r\n\r\n" + hidden,
+			status:   400,
+			contains: "incomplete",
+		},
+		{
+			name:     "chunk longer than its length",
+			request:  event + "Transfer-Encoding: chunked\r\n\r\n1\r\n{}\r\n0\r\n\r\n" + hidden,
+			status:   400,
+			contains: "incomplete",
+		},
 
 		// Host
-		{"two hosts", "GET /dl/1/linux.tgz HTTP/1.1\r\n" + host + "Host: evil.example\r\n\r\n", 400, ""},
-		{"no host", "GET /dl/1/linux.tgz HTTP/1.1\r\n\r\n", 400, ""},
-		{"host with a user", "GET /dl/1/linux.tgz HTTP/1.1\r\nHost: get.acme.test@evil.example\r\n" + end, 400, ""},
-		{"host with a path", "GET /dl/1/linux.tgz HTTP/1.1\r\nHost: evil.example/get.acme.test\r\n" + end, 400, ""},
-		{"host with another port", "GET /dl/1/linux.tgz HTTP/1.1\r\nHost: get.acme.test:1\r\n" + end, 302, "\nLocation: https://origin.example/releases/1/rocket-linux.tgz\r"},
-		{"another host in the request target", get("http://evil.example/dl/1/linux.tgz"), 404, ""},
+		{name: "two hosts", request: "GET /dl/1/linux.tgz HTTP/1.1\r\n" + host + "Host: evil.example\r\n\r\n", status: 400},
+		{name: "no host", request: "GET /dl/1/linux.tgz HTTP/1.1\r\n\r\n", status: 400},
+		{name: "host with a user", request: "GET /dl/1/linux.tgz HTTP/1.1\r\nHost: get.acme.test@evil.example\r\n" + end, status: 400},
+		{name: "host with a path", request: "GET /dl/1/linux.tgz HTTP/1.1\r\nHost: evil.example/get.acme.test\r\n" + end, status: 400},
+		{
+			name:     "host with another port",
+			request:  "GET /dl/1/linux.tgz HTTP/1.1\r\nHost: get.acme.test:1\r\n" + end,
+			status:   302,
+			contains: "\nLocation: https://origin.example/releases/1/rocket-linux.tgz\r",
+		},
+		{name: "another host in the request target", request: get("http://evil.example/dl/1/linux.tgz"), status: 404},
 
 		// Redirect target
-		{"line break in a variable", get("/dl/1%0d%0aSet-Cookie:%20a=b/linux.tgz"), 302, "\nLocation: https://origin.example/releases/1%0D%0ASet-Cookie"},
-		{"line break in the query", get("/dl/1/linux.tgz?a=%0d%0aSet-Cookie:b"), 302, "\nLocation: https://origin.example/releases/"},
-		{"double slash", get("/raw//evil.example/"), 302, "\nLocation: https://origin.example/raw//evil.example/"},
-		{"@ in the path", get("/raw/@evil.example/"), 302, "\nLocation: https://origin.example/raw/@evil.example/"},
-		{"backslashes", get(`/raw/\\evil.example/`), 302, "\nLocation: https://origin.example/raw/%5C%5Cevil.example/"},
-		{"encoded .. in a variable", get("/dl/%2e%2e/linux.tgz"), 404, ""},
-		{"encoded slash in a variable", get("/dl/..%2f..%2fother/linux.tgz"), 302, "\nLocation: https://origin.example/releases/..%2F..%2Fother/"},
-		{"invalid UTF-8", get("/dl/\xff\xfe/linux.tgz"), 302, "\nLocation: https://origin.example/releases/%FF%FE/"},
+		{
+			name:     "line break in a variable",
+			request:  get("/dl/1%0d%0aSet-Cookie:%20a=b/linux.tgz"),
+			status:   302,
+			contains: "\nLocation: https://origin.example/releases/1%0D%0ASet-Cookie",
+		},
+		{
+			name:     "line break in the query",
+			request:  get("/dl/1/linux.tgz?a=%0d%0aSet-Cookie:b"),
+			status:   302,
+			contains: "\nLocation: https://origin.example/releases/",
+		},
+		{name: "double slash", request: get("/raw//evil.example/"), status: 302, contains: "\nLocation: https://origin.example/raw//evil.example/"},
+		{name: "@ in the path", request: get("/raw/@evil.example/"), status: 302, contains: "\nLocation: https://origin.example/raw/@evil.example/"},
+		{
+			name:     "backslashes",
+			request:  get(`/raw/\\evil.example/`),
+			status:   302,
+			contains: "\nLocation: https://origin.example/raw/%5C%5Cevil.example/",
+		},
+		{name: "encoded .. in a variable", request: get("/dl/%2e%2e/linux.tgz"), status: 404},
+		{
+			name:     "encoded slash in a variable",
+			request:  get("/dl/..%2f..%2fother/linux.tgz"),
+			status:   302,
+			contains: "\nLocation: https://origin.example/releases/..%2F..%2Fother/",
+		},
+		{name: "invalid UTF-8", request: get("/dl/\xff\xfe/linux.tgz"), status: 302, contains: "\nLocation: https://origin.example/releases/%FF%FE/"},
 
 		// Size
-		{"URL of 100 KB", get("/raw/" + strings.Repeat("a", 100<<10)), 431, ""},
-		{"header of 100 KB", image + "X: " + strings.Repeat("a", 100<<10) + "\r\n\r\n", 431, ""},
-		{"10,000 headers", image + strings.Repeat("X: aaaa\r\n", 10000) + "\r\n", 431, ""},
-		{"body of more than 1 MB", post(`{"a":"` + strings.Repeat("a", 1<<20) + `"}`), 413, "larger"},
-		{"body of 64 MB after decompression", post(gzipSpaces(t, 64<<20), "Content-Encoding: gzip\r\n"), 413, "larger"},
-		{"100,000 events", post(strings.Repeat(`{"a":1}`, 100000)), 413, ""},
-		{"100,000 nested objects", post(strings.Repeat(`{"a":`, 100000)), 413, "nested"},
-		{"100,000 nested lists", post(`{"a":` + strings.Repeat(`[`, 100000)), 413, "nested"},
-		{"event with invalid UTF-8", post("{\"a\":\"\xff\xfe\"}"), 200, `"stored":1`},
+		{name: "URL of 100 KB", request: get("/raw/" + strings.Repeat("a", 100<<10)), status: 431},
+		{name: "header of 100 KB", request: image + "X: " + strings.Repeat("a", 100<<10) + "\r\n\r\n", status: 431},
+		{name: "10,000 headers", request: image + strings.Repeat("X: aaaa\r\n", 10000) + "\r\n", status: 431},
+		{name: "body of more than 1 MB", request: post(`{"a":"` + strings.Repeat("a", 1<<20) + `"}`), status: 413, contains: "larger"},
+		{
+			name:     "body of 64 MB after decompression",
+			request:  post(gzipSpaces(t, 64<<20), "Content-Encoding: gzip\r\n"),
+			status:   413,
+			contains: "larger",
+		},
+		{name: "100,000 events", request: post(strings.Repeat(`{"a":1}`, 100000)), status: 413},
+		{name: "100,000 nested objects", request: post(strings.Repeat(`{"a":`, 100000)), status: 413, contains: "nested"},
+		{name: "100,000 nested lists", request: post(`{"a":` + strings.Repeat(`[`, 100000)), status: 413, contains: "nested"},
+		{name: "event with invalid UTF-8", request: post("{\"a\":\"\xff\xfe\"}"), status: 200, contains: `"stored":1`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			answer := sendRaw(t, n.Gateway, tt.request)
 			_, status, _ := strings.Cut(answer, " ")
-			if !strings.HasPrefix(status, fmt.Sprint(tt.status)) || !strings.Contains(answer, tt.contains) {
-				t.Errorf("want status %d and %q, got %.1000s", tt.status, tt.contains, answer)
-			}
+			assert.True(t, strings.HasPrefix(status, fmt.Sprint(tt.status)), "want status %d, got %.1000s", tt.status, answer)
+			assert.Contains(t, answer, tt.contains, "response")
+
 			if got := strings.Count(answer, "HTTP/1."); got != 1 {
 				t.Errorf("%d responses, want 1: %s", got, answer)
 			}
@@ -187,15 +235,17 @@ func TestHostileRequests(t *testing.T) {
 			}
 		})
 	}
-	if received := registry.received(); !strings.Contains(received, "/v2/acme/app/manifests/1 ") || strings.Contains(received, "smuggled") || strings.Contains(received, "chunked") {
-		t.Errorf("the registry received a smuggled request, or not the expected one:\n%s", received)
-	}
+
+	received := registry.received()
+	assert.Contains(t, received, "/v2/acme/app/manifests/1 ", "the registry must receive the valid request")
+	assert.NotContains(t, received, "smuggled", "the registry received a smuggled request")
+	assert.NotContains(t, received, "chunked", "the registry received a chunked request")
 
 	for _, path := range []string{"/static/../../../../etc/passwd", "/static/..%2f..%2f..%2f..%2fetc/passwd", "/%2e%2e/%2e%2e/etc/passwd", "//etc/passwd", "/static/%00"} {
 		answer := sendRaw(t, n.Admin, get(path))
-		if _, status, _ := strings.Cut(answer, " "); !strings.HasPrefix(status, "3") && !strings.HasPrefix(status, "4") || strings.Contains(answer, "root:") {
-			t.Errorf("admin listener: %s: got %.500s", path, answer)
-		}
+		_, status, _ := strings.Cut(answer, " ")
+		assert.Regexp(t, `^[34]`, status, "the admin listener must redirect or refuse %s", path)
+		assert.NotContains(t, answer, "root:", "admin listener: %s", path)
 	}
 
 	t.Run("imports", func(t *testing.T) { hostileImports(t, n, token) })
@@ -288,9 +338,9 @@ func hostileImports(t *testing.T, n *harness.Node, token string) {
 		}
 		answer, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		if err != nil || resp.StatusCode >= 500 || !strings.Contains(string(answer), tt.want) {
-			t.Errorf("%s: %s %s %v", tt.name, resp.Status, answer, err)
-		}
+		require.NoError(t, err, tt.name)
+		assert.Less(t, resp.StatusCode, 500, "%s: status, with the body %s", tt.name, answer)
+		assert.Contains(t, string(answer), tt.want, "%s: answer", tt.name)
 	}
 	if grown := n.PeakMemory() - before; grown > unpacked/2 {
 		t.Errorf("imports used %d MB of memory", grown>>20)

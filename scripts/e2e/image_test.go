@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -117,9 +118,8 @@ func TestDoNotTrackPullIsServedButNotRecorded(t *testing.T) {
 	for _, header := range []string{"DNT", "Sec-GPC"} {
 		resp := n.Get("GET", "localhost", "/v2/acme/rocket-skates/manifests/1.2", header, "1",
 			"Accept", "application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.oci.image.index.v1+json")
-		if resp.StatusCode != http.StatusOK || resp.Header.Get("Docker-Content-Digest") != digest {
-			t.Errorf("%s: status %d, digest %s", header, resp.StatusCode, resp.Header.Get("Docker-Content-Digest"))
-		}
+		assert.Equal(t, http.StatusOK, resp.StatusCode, "%s: status", header)
+		assert.Equal(t, digest, resp.Header.Get("Docker-Content-Digest"), "%s: Docker-Content-Digest", header)
 	}
 	// This request must be recorded. Its event shows that recording works.
 	n.Get("HEAD", "localhost", "/v2/acme/rocket-skates/manifests/1.2")

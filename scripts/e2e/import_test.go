@@ -12,11 +12,11 @@ import (
 	"net/http/httputil"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -131,9 +131,8 @@ func TestEventExportIsCompatibleWithTheHostedService(t *testing.T) {
 	n.Apply(filesCatalog("https://origin.example"))
 	const downloads = 25
 	for range downloads {
-		if resp := n.Get("GET", "get.acme.test", "/dl/1.0/linux.tgz"); resp.StatusCode != http.StatusFound {
-			t.Fatalf("status %d", resp.StatusCode)
-		}
+		resp := n.Get("GET", "get.acme.test", "/dl/1.0/linux.tgz")
+		require.Equal(t, http.StatusFound, resp.StatusCode, "status of a download")
 	}
 	n.AwaitEvents()
 	today := time.Now().UTC().Format(time.DateOnly)
@@ -145,21 +144,21 @@ func TestEventExportIsCompatibleWithTheHostedService(t *testing.T) {
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		t.Fatalf("status %d", resp.StatusCode)
-	}
+	require.Equal(t, http.StatusOK, resp.StatusCode, "status of the export")
+
 	rows, err := csv.NewReader(resp.Body).ReadAll()
 	require.NoError(t, err)
 	const header = "id,type,package,pixel,version,time,referer,user_agent,platform,variables,origin_id,origin_latitude,origin_longitude,origin_country,origin_city,origin_postal,origin_connection_type,origin_company,origin_domain,dnt,confidence,endpoint_id,origin_state,mtc_quota_exceeded"
-	if len(rows) != downloads+1 || !slices.Equal(rows[0], strings.Split(header, ",")) {
-		t.Fatalf("%d rows, header %q", len(rows), rows[0])
-	}
+	require.Len(t, rows, downloads+1, "rows, with the header")
+	require.Equal(t, strings.Split(header, ","), rows[0], "header")
+
 	ids := map[string]bool{}
 	for _, row := range rows[1:] {
 		ids[row[0]] = true
-		if row[1] != "binary-download" || row[4] != "1.0" || row[8] != "linux" || row[19] != "false" {
-			t.Errorf("row %q", row)
-		}
+		assert.Equal(t, "binary-download", row[1], "type in %q", row)
+		assert.Equal(t, "1.0", row[4], "version in %q", row)
+		assert.Equal(t, "linux", row[8], "platform in %q", row)
+		assert.Equal(t, "false", row[19], "dnt in %q", row)
 	}
 	if len(ids) != downloads {
 		t.Errorf("%d different IDs, want %d", len(ids), downloads)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -45,9 +46,12 @@ packages:
 			Downloads     int
 			UniqueSources int `json:"unique_origins"`
 		}
-		if err := n.Call(http.MethodGet, "/v1/reports/acme/totals?"+days, nil, &totals); err != nil || totals.Downloads != 0 || totals.UniqueSources != 0 {
-			t.Errorf("totals: got %+v, %v, want no downloads", totals, err)
+		err := n.Call(http.MethodGet, "/v1/reports/acme/totals?"+days, nil, &totals)
+		if assert.NoError(t, err, "totals") {
+			assert.Zero(t, totals.Downloads, "update checks must not count as downloads")
+			assert.Zero(t, totals.UniqueSources, "update checks must not count as unique sources")
 		}
+
 		return r
 	}
 
@@ -63,9 +67,8 @@ packages:
 			}
 			address := fmt.Sprintf("198.51.100.%d", i/2) // two installations each, with different systems
 			agent := fmt.Sprintf("Rocket/%s (%s)", version, []string{"linux", "macos"}[i%2])
-			if resp := n.Get("GET", "get.acme.test", "/check", "X-Forwarded-For", address, "User-Agent", agent); resp.StatusCode != http.StatusOK {
-				t.Fatalf("status %d", resp.StatusCode)
-			}
+			resp := n.Get("GET", "get.acme.test", "/check", "X-Forwarded-For", address, "User-Agent", agent)
+			require.Equal(t, http.StatusOK, resp.StatusCode, "status of an update check")
 		}
 	}
 	for name, r := range map[string]installationsReport{
@@ -73,9 +76,11 @@ packages:
 		"a week across the end of the month": report(first, first.AddDate(0, 0, 6)),
 		"days of the next month":             report(month, month.AddDate(0, 0, 2)),
 	} {
-		if r.Count != installations || len(r.Versions) != 2 || r.Versions[0].Count != 70 || r.Versions[1].Version != "1.2" {
-			t.Errorf("%s: got %+v, want %d installations, 70 of them with the old version", name, r, installations)
-		}
+		assert.Equal(t, installations, r.Count, "%s: installations", name)
+		require.Len(t, r.Versions, 2, "%s: versions", name)
+		assert.Equal(t, 70, r.Versions[0].Count, "%s: installations of the old version, in %+v", name, r.Versions)
+		assert.Equal(t, "1.2", r.Versions[1].Version, "%s: the new version", name)
+
 		for _, day := range r.Points {
 			if day.Count != installations {
 				t.Errorf("%s: got %+v, want %d installations each day", name, r.Points, installations)

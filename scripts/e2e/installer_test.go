@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -105,9 +107,8 @@ func TestOneLineInstalls(t *testing.T) {
 	}
 	n.AwaitEvents()
 	all, counted := n.Count("select count(*) from events"), n.Count("select count(*) from events where counted and version in ('1.1', '1.2') and platform in ('linux', 'windows') and arch != ''")
-	if all != installs || counted != installs {
-		t.Errorf("got %d events and %d downloads, want %d of each", all, counted, installs)
-	}
+	assert.Equal(t, installs, all, "events, one for each installation")
+	assert.Equal(t, installs, counted, "counted downloads with version, platform and architecture")
 }
 
 func TestInstallerWorksBehindTheDocumentedProxyOnAnotherPort(t *testing.T) {
@@ -132,9 +133,8 @@ func TestInstallerWorksBehindTheDocumentedProxyOnAnotherPort(t *testing.T) {
 
 	dir := t.TempDir()
 	harness.Command(t, "env", "BIN_DIR="+dir, "sh", "-c", script)
-	if got := strings.TrimSpace(harness.Command(t, filepath.Join(dir, "rocket"))); got != "1.2" {
-		t.Errorf("got %q", got)
-	}
+	got := strings.TrimSpace(harness.Command(t, filepath.Join(dir, "rocket")))
+	assert.Equal(t, "1.2", got, "version of the installed program")
 }
 
 func TestReleaseAppearsWhileClientsInstall(t *testing.T) {
@@ -152,7 +152,7 @@ func TestReleaseAppearsWhileClientsInstall(t *testing.T) {
 		defer resp.Body.Close()
 		body, _ := io.ReadAll(resp.Body)
 		if resp.StatusCode != http.StatusOK {
-			t.Errorf("%s: status %d: %s", url, resp.StatusCode, body)
+			t.Errorf("%s: got status %d, want 200: %s", url, resp.StatusCode, body)
 		}
 		return body
 	}
@@ -160,11 +160,18 @@ func TestReleaseAppearsWhileClientsInstall(t *testing.T) {
 	install := func() (version string) {
 		text := get(gateway + "/install.sh?system=Linux/x86_64/gnu")
 		m := answer.FindStringSubmatch(string(text))
-		if m == nil || m[1] != m[2] || fmt.Sprintf("%x", sha256.Sum256(get(m[3]))) != m[4] {
-			t.Errorf("the download doesn't fit the answer %s", text)
+		if !assert.NotNil(t, m, "the answer must name version, file, URL and checksum: %s", text) {
 			return ""
 		}
-		return m[1]
+
+		version, fileVersion, fileURL, checksum := m[1], m[2], m[3], m[4]
+		if !assert.Equal(t, version, fileVersion, "version of the file in the answer %s", text) {
+			return ""
+		}
+		if !assert.Equal(t, checksum, fmt.Sprintf("%x", sha256.Sum256(get(fileURL))), "checksum of the download for the answer %s", text) {
+			return ""
+		}
+		return version
 	}
 	var running sync.WaitGroup
 	versions, started := make([]string, clients), make(chan int)
@@ -189,11 +196,10 @@ func TestReleaseAppearsWhileClientsInstall(t *testing.T) {
 		}
 		return nil
 	})
-	if versions[0] != "1.2" || slices.Contains(versions, "") {
-		t.Errorf("the clients got %v", slices.Compact(versions))
-	}
+	assert.Equal(t, "1.2", versions[0], "version that the first client got")
+	assert.NotContains(t, slices.Compact(versions), "", "every client must get a version")
+
 	file, sum := get(gateway+"/latest/linux-amd64.tgz"), get(gateway+"/latest/linux-amd64.tgz.sha256")
-	if !bytes.Equal(file, get(gateway+"/1.3/linux-amd64.tgz")) || fmt.Sprintf("%x", sha256.Sum256(file)) != string(sum) {
-		t.Error("latest and its checksum aren't those of 1.3")
-	}
+	assert.Equal(t, harness.DigestOf(get(gateway+"/1.3/linux-amd64.tgz")), harness.DigestOf(file), "latest must be the file of 1.3")
+	assert.Equal(t, fmt.Sprintf("%x", sha256.Sum256(file)), string(sum), "published checksum of latest")
 }

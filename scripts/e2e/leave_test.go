@@ -80,9 +80,8 @@ collections:
 					dir := t.TempDir()
 					harness.Command(t, "skopeo", "copy", "--all", "--preserve-digests", "--src-tls-verify=false", "docker://"+host+"/"+name+":1.2", "dir:"+dir)
 					manifest, err := os.ReadFile(filepath.Join(dir, "manifest.json"))
-					if err != nil || harness.DigestOf(manifest) != digest {
-						t.Errorf("skopeo got %s, %v, want %s", harness.DigestOf(manifest), err, digest)
-					}
+					require.NoError(t, err)
+					assert.Equal(t, digest, harness.DigestOf(manifest), "digest of the copied image")
 				})
 				t.Run("podman "+name, func(t *testing.T) {
 					harness.Needs(t, "podman")

@@ -38,9 +38,8 @@ func advisedRestores(t *testing.T, opts harness.NodeOptions, want int) (commands
 	for range 2 {
 		said := harness.ExpectRefusal(t, opts)
 		commands = regexp.MustCompile(`tallygate restore .*`).FindAllString(said, -1)
-		if !strings.Contains(said, emptyRefusal) || len(commands) != want {
-			t.Fatalf("want a refusal with %d commands, got:\n%s", want, said)
-		}
+		require.Contains(t, said, emptyRefusal)
+		require.Len(t, commands, want, "restore commands in the refusal:\n%s", said)
 	}
 	return commands
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -40,9 +41,8 @@ func TestMailServers(t *testing.T) {
 		n := startMailingNode(t, "--smtp-url", "smtp://"+startPostfix(t, cert, key, server.smtp))
 		server.checkDelivery(t, n)
 		for recipient, want := range map[string]string{"nobody@example.org": "550 5.1.1", "later@example.org": "it may accept the message in a few minutes"} {
-			if _, err := n.Try("notifications", "create", "--user", "kim", "--owner", "acme", "--email", recipient); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: got %v, want %q", recipient, err, want)
-			}
+			_, err := n.Try("notifications", "create", "--user", "kim", "--owner", "acme", "--email", recipient)
+			assert.ErrorContains(t, err, want, recipient)
 		}
 	})
 }
@@ -88,10 +88,10 @@ func (m *mailpit) checkDelivery(t *testing.T, n *harness.Node) {
 		}
 		return json.NewDecoder(resp.Body).Decode(&message)
 	})
-	if message.Subject != "Confirm notifications about acme" || message.From.Name != "Käthe’s downloads" ||
-		!strings.HasSuffix(message.MessageID, "@example.org") || !strings.Contains(message.Text, "\nhttps://gate.example.test/notifications/confirm?secret=") {
-		t.Errorf("got %+v", message)
-	}
+	assert.Equal(t, "Confirm notifications about acme", message.Subject, "Subject")
+	assert.Equal(t, "Käthe’s downloads", message.From.Name, "From.Name")
+	assert.Regexp(t, `@example\.org$`, message.MessageID, "MessageID")
+	assert.Contains(t, message.Text, "\nhttps://gate.example.test/notifications/confirm?secret=", "Text")
 }
 
 // startPostfix starts Postfix, which passes messages on to next, and returns its address.

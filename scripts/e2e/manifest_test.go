@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -77,22 +78,57 @@ func checkManifestRules(t *testing.T, n *harness.Node, origin string) {
 		status                          int
 		location, body                  string
 	}{
-		{"the registry's catalog", "GET", "cr.acme.test", "/v2/_catalog", "", 404, "", ""},
-		{"an image without a rule", "GET", "cr.acme.test", "/v2/other/thing/manifests/1", "", 404, "", "NAME_UNKNOWN"},
-		{"a template", "GET", "dl.acme.test", "/f/1.0/linux.tgz?a=b", "", 302, origin + "/f/1.0/rocket-linux.tgz?a=b", ""},
-		{"a template with a query", "GET", "dl.acme.test", "/latest?x=1&os=darwin", "", 302, origin + "/latest/darwin?x=1", ""},
-		{"a template without its query", "GET", "dl.acme.test", "/latest?x=1", "", 404, "", ""},
-		{"no outgoing URL", "GET", "dl.acme.test", "/seen/home", "", 200, "", ""},
-		{"a regular expression", "GET", "dl.acme.test", "/old/0.9/rocket.zip", "", 302, origin + "/old/0.9/rocket.zip", ""},
-		{"the list of projects", "GET", "py.acme.test", "/simple/", "", 200, "", "rocket-skates"},
-		{"a project's page", "GET", "py.acme.test", "/simple/rocket-skates/", "", 200, "", "data-requires-python"},
-		{"a project's file", "GET", "py.acme.test", wheel, "", 302, origin + "/rocket_skates-1.0-py3-none-any.whl", ""},
-		{"a file without a rule", "GET", "py.acme.test", "/simple/rocket-skates/rocket_skates-9.tar.gz", "", 404, "", ""},
-		{"a whole domain", "GET", "www.acme.test", "/a%2Fb/c.zip?d=%20&e", "", 302, "https://site.example/a%2Fb/c.zip?d=%20&e", ""},
-		{"telemetry without tokens", "POST", "t.acme.test", "/open/ci", "", 200, "", ""},
-		{"telemetry with a valid token", "POST", "t.acme.test", "/token", "correct-horse", 200, "", ""},
-		{"telemetry with a missing token", "POST", "t.acme.test", "/token", "", 401, "", ""},
-		{"telemetry with an empty token list", "POST", "t.acme.test", "/nobody", "correct-horse", 401, "", ""},
+		{name: "the registry's catalog", method: "GET", host: "cr.acme.test", path: "/v2/_catalog", status: 404},
+		{name: "an image without a rule", method: "GET", host: "cr.acme.test", path: "/v2/other/thing/manifests/1", status: 404, body: "NAME_UNKNOWN"},
+		{
+			name:     "a template",
+			method:   "GET",
+			host:     "dl.acme.test",
+			path:     "/f/1.0/linux.tgz?a=b",
+			status:   302,
+			location: origin + "/f/1.0/rocket-linux.tgz?a=b",
+		},
+		{
+			name:     "a template with a query",
+			method:   "GET",
+			host:     "dl.acme.test",
+			path:     "/latest?x=1&os=darwin",
+			status:   302,
+			location: origin + "/latest/darwin?x=1",
+		},
+		{name: "a template without its query", method: "GET", host: "dl.acme.test", path: "/latest?x=1", status: 404},
+		{name: "no outgoing URL", method: "GET", host: "dl.acme.test", path: "/seen/home", status: 200},
+		{
+			name:     "a regular expression",
+			method:   "GET",
+			host:     "dl.acme.test",
+			path:     "/old/0.9/rocket.zip",
+			status:   302,
+			location: origin + "/old/0.9/rocket.zip",
+		},
+		{name: "the list of projects", method: "GET", host: "py.acme.test", path: "/simple/", status: 200, body: "rocket-skates"},
+		{name: "a project's page", method: "GET", host: "py.acme.test", path: "/simple/rocket-skates/", status: 200, body: "data-requires-python"},
+		{
+			name:     "a project's file",
+			method:   "GET",
+			host:     "py.acme.test",
+			path:     wheel,
+			status:   302,
+			location: origin + "/rocket_skates-1.0-py3-none-any.whl",
+		},
+		{name: "a file without a rule", method: "GET", host: "py.acme.test", path: "/simple/rocket-skates/rocket_skates-9.tar.gz", status: 404},
+		{
+			name:     "a whole domain",
+			method:   "GET",
+			host:     "www.acme.test",
+			path:     "/a%2Fb/c.zip?d=%20&e",
+			status:   302,
+			location: "https://site.example/a%2Fb/c.zip?d=%20&e",
+		},
+		{name: "telemetry without tokens", method: "POST", host: "t.acme.test", path: "/open/ci", status: 200},
+		{name: "telemetry with a valid token", method: "POST", host: "t.acme.test", path: "/token", token: "correct-horse", status: 200},
+		{name: "telemetry with a missing token", method: "POST", host: "t.acme.test", path: "/token", status: 401},
+		{name: "telemetry with an empty token list", method: "POST", host: "t.acme.test", path: "/nobody", token: "correct-horse", status: 401},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -101,9 +137,9 @@ func checkManifestRules(t *testing.T, n *harness.Node, origin string) {
 				headers = []string{"Authorization", "Bearer " + tt.token}
 			}
 			resp := n.Get(tt.method, tt.host, tt.path, headers...)
-			if location := resp.Header.Get("Location"); resp.StatusCode != tt.status || location != tt.location {
-				t.Errorf("got status %d, location %q, want %d, %q", resp.StatusCode, location, tt.status, tt.location)
-			}
+			assert.Equal(t, tt.status, resp.StatusCode, "status")
+			assert.Equal(t, tt.location, resp.Header.Get("Location"), "Location")
+
 			if body := responseText(t, resp); !strings.Contains(body, tt.body) {
 				t.Errorf("body %q doesn't have %q", body, tt.body)
 			}
@@ -115,8 +151,10 @@ func checkManifestRules(t *testing.T, n *harness.Node, origin string) {
 	}
 	for id, version := range want {
 		rows := n.SQL(`select owner, max(version) as version from events where package_id = '%s' and counted group by owner`, id)
-		if len(rows) != 1 || rows[0]["owner"] != "acme" || (version != "" && rows[0]["version"] != version) {
-			t.Errorf("events of %s: got %v, want owner acme and version %q", id, rows, version)
+		require.Len(t, rows, 1, "owners with counted events of %s", id)
+		assert.Equal(t, "acme", rows[0]["owner"], "owner in the events of %s", id)
+		if version != "" {
+			assert.Equal(t, version, rows[0]["version"], "version in the events of %s", id)
 		}
 	}
 	if got := n.Count("select count(*) from events where package_id = 'p-nobody'"); got != 0 {

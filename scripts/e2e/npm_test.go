@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -107,7 +108,6 @@ packages: [{owner: acme, name: rocket-skates, type: npm, id: "it's 1 $HOME"}]
 
 	n.AwaitEvents()
 	rows := n.SQL(`select package, version, platform, client, counted from events`)
-	if len(rows) != 1 || rows[0]["package"] != "rocket-skates" || rows[0]["version"] != "2.0.1" || rows[0]["platform"] != "linux" || rows[0]["client"] != "node" || rows[0]["counted"] != true {
-		t.Errorf("got events %v, want one install", rows)
-	}
+	want := []map[string]any{{"package": "rocket-skates", "version": "2.0.1", "platform": "linux", "client": "node", "counted": true}}
+	assert.Equal(t, want, rows, "events of one install")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
@@ -27,9 +28,9 @@ func startCluster(t *testing.T) []*harness.Node {
 	t.Helper()
 	first := harness.StartNode(t, "--name", "eu1", "--region", "eu")
 	var members []struct{ Gossip string }
-	if err := json.Unmarshal([]byte(first.Run("members", "--output", "json")), &members); err != nil || len(members) != 1 {
-		t.Fatalf("members: %v, %v", members, err)
-	}
+	require.NoError(t, json.Unmarshal([]byte(first.Run("members", "--output", "json")), &members), "members")
+	require.Len(t, members, 1, "members")
+
 	nodes := []*harness.Node{first}
 	for name, region := range map[string]string{"us1": "us", "ap1": "ap"} {
 		nodes = append(nodes, harness.StartNode(t, "--name", name, "--region", region,
@@ -90,7 +91,7 @@ func checkAccessibility(t *testing.T, ctx context.Context, name string) {
 	violations, err := chromedp.Run(ctx, browser.Violations(browser.AllRules))
 	require.NoError(t, err)
 	for _, v := range violations {
-		t.Errorf("%s: %s", name, v)
+		t.Errorf("%s violates an accessibility rule: %s", name, v)
 	}
 }
 
@@ -143,9 +144,7 @@ func TestOperatorsPagesInABrowser(t *testing.T) {
 	checkAccessibility(t, ctx, "status page")
 	for _, c := range pageErrors() {
 		// Browsers log the 422 responses for the invalid queries.
-		if !strings.Contains(c, "422") {
-			t.Error(c)
-		}
+		assert.Contains(t, c, "422", "an unexpected error in the browser")
 	}
 }
 
@@ -185,7 +184,5 @@ func TestOperatorsSeeANodeDieAndReturn(t *testing.T) {
 	_, port, _ := strings.Cut(nodes[1].Gateway, ":")
 	steps(t, ctx, chromedp.Navigate("http://gateway.localhost:"+port+"/"), browser.Visible("h1"))
 	awaitText(t, ctx, "h1", "All systems operational")
-	for _, c := range pageErrors() {
-		t.Error(c)
-	}
+	assert.Empty(t, pageErrors(), "errors in the browser")
 }

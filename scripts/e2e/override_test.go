@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -27,9 +30,9 @@ pixels:
 		t.Helper()
 		n.Get("GET", "get.acme.test", "/dl/7?system=darwin&mark="+mark)
 		n.Get("GET", "get.acme.test", "/a.png?x-pxid=p-home&screen=/pricing&mark="+mark)
-		if _, status, err := post(http.DefaultClient, n.Gateway, "get.acme.test", "/events", `{"build": 7, "system": "darwin", "screen": "/pricing", "mark": "`+mark+`"}`); err != nil || status != 200 {
-			t.Fatalf("status %d, %v", status, err)
-		}
+		_, status, err := post(http.DefaultClient, n.Gateway, "get.acme.test", "/events", `{"build": 7, "system": "darwin", "screen": "/pricing", "mark": "`+mark+`"}`)
+		require.NoError(t, err)
+		require.Equal(t, 200, status, "status of the event marked %q", mark)
 	}
 	n.Apply(catalog(""))
 	sendRequests("before")
@@ -42,12 +45,12 @@ pixels:
 		name, where, mark       string
 		version, platform, page any
 	}{
-		{"route, before", "type = 'binary-download'", "before", "7", nil, nil},
-		{"route, after", "type = 'binary-download'", "after", "7", "macos", nil},
-		{"pixel, before", "type = 'pixel-fetch'", "before", nil, nil, nil},
-		{"pixel, after", "type = 'pixel-fetch'", "after", nil, nil, "/pricing"},
-		{"event body, before", "type = 'event'", "before", "7", nil, nil},
-		{"event body, after", "type = 'event'", "after", "7", "macos", "/pricing"},
+		{name: "route, before", where: "type = 'binary-download'", mark: "before", version: "7"},
+		{name: "route, after", where: "type = 'binary-download'", mark: "after", version: "7", platform: "macos"},
+		{name: "pixel, before", where: "type = 'pixel-fetch'", mark: "before"},
+		{name: "pixel, after", where: "type = 'pixel-fetch'", mark: "after", page: "/pricing"},
+		{name: "event body, before", where: "type = 'event'", mark: "before", version: "7"},
+		{name: "event body, after", where: "type = 'event'", mark: "after", version: "7", platform: "macos", page: "/pricing"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -56,9 +59,10 @@ pixels:
 				t.Fatalf("%d rows, want 1: %v", len(rows), rows)
 			}
 			row := rows[0]
-			if row["version"] != tt.version || row["platform"] != tt.platform || row["page"] != tt.page {
-				t.Errorf("version %v, platform %v, page %v; want %v, %v, %v", row["version"], row["platform"], row["page"], tt.version, tt.platform, tt.page)
-			}
+			assert.Equal(t, tt.version, row["version"], "version")
+			assert.Equal(t, tt.platform, row["platform"], "platform")
+			assert.Equal(t, tt.page, row["page"], "page")
+
 			if v := variables(t, row); v["build"] == "" && v["screen"] == "" {
 				t.Errorf("variables %v lack the original names", v)
 			}

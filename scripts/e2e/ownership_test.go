@@ -16,9 +16,8 @@ import (
 func (n correctedNode) applies(file, want string, flags ...string) {
 	n.t.Helper()
 	out, err := n.TryWithInput(file, append([]string{"apply", "-f", "-"}, flags...)...)
-	if err != nil || !strings.Contains(out, want) {
-		n.t.Fatalf("apply: %v; want %q in\n%s", err, want, out)
-	}
+	require.NoError(n.t, err, "apply printed:\n%s", out)
+	require.Contains(n.t, out, want, "output of apply")
 }
 
 func TestCorrectionsFollowThePackage(t *testing.T) {

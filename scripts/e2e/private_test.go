@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -178,9 +179,10 @@ func TestPrivateImagesRequireValidCredentials(t *testing.T) {
 	harness.Needs(t, "docker-registry")
 	g := newPrivateGateway(t)
 	g.apply(t)
-	if got, err := g.pull("own:1.2", harness.Puller, harness.PullerPassword); err != nil || got != g.digest {
-		t.Fatalf("pull with valid credentials: %s, %v", got, err)
-	}
+	got, err := g.pull("own:1.2", harness.Puller, harness.PullerPassword)
+	require.NoError(t, err, "pull with valid credentials")
+	require.Equal(t, g.digest, got, "pull with valid credentials")
+
 	expectUnauthorized := func(when string) {
 		t.Helper()
 		for _, authorization := range []string{"", basicAuth(harness.Puller, "guessed"), basicAuth("mallory", "x"), "Bearer guessed", "Bearer tg1.a"} {
@@ -214,17 +216,18 @@ func TestGatewayTokensPullWithStoredCredentials(t *testing.T) {
 	}
 	const refused = "refuses the stored password"
 	g.storeCredential(t, "expired")
-	if _, err := g.pull("stored:1.2", "x", token); err == nil || !strings.Contains(g.Run("health"), refused) {
-		t.Errorf("with a wrong password: got error %v and the problems\n%s", err, g.Run("health"))
-	}
+	_, err := g.pull("stored:1.2", "x", token)
+	assert.Error(t, err, "pull with a wrong stored password")
+	assert.Contains(t, g.Run("health"), refused, "problems with a wrong stored password")
+
 	id := g.storeCredential(t, harness.PullerPassword+"\n")
 	if problems := g.Run("health"); strings.Contains(problems, refused) {
 		t.Errorf("problems after the password was replaced:\n%s", problems)
 	}
 	for range 2 {
-		if got, err := g.pull("stored:1.2", "x", token); err != nil || got != g.digest {
-			t.Fatalf("pull with a gateway token: %s, %v", got, err)
-		}
+		got, err := g.pull("stored:1.2", "x", token)
+		require.NoError(t, err, "pull with a gateway token")
+		require.Equal(t, g.digest, got, "pull with a gateway token")
 	}
 	otherUsersToken := strings.TrimSpace(g.Run("token", "create", "others", "--user", "globex-bot", "--scopes", "read"))
 	writeToken := strings.TrimSpace(g.Run("token", "create", "writes", "--scopes", "write"))
@@ -247,13 +250,14 @@ func TestGatewayTokensPullWithStoredCredentials(t *testing.T) {
 	// No command shows the password.
 	list := g.Run("credential", "list", "--output", "json")
 	var credentials []map[string]any
-	if err := json.Unmarshal([]byte(list), &credentials); err != nil || len(credentials) != 1 || credentials[0]["username"] != harness.Puller || credentials[0]["id"] != id {
-		t.Errorf("%v %s", err, list)
-	}
+	require.NoError(t, json.Unmarshal([]byte(list), &credentials), "list of credentials: %s", list)
+	require.Len(t, credentials, 1, "credentials")
+	assert.Equal(t, harness.Puller, credentials[0]["username"], "user name of the credential")
+	assert.Equal(t, id, credentials[0]["id"], "ID of the credential")
+
 	for _, text := range []string{list, g.Run("export"), g.Run("explain", "https://localhost/v2/stored/manifests/1.2"), g.Run("status", "--output", "json")} {
-		if strings.Contains(text, harness.PullerPassword) || strings.Contains(text, "sealed") {
-			t.Errorf("output has a secret: %s", text)
-		}
+		assert.NotContains(t, text, harness.PullerPassword, "output has a secret")
+		assert.NotContains(t, text, "sealed", "output has a secret")
 	}
 	// The credential survives a restart. A deleted token stops working.
 	g.Stop()
@@ -322,9 +326,10 @@ func (g *privateGateway) clientToken(t *testing.T, image, authorization string) 
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	var answer struct{ Token string }
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || answer.Token == "" {
-		t.Fatalf("%s, %v", resp.Status, err)
-	}
+	err = json.NewDecoder(resp.Body).Decode(&answer)
+	require.NoError(t, err, "token response with the status %s", resp.Status)
+	require.NotEmpty(t, answer.Token, "token in a response with the status %s", resp.Status)
+
 	return answer.Token
 }
 
@@ -352,13 +357,12 @@ packages:
 `, g.registry.Address))
 	asked := g.tokens.Requests()
 	_, err := g.pull("own:1.2", harness.Puller, harness.PullerPassword)
-	if err == nil || g.tokens.Logins() != 0 {
-		t.Errorf("got error %v and %d of %d token requests with credentials, want an error and none", err, g.tokens.Logins(), g.tokens.Requests()-asked)
-	}
+	assert.Error(t, err, "a pull must fail until the owner confirms the token server")
+	assert.Zero(t, g.tokens.Logins(), "token requests with credentials, of %d requests", g.tokens.Requests()-asked)
+
 	for _, text := range []string{g.Run("explain", "https://localhost/v2/own/manifests/1.2"), g.Run("status")} {
-		if !strings.Contains(text, g.realmHost()) || !strings.Contains(text, "token_host") {
-			t.Errorf("output doesn't explain the new token server:\n%s", text)
-		}
+		assert.Contains(t, text, g.realmHost(), "output doesn't explain the new token server")
+		assert.Contains(t, text, "token_host", "output doesn't explain the new token server")
 	}
 	g.apply(t)
 	if _, err := g.pull("own:1.2", harness.Puller, harness.PullerPassword); err != nil {

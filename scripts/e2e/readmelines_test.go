@@ -73,9 +73,8 @@ func TestLinesOfTheReadmeInstallTheNextReleaseAndCountOnce(t *testing.T) {
 
 		n.AwaitEvents()
 		all, ofVersion := n.Count("SELECT count(*) FROM downloads"), n.Count("SELECT count(*) FROM downloads WHERE starts_with(version, '1.2')")
-		if all != i+1 || ofVersion != all {
-			t.Fatalf("after %s: got %d downloads, %d of them of 1.2; want %d", lines[i], all, ofVersion, i+1)
-		}
+		require.Equal(t, i+1, all, "downloads after %s", lines[i])
+		require.Equal(t, all, ofVersion, "downloads of 1.2 after %s", lines[i])
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -58,17 +59,14 @@ func (p *nodePair) awaitHealth(want string) {
 // refuses checks that a command fails on the survivor.
 func (p *nodePair) refuses(command, want string) {
 	p.t.Helper()
-	if _, err := p.survivor.Try(strings.Fields(command)...); err == nil || !strings.Contains(err.Error(), want) {
-		p.t.Fatalf("%s: got %v, want an error with %q", command, err, want)
-	}
+	_, err := p.survivor.Try(strings.Fields(command)...)
+	require.ErrorContains(p.t, err, want, command)
 }
 
 // recoverAndStart checks that the survivor accepts changes after a recovery.
 func (p *nodePair) recoverAndStart() {
 	p.t.Helper()
-	if out := p.survivor.Run("recover", "--lost", "oslo"); !strings.Contains(out, "oslo must return with an empty data directory") {
-		p.t.Errorf("got %s", out)
-	}
+	assert.Contains(p.t, p.survivor.Run("recover", "--lost", "oslo"), "oslo must return with an empty data directory")
 	p.survivor.Start()
 	p.survivor.Run("update", "package", "acme/rocket", "website=https://acme.test")
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -37,9 +38,11 @@ func TestPrivateParametersOfAPageAreStoredNowhere(t *testing.T) {
 		}
 		return nil
 	})
-	if spool := readFiles(t, n.Dir); !strings.Contains(spool, campaign) || strings.Contains(spool, token) || strings.Contains(spool, mailbox) {
-		t.Error("the data directory should have the campaign, and neither the token nor the address")
-	}
+
+	files := readFiles(t, n.Dir) // too large to print
+	assert.True(t, strings.Contains(files, campaign), "the data directory lacks the campaign %q", campaign)
+	assert.False(t, strings.Contains(files, token), "the data directory has the token %q", token)
+	assert.False(t, strings.Contains(files, mailbox), "the data directory has the address %q", mailbox)
 
 	// Backups and archives are compressed, so they are restored to be searched.
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -55,9 +58,9 @@ func TestPrivateParametersOfAPageAreStoredNowhere(t *testing.T) {
 		}
 
 		rows := fmt.Sprint(harness.StartNodeWith(t, harness.NodeOptions{Dir: empty.Dir}).SQL("from events"))
-		if !strings.Contains(rows, "/reset?utm_campaign="+campaign) || strings.Contains(rows, token) || strings.Contains(rows, mailbox) {
-			t.Errorf("%s has %s", source, rows)
-		}
+		assert.Contains(t, rows, "/reset?utm_campaign="+campaign, "events restored from %s", source)
+		assert.NotContains(t, rows, token, "events restored from %s", source)
+		assert.NotContains(t, rows, mailbox, "events restored from %s", source)
 	}
 }
 
@@ -110,9 +113,8 @@ func TestAParameterIsErasedFromThePagesOfAPixel(t *testing.T) {
 	n.AwaitEvents()
 
 	erase := []string{"create", "erasure", "acme", "pixel=site", "variable=mail"}
-	if _, err := n.Try(erase...); err == nil || !strings.Contains(err.Error(), "in a URL of 1 stored event of this pixel") {
-		t.Fatalf("got %v, want a refusal that counts the event", err)
-	}
+	_, err := n.Try(erase...)
+	require.ErrorContains(t, err, "in a URL of 1 stored event of this pixel", "an erasure without --yes")
 
 	n.Run(append(erase, "--yes")...)
 	harness.WaitFor(t, "the erasure", func() error {

@@ -3,8 +3,10 @@ package e2e
 import (
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -47,7 +49,6 @@ func TestRestoreNamesTheExclusionsThatItEnds(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), harness.Binary(), "restore", file, "--replace", "--data-dir", n.Dir).CombinedOutput()
 
 	const want = "tallygate create exclusion acme query='client=curl&version=0.0'"
-	if err != nil || !strings.Contains(string(out), want) {
-		t.Errorf("got the error %v, want %q in\n%s", err, want, out)
-	}
+	require.NoError(t, err, "restore printed:\n%s", out)
+	assert.Contains(t, string(out), want, "output of restore")
 }

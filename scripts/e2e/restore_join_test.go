@@ -108,10 +108,11 @@ func (s *newServer) restore(from, flag string, parts ...string) string {
 	}
 
 	out, err := exec.CommandContext(s.t.Context(), harness.Binary(), "restore", from, flag, "--passphrase-file", s.passphrase, "--data-dir", s.Dir).CombinedOutput()
-	isMissing := func(part string) bool { return !strings.Contains(string(out), part) }
-	if err != nil || slices.ContainsFunc(parts, isMissing) {
-		s.t.Fatalf("got the error %v, want %q in\n%s", err, parts, out)
+	require.NoError(s.t, err, "restore %s printed:\n%s", flag, out)
+	for _, part := range parts {
+		require.Contains(s.t, string(out), part, "output of restore %s", flag)
 	}
+
 	return string(out)
 }
 

@@ -4,12 +4,12 @@ import (
 	"crypto/tls"
 	"encoding/pem"
 	"errors"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -24,9 +24,10 @@ func TestRestoreKeepsCredentialsAndCertificates(t *testing.T) {
 	g.apply(t)
 	g.storeCredential(t, harness.PullerPassword)
 	token := strings.TrimSpace(g.Run("token", "create", "pulls", "--scopes", "read"))
-	if got, err := g.pull("stored:1.2", "x", token); err != nil || got != g.digest {
-		t.Fatalf("pull from the first cluster: %s, %v", got, err)
-	}
+	got, err := g.pull("stored:1.2", "x", token)
+	require.NoError(t, err, "pull from the first cluster")
+	require.Equal(t, g.digest, got, "pull from the first cluster")
+
 	cert, key := g.authority.Issue("get.acme.test")
 	g.Run("certificate", "set", "--domain", "get.acme.test", "--cert", cert, "--key", key)
 	data, err := os.ReadFile(cert)
@@ -77,9 +78,10 @@ func TestRestoreKeepsCredentialsAndCertificates(t *testing.T) {
 	nodeCert, nodeKey := g.authority.Issue("localhost")
 	g.Node = harness.StartNodeWith(t, harness.NodeOptions{Dir: restored.Dir, Args: append(own,
 		"--gateway-tls-listen", "127.0.0.1:0", "--gateway-tls-cert", nodeCert, "--gateway-tls-key", nodeKey)})
-	if got, err := g.pull("stored:1.2", "x", token); err != nil || got != g.digest {
-		t.Errorf("pull from the restored cluster: %s, %v", got, err)
-	}
+	got, err = g.pull("stored:1.2", "x", token)
+	require.NoError(t, err, "pull from the restored cluster")
+	assert.Equal(t, g.digest, got, "pull from the restored cluster")
+
 	harness.WaitFor(t, "the old certificate to be served", func() error { return serves(g.Node) })
 
 	// Another node can join and serves the same.
@@ -88,9 +90,9 @@ func TestRestoreKeepsCredentialsAndCertificates(t *testing.T) {
 		"--gateway-tls-listen", "127.0.0.1:0", "--gateway-tls-cert", nodeCert, "--gateway-tls-key", nodeKey,
 		"--join", own[1], "--cluster-key-file", filepath.Join(g.Dir, "cluster.key"))...)
 	harness.WaitFor(t, "the second node to serve the certificate", func() error { return serves(second.Node) })
-	if got, err := second.pull("stored:1.2", "x", token); err != nil || got != g.digest {
-		t.Errorf("pull from the second node: %s, %v", got, err)
-	}
+	got, err = second.pull("stored:1.2", "x", token)
+	require.NoError(t, err, "pull from the second node")
+	assert.Equal(t, g.digest, got, "pull from the second node")
 }
 
 // A client counts as one visitor before and after a restore.
@@ -119,7 +121,5 @@ packages: [{owner: acme, name: cli, type: file, domains: [get.acme.test], incomi
 	restored = harness.StartNodeWith(t, harness.NodeOptions{Dir: restored.Dir})
 	download(restored)
 	got := restored.SQL("SELECT count(*)::INTEGER AS downloads, count(DISTINCT origin_id)::INTEGER AS visitors FROM downloads")
-	if want := map[string]any{"downloads": 2.0, "visitors": 1.0}; len(got) != 1 || !maps.Equal(got[0], want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
+	assert.Equal(t, []map[string]any{{"downloads": 2.0, "visitors": 1.0}}, got, "one client's downloads before and after the restore")
 }

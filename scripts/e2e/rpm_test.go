@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -72,9 +73,9 @@ func expectBuildAfterSystemUpgrade(t *testing.T, client, repository string) {
 
 	system.Release = "44"
 	if client == "dnf" {
-		if out, err := system.Run("--assumeno", "--refresh", "list", "rocket"); err != nil || strings.Contains(out, "Importing") {
-			t.Fatalf("dnf finds no package unless the keys are accepted again:\n%s", out)
-		}
+		out, err := system.Run("--assumeno", "--refresh", "list", "rocket")
+		require.NoError(t, err, "dnf must find the package without accepting the keys again:\n%s", out)
+		require.NotContains(t, out, "Importing", "dnf must not import the keys again")
 	}
 	system.Expect(t, "install", "1.1-1.fc42")
 }
@@ -115,9 +116,8 @@ packages:
 	system.Expect(t, "install", "1.1-1.el9")
 	early.Expect(t, "install", "2.0~rc1-1.fc42")
 	n.AwaitEvents()
-	if files, downloads := n.Count("SELECT count(*) FROM events"), n.Count("SELECT count(*) FROM downloads"); files != 3 || downloads != 2 {
-		t.Errorf("two installations gave %d events and %d downloads", files, downloads)
-	}
+	assert.Equal(t, 3, n.Count("SELECT count(*) FROM events"), "events of two installations")
+	assert.Equal(t, 2, n.Count("SELECT count(*) FROM downloads"), "downloads of two installations")
 
 	expectBuildAfterSystemUpgrade(t, client, repository)
 
@@ -140,9 +140,7 @@ packages:
 	system.Expect(t, "update", "1.2-1.el9")
 
 	domain.forges.Store(true)
-	if err := late.Refresh(); err == nil || !strings.Contains(err.Error(), "ignature") {
-		t.Errorf("a changed index: got %v", err)
-	}
+	assert.ErrorContains(t, late.Refresh(), "ignature", "a changed index")
 	domain.forges.Store(false)
 
 	// A withdrawal stops the file at once, and then it leaves the index.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -51,9 +52,7 @@ func TestNoNodeImportsIntoASealedMonth(t *testing.T) {
 	harness.WaitFor(t, "the peer to import into the month after", func() error { return importAt(peer, month.AddDate(0, 1, 0)) })
 
 	err := importAt(peer, month.AddDate(0, 0, 10))
-	if err == nil || !strings.Contains(err.Error(), "the totals of its day are final") {
-		t.Errorf("an import into an empty day of the sealed month: %v", err)
-	}
+	assert.ErrorContains(t, err, "the totals of its day are final", "an import into an empty day of the sealed month")
 }
 
 func awaitLog(t *testing.T, n *harness.Node, text string) {

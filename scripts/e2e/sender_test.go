@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -54,8 +56,8 @@ func TestAutomatedDownloadsAreRecognized(t *testing.T) {
 						t.Fatalf("no event of %s: %v\n%s", cmd, err, out)
 					}
 					for _, row := range rows {
-						if got := row["sender"]; got != sender && (got != nil || tt.reports) {
-							t.Errorf("got sender %v, want %s", got, sender)
+						if got := row["sender"]; got != nil || tt.reports {
+							assert.Equal(t, sender, got, "sender")
 						}
 					}
 				})

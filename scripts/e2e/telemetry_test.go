@@ -188,9 +188,9 @@ func TestFleetOfInstallationsIsCountedExactly(t *testing.T) {
 		t.Error("the search doesn't find a value that is in the spool")
 	}
 	for _, r := range lastRuns(runs) {
-		if strings.Contains(all, r.id[:16]) || strings.Contains(all, r.email[:12]) {
-			t.Fatalf("the ID or the e-mail address of installation %d is on disk or in the log", r.installation)
-		}
+		// NotContains would print the whole data directory.
+		require.False(t, strings.Contains(all, r.id[:16]), "the ID of installation %d is on disk or in the log", r.installation)
+		require.False(t, strings.Contains(all, r.email[:12]), "the e-mail address of installation %d is on disk or in the log", r.installation)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -69,9 +70,9 @@ func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 
 				cmd := exec.CommandContext(t.Context(), p.command[0], append(p.command[1:], file, filepath.Join(dir, idFile), version)...)
 				cmd.Env = append(os.Environ(), "DO_NOT_TRACK="+doNotTrack, "NO_PROXY=*", "no_proxy=*")
-				if out, err := cmd.CombinedOutput(); err != nil || string(out) != "done\n" {
-					t.Fatalf("with %s and %s: %v\n%s", gateway, idFile, err, out)
-				}
+				out, err := cmd.CombinedOutput()
+				require.NoError(t, err, "with %s and %s:\n%s", gateway, idFile, out)
+				require.Equal(t, "done\n", string(out), "output with %s and %s", gateway, idFile)
 			}
 
 			n := harness.StartNode(t)
@@ -87,9 +88,10 @@ func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 			n.AwaitEvents()
 			var got installationsReport
 			err := n.Call(http.MethodGet, "/v1/reports/acme/installations?filter=platform="+runtime.GOOS, nil, &got)
-			if err != nil || got.Count != 2 || len(got.Versions) != 1 || got.Versions[0].Version != "1.2+7" {
-				t.Errorf("got %+v, %v, want two installations of 1.2+7", got, err)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, 2, got.Count, "installations")
+			require.Len(t, got.Versions, 1, "versions")
+			assert.Equal(t, "1.2+7", got.Versions[0].Version, "version of the installations")
 
 			var requests atomic.Int32
 			hanging := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -99,9 +101,10 @@ func TestFunctionsOfTheTelemetryGuide(t *testing.T) {
 			}))
 			defer hanging.Close()
 			run(function, hanging.URL, "d", "1.2", "true")
-			if _, err := os.Stat(filepath.Join(dir, "d")); err == nil || requests.Load() > 0 {
-				t.Error("with DO_NOT_TRACK, an ID was created or a request was sent")
-			}
+			_, err = os.Stat(filepath.Join(dir, "d"))
+			assert.ErrorIs(t, err, os.ErrNotExist, "with DO_NOT_TRACK, no ID file may be created")
+			assert.Zero(t, requests.Load(), "requests with DO_NOT_TRACK")
+
 			run(function, hanging.URL, "a", "1.2", "")
 
 			n.Stop()

@@ -383,9 +383,9 @@ func (s *allTypesNode) operatorClient(t *testing.T) func(path string) string {
 		require.NoError(t, err)
 		defer resp.Body.Close()
 		body, err := io.ReadAll(resp.Body)
-		if err != nil || resp.StatusCode != http.StatusOK {
-			t.Fatalf("%s: %s, %v\n%s", path, resp.Status, err, body)
-		}
+		require.NoError(t, err, path)
+		require.Equal(t, http.StatusOK, resp.StatusCode, "status of %s, with the body %s", path, body)
+
 		return string(body)
 	}
 }

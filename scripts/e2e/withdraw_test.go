@@ -59,7 +59,7 @@ packages:
 	shows(t, remote("withdraw", "acme", "file/rocket", "1.2", "--reason", reason, "--yes"), "The version before it is 1.1.", "is withdrawn")
 	n.Run("withdraw", "acme", "python/rocket", "1.2.0", "--reason", reason, "--yes")
 	if out, err := n.TryWithInput("y\n", "withdraw", "acme", "docker/rocket", "v1.2", "--reason", reason); err != nil {
-		t.Fatal(out, err)
+		t.Fatalf("withdrawing the image: %v\n%s", err, out)
 	}
 	n.Apply(older)
 	shows(t, n.Run("releases", "acme", "docker/rocket"), "withdrawn: "+reason)

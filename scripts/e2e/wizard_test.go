@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -130,9 +131,9 @@ func TestFirstPackageFromAPastedURL(t *testing.T) {
 		browser.Visible("#get-title"),
 	)
 	command := evaluate[string](t, ctx, `document.querySelector(".get pre").innerText`)
-	if !strings.Contains(command, "//umbrella.gateway.") || !strings.Contains(command, "1.9.0") {
-		t.Errorf("got command %q", command)
-	}
+	assert.Contains(t, command, "//umbrella.gateway.")
+	assert.Contains(t, command, "1.9.0")
+
 	// Don't follow the redirect to other servers.
 	command = strings.Replace(command, "-fLO", "-fsS -o /dev/null", 1) + " --resolve '*:" + strings.SplitN(n.Gateway, ":", 2)[1] + ":127.0.0.1'"
 	if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {
