@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -46,9 +47,10 @@ func TestKeyRotationChangesTheAccountKey(t *testing.T) {
 		_, err := c.nodes[2].Try("certificate", "renew", domain)
 		return err
 	})
-	if second, err := c.handshake(2, domain); err != nil || second.Equal(first) {
-		t.Errorf("the old certificate is still served, %v", err)
-	}
+	second, err := c.handshake(2, domain)
+	require.NoError(t, err, "handshake after the renewal")
+	assert.False(t, second.Equal(first), "the old certificate is still served")
+
 	if made := strings.Count(c.issuer.process.Log.String(), "accounts in memory"); made != 1 {
 		t.Errorf("the issuer created %d accounts, want 1", made)
 	}

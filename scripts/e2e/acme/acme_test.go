@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -34,9 +35,8 @@ func TestNodesShareChallengesAndCertificates(t *testing.T) {
 		t.Errorf("%d certificates were issued, want 1", n)
 	}
 	t.Logf("certificate on the third node %s after creating the domain", elapsed.Round(time.Millisecond))
-	if _, err := c.handshake(2, "stranger.example.org"); err == nil || !strings.Contains(err.Error(), "unrecognized name") {
-		t.Errorf("handshake for an unknown name: got %v, want unrecognized name", err)
-	}
+	_, err := c.handshake(2, "stranger.example.org")
+	assert.ErrorContains(t, err, "unrecognized name", "handshake for an unknown name")
 }
 
 func TestOwnerHostGetsACertificateOverTLS(t *testing.T) {
@@ -50,9 +50,8 @@ func TestOwnerHostGetsACertificateOverTLS(t *testing.T) {
 		t.Error("the second node got no challenge")
 	}
 	for _, name := range []string{"nobody.gateway.gw.example.org", "x.acme.gateway.gw.example.org", "www.gw.example.org"} {
-		if _, err := c.handshake(2, name); err == nil || !strings.Contains(err.Error(), "unrecognized name") {
-			t.Errorf("handshake for %s: got %v, want unrecognized name", name, err)
-		}
+		_, err := c.handshake(2, name)
+		assert.ErrorContains(t, err, "unrecognized name", "handshake for %s", name)
 	}
 	if n := c.issuer.issued(); n != 1 {
 		t.Errorf("%d certificates were issued", n)
@@ -147,9 +146,10 @@ func TestShortLivedCertificatesAreRenewedUnderLoad(t *testing.T) {
 		return nil
 	})
 	second := c.awaitCertificate(2, "get.acme.org")
-	if age := second.NotBefore.Sub(first.NotBefore).Seconds(); age < validity/2 || age > validity {
-		t.Errorf("renewed after %.0f of %d seconds", age, validity)
-	}
+	age := second.NotBefore.Sub(first.NotBefore).Seconds()
+	assert.GreaterOrEqual(t, age, float64(validity/2), "age of the certificate at its renewal, in seconds")
+	assert.LessOrEqual(t, age, float64(validity), "age of the certificate at its renewal, in seconds")
+
 	c.issuer.process.Kill()
 	harness.WaitFor(t, "the status to have the reason for the missing renewal", func() error {
 		if p := c.problem(2, "get.acme.org"); !strings.Contains(p, "no new certificate after") || !strings.Contains(p, "localhost") {
@@ -157,9 +157,11 @@ func TestShortLivedCertificatesAreRenewedUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
-	if cert, err := c.handshakeWith(2, "get.acme.org", root); err != nil || !cert.Equal(second) {
-		t.Errorf("the old certificate isn't served any more: %v", err)
+	cert, err := c.handshakeWith(2, "get.acme.org", root)
+	if assert.NoError(t, err, "handshake while the issuer is down") {
+		assert.True(t, cert.Equal(second), "the last certificate must be served while the issuer is down")
 	}
+
 	t.Logf("status: %s", c.problem(2, "get.acme.org"))
 	close(stop)
 	for range c.nodes {

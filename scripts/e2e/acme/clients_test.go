@@ -61,9 +61,8 @@ packages:
 	gateway := net.JoinHostPort(domain, c.https)
 
 	t.Run("curl", func(t *testing.T) {
-		if got := run(t, "curl", "-sSfL", "https://"+gateway+"/dl/1.2/linux.tgz"); got != "/releases/1.2/linux.tgz" {
-			t.Errorf("got %q", got)
-		}
+		got := run(t, "curl", "-sSfL", "https://"+gateway+"/dl/1.2/linux.tgz")
+		assert.Equal(t, "/releases/1.2/linux.tgz", got, "downloaded file")
 	})
 	t.Run("pip", func(t *testing.T) {
 		run(t, "python3", "-m", "pip", "install", "--quiet", "--no-cache-dir", "--disable-pip-version-check", "--target", filepath.Join(dir, "python"),
@@ -74,9 +73,8 @@ packages:
 	t.Run("skopeo", func(t *testing.T) {
 		run(t, "skopeo", "copy", "--preserve-digests", "docker://"+gateway+"/acme/rocket:1.2", "dir:"+filepath.Join(dir, "image"))
 		manifest, err := os.ReadFile(filepath.Join(dir, "image", "manifest.json"))
-		if err != nil || harness.DigestOf(manifest) != digest {
-			t.Errorf("got a different image (%v)", err)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, digest, harness.DigestOf(manifest), "digest of the copied image")
 	})
 	t.Run("podman", func(t *testing.T) {
 		podman := []string{

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -37,7 +39,6 @@ func TestWildcardCertificateIsValidatedOverDNS(t *testing.T) {
 		t.Error("the third node got no challenge")
 	}
 	r, err := dns.Exchange(new(dns.Msg).SetQuestion("_acme-challenge.static.gw.example.org.", dns.TypeTXT), last)
-	if err != nil || r.Rcode != dns.RcodeNameError {
-		t.Errorf("the record of a completed challenge still exists: %v, %v", r, err)
-	}
+	require.NoError(t, err, "query for the record of a completed challenge")
+	assert.Equal(t, dns.RcodeNameError, r.Rcode, "the record of a completed challenge must be gone:\n%v", r)
 }

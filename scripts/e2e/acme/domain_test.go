@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -43,9 +46,9 @@ func (u *user) check(domain string) domainStatus {
 	u.cluster.t.Helper()
 	var list []domainStatus
 	out := u.run("domain", "check", domain, "--output", "json")
-	if err := json.Unmarshal([]byte(out), &list); err != nil || len(list) != 1 {
-		u.cluster.t.Fatalf("%v: %s", err, out)
-	}
+	require.NoError(u.cluster.t, json.Unmarshal([]byte(out), &list), "output of domain check: %s", out)
+	require.Len(u.cluster.t, list, 1, "output of domain check: %s", out)
+
 	return list[0]
 }
 
@@ -71,9 +74,11 @@ func TestDomainIsServedAfterSettingTwoRecords(t *testing.T) {
 	ann, bob := c.newUser(0, "ann"), c.newUser(1, "bob")
 	ann.run("create", "package", "ann", "type=file", "name=rocket", "domain="+domain, "incoming_path=/{file}", "outgoing_url=https://origin.example.org/{file}")
 	s := ann.check(domain)
-	if s.State != "pending" || s.Serves || !strings.Contains(s.Summary, "the name doesn't exist") || len(s.Records) != 2 {
-		t.Fatalf("%+v", s)
-	}
+	require.Equal(t, "pending", s.State, "state of a new domain: %+v", s)
+	require.False(t, s.Serves, "a new domain must not be served")
+	require.Contains(t, s.Summary, "the name doesn't exist", "summary of a new domain")
+	require.Len(t, s.Records, 2, "records to set")
+
 	if _, err := c.handshake(2, domain); err == nil {
 		t.Error("an unverified domain has a certificate")
 	}
@@ -90,17 +95,18 @@ func TestDomainIsServedAfterSettingTwoRecords(t *testing.T) {
 	t.Logf("verified %s after setting the records; served over HTTPS by the third node %s later",
 		verified.Round(time.Millisecond), (time.Since(start) - verified).Round(time.Millisecond))
 	resp := c.nodes[2].Get(http.MethodGet, domain, "/linux.tgz")
-	if resp.StatusCode != http.StatusFound || resp.Header.Get("Location") != "https://origin.example.org/linux.tgz" {
-		t.Error(resp.Status, resp.Header)
-	}
+	assert.Equal(t, http.StatusFound, resp.StatusCode, "status")
+	assert.Equal(t, "https://origin.example.org/linux.tgz", resp.Header.Get("Location"), "Location")
 
 	// A second user can't take over the domain, although its name leads to the gateway.
 	bob.run("domain", "add", domain, "--owner", "bob")
-	if s := bob.check(domain); s.Owner != "bob" || s.State != "pending" || !strings.Contains(s.Summary, "is missing (the name doesn't exist)") {
-		t.Errorf("%+v", s)
-	}
+	s = bob.check(domain)
+	assert.Equal(t, "bob", s.Owner, "owner of the second user's claim")
+	assert.Equal(t, "pending", s.State, "state of the second user's claim")
+	assert.Contains(t, s.Summary, "is missing (the name doesn't exist)", "summary of the second user's claim")
+
 	c.awaitCertificate(0, domain) // wait until ann's node has the certificate, too
-	if s := ann.check(domain); s.State != "verified" || s.Certificate.State != "valid" {
-		t.Errorf("%+v", s)
-	}
+	s = ann.check(domain)
+	assert.Equal(t, "verified", s.State, "state of the first user's domain: %+v", s)
+	assert.Equal(t, "valid", s.Certificate.State, "state of the first user's certificate: %+v", s)
 }

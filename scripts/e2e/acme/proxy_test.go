@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -103,11 +104,15 @@ func (p *acmeProxy) recordOrder(body []byte) (detail string) {
 		Replaces    string
 	}
 	err := json.Unmarshal(body, &signed)
-	payload, decoding := base64.RawURLEncoding.DecodeString(signed.Payload)
-	if err != nil || decoding != nil || json.Unmarshal(payload, &in) != nil || len(in.Identifiers) != 1 {
-		p.t.Errorf("invalid order: %s", body)
+	payload, decodeErr := base64.RawURLEncoding.DecodeString(signed.Payload)
+	err = errors.Join(err, decodeErr, json.Unmarshal(payload, &in))
+	if !assert.NoError(p.t, err, "decoding the order %s", body) {
 		return ""
 	}
+	if !assert.Len(p.t, in.Identifiers, 1, "names in the order") {
+		return ""
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.orders = append(p.orders, order{in.Identifiers[0].Value, in.Replaces})

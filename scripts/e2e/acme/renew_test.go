@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -27,9 +28,9 @@ func (i *issuer) requestReplacement(cert *x509.Certificate) {
 	})
 	require.NoError(i.t, err)
 	resp, err := managementClient.Post("https://"+i.management+"/set-renewal-info/", "application/json", bytes.NewReader(body))
-	if err != nil || resp.StatusCode != http.StatusOK {
-		i.t.Fatal(resp, err)
-	}
+	require.NoError(i.t, err)
+	require.Equal(i.t, http.StatusOK, resp.StatusCode, "status of the issuer's set-renewal-info")
+
 	resp.Body.Close()
 }
 
@@ -48,16 +49,17 @@ func TestCertificatesAreRenewedOnRequest(t *testing.T) {
 	c.awaitCertificate(other, domain)
 	c.nodes[other].Run("certificate", "renew", domain, "--revoke")
 	second, err := c.handshake(other, domain)
-	if err != nil || second.Equal(first) || bytes.Equal(second.RawSubjectPublicKeyInfo, first.RawSubjectPublicKeyInfo) {
-		t.Fatalf("no certificate with a new key: %v", err)
-	}
+	require.NoError(t, err, "handshake after the renewal")
+	require.False(t, second.Equal(first), "the old certificate is still served")
+	require.NotEqual(t, first.RawSubjectPublicKeyInfo, second.RawSubjectPublicKeyInfo, "the new certificate must have a new key")
+
 	status, err := c.issuer.getManagement("/cert-status-by-serial/" + first.SerialNumber.Text(16))
-	if err != nil || !strings.Contains(string(status), "Revoked") {
-		t.Errorf("status of the old certificate: got %s, %v, want Revoked", status, err)
-	}
-	if out, err := c.nodes[other].Try("certificate", "renew", "stranger.example.org"); err == nil || !strings.Contains(out+err.Error(), "it is not served") {
-		t.Errorf("renew for an unknown name: got %s, %v", out, err)
-	}
+	require.NoError(t, err, "status of the old certificate")
+	assert.Contains(t, string(status), "Revoked", "status of the old certificate")
+
+	out, err := c.nodes[other].Try("certificate", "renew", "stranger.example.org")
+	require.Error(t, err, "renew for an unknown name")
+	assert.Contains(t, out+err.Error(), "it is not served", "renew for an unknown name")
 
 	// The issuer asks for a renewal. Nodes check this when they become the leader, and a few times
 	// a day.
