@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -91,9 +92,10 @@ func (e *testEnv) testHelm(t *testing.T, r *report) {
 			require.NoError(t, pull())
 			e.gateway.AwaitEvents()
 			rows := e.gateway.SQL(`select client, version from events where counted and package = '%s'`, c.packageName())
-			if before != 0 || len(rows) != 1 || rows[0]["client"] != "helm" || rows[0]["version"] != version {
-				t.Errorf("%d events before the pull, then %v, want one of helm", before, rows)
-			}
+			assert.Zero(t, before, "counted events before the pull")
+			require.Len(t, rows, 1, "counted events after the pull")
+			assert.Equal(t, "helm", rows[0]["client"], "client")
+			assert.Equal(t, version, rows[0]["version"], "version")
 		})
 	}
 }

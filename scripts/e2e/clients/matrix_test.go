@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -208,9 +209,8 @@ func (e *testEnv) awaitCounted(t *testing.T, i *image, want int) {
 		return // no tag
 	}
 	// docker and containerd request the tag with HEAD, and then the manifest by its digest.
-	if last["version"] != tag || last["reference"] != tag && last["reference"] != i.digest {
-		t.Errorf("version %v, reference %v, want %s", last["version"], last["reference"], tag)
-	}
+	assert.Equal(t, tag, last["version"], "version of the last pull")
+	assert.Contains(t, []any{tag, i.digest}, last["reference"], "reference of the last pull")
 }
 
 // recordClientName stores the client's name in the events for the report.
@@ -247,9 +247,7 @@ func (e *testEnv) check(t *testing.T) {
 		t.Errorf("%d failed requests were counted", n)
 	}
 	for _, secret := range []string{"10.77.2.", harness.PullerPassword, "Bearer ", e.token} {
-		if strings.Contains(e.gateway.Log(), secret) {
-			t.Errorf("the gateway's log contains %q", secret)
-		}
+		assert.False(t, strings.Contains(e.gateway.Log(), secret), "the gateway's log contains %q", secret)
 	}
 	t.Logf("%d token requests", e.tokens.Requests())
 }

@@ -2,11 +2,12 @@ package clients
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -47,11 +48,14 @@ func (e *testEnv) withdrawImages(t *testing.T) []*image {
 func checkWithdrawn(t *testing.T, c client, pull puller, images []*image) {
 	showsReason := slices.Contains([]string{"docker", "podman", "skopeo", "crane", "containerd 2"}, c.name) // others may show only the status
 	for _, i := range images {
-		if _, err := pull(t, i.reference(), ""); err == nil || showsReason && !strings.Contains(err.Error(), reason) {
-			t.Errorf("%s: got %v, want the reason", i.reference(), err)
+		_, err := pull(t, i.reference(), "")
+		require.Error(t, err, "pull of the withdrawn %s", i.reference())
+		if showsReason {
+			assert.ErrorContains(t, err, reason, "pull of the withdrawn %s", i.reference())
 		}
-		if digests, err := pull(t, i.domain+"/"+i.public()+":latest", ""); err != nil || !slices.Contains(digests, i.digest) {
-			t.Errorf("latest at %s: got %v, %v; want %s", i.domain, digests, err, i.digest)
-		}
+
+		digests, err := pull(t, i.domain+"/"+i.public()+":latest", "")
+		require.NoError(t, err, "latest at %s", i.domain)
+		assert.Contains(t, digests, i.digest, "latest at %s", i.domain)
 	}
 }
