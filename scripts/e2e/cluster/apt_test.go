@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -50,7 +52,7 @@ packages:
 		m.StepClock(t, 6*time.Minute)
 	}
 	apt.Await(t, "1.2")
-	if before, after := g.Requests("rocket_1.1_arm64.deb"), g.Requests("rocket_1.2_arm64.deb"); before != 1 || after != 1 {
-		t.Errorf("the cluster asked %d and %d times for two files", before, after)
+	for _, file := range []string{"rocket_1.1_arm64.deb", "rocket_1.2_arm64.deb"} {
+		assert.Equal(t, 1, g.Requests(file), "the cluster's requests for %s", file)
 	}
 }

@@ -93,9 +93,9 @@ func (m *member) signIn(t *testing.T) []*http.Cookie {
 	resp, err := browser.PostForm(site.String(), url.Values{"token": {adminToken}})
 	require.NoError(t, err)
 	resp.Body.Close()
-	if resp.StatusCode != http.StatusSeeOther || len(resp.Cookies()) == 0 {
-		t.Fatalf("sign-in on %s: %s", m.name, resp.Status)
-	}
+	require.Equal(t, http.StatusSeeOther, resp.StatusCode, "sign-in on %s: status", m.name)
+	require.NotEmpty(t, resp.Cookies(), "sign-in on %s: Cookies", m.name)
+
 	return resp.Cookies()
 }
 

@@ -3,7 +3,6 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -58,9 +57,8 @@ func TestExclusionsWaitForAnUpgradeAndReachLaterNodes(t *testing.T) {
 	exclude := func() (string, error) {
 		return upgraded.Try("create", "exclusion", "acme", "query=version=spam", "-o", "json")
 	}
-	if _, err := exclude(); err == nil || !strings.Contains(err.Error(), "Nothing was excluded, because some nodes run an older version") {
-		t.Fatalf("with a released member: got %v", err)
-	}
+	_, err := exclude()
+	require.ErrorContains(t, err, "Nothing was excluded, because some nodes run an older version", "with a released member")
 
 	old.Stop()
 	old.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = "" })

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -50,9 +53,9 @@ func TestDNSReturnsTheNearestHealthyRegion(t *testing.T) {
 	}
 	nearest := map[string]*member{"203.0.113.0/24": eu, "198.51.100.0/24": us, "192.0.2.0/24": ap}
 	expect("all regions up", nearest)
-	if got, err := us.dig("acme.docker.gw.example.org", "+short"); err != nil || got != us.host.Address {
-		t.Errorf("resolver of unknown country: got %q, %v, want the address of the queried node", got, err)
-	}
+	got, err := us.dig("acme.docker.gw.example.org", "+short")
+	require.NoError(t, err, "resolver of unknown country")
+	assert.Equal(t, us.host.Address, got, "a resolver of unknown country must get the address of the queried node")
 
 	us.Kill()
 	t.Logf("killed region removed after %s", expect("us killed", map[string]*member{"203.0.113.0/24": eu, "198.51.100.0/24": eu, "192.0.2.0/24": ap}))

@@ -46,9 +46,9 @@ var faults = []struct {
 		damaged := c.randomFollower(r)
 		damaged.Kill()
 		files, err := filepath.Glob(filepath.Join(damaged.Options().Dir, "replica", "*"))
-		if err != nil || len(files) == 0 {
-			c.t.Fatalf("%s has no copy of the catalog: %v", damaged.name, err)
-		}
+		require.NoError(c.t, err)
+		require.NotEmpty(c.t, files, "%s has no copy of the catalog", damaged.name)
+
 		for _, path := range files {
 			truncate(c.t, path, r)
 		}

@@ -211,7 +211,7 @@ func (m *member) checkLogRate(t *testing.T, from int, since time.Time) {
 			lines[entry.Component+": "+entry.Msg+" "+entry.Reason+messageKind(entry.Detail)]++
 		}
 		if strings.Contains(line, "panic") {
-			t.Errorf("%s: %s", m.name, line)
+			t.Errorf("%s logged a panic: %s", m.name, line)
 		}
 	}
 	for line, n := range lines {

@@ -215,11 +215,11 @@ func TestHistoryCheckFindsALostWrite(t *testing.T) {
 		ops   []operation
 		want  bool
 	}{
-		{"last acknowledged write", "b", h.ops, true},
-		{"write without a response took effect", "c", h.ops, true},
-		{"acknowledged write lost", "a", h.ops, false},
-		{"no value", "", h.ops, false},
-		{"versions not in order of time", "b", swapped, false},
+		{name: "last acknowledged write", final: "b", ops: h.ops, want: true},
+		{name: "write without a response took effect", final: "c", ops: h.ops, want: true},
+		{name: "acknowledged write lost", final: "a", ops: h.ops, want: false},
+		{name: "no value", final: "", ops: h.ops, want: false},
+		{name: "versions not in order of time", final: "b", ops: swapped, want: false},
 	} {
 		if got := linearizable(c.final, c.ops); got != c.want {
 			t.Errorf("%s: linearizable = %v, want %v", c.name, got, c.want)

@@ -117,9 +117,10 @@ func TestDrainLeaveAndKeyRotationUnderLoad(t *testing.T) {
 	l.end(t)
 	last.Kill()
 	c.awaitDead(last.name)
-	if out, err := c.nodes[0].Try("key", "rotate"); err == nil || !strings.Contains(err.Error(), last.name) || !strings.Contains(err.Error(), "--force") {
-		t.Errorf("key rotation while %s is down: %s, %v; want an error with its name", last.name, out, err)
-	}
+	out, err := c.nodes[0].Try("key", "rotate")
+	assert.ErrorContains(t, err, last.name, "key rotation while %s is down: %s", last.name, out)
+	assert.ErrorContains(t, err, "--force", "key rotation while %s is down: %s", last.name, out)
+
 	last.Start()
 	c.awaitMembers(4, 3)
 	l = startLoad(t, c.nodes, "steady", false)
@@ -205,18 +206,18 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 		{[]string{"--lost", "us1"}, "--lost ap1"},
 		{[]string{"--lost", "ap1"}, "--lost us1"},
 	} {
-		if _, err := recover(tt.args...); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("recover %v: got %v, want an error with %s", tt.args, err, tt.want)
-		}
+		_, err := recover(tt.args...)
+		assert.ErrorContains(t, err, tt.want, "recover %v", tt.args)
 	}
 	if out, err := recover("--lost", "us1", "--lost", "ap1"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	one.Start()
 	// The unacknowledged write is in the log, and may have taken effect.
-	if got, err := one.location(ctx, "steady"); err != nil || got != "http://origin.acme.test/kept/1" && got != "http://origin.acme.test/alone/1" {
-		t.Errorf("redirect to %q, %v", got, err)
-	}
+	got, err := one.location(ctx, "steady")
+	require.NoError(t, err, "redirect after the recovery")
+	assert.Contains(t, []string{"http://origin.acme.test/kept/1", "http://origin.acme.test/alone/1"}, got, "redirect after the recovery")
+
 	within, cancel := context.WithTimeout(ctx, harness.Patience)
 	_, err = one.write(within, "steady", "recovered")
 	assert.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -38,17 +39,18 @@ func TestIsolatedRegionKeepsServingAndReconnects(t *testing.T) {
 		}
 		cancel()
 		changes++
-		if got, err := isolated.location(ctx, "steady"); err != nil || got != "http://origin.acme.test/before/1" {
-			t.Fatalf("the isolated region redirects to %q, %v", got, err)
-		}
+		got, err := isolated.location(ctx, "steady")
+		require.NoError(t, err, "redirect in the isolated region")
+		require.Equal(t, "http://origin.acme.test/before/1", got, "redirect in the isolated region")
 	}
 	all := c.nodes
 	c.nodes = all[:4]
 	c.awaitDead(isolated.name)
 	c.nodes = all
-	if got, err := isolated.location(ctx, "new0"); err != nil || got != "" {
-		t.Errorf("the isolated region received a change: %q, %v", got, err)
-	}
+	got, err := isolated.location(ctx, "new0")
+	require.NoError(t, err, "request for a new package in the isolated region")
+	assert.Empty(t, got, "the isolated region received a change")
+
 	c.wan.Isolate(region, false)
 	healed := time.Now()
 	c.awaitEqualCatalogs()
@@ -70,9 +72,9 @@ func (c *testCluster) awaitEvents(downloads int64, p string) {
 				return err
 			}
 			n, d := int64(rows[0]["n"].(float64)), int64(rows[0]["d"].(float64))
-			if n > downloads || n != d {
-				c.t.Fatalf("%s has %d rows with %d IDs, want %d", m.name, n, d, downloads)
-			}
+			require.LessOrEqual(c.t, n, downloads, "stored events on %s must not exceed the downloads", m.name)
+			require.Equal(c.t, d, n, "%s must have one row for each event ID", m.name)
+
 			if n != downloads {
 				return fmt.Errorf("%d rows", n)
 			}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -135,9 +136,9 @@ func TestReplayedTrafficChangesNothing(t *testing.T) {
 			}
 		}
 	}
-	if len(packets) < 50 || len(streams) < 5 {
-		t.Fatalf("recorded only %d packets and %d streams, want at least 50 and 5", len(packets), len(streams))
-	}
+	require.GreaterOrEqual(t, len(packets), 50, "recorded packets")
+	require.GreaterOrEqual(t, len(streams), 5, "recorded streams")
+
 	c.awaitEqualCatalogs()
 	c.awaitMembers(3, 3)
 	after, err := c.nodes[0].status()
@@ -146,9 +147,9 @@ func TestReplayedTrafficChangesNothing(t *testing.T) {
 		t.Errorf("replayed traffic changed the catalog from version %d to %d", before.Catalog.Version, after.Catalog.Version)
 	}
 	for _, m := range c.nodes {
-		if got, err := m.location(ctx, "steady"); err != nil || got != "http://origin.acme.test/new/1" {
-			t.Errorf("%s redirects to %q, %v", m.name, got, err)
-		}
+		got, err := m.location(ctx, "steady")
+		require.NoError(t, err, "redirect of %s after the replay", m.name)
+		assert.Equal(t, "http://origin.acme.test/new/1", got, "redirect of %s after the replay", m.name)
 	}
 	if _, err := c.nodes[2].write(ctx, "steady", "newer"); err != nil {
 		t.Errorf("write after the replay: %v", err)

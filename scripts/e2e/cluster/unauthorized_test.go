@@ -85,9 +85,10 @@ func TestUnauthorizedNodesAreRefused(t *testing.T) {
 		removed := c.nodes[1]
 		first.Run("remove", "us1")
 		removed.AwaitExit(1)
-		if log := removed.Log(); !strings.Contains(log, "was permanently removed") || !strings.Contains(log, "empty --data-dir") {
-			t.Error("the log doesn't have the reason and the remedy")
-		}
+		log := removed.Log()
+		assert.Contains(t, log, "was permanently removed", "the log must give the reason")
+		assert.Contains(t, log, "empty --data-dir", "the log must give the remedy")
+
 		if output := harness.ExpectRefusal(t, removed.Options()); !strings.Contains(output, "was permanently removed") {
 			t.Errorf("the removed node returned, and wasn't refused:\n%s", output)
 		}
@@ -128,9 +129,8 @@ func checkEdgePermissions(t *testing.T, leader, edge *member) {
 	}
 	for _, path := range []string{"/v1/voter/promote", "/v1/voter/demote", "/v1/key/authority"} {
 		answer, err := callWithKeysOf(edge.Dir, leader.host.Address, "h2", path)
-		if err == nil || !strings.Contains(string(answer), "not a voter") {
-			t.Errorf("%s from an edge node: got %s, %v, want an error", path, answer, err)
-		}
+		assert.Error(t, err, "%s from an edge node", path)
+		assert.Contains(t, string(answer), "not a voter", "%s from an edge node: answer", path)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -138,9 +139,7 @@ func TestRollingUpgradeToANewCatalogFormat(t *testing.T) {
 		}
 		c.awaitEqualCatalogs()
 		if i < len(c.nodes)-1 {
-			if err := rename(m, "early"); err == nil || !strings.Contains(err.Error(), "format") {
-				t.Errorf("%d nodes upgraded: new operation: got %v, want a format error", i+1, err)
-			}
+			assert.ErrorContains(t, rename(m, "early"), "format", "the new operation with %d nodes upgraded", i+1)
 			// Nodes of the older build can restart, also while the leader has the newer one.
 			old := c.nodes[i+1]
 			old.Stop()
@@ -152,12 +151,13 @@ func TestRollingUpgradeToANewCatalogFormat(t *testing.T) {
 	c.awaitEqualCatalogs()
 	for _, m := range c.nodes {
 		body, err := m.api(ctx, http.MethodGet, "/v1/export", "")
-		if err != nil || !strings.Contains(string(body), "after") || strings.Contains(string(body), "early") {
-			t.Errorf("%s does not show the renamed organization: %v", m.name, err)
-		}
-		if log := m.Log(); strings.Contains(log, "must be upgraded") || strings.Contains(log, "upgrade this node") {
-			t.Errorf("%s couldn't read a command", m.name)
-		}
+		require.NoError(t, err, "export of %s", m.name)
+		assert.Contains(t, string(body), "after", "%s must show the organization's new name", m.name)
+		assert.NotContains(t, string(body), "early", "%s must not show the refused name", m.name)
+
+		log := m.Log()
+		assert.NotContains(t, log, "must be upgraded", "%s couldn't read a command", m.name)
+		assert.NotContains(t, log, "upgrade this node", "%s couldn't read a command", m.name)
 	}
 	l.end(t)
 

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -35,9 +38,10 @@ func TestWANDelaysAndIsolatesRegions(t *testing.T) {
 		return err
 	})
 	wan.SetPath("eu", "us", harness.Path{Delay: 150 * time.Millisecond})
-	if d, err := connect(b); err != nil || d < 300*time.Millisecond {
-		t.Errorf("across regions: %v, %v; want at least 300ms", d, err)
-	}
+	d, err := connect(b)
+	require.NoError(t, err, "connecting across regions")
+	assert.GreaterOrEqual(t, d, 300*time.Millisecond, "time to connect across regions")
+
 	harness.WaitFor(t, "a connection without delay within a region", func() error {
 		d, err := connect(c)
 		if err == nil && d >= 300*time.Millisecond {

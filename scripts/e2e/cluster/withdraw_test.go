@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -67,7 +68,5 @@ func TestEveryNodeRefusesAWithdrawnVersion(t *testing.T) {
 		}
 		return err
 	})
-	if err := withdraw("3"); err == nil || !strings.Contains(err.Error(), "Nothing was stopped") {
-		t.Errorf("without a leader: got %v", err)
-	}
+	assert.ErrorContains(t, withdraw("3"), "Nothing was stopped", "without a leader")
 }
