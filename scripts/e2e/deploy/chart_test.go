@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
@@ -202,9 +203,8 @@ func TestChartKnowsWhichFlagsTakeOff(t *testing.T) {
 		}
 		values += "  " + name + ": off\n"
 	}
-	if want["TALLYGATE_ACME_DIRECTORY"] != "off" || want["TALLYGATE_ANALYTICS"] != "false" {
-		t.Fatalf("cannot read the flags from the help: got %v", want)
-	}
+	require.Equal(t, "off", want["TALLYGATE_ACME_DIRECTORY"], "TALLYGATE_ACME_DIRECTORY among the flags read from the help: %v", want)
+	require.Equal(t, "false", want["TALLYGATE_ANALYTICS"], "TALLYGATE_ANALYTICS among the flags read from the help: %v", want)
 
 	env := render(t, values).nodes(t)[0].env
 	for variable, value := range want {
@@ -219,9 +219,9 @@ func TestChartKeepsNumbersInTagsAndAnnotations(t *testing.T) {
 	if got := r.set.Spec.Template.Spec.Containers[0].Image; got != "gate:20261229" {
 		t.Errorf("the image is %s", got)
 	}
-	if got := r.service.Metadata.Annotations; got["id"] != "123456789" || got["internal"] != "true" {
-		t.Errorf("the annotations are %#v, want strings", got)
-	}
+	got := r.service.Metadata.Annotations
+	assert.Equal(t, "123456789", got["id"], "the annotation id must be a string")
+	assert.Equal(t, "true", got["internal"], "the annotation internal must be a string")
 }
 
 func TestChartPortsFollowTheListeners(t *testing.T) {
@@ -250,9 +250,7 @@ func TestChartPortsFollowTheListeners(t *testing.T) {
 
 func TestChartMountsSecretsAndTakesAServiceAccount(t *testing.T) {
 	spec := render(t, "{serviceAccountName: archive, clusterKeySecret: key, mountedSecrets: [bucket, tls.example.org, key, bucket]}").set.Spec.Template.Spec
-	if spec.ServiceAccountName != "archive" {
-		t.Errorf("the service account is %q", spec.ServiceAccountName)
-	}
+	assert.Equal(t, "archive", spec.ServiceAccountName, "ServiceAccountName")
 
 	var got []string
 	for _, mount := range spec.Containers[0].VolumeMounts {
@@ -271,9 +269,8 @@ func TestChartMountsSecretsAndTakesAServiceAccount(t *testing.T) {
 // Kubernetes expands $(NAME) only if that variable is listed earlier.
 func TestChartSettingsCanUseThePodsName(t *testing.T) {
 	env := render(t, "settings: {archive-url: 's3://bucket/$(TALLYGATE_NAME)'}").set.Spec.Template.Spec.Containers[0].Env
-	if env[0].Name != "TALLYGATE_NAME" || env[len(env)-1].Value != "s3://bucket/$(TALLYGATE_NAME)" {
-		t.Errorf("got %v", env)
-	}
+	assert.Equal(t, "TALLYGATE_NAME", env[0].Name, "name of the first variable in %v", env)
+	assert.Equal(t, "s3://bucket/$(TALLYGATE_NAME)", env[len(env)-1].Value, "value of the last variable in %v", env)
 }
 
 func TestChartPlacesItsPods(t *testing.T) {
@@ -296,9 +293,8 @@ func TestChartDelaysTheStopWhereKubernetesCan(t *testing.T) {
 // With --reuse-values, Helm doesn't add the defaults of a newer chart.
 func TestChartNeedsNoNewValues(t *testing.T) {
 	spec := render(t, "{mountedSecrets: null, serviceAccountName: null, podManagementPolicy: null, imagePullSecrets: null, nodeSelector: null, tolerations: null}").set.Spec.Template.Spec
-	if len(spec.Volumes) != 1 || spec.ServiceAccountName != "" {
-		t.Errorf("got volumes %v and service account %q", spec.Volumes, spec.ServiceAccountName)
-	}
+	assert.Len(t, spec.Volumes, 1, "Volumes")
+	assert.Empty(t, spec.ServiceAccountName, "ServiceAccountName")
 }
 
 func TestChartRefusesWrongValues(t *testing.T) {
@@ -309,9 +305,8 @@ func TestChartRefusesWrongValues(t *testing.T) {
 		"settings: {gateway-listen: off}":      "settings.gateway-listen",
 		"settings: {dns-regions: {eu: DE}}":    "not a mapping",
 	} {
-		if _, err := helm(t, noCluster, values, "template", "gate", chart); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want an error with %q", values, err, want)
-		}
+		_, err := helm(t, noCluster, values, "template", "gate", chart)
+		assert.ErrorContains(t, err, want, values)
 	}
 }
 
@@ -360,9 +355,7 @@ func TestChartKeepsThePolicyOfAnInstalledRelease(t *testing.T) {
 			"install", "gate", chart, "--dry-run=server", "--disable-openapi-validation", "--take-ownership")
 		switch {
 		case tt.want == "refused":
-			if err == nil || !strings.Contains(err.Error(), remedy) {
-				t.Errorf("%+v: got %v, want an error with the remedy", tt, err)
-			}
+			assert.ErrorContains(t, err, remedy, "%+v", tt)
 		case err != nil:
 			t.Errorf("%+v: %v", tt, err)
 		case !strings.Contains(out, "\n  podManagementPolicy: "+tt.want+"\n"):

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -63,9 +64,9 @@ func (r release) pack(t *testing.T, build, content string) {
 func (r release) install(t *testing.T, pipe, message string, fails bool, build string) {
 	t.Helper()
 	out, err := exec.Command("sh", "-c", "curl -fsS "+r.url+"/install.sh | "+pipe).CombinedOutput()
-	if !strings.Contains(string(out), message) || (err != nil) != fails {
-		t.Errorf("got %v, %s, want %q", err, out, message)
-	}
+	assert.Contains(t, string(out), message, "output of install.sh piped into %s", pipe)
+	assert.Equal(t, fails, err != nil, "whether install.sh fails when piped into %s: %v\n%s", pipe, err, out)
+
 	if got := harness.Command(t, "sh", "-c", `cd "$BIN_DIR" && ls -A && test -x tallygate && cat tallygate`); got != "tallygate\n"+build {
 		t.Errorf("after %q, the directory has %q, want %s", message, got, build)
 	}

@@ -3,6 +3,8 @@ package deploy
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -21,7 +23,5 @@ func TestArchivesOfClientsHaveTheNotices(t *testing.T) {
 
 func TestReaderOfTheNoticesMayStopEarly(t *testing.T) {
 	got := harness.Command(t, "bash", "-o", "pipefail", "-c", `env -i "$0" licenses | head -c 20`, harness.Binary())
-	if got != "Licenses and notices" {
-		t.Errorf("got %q", got)
-	}
+	assert.Equal(t, "Licenses and notices", got)
 }
