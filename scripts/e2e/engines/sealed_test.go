@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -34,9 +35,9 @@ func TestASealedArchiveOfAnEarlierReleaseStaysWhole(t *testing.T) {
 		harness.Command(t, harness.Binary(), "restore", dir, "--dry-run", "--passphrase-file", passphrase) // reads the sealed files too
 
 		in.expectSame(what, byDay, totalsByDay)
-		if !slices.Equal(in.askNode(totalsByDay), totals) || !slices.Equal(in.askTrino(byVersion), versions) {
-			t.Errorf("%s: the figures aren't those of the release", what)
-		}
+		assert.Equal(t, totals, in.askNode(totalsByDay), "%s: the node's totals by day must stay as the release left them", what)
+		assert.Equal(t, versions, in.askTrino(byVersion), "%s: Trino's figures by version must stay as the release left them", what)
+
 		if got := in.askTrino("SELECT typeof(max(time)) FROM events")[0]; got != typeOfTime {
 			t.Errorf("%s: times have the type %s, want %s", what, got, typeOfTime)
 		}

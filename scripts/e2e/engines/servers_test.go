@@ -99,7 +99,7 @@ func startTrino(t *testing.T, properties ...string) trino {
 	}
 
 	c := trino(coordinator)
-	harness.WaitUpTo(t, patience, "both nodes of Trino", func() error {
+	harness.WaitUpTo(t, waitTimeout, "both nodes of Trino", func() error {
 		nodes, err := c.query("SELECT node_id FROM system.runtime.nodes WHERE state = 'active'")
 		if err == nil && len(nodes) != 2 {
 			return fmt.Errorf("there are %v", nodes)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	_ "github.com/duckdb/duckdb-go/v2"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -24,8 +25,8 @@ import (
 func TestMain(m *testing.M) { os.Exit(harness.MainInSandbox(m)) }
 
 const (
-	archive  = "s3://events/archive"
-	patience = 6 * time.Minute
+	archive     = "s3://events/archive"
+	waitTimeout = 6 * time.Minute
 
 	// Both have the same meaning in DuckDB and in Trino.
 	byVersion = `SELECT owner, package, CAST(CAST(time AS date) AS varchar), coalesce(version, '-'), count(*) FROM downloads GROUP BY 1, 2, 3, 4`
@@ -167,7 +168,7 @@ func (in *installation) round() {
 	in.node.ChangeOptions(func(o *harness.NodeOptions) { o.Args = append([]string{"--name", "a"}, in.flags...) })
 	in.node.Start()
 
-	harness.WaitUpTo(in.t, patience, "a round of the archive", func() error {
+	harness.WaitUpTo(in.t, waitTimeout, "a round of the archive", func() error {
 		s, err := in.status()
 		if err == nil && (s.Bucket.Updated.IsZero() || s.Bucket.Error+s.Bucket.TableError != "") {
 			return fmt.Errorf("%+v", s.Bucket)
@@ -190,7 +191,7 @@ func (in *installation) passDays() {
 func (in *installation) awaitMonthFiles() {
 	in.passDays()
 	old := in.node.Count("SELECT count(*) FROM events WHERE time < date_trunc('month', now()::TIMESTAMP) - INTERVAL 2 MONTHS")
-	harness.WaitUpTo(in.t, patience, "the files of old months", func() error {
+	harness.WaitUpTo(in.t, waitTimeout, "the files of old months", func() error {
 		s, err := in.status()
 		if err == nil && s.FileEvents < old {
 			return fmt.Errorf("%d of %d events", s.FileEvents, old)
@@ -226,7 +227,7 @@ func (in *installation) sealOldMonths() {
 
 // awaitSealedMonths waits until the node has deleted the months beyond a retention of 90 days.
 func (in *installation) awaitSealedMonths() {
-	harness.WaitUpTo(in.t, patience, "old months to expire", func() error {
+	harness.WaitUpTo(in.t, waitTimeout, "old months to expire", func() error {
 		in.passDays()
 		if left := in.node.Count("SELECT count(*) FROM events WHERE time < now()::TIMESTAMP - INTERVAL 122 DAYS"); left > 0 {
 			return fmt.Errorf("%d events are left", left)
@@ -268,8 +269,11 @@ func (in *installation) queryAllTheTime() (stop func()) {
 	running.Go(func() {
 		queries := 0
 		for ; ctx.Err() == nil; queries++ {
-			if twice, err := in.trino.query("SELECT id FROM events GROUP BY id HAVING count(*) > 1"); err != nil || len(twice) > 0 {
-				in.t.Errorf("query %d during the rounds: %d events twice, %v", queries, len(twice), err)
+			twice, err := in.trino.query("SELECT id FROM events GROUP BY id HAVING count(*) > 1")
+			if !assert.NoError(in.t, err, "query %d during the rounds", queries) {
+				return
+			}
+			if !assert.Zero(in.t, len(twice), "duplicate events in query %d during the rounds", queries) {
 				return
 			}
 		}
@@ -305,7 +309,7 @@ func (in *installation) expectSame(what, ofTrino, ofNode string) {
 		ofNode = ofTrino
 	}
 
-	harness.WaitUpTo(in.t, patience, "the same rows "+what, func() error {
+	harness.WaitUpTo(in.t, waitTimeout, "the same rows "+what, func() error {
 		in.round()
 		got, want := in.askTrino(ofTrino), in.askNode(ofNode)
 		if slices.Equal(got, want) && len(got) > 0 {
