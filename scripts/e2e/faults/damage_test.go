@@ -37,9 +37,9 @@ func TestDownloadsContinueWithDamagedEventFiles(t *testing.T) {
 			n.AwaitEvents()
 			n.Kill()
 			found, err := filepath.Glob(filepath.Join(n.Dir, tt.files))
-			if err != nil || len(found) == 0 {
-				t.Fatalf("no files match %s: %v", tt.files, err)
-			}
+			require.NoError(t, err)
+			require.NotEmpty(t, found, "files that match %s", tt.files)
+
 			for _, path := range found {
 				data, err := os.ReadFile(path)
 				if err == nil {

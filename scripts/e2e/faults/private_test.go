@@ -72,7 +72,7 @@ func TestPrivateOriginsAreRefused(t *testing.T) {
 		}
 		got := pull(fmt.Sprintf("p%d", i), "1")
 		if want := host == "rebound.example"; want != (got == http.StatusOK) {
-			t.Errorf("%s: got status %d", host, got)
+			t.Errorf("%s: got status %d, want 200 for rebound.example and for no other host", host, got)
 		}
 	}
 	// The name now resolves to a private address.

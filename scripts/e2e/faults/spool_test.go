@@ -59,9 +59,9 @@ func TestEventsOfADamagedSpoolAreCountedLoggedAndShown(t *testing.T) {
 	n.Kill()
 
 	files, err := filepath.Glob(filepath.Join(n.Dir, "spool/nats/jetstream/*/streams/*/msgs/1.blk"))
-	if err != nil || len(files) != 1 {
-		t.Fatalf("files of the spool: %v, %v", files, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, files, 1, "files of the spool")
+
 	data, err := os.ReadFile(files[0])
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(files[0], data[:len(data)/2], 0o600))
