@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -15,9 +17,8 @@ const monitorURL = "https://" + monitor + "/ping/7c1e0b52"
 func startMonitor(t *testing.T, network *harness.Network, authority *harness.Authority) *clients {
 	beats := &clients{}
 	network.Serve(authority, monitor, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if "https://"+r.Host+r.RequestURI != monitorURL || r.ContentLength != 0 {
-			t.Errorf("the monitor got %s with %d bytes, want its URL without data", r.RequestURI, r.ContentLength)
-		}
+		assert.Equal(t, monitorURL, "https://"+r.Host+r.RequestURI, "URL of the heartbeat")
+		assert.Zero(t, r.ContentLength, "bytes in the heartbeat's body")
 
 		beats.add(r.RemoteAddr)
 		_, _ = w.Write([]byte("OK"))

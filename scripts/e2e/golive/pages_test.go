@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -177,9 +178,7 @@ func (w *walk) addImage() {
 	w.do(choose("Packages"), choose("New package"), browser.Type("#paste", "docker pull "+registry+"/acme/rocket\n"), choose("Create package"), shows("Package created"))
 
 	command := w.texts(".get .command code")[0]
-	if command != "docker pull get.acme.org/acme/rocket" {
-		w.t.Errorf("the command is %s", command)
-	}
+	assert.Equal(w.t, "docker pull get.acme.org/acme/rocket", command, "command")
 	w.visitor.run(command)
 	w.awaitDownloads(w.server, "1 NO")
 }

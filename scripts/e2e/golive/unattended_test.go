@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -207,9 +208,9 @@ func (g *gateway) restoreFrom(kept notes) {
 func (g *gateway) startCopy() {
 	g.zone.point(g.t, "get.acme.org", g.server.Address)
 	g.start()
-	if got := g.countDownloads(); got != g.counted || got == 0 {
-		g.t.Errorf("the copy has %d downloads, want %d", got, g.counted)
-	}
+	got := g.countDownloads()
+	assert.Equal(g.t, g.counted, got, "downloads on the restored copy")
+	assert.NotZero(g.t, got, "downloads on the restored copy")
 }
 
 // copyStaysSilent runs the restored node until a heartbeat, a round of the archive and a weekly summary are overdue.
