@@ -307,9 +307,9 @@ func (n *Node) TrySQL(query string) ([]map[string]any, error) {
 func (n *Node) Count(query string, args ...any) int {
 	n.t.Helper()
 	rows := n.SQL(query, args...)
-	if len(rows) != 1 || len(rows[0]) != 1 {
-		n.t.Fatalf("%s: got %v, want a single number", query, rows)
-	}
+	require.Len(n.t, rows, 1, "%s must return a single number", query)
+	require.Len(n.t, rows[0], 1, "%s must return a single number", query)
+
 	for _, v := range rows[0] {
 		f, ok := v.(float64)
 		if !ok {

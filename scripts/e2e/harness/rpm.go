@@ -124,7 +124,6 @@ func (s *RPMSystem) Expect(t *testing.T, command, want string) {
 
 	out, err := s.Run(command, "rocket")
 	got, _ := os.ReadFile(s.root + "/rocket-version")
-	if err != nil || string(got) != want {
-		t.Fatalf("%s %s has installed %q, want %s:\n%s", s.tool, command, got, want, out)
-	}
+	require.NoError(t, err, "%s %s printed:\n%s", s.tool, command, out)
+	require.Equal(t, want, string(got), "installed version after %s %s, which printed:\n%s", s.tool, command, out)
 }

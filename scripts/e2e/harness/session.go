@@ -41,8 +41,6 @@ func (s *Session) read(resp *http.Response, err error) string {
 
 	page, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
-	if resp.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s: %s", resp.Request.URL, resp.Status, page)
-	}
+	require.Equal(t, http.StatusOK, resp.StatusCode, "status of %s, with the body %s", resp.Request.URL, page)
 	return string(page)
 }

@@ -86,7 +86,7 @@ func (s *Systemd) handle(message string, control []byte) {
 	case "FDSTORE=1":
 		attached, err := syscall.ParseSocketControlMessage(control)
 		if err != nil || len(attached) != 1 {
-			s.t.Errorf("%q came without a file descriptor: %v", message, err)
+			s.t.Errorf("%q came with %d control messages, want one with a file descriptor: %v", message, len(attached), err)
 			return
 		}
 		fds, err := syscall.ParseUnixRights(&attached[0])
