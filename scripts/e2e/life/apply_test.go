@@ -39,7 +39,7 @@ func (w *world) deleteAndApply() bool {
 	w.applyCatalog([]pkg{p})
 
 	if id := w.model.packages[p.number].id; id != p.id {
-		w.t.Fatalf("%s has the ID %s, want that of its events, %s", p, id, p.id)
+		w.t.Fatalf("%s has the ID %s, but its events have the package ID %s", p, id, p.id)
 	}
 	return true
 }

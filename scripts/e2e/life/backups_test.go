@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // backup is a backup file, or a copy of an archive.
@@ -81,7 +83,7 @@ func (w *world) giveArchive(n *node) {
 	if n.archive == nil {
 		w.awaitOwnEvents(n) // a node that has just joined archives only what it has so far
 		n.archive = &archive{dir: w.newPath("archive"), sealed: map[int]event{}, months: map[string]bool{}, unsealed: map[int]bool{}}
-		w.must(os.Mkdir(n.archive.dir, 0o700))
+		require.NoError(w.t, os.Mkdir(n.archive.dir, 0o700))
 	}
 }
 
@@ -119,7 +121,7 @@ func (w *world) letMonthsMove(n *node) {
 func (w *world) copyArchive(from *archive) *archive {
 	to := from.cloneAt(w.newPath("archive"))
 	w.note("%s is copied to %s", from.dir, to.dir)
-	w.must(os.CopyFS(to.dir, os.DirFS(from.dir)))
+	require.NoError(w.t, os.CopyFS(to.dir, os.DirFS(from.dir)))
 	return to
 }
 

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // figure names a number. Fields that a source doesn't tell apart are empty.
@@ -270,7 +272,7 @@ func (w *world) nameOf(id string) string {
 // dayOf names the day of a date or time. Live requests have one day, even if the test runs past midnight.
 func (w *world) dayOf(text string) string {
 	date, err := time.Parse(time.DateOnly, fmt.Sprintf("%.10s", text))
-	w.must(err)
+	require.NoError(w.t, err)
 	return dayName(max(0, int(w.today.Sub(date)/(24*time.Hour))))
 }
 

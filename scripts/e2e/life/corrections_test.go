@@ -3,6 +3,8 @@ package life
 import (
 	"net/http"
 	"slices"
+
+	"github.com/stretchr/testify/require"
 )
 
 // listedExclusion is an exclusion as the API shows it.
@@ -105,7 +107,7 @@ func (w *world) deleteUndo() bool {
 func (w *world) deleteListed(owner string, matches func(listedExclusion) bool) {
 	n := w.anyNode()
 	var list struct{ Results []listedExclusion }
-	w.must(n.Call(http.MethodGet, "/v1/owners/"+owner+"/exclusions", nil, &list))
+	require.NoError(w.t, n.Call(http.MethodGet, "/v1/owners/"+owner+"/exclusions", nil, &list))
 
 	for _, listed := range filter(list.Results, matches) {
 		w.note("found %+v", listed)

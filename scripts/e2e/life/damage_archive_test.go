@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/stretchr/testify/require"
 )
 
 const sealsFile = "_restore/sealed.json.gz"
@@ -74,7 +76,7 @@ func (w *world) damageSealedFile() bool {
 
 	name := w.extract(w.awaitProblem(n, archiveFails, "Put intact copies there"), `(owner=\S+\.parquet)`)
 	w.note("%s is taken from %s", name, replica.dir)
-	w.must(os.Rename(filepath.Join(replica.dir, name), filepath.Join(n.archive.dir, name)))
+	require.NoError(w.t, os.Rename(filepath.Join(replica.dir, name), filepath.Join(n.archive.dir, name)))
 	w.restart(n)
 
 	w.checkArchive(n)
@@ -88,15 +90,15 @@ func (w *world) sealedFiles(a *archive) (names []string) {
 	}
 
 	packed, err := os.Open(filepath.Join(a.dir, sealsFile))
-	w.must(err)
+	require.NoError(w.t, err)
 	defer packed.Close()
 	text, err := gzip.NewReader(packed)
-	w.must(err)
+	require.NoError(w.t, err)
 
 	var seals struct {
 		Months map[string]struct{ Files, Spares []struct{ Name string } }
 	}
-	w.must(json.NewDecoder(text).Decode(&seals))
+	require.NoError(w.t, json.NewDecoder(text).Decode(&seals))
 
 	for _, month := range seals.Months {
 		for _, f := range slices.Concat(month.Files, month.Spares) {

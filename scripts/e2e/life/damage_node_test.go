@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/stretchr/testify/require"
 )
 
 // monthFilePattern matches the month files of a store or an archive.
@@ -130,6 +132,6 @@ func (w *world) moveStoreAway(n *node) {
 
 	w.stop(n)
 	w.note("%s is moved away", folder)
-	w.must(os.Rename(folder, w.newPath("damaged")))
+	require.NoError(w.t, os.Rename(folder, w.newPath("damaged")))
 	w.start(n)
 }

@@ -3,6 +3,8 @@ package life
 import (
 	"os"
 	"path/filepath"
+
+	"github.com/stretchr/testify/require"
 )
 
 // damage is what happens to a file. Its value completes a sentence about the file.
@@ -20,11 +22,11 @@ func (w *world) anyDamage() damage { return oneOf(w, deletion, truncation, lostS
 func (w *world) damageFile(name string, how damage) {
 	w.note("%s %s", name, how)
 	content, err := os.ReadFile(name)
-	w.must(err)
+	require.NoError(w.t, err)
 
 	switch how {
 	case deletion:
-		w.must(os.Remove(name))
+		require.NoError(w.t, os.Remove(name))
 		return
 	case truncation:
 		content = content[:len(content)/2]
@@ -34,12 +36,12 @@ func (w *world) damageFile(name string, how damage) {
 	case flippedBit:
 		content[len(content)*w.between(10, 90)/100] ^= 1
 	}
-	w.must(os.WriteFile(name, content, 0o600))
+	require.NoError(w.t, os.WriteFile(name, content, 0o600))
 }
 
 // glob returns the paths in a directory that match a pattern, in order.
 func (w *world) glob(dir, pattern string) []string {
 	names, err := filepath.Glob(filepath.Join(dir, pattern))
-	w.must(err)
+	require.NoError(w.t, err)
 	return names
 }

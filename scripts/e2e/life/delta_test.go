@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	_ "github.com/duckdb/duckdb-go/v2"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -39,7 +40,7 @@ var deltaScan = regexp.MustCompile(`delta_scan\('file://([^']+)'\)`)
 // openViews returns a database with the views that the product prints for an archive. The caller closes it.
 func (w *world) openViews(dir string) *sql.DB {
 	db, err := sql.Open("duckdb", "?threads=1&autoinstall_known_extensions=false")
-	w.must(err)
+	require.NoError(w.t, err)
 	db.SetMaxOpenConns(1) // the time zone is a setting of the connection
 
 	statements := harness.Command(w.t, harness.Binary(), "views", "duckdb", dir)
@@ -49,7 +50,7 @@ func (w *world) openViews(dir string) *sql.DB {
 	})
 
 	_, err = db.Exec(statements)
-	w.must(err)
+	require.NoError(w.t, err)
 	return db
 }
 
@@ -89,18 +90,18 @@ func (w *world) scanTable(db *sql.DB, dir string) string {
 func (w *world) readLog(db *sql.DB, dir string) (actions []deltaAction) {
 	add := func(text []byte) {
 		var a deltaAction
-		w.must(json.Unmarshal(text, &a))
+		require.NoError(w.t, json.Unmarshal(text, &a))
 		actions = append(actions, a)
 	}
 
 	checkpoint := struct{ Version int }{-1}
 	if text, ok := w.readIfExists(filepath.Join(dir, "_last_checkpoint")); ok {
-		w.must(json.Unmarshal(text, &checkpoint))
+		require.NoError(w.t, json.Unmarshal(text, &checkpoint))
 
 		name := filepath.Join(dir, fmt.Sprintf("%020d.checkpoint.parquet", checkpoint.Version))
 		w.eachRow(db, "SELECT to_json(c)::VARCHAR FROM read_parquet("+quote(name)+") c", func(rows *sql.Rows) {
 			var row []byte
-			w.must(rows.Scan(&row))
+			require.NoError(w.t, rows.Scan(&row))
 			add(row)
 		})
 	}
@@ -124,7 +125,7 @@ func (w *world) columnTypes(schema string) map[string]string {
 			Type any // a name, or an object for a map
 		}
 	}
-	w.must(json.Unmarshal([]byte(schema), &parsed))
+	require.NoError(w.t, json.Unmarshal([]byte(schema), &parsed))
 
 	types := map[string]string{}
 	for _, field := range parsed.Fields {
@@ -141,11 +142,11 @@ func (w *world) columnTypes(schema string) map[string]string {
 // there, and skips the rows that are outside the file's statistics.
 func (w *world) scanFile(dir string, f *deltaFile) string {
 	name, err := url.PathUnescape(f.Path)
-	w.must(err)
+	require.NoError(w.t, err)
 	name = filepath.Join(dir, name)
 
 	info, err := os.Stat(name)
-	w.must(err)
+	require.NoError(w.t, err)
 	if info.Size() != f.Size {
 		w.t.Fatalf("%s has %d bytes, but the log says %d", name, info.Size(), f.Size)
 	}
@@ -159,7 +160,7 @@ func (w *world) scanFile(dir string, f *deltaFile) string {
 	query += " FROM read_parquet(" + quote(name) + ", hive_partitioning = false)"
 
 	var stats struct{ MinValues, MaxValues struct{ Time string } }
-	w.must(json.Unmarshal([]byte(f.Stats), &stats))
+	require.NoError(w.t, json.Unmarshal([]byte(f.Stats), &stats))
 	if stats.MinValues.Time != "" {
 		query += " WHERE time BETWEEN " + quote(stats.MinValues.Time) + " AND " + quote(stats.MaxValues.Time)
 	}
@@ -171,19 +172,19 @@ func (w *world) readIfExists(name string) (content []byte, ok bool) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false
 	}
-	w.must(err)
+	require.NoError(w.t, err)
 	return content, true
 }
 
 func (w *world) eachRow(db *sql.DB, query string, scan func(*sql.Rows)) {
 	rows, err := db.Query(query)
-	w.must(err)
+	require.NoError(w.t, err)
 	defer rows.Close()
 
 	for rows.Next() {
 		scan(rows)
 	}
-	w.must(rows.Err())
+	require.NoError(w.t, rows.Err())
 }
 
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

@@ -1,6 +1,10 @@
 package life
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/stretchr/testify/require"
+)
 
 // export is a saved export of events.
 type export struct {
@@ -30,7 +34,7 @@ func (w *world) export() bool {
 
 	n, format := w.anyNode(), oneOf(w, "parquet", "ndjson")
 	data, err := w.fetchExport(n, of, format, since)
-	w.must(err)
+	require.NoError(w.t, err)
 
 	path := w.write(w.newName("export")+"."+format, data)
 	w.note("%s exports %d events of %s to %s", n.name, len(events), of, path)

@@ -3,6 +3,8 @@ package life
 import (
 	"encoding/json"
 	"slices"
+
+	"github.com/stretchr/testify/require"
 )
 
 // importNew imports a new file. A log may have the lines of several packages, also of different owners.
@@ -143,11 +145,11 @@ func (w *world) runImport(n *node, lines []event, args []string) string {
 	out, err := w.try(n, append(args, "-o", "json")...)
 	mayFail := len(lines) == 0 || slices.ContainsFunc(lines, func(e event) bool { return w.model.expired[e.day] || w.isSealed(e) })
 	if !mayFail || out == "" {
-		w.must(err)
+		require.NoError(w.t, err)
 	}
 
 	var printed struct{ ID string }
-	w.must(json.Unmarshal([]byte(out), &printed))
+	require.NoError(w.t, json.Unmarshal([]byte(out), &printed))
 	w.note("%d lines, import %s", len(lines), printed.ID)
 	return printed.ID
 }

@@ -12,6 +12,8 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -78,9 +80,9 @@ func (w *world) awaitNoImport(n *node, owner string) {
 // stallingProxy returns a data directory whose socket leads to a node, but never delivers the end of an upload.
 func (w *world) stallingProxy(n *node) string {
 	dir := w.newPath("proxy")
-	w.must(os.Mkdir(dir, 0o700))
+	require.NoError(w.t, os.Mkdir(dir, 0o700))
 	listener, err := net.Listen("unix", filepath.Join(dir, "admin.sock"))
-	w.must(err)
+	require.NoError(w.t, err)
 
 	server := &http.Server{Handler: &httputil.ReverseProxy{
 		Transport:    n.Socket(),

@@ -15,12 +15,12 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 1, "number of sequences")
-	steps     = flag.Int("steps", 10, "steps in each sequence")
-	onlySeed  = flag.Int("seed", 0, "run only the sequence with this seed")
-	onlyKinds = flag.String("kinds", "", "choose only from these kinds of steps: NAME,...")
-	play      = flag.String("play", "", "run these steps instead of random ones: NAME:SEED,...")
-	patience  = flag.Duration("patience", harness.Patience, "how long nodes may differ from the model")
+	seeds       = flag.Int("seeds", 1, "number of sequences")
+	steps       = flag.Int("steps", 10, "steps in each sequence")
+	onlySeed    = flag.Int("seed", 0, "run only the sequence with this seed")
+	onlyKinds   = flag.String("kinds", "", "choose only from these kinds of steps: NAME,...")
+	play        = flag.String("play", "", "run these steps instead of random ones: NAME:SEED,...")
+	waitTimeout = flag.Duration("patience", harness.Patience, "how long nodes may differ from the model")
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
@@ -133,7 +133,7 @@ func TestFiguresStayTrue(t *testing.T) {
 	}
 	for _, k := range selected {
 		if _, ok := ran.Load(k.name); !ok {
-			t.Errorf("the step %s never ran; raise its weight, or that of the steps it needs", k.name)
+			t.Errorf("the step %s never ran; raise its weight, or the weights of the steps that it needs", k.name)
 		}
 	}
 }

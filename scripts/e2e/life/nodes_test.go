@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -54,7 +56,7 @@ type status struct {
 // newNode returns a node that isn't started, with an empty data directory.
 func (w *world) newNode() *node {
 	dir := w.newPath("node")
-	w.must(os.Mkdir(dir, 0o700))
+	require.NoError(w.t, os.Mkdir(dir, 0o700))
 
 	n := &node{Node: &harness.Node{Dir: dir}, name: filepath.Base(dir), gossip: harness.FreeAddress(w.t), analytics: true}
 	n.args = []string{
@@ -139,7 +141,7 @@ func (w *world) nodesBut(n *node) []*node {
 }
 
 func (w *world) statusOf(n *node) (s status) {
-	w.must(n.Call(http.MethodGet, "/v1/status", nil, &s))
+	require.NoError(w.t, n.Call(http.MethodGet, "/v1/status", nil, &s))
 	return s
 }
 
@@ -214,8 +216,8 @@ func (w *world) join() bool {
 
 func (w *world) copyKey(from *node, to string) {
 	key, err := os.ReadFile(filepath.Join(from.Dir, "cluster.key"))
-	w.must(err)
-	w.must(os.WriteFile(to, key, 0o600))
+	require.NoError(w.t, err)
+	require.NoError(w.t, os.WriteFile(to, key, 0o600))
 }
 
 // leave removes any node but the last one with analytics.

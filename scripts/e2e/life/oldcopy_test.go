@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -70,7 +72,7 @@ func (w *world) putBack(n *node, image string) {
 	for _, folder := range folders {
 		from, to := filepath.Join(image, folder), filepath.Join(n.Dir, folder)
 		w.note("%s replaces %s", from, to)
-		w.must(os.RemoveAll(to))
-		w.must(os.Rename(from, to))
+		require.NoError(w.t, os.RemoveAll(to))
+		require.NoError(w.t, os.Rename(from, to))
 	}
 }

@@ -107,7 +107,7 @@ func (w *world) createAgain() bool {
 
 	id := w.createPackage(p)
 	if id != p.id {
-		w.t.Fatalf("%s has the ID %s, want that of its events, %s", p, id, p.id)
+		w.t.Fatalf("%s has the ID %s, but its events have the package ID %s", p, id, p.id)
 	}
 	return true
 }

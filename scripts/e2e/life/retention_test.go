@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/stretchr/testify/require"
 )
 
 var (
@@ -53,9 +55,8 @@ func (w *world) mistypeAmongPeers(n *node) {
 	if err == nil {
 		w.t.Fatalf("%s has left, although %s is about to delete the other copy of its events", peer.name, n.name)
 	}
-	isRefusal := strings.Contains(err.Error(), "last complete copy") || peer.sealsMonths() // that is a reason of its own
-	if !isRefusal {
-		w.t.Fatal(err)
+	if !peer.sealsMonths() { // sealed months are another reason to refuse
+		require.ErrorContains(w.t, err, "last complete copy", "why %s may not leave", peer.name)
 	}
 
 	w.cancelShortening(n, w.eventsInFiles())
@@ -84,7 +85,7 @@ func (w *world) mistypeArchiveRetention() bool {
 func (w *world) cancelShortening(n *node, atRisk int) {
 	p := w.awaitProblem(n, retentionShortens)
 	announced, err := strconv.Atoi(strings.ReplaceAll(w.extract(p, `will delete ([\d,]+) event`), ",", ""))
-	w.must(err)
+	require.NoError(w.t, err)
 	if announced < atRisk {
 		w.t.Fatalf("the problem announces %d events, want at least %d", announced, atRisk)
 	}

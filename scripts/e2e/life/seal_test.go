@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/stretchr/testify/require"
 )
 
 // longestMonth is in days.
@@ -134,5 +136,5 @@ func (n *node) sealsMonths() bool { return n.archive != nil && n.archive.keepsAl
 // giveUpArchive lets a stopped node delete its old rows, which it would hold for an archive.
 func (w *world) giveUpArchive(n *node) {
 	w.note("%s no longer holds rows for an archive", n.name)
-	w.must(os.Remove(filepath.Join(n.Dir, "analytics", "rows-held-for-archive")))
+	require.NoError(w.t, os.Remove(filepath.Join(n.Dir, "analytics", "rows-held-for-archive")))
 }

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/stretchr/testify/require"
 )
 
 // The table of an archive has each event once, under today's names. It may differ from the nodes in three ways:
@@ -59,10 +61,11 @@ func (w *world) awaitRound(n *node) (unmerged []string) {
 	})
 
 	bucket := last.Recording.Store.Bucket
-	hasUnexplainedFiles := len(bucket.Unmerged) > 0 && !n.archive.hasEarlierFiles
-	if bucket.TableError != "" || hasUnexplainedFiles {
-		w.t.Fatalf("the table of %s is incomplete: %+v", n.name, bucket)
+	require.Empty(w.t, bucket.TableError, "the table of %s is incomplete: %+v", n.name, bucket)
+	if len(bucket.Unmerged) > 0 {
+		require.True(w.t, n.archive.hasEarlierFiles, "the archive of %s has unmerged files, although no earlier database wrote to it: %+v", n.name, bucket)
 	}
+
 	return bucket.Unmerged
 }
 
@@ -93,14 +96,14 @@ const correctingDays = "_restore"
 // dayFiles returns the files of days in a folder of an archive, without those of earlier databases.
 func (w *world) dayFiles(a *archive, folder string) []string {
 	packed, err := os.ReadFile(filepath.Join(a.dir, "_restore", "files.json.gz"))
-	w.must(err)
+	require.NoError(w.t, err)
 	text, err := gzip.NewReader(bytes.NewReader(packed))
-	w.must(err)
+	require.NoError(w.t, err)
 	var list struct{ Suffix string }
-	w.must(json.NewDecoder(text).Decode(&list))
+	require.NoError(w.t, json.NewDecoder(text).Decode(&list))
 
 	files, err := filepath.Glob(filepath.Join(a.dir, folder, "owner=*", "month=*", "????-??-??"+list.Suffix+".parquet"))
-	w.must(err)
+	require.NoError(w.t, err)
 	return files
 }
 
@@ -110,7 +113,7 @@ func (w *world) awaitingRewrite(db *sql.DB, a *archive) map[int]bool {
 	for _, name := range w.dayFiles(a, correctingDays) {
 		w.eachRow(db, "SELECT "+lineNumber+" FROM read_parquet("+quote(name)+")", func(rows *sql.Rows) {
 			var number int
-			w.must(rows.Scan(&number))
+			require.NoError(w.t, rows.Scan(&number))
 			numbers[number] = true
 		})
 	}
@@ -202,7 +205,7 @@ func (w *world) readTable(db *sql.DB) figures {
 	scan := func(rows *sql.Rows, more ...any) (at figure) {
 		var date string
 		var number int
-		w.must(rows.Scan(append([]any{&at.pkg, &date, &number, &at.version}, more...)...))
+		require.NoError(w.t, rows.Scan(append([]any{&at.pkg, &date, &number, &at.version}, more...)...))
 		at.day = lineName(w.dayOf(date), number)
 		return at
 	}

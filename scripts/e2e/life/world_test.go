@@ -130,7 +130,7 @@ func (w *world) try(n *node, args ...string) (string, error) {
 func (w *world) run(n *node, args ...string) string {
 	w.t.Helper()
 	out, err := w.try(n, args...)
-	w.must(err)
+	require.NoError(w.t, err)
 	return out
 }
 
@@ -138,17 +138,12 @@ func (w *world) run(n *node, args ...string) string {
 func (w *world) runJSON(n *node, result any, args ...string) {
 	w.t.Helper()
 	out := w.run(n, append(args, "-o", "json")...)
-	w.must(json.Unmarshal([]byte(out), result))
+	require.NoError(w.t, json.Unmarshal([]byte(out), result))
 }
 
 func (w *world) await(what string, reached func() error) {
 	w.t.Helper()
-	harness.WaitUpTo(w.t, *patience, what, reached)
-}
-
-func (w *world) must(err error) {
-	w.t.Helper()
-	require.NoError(w.t, err)
+	harness.WaitUpTo(w.t, *waitTimeout, what, reached)
 }
 
 // number returns a number that is greater than all before, also after a restore.
@@ -164,7 +159,7 @@ func (w *world) newPath(prefix string) string { return filepath.Join(w.dir, w.ne
 // write creates or replaces a file, and returns its path.
 func (w *world) write(name string, content []byte) string {
 	path := filepath.Join(w.dir, name)
-	w.must(os.WriteFile(path, content, 0o600))
+	require.NoError(w.t, os.WriteFile(path, content, 0o600))
 	return path
 }
 
