@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -238,9 +240,8 @@ func TestProxiedBlobsAreNotHeldInMemory(t *testing.T) {
 	after := n.PeakMemory()
 	t.Logf("%d × 100 MiB in %v, %.0f MiB/s: node used up to %d MiB, %d MiB before", streams, took.Round(time.Millisecond),
 		float64(streams)*100/took.Seconds(), after>>20, before>>20)
-	if after > maxResident || after-before > maxGrowth {
-		t.Errorf("the node used %d MiB, %d MiB before", after>>20, before>>20)
-	}
+	assert.LessOrEqual(t, after, int64(maxResident), "the node's peak memory in bytes")
+	assert.LessOrEqual(t, after-before, int64(maxGrowth), "growth of the node's peak memory in bytes")
 }
 
 // Memory limits for a node that proxies blobs. Go's memory limit is 256 MiB, without the database.
