@@ -72,9 +72,9 @@ func TestRestoreBackupsOfReleasedVersions(t *testing.T) {
 func forEachVersion(t *testing.T, test func(t *testing.T, released string)) {
 	t.Helper()
 	folders, err := filepath.Glob("testdata/*")
-	if err != nil || len(folders) == 0 {
-		t.Fatalf("no released versions in testdata: %v", err)
-	}
+	require.NoError(t, err)
+	require.NotEmpty(t, folders, "released versions in testdata")
+
 	for _, folder := range folders {
 		t.Run(filepath.Base(folder), func(t *testing.T) { test(t, folder) })
 	}
