@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -95,9 +96,7 @@ func TestNoticesAreFreshOnAnotherMachineUntilOneChanges(t *testing.T) {
 	}
 
 	write(t, map[string]string{"all/NOTICE.txt": "another"})
-	if err := run(true); err == nil || !strings.Contains(err.Error(), "is stale: run 'make licenses'") {
-		t.Errorf("after a change: got %v", err)
-	}
+	assert.ErrorContains(t, run(true), "is stale: run 'make licenses'", "after a change")
 }
 
 func TestCheckNamesWhatIsMissing(t *testing.T) {
@@ -106,19 +105,27 @@ func TestCheckNamesWhatIsMissing(t *testing.T) {
 	t.Cleanup(func() { builds = all })
 
 	for _, tt := range []struct{ name, file, content, want string }{
-		{"a module with only a notice and nested licenses", "all/COPYING", "", "example.org/all v0.3.0: has no license file"},
-		{"a script without a license", "ui/node_modules/plot/LICENSE.md", "", "plot: has no license file"},
-		{"another DuckDB", keptFolder + "/gate.txt", "go1.24 " + duckDBModule + "@v0.2.0", "no notices for " + duckDBModule + "@v0.3.0"},
-		{"another Go", keptFolder + "/gate.txt", "go1.23 " + duckDBModule + "@v0.3.0", "no notices for go1.24"},
-		{"new data", "node/tallygate/data.go", "package main\nimport _ \"embed\"\n//go:embed towns.csv\nvar towns string", "towns.csv is embedded"},
+		{name: "a module with only a notice and nested licenses", file: "all/COPYING", content: "", want: "example.org/all v0.3.0: has no license file"},
+		{name: "a script without a license", file: "ui/node_modules/plot/LICENSE.md", content: "", want: "plot: has no license file"},
+		{
+			name:    "another DuckDB",
+			file:    keptFolder + "/gate.txt",
+			content: "go1.24 " + duckDBModule + "@v0.2.0",
+			want:    "no notices for " + duckDBModule + "@v0.3.0",
+		},
+		{name: "another Go", file: keptFolder + "/gate.txt", content: "go1.23 " + duckDBModule + "@v0.3.0", want: "no notices for go1.24"},
+		{
+			name:    "new data",
+			file:    "node/tallygate/data.go",
+			content: "package main\nimport _ \"embed\"\n//go:embed towns.csv\nvar towns string",
+			want:    "towns.csv is embedded",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			enterRepository(t)
 			write(t, map[string]string{tt.file: tt.content, "node/tallygate/towns.csv": "Oslo"})
 
-			if err := run(true); err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("got %v, want %q", err, tt.want)
-			}
+			assert.ErrorContains(t, run(true), tt.want)
 		})
 	}
 }
@@ -129,7 +136,6 @@ func TestScanPrintsFilesAndCommentsWithLicenses(t *testing.T) {
 	err := scan(&out, fstest.MapFS{"LICENSE": {Data: []byte("terms")}, "sort/a.cpp": source, "sort/b.cpp": source})
 
 	const want = "\n-- LICENSE --\nterms\n\n-- sort/a.cpp --\nCopyright Lou\nRedistribution and use\n"
-	if err != nil || out.String() != want {
-		t.Errorf("got %q, %v, want %q", out.String(), err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, out.String())
 }
