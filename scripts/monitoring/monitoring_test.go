@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -39,9 +40,8 @@ func TestMetricsExist(t *testing.T) {
 	}
 	for _, r := range readRules(t) {
 		expressions = append(expressions, r.Expr)
-		if r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
-			t.Errorf("%s needs a summary and a description", r.Alert)
-		}
+		assert.NotEmpty(t, r.Annotations["summary"], "summary of the alert %s", r.Alert)
+		assert.NotEmpty(t, r.Annotations["description"], "description of the alert %s", r.Alert)
 	}
 	seen := 0
 	for _, expression := range expressions {
