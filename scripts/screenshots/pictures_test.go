@@ -5,10 +5,10 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"testing/fstest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -17,27 +17,23 @@ func TestOnlyUsedPicturesAreKept(t *testing.T) {
 		"README.md":        {Data: []byte(`<source srcset="docs/screenshots/overview-dark.png">`)},
 		"docs/guides/a.md": {Data: []byte(`![SQL](../screenshots/sql-light.png)`)},
 	}, false)
-	if got := slices.Sorted(maps.Keys(used)); err != nil || !slices.Equal(got, []string{"overview-dark.png", "sql-light.png"}) {
-		t.Fatalf("chose %v, %v", got, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, []string{"overview-dark.png", "sql-light.png"}, slices.Sorted(maps.Keys(used)), "chosen pictures")
 
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, fstest.MapFS{"sql-light.png": {}, "sql-dark.png": {}, "notes.txt": {}}))
 	require.NoError(t, removeOthers(dir, used))
-	if left, _ := fs.Glob(os.DirFS(dir), "*"); !slices.Equal(left, []string{"notes.txt", "sql-light.png"}) {
-		t.Errorf("left %v", left)
-	}
+	left, _ := fs.Glob(os.DirFS(dir), "*")
+	assert.Equal(t, []string{"notes.txt", "sql-light.png"}, left, "remaining files")
 }
 
 func TestAnUnknownPictureIsAnError(t *testing.T) {
 	_, err := choosePictures(fstest.MapFS{"README.md": {Data: []byte(`![](docs/screenshots/nothing-light.png)`)}}, false)
-	if err == nil || !strings.Contains(err.Error(), "README.md uses nothing-light.png") {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorContains(t, err, "README.md uses nothing-light.png")
 }
 
 func TestPicturesOfTheDocsCanBeMade(t *testing.T) {
-	if used, err := choosePictures(os.DirFS("../.."), false); err != nil || len(used) == 0 {
-		t.Errorf("chose %v, %v", used, err)
-	}
+	used, err := choosePictures(os.DirFS("../.."), false)
+	require.NoError(t, err)
+	assert.NotEmpty(t, used, "pictures that the docs use")
 }
