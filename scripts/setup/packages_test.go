@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -66,14 +67,13 @@ func TestUnknownPackageDoesNotBlockOthers(t *testing.T) {
 	m := newMachine(t, "0")
 
 	out, ok := m.run("./packages.sh test")
-	if !ok || !m.has("curl") || !m.has("zsh") {
-		t.Errorf("the setup succeeded: %t, with curl: %t, with zsh: %t\n%s", ok, m.has("curl"), m.has("zsh"), out)
-	}
+	require.True(t, ok, "the setup failed:\n%s", out)
+	assert.True(t, m.has("curl"), "the setup didn't install curl:\n%s", out)
+	assert.True(t, m.has("zsh"), "the setup didn't install zsh:\n%s", out)
 
 	advice, _ := m.run("./packages.sh --advise test")
-	if !strings.Contains(advice, " wget") || strings.Contains(advice, "curl") {
-		t.Errorf("the advice should name only what is missing:\n%s", advice)
-	}
+	assert.Contains(t, advice, " wget", "the advice should name only what is missing")
+	assert.NotContains(t, advice, "curl", "the advice should name only what is missing")
 }
 
 func TestMissingPackagesFailTheSetupOnlyWhereTheyAreRequired(t *testing.T) {
@@ -112,7 +112,7 @@ func TestPackageThatAptLacksIsNeitherAttemptedNorAdvised(t *testing.T) {
 	m.add("sudo", "#!/bin/sh\necho 'sudo asks for a password'")
 
 	out, ok := m.run("./packages.sh test && ./packages.sh --advise test")
-	if !ok || strings.Contains(out, "sudo") || !strings.Contains(out, "wget") {
-		t.Errorf("the setup succeeded: %t\n%s", ok, out)
-	}
+	require.True(t, ok, "the setup failed:\n%s", out)
+	assert.NotContains(t, out, "sudo", "the setup must neither run nor advise sudo")
+	assert.Contains(t, out, "wget", "the setup must name the missing package")
 }
