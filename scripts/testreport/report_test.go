@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -85,7 +86,7 @@ func TestSlowestAreTenTopLevelTests(t *testing.T) {
 	writeSlowest(&got, results)
 
 	lines := strings.Split(strings.TrimSpace(got.String()), "\n")[1:]
-	if len(lines) != 10 || lines[0] != "   40 s  ui TestSerial" || lines[1] != "   30 s  node TestParallel" {
-		t.Errorf("got:\n%s", &got)
-	}
+	require.Len(t, lines, 10, "tests in:\n%s", &got)
+	assert.Equal(t, "   40 s  ui TestSerial", lines[0], "slowest test in:\n%s", &got)
+	assert.Equal(t, "   30 s  node TestParallel", lines[1], "second slowest test in:\n%s", &got)
 }
