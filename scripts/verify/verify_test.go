@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -61,21 +62,22 @@ func TestVerifyContinuesOnlyOnTheSameCommit(t *testing.T) {
 	enterRepository(t)
 
 	ran, output, err := verifyAll(t)
-	if err == nil || ran != "first second third old" || !strings.Contains(output, "FAILED  second") {
-		t.Errorf("at first: ran %q, got %v and:\n%s", ran, err, output)
-	}
+	assert.Error(t, err, "at first:\n%s", output)
+	assert.Equal(t, "first second third old", ran, "at first: steps that ran")
+	assert.Contains(t, output, "FAILED  second", "at first")
 
 	write(t, "bin/mended", "")
 	ran, output, err = verifyAll(t)
-	if err != nil || ran != "second" || strings.Count(output, "\nok ") != 3 || !strings.Contains(output, "failed before") {
-		t.Errorf("on the same commit: ran %q, got %v and:\n%s", ran, err, output)
-	}
+	require.NoError(t, err, "on the same commit:\n%s", output)
+	assert.Equal(t, "second", ran, "on the same commit: steps that ran")
+	assert.Equal(t, 3, strings.Count(output, "\nok "), "on the same commit: passed steps in:\n%s", output)
+	assert.Contains(t, output, "failed before", "on the same commit")
 
 	commit(t)
 	ran, output, err = verifyAll(t)
-	if err != nil || ran != "first second third old" || strings.Contains(output, "failed before") {
-		t.Errorf("on the next commit: ran %q, got %v and:\n%s", ran, err, output)
-	}
+	require.NoError(t, err, "on the next commit:\n%s", output)
+	assert.Equal(t, "first second third old", ran, "on the next commit: steps that ran")
+	assert.NotContains(t, output, "failed before", "on the next commit")
 }
 
 func TestVerifyRefusesChangesToTheTree(t *testing.T) {
@@ -83,9 +85,7 @@ func TestVerifyRefusesChangesToTheTree(t *testing.T) {
 
 	for _, when := range []string{"during a step", "before the first step"} {
 		err := verify(t.Context(), t.Output(), "bin/verify", []string{"untidy", "first"})
-		if err == nil || !strings.Contains(err.Error(), "left-over") {
-			t.Errorf("%s: got %v, want an error that names the file", when, err)
-		}
+		assert.ErrorContains(t, err, "left-over", "a change %s", when)
 	}
 }
 
