@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -51,9 +52,8 @@ func TestBuildsAreNamedAfterTheLastRelease(t *testing.T) {
 			}
 			out, err := shell.CombinedOutput()
 
-			if got := strings.TrimSpace(string(out)); err != nil || got != tt.want {
-				t.Errorf("got %q, %v; want %q", got, err, tt.want)
-			}
+			require.NoError(t, err, "output: %s", out)
+			assert.Equal(t, tt.want, strings.TrimSpace(string(out)), "version")
 		})
 	}
 }
