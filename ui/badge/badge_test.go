@@ -7,13 +7,16 @@ import (
 	"strings"
 	"testing"
 	"unicode"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestParseStyle(t *testing.T) {
 	for _, s := range Styles() {
-		if got, ok := ParseStyle(string(s)); !ok || got != s {
-			t.Errorf("%s: %q, %v", s, got, ok)
-		}
+		got, ok := ParseStyle(string(s))
+		assert.True(t, ok, "%q must be accepted as a style", s)
+		assert.Equal(t, s, got, "parsed style")
 	}
 	for _, name := range []string{"", "FLAT", "flat ", "popout"} {
 		if _, ok := ParseStyle(name); ok {
@@ -26,9 +29,7 @@ func TestUnknownStylesAreFlat(t *testing.T) {
 	b := Badge{Label: "a", Message: "b", Style: "nonsense"}
 	got := string(b.SVG())
 	b.Style = Flat
-	if got != string(b.SVG()) {
-		t.Error(got)
-	}
+	assert.Equal(t, string(b.SVG()), got)
 }
 
 func TestInvalidUTF8ProducesValidXML(t *testing.T) {
@@ -54,9 +55,10 @@ func wellFormed(t *testing.T, svg []byte) {
 		switch e := token.(type) {
 		case xml.StartElement:
 			depth++
+			require.NotEqual(t, "script", e.Name.Local, "an element of %s", svg)
 			for _, a := range e.Attr {
-				if strings.HasPrefix(strings.ToLower(a.Name.Local), "on") || e.Name.Local == "script" {
-					t.Fatalf("script in %s", svg)
+				if strings.HasPrefix(strings.ToLower(a.Name.Local), "on") {
+					t.Fatalf("the event handler %s is in %s", a.Name.Local, svg)
 				}
 			}
 		case xml.EndElement:
@@ -104,12 +106,13 @@ func FuzzColor(f *testing.F) {
 		}
 		for _, r := range got {
 			if !unicode.IsSpace(r) && r != '\ufeff' && !strings.ContainsRune("#(),./%0123456789abcdefghijklmnopqrstuvwxyz", r) {
-				t.Errorf("%q became %q", c, got)
+				t.Errorf("%q became %q, which has the unsafe character %q", c, got, r)
 			}
 		}
 		if v := brightness(got); v < 0 || v > 1 {
-			t.Errorf("brightness of %q is %v", got, v)
+			t.Errorf("brightness of %q is %v, want 0 to 1", got, v)
 		}
+
 		if again := svgColor(got); again != got {
 			t.Errorf("%q became %q and then %q", c, got, again)
 		}

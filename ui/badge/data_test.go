@@ -6,26 +6,27 @@ import (
 	"compress/gzip"
 	"encoding/base64"
 	"encoding/binary"
-	"errors"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 func TestWidthTablesAreSortedAndComplete(t *testing.T) {
 	for f, table := range widths() {
-		if len(table.runs) < 10_000 || table.em == 0 {
-			t.Errorf("font %d has %d runs and an em of %v", f, len(table.runs), table.em)
-		}
+		assert.GreaterOrEqual(t, len(table.runs), 10_000, "runs of font %d", f)
+		assert.NotZero(t, table.em, "em of font %d", f)
+
 		last := rune(-1)
 		for _, r := range table.runs {
-			if r.first <= last || r.last < r.first {
-				t.Fatalf("font %d: run %+v follows %d", f, r, last)
-			}
+			require.Greater(t, r.first, last, "font %d: the run %+v must begin after the previous run", f, r)
+			require.GreaterOrEqual(t, r.last, r.first, "font %d: the run %+v must not end before it begins", f, r)
+
 			last = r.last
 		}
 	}
@@ -82,29 +83,29 @@ func TestDecodeLogos(t *testing.T) {
 	n := len(path)
 	line := func(s string) string { return s + "\t" + string(rune('0'+n/10)) + string(rune('0'+n%10)) }
 	set, err := decodeLogos(logoFile(t, line("nodedotjs\tnode.js\t00FF00\tNode &amp; js")+"\n"+line("x\t\t000000\tX"), path, path))
-	if err != nil || len(set) != 3 {
-		t.Fatalf("%d logos, %v", len(set), err)
-	}
+	require.NoError(t, err)
+	require.Len(t, set, 3, "logos by slug and alias")
+
 	for _, c := range []struct {
 		slug, color string
 		style       Style
 		fill        string
 	}{
-		{"nodedotjs", "", Flat, "#00FF00"},
-		{"node.js", "nonsense", Flat, "#00FF00"},
-		{"nodedotjs", "red", Flat, "#dd4343"},
-		{"x", "", Flat, "whitesmoke"},
-		{"x", "", Social, "#000000"},
-		{"x", "ABC", Social, "#abc"},
+		{slug: "nodedotjs", style: Flat, fill: "#00FF00"},
+		{slug: "node.js", color: "nonsense", style: Flat, fill: "#00FF00"},
+		{slug: "nodedotjs", color: "red", style: Flat, fill: "#dd4343"},
+		{slug: "x", style: Flat, fill: "whitesmoke"},
+		{slug: "x", style: Social, fill: "#000000"},
+		{slug: "x", color: "ABC", style: Social, fill: "#abc"},
 	} {
 		encoded, ok := strings.CutPrefix(set[c.slug].URL(c.color, c.style), "data:image/svg+xml;base64,")
 		svg, err := base64.StdEncoding.DecodeString(encoded)
-		if !ok || err != nil {
-			t.Fatalf("%s: %v", encoded, err)
-		}
-		if !strings.HasPrefix(string(svg), `<svg fill="`+c.fill+`" role=`) || !strings.HasSuffix(string(svg), `<path d="M0 0h24v24H0z"/></svg>`) {
-			t.Errorf("%+v: %s", c, svg)
-		}
+		require.True(t, ok, "%s: want a data URL of an SVG, got %q", c.slug, encoded)
+		require.NoError(t, err, "%s: decoding %q", c.slug, encoded)
+
+		assert.Regexp(t, "^"+regexp.QuoteMeta(`<svg fill="`+c.fill+`" role=`), string(svg), "logo for %+v", c)
+		assert.Regexp(t, `<path d="M0 0h24v24H0z"/></svg>$`, string(svg), "logo for %+v", c)
+
 		wellFormed(t, svg)
 	}
 }
@@ -120,9 +121,8 @@ func TestDamagedLogosReturnAnError(t *testing.T) {
 		"truncated path":   good[:len(good)-1],
 		"not deflated":     slices.Concat([]byte{0, 0, 0, 1}, []byte{0xff}),
 	} {
-		if _, err := decodeLogos(file); !errors.Is(err, errLogos) {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err := decodeLogos(file)
+		assert.ErrorIs(t, err, errLogos, name)
 	}
 }
 
@@ -140,18 +140,18 @@ func TestAllLogosAreValidSVG(t *testing.T) {
 	}
 	for _, slug := range slugs {
 		logo, ok := FindLogo(slug)
-		if !ok || logo.Slug != slug {
-			t.Fatalf("%s is not found", slug)
-		}
+		require.True(t, ok, "the logo %q is not found", slug)
+		require.Equal(t, slug, logo.Slug, "slug of the logo")
+
 		encoded := strings.TrimPrefix(logo.URL("", Flat), "data:image/svg+xml;base64,")
 		svg, err := base64.StdEncoding.DecodeString(encoded)
 		require.NoError(t, err)
 		wellFormed(t, svg)
 	}
 	for name, slug := range map[string]string{"Node.js": "nodedotjs", "GitHub Actions": "githubactions", " docker ": "docker", "github-actions": "githubactions"} {
-		if logo, ok := FindLogo(name); !ok || logo.Slug != slug {
-			t.Errorf("%q is %q", name, logo.Slug)
-		}
+		logo, ok := FindLogo(name)
+		require.True(t, ok, "the logo %q is not found", name)
+		assert.Equal(t, slug, logo.Slug, "slug of the logo %q", name)
 	}
 	if _, ok := FindLogo("no such logo"); ok {
 		t.Error("FindLogo returned a logo for an unknown name")
