@@ -200,9 +200,9 @@ func TestBadgeURLs(t *testing.T) {
 				_, h, stop := start(t, Options{Reports: &fakeReports{downloads: []int64{1000, 0, 234}, companies: 7}})
 				defer stop()
 				r := get(h, c.url)
-				if r.StatusCode != c.status || r.Header.Get("Content-Type") != "image/svg+xml;charset=utf-8" {
-					t.Errorf("status %d, type %q", r.StatusCode, r.Header.Get("Content-Type"))
-				}
+				assert.Equal(t, c.status, r.StatusCode, "status")
+				assert.Equal(t, "image/svg+xml;charset=utf-8", r.Header.Get("Content-Type"), "Content-Type")
+
 				if got := title(t, r); got != c.title {
 					t.Errorf("badge text %q, want %q", got, c.title)
 				}
@@ -217,9 +217,8 @@ func TestUnsupportedMethods(t *testing.T) {
 		defer stop()
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/package/installs-badge/p1", nil))
-		if w.Code != http.StatusMethodNotAllowed || w.Header().Get("Allow") != "GET, HEAD" {
-			t.Errorf("status %d, Allow %q", w.Code, w.Header().Get("Allow"))
-		}
+		assert.Equal(t, http.StatusMethodNotAllowed, w.Code, "status")
+		assert.Equal(t, "GET, HEAD", w.Header().Get("Allow"), "Allow")
 	})
 }
 
@@ -269,18 +268,21 @@ func TestCacheHeaders(t *testing.T) {
 		const url = "/package/installs-badge/p1"
 		first := get(h, url)
 		tag := first.Header.Get("ETag")
-		if tag == "" || first.Header.Get("Cache-Control") != cacheKnown {
-			t.Fatalf("headers: %v", first.Header)
-		}
+		require.NotEmpty(t, tag, "ETag")
+		require.Equal(t, cacheKnown, first.Header.Get("Cache-Control"), "Cache-Control")
+
 		again := get(h, url, "If-None-Match", `"other", W/`+tag)
-		if again.StatusCode != http.StatusNotModified || body(t, again) != "" || again.Header.Get("Cache-Control") != cacheKnown {
-			t.Errorf("status %d with a known ETag", again.StatusCode)
-		}
+		assert.Equal(t, http.StatusNotModified, again.StatusCode, "known ETag: status")
+		assert.Empty(t, body(t, again), "known ETag: body")
+		assert.Equal(t, cacheKnown, again.Header.Get("Cache-Control"), "known ETag: Cache-Control")
+
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodHead, url, nil))
-		if w.Code != 200 || w.Body.Len() != 0 || w.Header().Get("ETag") != tag || w.Header().Get("Content-Length") == "" {
-			t.Errorf("HEAD: status %d, %d bytes, headers %v", w.Code, w.Body.Len(), w.Header())
-		}
+		assert.Equal(t, 200, w.Code, "HEAD: status")
+		assert.Zero(t, w.Body.Len(), "HEAD: bytes in the body")
+		assert.Equal(t, tag, w.Header().Get("ETag"), "HEAD: ETag")
+		assert.NotEmpty(t, w.Header().Get("Content-Length"), "HEAD: Content-Length")
+
 		if other := get(h, url+"?style=social", "If-None-Match", tag); other.StatusCode != 200 {
 			t.Errorf("another style has the same ETag")
 		}
@@ -291,9 +293,10 @@ func TestCacheHeaders(t *testing.T) {
 		if changed := get(h, url, "If-None-Match", tag); changed.StatusCode != 200 {
 			t.Errorf("status %d after the count changed, want 200", changed.StatusCode)
 		}
-		if r := get(h, "/package/installs-badge/nope"); r.Header.Get("Cache-Control") != cacheUnknown || r.Header.Get("ETag") != "" {
-			t.Errorf("headers of an unknown package: %v", r.Header)
-		}
+
+		r := get(h, "/package/installs-badge/nope")
+		assert.Equal(t, cacheUnknown, r.Header.Get("Cache-Control"), "unknown package: Cache-Control")
+		assert.Empty(t, r.Header.Get("ETag"), "unknown package: ETag")
 	})
 }
 
@@ -303,9 +306,8 @@ func TestSecurityHeaders(t *testing.T) {
 		defer stop()
 		for _, url := range []string{"/package/installs-badge/p1", "/package/installs-badge/nope"} {
 			header := get(h, url).Header
-			if !strings.Contains(header.Get("Content-Security-Policy"), "sandbox") || header.Get("X-Content-Type-Options") != "nosniff" {
-				t.Errorf("%s: %v", url, header)
-			}
+			assert.Contains(t, header.Get("Content-Security-Policy"), "sandbox", "%s: Content-Security-Policy", url)
+			assert.Equal(t, "nosniff", header.Get("X-Content-Type-Options"), "%s: X-Content-Type-Options", url)
 		}
 	})
 }
@@ -321,9 +323,11 @@ func TestCompanyBadgeCountsThePreviousMonth(t *testing.T) {
 			PackageID: "p1",
 			From:      time.Date(1999, 12, 1, 0, 0, 0, 0, time.UTC), To: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC),
 		}
-		if len(queries) != 1 || queries[0].PackageID != want.PackageID || !queries[0].From.Equal(want.From) || !queries[0].To.Equal(want.To) {
-			t.Errorf("queries %+v", queries)
-		}
+		require.Len(t, queries, 1, "queries")
+		assert.Equal(t, want.PackageID, queries[0].PackageID, "queried package")
+		assert.WithinDuration(t, want.From, queries[0].From, 0, "start of the period")
+		assert.WithinDuration(t, want.To, queries[0].To, 0, "end of the period")
+
 		if queries[0].Bots {
 			t.Error("the query includes bots")
 		}
@@ -381,10 +385,10 @@ func TestOldCountsAreRefreshed(t *testing.T) {
 		wait      time.Duration
 		asked     int
 	}{
-		{"downloads within minutes", "/package/installs-badge/p1", 4 * time.Minute, 1},
-		{"downloads later", "/package/installs-badge/p1", 6 * time.Minute, 2},
-		{"companies within the hour", "/package/company-badge/p1", 59 * time.Minute, 1},
-		{"companies later", "/package/company-badge/p1", 61 * time.Minute, 2},
+		{name: "downloads within minutes", url: "/package/installs-badge/p1", wait: 4 * time.Minute, asked: 1},
+		{name: "downloads later", url: "/package/installs-badge/p1", wait: 6 * time.Minute, asked: 2},
+		{name: "companies within the hour", url: "/package/company-badge/p1", wait: 59 * time.Minute, asked: 1},
+		{name: "companies later", url: "/package/company-badge/p1", wait: 61 * time.Minute, asked: 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -429,9 +433,9 @@ func TestLastCountIsShownWithoutAnalytics(t *testing.T) {
 		reports.set(away)
 		for range 3 {
 			time.Sleep(10 * time.Minute)
-			if r := get(h, "/package/installs-badge/p1"); r.StatusCode != 200 || title(t, r) != "downloads: 42" {
-				t.Errorf("status %d", r.StatusCode)
-			}
+			r := get(h, "/package/installs-badge/p1")
+			assert.Equal(t, 200, r.StatusCode, "status without analytics")
+			assert.Equal(t, "downloads: 42", title(t, r), "badge text without analytics")
 		}
 		synctest.Wait()
 		if n := counterValue(t, b.metrics.asked.WithLabelValues(resultFailed)); n != 3 {
@@ -442,13 +446,14 @@ func TestLastCountIsShownWithoutAnalytics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, h, stop := start(t, Options{Reports: reports, File: file})
 		defer stop()
-		if r := get(h, "/package/installs-badge/p1"); title(t, r) != "downloads: 42" || r.Header.Get("Cache-Control") != cacheKnown {
-			t.Error("the count is lost after a restart")
-		}
-		r := get(h, "/package/company-badge/p1")
-		if r.StatusCode != 200 || title(t, r) != "companies: unknown" || r.Header.Get("Cache-Control") != cacheUnknown {
-			t.Errorf("unknown count: status %d, headers %v", r.StatusCode, r.Header)
-		}
+		r := get(h, "/package/installs-badge/p1")
+		assert.Equal(t, "downloads: 42", title(t, r), "badge text after a restart")
+		assert.Equal(t, cacheKnown, r.Header.Get("Cache-Control"), "Cache-Control after a restart")
+
+		r = get(h, "/package/company-badge/p1")
+		assert.Equal(t, 200, r.StatusCode, "unknown count: status")
+		assert.Equal(t, "companies: unknown", title(t, r), "unknown count: badge text")
+		assert.Equal(t, cacheUnknown, r.Header.Get("Cache-Control"), "unknown count: Cache-Control")
 	})
 }
 
@@ -563,9 +568,8 @@ func TestFullQueueDropsQueries(t *testing.T) {
 	}
 	fig := b.figures.find(key{"p1", installs})
 	b.figures.ask(fig, time.Now())
-	if fig.queued.Load() || counterValue(t, b.metrics.asked.WithLabelValues(resultDropped)) != 1 {
-		t.Error("the query is still queued, or not counted as dropped")
-	}
+	assert.False(t, fig.queued.Load(), "the dropped query is still marked as queued")
+	assert.Equal(t, 1.0, counterValue(t, b.metrics.asked.WithLabelValues(resultDropped)), "queries counted as dropped")
 }
 
 func TestUnusedCountsAreRemoved(t *testing.T) {
@@ -654,11 +658,7 @@ func FuzzQueries(f *testing.F) {
 		r.URL = &url.URL{Path: "/package/installs-badge/p1", RawQuery: query}
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, r)
-		if w.Code != http.StatusOK {
-			t.Fatalf("status %d", w.Code)
-		}
-		if got := title(t, w.Result()); got != "downloads: 1,234" && got != "DOWNLOADS: 1,234" && got != "Downloads: 1,234" {
-			t.Errorf("badge text %q", got)
-		}
+		require.Equal(t, http.StatusOK, w.Code, "status")
+		assert.Contains(t, []string{"downloads: 1,234", "DOWNLOADS: 1,234", "Downloads: 1,234"}, title(t, w.Result()), "badge text")
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,9 +29,9 @@ func TestInvalidFilesAreReplaced(t *testing.T) {
 			b.figures.refresh(t.Context(), b.figures.find(key{"p1", installs}))
 			b.figures.save()
 			next := stopped(t, Options{Reports: &fakeReports{}, File: file})
-			if r := next.figures.find(key{"p1", installs}).latest.Load(); r == nil || r.Count != 9 {
-				t.Errorf("count after saving and reading: %+v", r)
-			}
+			r := next.figures.find(key{"p1", installs}).latest.Load()
+			require.NotNil(t, r, "count after saving and reading")
+			assert.Equal(t, int64(9), r.Count, "count after saving and reading")
 		})
 	}
 }
@@ -46,9 +47,8 @@ func TestFailedSavesAreRepeated(t *testing.T) {
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	b.figures.save()
 	entries, err := os.ReadDir(dir)
-	if err != nil || len(entries) != 1 {
-		t.Errorf("files: %v, %v", entries, err)
-	}
+	require.NoError(t, err)
+	assert.Len(t, entries, 1, "files after the second save")
 }
 
 func TestCountsSurviveACrash(t *testing.T) {
@@ -64,9 +64,10 @@ func TestCountsSurviveACrash(t *testing.T) {
 
 		next := stopped(t, Options{Reports: &fakeReports{}, File: file})
 		next.figures.sweep() // keeps what was requested lately
-		if _, r := next.figures.latest(key{"p1", installs}); r == nil || !r.At.Equal(asked) || next.Downloads("p1") != "42+" {
-			t.Errorf("got %+v, want an incomplete count of %v", r, asked)
-		}
+		_, r := next.figures.latest(key{"p1", installs})
+		require.NotNil(t, r, "count after the crash")
+		assert.WithinDuration(t, asked, r.At, 0, "time of the count")
+		assert.Equal(t, "42+", next.Downloads("p1"), "the incomplete count")
 	})
 }
 
@@ -80,7 +81,7 @@ func TestQueuedCountsAreNotRemoved(t *testing.T) {
 	}
 	f.refresh(t.Context(), <-f.queue)
 	f.dirty.Store(false)
-	if f.sweep(); f.count.Load() != 0 || !f.dirty.Load() {
-		t.Error("an unused count stays in memory or in the file")
-	}
+	f.sweep()
+	assert.Zero(t, f.count.Load(), "unused counts in memory")
+	assert.True(t, f.dirty.Load(), "removing a count must mark the file for saving")
 }
