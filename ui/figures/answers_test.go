@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -113,9 +115,8 @@ func TestLatePanelAsksWhatItsPageAsked(t *testing.T) {
 	company := report.Filter{Dimension: report.ByCompany, Values: []string{"Orbit"}}
 	version := report.Filter{Dimension: report.ByVersion, Values: []string{"1.2"}}
 	key := func(filters ...report.Filter) string { return reportKey("totals", report.Query{Filters: filters}) }
-	if key(company, version) != key(version, company) || key(company) == key(version) {
-		t.Error("a report's key must depend on its filters, but not on their order")
-	}
+	assert.Equal(t, key(version, company), key(company, version), "a report's key must not depend on the order of its filters")
+	assert.NotEqual(t, key(version), key(company), "a report's key must depend on its filters")
 }
 
 func TestLatePanelRunsItsOwnReport(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -28,17 +30,18 @@ func TestLinesKeepTheirColors(t *testing.T) {
 	for _, country := range []string{"FR", "JP"} { // removed, added
 		after := places(st.toggled(report.ByCountry, country))
 		for _, other := range []string{"DE", "US"} {
-			if before[other] == "" || before[other] != after[other] {
-				t.Errorf("with %s toggled, %s moves from %q to %q", country, other, before[other], after[other])
-			}
+			assert.NotEmpty(t, before[other], "place of %s at first", other)
+			assert.Equal(t, before[other], after[other], "place of %s with %s toggled", other, country)
 		}
 		if (after[country] == "") != (country == "FR") {
 			t.Errorf("%s toggled: %v", country, after)
 		}
 	}
-	if href := st.toggled(report.ByVersion, "1.0"); len(places(href)) != 1 || !strings.Contains(href, "by=version") {
-		t.Errorf("the first version leads to %s", href)
-	}
+
+	href := st.toggled(report.ByVersion, "1.0")
+	assert.Len(t, places(href), 1, "lines after choosing the first version, at %s", href)
+	assert.Contains(t, href, "by=version", "link of the first version")
+
 	for _, country := range []string{"GB", "NL", "SE"} {
 		st.split.add(country)
 	}
@@ -71,12 +74,12 @@ func TestSharesSkipBucketsWithoutCounts(t *testing.T) {
 func TestSendersBelowOnePercentHaveNoLine(t *testing.T) {
 	for _, tt := range []struct {
 		people, automation, unknown int64
-		want                        string
+		want                        []string
 	}{
-		{600, 390, 10, "Total People Automation Unclassified "},
-		{600, 391, 9, "Total People Automation "},
-		{9, 991, 0, "Total Automation "},
-		{5, 5, 990, ""},
+		{people: 600, automation: 390, unknown: 10, want: []string{"Total", "People", "Automation", "Unclassified"}},
+		{people: 600, automation: 391, unknown: 9, want: []string{"Total", "People", "Automation"}},
+		{people: 9, automation: 991, want: []string{"Total", "Automation"}},
+		{people: 5, automation: 5, unknown: 990, want: nil},
 	} {
 		senders := []line{
 			{Slot: peopleSlot, Label: "People", Counts: []int64{tt.people}},
@@ -84,12 +87,10 @@ func TestSendersBelowOnePercentHaveNoLine(t *testing.T) {
 			{Slot: greySlot, Label: "Unclassified", Counts: []int64{tt.unknown}},
 		}
 
-		got := ""
+		var got []string
 		for _, l := range withTotal(senders, []int64{1000}) {
-			got += l.Label + " "
+			got = append(got, l.Label)
 		}
-		if got != tt.want {
-			t.Errorf("%+v: got %q", tt, got)
-		}
+		assert.Equal(t, tt.want, got, "lines for %+v", tt)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -41,9 +43,9 @@ func TestASlideNamesCustomersOnlyOnRequest(t *testing.T) {
 			st.filters = []report.Filter{{Dimension: dimension, Values: []string{"Initech"}, Exclude: exclude}}
 
 			p := s.picture(st, "Downloads per day", 10, explain.Result{})
-			if strings.Contains(p.Detail, "Initech") == isPrivate || !strings.Contains(p.PrivateDetail, "Initech") {
-				t.Errorf("%s: the slide says %q, and on request %q", dimension, p.Detail, p.PrivateDetail)
-			}
+			assert.Equal(t, !isPrivate, strings.Contains(p.Detail, "Initech"), "%s: whether the slide names Initech in %q", dimension, p.Detail)
+			assert.Contains(t, p.PrivateDetail, "Initech", "%s: the slide's text on request", dimension)
+
 			if p.HasPrivateLines != isPrivate {
 				t.Errorf("%s: the lines are private: %t, want %t", dimension, p.HasPrivateLines, isPrivate)
 			}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -36,9 +38,7 @@ func TestWeeksStartOnMonday(t *testing.T) {
 	}
 	kathmandu := time.FixedZone("", 5*3600+45*60)
 	at := time.Date(2026, 11, 23, 15, 50, 30, 7, kathmandu)
-	if got := report.Hour.Start(at); got.Minute() != 0 || got.Hour() != 15 {
-		t.Errorf("the hour in Kathmandu begins at %s", got)
-	}
+	assert.Equal(t, "15:00", report.Hour.Start(at).Format("15:04"), "start of the hour in Kathmandu")
 }
 
 func TestLevels(t *testing.T) {
@@ -58,33 +58,40 @@ func TestLevels(t *testing.T) {
 		top := rapid.Int64Range(0, 1<<50).Draw(t, "top")
 		got := levels(top)
 		last := got[len(got)-1]
-		if got[0] != 0 || last < top || last > 2*max(top, 1) || len(got) > 6 {
-			t.Fatalf("levels(%d) = %v", top, got)
-		}
+		require.Zero(t, got[0], "first level of %v", got)
+		require.GreaterOrEqual(t, last, top, "last level of %v, for values up to %d", got, top)
+		require.LessOrEqual(t, last, 2*max(top, 1), "last level of %v, for values up to %d", got, top)
+		require.LessOrEqual(t, len(got), 6, "number of levels in %v", got)
 	})
 }
 
 func TestTicks(t *testing.T) {
 	for n := 1; n <= 400; n++ {
 		got := ticks(n)
-		if len(got) == 0 || len(got) > 9 || got[len(got)-1] != n-1 || got[0] < 0 {
-			t.Fatalf("ticks(%d) = %v", n, got)
-		}
+		require.NotEmpty(t, got, "ticks(%d)", n)
+		require.LessOrEqual(t, len(got), 9, "length of ticks(%d) = %v", n, got)
+		require.Equal(t, n-1, got[len(got)-1], "last of ticks(%d) = %v", n, got)
+		require.GreaterOrEqual(t, got[0], 0, "first of ticks(%d) = %v", n, got)
 	}
 }
 
 func TestOnlyWholeBucketsAreJoined(t *testing.T) {
 	st := stateOf(t, "from=2026-11-04&to=2026-12-06&step=week") // from a Wednesday into the future
 	c := newChart(st, []line{{Label: "People", Counts: []int64{1, 2, 4, 3, 0}}, {Label: "Automation", Counts: []int64{0, 4, 4, 0, 0}}}, nil, "")
-	if l := c.Lines[0]; l.Path != "M250 102L500 0" || l.Partial != "M0 153h0M750 51h0" || l.End.Value != "avg. 3/week" {
-		t.Errorf("line %+v", l)
-	}
+
+	l := c.Lines[0]
+	assert.Equal(t, "M250 102L500 0", l.Path, "path through whole weeks")
+	assert.Equal(t, "M0 153h0M750 51h0", l.Partial, "dots of partial weeks")
+	assert.Equal(t, "avg. 3/week", l.End.Value, "label at the end of the line")
+
 	if c.Lines[1].End.Y-c.Lines[0].End.Y < endHeight {
 		t.Errorf("the names overlap: %+v", c.Lines)
 	}
-	if len(c.Rows) != 4 || c.Rows[0].Partial != "so far" || c.Rows[3].Partial != "in part" || c.Rows[3].Href != "/?from=2026-11-04&to=2026-11-08" {
-		t.Errorf("rows %+v", c.Rows)
-	}
+
+	require.Len(t, c.Rows, 4, "rows of the table")
+	assert.Equal(t, "so far", c.Rows[0].Partial, "remark on the current week")
+	assert.Equal(t, "in part", c.Rows[3].Partial, "remark on the first week")
+	assert.Equal(t, "/?from=2026-11-04&to=2026-11-08", c.Rows[3].Href, "link of the first week")
 }
 
 func TestWeekendsAreShaded(t *testing.T) {

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -47,9 +50,9 @@ func TestEventsAreRewrittenForSpreadsheets(t *testing.T) {
 		})
 	}
 	const want = "time (Ahead),version,status,client,country,country_name\n" + `2026-11-25 00:30:00,"=""1.10""",302,'=1+1,DE,Germany` + "\n"
-	if err := write(nil); err != nil || out.String() != want {
-		t.Errorf("got %q, %v; want %q", &out, err, want)
-	}
+	require.NoError(t, write(nil))
+	assert.Equal(t, want, out.String(), "rewritten file")
+
 	if err := write(io.ErrNoProgress); !errors.Is(err, io.ErrNoProgress) {
 		t.Errorf("got %v, so an incomplete file would look complete", err)
 	}

@@ -5,14 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
 func TestPagesAndFilesKnowEachSizeOfTheAPI(t *testing.T) {
 	field, _ := reflect.TypeFor[report.Estimates]().FieldByName("Size")
 	for size := range strings.SplitSeq(field.Tag.Get("enum"), ",") {
-		if sizeLabels[size] == "" || report.SheetText(size) != size {
-			t.Errorf("%q is %q on pages and %q in files", size, sizeLabels[size], report.SheetText(size))
-		}
+		assert.NotEmpty(t, sizeLabels[size], "label of the size %q on pages", size)
+		assert.Equal(t, size, report.SheetText(size), "the size in files")
 	}
 }

@@ -1,9 +1,10 @@
 package figures
 
 import (
-	"slices"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -47,9 +48,9 @@ func TestPublicCountsBelongToTheBucketOfTheirNoon(t *testing.T) {
 		"from=2026-11-17&to=2026-11-17&step=day":                     {-1},
 	} {
 		p := stateOf(t, period).period
-		if got, known := byBucket(history, p.buckets(), p.To); !slices.Equal(got, want) || known != (len(want) > 1) {
-			t.Errorf("%s: got %v, %t; want %v", period, got, known, want)
-		}
+		got, known := byBucket(history, p.buckets(), p.To)
+		assert.Equal(t, want, got, "%s: counts by bucket", period)
+		assert.Equal(t, len(want) > 1, known, "%s: whether any count is known", period)
 	}
 }
 

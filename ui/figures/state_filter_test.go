@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
@@ -43,9 +46,10 @@ func TestFiltersAreLimited(t *testing.T) {
 		v.Add("variable:"+strings.Repeat("v", i+1), "1")
 	}
 	got := parseFilters(v)
-	if len(got) != filter.MaxFilters || !reflect.DeepEqual(got[0].Values, []string{"pip"}) || len(got[1].Values) != filter.MaxValues {
-		t.Errorf("%d filters, beginning with %v", len(got), got[:2])
-	}
+	require.Len(t, got, filter.MaxFilters, "filters")
+	assert.Equal(t, []string{"pip"}, got[0].Values, "values of the first filter")
+	assert.Len(t, got[1].Values, filter.MaxValues, "values of the second filter")
+
 	if more := parseFilters(query(t, v.Encode()+"&add=arch&value=arm64")); !reflect.DeepEqual(more, got) {
 		t.Errorf("adding one more changed the filters to %v", more)
 	}

@@ -3,11 +3,11 @@ package figures
 import (
 	"context"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -72,8 +72,11 @@ func TestParsePeriod(t *testing.T) {
 			if p.Step != c.step {
 				t.Errorf("step %s, want %s", p.Step, c.step)
 			}
-			if text := strings.Join(notices, " "); (c.notice == "") != (text == "") || !strings.Contains(text, c.notice) {
-				t.Errorf("notices %q, want %q", text, c.notice)
+			text := strings.Join(notices, " ")
+			if c.notice == "" {
+				assert.Empty(t, text, "notices")
+			} else {
+				assert.Contains(t, text, c.notice, "notices")
 			}
 		})
 	}
@@ -88,9 +91,11 @@ func TestPeriodsWithDaylightSavingTime(t *testing.T) {
 	if n := len(p.buckets()); n != 7 {
 		t.Errorf("%d buckets, want 7", n)
 	}
-	if got := p.shifted(1); got.From.Format(dateLayout) != "2026-10-26" || got.To.Format("15:04") != "00:00" {
-		t.Errorf("next period: %s", got)
-	}
+
+	next := p.shifted(1)
+	assert.Equal(t, "2026-10-26", next.From.Format(dateLayout), "first day of the next period")
+	assert.Equal(t, "00:00", next.To.Format("15:04"), "time at which the next period ends")
+
 	hours, _ := parsePeriod(query(t, "from=2026-10-25&to=2026-10-25&tz=Europe/Berlin"), noon)
 	if n := len(hours.buckets()); n != 25 {
 		t.Errorf("%d hours on that day, want 25", n)
@@ -102,16 +107,19 @@ func TestPeriodsWithDaylightSavingTime(t *testing.T) {
 		"from=2026-09-04&to=2026-09-05": {"2026-09-04T00:00", "2026-09-06T01:00"},
 	} {
 		p, notices := parsePeriod(query(t, days+"&tz=America/Santiago"), noon)
-		if got := [2]string{p.From.Format(hourLayout), p.To.Format(hourLayout)}; got != want || len(notices) > 0 {
-			t.Errorf("%s is %s, want %s; %q", days, got, want, notices)
-		}
+		got := [2]string{p.From.Format(hourLayout), p.To.Format(hourLayout)}
+		assert.Equal(t, want, got, "%s: start and end", days)
+		assert.Empty(t, notices, "%s: notices", days)
+
 		p.Step = report.Day
 		if n := len(p.buckets()); n != p.days() {
 			t.Errorf("%s: %d buckets for %d days", days, n, p.days())
 		}
-		if back := p.shifted(-1).shifted(1); !back.From.Equal(p.From) || !back.To.Equal(p.To) {
-			t.Errorf("%s: next after the previous period is %s", days, back)
-		}
+
+		back := p.shifted(-1).shifted(1)
+		assert.WithinDuration(t, p.From, back.From, 0, "%s: start after going back and forth", days)
+		assert.WithinDuration(t, p.To, back.To, 0, "%s: end after going back and forth", days)
+
 		if v := p.values(); "from="+v[0][1]+"&to="+v[1][1] != days {
 			t.Errorf("%s is encoded as %v", days, v)
 		}
@@ -138,20 +146,25 @@ func TestComparedPeriods(t *testing.T) {
 		{"from=2026-11-02&to=2026-11-11", "2026-10-19T00:00", "2026-10-29T00:00", "same weekdays 2 weeks earlier"},
 		{"from=2026-03-01&to=2026-03-31", "2026-02-01T00:00", "2026-03-01T00:00", "previous month"},
 	} {
-		v := query(t, c.query)
-		p, _ := parsePeriod(v, noon)
-		_, name, ok := p.compared(trend.With(v.Get("compare")), noon)
-		q := comparedWith(t, p, trend.With(v.Get("compare")), noon)
-		if from, to := q.From.Format(hourLayout), q.To.Format(hourLayout); !ok || name.text != c.name || from != c.from || to != c.to {
-			t.Errorf("%q is compared with %s to %s, %q; want %s to %s, %q", c.query, from, to, name.text, c.from, c.to, c.name)
-		}
+		t.Run(c.query, func(t *testing.T) {
+			v := query(t, c.query)
+			p, _ := parsePeriod(v, noon)
+			_, name, ok := p.compared(trend.With(v.Get("compare")), noon)
+			q := comparedWith(t, p, trend.With(v.Get("compare")), noon)
+
+			require.True(t, ok, "the period must have a comparison")
+			assert.Equal(t, c.name, name.text, "name of the compared period")
+			assert.Equal(t, c.from, q.From.Format(hourLayout), "start of the compared period")
+			assert.Equal(t, c.to, q.To.Format(hourLayout), "end of the compared period")
+		})
 	}
+
 	for _, s := range []string{"compare=none", "period=all"} {
 		v := query(t, s)
 		p, _ := parsePeriod(v, noon)
-		if _, name, ok := p.compared(trend.With(v.Get("compare")), noon); ok || name.text != "" {
-			t.Errorf("%q is compared with %q", s, name.text)
-		}
+		_, name, ok := p.compared(trend.With(v.Get("compare")), noon)
+		assert.False(t, ok, "%q must have no comparison", s)
+		assert.Empty(t, name.text, "%q: name of the compared period", s)
 	}
 }
 
@@ -205,9 +218,8 @@ func TestPeriodText(t *testing.T) {
 		{"from=2025-12-31T12:00&to=2026-01-01T12:00", "31 Dec 2025, 12:00 – 1 Jan 2026, 12:00", "24 hours"},
 	} {
 		p, _ := parsePeriod(query(t, c.query), noon)
-		if p.String() != c.want || p.Length() != c.length {
-			t.Errorf("%q is %q, %q; want %q, %q", c.query, p, p.Length(), c.want, c.length)
-		}
+		assert.Equal(t, c.want, p.String(), "text of %q", c.query)
+		assert.Equal(t, c.length, p.Length(), "length of %q", c.query)
 	}
 }
 
@@ -217,18 +229,20 @@ func FuzzPeriod(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		p, _ := parsePeriod(query(t, s), noon)
-		if !p.From.Before(p.To) {
-			t.Fatalf("%s is not before %s", p.From, p.To)
-		}
+		require.True(t, p.From.Before(p.To), "the start %s must be before the end %s", p.From, p.To)
+
 		starts := p.buckets()
-		if len(starts) == 0 || len(starts) > 400 && !p.Stepped {
-			t.Fatalf("%d buckets", len(starts))
+		require.NotEmpty(t, starts, "buckets of %v", p)
+		if !p.Stepped {
+			require.LessOrEqual(t, len(starts), 400, "buckets of %v without a chosen step", p)
 		}
+
 		// Encoding and parsing a period must not change it.
 		again, notices := parsePeriod(query(t, display.EncodeQuery(p.values())), noon)
-		if len(notices) > 0 || !again.From.Equal(p.From) || !again.To.Equal(p.To) || again.Step != p.Step {
-			t.Fatalf("%v became %v: %v", p, again, notices)
-		}
+		require.Empty(t, notices, "%v became %v: notices", p, again)
+		require.WithinDuration(t, p.From, again.From, 0, "%v became %v: start", p, again)
+		require.WithinDuration(t, p.To, again.To, 0, "%v became %v: end", p, again)
+		require.Equal(t, p.Step, again.Step, "%v became %v: step", p, again)
 	})
 }
 
@@ -241,9 +255,9 @@ func TestDaysAreComparedByDateAroundLeapDays(t *testing.T) {
 		for _, day := range earlier.buckets() {
 			dates = append(dates, int64(100*int(day.Month())+day.Day()))
 		}
-		if got := p.byDate(earlier, dates); len(got) != p.days() || !slices.Equal(got[58:61], want) {
-			t.Errorf("%d: got %v, want %v from 28 February on", year, got, want)
-		}
+		got := p.byDate(earlier, dates)
+		require.Len(t, got, p.days(), "%d: compared days", year)
+		assert.Equal(t, want, got[58:61], "%d: compared days from 28 February on", year)
 	}
 }
 
