@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/tools/imagemove"
 )
@@ -35,8 +37,8 @@ func TestVerdictsInWords(t *testing.T) {
 		c.verdict.Package = &catalog.Package{Owner: "acme", Image: &catalog.Image{Registry: "docker.io", Repository: "acme/app"}}
 		c.verdict.Moved = &catalog.Package{Image: &catalog.Image{Registry: "quay.io", Repository: "inc/app", PrivatePulls: catalog.PrivatePulls{ServeStored: true}}}
 		r := describe(c.verdict)
-		if got := r.Text + r.Warning + r.Command.Text; !strings.Contains(got, c.text) || r.Action != c.action {
-			t.Errorf("%q: got %q and %q, want %q and %q", c.verdict.Obstacle, got, r.Action, c.text, c.action)
-		}
+		got := r.Text + r.Warning + r.Command.Text
+		assert.Contains(t, got, c.text, "text for the obstacle %q", c.verdict.Obstacle)
+		assert.Equal(t, c.action, r.Action, "action for the obstacle %q", c.verdict.Obstacle)
 	}
 }
