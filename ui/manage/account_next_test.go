@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestLinksToQueriesFitInASignIn(t *testing.T) {
@@ -17,8 +19,7 @@ func TestLinksToQueriesFitInASignIn(t *testing.T) {
 	for path, want := range map[string]string{"/packages": "/packages", link: link, "//other.test" + link: "/"} {
 		packed, ok := packNext(path)
 		got := unpackNext(packed)
-		if !ok || got != want {
-			t.Errorf("%.30s: packed to %d bytes, unpacked to %.30s", path, len(packed), got)
-		}
+		assert.True(t, ok, "%.30s doesn't fit: packed to %d bytes", path, len(packed))
+		assert.Equal(t, want, got, "%.30s after packing and unpacking", path)
 	}
 }

@@ -8,9 +8,11 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -36,7 +38,7 @@ func TestPagesOfAList(t *testing.T) {
 }
 
 func TestRefusedSignInsSayHowLongToWait(t *testing.T) {
-	for err, want := range map[error][2]string{
+	for err, want := range map[error]struct{ retryAfter, wait string }{
 		&access.WaitError{After: time.Millisecond}:        {"1", "a second"},
 		&access.WaitError{After: 1001 * time.Millisecond}: {"2", "2 seconds"},
 		&access.WaitError{After: 89 * time.Second}:        {"89", "89 seconds"},
@@ -45,9 +47,9 @@ func TestRefusedSignInsSayHowLongToWait(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		status, message := PasswordRefusal(w, err)
-		if after := w.Header().Get("Retry-After"); status != http.StatusTooManyRequests || after != want[0] || !strings.Contains(message, "Wait "+want[1]+" and") {
-			t.Errorf("%v: got %d, %s, %q; want %q", err, status, after, message, want)
-		}
+		assert.Equal(t, http.StatusTooManyRequests, status, "status for a wait of %s", want.wait)
+		assert.Equal(t, want.retryAfter, w.Header().Get("Retry-After"), "Retry-After for a wait of %s", want.wait)
+		assert.Contains(t, message, "Wait "+want.wait+" and", "message")
 	}
 }
 
@@ -75,9 +77,9 @@ func TestMistakesNameTheirField(t *testing.T) {
 		{"wrong-image-mirrors-2-origin", "Mirrors", "Wrong."},
 		{"wrong-image-mirrors-0-for", "Mirrors", "Wrong."},
 	}
-	if !slices.Equal(m.List, want) || m.Below("image.mirrors") != &m.List[2] || m.Below("index.mirrors") != nil {
-		t.Errorf("got %v, want %v", m.List, want)
-	}
+	require.Equal(t, want, m.List, "mistakes")
+	assert.Same(t, &m.List[2], m.Below("image.mirrors"), "first mistake below image.mirrors")
+	assert.Nil(t, m.Below("index.mirrors"), "first mistake below index.mirrors")
 }
 
 func TestSnippetsOfBadgesEscapeTheWebsite(t *testing.T) {
