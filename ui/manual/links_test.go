@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/text"
@@ -22,9 +23,9 @@ func glob(t *testing.T, patterns ...string) (files []string) {
 	t.Helper()
 	for _, pattern := range patterns {
 		found, err := fs.Glob(repositoryFiles, pattern)
-		if err != nil || len(found) == 0 {
-			t.Fatalf("nothing matches %s: %v", pattern, err)
-		}
+		require.NoError(t, err, pattern)
+		require.NotEmpty(t, found, "files that match %s", pattern)
+
 		files = append(files, found...)
 	}
 	return files
@@ -102,9 +103,9 @@ func TestLinksWorkOnANode(t *testing.T) {
 	}
 
 	for _, a := range b.articles {
-		if len(a.Sections) == 0 || a.Sections[0].Level != 1 {
-			t.Errorf("%s doesn't begin with a title", a.file)
-		}
+		require.NotEmpty(t, a.Sections, "sections of %s", a.file)
+		assert.Equal(t, 1, a.Sections[0].Level, "level of the first heading of %s, which must be its title", a.file)
+
 		for _, s := range a.Sections {
 			for _, link := range s.links {
 				if strings.HasPrefix(link, "#") {

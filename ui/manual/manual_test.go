@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -38,9 +39,7 @@ func TestMarkdownIsRendered(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := bookOf(t, map[string]string{"README.md": "# Manual", "guides/a.md": c.markdown, "reference/b.md": "# B", "screenshots/a.png": ""})
-			if got := string(b.at("/manual/guides/a").Body); !strings.Contains(got, c.want) {
-				t.Errorf("no %s in %s", c.want, got)
-			}
+			assert.Contains(t, string(b.at("/manual/guides/a").Body), c.want)
 		})
 	}
 }
