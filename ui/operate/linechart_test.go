@@ -1,9 +1,10 @@
 package operate
 
 import (
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/sql"
 )
@@ -26,61 +27,95 @@ func resultOf(types, rows string) *sql.Page {
 	return result
 }
 
-// drawn returns the horizontal axis and the lines of a result's chart.
-func drawn(result *sql.Page) string {
+// drawn returns the horizontal axis and the lines of a result's chart. Both are empty if the result has no chart.
+func drawn(result *sql.Page) (axis string, lines []string) {
 	c := newLineChart(result, "strftime(day, '%Y-%m')")
 	if c == nil {
-		return ""
+		return "", nil
 	}
-	text := strings.Join(c.Chart.Data.Short, ",")
 	for _, l := range c.Chart.Lines {
-		text += " " + l.Label + "=" + strings.Join(l.Texts, ",")
+		lines = append(lines, l.Label+"="+strings.Join(l.Texts, ","))
 	}
-	return text
+	return strings.Join(c.Chart.Data.Short, ","), lines
 }
 
 func TestResultsAreDrawnAsSeries(t *testing.T) {
 	const counts, means = "DATE VARCHAR BIGINT", "DATE VARCHAR DOUBLE"
-	for _, c := range []struct{ name, types, rows, want string }{
-		{"unsorted with gaps", counts, "2026-03-05,a,1 2026-03-02,NULL,7 2026-03-03,a,2", "2 Mar,3 Mar,4 Mar,5 Mar NULL=7,,, a=,2,,1"},
-		{"NULL isn't zero", counts, "2026-03-02,a,NULL 2026-03-03,a,0 NULL,a,9", "2 Mar,3 Mar a=,0"},
-		{"a missing mean isn't zero", means, "2026-03-02,a,0.25 2026-03-03,a,+Inf 2026-03-05,a,-1.5", "2 Mar,3 Mar,4 Mar,5 Mar a=0.25,,,−1.5"},
-		{"hours", "TIMESTAMP VARCHAR HUGEINT", "2026-03-02T23:00:00Z,a,1 2026-03-03T00:00:00Z,a,2 2026-03-03T02:00:00Z,a,3", "23:00,00:00,01:00,02:00 a=1,2,,3"},
-		{"weeks", counts, "2026-03-02,a,1 2026-03-09,a,2 2026-03-23,a,3", "2 Mar,9 Mar,16 Mar,23 Mar a=1,2,,3"},
-		{"months as text, label first", "VARCHAR VARCHAR BIGINT", "a,2025-12,1 a,2026-01,2 a,2026-03,3", "Dec 2025,Jan 2026,Feb 2026,Mar 2026 a=1,2,,3"},
-		{"a numeric label", "DATE INTEGER BIGINT", "2026-03-02,302,5 2026-03-02,404,1 2026-03-03,302,4", "2 Mar,3 Mar 302=5,4 404=1,"},
+	for _, c := range []struct {
+		name, types, rows string
+		axis              string
+		lines             []string // LABEL=VALUES
+	}{
 		{
-			"the six largest", counts, "2026-03-02,a,1 2026-03-02,b,2 2026-03-02,c,3 2026-03-02,d,4 2026-03-02,e,5 2026-03-02,f,6 2026-03-03,g,-7",
-			"2 Mar,3 Mar g=,−7 f=6, e=5, d=4, c=3, b=2,",
+			name: "unsorted with gaps", types: counts, rows: "2026-03-05,a,1 2026-03-02,NULL,7 2026-03-03,a,2",
+			axis: "2 Mar,3 Mar,4 Mar,5 Mar", lines: []string{"NULL=7,,,", "a=,2,,1"},
 		},
-		{"sparse days without a label", "DATE BIGINT", "2026-03-06,1 2026-03-02,5 2026-03-04,4", "2 Mar,3 Mar,4 Mar,5 Mar,6 Mar =5,,4,,1"},
-		{"two numbers", "DATE BIGINT BIGINT", "2026-03-02,5,1 2026-03-03,4,2", "2 Mar,3 Mar =5,4"},
-		{"a remark after the number", "DATE BIGINT VARCHAR", "2026-03-02,5,Mon 2026-03-03,4,Tue", "2 Mar,3 Mar =5,4"},
-		{"a list with dates", "VARCHAR BIGINT DATE", "a,5,2026-03-02 b,4,2026-03-03", ""},
-		{"two rows for one point", counts, "2026-03-02,a,1 2026-03-02,a,2 2026-03-03,a,3", ""},
-		{"ungrouped times", "TIMESTAMP VARCHAR BIGINT", "2026-03-02T00:00:01Z,a,1 2026-03-02T00:00:02Z,a,1 2026-03-09T00:00:00Z,a,1", ""},
-		{"one day", counts, "2026-03-02,a,1 2026-03-02,b,2", ""},
-		{"no number", means, "2026-03-02,a,NaN 2026-03-03,a,NULL", ""},
-		{"no rows", counts, "", ""},
+		{
+			name: "NULL isn't zero", types: counts, rows: "2026-03-02,a,NULL 2026-03-03,a,0 NULL,a,9",
+			axis: "2 Mar,3 Mar", lines: []string{"a=,0"},
+		},
+		{
+			name: "a missing mean isn't zero", types: means, rows: "2026-03-02,a,0.25 2026-03-03,a,+Inf 2026-03-05,a,-1.5",
+			axis: "2 Mar,3 Mar,4 Mar,5 Mar", lines: []string{"a=0.25,,,−1.5"},
+		},
+		{
+			name: "hours", types: "TIMESTAMP VARCHAR HUGEINT", rows: "2026-03-02T23:00:00Z,a,1 2026-03-03T00:00:00Z,a,2 2026-03-03T02:00:00Z,a,3",
+			axis: "23:00,00:00,01:00,02:00", lines: []string{"a=1,2,,3"},
+		},
+		{
+			name: "weeks", types: counts, rows: "2026-03-02,a,1 2026-03-09,a,2 2026-03-23,a,3",
+			axis: "2 Mar,9 Mar,16 Mar,23 Mar", lines: []string{"a=1,2,,3"},
+		},
+		{
+			name: "months as text, label first", types: "VARCHAR VARCHAR BIGINT", rows: "a,2025-12,1 a,2026-01,2 a,2026-03,3",
+			axis: "Dec 2025,Jan 2026,Feb 2026,Mar 2026", lines: []string{"a=1,2,,3"},
+		},
+		{
+			name: "a numeric label", types: "DATE INTEGER BIGINT", rows: "2026-03-02,302,5 2026-03-02,404,1 2026-03-03,302,4",
+			axis: "2 Mar,3 Mar", lines: []string{"302=5,4", "404=1,"},
+		},
+		{
+			name: "the six largest", types: counts, rows: "2026-03-02,a,1 2026-03-02,b,2 2026-03-02,c,3 2026-03-02,d,4 2026-03-02,e,5 2026-03-02,f,6 2026-03-03,g,-7",
+			axis: "2 Mar,3 Mar", lines: []string{"g=,−7", "f=6,", "e=5,", "d=4,", "c=3,", "b=2,"},
+		},
+		{
+			name: "sparse days without a label", types: "DATE BIGINT", rows: "2026-03-06,1 2026-03-02,5 2026-03-04,4",
+			axis: "2 Mar,3 Mar,4 Mar,5 Mar,6 Mar", lines: []string{"=5,,4,,1"},
+		},
+		{
+			name: "two numbers", types: "DATE BIGINT BIGINT", rows: "2026-03-02,5,1 2026-03-03,4,2",
+			axis: "2 Mar,3 Mar", lines: []string{"=5,4"},
+		},
+		{
+			name: "a remark after the number", types: "DATE BIGINT VARCHAR", rows: "2026-03-02,5,Mon 2026-03-03,4,Tue",
+			axis: "2 Mar,3 Mar", lines: []string{"=5,4"},
+		},
+		{name: "a list with dates", types: "VARCHAR BIGINT DATE", rows: "a,5,2026-03-02 b,4,2026-03-03"},
+		{name: "two rows for one point", types: counts, rows: "2026-03-02,a,1 2026-03-02,a,2 2026-03-03,a,3"},
+		{name: "ungrouped times", types: "TIMESTAMP VARCHAR BIGINT", rows: "2026-03-02T00:00:01Z,a,1 2026-03-02T00:00:02Z,a,1 2026-03-09T00:00:00Z,a,1"},
+		{name: "one day", types: counts, rows: "2026-03-02,a,1 2026-03-02,b,2"},
+		{name: "no number", types: means, rows: "2026-03-02,a,NaN 2026-03-03,a,NULL"},
+		{name: "no rows", types: counts, rows: ""},
 	} {
-		if got := drawn(resultOf(c.types, c.rows)); got != c.want {
-			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
-		}
+		axis, lines := drawn(resultOf(c.types, c.rows))
+		assert.Equal(t, c.axis, axis, "%s: horizontal axis", c.name)
+		assert.Equal(t, c.lines, lines, "%s: lines", c.name)
 	}
 }
 
 func TestLinesBreakAtMissingRows(t *testing.T) {
 	c := newLineChart(resultOf("DATE VARCHAR BIGINT", "2026-03-02,a,4 2026-03-03,a,4 2026-03-05,a,2 2026-03-06,b,1"), "")
 	l := c.Chart.Lines[0]
-	if !c.HasGaps || l.Path != "M0 0L250 0" || l.Partial != "M750 102h0" || l.End.Value != "last: 2" {
-		t.Errorf("gaps: %t, line: %+v", c.HasGaps, l)
-	}
+	assert.True(t, c.HasGaps, "the chart must report its gaps")
+	assert.Equal(t, "M0 0L250 0", l.Path, "path through adjacent days")
+	assert.Equal(t, "M750 102h0", l.Partial, "dot of the isolated day")
+	assert.Equal(t, "last: 2", l.End.Value, "label at the end of the line")
 }
 
 func TestNumberedWeeksAreNotMonths(t *testing.T) {
 	c := newLineChart(resultOf("VARCHAR VARCHAR BIGINT", "2026-02,a,4 2026-03,a,4"), "strftime(day, '%Y-%W')")
 	if c != nil {
-		t.Error(c.Chart.Data.Labels)
+		t.Errorf("got a chart with the labels %q, want no chart", c.Chart.Data.Labels)
 	}
 }
 
@@ -89,11 +124,11 @@ func TestTheAxisOfSeriesFitsAnyNumbers(t *testing.T) {
 		first, second, levels string
 		percent               []int64 // of the height
 	}{
-		{"1", "2", "0 1 2", []int64{50, 100}},
-		{"0.01", "0.03", "0 0.01 0.02 0.03", []int64{33, 100}},
-		{"-15", "20", "−20 −10 0 10 20", []int64{12, 100}},
-		{"-0.5", "-1", "−1 −0.75 −0.5 −0.25 0", []int64{50, 0}},
-		{"0", "1.9e30", "0 5e+29 1e+30 1.5e+30 2e+30", []int64{0, 95}},
+		{first: "1", second: "2", levels: "0 1 2", percent: []int64{50, 100}},
+		{first: "0.01", second: "0.03", levels: "0 0.01 0.02 0.03", percent: []int64{33, 100}},
+		{first: "-15", second: "20", levels: "−20 −10 0 10 20", percent: []int64{12, 100}},
+		{first: "-0.5", second: "-1", levels: "−1 −0.75 −0.5 −0.25 0", percent: []int64{50, 0}},
+		{first: "0", second: "1.9e30", levels: "0 5e+29 1e+30 1.5e+30 2e+30", percent: []int64{0, 95}},
 	} {
 		chart := newLineChart(resultOf("DATE VARCHAR DOUBLE", "2026-03-02,a,"+c.first+" 2026-03-03,a,"+c.second), "").Chart
 
@@ -105,8 +140,7 @@ func TestTheAxisOfSeriesFitsAnyNumbers(t *testing.T) {
 		for _, height := range chart.Lines[0].Values {
 			percent = append(percent, 100*height/chart.Data.Top)
 		}
-		if strings.Join(levels, " ") != c.levels || !slices.Equal(percent, c.percent) {
-			t.Errorf("%+v: levels %q, heights %v", c, levels, percent)
-		}
+		assert.Equal(t, c.levels, strings.Join(levels, " "), "levels for %s and %s", c.first, c.second)
+		assert.Equal(t, c.percent, percent, "heights of %s and %s in percent", c.first, c.second)
 	}
 }

@@ -2,10 +2,12 @@ package operate
 
 import (
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -16,16 +18,16 @@ func TestPositionOf(t *testing.T) {
 		message, query string
 		line, column   int
 	}{
-		{"Parser Error", "select", 0, 0},
-		{"x\n\nLINE 1: SELECT foo FROM events\n               ^", "SELECT foo FROM events", 1, 8},
-		{"x\n\nLINE 3: ...ere bar = 1\n               ^", "select 1\nfrom events\nwhere x and where bar = 1", 3, 19},
-		{"x\n\nLINE 1: é, foo\n           ^", "é, foo", 1, 4},
-		{"x\n\nLINE 9: foo\n        ^", "foo", 0, 0},
-		{"x\n\nLINE 1: other\n        ^", "foo", 1, 1},
+		{message: "Parser Error", query: "select"},
+		{message: "x\n\nLINE 1: SELECT foo FROM events\n               ^", query: "SELECT foo FROM events", line: 1, column: 8},
+		{message: "x\n\nLINE 3: ...ere bar = 1\n               ^", query: "select 1\nfrom events\nwhere x and where bar = 1", line: 3, column: 19},
+		{message: "x\n\nLINE 1: é, foo\n           ^", query: "é, foo", line: 1, column: 4},
+		{message: "x\n\nLINE 9: foo\n        ^", query: "foo"},
+		{message: "x\n\nLINE 1: other\n        ^", query: "foo", line: 1, column: 1},
 	} {
-		if line, column := positionOf(c.message, c.query); line != c.line || column != c.column {
-			t.Errorf("%q is at %d:%d, want %d:%d", c.message, line, column, c.line, c.column)
-		}
+		line, column := positionOf(c.message, c.query)
+		assert.Equal(t, c.line, line, "line of %q", c.message)
+		assert.Equal(t, c.column, column, "column of %q", c.message)
 	}
 }
 
@@ -48,23 +50,25 @@ func TestDaysOfARegion(t *testing.T) {
 		up, down     int
 		class, title string
 	}{
-		{0, 0, "day-unknown", "18 Nov: no data"}, // before the region existed
-		{1436, 0, "day-good", "19 Nov: 100%"},    // a restart
-		{1435, 0, "day-good", "20 Nov: 100%, 5 min without data"},
-		{1426, 14, "day-troubled", "21 Nov: 99.02%, 14 minutes down"},
-		{1425, 15, "day-bad", "22 Nov: 98.95%, 15 minutes down"},
-		{60, 0, "day-good", "23 Nov: 100%"}, // today
+		{class: "day-unknown", title: "18 Nov: no data"},     // before the region existed
+		{up: 1436, class: "day-good", title: "19 Nov: 100%"}, // a restart
+		{up: 1435, class: "day-good", title: "20 Nov: 100%, 5 min without data"},
+		{up: 1426, down: 14, class: "day-troubled", title: "21 Nov: 99.02%, 14 minutes down"},
+		{up: 1425, down: 15, class: "day-bad", title: "22 Nov: 98.95%, 15 minutes down"},
+		{up: 60, class: "day-good", title: "23 Nov: 100%"}, // today
 	} {
 		region.Days = append(region.Days, ServiceDay{start.AddDate(0, 0, i), c.up, c.down})
 		want = append(want, dayBar{10 * i, c.class, c.title})
 	}
 	now := start.Add((5*24 + 1) * time.Hour)
-	if row := newRegionRow(region, now); !slices.Equal(row.Bars, want) || row.Share != "99.50%" || row.Gap != "9 min" {
-		t.Errorf("got %v, %s up, %s missing", row.Bars, row.Share, row.Gap)
-	}
-	if rows := dayRows(&Service{now, []ServiceRegion{region}}); len(rows) != 5 || rows[0].Date.Day() != 23 {
-		t.Errorf("the table has %v, want the five known days, newest first", rows)
-	}
+	row := newRegionRow(region, now)
+	assert.Equal(t, want, row.Bars, "bars of the days")
+	assert.Equal(t, "99.50%", row.Share, "share of uptime")
+	assert.Equal(t, "9 min", row.Gap, "time without data")
+
+	rows := dayRows(&Service{now, []ServiceRegion{region}})
+	require.Len(t, rows, 5, "the table must have a row for each known day")
+	assert.Equal(t, 23, rows[0].Date.Day(), "day of the first row, which must be the newest")
 }
 
 func TestChartsOfQueryResults(t *testing.T) {

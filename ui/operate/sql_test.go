@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
@@ -19,26 +21,21 @@ func TestBarsNeedDistinctNames(t *testing.T) {
 
 func TestANullBarIsNotZero(t *testing.T) {
 	c := newColumnChart(resultOf("VARCHAR BIGINT", "a,3 b,NULL"))
-	if c.Columns[1].Title != "b: NULL" {
-		t.Error(c.Columns)
-	}
+	assert.Equal(t, "b: NULL", c.Columns[1].Title, "title of the second bar")
 }
 
 func TestOnlyExtremeNumbersHaveExponents(t *testing.T) {
 	result := resultOf("DOUBLE FLOAT DOUBLE DOUBLE VARCHAR", "7.654321e+06,-2.5e-05,1e+30,NULL,1e+06")
 	expandExponents(result)
 	got := slicesx.Map(result.Rows[0], cellLabel)
-	if !slices.Equal(got, []string{"7654321", "-0.000025", "1e+30", "NULL", "1e+06"}) {
-		t.Error(got)
-	}
+	assert.Equal(t, []string{"7654321", "-0.000025", "1e+30", "NULL", "1e+06"}, got)
 }
 
 func TestErrorsAreSplitAtTheExcerpt(t *testing.T) {
 	for message, excerpt := range map[string]string{"Use IN.": "", "No such column.\n\n": "LINE 1: x\n        ^"} {
 		r := sqlResult{Detail: message + excerpt}
-		if r.Message() != message || r.Excerpt() != excerpt {
-			t.Errorf("message %q, excerpt %q", r.Message(), r.Excerpt())
-		}
+		assert.Equal(t, message, r.Message(), "Message")
+		assert.Equal(t, excerpt, r.Excerpt(), "Excerpt")
 	}
 }
 
