@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
@@ -58,9 +60,8 @@ func TestTheDownloadLineLastsOrNamesItsVersion(t *testing.T) {
 			}
 
 			got, ok := Gateway{BaseDomain: "gw.test"}.typicalDownload(p, LatestFilesOf(releases.Known{Package: p, Product: releases.Products(p)[0], List: list}))
-			if !ok || got != want {
-				t.Errorf("got %+v, want %+v", got, want)
-			}
+			assert.True(t, ok, "the package must have a download line")
+			assert.Equal(t, want, got, "download line")
 		})
 	}
 }

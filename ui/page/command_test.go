@@ -152,9 +152,10 @@ func TestCommandsRunAsShown(t *testing.T) {
 		text := strings.Replace(g.Commands(&p)[0].Text, "-m 5 ", "-m 120 ", 1) // the machine may be busy
 		cmd := exec.Command("sh", "-ec", text)
 		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "version=VERSION", "no_proxy=127.0.0.1")
-		if out, err := cmd.CombinedOutput(); err != nil || len(requests) != 1 {
-			t.Fatalf("%s: %d requests, %v\n%s", text, len(requests), err, out)
-		}
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s printed:\n%s", text, out)
+		require.Equal(t, 1, len(requests), "requests of %s, which printed:\n%s", text, out)
+
 		return <-requests
 	}
 
@@ -180,9 +181,8 @@ func TestCommandsRunAsShown(t *testing.T) {
 				got := run(t, p)
 				var subject template.Subject
 				matches := subject.Reset(got.EscapedPath(), got.RawQuery) && incoming.Match(&subject, new(template.Captures))
-				if got.Path != want || !matches {
-					t.Errorf("requested %s, want the path %s", got, want)
-				}
+				assert.Equal(t, want, got.Path, "requested path")
+				assert.True(t, matches, "the request %s must match the route", got)
 			})
 		}
 	}
@@ -224,9 +224,8 @@ func TestUpdateChecksSendVersionAndPlatformOnce(t *testing.T) {
 func TestPackagePath(t *testing.T) {
 	for _, name := range []string{"plain", "@acme/sdk", "a b", "50%", "a//b", "../x", "ü", "a?b#c"} {
 		path := display.PackagePath(&catalog.Package{Owner: "acme", Type: catalog.NPM, Name: name})
-		if !strings.HasPrefix(path, "/packages/acme/npm/") || strings.ContainsAny(path, "?# ") {
-			t.Errorf("path of %q: %s", name, path)
-		}
+		assert.Regexp(t, `^/packages/acme/npm/`, path, "path of %q", name)
+		assert.NotRegexp(t, `[?# ]`, path, "path of %q", name)
 	}
 }
 
@@ -234,9 +233,11 @@ func TestPackagePath(t *testing.T) {
 // installed.
 func TestUpdateCheckExamplesRun(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if q := r.URL.Query(); q.Get("version") != "1.1" || q.Get("platform") == "" || r.Header.Get("DNT") != "1" {
-			t.Errorf("%s %v", r.URL, r.Header)
-		}
+		q := r.URL.Query()
+		assert.Equal(t, "1.1", q.Get("version"), "version in %s", r.URL)
+		assert.NotEmpty(t, q.Get("platform"), "platform in %s", r.URL)
+		assert.Equal(t, "1", r.Header.Get("DNT"), "DNT header of %s", r.UserAgent())
+
 		if r.Header.Get("Accept") == "text/plain" {
 			fmt.Fprintln(w, "1.2")
 		} else {
@@ -247,10 +248,10 @@ func TestUpdateCheckExamplesRun(t *testing.T) {
 	_, port, _ := strings.Cut(server.Listener.Addr().String(), ":")
 	checks := Gateway{Port: port}.UpdateChecks(&catalog.Package{Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: "/check", Domain: "127.0.0.1"}}})
 	for i, run := range []struct{ needs, program, option, before, after string }{
-		{"curl", "sh", "-c", "version=1.1\n", "\necho $newest"},
-		{"python3", "python3", "-c", "", "\nprint(newest_version('1.1'))"},
-		{},
-		{"node", "node", "-e", "", "\nnewestVersion('1.1').then((version) => console.log(version))"},
+		{needs: "curl", program: "sh", option: "-c", before: "version=1.1\n", after: "\necho $newest"},
+		{needs: "python3", program: "python3", option: "-c", after: "\nprint(newest_version('1.1'))"},
+		{}, // the example in Go is only parsed
+		{needs: "node", program: "node", option: "-e", after: "\nnewestVersion('1.1').then((version) => console.log(version))"},
 	} {
 		if run.program == "" {
 			_, err := parser.ParseFile(token.NewFileSet(), "", "package p\n"+checks[i].Text, 0)
@@ -263,8 +264,8 @@ func TestUpdateCheckExamplesRun(t *testing.T) {
 		patient := strings.NewReplacer("-m 5 ", "-m 120 ", "timeout=5)", "timeout=120)", "timeout(5000)", "timeout(120000)") // the machine may be busy
 		cmd := exec.Command(run.program, run.option, run.before+patient.Replace(checks[i].Text)+run.after)
 		cmd.Env = append(os.Environ(), "DO_NOT_TRACK=1", "no_proxy=127.0.0.1")
-		if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != "1.2" {
-			t.Errorf("%s: %v\n%s", checks[i].Label, err, out)
-		}
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s printed:\n%s", checks[i].Label, out)
+		assert.Equal(t, "1.2", strings.TrimSpace(string(out)), "output of %s", checks[i].Label)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 )
@@ -28,16 +30,17 @@ func TestErrorsHaveAStatusAndAreLoggedWithoutSecrets(t *testing.T) {
 		{report.ErrMemory, http.StatusServiceUnavailable, "Not enough memory"},
 		{context.Canceled, http.StatusInternalServerError, "Something went wrong"}, // not by the client
 	} {
-		var log strings.Builder
-		r, w := httptest.NewRequest(http.MethodGet, "/shared/s3cret/panel/cards", nil), httptest.NewRecorder()
-		r.SetPathValue("secret", "s3cret")
-		New(Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, nil, nil).writeError(w, r, c.err)
-		if w.Code != c.status || w.Body.String() != c.title+"\n" {
-			t.Errorf("%v: got %d %q, want %d %q", c.err, w.Code, w.Body, c.status, c.title)
-		}
-		if strings.Contains(log.String(), c.err.Error()) != (c.status >= 500) || strings.Contains(log.String(), "s3cret") {
-			t.Errorf("%v: the log has %q", c.err, &log)
-		}
+		t.Run(c.err.Error(), func(t *testing.T) {
+			var log strings.Builder
+			r, w := httptest.NewRequest(http.MethodGet, "/shared/s3cret/panel/cards", nil), httptest.NewRecorder()
+			r.SetPathValue("secret", "s3cret")
+			New(Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, nil, nil).writeError(w, r, c.err)
+			assert.Equal(t, c.status, w.Code, "status")
+			assert.Equal(t, c.title+"\n", w.Body.String(), "body")
+
+			assert.Equal(t, c.status >= 500, strings.Contains(log.String(), c.err.Error()), "whether the error is in the log %q", log.String())
+			assert.NotContains(t, log.String(), "s3cret", "log")
+		})
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -85,15 +86,15 @@ func TestWhatEachRoleMayDoWithAPackage(t *testing.T) {
 		refusal               error // of a change
 		editsOwner, addresses bool
 	}{
-		{"operator", "tool", nil, true, true},
-		{"founder", "tool", nil, true, true},
-		{"manager", "tool", nil, true, true},
-		{"maintainer", "tool", nil, false, false},
-		{"member", "tool", ErrReadOnly, false, false},
-		{"guest", "tool", ErrReadOnly, false, false},
-		{"stranger", "tool", ErrNotFound, false, false},
-		{"founder", "hobby", nil, true, true},
-		{"member", "hobby", nil, false, true},
+		{user: "operator", id: "tool", editsOwner: true, addresses: true},
+		{user: "founder", id: "tool", editsOwner: true, addresses: true},
+		{user: "manager", id: "tool", editsOwner: true, addresses: true},
+		{user: "maintainer", id: "tool"},
+		{user: "member", id: "tool", refusal: ErrReadOnly},
+		{user: "guest", id: "tool", refusal: ErrReadOnly},
+		{user: "stranger", id: "tool", refusal: ErrNotFound},
+		{user: "founder", id: "hobby", editsOwner: true, addresses: true},
+		{user: "member", id: "hobby", addresses: true},
 	} {
 		user, p := cat.User(tt.user), cat.Package(tt.id)
 		if _, err := s.EditablePackage(user, tt.id); !errors.Is(err, tt.refusal) {
@@ -122,16 +123,16 @@ func TestPagesShowOnlyOwnersThatTheUserMaySee(t *testing.T) {
 		cat               *catalog.View
 		user, asked, want string
 	}{
-		{one, "operator", "", "acme"},
-		{one, "stranger", "", "stranger"},
-		{several, "operator", "", ""},
-		{several, "operator", "zeta", "zeta"},
-		{several, "member", "", "acme"},
-		{several, "member", "member", "member"},
-		{several, "member", "zeta", "acme"},
-		{several, "member", "founder", "acme"},
-		{several, "guest", "acme", "guest"},
-		{several, "stranger", "acme", "stranger"},
+		{cat: one, user: "operator", want: "acme"},
+		{cat: one, user: "stranger", want: "stranger"},
+		{cat: several, user: "operator", want: ""},
+		{cat: several, user: "operator", asked: "zeta", want: "zeta"},
+		{cat: several, user: "member", want: "acme"},
+		{cat: several, user: "member", asked: "member", want: "member"},
+		{cat: several, user: "member", asked: "zeta", want: "acme"},
+		{cat: several, user: "member", asked: "founder", want: "acme"},
+		{cat: several, user: "guest", asked: "acme", want: "guest"},
+		{cat: several, user: "stranger", asked: "acme", want: "stranger"},
 	} {
 		if got := ChosenOwner(tt.cat, tt.cat.User(tt.user), tt.asked); got != tt.want {
 			t.Errorf("%s asks for %q: got %q, want %q", tt.user, tt.asked, got, tt.want)
@@ -185,8 +186,7 @@ func TestWhoCanProvePresence(t *testing.T) {
 		"token":                 {access.Account{User: kim, ByToken: true, JustSignedIn: true}, false, false},
 	} {
 		p := Presence{Account: tt.account}
-		if p.CanProve() != tt.proves || p.NeedsPassword() != tt.needsPassword {
-			t.Errorf("%s: got %t, %t; want %t, %t", name, p.CanProve(), p.NeedsPassword(), tt.proves, tt.needsPassword)
-		}
+		assert.Equal(t, tt.proves, p.CanProve(), "%s: CanProve", name)
+		assert.Equal(t, tt.needsPassword, p.NeedsPassword(), "%s: NeedsPassword", name)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -25,9 +27,9 @@ func FuzzRedirects(f *testing.F) {
 	f.Fuzz(func(t *testing.T, next string) {
 		got := LocalPath(next)
 		to, err := base.Parse(got)
-		if err != nil || to.Host != base.Host || to.Scheme != base.Scheme {
-			t.Fatalf("%q leads to %v, %v", next, to, err)
-		}
+		require.NoError(t, err, "redirect for %q", next)
+		require.Equal(t, base.Host, to.Host, "host that %q leads to", next)
+		require.Equal(t, base.Scheme, to.Scheme, "scheme that %q leads to", next)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -67,15 +68,15 @@ func TestWhereSigningInLeads(t *testing.T) {
 		opened     access.Opened
 		next, want string
 	}{
-		"an operator without a password":  {yes, operator, "/", "/setup/account"},
-		"a token that may set up":         {yes, s.signIn("operator", catalog.ScopeRead, catalog.ScopeCluster), "/", "/setup"},
-		"a token that may only read":      {yes, s.signIn("operator", catalog.ScopeRead), "/", "/"},
-		"another user":                    {yes, s.signIn("founder"), "/", "/"},
-		"a link to a page":                {yes, operator, "/packages", "/packages"},
-		"after the setup":                 {no, operator, "/", "/"},
-		"a site without a setup":          {nil, operator, "/", "/"},
-		"a second factor":                 {yes, pending, "/", "/sign-in/code"},
-		"a second factor before the page": {no, pending, "/packages", "/sign-in/code?next=%2Fpackages"},
+		"an operator without a password":  {firstRun: yes, opened: operator, next: "/", want: "/setup/account"},
+		"a token that may set up":         {firstRun: yes, opened: s.signIn("operator", catalog.ScopeRead, catalog.ScopeCluster), next: "/", want: "/setup"},
+		"a token that may only read":      {firstRun: yes, opened: s.signIn("operator", catalog.ScopeRead), next: "/", want: "/"},
+		"another user":                    {firstRun: yes, opened: s.signIn("founder"), next: "/", want: "/"},
+		"a link to a page":                {firstRun: yes, opened: operator, next: "/packages", want: "/packages"},
+		"after the setup":                 {firstRun: no, opened: operator, next: "/", want: "/"},
+		"a site without a setup":          {opened: operator, next: "/", want: "/"},
+		"a second factor":                 {firstRun: yes, opened: pending, next: "/", want: "/sign-in/code"},
+		"a second factor before the page": {firstRun: no, opened: pending, next: "/packages", want: "/sign-in/code?next=%2Fpackages"},
 	} {
 		s.FirstRun = tt.firstRun
 		if got := s.start("", tt.opened, tt.next).Get("Location"); got != tt.want {
@@ -96,9 +97,20 @@ func TestSigningInReplacesTheSessionOfTheBrowser(t *testing.T) {
 		want       map[string]string
 		stays      bool // the earlier session
 	}{
-		{"the same session", cookie, before, map[string]string{SessionCookie: before.Secret}, true},
-		{"the password", cookie, access.Opened{Secret: "half", Pending: true}, map[string]string{PendingCookie: "half"}, true},
-		{"the code", cookie + "; " + PendingCookie + "=half", after, map[string]string{SessionCookie: after.Secret, PendingCookie: "", DeviceCookie: "laptop"}, false},
+		{name: "the same session", sent: cookie, opened: before, want: map[string]string{SessionCookie: before.Secret}, stays: true},
+		{
+			name:   "the password",
+			sent:   cookie,
+			opened: access.Opened{Secret: "half", Pending: true},
+			want:   map[string]string{PendingCookie: "half"},
+			stays:  true,
+		},
+		{
+			name:   "the code",
+			sent:   cookie + "; " + PendingCookie + "=half",
+			opened: after,
+			want:   map[string]string{SessionCookie: after.Secret, PendingCookie: "", DeviceCookie: "laptop"},
+		},
 	} {
 		if got := cookiesOf(s.start(step.sent, step.opened, "/")); !maps.Equal(got, step.want) {
 			t.Errorf("%s: got the cookies %v, want %v", step.name, got, step.want)
@@ -117,7 +129,11 @@ func TestPagesRenewTheSecretOfASession(t *testing.T) {
 		after  time.Duration
 		path   string
 		renews bool
-	}{{time.Minute, "/", false}, {time.Hour, "/live", false}, {0, "/", true}} {
+	}{
+		{after: time.Minute, path: "/"},
+		{after: time.Hour, path: "/live"},
+		{path: "/", renews: true},
+	} {
 		s.now = s.now.Add(step.after)
 		w, used := httptest.NewRecorder(), ""
 		s.SignedIn(func(_ http.ResponseWriter, r *http.Request, _ *catalog.User) error {
@@ -126,9 +142,8 @@ func TestPagesRenewTheSecretOfASession(t *testing.T) {
 		}).ServeHTTP(w, requestWithCookies(step.path, SessionCookie+"="+first))
 
 		sent, renewed := cookiesOf(w.Header())[SessionCookie]
-		if renewed != step.renews || used != cmp.Or(sent, first) {
-			t.Errorf("%+v: the browser got %q, and the page used %q", step, sent, used)
-		}
+		assert.Equal(t, step.renews, renewed, "%s after %v: whether the browser got a new secret", step.path, step.after)
+		assert.Equal(t, cmp.Or(sent, first), used, "%s after %v: the secret that the page used", step.path, step.after)
 	}
 }
 
@@ -139,9 +154,9 @@ func TestPagesWaitForTheLastChangeOfTheBrowser(t *testing.T) {
 		s.put(catalog.Op{User: &catalog.User{ID: "member", Name: "renamed"}})
 		return nil
 	}})
-	if user, ok := s.User(requestWithCookies("/", cookies)); !ok || user.Name != "renamed" {
-		t.Errorf("got %+v, want the renamed user", user)
-	}
+	user, ok := s.User(requestWithCookies("/", cookies))
+	require.True(t, ok, "the session must have a user")
+	assert.Equal(t, "renamed", user.Name, "user name after the change")
 
 	if _, ok := New(Options{}, nil, nil).User(requestWithCookies("/", cookies)); ok {
 		t.Error("a public page has a user")
@@ -155,22 +170,24 @@ func TestCookiesAreBoundToTLSWhereBrowsersUseIt(t *testing.T) {
 		name   string
 		secure bool
 	}{
-		{"http://gate.test/", Options{}, "tallygate", false},
-		{"https://gate.test/", Options{}, "__Host-tallygate", true},
-		{"http://gate.test/", Options{Secure: true}, "__Host-tallygate", true},
-		{"https://gate.test/", Options{Prefix: "/gate"}, "__Secure-tallygate", true},
+		{url: "http://gate.test/", opts: Options{}, name: "tallygate"},
+		{url: "https://gate.test/", opts: Options{}, name: "__Host-tallygate", secure: true},
+		{url: "http://gate.test/", opts: Options{Secure: true}, name: "__Host-tallygate", secure: true},
+		{url: "https://gate.test/", opts: Options{Prefix: "/gate"}, name: "__Secure-tallygate", secure: true},
 	} {
-		w, r := httptest.NewRecorder(), requestWithCookies(tt.url, tt.name+"=secret")
-		New(tt.opts, nil, nil).SetCookie(w, r, SessionCookie, "secret", time.Now().Add(time.Hour))
+		t.Run(tt.name+" at "+tt.url, func(t *testing.T) {
+			w, r := httptest.NewRecorder(), requestWithCookies(tt.url, tt.name+"=secret")
+			New(tt.opts, nil, nil).SetCookie(w, r, SessionCookie, "secret", time.Now().Add(time.Hour))
 
-		c, err := http.ParseSetCookie(w.Header().Get("Set-Cookie"))
-		require.NoError(t, err)
-		if c.Name != tt.name || c.Secure != tt.secure || !c.HttpOnly || c.Path != tt.opts.Prefix+"/" {
-			t.Errorf("%s at %s: got %s", tt.name, tt.url, c)
-		}
-		if got := SessionSecret(r, tt.opts.Secure, tt.opts.Prefix); got != "secret" {
-			t.Errorf("%s at %s: other handlers read %q", tt.name, tt.url, got)
-		}
+			c, err := http.ParseSetCookie(w.Header().Get("Set-Cookie"))
+			require.NoError(t, err)
+			assert.Equal(t, tt.name, c.Name, "Name")
+			assert.Equal(t, tt.secure, c.Secure, "Secure")
+			assert.True(t, c.HttpOnly, "HttpOnly")
+			assert.Equal(t, tt.opts.Prefix+"/", c.Path, "Path")
+
+			assert.Equal(t, "secret", SessionSecret(r, tt.opts.Secure, tt.opts.Prefix), "the secret that other handlers read")
+		})
 	}
 }
 
@@ -181,12 +198,12 @@ func TestSigningInLeadsBackToThePage(t *testing.T) {
 		status                  int
 		want                    string
 	}{
-		{http.MethodGet, "/", "", 303, "/sign-in"},
-		{http.MethodGet, "/packages?q=a", "", 303, "/sign-in?next=%2Fpackages%3Fq%3Da"},
-		{http.MethodHead, "/packages", "", 303, "/sign-in?next=%2Fpackages"},
-		{http.MethodPost, "/packages", "", 303, "/sign-in?next=%2Faccount"},
-		{http.MethodGet, "/live", "", 401, ""},
-		{http.MethodGet, "/panel", "https://gate.test/gate/packages", 401, "/sign-in?next=%2Fpackages"},
+		{method: http.MethodGet, target: "/", status: 303, want: "/sign-in"},
+		{method: http.MethodGet, target: "/packages?q=a", status: 303, want: "/sign-in?next=%2Fpackages%3Fq%3Da"},
+		{method: http.MethodHead, target: "/packages", status: 303, want: "/sign-in?next=%2Fpackages"},
+		{method: http.MethodPost, target: "/packages", status: 303, want: "/sign-in?next=%2Faccount"},
+		{method: http.MethodGet, target: "/live", status: 401, want: ""},
+		{method: http.MethodGet, target: "/panel", panelOf: "https://gate.test/gate/packages", status: 401, want: "/sign-in?next=%2Fpackages"},
 	} {
 		w, r, header := httptest.NewRecorder(), httptest.NewRequest(tt.method, tt.target, nil), "Location"
 		if tt.panelOf != "" {
@@ -196,9 +213,8 @@ func TestSigningInLeadsBackToThePage(t *testing.T) {
 		}
 
 		s.AskToSignIn(w, r)
-		if got := w.Header().Get(header); w.Code != tt.status || got != tt.want {
-			t.Errorf("%s %s: got %d %s, want %d %s", tt.method, tt.target, w.Code, got, tt.status, tt.want)
-		}
+		assert.Equal(t, tt.status, w.Code, "%s %s: status", tt.method, tt.target)
+		assert.Equal(t, tt.want, w.Header().Get(header), "%s %s: %s", tt.method, tt.target, header)
 	}
 }
 
@@ -237,8 +253,6 @@ func TestFormsAreRefusedIfTheBrowserWouldDropTheCookies(t *testing.T) {
 		form := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
 
 		New(Options{Secure: tt.secure}, nil, nil).NeedCookies(form).ServeHTTP(w, r)
-		if w.Code != tt.want {
-			t.Errorf("%+v: got status %d", tt, w.Code)
-		}
+		assert.Equal(t, tt.want, w.Code, "status for the origin %q with Secure: %t", tt.origin, tt.secure)
 	}
 }

@@ -1,8 +1,9 @@
 package page
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 const refusedDial = "dial tcp 192.0.2.1:443: connect: connection refused"
@@ -10,17 +11,30 @@ const refusedDial = "dial tcp 192.0.2.1:443: connect: connection refused"
 func TestFailedConnectionsNameTheirHost(t *testing.T) {
 	const fetch = ".mmdb from db.test: " + refusedDial
 	for _, tt := range []struct{ name, host, message, want string }{
-		{"address", "", "Dial tcp [2001:db8::1]:25: i/o timeout.", "Can’t reach [2001:db8::1]:25."},
-		{"known host", "mail.test", refusedDial, "Can’t reach mail.test"},
-		{"URL", "", `Not read. Get "https://kim:***@a.test/b?c": ` + refusedDial + ".", "Not read. Can’t reach a.test."},
-		{"named host", "", "Connect to a.test: " + refusedDial, "Can’t reach a.test"},
-		{"semicolon", "a.test", "Not read; " + refusedDial, "Not read. Can’t reach a.test"},
-		{"next attempt", "a.test", "None; next attempt at 13:00Z: " + refusedDial, "None; next attempt at 13:00Z. Can’t reach a.test"},
-		{"timeout", "", `Get "https://a.test": origin did not respond in time`, "Can’t reach a.test"},
-		{"proxy", "a.test", `Get "https://a.test": proxyconnect tcp: ` + refusedDial, "Can’t reach 192.0.2.1:443"},
-		{"remedy", "", "The test failed: dial tcp: lookup a.test on 192.0.2.53:53: no such host; check it.", "The test failed. Can’t reach a.test; check it."},
-		{"twice", "", "Both are missing (fetch a" + fetch + "; fetch b" + fetch + "). Try again.", "Both are missing. Can’t reach db.test. Try again."},
-		{"beside a refusal", "", "fetch a" + fetch + "; fetch b: 403 Forbidden", "Can’t reach db.test; fetch b: 403 Forbidden"},
+		{name: "address", message: "Dial tcp [2001:db8::1]:25: i/o timeout.", want: "Can’t reach [2001:db8::1]:25."},
+		{name: "known host", host: "mail.test", message: refusedDial, want: "Can’t reach mail.test"},
+		{name: "URL", message: `Not read. Get "https://kim:***@a.test/b?c": ` + refusedDial + ".", want: "Not read. Can’t reach a.test."},
+		{name: "named host", message: "Connect to a.test: " + refusedDial, want: "Can’t reach a.test"},
+		{name: "semicolon", host: "a.test", message: "Not read; " + refusedDial, want: "Not read. Can’t reach a.test"},
+		{
+			name:    "next attempt",
+			host:    "a.test",
+			message: "None; next attempt at 13:00Z: " + refusedDial,
+			want:    "None; next attempt at 13:00Z. Can’t reach a.test",
+		},
+		{name: "timeout", message: `Get "https://a.test": origin did not respond in time`, want: "Can’t reach a.test"},
+		{name: "proxy", host: "a.test", message: `Get "https://a.test": proxyconnect tcp: ` + refusedDial, want: "Can’t reach 192.0.2.1:443"},
+		{
+			name:    "remedy",
+			message: "The test failed: dial tcp: lookup a.test on 192.0.2.53:53: no such host; check it.",
+			want:    "The test failed. Can’t reach a.test; check it.",
+		},
+		{
+			name:    "twice",
+			message: "Both are missing (fetch a" + fetch + "; fetch b" + fetch + "). Try again.",
+			want:    "Both are missing. Can’t reach db.test. Try again.",
+		},
+		{name: "beside a refusal", message: "fetch a" + fetch + "; fetch b: 403 Forbidden", want: "Can’t reach db.test; fetch b: 403 Forbidden"},
 	} {
 		if got := briefAt(tt.host, tt.message); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
@@ -44,7 +58,5 @@ func TestOtherFailuresKeepTheirReason(t *testing.T) {
 }
 
 func TestFoldedDetailsAreEscaped(t *testing.T) {
-	if got := string(folded("<b>: " + refusedDial)); !strings.Contains(got, "&lt;b&gt;: "+refusedDial) {
-		t.Errorf("got %s", got)
-	}
+	assert.Contains(t, string(folded("<b>: "+refusedDial)), "&lt;b&gt;: "+refusedDial)
 }
