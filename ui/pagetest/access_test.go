@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -54,10 +55,21 @@ func TestCookiesDependOnTheAddress(t *testing.T) {
 		origin, prefix string
 		want           string
 	}{
-		{"plain HTTP", "http://gate.lan", "", "", "tallygate=; Path=/; HttpOnly; SameSite=Lax"},
-		{"TLS", "https://gate.lan", "", "", "__Host-tallygate=; Path=/; HttpOnly; Secure; SameSite=Lax"},
-		{"a proxy with TLS and another host", "http://gate.lan", "https://gate.example.org", "", "__Host-tallygate=; Path=/; HttpOnly; Secure; SameSite=Lax"},
-		{"a proxy with a path", "http://gate.lan", "https://gate.example.org", "/gate", "__Secure-tallygate=; Path=/gate/; HttpOnly; Secure; SameSite=Lax"},
+		{name: "plain HTTP", url: "http://gate.lan", want: "tallygate=; Path=/; HttpOnly; SameSite=Lax"},
+		{name: "TLS", url: "https://gate.lan", want: "__Host-tallygate=; Path=/; HttpOnly; Secure; SameSite=Lax"},
+		{
+			name:   "a proxy with TLS and another host",
+			url:    "http://gate.lan",
+			origin: "https://gate.example.org",
+			want:   "__Host-tallygate=; Path=/; HttpOnly; Secure; SameSite=Lax",
+		},
+		{
+			name:   "a proxy with a path",
+			url:    "http://gate.lan",
+			origin: "https://gate.example.org",
+			prefix: "/gate",
+			want:   "__Secure-tallygate=; Path=/gate/; HttpOnly; Secure; SameSite=Lax",
+		},
 	} {
 		opts := fake.Sample()
 		opts.Secure, opts.Origin, opts.Prefix = c.origin != "", c.origin, c.prefix
@@ -66,7 +78,7 @@ func TestCookiesDependOnTheAddress(t *testing.T) {
 			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 			r.Header.Set("Origin", cmp.Or(c.origin, c.url))
 			if ui.New(opts.Options).ServeHTTP(w, r); w.Code != http.StatusSeeOther {
-				t.Fatalf("%s: %s: status %d", c.name, path, w.Code)
+				t.Fatalf("%s: %s: got status %d, want 303", c.name, path, w.Code)
 			}
 			return w.Result().Cookies()[0]
 		}
@@ -80,9 +92,12 @@ func TestCookiesDependOnTheAddress(t *testing.T) {
 			cookie.Value, cookie.Expires, cookie.MaxAge = "", time.Time{}, 0
 			equal(t, c.name, cookie.String(), c.want)
 		}
-		if theme := post("/theme", "theme=dark"); theme.Path != session.Path || theme.Secure != session.Secure || theme.HttpOnly || theme.MaxAge <= 0 {
-			t.Errorf("%s: cookie %v", c.name, theme)
-		}
+
+		theme := post("/theme", "theme=dark")
+		assert.Equal(t, session.Path, theme.Path, "%s: Path of the theme's cookie", c.name)
+		assert.Equal(t, session.Secure, theme.Secure, "%s: Secure of the theme's cookie", c.name)
+		assert.False(t, theme.HttpOnly, "%s: HttpOnly of the theme's cookie", c.name)
+		assert.Positive(t, theme.MaxAge, "%s: MaxAge of the theme's cookie", c.name)
 	}
 }
 
@@ -122,13 +137,13 @@ func TestInvalidTokensAreRefused(t *testing.T) {
 	s := open(t, nil)
 	for _, token := range []string{"", "wrong", strings.Repeat("x", 20_000)} {
 		answer := s.post("/sign-in", url.Values{"token": {token}})
-		if answer.StatusCode != http.StatusForbidden || len(answer.Cookies()) > 0 {
-			t.Fatalf("%s, cookies %v", answer.Status, answer.Cookies())
-		}
+		require.Equal(t, http.StatusForbidden, answer.StatusCode, "status for the token %.20q", token)
+		require.Empty(t, answer.Cookies(), "cookies for the token %.20q", token)
+
 		d := parsed(t, answer)
-		if !d.says("This token is not valid") || d.attr("#token", "aria-invalid") != "true" {
-			t.Error("the page lacks the error")
-		}
+		d.want("This token is not valid")
+		assert.Equal(t, "true", d.attr("#token", "aria-invalid"), "aria-invalid of the field for the token %.20q", token)
+
 		if token != "" && strings.Contains(d.text("body"), token) {
 			t.Error("the page repeats the token")
 		}
@@ -144,14 +159,12 @@ func TestSignInLinksWorkOnce(t *testing.T) {
 			t.Fatalf("secret in the form: %q", got)
 		}
 	}
-	if answer := s.post("/sign-in/link", url.Values{"secret": {fake.Link}}); answer.StatusCode != http.StatusSeeOther || answer.Header.Get("Location") != "/" {
-		t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
-	}
+	s.leadsTo(s.post("/sign-in/link", url.Values{"secret": {fake.Link}}), "/")
+
 	s.see("/")
 	again := s.post("/sign-in/link", url.Values{"secret": {fake.Link}})
-	if again.StatusCode != http.StatusForbidden || !parsed(t, again).says("tallygate user sign-in-link") {
-		t.Errorf("used link: %s", again.Status)
-	}
+	assert.Equal(t, http.StatusForbidden, again.StatusCode, "used link: status")
+	parsed(t, again).want("tallygate user sign-in-link")
 }
 
 func TestSignInWithoutALeader(t *testing.T) {
@@ -162,9 +175,9 @@ func TestSignInWithoutALeader(t *testing.T) {
 		"/sign-in/link": {"secret": {fake.Link}},
 		"/sign-out":     nil,
 	} {
-		if answer := s.post(path, form); answer.StatusCode != http.StatusServiceUnavailable || !parsed(t, answer).says("can’t be changed right now") {
-			t.Errorf("%s: %s", path, answer.Status)
-		}
+		answer := s.post(path, form)
+		assert.Equal(t, http.StatusServiceUnavailable, answer.StatusCode, "%s: status", path)
+		assert.Contains(t, textOf(parsed(t, answer).root), "can’t be changed right now", path)
 	}
 	// Signing out removes the cookie anyway.
 	equal(t, "page after signing out", s.get("/").StatusCode, http.StatusSeeOther)
@@ -198,9 +211,9 @@ func TestThemeIsStoredInACookie(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	theme := func() string { return attr(s.see("/").within("html").root, "data-theme") }
 	equal(t, "theme", theme(), "")
-	if answer := s.post("/theme", url.Values{"theme": {"dark"}, "next": {"/packages"}}); answer.Header.Get("Location") != "/packages" {
-		t.Errorf("%s to %q", answer.Status, answer.Header.Get("Location"))
-	}
+	answer := s.post("/theme", url.Values{"theme": {"dark"}, "next": {"/packages"}})
+	assert.Equal(t, "/packages", answer.Header.Get("Location"), "Location of the response %s", answer.Status)
+
 	equal(t, "theme", theme(), "dark")
 	s.leadsTo(s.post("/theme", url.Values{"theme": {"light"}, "next": {"//other.example"}}), "/")
 	equal(t, "theme", theme(), "light")
@@ -210,9 +223,9 @@ func TestThemeIsStoredInACookie(t *testing.T) {
 func TestUnsupportedMethods(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	answer := s.do(http.MethodDelete, "/packages", "")
-	if answer.StatusCode != http.StatusMethodNotAllowed || answer.Header.Get("Allow") == "" {
-		t.Errorf("DELETE: %s", answer.Status)
-	}
+	assert.Equal(t, http.StatusMethodNotAllowed, answer.StatusCode, "DELETE: status")
+	assert.NotEmpty(t, answer.Header.Get("Allow"), "DELETE: Allow")
+
 	equal(t, "HEAD", s.do(http.MethodHead, "/", "").StatusCode, http.StatusOK)
 	equal(t, "HEAD of nothing", s.do(http.MethodHead, "/nothing", "").StatusCode, http.StatusNotFound)
 	s.leadsTo(s.visitor().do(http.MethodHead, "/people", ""), "/sign-in?next=%2Fpeople")

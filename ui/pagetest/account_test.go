@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -99,9 +100,10 @@ func TestSignInWithACode(t *testing.T) {
 	equal(t, "autocomplete", s.see("/sign-in/code?next=/people").attr("#code", "autocomplete"), "one-time-code")
 	s.submit("/sign-in/code", code("000000"), http.StatusForbidden).want("That code is wrong")
 	right := s.leadsTo(s.post("/sign-in/code", code(strings.ReplaceAll(fake.RecoveryCode, "-", " "))), "/people")
-	if c := cookieNamed(right, page.PendingCookie); c == nil || c.MaxAge >= 0 {
-		t.Errorf("the cookie for the second step isn't deleted: %v", c)
-	}
+	c := cookieNamed(right, page.PendingCookie)
+	require.NotNil(t, c, "the response must delete the cookie for the second step")
+	assert.Negative(t, c.MaxAge, "MaxAge that deletes the cookie for the second step")
+
 	s.see("/cluster")
 }
 
@@ -125,11 +127,13 @@ func TestSessionSecretsAreRotated(t *testing.T) {
 	// A stream can't be relied on to deliver a cookie.
 	equal(t, "cookies of a stream", len(s.get("/live", "Cookie", "tallygate="+before).Cookies()), 0)
 	answer := s.post("/people/organizations", url.Values{"name": {"x"}}, "Cookie", "tallygate="+before)
-	if after := cookieNamed(s.leadsTo(answer, "/organizations/x?done=founded"), page.SessionCookie); after == nil || after.Value == before {
-		t.Fatalf("cookie %v", after)
-	}
+	after := cookieNamed(s.leadsTo(answer, "/organizations/x?done=founded"), page.SessionCookie)
+	require.NotNil(t, after, "new session cookie")
+	require.NotEqual(t, before, after.Value, "the session's secret must change")
+
 	again := s.get("/account")
-	equal(t, "status and cookies of the next request", [2]int{again.StatusCode, len(again.Cookies())}, [2]int{http.StatusOK, 0})
+	assert.Equal(t, http.StatusOK, again.StatusCode, "status of the next request")
+	assert.Empty(t, again.Cookies(), "cookies of the next request")
 }
 
 func withProvider(p *providertest.Provider) func(*fake.World) {
@@ -158,22 +162,23 @@ func TestSignInWithAnIdentityProvider(t *testing.T) {
 	if !strings.HasPrefix(target, p.Server.URL) {
 		t.Fatalf("%s to %q", to.Status, target)
 	}
-	if c := to.Cookies()[0]; !c.HttpOnly || c.SameSite != http.SameSiteLaxMode || c.MaxAge < 300 {
-		t.Errorf("cookie %v, want one that lasts while the user types a password", c)
-	}
+	c := to.Cookies()[0]
+	assert.True(t, c.HttpOnly, "HttpOnly of the sign-in's cookie")
+	assert.Equal(t, http.SameSiteLaxMode, c.SameSite, "SameSite of the sign-in's cookie")
+	assert.GreaterOrEqual(t, c.MaxAge, 300, "the cookie must last while the user types a password")
+
 	otherTab := s.get(start)
-	if c := cookieNamed(otherTab, abandoned); c == nil || c.MaxAge >= 0 {
-		t.Errorf("the cookie of the oldest sign-in isn't deleted: %v", c)
-	}
+	c = cookieNamed(otherTab, abandoned)
+	require.NotNil(t, c, "the response must delete the cookie of the oldest sign-in")
+	assert.Negative(t, c.MaxAge, "MaxAge that deletes the cookie of the oldest sign-in")
+
 	back := "/sign-in/openid/return?" + p.SignIn(target, "kim").Encode()
 	stolen := open(t, nil).get(back)
-	if stolen.StatusCode != http.StatusForbidden || !parsed(t, stolen).says("started in another browser") {
-		t.Errorf("response in another browser: %s", stolen.Status)
-	}
+	assert.Equal(t, http.StatusForbidden, stolen.StatusCode, "response in another browser: status")
+	parsed(t, stolen).want("started in another browser")
+
 	for _, back := range []string{back, "/sign-in/openid/return?" + p.SignIn(otherTab.Header.Get("Location"), "kim").Encode()} {
-		if answer := s.get(back); answer.StatusCode != http.StatusSeeOther || answer.Header.Get("Location") != "/packages" {
-			t.Fatalf("%s to %q", answer.Status, answer.Header.Get("Location"))
-		}
+		s.leadsTo(s.get(back), "/packages")
 	}
 	s.see("/account").want("Signed in as kim")
 	if again := s.get(back); again.Header.Get("Location") != "/" {
@@ -213,7 +218,8 @@ func TestAuthenticatorApp(t *testing.T) {
 	s.submit("/account/factor", url.Values{"current": {fake.Password}}, http.StatusSeeOther)
 	s.submit("/account/factor/remove", url.Values{"cancel": {"yes"}}, http.StatusSeeOther).want("was not turned on")
 	d := s.submit("/account/factor", url.Values{"current": {fake.Password}}, http.StatusSeeOther)
-	equal(t, "length of the key, and QR codes", [2]int{len(d.text(".key")), len(d.all(".qr"))}, [2]int{39, 1})
+	assert.Len(t, d.text(".key"), 39, "key")
+	assert.Len(t, d.all(".qr"), 1, "QR codes")
 	s.submit("/account/factor/confirm", url.Values{"code": {"1"}}, http.StatusUnprocessableEntity)
 	codes := strings.Fields(s.submit("/account/factor/confirm", url.Values{"code": {appCode(t, d.text(".key"))}}, http.StatusOK).text("#secret"))
 	equal(t, "recovery codes", len(codes), 10)
@@ -246,7 +252,9 @@ func TestTokensAreShownOnce(t *testing.T) {
 		now = fake.Now
 		secret := s.submit("/account/tokens", form(" deploy ", days, "read", "write"), http.StatusOK).text("#secret")
 		token := s.view().TokenByHash(access.Hash(secret))
-		equal(t, "token", []any{token.Name, token.Scopes, token.ExpiresAt}, []any{"deploy", []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}, end})
+		equal(t, "name of the token", token.Name, "deploy")
+		equal(t, "scopes of the token", token.Scopes, []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite})
+		equal(t, "expiry of the token", token.ExpiresAt, end)
 		s.see("/account").want("deploy", "read, write").lacks("tgt_", "xpired")
 		now = now.AddDate(0, 0, 30)
 		equal(t, "shown as expired", s.see("/account").says("xpired"), days != "0")
@@ -266,7 +274,8 @@ func TestInvitationsCreateAccounts(t *testing.T) {
 	}
 	for field, wrong := range map[string]url.Values{"#name": form("acme", "a long enough one"), "#password": form("lou", "short")} {
 		d := s.submit("/invitation", wrong, http.StatusUnprocessableEntity)
-		equal(t, field+" is invalid, and the name is kept", [2]string{d.attr(field, "aria-invalid"), d.attr("#name", "value")}, [2]string{"true", wrong.Get("name")})
+		equal(t, "aria-invalid of "+field, d.attr(field, "aria-invalid"), "true")
+		equal(t, "name after a mistake in "+field, d.attr("#name", "value"), wrong.Get("name"))
 	}
 	s.leadsTo(s.post("/invitation", form("lou", "a long enough one")), "/")
 	s.see(path).want("Signed in as lou", "no longer valid")

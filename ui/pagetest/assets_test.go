@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/ui/page"
@@ -57,7 +58,8 @@ func TestAssets(t *testing.T) {
 		equal(t, encoding, []string{h.Get("Content-Encoding"), h.Get("Cache-Control"), h.Get("Content-Type"), h.Get("Vary")},
 			[]string{want, "public, max-age=31536000, immutable", "text/javascript; charset=utf-8", "Accept-Encoding"})
 	}
-	equal(t, "the script is an asset, other paths aren't", [2]bool{page.IsAsset(path), page.IsAsset("/assets/app.js")}, [2]bool{true, false})
+	assert.True(t, page.IsAsset(path), "%s must be an asset", path)
+	assert.False(t, page.IsAsset("/assets/app.js"), "/assets/app.js must not be an asset")
 	for _, path := range []string{"/assets/nothing.js", "/assets/app.js", path + ".gz", "/assets/..%2fhandler.go"} {
 		s.page(path, http.StatusNotFound)
 	}
@@ -70,6 +72,8 @@ func TestPagesWithSecretsAreNotCompressed(t *testing.T) {
 		equal(t, path, s.get(path, "Accept-Encoding", "gzip").Header.Get("Content-Encoding"), "")
 	}
 	token := s.post("/account/tokens", url.Values{"token_name": {"ci"}, "scope": {"read"}, "days": {"30"}}, "Accept-Encoding", "gzip")
-	equal(t, "a new token", []string{token.Status, token.Header.Get("Content-Encoding"), token.Header.Get("Cache-Control")}, []string{"200 OK", "", "no-store"})
+	equal(t, "status of a new token", token.Status, "200 OK")
+	equal(t, "Content-Encoding of a new token", token.Header.Get("Content-Encoding"), "")
+	equal(t, "Cache-Control of a new token", token.Header.Get("Cache-Control"), "no-store")
 	equal(t, "where the theme's form returns to", s.see("/invitation?secret="+fake.InvitationLink).fields(".site-end").Get("next"), "/")
 }

@@ -99,7 +99,7 @@ func (b *tab) leave() {
 	}
 	for _, problem := range eval[[]string](b, `problems`) {
 		if !browser.IsCanceledRequest(strings.TrimPrefix(problem, "console: ")) {
-			b.t.Error(problem)
+			b.t.Errorf("the browser reported an error: %s", problem)
 		}
 	}
 	b.do(chromedp.Navigate("about:blank"))

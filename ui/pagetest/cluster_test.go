@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/cluster"
@@ -101,9 +103,13 @@ func TestActionsSolveProblems(t *testing.T) {
 	s.see(password).want("New password for ghcr.io")
 	s.submit(password, url.Values{"username": {"bot"}}, http.StatusUnprocessableEntity).want("The password must not be empty.")
 	s.submit(password, url.Values{"username": {"robot"}, "password": {"new"}}, http.StatusSeeOther).want("Password saved.")
-	if cr := s.view().Credential("cr"); cr.Username != "robot" || string(cr.Sealed) == "old" || !cr.ServePrivate || cr.TokenHost != "auth.ghcr.io" {
-		t.Errorf("got the credential %+v", cr)
-	}
+
+	cr := s.view().Credential("cr")
+	assert.Equal(t, "robot", cr.Username, "user name of the credential")
+	assert.NotEqual(t, "old", string(cr.Sealed), "the sealed password must change")
+	assert.True(t, cr.ServePrivate, "the credential must keep ServePrivate")
+	assert.Equal(t, "auth.ghcr.io", cr.TokenHost, "the credential must keep its token host")
+
 	s.submit("/drain?node=gw-fra-1&node=gw-iad-1&node=gw-sin-1", nil, http.StatusConflict).want("No other node would take new clients")
 	s.submit("/drain?node=gw-fra-1&node=gw-iad-1", nil, http.StatusConflict) // the gateway of gw-sin-1 is down
 	s.submit("/drain?node=gone", nil, http.StatusNotFound)
@@ -148,9 +154,9 @@ func TestDrainAndRemoveNodes(t *testing.T) {
 	} {
 		s.opts.Cluster.Refusal = c.refusal
 		answer := s.post(c.path, c.form)
-		if answer.StatusCode != c.status || state(c.node) != c.want {
-			t.Errorf("%s: %s, and %s is %s, want %d and %s", c.name, answer.Status, c.node, state(c.node), c.status, c.want)
-		}
+		assert.Equal(t, c.status, answer.StatusCode, "%s: status", c.name)
+		assert.Equal(t, c.want, state(c.node), "%s: state of %s", c.name, c.node)
+
 		if c.says != "" {
 			if text := parsed(t, answer).text("#refused"); !strings.Contains(text, c.says) {
 				t.Errorf("%s: message %q", c.name, text)
@@ -170,9 +176,9 @@ func TestRemovingTheLastCopyOfEventsNeedsConfirmation(t *testing.T) {
 		t.Error("the checkbox to lose events is shown before the warning")
 	}
 	refused := parsed(t, s.post("/cluster/gw-iad-1/remove", url.Values{"name": {"gw-iad-1"}}))
-	if text := refused.text("#refused"); !strings.Contains(text, "last complete copy of 5 events") || len(refused.all("#force")) != 1 {
-		t.Errorf("message %q", text)
-	}
+	assert.Contains(t, refused.text("#refused"), "last complete copy of 5 events", "refusal")
+	assert.Len(t, refused.all("#force"), 1, "checkboxes to lose events after the warning")
+
 	equal(t, "confirmed removal", s.post("/cluster/gw-iad-1/remove", url.Values{"name": {"gw-iad-1"}, "force": {"yes"}}).StatusCode, http.StatusSeeOther)
 }
 
@@ -214,16 +220,19 @@ func TestSetupPageFollowsItsChecks(t *testing.T) {
 	s.see("/setup").want("get.acme.example")
 	s.see("/setup?seen=1").within("h1") // the whole page, unless a script asks
 	refused := s.submit("/setup", url.Values{"name": {"no name"}}, http.StatusUnprocessableEntity).fields("main")
-	equal(t, "input of a refused change", [2]string{refused.Get("name"), refused.Get("lets_encrypt")}, [2]string{"no name", ""})
+	equal(t, "name after a refused change", refused.Get("name"), "no name")
+	equal(t, "lets_encrypt after a refused change", refused.Get("lets_encrypt"), "")
 	s.leadsTo(signIn(fake.OperatorToken, "/"), "/")
 }
 
 func TestDeadNodesAreShownToOperators(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	d := s.see(s.see("/panel/problems").link("How to restart it"))
-	if got := d.texts("h2"); d.text("h1") != "gw-fra-2" || !slices.Contains(got, "Restart") || slices.Contains(got, "Drain") {
-		t.Errorf("headings on the page of the node: %q", got)
-	}
+	headings := d.texts("h2")
+	assert.Equal(t, "gw-fra-2", d.text("h1"), "title of the node's page")
+	assert.Contains(t, headings, "Restart", "headings on the page of the node")
+	assert.NotContains(t, headings, "Drain", "headings on the page of the node")
+
 	s.as(fake.Member).see("/panel/problems").lacks("gw-")
 }
 

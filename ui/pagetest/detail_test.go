@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
@@ -70,13 +72,12 @@ func TestSlowPagesWithOnePanelAreLoadedLater(t *testing.T) {
 	for path, says := range map[string]string{"/companies?period=90d": "CERN", "/events?column=client&client=docker": "docker"} {
 		id := "#" + strings.TrimPrefix(path[:strings.Index(path, "?")], "/")
 		panel := s.see(path).within(id)
-		if attr(panel.root, "hx-trigger") != "load, refresh" || attr(panel.root, "hx-select") != id {
-			t.Errorf("%s isn't loaded later", path)
-		}
+		assert.Equal(t, "load, refresh", attr(panel.root, "hx-trigger"), "%s before loading: hx-trigger", path)
+		assert.Equal(t, id, attr(panel.root, "hx-select"), "%s before loading: hx-select", path)
+
 		panel = s.see(attr(panel.root, "hx-get")).within(id)
-		if attr(panel.root, "hx-trigger") != "" || !panel.says(says) {
-			t.Errorf("%s lacks %s after loading", path, says)
-		}
+		assert.Empty(t, attr(panel.root, "hx-trigger"), "%s after loading: hx-trigger", path)
+		assert.Contains(t, textOf(panel.root), says, "%s after loading", path)
 	}
 }
 
@@ -93,9 +94,8 @@ func TestSlowProblemsAreLoadedLater(t *testing.T) {
 	}).as(fake.Member)
 	for _, path := range []string{"/?owner=acme", "/packages/acme/docker/server"} {
 		late := s.see(attr(s.see(path).within("#attention").root, "hx-get"))
-		if !late.says("ghcr.io has been unavailable") || late.link("Edit package") != "/packages/edit?package=p-server" {
-			t.Errorf("%s: problems %q", path, textOf(late.root))
-		}
+		assert.Contains(t, textOf(late.root), "ghcr.io has been unavailable", "problems on %s", path)
+		assert.Equal(t, "/packages/edit?package=p-server", late.link("Edit package"), "link of the problem on %s", path)
 	}
 }
 
@@ -166,8 +166,9 @@ func TestReadersAreOfferedNoChanges(t *testing.T) {
 		for _, n := range slices.Concat(d.all("a"), d.all("form")) {
 			to := attr(n, "href") + attr(n, "action")
 			own := to == "/collections/edit" || to == "/pixels" && !fieldsOf(n).Has("id") // for new ones of the user
-			if !own && (attr(n, "method") == "post" || regexp.MustCompile(`/(edit|new|access|notes|history|public-counts|shares)\b`).MatchString(to)) {
-				t.Errorf("%s offers %s", path, to)
+			isChange := attr(n, "method") == "post" || regexp.MustCompile(`/(edit|new|access|notes|history|public-counts|shares)\b`).MatchString(to)
+			if isChange && !own {
+				t.Errorf("%s offers the change %s, which the user may not make", path, to)
 			}
 		}
 	}
@@ -200,24 +201,27 @@ func TestSharedLinksShowOnlyTheirPackage(t *testing.T) {
 	made := s.post("/shares", url.Values{"owner": {"acme"}, "package": {"p-server"}})
 	link := parsed(t, made).text("#secret")
 	u, err := url.Parse(link)
-	if err != nil || u.Host == "" {
-		t.Fatalf("the link is %q", link)
-	}
+	require.NoError(t, err, "shared link")
+	require.NotEmpty(t, u.Host, "host of the shared link %q", link)
+
 	visitor := s.visitor()
 	answer := visitor.get(u.Path)
-	if answer.StatusCode != http.StatusOK || answer.Header.Get("X-Robots-Tag") != "noindex" {
-		t.Fatalf("%s, X-Robots-Tag %q", answer.Status, answer.Header.Get("X-Robots-Tag"))
-	}
+	require.Equal(t, http.StatusOK, answer.StatusCode, "status")
+	require.Equal(t, "noindex", answer.Header.Get("X-Robots-Tag"), "X-Robots-Tag")
+
 	d := parsed(t, answer)
 	d.want("acme/server", total).lacks("acme-cli", "orbit", "CERN", "registry.acme.example", "Latest events", "/v2/")
 	for n := range d.root.Descendants() {
+		if n.Type != html.ElementNode {
+			continue
+		}
 		for _, name := range []string{"href", "hx-get", "action"} {
 			v := attr(n, name)
-			if n.Type == html.ElementNode && strings.HasPrefix(v, "/") && !strings.HasPrefix(v, "/assets/") && !strings.HasPrefix(v, u.Path) {
+			if strings.HasPrefix(v, "/") && !strings.HasPrefix(v, "/assets/") && !strings.HasPrefix(v, u.Path) {
 				t.Errorf("<%s %s=%q> leaves the shared page", n.Data, name, v)
 			}
-			if n.Type == html.ElementNode && name == "hx-get" && v != "" && visitor.get(v).StatusCode != http.StatusOK {
-				t.Errorf("the panel %s can't be loaded", v)
+			if name == "hx-get" && v != "" {
+				assert.Equal(t, http.StatusOK, visitor.get(v).StatusCode, "status of the panel %s", v)
 			}
 		}
 	}

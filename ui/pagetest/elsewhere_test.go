@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -47,16 +48,17 @@ func TestEditSourcesOfPublicCounts(t *testing.T) {
 		{"/public-counts", "brew: server", "[github:acme/server homebrew:server]"},
 		{"/public-counts/remove", "github:acme/server", "[homebrew:server]"},
 	} {
-		if resp := s.post(step.path, form(step.source)); resp.StatusCode != http.StatusSeeOther || resp.Header.Get("Location") != home {
-			t.Errorf("%s %s: %d", step.path, step.source, resp.StatusCode)
-		}
+		resp := s.post(step.path, form(step.source))
+		assert.Equal(t, http.StatusSeeOther, resp.StatusCode, "%s %s: status", step.path, step.source)
+		assert.Equal(t, home, resp.Header.Get("Location"), "%s %s: Location", step.path, step.source)
+
 		if got := fmt.Sprint(s.view().Package("p-server").PublicCounts); got != step.want {
 			t.Errorf("%s %s: %s, want %s", step.path, step.source, got, step.want)
 		}
 	}
-	if text := s.text(home); !strings.Contains(text, "Homebrew server") || !strings.Contains(text, "Reading…") {
-		t.Errorf("the new source isn't shown")
-	}
+
+	s.see(home).want("Homebrew server", "Reading…")
+
 	s.as(fake.Organizer).page("/public-counts?in=p-server", http.StatusNotFound)
 }
 

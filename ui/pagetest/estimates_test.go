@@ -5,6 +5,9 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -26,11 +29,10 @@ func TestEstimatesAreShownAsEstimates(t *testing.T) {
 	response := s.get("/download/companies?format=csv&q=retail")
 	defer response.Body.Close()
 	file, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
 	want := regexp.MustCompile(`,company_industry,company_size,company_country,estimated\s+` +
 		`Wegmans Food Markets,wegmans\.com,.*,Retail and wholesale,10000\+,US,domain industry size country\s+$`)
-	if err != nil || !want.Match(file) {
-		t.Errorf("got %s, %v", file, err)
-	}
+	assert.Regexp(t, want, string(file), "exported file")
 }
 
 func TestOnlyMembersSeeTheDomainFromAnotherPackage(t *testing.T) {

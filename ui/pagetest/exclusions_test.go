@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -123,7 +125,8 @@ func TestRowsOfferToExcludeTheirEvents(t *testing.T) {
 	tooLong := strings.Repeat("9", 600)
 	platforms := open(t, listing(report.ByPlatform, tally{report.Others: 3, tooLong: 2, "": 1})).as(fake.Member)
 	form := platforms.see(platforms.see("/top/platform").attr(".exclude-row", "href")).fields(".fields")
-	equal(t, "first platform that can be excluded", [2]string{form.Get("package"), form.Get("query")}, [2]string{"", "platform="})
+	equal(t, "package of the first platform that can be excluded", form.Get("package"), "")
+	equal(t, "query of the first platform that can be excluded", form.Get("query"), "platform=")
 
 	s := open(t, fake.Released).as(fake.Member)
 	for path, want := range map[string][2]string{
@@ -149,9 +152,9 @@ func TestOnlyAdminsOfTheOwnerAreOfferedCorrections(t *testing.T) {
 	} {
 		visitor := s.visitor().as(user)
 		for _, path := range paths {
-			if shown := outline(visitor.see(path).root); strings.Contains(shown, "/exclusions/") || strings.Contains(shown, "/erasures/") {
-				t.Errorf("%s offers %q a correction:\n%s", path, user, shown)
-			}
+			shown := outline(visitor.see(path).root)
+			assert.NotContains(t, shown, "/exclusions/", "%s offers %q a correction", path, user)
+			assert.NotContains(t, shown, "/erasures/", "%s offers %q a correction", path, user)
 		}
 	}
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
@@ -77,35 +78,122 @@ func TestPanelsWithUnusualData(t *testing.T) {
 		change                  func(*fake.World)
 		path, part, want, lacks string
 	}{
-		{"a new version is no cause", evenGrowth, chart, "#summary", "Downloads rose by 106%. No single cause. Downloads by people rose by 106%.", "5.0"},
-		{"downtime follows the headline", with(evenGrowth, wasDown), chart, "#summary", "106%. The gateway was down for 72 hours in this period.", "No single cause"},
-		{"a new version is new", evenGrowth, chart, "#top-resolved_version", "downloads▲up from 0", ""},
-		{"totals aren't compared with a period in which recording began", lately, chart, "#cards", "No comparison yet", "▲"},
-		{"nor are lists", lately, chart, "#top-country", "Germany", "▲"},
-		{"nor is the summary", lately, chart, "#summary", "", "Downloads"},
-		{"nor are packages", lately, "/", ".board", "server", "▲"},
-		{"nor are companies", lately, "/companies", "#companies", "CERN", "▲"},
-		{"nor are the days around a release", with(fake.Released, lately), agentPage + "?release=4.2.1", "#release", "weren’t recorded", "All"},
-		{"a release of yesterday can't be compared yet", fake.Released, agentPage + "?release=4.3.0-rc.1", "#release", "needs seven whole days", "All"},
-		{"the period includes today if recording began yesterday", having(trafficSince(1)), chart, ".toolbar-range", "27 Oct – 23 Nov 2026 and today", ""},
-		{"or if that isn't known in time", slow, chart, ".toolbar-range", "27 Oct – 23 Nov 2026 and today", ""},
-		{"but not after two days", having(trafficSince(2)), chart, ".toolbar-range", "27 Oct – 23 Nov", ""},
-		{"one value is a line", onlyCurl, chart, "#top-client", "Clients curl 4 downloads", "Change"},
-		{"but not after a click on it", onlyCurl, chart + "&client=curl", "#top-client", "Change", ""},
-		{"only unknown values", onlyCurl, chart, "#top-page", "The page of these downloads is unknown.", "geo update"},
-		{"only unknown countries", onlyCurl, chart, "#top-country", "tallygate geo update", "Unknown"},
-		{"some unknown values", listing(report.ByVersion, tally{"x": 4, "": 3}), chart, "#top-resolved_version", "Unknown3 downloads", "is unknown"},
-		{"a filter that matches nothing needs no instructions", silent, "/?country=DE", "main", "No data in this period", "docker pull"},
-		{"a list fails", countriesFail(errDisk), chart, "#top-country", "could not be loaded", errDisk.Error()},
-		{"other lists don't, although they share its query", countriesFail(errDisk), chart, "#top-client", "docker", ""},
-		{"a list has expired", countriesFail(report.ErrExpired), chart, "main", "4.2.1", "Germany:"},
-		{"a list needs too much memory", countriesFail(report.ErrMemory), chart, "#top-country", page.Sentence("", report.ErrMemory.Error()), "log says why"},
-		{"live updates with an unsupported filter", nil, chart + "&region=eu", "#latest", "Live updates don’t support this filter", ""},
-		{"an unknown dimension", nil, "/?by=colour", ".toolbar", "The chart can’t be split by “colour”", ""},
-		{"sources by country", nil, "/?by=country&show=unique_origins", "#series", "Sources can’t be split, so the chart shows downloads", "sources per day"},
-		{"a withdrawn version without downloads", with(fake.Released, silent), "/releases/withdraw?package=p-agent&version=4.2.0", "main", "We withdrew agent 4.2.0", "It was downloaded"},
-		{"an unknown host is explained", nil, "/explain?url=nowhere.example", "main", "No route matches", ""},
-		{"an invalid URL is explained", nil, "/explain?url=%25zz", "main", "not a URL", ""},
+		{
+			name:   "a new version is no cause",
+			change: evenGrowth,
+			path:   chart,
+			part:   "#summary",
+			want:   "Downloads rose by 106%. No single cause. Downloads by people rose by 106%.",
+			lacks:  "5.0",
+		},
+		{
+			name:   "downtime follows the headline",
+			change: with(evenGrowth, wasDown),
+			path:   chart,
+			part:   "#summary",
+			want:   "106%. The gateway was down for 72 hours in this period.",
+			lacks:  "No single cause",
+		},
+		{name: "a new version is new", change: evenGrowth, path: chart, part: "#top-resolved_version", want: "downloads▲up from 0"},
+		{
+			name:   "totals aren't compared with a period in which recording began",
+			change: lately,
+			path:   chart,
+			part:   "#cards",
+			want:   "No comparison yet",
+			lacks:  "▲",
+		},
+		{name: "nor are lists", change: lately, path: chart, part: "#top-country", want: "Germany", lacks: "▲"},
+		{name: "nor is the summary", change: lately, path: chart, part: "#summary", want: "", lacks: "Downloads"},
+		{name: "nor are packages", change: lately, path: "/", part: ".board", want: "server", lacks: "▲"},
+		{name: "nor are companies", change: lately, path: "/companies", part: "#companies", want: "CERN", lacks: "▲"},
+		{
+			name:   "nor are the days around a release",
+			change: with(fake.Released, lately),
+			path:   agentPage + "?release=4.2.1",
+			part:   "#release",
+			want:   "weren’t recorded",
+			lacks:  "All",
+		},
+		{
+			name:   "a release of yesterday can't be compared yet",
+			change: fake.Released,
+			path:   agentPage + "?release=4.3.0-rc.1",
+			part:   "#release",
+			want:   "needs seven whole days",
+			lacks:  "All",
+		},
+		{
+			name:   "the period includes today if recording began yesterday",
+			change: having(trafficSince(1)),
+			path:   chart,
+			part:   ".toolbar-range",
+			want:   "27 Oct – 23 Nov 2026 and today",
+		},
+		{name: "or if that isn't known in time", change: slow, path: chart, part: ".toolbar-range", want: "27 Oct – 23 Nov 2026 and today"},
+		{name: "but not after two days", change: having(trafficSince(2)), path: chart, part: ".toolbar-range", want: "27 Oct – 23 Nov"},
+		{name: "one value is a line", change: onlyCurl, path: chart, part: "#top-client", want: "Clients curl 4 downloads", lacks: "Change"},
+		{name: "but not after a click on it", change: onlyCurl, path: chart + "&client=curl", part: "#top-client", want: "Change"},
+		{
+			name:   "only unknown values",
+			change: onlyCurl,
+			path:   chart,
+			part:   "#top-page",
+			want:   "The page of these downloads is unknown.",
+			lacks:  "geo update",
+		},
+		{name: "only unknown countries", change: onlyCurl, path: chart, part: "#top-country", want: "tallygate geo update", lacks: "Unknown"},
+		{
+			name:   "some unknown values",
+			change: listing(report.ByVersion, tally{"x": 4, "": 3}),
+			path:   chart,
+			part:   "#top-resolved_version",
+			want:   "Unknown3 downloads",
+			lacks:  "is unknown",
+		},
+		{
+			name:   "a filter that matches nothing needs no instructions",
+			change: silent,
+			path:   "/?country=DE",
+			part:   "main",
+			want:   "No data in this period",
+			lacks:  "docker pull",
+		},
+		{name: "a list fails", change: countriesFail(errDisk), path: chart, part: "#top-country", want: "could not be loaded", lacks: errDisk.Error()},
+		{name: "other lists don't, although they share its query", change: countriesFail(errDisk), path: chart, part: "#top-client", want: "docker"},
+		{name: "a list has expired", change: countriesFail(report.ErrExpired), path: chart, part: "main", want: "4.2.1", lacks: "Germany:"},
+		{
+			name:   "a list needs too much memory",
+			change: countriesFail(report.ErrMemory),
+			path:   chart,
+			part:   "#top-country",
+			want:   page.Sentence("", report.ErrMemory.Error()),
+			lacks:  "log says why",
+		},
+		{
+			name: "live updates with an unsupported filter",
+			path: chart + "&region=eu",
+			part: "#latest",
+			want: "Live updates don’t support this filter",
+		},
+		{name: "an unknown dimension", path: "/?by=colour", part: ".toolbar", want: "The chart can’t be split by “colour”"},
+		{
+			name:  "sources by country",
+			path:  "/?by=country&show=unique_origins",
+			part:  "#series",
+			want:  "Sources can’t be split, so the chart shows downloads",
+			lacks: "sources per day",
+		},
+		{
+			name:   "a withdrawn version without downloads",
+			change: with(fake.Released, silent),
+			path:   "/releases/withdraw?package=p-agent&version=4.2.0",
+			part:   "main",
+			want:   "We withdrew agent 4.2.0",
+			lacks:  "It was downloaded",
+		},
+		{name: "an unknown host is explained", path: "/explain?url=nowhere.example", part: "main", want: "No route matches"},
+		{name: "an invalid URL is explained", path: "/explain?url=%25zz", part: "main", want: "not a URL"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			open(t, c.change).as(fake.Operator).see(c.path).within(c.part).want(c.want).lacks(c.lacks)
@@ -160,7 +248,8 @@ func TestListsCanBeFetchedSeparately(t *testing.T) {
 	s := open(t, many).as(fake.Operator)
 	for limit, want := range map[string]int{"3": 3, "": 8, "0": 8, "40": 40, "41": 40} {
 		d := s.see("/panel/top/client?limit=" + limit)
-		equal(t, "rows and frames with the limit "+limit, [2]int{len(d.all("li")), len(d.all("main"))}, [2]int{want, 0})
+		assert.Len(t, d.texts("li"), want, "rows with the limit %s", limit)
+		assert.Empty(t, d.texts("main"), "frame of a whole page with the limit %s", limit)
 	}
 	equal(t, "rows of the whole list", len(s.see("/top/client").within(".bars").all("li")), 500)
 	equal(t, "a late panel stays in its view", s.see("/panel/top/client?view=chart").link("value-i"), "/?client=value-i&view=all")
@@ -182,16 +271,17 @@ func TestComparisonCanBeChosen(t *testing.T) {
 		"/?view=chart": "previous 28 days", "/?period=today&view=chart": "same time a week earlier", "/?period=last-month&view=chart": "previous month",
 	} {
 		d := s.see(path + "&by=total")
-		if got := attr(d.within(".card-change").all(".quiet")[0], "title"); !strings.Contains(got, want) || !slices.Equal(d.texts(".end-name"), []string{"Total", "Before"}) {
-			t.Errorf("%s: lines %q, compared with %q, want %q", path, d.texts(".end-name"), got, want)
-		}
+		got := attr(d.within(".card-change").all(".quiet")[0], "title")
+		assert.Contains(t, got, want, "%s: compared period", path)
+		assert.Equal(t, []string{"Total", "Before"}, d.texts(".end-name"), "%s: lines of the chart", path)
 	}
 	s.see("/?compare=year").within("#cards").want("No comparison yet") // the sample is younger
 	for _, path := range []string{"/?compare=none&view=chart", "/?period=all&view=chart"} {
 		d := s.see(path + "&by=total")
-		if len(d.all(".change")) > 0 || len(d.all(".bar-change")) > 0 || len(d.all(".end-name")) != 1 || d.text("#summary") != "" {
-			t.Errorf("%s shows a comparison", path)
-		}
+		assert.Empty(t, d.texts(".change"), "%s: changes of totals", path)
+		assert.Empty(t, d.texts(".bar-change"), "%s: changes in lists", path)
+		assert.Len(t, d.texts(".end-name"), 1, "%s: lines of the chart", path)
+		assert.Empty(t, d.text("#summary"), "%s: summary", path)
 	}
 	// The sample has events of 300 days, so the chart begins with them.
 	equal(t, "range of all time", s.see("/?period=all&view=chart").text(".toolbar-range"), "1 Jan – 24 Nov 2026 UTC")
@@ -206,9 +296,9 @@ func TestPagesNameDaysWithoutTotals(t *testing.T) {
 		for _, path := range []string{"/", "/panel/backlog"} {
 			d := s.see(path)
 			got, _, _ := strings.Cut(d.text("#backlog"), ".")
-			if polls := d.attr("#backlog", "hx-get") != ""; got != want || polls != (want != "") {
-				t.Errorf("%s with %d days: %q, polls: %v, want %q", path, days, got, polls, want)
-			}
+			polls := d.attr("#backlog", "hx-get") != ""
+			assert.Equal(t, want, got, "%s with %d days", path, days)
+			assert.Equal(t, want != "", polls, "%s with %d days: whether the notice polls", path, days)
 		}
 	}
 }
@@ -219,9 +309,9 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 	for _, path := range []string{"/?view=chart", "/companies", "/events", "/top/version"} {
 		s.see(path).want("start on 2026-11-20.").lacks("log says why")
 	}
-	if answer := s.get("/download/series?format=csv"); answer.StatusCode != http.StatusUnprocessableEntity || !parsed(t, answer).says("start on 2026-11-20.") {
-		t.Errorf("download: %s", answer.Status)
-	}
+	answer := s.get("/download/series?format=csv")
+	assert.Equal(t, http.StatusUnprocessableEntity, answer.StatusCode, "download: status")
+	parsed(t, answer).want("start on 2026-11-20.")
 
 	// Only the previous period and the current unique sources have expired.
 	begins := fake.Now.AddDate(0, 0, -29)
@@ -233,9 +323,12 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 	}
 	s = open(t, with(listing(report.ByClient, tally{"curl": 12}), sourcesExpired, beforeReport("Totals", expired), beforeReport("Series", expired))).as(fake.Operator)
 	d := s.see("/?by=total")
-	if cards := d.within("#cards").texts(".card"); !strings.Contains(cards[0], "12") || !strings.Contains(cards[0], "No comparison") || !strings.Contains(cards[1], "–") || strings.Contains(cards[1], "-1") {
-		t.Errorf("cards %q", cards)
-	}
+	cards := d.within("#cards").texts(".card")
+	assert.Contains(t, cards[0], "12", "card of downloads")
+	assert.Contains(t, cards[0], "No comparison", "card of downloads")
+	assert.Contains(t, cards[1], "–", "card of unique sources")
+	assert.NotContains(t, cards[1], "-1", "card of unique sources")
+
 	equal(t, "note", d.within("#series").text(".note"), "The events of the previous 28 days have expired.")
 }
 

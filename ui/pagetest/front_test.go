@@ -5,10 +5,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui"
@@ -61,10 +62,14 @@ func published(t *testing.T) *fake.Store {
 func TestFrontPageShowsPublicPackages(t *testing.T) {
 	pages := ui.NewFront(frontOptions(published(t).View), quiet)
 	answer := browse(pages.Of("get.orbit.example", "orbit"))
-	if h := answer.Header(); answer.Code != 200 || !strings.HasPrefix(h.Get("Content-Type"), "text/html") || h.Get("Set-Cookie") != "" || h.Get("Cache-Control") != "public, max-age=60" {
-		t.Errorf("%d %v", answer.Code, h)
-	}
-	equal(t, "headers for caches and robots", [2]bool{slices.Contains(answer.Header().Values("Vary"), "Accept"), answer.Header().Get("X-Robots-Tag") == "noindex"}, [2]bool{true, true})
+	h := answer.Header()
+	assert.Equal(t, 200, answer.Code, "status")
+	assert.Regexp(t, `^text/html`, h.Get("Content-Type"), "Content-Type")
+	assert.Empty(t, h.Get("Set-Cookie"), "Set-Cookie")
+	assert.Equal(t, "public, max-age=60", h.Get("Cache-Control"), "Cache-Control")
+	assert.Contains(t, h.Values("Vary"), "Accept", "Vary")
+	assert.Equal(t, "noindex", h.Get("X-Robots-Tag"), "X-Robots-Tag")
+
 	r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 	pages.Of("get.orbit.example", "orbit").ServeHTTP(w, r)
 	if !strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") {
@@ -135,9 +140,9 @@ func TestFrontPageNamesTheLongerRetentionOfAnArchive(t *testing.T) {
 		}
 		ui.NewFront(opts, quiet).Of("get.orbit.example", "orbit").ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
 
-		if page := w.Body.String(); !strings.Contains(page, want) || strings.Contains(page, "90 days") {
-			t.Errorf("the page should say %q, and nothing of the node's 90 days:\n%s", want, page)
-		}
+		page := w.Body.String()
+		assert.Contains(t, page, want, "the archive's retention")
+		assert.NotContains(t, page, "90 days", "the node's shorter retention")
 	}
 }
 
@@ -174,9 +179,9 @@ func TestFrontPageListsAtMost100Packages(t *testing.T) {
 		}})
 	}
 	body := browse(ui.NewFront(frontOptions(store.View), quiet).Of("get.orbit.example", "orbit")).Body.String()
-	if n := strings.Count(body, "docker pull") + strings.Count(body, "curl -fL"); n != 100 || !strings.Contains(body, "Not all packages are listed") {
-		t.Errorf("%d packages listed, want 100", n)
-	}
+	n := strings.Count(body, "docker pull") + strings.Count(body, "curl -fL")
+	assert.Equal(t, 100, n, "listed packages")
+	assert.Contains(t, body, "Not all packages are listed")
 }
 
 func TestFrontPageCanBeDisabled(t *testing.T) {
@@ -210,7 +215,7 @@ func TestFrontPageDependsOnThePackagesOfItsHost(t *testing.T) {
 		"many origins":             {catalog.Package{Type: catalog.File, Routes: to("a.example", "a.example", "b.example", "c.example", "d.example", "e.example", "f.example")}, "a.example, b.example, c.example, d.example or e.example.", ""},
 		"a Python project":         {catalog.Package{Type: catalog.Python, Index: &catalog.PythonProject{Project: "a", RepositoryURL: "https://pypi.org/simple/"}}, "pip install", "report installs"},
 		"update checks":            {catalog.Package{Type: catalog.File, Routes: check("a.comet.example")}, "check this host for updates", "feed"},
-		"those of another host":    {catalog.Package{Type: catalog.File, Routes: check("b.comet.example")}, noOrigin, "for updates"},
+		"checks at another host":   {catalog.Package{Type: catalog.File, Routes: check("b.comet.example")}, noOrigin, "for updates"},
 	} {
 		store := fake.Sample().Store
 		c.p.ID, c.p.Name, c.p.Owner = "a", "a", "comet"

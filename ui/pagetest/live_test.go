@@ -10,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/ui"
@@ -20,14 +23,16 @@ import (
 func (s *site) listen(path string, header ...string) *bufio.Scanner {
 	s.t.Helper()
 	answer := s.get(path, header...)
-	if answer.StatusCode != http.StatusOK || answer.Header.Get("Content-Type") != "text/event-stream" {
-		s.t.Fatalf("%s: %s %s", path, answer.Status, answer.Header.Get("Content-Type"))
-	}
+	require.Equal(s.t, http.StatusOK, answer.StatusCode, "%s: status", path)
+	require.Equal(s.t, "text/event-stream", answer.Header.Get("Content-Type"), "%s: Content-Type", path)
+
 	lines := bufio.NewScanner(answer.Body)
 	// The first comment is sent after the subscription.
-	if !lines.Scan() || !strings.HasPrefix(lines.Text(), ":") {
-		s.t.Fatalf("the stream begins with %q", lines.Text())
+	if !lines.Scan() {
+		s.t.Fatalf("%s: the stream ended before its first line: %v", path, lines.Err())
 	}
+	require.Regexp(s.t, `^:`, lines.Text(), "%s: the stream must begin with a comment", path)
+
 	return lines
 }
 
@@ -64,9 +69,11 @@ func TestLiveEventsAreTableRows(t *testing.T) {
 	event.Path = "/<script>\r\ndata: x\n\n"
 	live.Send(event)
 	name, row := next(t, lines)
-	if name != "latest" || !strings.HasPrefix(row, `<tr id="event-0199-0000"`) || strings.Count(row, "<tr") != 1 || strings.Contains(row, "<script") {
-		t.Errorf("%s: %s", name, row)
-	}
+	assert.Equal(t, "latest", name, "name of the event")
+	assert.Regexp(t, `^<tr id="event-0199-0000"`, row)
+	assert.Equal(t, 1, strings.Count(row, "<tr"), "table rows in %s", row)
+	assert.NotContains(t, row, "<script")
+
 	if !strings.Contains(row, `href="/packages/acme/docker/server"`) {
 		t.Errorf("no link to the package: %s", row)
 	}
@@ -97,9 +104,7 @@ func idOf(name rune) string { return event.FormatID(fake.ID(name)) }
 func TestStreamRepeatsEventsThatTotalsMayLack(t *testing.T) {
 	s := open(t, threeEvents).as(fake.Operator)
 	stream := attr(s.see("/?view=chart").within("#latest").within("tbody").root, "data-live")
-	if !strings.Contains(stream, "seen="+idOf('b')) {
-		t.Errorf("the stream is %s", stream)
-	}
+	assert.Contains(t, stream, "seen="+idOf('b'), "URL of the stream")
 }
 
 func TestLatestEventsShowDayAndPixel(t *testing.T) {
@@ -109,9 +114,9 @@ func TestLatestEventsShowDayAndPixel(t *testing.T) {
 
 	d := open(t, having([]event.Event{today, earlier})).as(fake.Operator).see("/?view=chart").within("#latest").within("tbody")
 	equal(t, "times", d.texts("time"), []string{"00:00:00", "23 Nov 23:59:59"})
-	if got := d.within(".cut"); textOf(got.root) != "acme/readme" || attr(got.root, "title") != "acme/readme" {
-		t.Errorf("package or pixel of the view: %q", textOf(got.root))
-	}
+	got := d.within(".cut")
+	assert.Equal(t, "acme/readme", textOf(got.root), "package or pixel of the view")
+	assert.Equal(t, "acme/readme", attr(got.root, "title"), "tooltip of the package or pixel")
 }
 
 // Events can arrive before the page opens its stream, or while the connection is lost.
@@ -136,12 +141,12 @@ func TestStreamIsFiltered(t *testing.T) {
 		name, path, token string
 		want              string // id of the first event
 	}{
-		{"operator", "/live", fake.Operator, "0"},
-		{"member", "/live", fake.Member, "1"},
-		{"operator, one owner", "/live?owner=acme", fake.Operator, "1"},
-		{"one package", "/live?in=p-server", fake.Operator, "2"},
-		{"filter", "/live?country=US", fake.Operator, "3"},
-		{"with bots", "/live?bots=1", fake.Operator, "bot"},
+		{name: "operator", path: "/live", token: fake.Operator, want: "0"},
+		{name: "member", path: "/live", token: fake.Member, want: "1"},
+		{name: "operator, one owner", path: "/live?owner=acme", token: fake.Operator, want: "1"},
+		{name: "one package", path: "/live?in=p-server", token: fake.Operator, want: "2"},
+		{name: "filter", path: "/live?country=US", token: fake.Operator, want: "3"},
+		{name: "with bots", path: "/live?bots=1", token: fake.Operator, want: "bot"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := open(t, nil).as(c.token)
@@ -218,9 +223,9 @@ func TestSlowPanelsTimeOut(t *testing.T) {
 				t.Errorf("%s took %s", path, took)
 			}
 			d := parsed(t, w.Result())
-			if section := d.all("section")[0]; strings.Contains(attr(section, "hx-trigger"), "load") || !d.says("Try again") {
-				t.Errorf("%s is loaded again automatically: %s", path, textOf(section))
-			}
+			section := d.all("section")[0]
+			assert.NotContains(t, attr(section, "hx-trigger"), "load", "%s must not be loaded again automatically", path)
+			assert.Contains(t, textOf(d.root), "Try again", path)
 		}
 	})
 }

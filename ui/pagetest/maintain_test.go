@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/tools/draft"
@@ -56,9 +59,9 @@ func TestPastedCommandsCreatePackages(t *testing.T) {
 		d = s.submit("/packages/new", v, http.StatusSeeOther)
 		d.within("h1").want("rocket")
 		p := s.view().PackageByName("acme", catalog.PackageType(v.Get("type")), v.Get("name"))
-		if p == nil || p.Owner != "acme" {
-			t.Fatalf("%q: created %+v", text, p)
-		}
+		require.NotNil(t, p, "package created from %q", text)
+		require.Equal(t, "acme", p.Owner, "owner of the package created from %q", text)
+
 		// Submitting the form twice must not create another package.
 		s.submit("/packages/new", v, http.StatusSeeOther)
 	}
@@ -74,9 +77,9 @@ func TestSecondProjectGetsAnotherPath(t *testing.T) {
 	first := newForm("rocket")
 	s.submit("/packages/new", first, http.StatusSeeOther)
 	second := newForm("orbit")
-	if first.Get("route_path") != "/dl/{version}/{platform}.tgz" || !strings.HasPrefix(second.Get("route_path"), "/orbit/") {
-		t.Errorf("first %q, then %q", first.Get("route_path"), second.Get("route_path"))
-	}
+	assert.Equal(t, "/dl/{version}/{platform}.tgz", first.Get("route_path"), "path of the first project")
+	assert.Regexp(t, `^/orbit/`, second.Get("route_path"), "path of the second project")
+
 	chosen := s.see("/packages/new?form=0&paste=" + url.QueryEscape("https://dl.acme.org/v1.2/orbit-linux-amd64.tgz")).fields("#package-form")
 	equal(t, "path that the user chose", chosen.Get("route_path"), first.Get("route_path"))
 	// Entering the same path anyway, or keeping the default path of events, shows a notice.
@@ -88,9 +91,8 @@ func TestSecondProjectGetsAnotherPath(t *testing.T) {
 	more.Set("name", "stops")
 	for _, v := range []url.Values{second, more} {
 		d := s.submit("/packages/new", v, http.StatusSeeOther)
-		if s.view().Package(v.Get("id")) == nil || !strings.Contains(d.text(".notice"), "the selected one is older") {
-			t.Errorf("%s after saving: %s", v.Get("name"), d.text(".notice"))
-		}
+		assert.NotNil(t, s.view().Package(v.Get("id")), "the saved package %s", v.Get("name"))
+		assert.Contains(t, d.text(".notice"), "the selected one is older", "notice after saving %s", v.Get("name"))
 	}
 }
 
@@ -160,14 +162,12 @@ func TestPackagesCanBeCreatedByType(t *testing.T) {
 		v.Set("registry", "ghcr.io")
 		v.Set("repository", "acme/fresh")
 		v["route_path"] = slices.Repeat([]string{"/fresh"}, len(v["route_path"]))
-		if d := s.submit("/packages/new", v, http.StatusSeeOther); !strings.HasPrefix(d.text("h1"), "fresh") {
-			t.Errorf("%s: %s", typ, d.text("h1"))
-		}
+		d := s.submit("/packages/new", v, http.StatusSeeOther)
+		assert.Regexp(t, `^fresh`, d.text("h1"), "heading after creating a package of the type %s", typ)
 	}
 	s := open(t, nil).as(fake.Member)
-	if d := s.see("/packages/new?paste=hello+there!"); !strings.Contains(d.text("#unread"), "Choose a type") {
-		t.Error(d.text("#unread"))
-	}
+	d := s.see("/packages/new?paste=hello+there!")
+	assert.Contains(t, d.text("#unread"), "Choose a type", "advice for text that names no package")
 }
 
 func TestFormErrorsKeepTheInput(t *testing.T) {
@@ -202,9 +202,8 @@ func TestFormErrorsKeepTheInput(t *testing.T) {
 	v.Set("description", "What I typed")
 	s.opts.Store.Fail = errors.New("no leader")
 	d = s.submit("/packages/edit", v, http.StatusServiceUnavailable)
-	if !strings.Contains(d.text(".mistakes"), "still here") || d.fields("#package-form").Get("description") != "What I typed" {
-		t.Error("the input is lost if there is no leader")
-	}
+	assert.Contains(t, d.text(".mistakes"), "still here", "message without a leader")
+	assert.Equal(t, "What I typed", d.fields("#package-form").Get("description"), "input kept without a leader")
 }
 
 func TestConflictsShowBothVersions(t *testing.T) {
@@ -218,15 +217,17 @@ func TestConflictsShowBothVersions(t *testing.T) {
 	}
 	v.Set("description", "Mine")
 	d := s.submit("/packages/edit", v, http.StatusConflict)
-	if text := d.text(".versus"); !strings.Contains(text, "https://theirs.example") || !strings.Contains(text, "Mine") {
-		t.Error(text)
-	}
+	d.within(".versus").want("https://theirs.example", "Mine")
+
 	v = d.fields("#package-form")
 	v.Set("website", "https://theirs.example")
 	s.submit("/packages/edit", v, http.StatusSeeOther)
-	if p := s.view().Package("p-server"); p.ShortDescription != "Mine" || p.Website != "https://theirs.example" || p.Image.Name != "server" || len(p.Domains) != 2 {
-		t.Errorf("%+v", p)
-	}
+	p := s.view().Package("p-server")
+	assert.Equal(t, "Mine", p.ShortDescription, "ShortDescription")
+	assert.Equal(t, "https://theirs.example", p.Website, "Website")
+	assert.Equal(t, "server", p.Image.Name, "Image.Name")
+	assert.Len(t, p.Domains, 2, "Domains")
+
 	s.submit("/packages/edit", v, http.StatusConflict).want("save again to keep them") // no field differs
 	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p-server"}})
 	d = s.submit("/packages/edit", v, http.StatusConflict)
@@ -250,14 +251,13 @@ func TestEditRoutesWithoutScript(t *testing.T) {
 	v.Set("sample", "/new/1.2")
 	v.Set("do", "try")
 	d := s.submit("/packages/edit", v, http.StatusOK)
-	if got := d.text("#outlook"); !strings.Contains(got, "This package serves it.") {
-		t.Error(got)
-	}
+	assert.Contains(t, d.text("#outlook"), "This package serves it.")
 	s.send(s.submit("/packages/edit", d.fields("#package-form"), http.StatusConflict), http.StatusSeeOther)
 	routes := s.view().Package("p-agent").Routes
-	if len(routes) != before || routes[before-1].IncomingPath != "/new/{version}" || routes[0].IncomingPath != "/install.sh" || routes[0].RedirectStatus != 301 {
-		t.Errorf("%+v", routes)
-	}
+	require.Len(t, routes, before, "routes")
+	assert.Equal(t, "/new/{version}", routes[before-1].IncomingPath, "path of the last route")
+	assert.Equal(t, "/install.sh", routes[0].IncomingPath, "path of the first route")
+	assert.Equal(t, 301, routes[0].RedirectStatus, "redirect status of the first route")
 }
 
 // originsFunc implements manage.Origins.
@@ -395,13 +395,14 @@ func TestBadgePreviewIsPrivate(t *testing.T) {
 	}
 	got := s.as(fake.Operator).get(path)
 	h := got.Header
-	if got.StatusCode != http.StatusOK || !strings.HasPrefix(h.Get("Content-Type"), "image/svg+xml") {
-		t.Errorf("%s, %v", got.Status, h)
-	}
-	if h.Get("Cache-Control") != "no-store" || h.Get("Access-Control-Allow-Origin") != "" ||
-		strings.Contains(h.Get("Content-Security-Policy"), "unsafe") || !strings.Contains(h.Get("Content-Security-Policy"), "sandbox") {
-		t.Errorf("headers: %v", h)
-	}
+	assert.Equal(t, http.StatusOK, got.StatusCode, "status")
+	assert.Regexp(t, `^image/svg\+xml`, h.Get("Content-Type"), "Content-Type")
+
+	assert.Equal(t, "no-store", h.Get("Cache-Control"), "Cache-Control")
+	assert.Empty(t, h.Get("Access-Control-Allow-Origin"), "Access-Control-Allow-Origin")
+	assert.NotContains(t, h.Get("Content-Security-Policy"), "unsafe", "Content-Security-Policy")
+	assert.Contains(t, h.Get("Content-Security-Policy"), "sandbox", "Content-Security-Policy")
+
 	equal(t, "status", s.get("/badge/preview/elsewhere").StatusCode, http.StatusNotFound)
 }
 
@@ -416,7 +417,8 @@ func TestFormsCanBeSavedAgainAfterAConflict(t *testing.T) {
 	form = s.submit("/collections/edit", form, http.StatusConflict).fields("#collection-form")
 	s.send(s.submit("/collections/edit", form, http.StatusConflict).want("Save anyway"), http.StatusSeeOther)
 	saved := s.view().Collection("c")
-	equal(t, "collection", []any{saved.Pattern, saved.PrivatePulls}, []any{"tools/*", collection.PrivatePulls})
+	equal(t, "pattern of the collection", saved.Pattern, "tools/*")
+	equal(t, "private pulls of the collection", saved.PrivatePulls, collection.PrivatePulls)
 	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindCollection, ID: "c"}})
 	s.submit("/collections/edit", s.submit("/collections/edit", form, http.StatusConflict).fields("#collection-form"), http.StatusSeeOther).want("tools/*")
 
@@ -426,7 +428,9 @@ func TestFormsCanBeSavedAgainAfterAConflict(t *testing.T) {
 	_, form = rename.fill(s.submit(path, form, http.StatusConflict))
 	s.submit(path, form, http.StatusSeeOther)
 	renamed := s.view().Pixel("px")
-	equal(t, "pixel", []any{renamed.Name, renamed.PackageID, renamed.Domains}, []any{"guide", "p-site", pixel.Domains})
+	equal(t, "name of the pixel", renamed.Name, "guide")
+	equal(t, "package of the pixel", renamed.PackageID, "p-site")
+	equal(t, "domains of the pixel", renamed.Domains, pixel.Domains)
 }
 
 func TestOperatorsWithoutOrganizationsCreatePackagesForUsers(t *testing.T) {
@@ -467,7 +471,9 @@ func TestOrderAndSendRoutesInTheForm(t *testing.T) {
 
 	p := s.view().Package("p-agent")
 	r := p.Routes[0]
-	if !p.FirstMatch || r.IncomingPath != "/install.sh" || !r.AlwaysProxy || r.Version != "latest" || r.PlatformURLs["windows"] == "" {
-		t.Errorf("got %t and %+v", p.FirstMatch, r)
-	}
+	assert.True(t, p.FirstMatch, "FirstMatch")
+	assert.Equal(t, "/install.sh", r.IncomingPath, "IncomingPath")
+	assert.True(t, r.AlwaysProxy, "AlwaysProxy")
+	assert.Equal(t, "latest", r.Version, "Version")
+	assert.NotEmpty(t, r.PlatformURLs["windows"], "URL for Windows")
 }

@@ -3,9 +3,10 @@ package pagetest
 import (
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -52,9 +53,7 @@ func TestManualNeedsNoSignInAndKeepsThePrefix(t *testing.T) {
 
 func TestSearchFindsTheManual(t *testing.T) {
 	found := open(t, nil).as(fake.Member).see("/search?q=--analytics-memory").within("#found").linkTexts()
-	if !slices.Contains(found, "Settings: Statistics") {
-		t.Errorf("found %q", found)
-	}
+	assert.Contains(t, found, "Settings: Statistics")
 }
 
 func TestNewTokenComesWithACall(t *testing.T) {

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -81,9 +82,12 @@ func TestMoveImagesAndUndo(t *testing.T) {
 	d := moveImages(s)
 	equal(t, "pulls are counted from the move", s.opts.Images.Asked.From.Truncate(time.Second), fake.Now)
 	d.want("3 images moved to quay.io.", "You can undo this until 24 December.")
-	if got := image("alarm"); got.Registry != "quay.io" || got.Repository != "inc/alarm" || got.PublicName() != "acme/alarm" || image("license").Registry != "docker.io" {
-		t.Errorf("moved to %+v", got)
-	}
+	got := image("alarm")
+	assert.Equal(t, "quay.io", got.Registry, "registry of a moved image")
+	assert.Equal(t, "inc/alarm", got.Repository, "repository of a moved image")
+	assert.Equal(t, "acme/alarm", got.PublicName(), "public name of a moved image")
+	assert.Equal(t, "docker.io", image("license").Registry, "registry of an image that stays")
+
 	equal(t, "first row", d.within("tbody").within("tr").texts("td"), []string{"quay.io/inc/alarm", "41", "3"})
 	undo := d.fields(".undo")
 	s.opts.Images.Fail = errDisk
@@ -103,9 +107,10 @@ func TestMoveImagesAndUndo(t *testing.T) {
 	for range 2 {
 		s.submit("/packages/moved", undo, http.StatusSeeOther).want("2 images are back on Docker Hub. 1 image was skipped because of changes after the move.")
 	}
-	if !reflect.DeepEqual(image("alarm"), before) || image("backup").Registry != "quay.io" || s.view().Package("alarm").Website == "" {
-		t.Errorf("after undoing: %+v and %+v", image("alarm"), image("backup"))
-	}
+	assert.Equal(t, before, image("alarm"), "the image after undoing")
+	assert.Equal(t, "quay.io", image("backup").Registry, "undoing must skip an image that changed after the move")
+	assert.NotEmpty(t, s.view().Package("alarm").Website, "undoing must keep the package's website")
+
 	s.see("/audit").want("Moved 3 images to quay.io", "Moved 2 images back to Docker Hub")
 	s.submit("/packages/moved", url.Values{"owner": {"acme"}, "move": {"1"}}, http.StatusNotFound)
 	s.opts.Store.Must(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "alarm"}})
@@ -165,9 +170,10 @@ func TestInvitationToOnePackage(t *testing.T) {
 	if d := s.submit("/invitation", url.Values{"secret": {secret}, "name": {"lou"}, "password": {"another long horse"}}, http.StatusSeeOther); !strings.HasPrefix(d.text("h1"), "site") {
 		t.Errorf("the invitation leads to %q", d.text("h1"))
 	}
-	if d := s.see("/"); !strings.Contains(d.link("site"), "/packages/orbit/file/site") || d.says("worker") {
-		t.Errorf("the overview has %q, want only site", d.text("main"))
-	}
+	d := s.see("/")
+	assert.Contains(t, d.link("site"), "/packages/orbit/file/site", "link on the overview")
+	d.lacks("worker")
+
 	s.page("/organizations/orbit", http.StatusNotFound)
 	s.page("/packages/orbit/docker/worker", http.StatusNotFound)
 }

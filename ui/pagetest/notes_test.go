@@ -3,10 +3,11 @@ package pagetest
 import (
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui"
@@ -46,9 +47,12 @@ func TestNotesAreVisibleOnlyWithAccess(t *testing.T) {
 		if len(d.all(".notes")) > 0 {
 			got = d.within(".notes").texts("li")
 		}
-		if len(got) != len(tt.want) || !slices.EqualFunc(got, tt.want, strings.Contains) {
-			t.Errorf("%s: %q, want %q", tt.path, got, tt.want)
+		if assert.Len(t, got, len(tt.want), "notes on %s for %q, want %q", tt.path, tt.user, tt.want) {
+			for i, want := range tt.want {
+				assert.Contains(t, got[i], want, "note %d on %s for %q", i, tt.path, tt.user)
+			}
 		}
+
 		if tt.user == "" && strings.Contains(d.attr(".chart", "data-chart"), "China") {
 			t.Errorf("%s contains a private note", tt.path)
 		}
@@ -81,12 +85,13 @@ func TestEmbeddedPagesReportRevokedLinks(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	for path, framed := range map[string]bool{"/shared/revoked?embed=1": true, "/shared/revoked": false} {
 		r := s.get(path)
-		if got := strings.Contains(r.Header.Get("Content-Security-Policy"), "frame-ancestors *"); r.StatusCode != http.StatusNotFound || got != framed {
-			t.Errorf("%s: %s, can be embedded: %t", path, r.Status, got)
-		}
-		if d := parsed(t, r); !d.says("This link is not valid") || d.says("Sign out") == framed {
-			t.Errorf("%s has the wrong text, or depends on the session", path)
-		}
+		policy := r.Header.Get("Content-Security-Policy")
+		assert.Equal(t, http.StatusNotFound, r.StatusCode, "%s: status", path)
+		assert.Equal(t, framed, strings.Contains(policy, "frame-ancestors *"), "%s: whether the policy %q allows embedding", path, policy)
+
+		d := parsed(t, r)
+		assert.Contains(t, textOf(d.root), "This link is not valid", path)
+		assert.Equal(t, !framed, d.says("Sign out"), "%s: whether the page offers to sign out", path)
 	}
 }
 

@@ -3,8 +3,12 @@ package pagetest
 import (
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -24,18 +28,18 @@ func TestSubscribeAndUnsubscribe(t *testing.T) {
 		t.Errorf("%s: selected subject %s", r.Header.Get("Location"), attr(about, "value"))
 	}
 	shown := s.see("/notifications").text("main")
-	if !strings.Contains(shown, "chat.example.org") || strings.Contains(shown, "s3cret") {
-		t.Errorf("the page must show the host, but not the full URL:\n%s", shown)
-	}
+	assert.Contains(t, shown, "chat.example.org", "the page must show the webhook's host")
+	assert.NotContains(t, shown, "s3cret", "the page must hide the webhook's full URL")
+
 	user := s.view().UserByName(fake.Member)
 	list := s.opts.Manage.Notify.Of(user.ID)
 	if len(list) != 1 {
 		t.Fatalf("%d subscriptions, want 1", len(list))
 	}
 	equal(t, "test message", s.post("/notifications/test", url.Values{"id": {list[0].ID}}).StatusCode, http.StatusSeeOther)
-	if posted := s.opts.Webhooks.Posted; len(posted) != 1 || !strings.HasPrefix(posted[0], hook+" ") {
-		t.Fatalf("%q", posted)
-	}
+	posted := s.opts.Webhooks.Posted
+	require.Len(t, posted, 1, "posted messages")
+	require.Regexp(t, "^"+regexp.QuoteMeta(hook+" "), posted[0], "URL of the test message")
 
 	// Another user can't remove the subscription. The link in the message can, without a session.
 	s.visitor().as(fake.Operator).post("/notifications/remove", url.Values{"id": {list[0].ID}})
@@ -66,9 +70,9 @@ func TestSubscribeToASegment(t *testing.T) {
 	if r := s.post("/notifications", form); r.StatusCode != http.StatusSeeOther {
 		t.Fatalf("subscribe: %s", r.Status)
 	}
-	if list := s.opts.Manage.Notify.Of(s.view().UserByName(fake.Member).ID); len(list) != 1 || len(list[0].Kinds) != 1 {
-		t.Errorf("%+v", list)
-	}
+	list := s.opts.Manage.Notify.Of(s.view().UserByName(fake.Member).ID)
+	require.Len(t, list, 1, "subscriptions")
+	assert.Len(t, list[0].Kinds, 1, "kinds of the subscription")
 }
 
 func TestNotificationsAreRefused(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -177,9 +179,9 @@ func TestOverviewOnTheFirstDay(t *testing.T) {
 
 func TestOverviewShowsNamesWhileCounting(t *testing.T) {
 	d := open(t, slow).as(fake.Member).see("/?sort=change").within("#packages")
-	if got := attr(d.root, "hx-get"); len(listed(d)) != 6 || len(d.all(".wait")) == 0 || !strings.HasPrefix(got, "/panel/packages?sort=change") {
-		t.Errorf("the list is loaded from %q, and shows %q", got, listed(d))
-	}
+	assert.Len(t, listed(d), 6, "listed packages")
+	assert.NotEmpty(t, d.all(".wait"), "placeholders for the counts")
+	assert.Regexp(t, `^/panel/packages\?sort=change`, attr(d.root, "hx-get"), "URL from which the list is loaded")
 }
 
 func TestOverviewShowsProblems(t *testing.T) {
@@ -191,11 +193,12 @@ func TestOverviewShowsProblems(t *testing.T) {
 		}
 	}
 	folded := open(t, nil).as(fake.Operator).see("/").within("#attention")
-	equal(t, "problems, and those that are folded", [2]int{len(folded.all("li")), len(folded.within(".todo-more").all("li"))}, [2]int{6, 3})
+	assert.Len(t, folded.texts("li"), 6, "problems")
+	assert.Len(t, folded.within(".todo-more").texts("li"), 3, "folded problems")
 	for user, entry := range map[string]string{fake.Member: "Overview 1 problem", fake.Operator: "Settings 1 problem"} {
 		d := open(t, change).as(user).see("/")
-		if !d.within("#attention").says("Pulls of server fail") || !d.within(".board").says("server Image failing") || !d.within(".nav").says(entry) {
-			t.Errorf("page of %s: %s", user, textOf(d.root))
-		}
+		assert.Contains(t, d.text("#attention"), "Pulls of server fail", "problems shown to %s", user)
+		assert.Contains(t, d.text(".board"), "server Image failing", "packages shown to %s", user)
+		assert.Contains(t, d.text(".nav"), entry, "menu shown to %s", user)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -31,9 +33,7 @@ func TestMembersOfSeveralOrganizationsChooseOne(t *testing.T) {
 	equal(t, "link to choose acme", s.see("/?owner=orbit").within(".owners").link("acme"), "/?owner=acme")
 	s.see("/packages/orbit/docker/worker").within("h1").want("worker")
 	for _, path := range []string{"/packages/orbit/docker/worker", "/releases?package=p-worker", "/events?in=p-worker", "/people?owner=orbit"} {
-		if got := s.see(path).within(".nav").link("Overview"); got != "/?owner=orbit" {
-			t.Errorf("%s links to the overview %q, want that of orbit", path, got)
-		}
+		assert.Equal(t, "/?owner=orbit", s.see(path).within(".nav").link("Overview"), "link to the overview on %s", path)
 	}
 	s.see("/?owner=acme").want("acme-cli").lacks("worker")
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -46,9 +48,10 @@ func TestPackagePageExplainsAFall(t *testing.T) {
 	s.see(d.within("#release").attr(".icon-button", "href")).lacks("Before and after")
 	days := s.see(d.within("#series").link("Day")).want("averages of 7 days")
 	equal(t, "shaded weekends and sides", len(days.within("#series").all(".band")), 13+2)
-	if people := s.see(d.within("#cards").link("People")); people.text(".chip") != "Requests by People" || len(people.within(".chart").all(".line-8")) > 0 {
-		t.Error("the bar of people doesn't select only their line")
-	}
+
+	people := s.see(d.within("#cards").link("People"))
+	assert.Equal(t, "Requests by People", people.text(".chip"), "filter after a click on the bar of people")
+	assert.Empty(t, people.within(".chart").all(".line-8"), "the bar of people must select only their line")
 }
 
 func TestPackagePageLeadsToItsInstallLines(t *testing.T) {

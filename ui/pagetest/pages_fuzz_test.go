@@ -1,12 +1,15 @@
 package pagetest
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/ui"
@@ -69,13 +72,15 @@ func FuzzPages(f *testing.F) {
 			method = http.MethodPost
 		}
 		answer := send(method, at, form, cookies)
-		if answer.StatusCode >= 500 {
-			t.Errorf("%s %s: %s", method, target, answer.Status)
-		}
+		assert.Less(t, answer.StatusCode, 500, "status of %s %s", method, target)
 		if next := answer.Header.Get("Location"); next != "" {
-			if u, err := url.Parse(next); err != nil || u.Host != "" || u.Scheme != "" || strings.HasPrefix(next, "//") || strings.Contains(next, `\`) {
-				t.Errorf("%s %s redirects to %q", method, target, next)
-			}
+			redirect := fmt.Sprintf("%s %s redirects to %q, which must be a local path", method, target, next)
+			u, err := url.Parse(next)
+			require.NoError(t, err, redirect)
+			assert.Empty(t, u.Host, redirect)
+			assert.Empty(t, u.Scheme, redirect)
+			assert.NotRegexp(t, `^//`, next, redirect)
+			assert.NotContains(t, next, `\`, redirect)
 		}
 		if !strings.HasPrefix(answer.Header.Get("Content-Type"), "text/html") {
 			return
@@ -84,8 +89,12 @@ func FuzzPages(f *testing.F) {
 			token := z.Token()
 			for _, a := range token.Attr {
 				value := strings.ToLower(strings.TrimSpace(a.Val))
-				if strings.HasPrefix(a.Key, "on") || (a.Key == "href" || a.Key == "src" || a.Key == "action") && strings.HasPrefix(value, "javascript:") {
-					t.Errorf("%s %s: unsafe element %s", method, target, token)
+				if strings.HasPrefix(a.Key, "on") {
+					t.Errorf("%s %s: an event handler is in %s", method, target, token)
+				}
+				isURL := a.Key == "href" || a.Key == "src" || a.Key == "action"
+				if isURL && strings.HasPrefix(value, "javascript:") {
+					t.Errorf("%s %s: a javascript: URL is in %s", method, target, token)
 				}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -353,9 +354,9 @@ func checkHeaders(t *testing.T, answer *http.Response) {
 func checkFrames(t *testing.T, answer *http.Response) {
 	t.Helper()
 	want := strings.ReplaceAll(page.Policy, "frame-ancestors 'none'", "frame-ancestors *")
-	if got := answer.Header.Get("Content-Security-Policy"); got != want || answer.Header.Get("X-Frame-Options") != "" || answer.Header.Get("Set-Cookie") != "" {
-		t.Errorf("headers of a shared page: %v", answer.Header)
-	}
+	assert.Equal(t, want, answer.Header.Get("Content-Security-Policy"), "Content-Security-Policy of a shared page")
+	assert.Empty(t, answer.Header.Get("X-Frame-Options"), "X-Frame-Options of a shared page")
+	assert.Empty(t, answer.Header.Get("Set-Cookie"), "Set-Cookie of a shared page")
 }
 
 // checkInert checks that the page has no elements that the content security policy blocks, no
@@ -375,9 +376,8 @@ func checkInert(t *testing.T, d *doc) {
 				t.Errorf("external image: %v", n.Attr)
 			}
 		case "script":
-			if !strings.HasPrefix(attr(n, "src"), "/assets/") || n.FirstChild != nil {
-				t.Errorf("inline or external script: %v", n.Attr)
-			}
+			assert.Regexp(t, `^/assets/`, attr(n, "src"), "source of <script %v>", n.Attr)
+			assert.Nil(t, n.FirstChild, "inline code in <script %v>", n.Attr)
 		}
 		for _, a := range n.Attr {
 			switch {
@@ -385,13 +385,12 @@ func checkInert(t *testing.T, d *doc) {
 				t.Errorf("<%s %s=%q>", n.Data, a.Key, a.Val)
 			case a.Key == "href" || a.Key == "src" || a.Key == "action":
 				u, err := url.Parse(strings.TrimSpace(a.Val))
-				if err != nil || u.Scheme != "" && u.Scheme != "https" && u.Scheme != "http" {
-					t.Errorf("<%s %s=%q>", n.Data, a.Key, a.Val)
+				if assert.NoError(t, err, "<%s %s=%q>", n.Data, a.Key, a.Val) {
+					assert.Contains(t, []string{"", "https", "http"}, u.Scheme, "scheme in <%s %s=%q>", n.Data, a.Key, a.Val)
 				}
 			case strings.HasPrefix(a.Key, "hx-get") || a.Key == "data-live":
-				if !strings.HasPrefix(a.Val, "/") || strings.HasPrefix(a.Val, "//") {
-					t.Errorf("%s=%q isn't a local path", a.Key, a.Val)
-				}
+				assert.Regexp(t, `^/`, a.Val, "%s must be a local path", a.Key)
+				assert.NotRegexp(t, `^//`, a.Val, "%s must be a local path", a.Key)
 			case a.Key == "id":
 				if ids[a.Val] {
 					t.Errorf("duplicate id %q", a.Val)
@@ -449,19 +448,16 @@ func checkFrame(t *testing.T, d *doc) {
 			t.Errorf("%d elements %s, want %d", got, selector, want)
 		}
 	}
-	if title := d.text("title"); !strings.HasSuffix(title, " · Tallygate") {
-		t.Errorf("title %q", title)
-	}
-	if config := attr(d.all("meta")[3], "content"); !strings.Contains(config, `"allowEval":false`) || !strings.Contains(config, `"includeIndicatorStyles":false`) {
-		t.Errorf("htmx configuration is %q", config)
-	}
+	assert.Regexp(t, ` · Tallygate$`, d.text("title"), "title")
+
+	config := attr(d.all("meta")[3], "content")
+	assert.Contains(t, config, `"allowEval":false`, "htmx configuration")
+	assert.Contains(t, config, `"includeIndicatorStyles":false`, "htmx configuration")
 }
 
 func TestContentSecurityPolicyIsStrict(t *testing.T) {
 	for _, word := range []string{"unsafe", "data:", "blob:", "*", "http"} {
-		if strings.Contains(page.Policy, word) {
-			t.Errorf("the policy contains %q", word)
-		}
+		assert.NotContains(t, page.Policy, word)
 	}
 	if !strings.HasPrefix(page.Policy, "default-src 'none'") {
 		t.Error("the policy doesn't block everything by default")

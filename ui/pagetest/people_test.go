@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"golang.org/x/net/html"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -30,9 +31,8 @@ func TestAuditPageStaysSmall(t *testing.T) {
 		t.Errorf("the page has %d bytes", size)
 	}
 	d := s.see("/audit?owner=orbit")
-	if whole := d.link("Full change as JSON"); !strings.HasPrefix(whole, "/v1/audit?before=") || d.link("Older") == "" {
-		t.Errorf("the page doesn't lead to what it leaves out: %q", whole)
-	}
+	assert.Regexp(t, `^/v1/audit\?before=`, d.link("Full change as JSON"), "link to the full change")
+	assert.NotEmpty(t, d.link("Older"), "link to older changes")
 }
 
 func TestRefusedFormsKeepTheInput(t *testing.T) {
@@ -127,7 +127,8 @@ func TestOldFormsKeepTheVariables(t *testing.T) {
 	equal(t, "hidden front page", s.view().Organization("comet").HideFrontPage, true)
 	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}, "as_version": {""}}, http.StatusSeeOther)
 	org := s.view().Organization("comet")
-	equal(t, "cleared fields", []any{org.VariableOverrides, org.HideFrontPage}, []any{map[string]string{"os name": "platform"}, false})
+	equal(t, "variable overrides after clearing fields", org.VariableOverrides, map[string]string{"os name": "platform"})
+	assert.False(t, org.HideFrontPage, "HideFrontPage after clearing fields")
 }
 
 func TestPeopleAreSearched(t *testing.T) {
@@ -150,7 +151,8 @@ func TestAuditLog(t *testing.T) {
 	}
 	d = s.see("/audit?owner=comet&kind=pixel")
 	older := s.see(d.link("Older")).lacks("Older")
-	equal(t, "changes on both pages", [2]int{len(d.all("time")), len(older.all("time"))}, [2]int{50, 10})
+	assert.Len(t, d.texts("time"), 50, "changes on the first page")
+	assert.Len(t, older.texts("time"), 10, "changes on the second page")
 }
 
 func TestInvitationsOfFormerAdminsAreNotListed(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -49,7 +50,9 @@ func TestAPastedRepositoryEndsWithTheLinesForItsReadme(t *testing.T) {
 	s.sendIn(form, "#edit", http.StatusSeeOther, "offer", "apt").want("Lines for your README", "needs signing keys")
 
 	p := s.view().PackageByName("acme", catalog.File, "rocket")
-	equal(t, "installer, apt and rpm", []bool{p.Installer != nil, p.Apt, p.RPM}, []bool{false, true, false})
+	assert.Nil(t, p.Installer, "installer")
+	assert.True(t, p.Apt, "the apt repository must be on")
+	assert.False(t, p.RPM, "the rpm repository must be off")
 	equal(t, "path", p.Routes[0].IncomingPath, "/dl/{version}/{file}")
 }
 

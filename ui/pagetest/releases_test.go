@@ -4,13 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -43,9 +45,7 @@ func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 		if got := d.within(".releases").within("tbody").texts("th"); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
-		if got := d.says("These versions may or may not be vulnerable"); got != (path != agentPage) {
-			t.Errorf("%s: says that all are unknown: %v", path, got)
-		}
+		assert.Equal(t, path != agentPage, d.says("These versions may or may not be vulnerable"), "whether %s warns that vulnerabilities are unknown", path)
 	}
 	for _, path := range []string{"/releases?package=p-sdk", "/releases/apt?package=p-cli", "/releases/installer?package=p-server"} {
 		s.page(path, http.StatusNotFound)
@@ -87,8 +87,10 @@ func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 	for user, status := range map[string][2]int{"kim": {http.StatusOK, http.StatusForbidden}, fake.Organizer: {http.StatusNotFound, http.StatusNotFound}} {
 		s.as(user)
 		for _, path := range []string{agentReleases, withdrawn, confirmPath, installerPath, aptPath} {
-			if d := s.page(path, status[0]).within("main"); len(d.all("select")) > 0 || d.says("Withdraw 4") || d.says("password") || d.says("Switch") {
-				t.Errorf("%s offers %s a change: %s", path, user, textOf(d.root))
+			d := s.page(path, status[0]).within("main")
+			assert.Empty(t, d.texts("select"), "%s offers %s a choice", path, user)
+			for _, offer := range []string{"Withdraw 4", "password", "Switch"} {
+				assert.NotContains(t, textOf(d.root), offer, "%s offers %s a change", path, user)
 			}
 		}
 		for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath, aptPath, aptKeysPath} {
@@ -116,9 +118,12 @@ func TestWithdrawingShowsThePlanFirst(t *testing.T) {
 	d := s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusSeeOther)
 	d.want("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Most recent days with downloads", "We withdrew agent 4.2.1")
 	s.see(agentReleases).lacks("was replaced")
-	if w := s.agent().Withdrawal("4.2.1"); w == nil || w.Reason != "Broken" || w.By != fake.Member || s.agent().Withdrawal("4.2.0") == nil {
-		t.Errorf("withdrawn: %+v", s.agent().Withdrawn)
-	}
+
+	w := s.agent().Withdrawal("4.2.1")
+	require.NotNil(t, w, "withdrawal of 4.2.1")
+	assert.Equal(t, "Broken", w.Reason, "reason of the withdrawal")
+	assert.Equal(t, fake.Member, w.By, "author of the withdrawal")
+	assert.NotNil(t, s.agent().Withdrawal("4.2.0"), "the earlier withdrawal of 4.2.0")
 }
 
 func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
@@ -136,9 +141,9 @@ func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
 		form.Set("current", fake.Password)
 		s.submit(path, form, http.StatusSeeOther)
 	}
-	if d := s.see(agentReleases); d.within(".releases").says("withdrawn") || d.says("was replaced") {
-		t.Errorf("the page says: %s", textOf(d.root))
-	}
+	d := s.see(agentReleases)
+	d.within(".releases").lacks("withdrawn")
+	d.lacks("was replaced")
 
 	s = open(t, fake.Released).as(fake.Member)
 	for guesses := 0; s.post(undoPath, url.Values{"current": {"wrong"}}).StatusCode != http.StatusTooManyRequests; guesses++ {
@@ -173,9 +178,12 @@ func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
 	s.opts.Store.Must(catalog.Op{Package: &p})
 	s.submit("/packages/edit", s.see("/packages/edit?package=p-agent").fields("#package-form"), http.StatusSeeOther)
 	want := map[string]string{"darwin/arm64": "none", "linux/amd64/musl": "agent-{version}-linux-static.tar.gz"}
-	if in := s.agent().Installer; in == nil || in.Program != "acme" || *in.Main || !maps.Equal(in.Files, want) || len(s.agent().Advisories) != 1 {
-		t.Errorf("installer %+v, advisories %v", in, s.agent().Advisories)
-	}
+	in := s.agent().Installer
+	require.NotNil(t, in, "installer")
+	assert.Equal(t, "acme", in.Program, "the installer's program")
+	assert.False(t, *in.Main, "the installer must not be the main one")
+	assert.Equal(t, want, in.Files, "the installer's files")
+	assert.Len(t, s.agent().Advisories, 1, "advisories")
 }
 
 func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
@@ -183,18 +191,19 @@ func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
 	s.submit(aptPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
 	s.see(aptPath).want("Nothing is served until")
 	s.submit(aptKeysPath, url.Values{"current": {"wrong"}}, http.StatusForbidden).want("No key was changed")
-	if !s.agent().Apt || s.view().RepositoryKeys(catalog.Apt, "acme") != nil {
-		t.Fatal("the switch had no effect, or a wrong password made keys")
-	}
+	require.True(t, s.agent().Apt, "the switch must turn apt on")
+	require.Nil(t, s.view().RepositoryKeys(catalog.Apt, "acme"), "a wrong password must make no keys")
+
 	spare := s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusOK).all("#secret")[0].FirstChild.Data
 	d := s.see(aptPath)
 	d.want("/etc/apt/sources.list.d/acme.sources", "sudo apt install agent")
 	before := d.texts("dd")
 	s.submit(aptKeysPath, url.Values{"current": {fake.Password}}, http.StatusUnprocessableEntity).want("acme has keys already")
 	s.submit(aptKeysPath, url.Values{"current": {fake.Password}, "key": {strings.ReplaceAll(spare, "\n", "\r\n")}}, http.StatusOK)
-	if after := s.see(aptPath).texts("dd"); after[0] != before[1] || slices.Contains(before, after[1]) {
-		t.Errorf("the keys were %v, and are %v", before, after)
-	}
+	after := s.see(aptPath).texts("dd")
+	assert.Equal(t, before[1], after[0], "the spare key must become the signing key")
+	assert.NotContains(t, before, after[1], "the spare key must be new")
+
 	s.send(s.submit(aptPath, url.Values{"switch": {"off"}}, http.StatusConflict), http.StatusSeeOther)
 	equal(t, "repository is on", s.agent().Apt, false)
 	open(t, withRepository).as(fake.Member).see(aptPath).want("sudo apt install acme-agent", "Left out: it is not a Debian package.")
@@ -214,9 +223,9 @@ func TestAptPageNamesDistributions(t *testing.T) {
 
 	d := open(t, withBuilds).as(fake.Member).see(aptPath)
 	d.want("/apt/$codename/acme.sources", "${UBUNTU_CODENAME:-${DEBIAN_CODENAME:-$VERSION_CODENAME}}", "Built for")
-	if cells := d.texts("td"); !slices.Contains(cells, "bookworm") || !slices.Contains(cells, "jammy") {
-		t.Errorf("got the cells %q", cells)
-	}
+	cells := d.texts("td")
+	assert.Contains(t, cells, "bookworm")
+	assert.Contains(t, cells, "jammy")
 }
 
 // withRepository gives acme/agent an apt repository with keys and two files.
@@ -264,9 +273,9 @@ func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 	for _, link := range []string{d.link("Companies with these versions as CSV"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
 		equal(t, link, s.get(link).StatusCode, http.StatusOK)
 	}
-	if d = s.see(d.link("Last 13 weeks")); !d.says("Share of downloads per week by minor version") || len(d.all(".releases")) != 1 {
-		t.Errorf("another period: %s", d.text("main"))
-	}
+	d = s.see(d.link("Last 13 weeks"))
+	d.want("Share of downloads per week by minor version")
+	assert.Len(t, d.all(".releases"), 1, "tables of releases for another period")
 }
 
 func TestHomebrewFormulaEvaluatesNoText(t *testing.T) {
@@ -322,7 +331,7 @@ func TestRPMHasItsOwnSwitchAndKeys(t *testing.T) {
 
 	d := s.see(aptPath)
 	d.want("sudo apt install acme-agent", "/etc/yum.repos.d/acme.repo", "sudo dnf install agent", "sudo zypper install agent")
-	if all := d.texts("dd"); len(all) != len(aptKeys)+2 || !slices.Equal(all[:2], aptKeys[:2]) {
-		t.Errorf("got the keys %v, and apt had %v", all, aptKeys)
-	}
+	all := d.texts("dd")
+	require.Len(t, all, len(aptKeys)+2, "rpm must add two keys to apt's %q", aptKeys)
+	assert.Equal(t, aptKeys[:2], all[:2], "apt's keys")
 }

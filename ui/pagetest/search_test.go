@@ -3,11 +3,11 @@ package pagetest
 import (
 	"context"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -15,19 +15,19 @@ import (
 
 func TestSearchRespectsAccess(t *testing.T) {
 	for _, c := range []struct{ user, query, want, href string }{
-		{fake.Member, "SERVER", "Package acme/server", "/packages/acme/docker/server?period=7d"},
-		{fake.Member, "worker", "", ""}, // of another organization
-		{fake.Operator, "worker", "Package orbit/worker", "/packages/orbit/docker/worker?period=7d"},
-		{fake.Member, "cern", "Company CERN", "/companies/CERN?period=7d"},
-		{fake.Member, "4.2.1", "Version 4.2.1", "/?period=7d&resolved_version=4.2.1"},
-		{fake.Member, "registry.acme", "Domain registry.acme.example", "/domains?q=registry.acme.example"},
-		{fake.Member, "get.orbit", "", ""},
-		{fake.Member, "notif", "Page Notifications", "/notifications?period=7d"},
-		{fake.Member, "sql", "Page SQL", "/sql?period=7d"},
-		{fake.Member, "certificates", "Page Domains and certificates", "/domains?period=7d"},
-		{fake.Member, "nodes", "", ""},
-		{fake.Operator, "nodes", "Page Cluster", "/cluster?period=7d"},
-		{fake.Operator, "<script>", "", ""},
+		{user: fake.Member, query: "SERVER", want: "Package acme/server", href: "/packages/acme/docker/server?period=7d"},
+		{user: fake.Member, query: "worker", want: ""}, // of another organization
+		{user: fake.Operator, query: "worker", want: "Package orbit/worker", href: "/packages/orbit/docker/worker?period=7d"},
+		{user: fake.Member, query: "cern", want: "Company CERN", href: "/companies/CERN?period=7d"},
+		{user: fake.Member, query: "4.2.1", want: "Version 4.2.1", href: "/?period=7d&resolved_version=4.2.1"},
+		{user: fake.Member, query: "registry.acme", want: "Domain registry.acme.example", href: "/domains?q=registry.acme.example"},
+		{user: fake.Member, query: "get.orbit", want: ""},
+		{user: fake.Member, query: "notif", want: "Page Notifications", href: "/notifications?period=7d"},
+		{user: fake.Member, query: "sql", want: "Page SQL", href: "/sql?period=7d"},
+		{user: fake.Member, query: "certificates", want: "Page Domains and certificates", href: "/domains?period=7d"},
+		{user: fake.Member, query: "nodes", want: ""},
+		{user: fake.Operator, query: "nodes", want: "Page Cluster", href: "/cluster?period=7d"},
+		{user: fake.Operator, query: "<script>", want: ""},
 	} {
 		d := open(t, nil).as(c.user).see("/search?period=7d&q=" + c.query)
 		var got []string
@@ -37,8 +37,10 @@ func TestSearchRespectsAccess(t *testing.T) {
 				got = append(got, item.text("span")+" "+item.text("a")+" "+item.attr("a", "href"))
 			}
 		}
-		if c.want == "" && len(got) > 0 || c.want != "" && !slices.Contains(got, c.want+" "+c.href) {
-			t.Errorf("%s: found %q for %q, want %q", c.user, got, c.query, c.want+" "+c.href)
+		if c.want == "" {
+			assert.Empty(t, got, "results of %s for %q", c.user, c.query)
+		} else {
+			assert.Contains(t, got, c.want+" "+c.href, "results of %s for %q", c.user, c.query)
 		}
 	}
 }
@@ -128,9 +130,10 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 		{"https://get.orbit.example/x", nil, []string{"You don’t have access"}},
 	} {
 		got := open(t, c.change).as(fake.Member).see("/search?q=" + url.QueryEscape(c.query)).text(".answer")
-		if slices.ContainsFunc(c.want, func(want string) bool { return !strings.Contains(got, want) }) || strings.Contains(got, "secret") {
-			t.Errorf("%s: %q, want %q", c.query, got, c.want)
+		for _, want := range c.want {
+			assert.Contains(t, got, want, "answer to %q", c.query)
 		}
+		assert.NotContains(t, got, "secret", "answer to %q", c.query)
 	}
 	s := open(t, nil).as(fake.Member)
 	for _, name := range []string{"acme/server", "acme server", "4.2.1", "registry.acme.example", "\xff"} {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -17,9 +19,9 @@ const pastedInSetup = "/setup/package/new?owner=acme&paste=https://git.example/a
 // inSetup checks that a page has the steps instead of the menu.
 func inSetup(t *testing.T, d *doc) *doc {
 	t.Helper()
-	if len(d.all(".first-sequence")) != 1 || len(d.all(".nav")) > 0 {
-		t.Errorf("the page %q isn't a part of the setup", d.text("h1"))
-	}
+	assert.Len(t, d.texts(".first-sequence"), 1, "lists of the setup's steps on the page %q", d.texts("h1"))
+	assert.Empty(t, d.texts(".nav"), "menu on the setup's page %q", d.texts("h1"))
+
 	return d
 }
 
@@ -98,11 +100,11 @@ func TestAdjustOpensOnlyForItsOwnFields(t *testing.T) {
 		status       int
 		opens        bool
 	}{
-		{"program", "lift off", http.StatusUnprocessableEntity, false},
-		{"name", "", http.StatusUnprocessableEntity, false},
-		{"route_path", "/{version", http.StatusUnprocessableEntity, true},
-		{"domain", "not a domain", http.StatusUnprocessableEntity, true},
-		{"do", "add-route", http.StatusOK, true},
+		{field: "program", value: "lift off", status: http.StatusUnprocessableEntity},
+		{field: "name", value: "", status: http.StatusUnprocessableEntity},
+		{field: "route_path", value: "/{version", status: http.StatusUnprocessableEntity, opens: true},
+		{field: "domain", value: "not a domain", status: http.StatusUnprocessableEntity, opens: true},
+		{field: "do", value: "add-route", status: http.StatusOK, opens: true},
 	} {
 		d := inSetup(t, s.sendIn(form, "#edit", tt.status, tt.field, tt.value))
 		equal(t, "Adjust is open after "+tt.field, isAdjusting(d), tt.opens)

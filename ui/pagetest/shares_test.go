@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -65,9 +66,7 @@ func TestInstallationsAreAChoiceOfTheLink(t *testing.T) {
 func TestALinkOpensWithThePeriodOfItsPreview(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	form := s.see(s.see("/?period=90d&compare=none").link("Share statistics")).fields(".offer")
-	if link := parsed(t, s.post("/shares", form)).text("#secret"); !strings.HasSuffix(link, "?period=90d&compare=none") {
-		t.Errorf("the link is %s", link)
-	}
+	assert.Regexp(t, `\?period=90d&compare=none$`, parsed(t, s.post("/shares", form)).text("#secret"))
 }
 
 func TestOnlyAdminsSeeThePreviewOfALink(t *testing.T) {

@@ -11,12 +11,12 @@ import (
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
@@ -89,12 +89,10 @@ func with(changes ...func(*fake.World)) func(*fake.World) {
 	}
 }
 
-// equal fails the test unless two values are deeply equal.
+// equal calls assert.Equal, and lets the compiler check that both values have the same type.
 func equal[T any](t *testing.T, what string, got, want T) {
 	t.Helper()
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("%s: got %#v, want %#v", what, got, want)
-	}
+	assert.Equal(t, want, got, what)
 }
 
 // textExports writes its arguments as text.
@@ -167,9 +165,9 @@ func (s *site) get(path string, header ...string) *http.Response {
 // leadsTo checks that a response redirects to a URL.
 func (s *site) leadsTo(answer *http.Response, want string) *http.Response {
 	s.t.Helper()
-	if got := answer.Header.Get("Location"); answer.StatusCode != http.StatusSeeOther || got != want {
-		s.t.Fatalf("%s: %s to %q, want a redirect to %q", answer.Request.URL.Path, answer.Status, got, want)
-	}
+	require.Equal(s.t, http.StatusSeeOther, answer.StatusCode, "%s: status, for a redirect to %q", answer.Request.URL.Path, want)
+	require.Equal(s.t, want, answer.Header.Get("Location"), "%s: Location", answer.Request.URL.Path)
+
 	return answer
 }
 

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/operate"
@@ -19,9 +22,9 @@ func TestLongStatementsOnPages(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	for _, path := range []string{"/sql", "/panel/sql", "/sql/file"} {
 		answer := s.post(path, url.Values{"query": {strings.Repeat("(", 2*sql.MaxQuery)}, "format": {"csv"}})
-		if got := parsed(t, answer).text("#wrong"); answer.StatusCode != http.StatusUnprocessableEntity || !strings.Contains(got, "longer than 65536 bytes") {
-			t.Errorf("%s: %s, %q", path, answer.Status, got)
-		}
+		got := parsed(t, answer).text("#wrong")
+		assert.Equal(t, http.StatusUnprocessableEntity, answer.StatusCode, "%s: status", path)
+		assert.Contains(t, got, "longer than 65536 bytes", path)
 	}
 	// The limit is for the statement, not for its encoding in the form.
 	longest := strings.Repeat("(", sql.MaxQuery)
@@ -47,15 +50,20 @@ func TestSQLPageWithoutScript(t *testing.T) {
 		says   []string
 		chart  bool
 	}{
-		{"select one", http.StatusOK, []string{"1 row", "1.0 ms"}, false},
-		{"select many", http.StatusOK, []string{"The first 28 rows", "last: ", "NULL"}, true},
-		{"select day,\n  wrong from x", http.StatusUnprocessableEntity, []string{"The query failed", "Line 2, column 3", "Binder Error"}, false},
+		{query: "select one", status: http.StatusOK, says: []string{"1 row", "1.0 ms"}},
+		{query: "select many", status: http.StatusOK, says: []string{"The first 28 rows", "last: ", "NULL"}, chart: true},
+		{
+			query:  "select day,\n  wrong from x",
+			status: http.StatusUnprocessableEntity,
+			says:   []string{"The query failed", "Line 2, column 3", "Binder Error"},
+		},
 	} {
 		answer := s.post("/sql", url.Values{"query": {c.query}})
 		d := parsed(t, answer)
-		if answer.StatusCode != c.status || (len(d.all(".chart")) > 0) != c.chart || strings.TrimSpace(d.text("textarea")) != strings.Join(strings.Fields(c.query), " ") {
-			t.Errorf("%q: %s, %q in the editor, %d charts", c.query, answer.Status, d.text("textarea"), len(d.all(".chart")))
-		}
+		assert.Equal(t, c.status, answer.StatusCode, "%q: status", c.query)
+		assert.Equal(t, c.chart, len(d.all(".chart")) > 0, "%q: whether there is a chart", c.query)
+		assert.Equal(t, strings.Join(strings.Fields(c.query), " "), strings.TrimSpace(d.text("textarea")), "%q: text in the editor", c.query)
+
 		for _, want := range c.says {
 			if text := d.text("#result"); !strings.Contains(text, want) {
 				t.Errorf("%q: missing %q in the result: %s", c.query, want, text)
@@ -73,13 +81,16 @@ func TestDownloadQueryResults(t *testing.T) {
 		}
 		answer := s.post("/sql/file", url.Values{"query": {"select day"}, "format": {format}})
 		body, err := io.ReadAll(answer.Body)
-		if err != nil || string(body) != mark+format+" of select day" || answer.Header.Get("Content-Type") != media || answer.Header.Get("Content-Disposition") != `attachment; filename="result.`+format+`"` {
-			t.Errorf("%s: %q, %v, %v", format, body, answer.Header, err)
-		}
+		require.NoError(t, err, format)
+		assert.Equal(t, mark+format+" of select day", string(body), "%s: body", format)
+		assert.Equal(t, media, answer.Header.Get("Content-Type"), "%s: Content-Type", format)
+		assert.Equal(t, `attachment; filename="result.`+format+`"`, answer.Header.Get("Content-Disposition"), "%s: Content-Disposition", format)
 	}
-	if answer := s.post("/sql/file", url.Values{"query": {"select wrong"}, "format": {"csv"}}); answer.StatusCode != http.StatusUnprocessableEntity || !parsed(t, answer).says("Binder Error") {
-		t.Errorf("invalid query: %s", answer.Status)
-	}
+
+	answer := s.post("/sql/file", url.Values{"query": {"select wrong"}, "format": {"csv"}})
+	assert.Equal(t, http.StatusUnprocessableEntity, answer.StatusCode, "invalid query: status")
+	parsed(t, answer).want("Binder Error")
+
 	equal(t, "unknown format", s.post("/sql/file", url.Values{"query": {"select one"}, "format": {"xlsx"}}).StatusCode, http.StatusBadRequest)
 }
 
@@ -182,9 +193,10 @@ func TestSQLPageInABrowser(t *testing.T) {
 
 	enter("select day")
 	b.until(`document.querySelectorAll("#result tbody tr").length === 28`)
-	if history := eval[[]string](b, `[...document.querySelectorAll("[data-history] li")].map((l) => l.textContent)`); len(history) != 3 || history[0] != "select day" {
-		t.Errorf("history: %q", history)
-	}
+	history := eval[[]string](b, `[...document.querySelectorAll("[data-history] li")].map((l) => l.textContent)`)
+	require.Len(t, history, 3, "history")
+	assert.Equal(t, "select day", history[0], "newest query in the history")
+
 	b.run(`document.querySelector("[data-history] li:nth-child(2) button").click()`)
 	equal(t, "query from the history", eval[string](b, `document.getElementById("query").value`), "select wait")
 }

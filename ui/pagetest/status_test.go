@@ -51,7 +51,8 @@ func TestStatusPage(t *testing.T) {
 func TestStatusPageIsCached(t *testing.T) {
 	s := statusSite(t, fake.SampleService)
 	answer := s.get("/status", "Accept-Encoding", "gzip", "Cookie", "theme=dark")
-	equal(t, "headers", []string{answer.Header.Get("Cache-Control"), answer.Header.Get("Content-Security-Policy")}, []string{"public, max-age=10", page.Policy})
+	equal(t, "Cache-Control", answer.Header.Get("Cache-Control"), "public, max-age=10")
+	equal(t, "Content-Security-Policy", answer.Header.Get("Content-Security-Policy"), page.Policy)
 	if unzip(t, read(t, answer.Body)) != read(t, s.get("/").Body) {
 		t.Error("the page depends on the request")
 	}

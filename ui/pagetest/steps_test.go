@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -17,13 +19,14 @@ func TestFirstStepsAreShownUntilDone(t *testing.T) {
 	s := open(t, withSteps).as(fake.Operator)
 	d := s.see("/")
 	d.within("#steps").want("4 left", "Network databases").lacks("HTTPS")
-	if len(d.all(".board-panel")) != 1 || strings.Index(d.text("main"), "First steps") < strings.Index(d.text("main"), "Countries") {
-		t.Error("the steps are above the figures")
-	}
+	assert.Len(t, d.all(".board-panel"), 1, "panels of packages")
+	assert.GreaterOrEqual(t, strings.Index(d.text("main"), "First steps"), strings.Index(d.text("main"), "Countries"), "the first steps must be below the list of countries")
+
 	s.readOnly()
-	if answer := s.post("/steps/networks", nil); answer.StatusCode != http.StatusForbidden || len(s.see("/").within("#steps").all("form")) > 0 {
-		t.Errorf("a read-only session can download databases: %s", answer.Status)
-	}
+	answer := s.post("/steps/networks", nil)
+	assert.Equal(t, http.StatusForbidden, answer.StatusCode, "status of a database download by a read-only session")
+	assert.Empty(t, s.see("/").within("#steps").texts("form"), "forms offered to a read-only session")
+
 	s.as(fake.Operator)
 	if answer := s.post("/steps/networks", nil); answer.StatusCode != http.StatusSeeOther {
 		t.Fatalf("starting the download: %s", answer.Status)
@@ -46,9 +49,10 @@ func TestMembersSeeOnlyTheirFirstStep(t *testing.T) {
 	}
 	s := open(t, steps).as(fake.Member)
 	equal(t, "download of databases by a member", s.post("/steps/networks", nil).StatusCode, http.StatusForbidden)
-	if d := s.see("/"); len(d.all("#steps")) > 0 || d.says("tallygate apply") || len(d.all("#paste")) != 1 {
-		t.Errorf("page for a member who can add packages: %q", d.text("main"))
-	}
+	d := s.see("/")
+	assert.Empty(t, d.texts("#steps"), "first steps shown to a member")
+	d.lacks("tallygate apply")
+	assert.Len(t, d.all("#paste"), 1, "fields in which a member can paste a package")
 }
 
 func TestEachStepCanBeSkippedAndDismissed(t *testing.T) {

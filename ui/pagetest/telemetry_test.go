@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -48,9 +50,7 @@ func TestPageOfManyEventsLeavesVariablesToTheBrowser(t *testing.T) {
 
 	page := s.see(telemetryPage).want("status", "nodes").lacks("95th percentile")
 	for _, call := range reports.Take() {
-		if strings.HasPrefix(call, "Values") || strings.HasPrefix(call, "Installations") {
-			t.Errorf("the page waited for %s", call)
-		}
+		assert.NotRegexp(t, `^(Values|Installations)`, call, "a report that the page waited for")
 	}
 
 	s.see(page.attr("#installations", "hx-get")).want("On an average day")

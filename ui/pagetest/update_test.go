@@ -3,6 +3,8 @@ package pagetest
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
@@ -16,16 +18,22 @@ const shifts = `(() => {
 func TestFiltersUpdateThePageInPlace(t *testing.T) {
 	s := open(t, nil)
 	for i, c := range []struct{ name, page, click, address, focused string }{
-		{"a value in a list", "/?view=chart", `#top-client .bar`, `client=`, `#top-client a`},
-		{"a period in the menu", "/", `.period-links a:not([aria-current])`, `period=`, `.custom > summary`},
-		{"a country on the map", "/?view=chart", `.world a`, `country=`, ``},
-		{"a period", "/?country=DE", `.period-links a`, `period=7d&country=DE`, `.custom > summary`},
-		{"removing a filter", "/?country=DE&client=docker", `.chip-remove`, ``, ``},
-		{"filtering a value out", "/packages/acme/docker/server", `#top-client .bar-acts a[title="Filter this out"]`, `client!=`, ``}, // the link is only visible under the mouse, so it can't keep the focus
-		{"a release", "/packages/acme/python/acme-cli?period=all", `.release a`, `release=4.2.1`, `.release a`},
-		{"a column of packages", "/", `.board th[aria-sort] ~ th a`, `sort=change`, `.board th[aria-sort] a`},
-		{"a column of companies", "/companies", `th[aria-sort] ~ th a`, `sort=previous`, ``},
-		{"a period of events", "/events", `.period-links a`, `period=7d`, ``},
+		{name: "a value in a list", page: "/?view=chart", click: `#top-client .bar`, address: `client=`, focused: `#top-client a`},
+		{name: "a period in the menu", page: "/", click: `.period-links a:not([aria-current])`, address: `period=`, focused: `.custom > summary`},
+		{name: "a country on the map", page: "/?view=chart", click: `.world a`, address: `country=`, focused: ``},
+		{name: "a period", page: "/?country=DE", click: `.period-links a`, address: `period=7d&country=DE`, focused: `.custom > summary`},
+		{name: "removing a filter", page: "/?country=DE&client=docker", click: `.chip-remove`, address: ``, focused: ``},
+		{
+			name:    "filtering a value out",
+			page:    "/packages/acme/docker/server",
+			click:   `#top-client .bar-acts a[title="Filter this out"]`,
+			address: `client!=`,
+			focused: ``, // the link is only visible under the mouse, so it can't keep the focus
+		},
+		{name: "a release", page: "/packages/acme/python/acme-cli?period=all", click: `.release a`, address: `release=4.2.1`, focused: `.release a`},
+		{name: "a column of packages", page: "/", click: `.board th[aria-sort] ~ th a`, address: `sort=change`, focused: `.board th[aria-sort] a`},
+		{name: "a column of companies", page: "/companies", click: `th[aria-sort] ~ th a`, address: `sort=previous`, focused: ``},
+		{name: "a period of events", page: "/events", click: `.period-links a`, address: `period=7d`, focused: ``},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if i > 1 && testing.Short() {
@@ -49,9 +57,9 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 			if !eval[bool](b, `window.sameDocument === true`) {
 				t.Fatal("the browser loaded a new page")
 			}
-			if after := eval[float64](b, `place.getBoundingClientRect().top`); after < before-2 || after > before+2 {
-				t.Errorf("the clicked element moved from %.0f to %.0f", before, after)
-			}
+			after := eval[float64](b, `place.getBoundingClientRect().top`)
+			assert.InDelta(t, before, after, 2, "vertical position of the clicked element")
+
 			if shifted := eval[float64](b, `shifted`); shifted >= 0.1 {
 				t.Errorf("layout shift %.3f", shifted)
 			}
