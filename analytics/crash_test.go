@@ -101,7 +101,7 @@ func watchPeers(root string, list *nodeList) {
 }
 
 // runMember runs one node that stores events from several goroutines until it is killed. It writes
-// the ids of all events to the file tried, and those of acknowledged events to the file acked.
+// each event's ID to the file tried, and also to the file acked once the event is acknowledged.
 func runMember(root, id string) {
 	authority, err := loadAuthority(root)
 	if err != nil {

@@ -131,7 +131,7 @@ func TestRestoreAfterAnInterruptedRound(t *testing.T) {
 	require.Len(t, h.MonthFiles(), 1, "month files of a store with %s", after)
 	require.True(t, h.Expired(daysAgo(350)), "the oldest day has expired in a store with %s", after)
 
-	// Which of the two it is for each event doesn't matter.
+	// An interrupted round may restore the earlier or the later state, so only the daily totals are compared.
 	daysOf := func(figures string) string { days, _, _ := strings.Cut(figures, ";"); return days }
 	for last, ended := 0, false; !ended; last += 2 {
 		copied := copyOfDir(t, dir)
@@ -502,7 +502,7 @@ func TestLossOfAnOnlyCopyIsNotForgotten(t *testing.T) {
 	assert.ErrorIs(t, check(t.Context(), dir), ErrDamaged)
 	assert.Contains(t, a.Status().Error, "has lost 2 files", "error in the status")
 
-	// As the message says.
+	// Follow the remedy in the error message.
 	require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, names["totals"])), os.Remove(filepath.Join(dir, listFile))))
 	require.NoError(t, a.Sync(t.Context()))
 	require.NoError(t, check(t.Context(), dir), "after the remedy")

@@ -77,7 +77,7 @@ func TestNewDatabaseReplacesNoFilesOfTheLostOne(t *testing.T) {
 			if len(after) != 5 {
 				t.Errorf("files %q, want two more", after)
 			}
-			// It replaces its own files.
+			// The new database replaces the files that it wrote itself.
 			rewritten := run("5e6f7a8b", 31)
 			assert.Len(t, rewritten, 5, "files after the month was rewritten")
 			assert.NotEqual(t, after, rewritten, "the rewritten month must have a new file")

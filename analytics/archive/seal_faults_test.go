@@ -161,7 +161,7 @@ func stageRestore(t *testing.T, dir string, into *history, streamsExist bool) (s
 	return store.Options{Dir: staged, Retention: nodeRetention}, b.Succession()
 }
 
-// succeeding makes an archive that of a restored database.
+// succeeding gives an archive the database ID and the saved succession that a restored node has.
 func succeeding(t *testing.T, a *Archive, succession Succession) *Archive {
 	t.Helper()
 	a.opts.Database = "0000000c"

@@ -70,7 +70,7 @@ func TestArchiveKeepsTheMonthsThatTheNodeDeletes(t *testing.T) {
 		t.Errorf("sealed months %v, want %v", got, want)
 	}
 
-	// A day without events can't get any that the table would lack.
+	// The whole month expires. Otherwise, its empty days could get late events that the sealed files lack.
 	first := daysAgo(200).AddDate(0, 0, 1-daysAgo(200).Day())
 	assert.True(t, h.Expired(first), "the sealed month's first day, %v, has expired", first)
 	assert.True(t, h.Expired(first.AddDate(0, 1, -1)), "the sealed month's last day has expired")
@@ -287,7 +287,7 @@ func TestOnlyIntactFilesAreSealed(t *testing.T) {
 
 	zeroMonth(t, dir, daysAgo(200))
 	a.opts.Now = func() time.Time { return time.Now().Add(afterGrace) }
-	a.verified = a.opts.Now() // it isn't the file's turn
+	a.verified = a.opts.Now() // so the periodic verification doesn't find the damage first
 	require.NoError(t, a.Sync(t.Context()))
 	assert.Equal(t, "2 3", rowsOf(t, h.Store), "rows on the node")
 	assert.Contains(t, a.Status().TableError, "wrong checksum", "table error in the status")

@@ -170,7 +170,7 @@ func TestQueriesCanReadTheFilesOfACommitForAnHour(t *testing.T) {
 		return len(slices.DeleteFunc(slices.Clone(first), func(name string) bool { _, err := os.Stat(name); return err != nil }))
 	}
 
-	// Each round is that of a node that has just started.
+	// Each round uses a new Archive, as after a restart.
 	for _, step := range []struct {
 		later time.Duration
 		left  int

@@ -50,7 +50,7 @@ func TestStoreAndArchiveHealEachOther(t *testing.T) {
 		assert.Empty(t, a.Status().Error, "%s: error in the status", name)
 	}
 
-	// Neither replaces the other, even if the store hasn't noticed yet.
+	// If both copies are damaged, neither replaces the other, even if the store hasn't noticed its damage yet.
 	damaged := map[string][]byte{local: flipBit(t, local, 20), archived: flipBit(t, archived, 30)}
 	a := newArchive(t, to, "n1", h, 0)
 	require.NoError(t, a.Sync(t.Context()))

@@ -29,7 +29,7 @@ func TestInterruptedImportsAreRecognizedByTheirLines(t *testing.T) {
 		"the same log after 1,000 lines":      {sent: 1200, then: logOf("amber", 1500), events: 1500, all: 3000},
 		"the same log, interrupted earlier":   {sent: 400, then: logOf("amber", 20), want: ErrBody, events: 400, all: 1500},
 		"another log":                         {sent: 400, then: logOf("birch", 100), events: 500, all: 1600},
-		"another log, interrupted":            {sent: 400, then: logOf("birch", 100), want: ErrBody, events: 400, all: 1500}, // it breaks off before it is told apart
+		"another log, interrupted":            {sent: 400, then: logOf("birch", 100), want: ErrBody, events: 400, all: 1500}, // too short to be compared
 		"another log, after one line":         {sent: 1, then: logOf("birch", 100), events: 100, all: 1600},
 		"a log that differs in its last line": {sent: 400, then: logOf("amber", 399) + "birch\n", events: 800, all: 1900},
 		"a log that is only the beginning":    {sent: 400, then: logOf("amber", 30), events: 430, all: 1530},

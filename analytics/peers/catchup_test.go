@@ -95,7 +95,7 @@ func TestCopiesAreTriedInOrderAndRepeatedAfterAPause(t *testing.T) {
 	assert.Positive(t, last.pause, "pause after the first failure")
 	assert.Equal(t, maxPause, c.failed["far"].pause, "pause after a failure that followed the longest pause")
 
-	// Stores that lack most of ours copy first.
+	// Nodes that lack most of our messages aren't asked: they copy our store first.
 	_, err := c.opts.Store.Write(t.Context(), []store.Message{{Node: "b", Sequence: farBehind + 1}})
 	require.NoError(t, err)
 	tried = nil

@@ -270,7 +270,7 @@ func TestGapsAreSavedAndJoined(t *testing.T) {
 	assert.Equal(t, want, g.List(), "gaps after reopening")
 	assert.Equal(t, "events of node b", g.Lacks(), "what the store lacks after reopening")
 
-	// A copy fills some. Those that are left are no news when a reader finds them again.
+	// A copy fills some gaps. When a reader finds a remaining gap again, the store doesn't report it as a new lack.
 	require.NoError(t, errors.Join(g.Set(want[:1]), g.SetLacks(""), g.Add(want[0])))
 	g, err = OpenGaps(path)
 	require.NoError(t, err, "after a copy")

@@ -317,7 +317,7 @@ func TestStreamsOfReachableMembersAreRead(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("with shared servers (%v): streams %v, want %v", shared, got, want)
 		}
-		// Shared servers have all streams, but that of a new node may not exist yet.
+		// Shared servers have all streams, but a new node's stream may not exist yet.
 		if _, err := m.RecordedBy(t.Context(), "hidden"); (err == nil) != shared {
 			t.Errorf("with shared servers (%v): %v, want an error only without shared servers", shared, err)
 		}

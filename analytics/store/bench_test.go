@@ -17,7 +17,7 @@ func pseudonym(n int) (id [16]byte) {
 	return id
 }
 
-// load returns messages like those of a busy gateway: 256 events each, half pulls and half files,
+// load returns messages as a busy gateway sends them: 256 events each, half pulls and half files,
 // of 500 packages within seconds.
 func load(messages int) []Message {
 	list := make([]Message, messages)

@@ -452,7 +452,7 @@ func TestErasureRewritesFilesWithExpiredDays(t *testing.T) {
 	require.NoError(t, err)
 	require.NotZero(t, days, "expired days")
 
-	s.opts.MonthsInDatabase = -1 // which doesn't keep old files as they are
+	s.opts.MonthsInDatabase = -1 // an erasure rewrites existing files even with this setting
 	c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
 	c.tell(s)
 	before, _ := s.Status(t.Context())

@@ -72,7 +72,7 @@ func TestEachPairOfJobsEndsWithTheRightFigures(t *testing.T) {
 			t.Run(first.name+" and "+second.name, func(t *testing.T) {
 				dir := filepath.Join(t.TempDir(), "store")
 				require.NoError(t, os.CopyFS(dir, os.DirFS(template)))
-				if second.name == closing.name { // a bubble can't tell that closing waits
+				if second.name == closing.name { // synctest doesn't see Close as blocked
 					runPair(t, dir, first, second)
 					return
 				}
