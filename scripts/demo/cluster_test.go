@@ -106,7 +106,7 @@ func TestClusterAvoidsADefaultPortInUse(t *testing.T) {
 
 func clusterOptions(t *testing.T) options {
 	t.Helper()
-	// These ports are above those of harness.FreeAddress, and below those that the system assigns.
+	// These ports lie between the range that harness.FreeAddress uses and the system's ephemeral ports.
 	port := freeClusterPort(t, 30_000+os.Getpid()%40*50)
 	return options{tallygate: harness.Binary(), dataDir: t.TempDir(), makeUp: true, sparse: true, address: "127.0.0.1", port: port}
 }

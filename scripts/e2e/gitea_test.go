@@ -76,7 +76,7 @@ packages:
 		return "runs " + harness.Command(t, filepath.Join(dir, "rocket"))
 	}
 
-	// The first release is served as soon as its job says so.
+	// The first release is served as soon as the release job announces it to the node.
 	awaitReason("1.0.0", "no public releases")
 	first := g.release("cli/v1.0.0", time.Now().Add(-60*day))
 	g.upload(first, linux, program("1.0.0"))

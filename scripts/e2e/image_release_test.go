@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-// Nobody asks for 2.1.0 by its own tag, but four of six machines get it.
+// No client pulls the tag 2.1.0, but four of six machines get that release through other tags.
 func TestPullsOfLatestCountForTheirRelease(t *testing.T) {
 	t.Parallel()
 	harness.NeedsOneDay(t)

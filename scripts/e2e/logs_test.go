@@ -102,7 +102,7 @@ packages:
 		require.NoError(t, err)
 		defer f.Close()
 
-		// The lines of a call are equal, and their version differs from those of other calls.
+		// Each call writes identical lines, with a version that no other call uses.
 		line := fmt.Sprintf(`%[1]s - - [%[2]s] "GET /dl/1.%[3]d.tgz?ip=%[1]s HTTP/1.1" 302 9 "http://%[1]s/" "curl/8"`+"\n",
 			address, time.Now().Format("02/Jan/2006:15:04:05 -0700"), written)
 		f.WriteString(strings.Repeat(line, lines))

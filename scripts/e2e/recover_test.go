@@ -19,7 +19,7 @@ import (
 
 const pairClient = "203.0.113.44"
 
-// nodePair is a cluster of two. The survivor's settings name the voter, and a key file that nobody updates.
+// nodePair is a cluster of two. The survivor's settings name the voter, and a key file that is never updated.
 type nodePair struct {
 	t                       *testing.T
 	voter, survivor         correctedNode

@@ -111,7 +111,7 @@ func (r run) report(n *harness.Node) error {
 	return err
 }
 
-// postTelemetry posts a body, or sends a GET request if there is none.
+// postTelemetry posts a body, or sends a GET request if the body is empty.
 func postTelemetry(n *harness.Node, path, body string, headers map[string]string) (string, error) {
 	method := http.MethodPost
 	if body == "" {

@@ -52,7 +52,7 @@ const (
 // scenario is what happens to a cluster of three, whose first node leads.
 type scenario struct {
 	name       string
-	first, all series // replace those of healthy nodes
+	first, all series // replace the healthy series on the first node, and on all nodes
 	minutes    int    // since the trouble began
 	fired      string // SEVERITY:NAME of all alerts until then
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestBadgesMatchBadgeMaker compares badges with those of the npm package badge-maker, which
-// golden/golden.mjs created. They must be identical.
+// TestBadgesMatchBadgeMaker compares our badges with the badges that golden/golden.mjs rendered
+// with the npm package badge-maker. They must be identical.
 func TestBadgesMatchBadgeMaker(t *testing.T) {
 	file, err := os.Open("testdata/golden.ndjson.gz")
 	require.NoError(t, err)

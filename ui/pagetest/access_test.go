@@ -183,7 +183,7 @@ func TestSignInWithoutALeader(t *testing.T) {
 	equal(t, "page after signing out", s.get("/").StatusCode, http.StatusSeeOther)
 }
 
-// A proxy that replaces the Host makes the site's own forms look like those of another one.
+// A proxy that replaces the Host header makes the site's own forms look like cross-site requests.
 func TestRefusedFormsNameTheSettingForAProxy(t *testing.T) {
 	tests := map[string]struct {
 		secure       bool

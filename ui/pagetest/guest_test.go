@@ -70,7 +70,7 @@ func TestGuestSeesNothingElse(t *testing.T) {
 	s.as(fake.Organizer).see("/audit?owner=orbit").want("Changed package nova/site", "Created invitation for orbit/site")
 }
 
-// asGuest signs in the new user gil, who has nothing but a role in some packages of orbit.
+// asGuest signs in the new user gil, whose only access is a role in some packages of orbit.
 func asGuest(t *testing.T, change func(*fake.World), role catalog.Role, packages ...string) *site {
 	return open(t, func(o *fake.World) {
 		with(change)(o)

@@ -218,7 +218,7 @@ func (c *crawler) postAndUndo(o offer) *http.Response {
 // aboutRights matches the messages of forms that answer a lack of rights like invalid input.
 var aboutRights = regexp.MustCompile(`(?i)\bonly (an? |its |the )?(admin|owner|operator)|permission|\bscope\b|read-only|not allowed|may not`)
 
-// refusal returns the texts that may say why a request was refused.
+// refusal returns a page's headings and error messages, which may explain why a request was refused.
 func refusal(d *doc) []string {
 	return slices.Concat(d.texts("h1"), d.texts(".wrong"), d.texts(".mistakes"), d.texts(".notice-bad"))
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
-// reading makes the gateway read other reports than those of the sample.
+// reading returns a change that replaces the sample's reports with r.
 func reading(r *fake.Reports) func(*fake.World) {
 	return func(o *fake.World) { *o.Reports = *r }
 }

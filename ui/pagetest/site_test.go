@@ -257,7 +257,7 @@ func (d *doc) all(selector string) []*html.Node {
 	return found
 }
 
-// within returns the first element that matches a selector. The test fails if there is none.
+// within returns the first element that matches a selector. The test fails if no element matches.
 func (d *doc) within(selector string) *doc {
 	d.t.Helper()
 	found := d.all(selector)

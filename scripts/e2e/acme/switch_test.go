@@ -91,7 +91,7 @@ func TestDomainInUseMovesWithoutAGap(t *testing.T) {
 		t.Errorf("%d orders before the switch", n)
 	}
 
-	// The first handshake after it gets a certificate, although nobody has asked for a check.
+	// The first handshake after the DNS switch gets a certificate, without a manual check of the domain.
 	c.switchToGateway(plain)
 	if _, err := c.handshake(follower, plain); err != nil {
 		t.Errorf("the first handshake after the switch: %v", err)

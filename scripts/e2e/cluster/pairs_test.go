@@ -193,7 +193,7 @@ func startChaos(t *testing.T, seed uint64) *chaos {
 	return c
 }
 
-// stop stops a node. One that is being removed may be exiting with an error by itself.
+// stop stops a node. A node that is being removed is killed instead, because it may already be exiting with an error.
 func (c *chaos) stop(m *member) {
 	if c.away[m] {
 		m.Kill()

@@ -216,7 +216,7 @@ func fillLog(t *testing.T, nodes []*member, n int64) {
 	}
 }
 
-// snapshots returns the directories of a voter's snapshots. Those of unfinished ones end in ".tmp".
+// snapshots returns the directories of a voter's snapshots. The directory of an unfinished snapshot ends in ".tmp".
 func (m *member) snapshots() []string {
 	found, _ := filepath.Glob(filepath.Join(m.Dir, "raft", "snapshots", "*")) // the pattern is valid
 	return found

@@ -62,7 +62,7 @@ func guide(t *testing.T, name string, titles ...string) string {
 	return chosen.String()
 }
 
-// storySetup adapts guideSetup. Each server has its own version, and the expected figures are those of the whole story.
+// storySetup adapts guideSetup. Each server has its own version, and the expected figures add up over the whole story.
 const storySetup = `
 wrap() { eval "plain_$(declare -f $1)"; } # keeps a function under another name
 

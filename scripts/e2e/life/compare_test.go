@@ -75,7 +75,7 @@ func (w *world) compareOwnStores() {
 	}
 }
 
-// awaitOwnEvents waits until a node says that its own store has all events.
+// awaitOwnEvents waits until a node's status reports that its local store has all events.
 func (w *world) awaitOwnEvents(n *node) {
 	w.awaitStatus(n, "to have all events itself", func(s status) bool {
 		isCatchingUp := s.Recording.CatchUp.Lacks != "" || s.Recording.CatchUp.From != ""

@@ -12,8 +12,8 @@ import (
 // monthFilePattern matches the month files of a store or an archive.
 const monthFilePattern = "owner=*/month=*/*.parquet"
 
-// damageMonthFile damages a month file of a node. It must return by itself if the archive or another node has it. Otherwise,
-// a restore must bring its events, and keep the later ones.
+// damageMonthFile damages a month file of a node. If the archive or another node has a copy, the node must recover
+// the file without help. Otherwise, a restore must bring back the file's events, and keep the events recorded later.
 func (w *world) damageMonthFile() bool {
 	p, ok := pick(w, w.model.present())
 	if !ok {

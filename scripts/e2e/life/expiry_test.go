@@ -57,8 +57,9 @@ func (w *world) prepareExpiry(n *node, p pkg) {
 
 // passDay restarts a node with a clock by which its totals are older than a day.
 func (w *world) passDay(n *node) {
-	// Nodes rewrite files that are a day old or from the future. With the same clock as in an earlier step, those of
-	// that step would be neither. The clock can't get later each time, because nodes doubt a step of over 50 hours.
+	// Nodes rewrite files that are a day old or from the future. With the same clock as in an earlier step, the files
+	// written in that step would be neither. So the clock's lead shrinks each time. The lead can't grow instead, because
+	// nodes distrust a jump of over 50 hours.
 	w.note("a day passes")
 	n.clockAhead = max(25*time.Hour, 48*time.Hour-time.Duration(w.daysPassed)*time.Hour)
 	w.daysPassed++

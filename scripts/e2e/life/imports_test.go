@@ -102,14 +102,14 @@ func (w *world) importChanged() bool {
 	return true
 }
 
-// pickFile chooses a file of one of the formats, or of any, that has a package to be imported into.
+// pickFile chooses a file for which at least one package is in the catalog. If formats are given, the file has one of them.
 func (w *world) pickFile(formats ...string) (*file, bool) {
 	return pick(w, filter(w.files, func(f *file) bool {
 		return len(w.targets(f)) > 0 && (formats == nil || slices.Contains(formats, f.format))
 	}))
 }
 
-// targets returns those of a file's packages that are in the catalog.
+// targets returns the catalog's packages that the file refers to.
 func (w *world) targets(f *file) []pkg {
 	return filter(w.model.present(), func(p pkg) bool {
 		return slices.ContainsFunc(f.packages, func(q pkg) bool { return q.number == p.number })
@@ -139,7 +139,7 @@ func (w *world) importCommand(f *file, p pkg) []string {
 }
 
 // runImport runs a command that imports lines, and returns the ID that it prints. The command may fail only if
-// there are no lines, or if it has to refuse those of expired days or sealed months.
+// there are no lines, or if it has to refuse lines from expired days or sealed months.
 func (w *world) runImport(n *node, lines []event, args []string) string {
 	w.awaitSeals()
 	out, err := w.try(n, append(args, "-o", "json")...)

@@ -7,9 +7,9 @@ import (
 
 // An expired day has only totals, so the rule ends there: the day takes no lines and no corrections.
 //
-// Each node deletes events by itself. One that joins reads those of an expired day from the spools, and has them
+// Each node deletes events by itself. A joining node reads an expired day's events from the spools, and keeps them
 // for another day. On such a mixed day, a later change applies on some nodes only, so the model accepts both
-// results for the events that it concerns. All others must still count exactly once.
+// results for the events that the change affects. All other events must still count exactly once.
 
 // expire fixes the totals of the days beyond the retention.
 func (m *model) expire() {

@@ -18,7 +18,7 @@ type model struct {
 	imports map[int]string // printed IDs of the imports that brought lines, by their number
 	known   map[string]int // how many lines were imported, by the edition of their file
 	expired map[int]bool   // days that have only totals
-	mixed   map[int]bool   // those of them whose events some node may still have
+	mixed   map[int]bool   // expired days whose events some node may still store
 }
 
 // pkg is a package. Its number never changes.
@@ -176,7 +176,7 @@ func (m *model) erase(pkg int) {
 	}
 }
 
-// transfer moves a package with its own exclusions, and copies those of its owner. Address ranges stay behind.
+// transfer moves a package with its own exclusions, and copies the previous owner's exclusions. Address ranges stay behind.
 func (m *model) transfer(p pkg, to string) {
 	var next []exclusion
 	for _, x := range m.exclusions {
@@ -248,7 +248,8 @@ func (e event) supersedes(other event) bool {
 
 func (m *model) eventsWhere(keep func(event) bool) []event { return filter(inOrder(m.events), keep) }
 
-// packagesWhere leaves out packages whose owner a restore has taken away: nobody can ask for them.
+// packagesWhere returns the packages that keep accepts. It skips packages whose owner a restore has removed,
+// because no report can be requested for them.
 func (m *model) packagesWhere(keep func(pkg) bool) []pkg {
 	return filter(inOrder(m.packages), func(p pkg) bool { return slices.Contains(m.owners, p.owner) && keep(p) })
 }

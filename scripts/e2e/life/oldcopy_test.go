@@ -50,7 +50,7 @@ func (w *world) putOldCopyBack() bool {
 		return true
 	}
 
-	// The node goes on recording and archiving until somebody sees the problem.
+	// The node keeps recording and archiving until an operator notices the problem.
 	archived := w.asBackup(n.archive)
 	w.model = earlier
 	w.download()

@@ -90,8 +90,8 @@ func (w *world) mergeAsAdvised(n *node, archived backup) {
 	w.awaitSolved(n, archiveUnmerged, archiveFails)
 }
 
-// mergeIfAdvised updates the archive of a node that has all events, and merges it if the node asks for that. It does if
-// it can't tell that it has the events of all files there.
+// mergeIfAdvised updates the archive of a node that has all events, and merges the archive if the node advises it.
+// A node advises a merge when it can't confirm that its store has the events of every file in the archive.
 func (w *world) mergeIfAdvised(n *node) {
 	if n.archive == nil {
 		return

@@ -89,7 +89,8 @@ func (w *world) seal(a *archive) {
 	}
 }
 
-// nodeWithSeals returns a node whose archive has the only copy of some events. If there is none, it has one seal its old months.
+// nodeWithSeals returns a node whose archive has the only copy of some events. If no such node exists,
+// it makes a node seal its old months.
 func (w *world) nodeWithSeals() (*node, bool) {
 	n, ok := pick(w, filter(w.nodes, func(n *node) bool { return n.sealsMonths() && len(n.archive.sealed) > 0 }))
 	if ok {

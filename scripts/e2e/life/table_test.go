@@ -93,7 +93,7 @@ const lineNumber = "date_diff('second', time::DATE, time)"
 // correctingDays is the folder of the days that wait for the rewrite of their month.
 const correctingDays = "_restore"
 
-// dayFiles returns the files of days in a folder of an archive, without those of earlier databases.
+// dayFiles returns the daily files in a folder of an archive. It skips files that earlier databases wrote.
 func (w *world) dayFiles(a *archive, folder string) []string {
 	packed, err := os.ReadFile(filepath.Join(a.dir, "_restore", "files.json.gz"))
 	require.NoError(w.t, err)
