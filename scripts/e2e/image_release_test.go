@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-// No client pulls the tag 2.1.0, but four of six machines get that release through other tags.
+// No client pulls the tag 2.1.0, but four of six machines get that release by another tag or by its digest.
 func TestPullsOfLatestCountForTheirRelease(t *testing.T) {
 	t.Parallel()
 	harness.NeedsOneDay(t)
