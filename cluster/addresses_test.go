@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/membership"
@@ -31,21 +31,31 @@ func TestAddressesOfMembersSurviveARestart(t *testing.T) {
 }
 
 func TestAdvertisedAndOwnAddresses(t *testing.T) {
-	for _, tt := range []struct{ given, listen, want string }{
-		{"::ffff:192.0.2.1", "127.0.0.1:1", "192.0.2.1"},
-		{"", "192.0.2.2:1", "192.0.2.2"},
-		{"", "localhost:1", "127.0.0.1"},
-		{"0.0.0.0", ":1", "--advertise"},
-		{"node.example", ":1", "--advertise"},
-		{"", "nowhere", "listen address"},
+	for _, tt := range []struct{ given, listen, want, wantErr string }{
+		{given: "::ffff:192.0.2.1", listen: "127.0.0.1:1", want: "192.0.2.1"},
+		{listen: "192.0.2.2:1", want: "192.0.2.2"},
+		{listen: "localhost:1", want: "127.0.0.1"},
+		{given: "0.0.0.0", listen: ":1", wantErr: "--advertise"},
+		{given: "node.example", listen: ":1", wantErr: "--advertise"},
+		{listen: "nowhere", wantErr: "listen address"},
 	} {
-		if got, err := advertised(tt.given, tt.listen); !strings.Contains(fmt.Sprint(err), tt.want) && (err != nil || got.String() != tt.want) {
-			t.Errorf("%+v: got %v, %v", tt, got, err)
-		}
+		t.Run(fmt.Sprintf("advertise=%s listen=%s", tt.given, tt.listen), func(t *testing.T) {
+			got, err := advertised(tt.given, tt.listen)
+			if tt.wantErr != "" {
+				assert.ErrorContains(t, err, tt.wantErr)
+				return
+			}
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, got.String(), "advertised address")
+		})
 	}
-	for listen, want := range map[string][2]bool{"localhost:1": {true, false}, "0.0.0.0:1": {true, false}, "192.0.2.99:1": {false, true}} {
-		if got := [2]bool{listensOn(listen, netip.MustParseAddr("127.0.0.1")), listensOn(listen, netip.MustParseAddr("192.0.2.99"))}; got != want {
-			t.Errorf("%s listens on loopback and on 192.0.2.99: %v", listen, got)
-		}
+
+	for listen, want := range map[string]struct{ loopback, other bool }{
+		"localhost:1":  {loopback: true},
+		"0.0.0.0:1":    {loopback: true},
+		"192.0.2.99:1": {other: true},
+	} {
+		assert.Equal(t, want.loopback, listensOn(listen, netip.MustParseAddr("127.0.0.1")), "whether %s listens on loopback", listen)
+		assert.Equal(t, want.other, listensOn(listen, netip.MustParseAddr("192.0.2.99")), "whether %s listens on 192.0.2.99", listen)
 	}
 }

@@ -1,12 +1,11 @@
 package cluster
 
 import (
-	"crypto/ed25519"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -19,43 +18,61 @@ func TestDecideAdmission(t *testing.T) {
 	demoted.Unseated = 5
 	view := newIdle(t, voterNamed("voter"), demoted, memberNamed("stopped"), listed("left", "left", catalog.NodeLeft),
 		listed("removed", "stopped", catalog.NodeRemoved), listed("old", "voter", catalog.NodeLeft), listed("back", "voter-replaced-back", catalog.NodeMember)).View()
+
+	type record struct {
+		name, region string
+		voter        bool
+		unseated     uint64
+	}
 	for name, tt := range map[string]struct {
 		id, name, region string
-		key              ed25519.PublicKey
+		otherKey         bool
 		unshared         bool
-		want             string // the code of the refusal, or the node to store
+
+		refusal        string // the code, or empty if the node is admitted
+		advisesRemoval bool
+		stored         *record // nil if the catalog stays unchanged
 	}{
-		"new node":                        {"new", "new", "us", nodeKey, false, "new us member voter=false unseated=0"},
-		"member":                          {"voter", "voter", "eu", nodeKey, false, "unchanged"},
-		"voter with another name":         {"voter", "other", "eu", nodeKey, false, "other eu member voter=true unseated=0"},
-		"former voter in another region":  {"demoted", "demoted", "us", nodeKey, false, "demoted us member voter=false unseated=5"},
-		"node that left":                  {"left", "left", "eu", nodeKey, false, "left eu member voter=false unseated=0"},
-		"name of a node that left":        {"new", "left", "eu", nodeKey, false, "left eu member voter=false unseated=0"},
-		"member with another key":         {"voter", "voter", "eu", otherNodeKey, false, rpc.CodeOtherKey},
-		"name of a running member":        {"new", "voter", "eu", nodeKey, false, rpc.CodeNameTaken},
-		"name of a stopped member":        {"new", "stopped", "eu", nodeKey, false, rpc.CodeNameTaken + ", advised to remove it"},
-		"member with the name of another": {"demoted", "voter", "eu", nodeKey, true, rpc.CodeNameTaken},
-		"removed node with a successor":   {"removed", "stopped", "eu", nodeKey, true, rpc.CodeRemoved},
-		"replaced node":                   {"old", "voter", "eu", nodeKey, false, rpc.CodeNameTaken + ", advised to remove it"},
-		"replaced node with events":       {"old", "voter", "us", nodeKey, true, "voter-replaced-old us member voter=false unseated=0"},
-		"replaced node with another key":  {"old", "voter", "eu", otherNodeKey, true, rpc.CodeNameTaken + ", advised to remove it"},
-		"replaced node that has moved":    {"back", "voter", "us", nodeKey, false, "voter-replaced-back us member voter=false unseated=0"},
-		"replaced node that is back":      {"back", "voter", "eu", nodeKey, false, "unchanged"},
+		"new node":                        {id: "new", name: "new", region: "us", stored: &record{name: "new", region: "us"}},
+		"member":                          {id: "voter", name: "voter", region: "eu"},
+		"voter with another name":         {id: "voter", name: "other", region: "eu", stored: &record{name: "other", region: "eu", voter: true}},
+		"former voter in another region":  {id: "demoted", name: "demoted", region: "us", stored: &record{name: "demoted", region: "us", unseated: 5}},
+		"node that left":                  {id: "left", name: "left", region: "eu", stored: &record{name: "left", region: "eu"}},
+		"name of a node that left":        {id: "new", name: "left", region: "eu", stored: &record{name: "left", region: "eu"}},
+		"member with another key":         {id: "voter", name: "voter", region: "eu", otherKey: true, refusal: rpc.CodeOtherKey},
+		"name of a running member":        {id: "new", name: "voter", region: "eu", refusal: rpc.CodeNameTaken},
+		"name of a stopped member":        {id: "new", name: "stopped", region: "eu", refusal: rpc.CodeNameTaken, advisesRemoval: true},
+		"member with the name of another": {id: "demoted", name: "voter", region: "eu", unshared: true, refusal: rpc.CodeNameTaken},
+		"removed node with a successor":   {id: "removed", name: "stopped", region: "eu", unshared: true, refusal: rpc.CodeRemoved},
+		"replaced node":                   {id: "old", name: "voter", region: "eu", refusal: rpc.CodeNameTaken, advisesRemoval: true},
+		"replaced node with events":       {id: "old", name: "voter", region: "us", unshared: true, stored: &record{name: "voter-replaced-old", region: "us"}},
+		"replaced node with another key":  {id: "old", name: "voter", region: "eu", otherKey: true, unshared: true, refusal: rpc.CodeNameTaken, advisesRemoval: true},
+		"replaced node that has moved":    {id: "back", name: "voter", region: "us", stored: &record{name: "voter-replaced-back", region: "us"}},
+		"replaced node that is back":      {id: "back", name: "voter", region: "eu"},
 	} {
-		in := rpc.JoinRequest{NodeID: tt.id, Name: tt.name, Region: tt.region, Unshared: tt.unshared}
-		n, refused := decideAdmission(view, in, tt.key, func(id string) bool { return id != "stopped" })
-		got := "unchanged"
-		if refused != nil {
-			got = refused.Code
-			if strings.Contains(refused.Message, "tallygate remove") {
-				got += ", advised to remove it"
+		t.Run(name, func(t *testing.T) {
+			key := nodeKey
+			if tt.otherKey {
+				key = otherNodeKey
 			}
-		} else if n != nil {
-			got = fmt.Sprintf("%s %s %s voter=%t unseated=%d", n.Name, n.Region, n.State, n.Voter, n.Unseated)
-		}
-		if got != tt.want {
-			t.Errorf("%s: got %q, want %q", name, got, tt.want)
-		}
+			in := rpc.JoinRequest{NodeID: tt.id, Name: tt.name, Region: tt.region, Unshared: tt.unshared}
+			n, refused := decideAdmission(view, in, key, func(id string) bool { return id != "stopped" })
+
+			if tt.refusal != "" {
+				require.NotNil(t, refused, "refusal with the code %s", tt.refusal)
+				assert.Equal(t, tt.refusal, refused.Code, "code of the refusal")
+				assert.Equal(t, tt.advisesRemoval, strings.Contains(refused.Message, "tallygate remove"), "whether %q advises a removal", refused.Message)
+				return
+			}
+
+			require.Nil(t, refused, "refusal")
+			var stored *record
+			if n != nil {
+				stored = &record{name: n.Name, region: n.Region, voter: n.Voter, unseated: n.Unseated}
+				assert.Equal(t, catalog.NodeMember, n.State, "state of the node to store")
+			}
+			assert.Equal(t, tt.stored, stored, "node to store")
+		})
 	}
 }
 
@@ -78,9 +95,8 @@ func TestLimitsOfClocksAndFormatsOfNewNodes(t *testing.T) {
 		{id: "new", offset: 0, min: 1, max: f - 1, code: rpc.CodeVersion},
 		{id: "new", offset: 0, min: f + 1, max: f + 1, code: rpc.CodeVersion},
 	} {
-		if err := c.checkCompatible(rpc.JoinRequest{NodeID: tt.id, Formats: rpc.Formats{Min: tt.min, Max: tt.max}}, tt.offset); rpc.CodeOf(err) != tt.code {
-			t.Errorf("%+v: got %v", tt, err)
-		}
+		err := c.checkCompatible(rpc.JoinRequest{NodeID: tt.id, Formats: rpc.Formats{Min: tt.min, Max: tt.max}}, tt.offset)
+		assert.Equal(t, tt.code, rpc.CodeOf(err), "node %q with clock offset %v and formats %d to %d: code of the error %v", tt.id, tt.offset, tt.min, tt.max, err)
 	}
 }
 
@@ -91,9 +107,9 @@ func TestOnlyStrandedVotersGetACertificateWithoutALeader(t *testing.T) {
 	csr, err := n.ring.CSR()
 	require.NoError(t, err)
 	self := n.returningMember(rpc.JoinRequest{NodeID: n.ID(), CSR: csr})
-	if self == nil || newIdle(t, voterNamed("a")).returningMember(rpc.JoinRequest{NodeID: "a", CSR: csr}) != nil {
-		t.Fatal("a member isn't recognized by its key")
-	}
+	require.NotNil(t, self, "a member must be recognized by its key")
+	require.Nil(t, newIdle(t, voterNamed("a")).returningMember(rpc.JoinRequest{NodeID: "a", CSR: csr}), "a request with another key must not count as the member's")
+
 	for _, tt := range []struct {
 		stranded, voter bool
 		generation      int
@@ -107,13 +123,13 @@ func TestOnlyStrandedVotersGetACertificateWithoutALeader(t *testing.T) {
 		node := *self
 		node.Voter = tt.voter
 		answer, ok := n.certifyStranded(rpc.JoinRequest{CSR: csr, Stranded: tt.stranded, KeyGeneration: tt.generation}, &node)
-		if ok != tt.want || ok != answer.OnlyCertificate {
-			t.Errorf("%+v: got a certificate: %t", tt, ok)
-		}
+		assert.Equal(t, tt.want, ok, "whether the node gets a certificate: %+v", tt)
+		assert.Equal(t, tt.want, answer.OnlyCertificate, "OnlyCertificate: %+v", tt)
 	}
+
 	left := listed("left", "left", catalog.NodeLeft)
 	left.PublicKey = n.ring.PublicKey()
-	if c := newIdle(t, left); c.returningMember(rpc.JoinRequest{NodeID: "left", CSR: csr}) != nil || c.returningMember(rpc.JoinRequest{NodeID: "unknown", CSR: csr}) != nil {
-		t.Error("a node that is no member counts as one")
-	}
+	c := newIdle(t, left)
+	assert.Nil(t, c.returningMember(rpc.JoinRequest{NodeID: "left", CSR: csr}), "a node that left is no member")
+	assert.Nil(t, c.returningMember(rpc.JoinRequest{NodeID: "unknown", CSR: csr}), "an unknown node is no member")
 }

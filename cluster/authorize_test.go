@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -35,37 +36,39 @@ func TestOnlyMembersMayConnectAndGossip(t *testing.T) {
 		}
 	}
 	require.NoError(t, errors.Join(c.checkGossip(membership.Meta{ID: "left", Name: "voter"}), c.checkGossip(membership.Meta{ID: "new", Name: "new"})))
-	wantError(t, c.checkGossip(membership.Meta{ID: "removed", Name: "new"}), "was removed")
-	wantError(t, c.checkGossip(membership.Meta{ID: "new", Name: "voter"}), "belongs to node voter")
+	assert.ErrorContains(t, c.checkGossip(membership.Meta{ID: "removed", Name: "new"}), "was removed")
+	assert.ErrorContains(t, c.checkGossip(membership.Meta{ID: "new", Name: "voter"}), "belongs to node voter")
 	_, err := c.issueCertificate("left", nil)
-	wantError(t, err, "is not a member")
+	assert.ErrorContains(t, err, "is not a member")
 	_, err = c.issueCertificate("unknown", nil)
-	wantError(t, err, "is not a member")
+	assert.ErrorContains(t, err, "is not a member")
 
 	// Only a voter is trusted as one.
 	_, deltas := fetcher{c}.Deltas(t.Context(), replication.Peer{ID: "demoted", Voter: true}, replication.DeltasRequest{})
 	_, snapshot := fetcher{c}.Snapshot(t.Context(), replication.Peer{ID: "demoted"})
-	if !errors.Is(deltas, errNoVoter) || !errors.Is(snapshot, errNoVoter) {
-		t.Errorf("fetching from a nonvoter: %v and %v", deltas, snapshot)
-	}
+	assert.ErrorIs(t, deltas, errNoVoter, "fetching deltas from a nonvoter")
+	assert.ErrorIs(t, snapshot, errNoVoter, "fetching a snapshot from a nonvoter")
 }
 
 func TestVotersOfTheJoinAnswerCountUntilTheCatalogIsAsNew(t *testing.T) {
 	t.Parallel()
 	c := newIdle(t, memberNamed("promoted"))
 	c.joined.votes, c.joined.needed = []string{"promoted", "unknown"}, 2
-	if !c.votes("promoted") || !c.votes("unknown") || c.votes("other") {
-		t.Error("an outdated catalog decides")
-	}
+	assert.True(t, c.votes("promoted"), "a voter of the answer must count, although the outdated catalog lists it as a nonvoter")
+	assert.True(t, c.votes("unknown"), "a voter of the answer must count, although the outdated catalog lacks it")
+	assert.False(t, c.votes("other"), "a node that the answer doesn't list must not count as a voter")
+
 	if c.set(t, catalog.Op{Node: memberNamed("other")}); c.votes("promoted") {
 		t.Error("an outdated answer decides")
 	}
 
 	// The next answer replaces the voters, even if its certificates are invalid.
 	c.applyJoinAnswer(rpc.JoinAnswer{CatalogVersion: 3, Members: []rpc.JoinMember{{ID: "other", Voter: true}, {ID: "promoted"}}})
-	if !c.votes("other") || c.votes("promoted") || c.votes("unknown") || c.caughtUp(c.View()) {
-		t.Error("the latest answer doesn't decide")
-	}
+	assert.True(t, c.votes("other"), "a voter of the latest answer must count")
+	assert.False(t, c.votes("promoted"), "a nonvoter of the latest answer must not count as a voter")
+	assert.False(t, c.votes("unknown"), "a voter that only the earlier answer lists must not count")
+	assert.False(t, c.caughtUp(c.View()), "a catalog older than the latest answer must not count as caught up")
+
 	if c.set(t, catalog.Op{Node: memberNamed("third")}); !c.caughtUp(c.View()) {
 		t.Error("the catalog of the answer counts as outdated")
 	}

@@ -12,19 +12,19 @@ func TestANodeLearnsWhetherMembersReachIt(t *testing.T) {
 	t.Parallel()
 	member, other := newPair(t)
 
-	testwait.For(t, "a call that fails", holds(func() bool {
+	testwait.Until(t, "a call that fails", func() bool {
 		if other.askForCallBack(t.Context(), "127.0.0.1:1") {
-			t.Error("the node would stop asking, although nobody has reached it")
+			t.Error("the node would stop asking, although no member has reached it")
 		}
 		return other.Unreachable() != nil && member.Unreachable() != nil
-	}))
+	})
 
 	member.noteCallBack(member.opts.Name, callBackRequest{ID: "third"}, true)
 	if member.Unreachable() == nil {
 		t.Error("a call to a third node has ended the problem")
 	}
 
-	testwait.For(t, "a call that arrives", holds(func() bool { return other.askForCallBack(t.Context(), other.address) }))
+	testwait.Until(t, "a call that arrives", func() bool { return other.askForCallBack(t.Context(), other.address) })
 	require.NoError(t, other.Unreachable())
 	require.NoError(t, member.Unreachable())
 }

@@ -9,11 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
@@ -28,9 +28,6 @@ type node struct {
 	opts Options
 	stop func()
 }
-
-// waitTimeout limits all waiting in tests. It is long enough for a busy machine.
-const waitTimeout = 2 * time.Minute
 
 var ports atomic.Int32
 
@@ -120,9 +117,9 @@ func joinOptions(t *testing.T, seed *node, name, region string) Options {
 	return opts
 }
 
-// testContext returns a context that ends after waitTimeout.
+// testContext returns a context that ends after [testwait.Timeout].
 func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -216,27 +213,34 @@ func others(nodes []*node, n *node) []*node {
 func TestFirstNodeIsReadyImmediately(t *testing.T) {
 	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
-	if !n.Known() || !n.Alone() || n.Leader() != n.opts.NodeID {
-		t.Errorf("got known %t, alone %t, leader %q", n.Known(), n.Alone(), n.Leader())
-	}
+	assert.True(t, n.Known(), "the first node must know the catalog")
+	assert.True(t, n.Alone(), "the first node must be alone")
+	assert.Equal(t, n.opts.NodeID, n.Leader(), "Leader")
+
 	view := n.View()
-	if view.Cluster() == nil || view.NodeByName("n1") == nil || !view.NodeByName("n1").Voter || view.Count(catalog.KindDataKey) != 1 {
-		t.Errorf("the catalog has node %+v and %d data keys, want a voter and one data key", view.NodeByName("n1"), view.Count(catalog.KindDataKey))
-	}
-	if off, known := n.ClockOffset(t.Context()); known || off != 0 {
-		t.Errorf("without other clocks, got an offset of %v, %t", off, known)
-	}
+	assert.NotNil(t, view.Cluster(), "cluster object in the catalog")
+	require.NotNil(t, view.NodeByName("n1"), "the node's record in the catalog")
+	assert.True(t, view.NodeByName("n1").Voter, "the first node must be a voter")
+	assert.Equal(t, 1, view.Count(catalog.KindDataKey), "data keys")
+
+	off, known := n.ClockOffset(t.Context())
+	assert.False(t, known, "the clock offset must be unknown without other clocks")
+	assert.Zero(t, off, "clock offset without other clocks")
+
 	_, err := n.Leave(t.Context(), true)
-	wantError(t, err, "only node of its cluster")
+	assert.ErrorContains(t, err, "only node of its cluster")
 	_, _, err = n.Remove(t.Context(), "n1", true)
-	wantError(t, err, "can't remove itself")
+	assert.ErrorContains(t, err, "can't remove itself")
 	require.NoError(t, n.TransferLeadership(t.Context()))
 	n.write("acme")
 	n.stop()
+
 	n = n.restart(func(o *Options) { o.Name, o.Region, o.ClusterListen = "renamed", "us", freeAddress(t) })
-	if self := n.View().NodeByID(n.ID()); self.Name != "renamed" || self.Region != "us" || n.raft.group().Servers()[0].Address != n.opts.ClusterListen {
-		t.Errorf("after a move, the catalog has %+v, and raft %+v", self, n.raft.group().Servers())
-	}
+	self := n.View().NodeByID(n.ID())
+	assert.Equal(t, "renamed", self.Name, "name in the catalog after a move")
+	assert.Equal(t, "us", self.Region, "region in the catalog after a move")
+	assert.Equal(t, n.opts.ClusterListen, n.raft.group().Servers()[0].Address, "address in raft after a move")
+
 	if n.View().Organization("acme") == nil {
 		t.Error("an organization is missing after a restart")
 	}
@@ -244,9 +248,9 @@ func TestFirstNodeIsReadyImmediately(t *testing.T) {
 	for _, change := range []func(*Options){func(o *Options) { o.Name = "third" }, func(o *Options) { o.Region = "ap" }} {
 		n.stop()
 		n = n.restart(change)
-		if self := n.View().NodeByID(n.ID()); self.Name != n.opts.Name || self.Region != n.opts.Region {
-			t.Errorf("got %s in %s, want %s in %s", self.Name, self.Region, n.opts.Name, n.opts.Region)
-		}
+		self := n.View().NodeByID(n.ID())
+		assert.Equal(t, n.opts.Name, self.Name, "name in the catalog after a restart")
+		assert.Equal(t, n.opts.Region, self.Region, "region in the catalog after a restart")
 	}
 }
 
@@ -269,16 +273,6 @@ func TestAllNodesAcceptWrites(t *testing.T) {
 	back.write("back")
 }
 
-// holds adapts a condition for [eventually].
-func holds(condition func() bool) func() error {
-	return func() error {
-		if condition() {
-			return nil
-		}
-		return errors.New("not yet")
-	}
-}
-
 // threeVoters returns a stable cluster with a voter in each of three regions.
 func threeVoters(t *testing.T) []*node {
 	t.Helper()
@@ -295,12 +289,4 @@ func joinWithoutVote(t *testing.T, seed *node, name string) *node {
 	n := start(t, opts)
 	require.NoError(t, n.Joined(testContext(t)))
 	return n
-}
-
-// wantError fails the test unless the error contains the text.
-func wantError(t *testing.T, err error, text string) {
-	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), text) {
-		t.Errorf("got %v, want an error with %q", err, text)
-	}
 }

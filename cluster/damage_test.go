@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -49,17 +49,16 @@ func TestSingleNodeRefusesADamagedLog(t *testing.T) {
 	n.write("acme")
 	n.stop()
 	require.NoError(t, os.Truncate(filepath.Join(n.opts.Dir, "raft", "state.db"), 100))
-	if _, err := tryStart(t, n.opts); err == nil || !strings.Contains(err.Error(), "tallygate backup") {
-		t.Fatalf("the node started with a new log, or the error has no remedy: %v", err)
-	}
+	_, err := tryStart(t, n.opts)
+	require.ErrorContains(t, err, "tallygate backup", "a start with a damaged log must fail with a remedy")
+
 	raft := filepath.Join(n.opts.Dir, "raft")
 	require.NoError(t, os.Rename(raft, raft+".away"))
 	n = start(t, n.opts)
-	if err := n.Leaderless(); err == nil || !strings.Contains(err.Error(), "tallygate restore") {
-		t.Errorf("the error doesn't suggest a restore: %v", err)
-	}
+	assert.ErrorContains(t, n.Leaderless(), "tallygate restore", "remedy for a missing log")
+
 	var kept bytes.Buffer
-	_, err := n.Backup(t.Context(), &kept, BackupOptions{Passphrase: "correct horse battery"})
+	_, err = n.Backup(t.Context(), &kept, BackupOptions{Passphrase: "correct horse battery"})
 	require.NoError(t, err)
 	opts := testOptions(t, "n2")
 	_, err = Restore(RestoreOptions{Dir: opts.Dir, NodeID: opts.NodeID, Backup: &kept, Passphrase: "correct horse battery"})

@@ -8,6 +8,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -39,10 +40,12 @@ func TestMemberCannotMakeItselfAVoter(t *testing.T) {
 		"delete the cluster object": {Delete: &catalog.Ref{Kind: catalog.KindCluster, ID: catalog.ClusterObject}},
 		"delete a data key":         {Delete: &catalog.Ref{Kind: catalog.KindDataKey, ID: key.ID}},
 	} {
-		result, err := edge.Propose(testContext(t), edge.command(op))
-		if err != nil || len(result.Errors) != 1 || result.Errors[0].Code != catalog.CodeForbidden {
-			t.Errorf("%s: got %+v, %v; want %s", what, result, err, catalog.CodeForbidden)
-		}
+		t.Run(what, func(t *testing.T) {
+			result, err := edge.Propose(testContext(t), edge.command(op))
+			require.NoError(t, err)
+			require.Len(t, result.Errors, 1, "refusals")
+			assert.Equal(t, catalog.CodeForbidden, result.Errors[0].Code, "code of the refusal")
+		})
 	}
 }
 
@@ -76,9 +79,10 @@ func TestOnlyVotersAreAcceptedAsLeader(t *testing.T) {
 	l.learn("forged", math.MaxUint64)
 	l.suspect("forged")
 	l.learn("true", 7)
-	if id, term, _ := l.current(); id != "true" || term != 7 {
-		t.Errorf("got leader %q in term %d, want the true one in term 7", id, term)
-	}
+
+	id, term, _ := l.current()
+	assert.Equal(t, "true", id, "leader after the forged one has failed")
+	assert.EqualValues(t, 7, term, "term after the forged leader has failed")
 }
 
 func TestSuspectedLeaderIsFoundAgain(t *testing.T) {
@@ -118,16 +122,16 @@ func TestCertificateAndCatalogDecideWhatAPeerMayDo(t *testing.T) {
 		client := rpc.NewClient(rpc.ClientOptions{Keyring: ring})
 		defer client.Close()
 		call := func() error { return client.Call(testContext(t), to, pathAuthorities, nil, nil) }
-		testwait.For(t, "the response to "+id, holds(func() bool { err := call(); return rpc.CodeOf(err) == code && (code != "" || err == nil) }))
+		testwait.Until(t, "the response to "+id, func() bool { err := call(); return rpc.CodeOf(err) == code && (code != "" || err == nil) })
 
 		shown := tls.ConnectionState{PeerCertificates: []*x509.Certificate{ring.Certificate()}}
 		require.NoError(t, errors.Join(n.ServerTLS().VerifyConnection(shown), n.ClientTLS(id).VerifyConnection(shown)))
-		wantError(t, n.ClientTLS("other").VerifyConnection(shown), "instead of node other")
+		assert.ErrorContains(t, n.ClientTLS("other").VerifyConnection(shown), "instead of node other")
 
 		result, err := n.commit(testContext(t), n.command(catalog.Op{Node: listed(id, id, catalog.NodeRemoved)}))
 		require.NoError(t, errors.Join(err, result.Err()))
-		wantError(t, n.ServerTLS().VerifyConnection(shown), errRemoved.Error())
-		wantError(t, n.ClientTLS(id).VerifyConnection(shown), errRemoved.Error())
-		testwait.For(t, "its connection to be closed", holds(func() bool { err := call(); return err != nil && rpc.CodeOf(err) == "" }))
+		assert.ErrorContains(t, n.ServerTLS().VerifyConnection(shown), errRemoved.Error())
+		assert.ErrorContains(t, n.ClientTLS(id).VerifyConnection(shown), errRemoved.Error())
+		testwait.Until(t, "its connection to be closed", func() bool { err := call(); return err != nil && rpc.CodeOf(err) == "" })
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -51,9 +52,8 @@ func TestIncompatibleNodesAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := n.tryJoin(t, c.change)
-			if rpc.CodeOf(err) != c.code || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("got code %q, want %q: %v", rpc.CodeOf(err), c.code, err)
-			}
+			assert.Equal(t, c.code, rpc.CodeOf(err), "code of the error %v", err)
+			assert.ErrorContains(t, err, c.want)
 		})
 	}
 	if n.View().Count(catalog.KindNode) != 1 {
@@ -94,9 +94,7 @@ func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 		return nil
 	})
 	for _, n := range nodes[:2] {
-		if err := propose(n); err == nil || !strings.Contains(err.Error(), "upgrade") {
-			t.Fatalf("%s proposed a command that %s can't read: %v", n.opts.Name, old.opts.Name, err)
-		}
+		require.ErrorContains(t, propose(n), "upgrade", "%s proposed a command that %s can't read", n.opts.Name, old.opts.Name)
 	}
 	old.announce(func(m *membership.Meta) { m.Formats[1] = catalog.Format })
 	testwait.For(t, "the command to be accepted", func() error { return propose(nodes[0]) })
@@ -138,8 +136,10 @@ func TestAdmissionThatNeedsANewerFormatRaisesIt(t *testing.T) {
 			case <-ctx.Done():
 				t.Fatal("the admission hangs")
 			case err := <-done:
-				if (err == nil) != tt.admitted || rpc.CodeOf(err) != tt.code {
-					t.Fatalf("got %v, want the code %q", err, tt.code)
+				if tt.admitted {
+					require.NoError(t, err, "admission")
+				} else {
+					require.Equal(t, tt.code, rpc.CodeOf(err), "code of the error %v", err)
 				}
 			}
 			if admitted := leader.View().NodeByID(in.NodeID) != nil; admitted != tt.admitted {
@@ -199,9 +199,9 @@ func TestAuditFormatWaitsForAllMembers(t *testing.T) {
 	}
 	readsUpTo(catalog.AuditListsFormat - 1)
 	for _, n := range nodes {
-		if stored := change(n); !strings.Contains(stored, "/same") || n.View().Format() != 1 {
-			t.Errorf("beside an older member, %s stored %s in format %d", n.opts.Name, stored, n.View().Format())
-		}
+		stored := change(n)
+		assert.Contains(t, stored, "/same", "audit entry that %s stored while an older member runs", n.opts.Name)
+		assert.Equal(t, 1, n.View().Format(), "catalog format on %s while an older member runs", n.opts.Name)
 	}
 	readsUpTo(catalog.Format)
 	if stored := change(followers[1]); strings.Contains(stored, "/same") {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -85,9 +84,9 @@ func FuzzHandlers(f *testing.F) {
 		defer cancel()
 		var answer cbor.RawMessage
 		err := c.client.Call(ctx, rpc.Peer{ID: c.opts.NodeID, Address: c.ClusterAddress()}, paths[int(path)%len(paths)], cbor.RawMessage(body), &answer)
-		if errors.Is(err, context.DeadlineExceeded) || count.Load() > 0 {
-			t.Fatalf("%d panics, %v", count.Load(), err)
-		}
+		require.NotErrorIs(t, err, context.DeadlineExceeded, "the handler hangs")
+		require.Zero(t, count.Load(), "panics in handlers; the call returned %v", err)
+
 		if c.View().Cluster() == nil {
 			t.Fatal("the cluster object is gone")
 		}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -18,19 +19,24 @@ func TestOwnRegionAndTheLeaderAreAskedFirst(t *testing.T) {
 		c.meet(t, membership.Meta{ID: id, Region: region, CatalogVersion: 2})
 	}
 	asked := func(want ...rpc.Peer) func() error {
-		return holds(func() bool { return slices.Equal(c.leaderCandidates(), want) })
+		return func() error {
+			if got := c.leaderCandidates(); !slices.Equal(got, want) {
+				return fmt.Errorf("the node would ask %v, want %v", got, want)
+			}
+			return nil
+		}
 	}
 	testwait.For(t, "the nearest voter first", asked(rpc.Peer{ID: "near"}, rpc.Peer{ID: "far"}))
 	testwait.For(t, "only the leader", func() error {
 		c.leader.learn("far", 1)
 		return asked(rpc.Peer{ID: "far"})()
 	})
-	testwait.For(t, "the peers to fetch from", holds(func() bool {
+	testwait.Until(t, "the peers to fetch from", func() bool {
 		c.leader.learn("far", 1)
 		got := fetcher{c}.Peers()
 		slices.SortFunc(got, func(a, b replication.Peer) int { return strings.Compare(a.ID, b.ID) })
 		return slices.Equal(got, []replication.Peer{{ID: "edge", Version: 2}, {ID: "far", Voter: true, Leader: true, Version: 2}, {ID: "near", Voter: true, Version: 2}})
-	}))
+	})
 }
 
 func TestEachOptionAnnouncesItsRole(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -76,9 +77,7 @@ func TestJoinRefusalsContainARemedy(t *testing.T) {
 		for _, gone := range []string{"keys", keyFileName} { // like a directory from before clusters were supported
 			require.NoError(t, os.RemoveAll(filepath.Join(opts.Dir, gone)))
 		}
-		if reason := awaitRefusal(t, opts); !strings.Contains(reason, "a catalog") && !strings.Contains(reason, "of a separate cluster") {
-			t.Error(reason)
-		}
+		assert.Regexp(t, "a catalog|of a separate cluster", awaitRefusal(t, opts))
 	})
 
 	t.Run("member with the key of another cluster", func(t *testing.T) {
@@ -86,9 +85,7 @@ func TestJoinRefusalsContainARemedy(t *testing.T) {
 		other.stop()
 		opts := other.opts
 		opts.KeyFile = filepath.Join(seed.opts.Dir, keyFileName)
-		if reason := awaitRefusal(t, opts); !strings.Contains(reason, "this node belongs to cluster") {
-			t.Error(reason)
-		}
+		assert.Contains(t, awaitRefusal(t, opts), "this node belongs to cluster")
 	})
 
 	t.Run("key without --join", func(t *testing.T) {
@@ -96,9 +93,7 @@ func TestJoinRefusalsContainARemedy(t *testing.T) {
 		key, err := keys.ReadKey(filepath.Join(seed.opts.Dir, keyFileName))
 		require.NoError(t, err)
 		require.NoError(t, key.Write(filepath.Join(opts.Dir, keyFileName)))
-		if reason := awaitRefusal(t, opts); !strings.Contains(reason, "--join") {
-			t.Error(reason)
-		}
+		assert.Contains(t, awaitRefusal(t, opts), "--join")
 	})
 }
 
@@ -112,18 +107,19 @@ func TestRemovedNodeCannotReturn(t *testing.T) {
 	require.NoError(t, err)
 	err = awaitFailure(t, gone)
 	var refused *Refusal
-	if !errors.As(err, &refused) || !strings.Contains(refused.Reason, "a different, empty --data-dir") {
-		t.Errorf("the removed node stopped with: %v", err)
-	}
+	require.ErrorAs(t, err, &refused, "why the removed node stopped")
+	assert.Contains(t, refused.Reason, "a different, empty --data-dir", "why the removed node stopped")
+
 	gone.stop()
 	rest := []*node{leader, kept}
 	awaitStable(t, rest, 1)
 	kept.write("later")
 
 	again := gone.restart(func(o *Options) { o.Join = []string{kept.ClusterAddress()} })
-	if err := awaitFailure(t, again); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "a different, empty --data-dir") {
-		t.Errorf("after a restart, the removed node stopped with: %v", err)
-	}
+	err = awaitFailure(t, again)
+	require.ErrorAs(t, err, &refused, "why the removed node stopped after a restart")
+	assert.Contains(t, refused.Reason, "a different, empty --data-dir", "why the removed node stopped after a restart")
+
 	if ids := kept.Removed(); !slices.Equal(ids, []string{gone.ID()}) {
 		t.Errorf("removed nodes: %q", ids)
 	}
@@ -149,7 +145,7 @@ func awaitAdmission(t *testing.T, n *node) {
 	case <-n.admitted:
 	case err := <-n.Failed():
 		t.Fatalf("%s was refused: %v", n.opts.Name, err)
-	case <-time.After(waitTimeout):
+	case <-time.After(testwait.Timeout):
 		t.Fatalf("%s was not admitted", n.opts.Name)
 	}
 }
@@ -188,14 +184,15 @@ func TestOnlyVoterContinuesBesideAStranger(t *testing.T) {
 	t.Parallel()
 	voter, other := newPair(t)
 	other.stop()
-	testwait.For(t, "the other node to be reported as missing", holds(voter.missesMembers))
-	wantError(t, voter.RotateKey(testContext(t), false), "would keep the old key: "+other.opts.Name)
+	testwait.Until(t, "the other node to be reported as missing", voter.missesMembers)
+	assert.ErrorContains(t, voter.RotateKey(testContext(t), false), "would keep the old key: "+other.opts.Name)
 	require.NoError(t, voter.RotateKey(testContext(t), true))
 	outdated := other.restart(func(o *Options) { o.KeyFile = "" })
 	var refused *Refusal
-	if err := awaitFailure(t, outdated); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "copy") {
-		t.Errorf("the node that missed the rotation stopped with: %v", err)
-	}
+	err := awaitFailure(t, outdated)
+	require.ErrorAs(t, err, &refused, "why the node that missed the rotation stopped")
+	assert.Contains(t, refused.Reason, "copy", "why the node that missed the rotation stopped")
+
 	voter.stop()
 	voter = voter.restart(func(o *Options) { o.Join = []string{outdated.GossipAddress()} })
 	voter.write("later")
@@ -232,9 +229,10 @@ func TestCopyOfARunningNodeIsRefused(t *testing.T) {
 			copied := start(t, copyOf(n))
 			defer copied.stop()
 			var refused *Refusal
-			if err := awaitFailure(t, copied); !errors.As(err, &refused) || !strings.Contains(refused.Reason, n.ClusterAddress()) || !strings.Contains(refused.Reason, "an empty --data-dir") {
-				t.Errorf("the copy stopped with: %v", err)
-			}
+			err := awaitFailure(t, copied)
+			require.ErrorAs(t, err, &refused, "why the copy stopped")
+			assert.Contains(t, refused.Reason, n.ClusterAddress(), "why the copy stopped")
+			assert.Contains(t, refused.Reason, "an empty --data-dir", "why the copy stopped")
 		})
 	}
 	awaitStable(t, nodes, 3)
@@ -250,16 +248,19 @@ func TestNodeThatLeftCanRejoin(t *testing.T) {
 	leaver := awaitLeader(t, nodes)
 	_, err := leaver.Leave(testContext(t), false)
 	require.NoError(t, err)
-	if exists(filepath.Join(leaver.opts.Dir, "raft")) || leaver.ring.Authority() != nil {
-		t.Error("the raft log or the authority was not deleted")
-	}
+	assert.NoDirExists(t, filepath.Join(leaver.opts.Dir, "raft"), "a node that left must delete its raft log")
+	assert.Nil(t, leaver.ring.Authority(), "a node that left must delete the authority")
+
 	leaver.stop()
 	rest := others(nodes, leaver)
 	awaitStable(t, rest, 1)
 	rest[0].write("meanwhile")
-	if n := rest[1].View().NodeByID(leaver.opts.NodeID); n.State != catalog.NodeLeft || n.Voter || n.Unseated == 0 {
-		t.Errorf("the catalog has %+v, want a node that left, whose certificate has no vote any more", n)
-	}
+
+	n := rest[1].View().NodeByID(leaver.opts.NodeID)
+	assert.Equal(t, catalog.NodeLeft, n.State, "state of the node that left")
+	assert.False(t, n.Voter, "a node that left must not be a voter")
+	assert.NotZero(t, n.Unseated, "catalog version at which the node lost its vote")
+
 	awaitState := func(want State) {
 		t.Helper()
 		testwait.For(t, "state "+string(want), func() error {
@@ -298,8 +299,8 @@ func whenVoterResponds(t *testing.T, depart func() error) {
 	t.Helper()
 	testwait.For(t, "a response of the remaining voter", func() error {
 		err := depart()
-		if err != nil && !strings.Contains(err.Error(), "could not elect a leader") {
-			t.Fatal(err)
+		if err != nil {
+			require.ErrorContains(t, err, "could not elect a leader", "only a silent voter may prevent the departure")
 		}
 		return err
 	})
@@ -363,7 +364,7 @@ func awaitFailure(t *testing.T, n *node) error {
 	select {
 	case err := <-n.Failed():
 		return err
-	case <-time.After(waitTimeout):
+	case <-time.After(testwait.Timeout):
 		t.Fatalf("%s did not fail", n.opts.Name)
 		return nil
 	}
@@ -381,19 +382,19 @@ func TestWhenStrangersAtTheSeedsStopANode(t *testing.T) {
 		failed         []error
 		alone, refused bool
 	}{
-		"new node, seeds down":                   {fresh, []error{down}, false, false},
-		"new node, a stranger and a seed down":   {fresh, []error{down, other}, false, true},
-		"new node, a stranger and a busy member": {fresh, []error{key, busy}, false, false},
-		"single node without packages":           {alone, []error{other}, false, true},
-		"single node with packages":              {serving, []error{other}, true, false},
-		"member, all have another key":           {member, []error{key, keys.ErrPin}, false, true},
-		"member, another key and a seed down":    {member, []error{key, down}, false, false},
-		"member, another cluster":                {member, []error{other}, false, false},
-		"only voter, all have another key":       {onlyVoter, []error{key}, false, false},
+		"new node, seeds down":                   {c: fresh, failed: []error{down}},
+		"new node, a stranger and a seed down":   {c: fresh, failed: []error{down, other}, refused: true},
+		"new node, a stranger and a busy member": {c: fresh, failed: []error{key, busy}},
+		"single node without packages":           {c: alone, failed: []error{other}, refused: true},
+		"single node with packages":              {c: serving, failed: []error{other}, alone: true},
+		"member, all have another key":           {c: member, failed: []error{key, keys.ErrPin}, refused: true},
+		"member, another key and a seed down":    {c: member, failed: []error{key, down}},
+		"member, another cluster":                {c: member, failed: []error{other}},
+		"only voter, all have another key":       {c: onlyVoter, failed: []error{key}},
 	} {
-		if alone, refused := tt.c.decideStrangers(tt.failed); alone != tt.alone || (refused != nil) != tt.refused {
-			t.Errorf("%s: got alone=%t, %v", name, alone, refused)
-		}
+		alone, refused := tt.c.decideStrangers(tt.failed)
+		assert.Equal(t, tt.alone, alone, "%s: whether the node continues alone", name)
+		assert.Equal(t, tt.refused, refused != nil, "%s: whether the node stops; the refusal is %v", name, refused)
 	}
 
 	// Only a new, empty cluster suggests a lost disk.
@@ -419,9 +420,9 @@ func TestWhereANodeLooksForMembers(t *testing.T) {
 	}
 	c.peers.list[2].Cluster = "127.0.0.1:4" // gossip is newer
 	for id, want := range map[string]string{"self": c.ClusterAddress(), "runs": "127.0.0.1:7", "away": "127.0.0.1:3", "unknown": ""} {
-		if got, err := c.resolve(id); got != want || (err != nil) != (want == "") {
-			t.Errorf("%s is at %q, %v; want %q", id, got, err, want)
-		}
+		got, err := c.resolve(id)
+		assert.Equal(t, want, got, "address of node %q", id)
+		assert.Equal(t, want == "", err != nil, "whether resolving node %q fails; the error is %v", id, err)
 	}
 	c.set(t, catalog.Op{Node: listed("away", "away", catalog.NodeLeft)})
 	if len(c.vacantAddresses(t.Context())) > 0 {

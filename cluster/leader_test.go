@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -43,9 +43,11 @@ func TestErrorsWithoutALeaderNameMissingVoters(t *testing.T) {
 	_, change := last.Propose(t.Context(), organization("acme"))
 	_, leave := last.Leave(t.Context(), false)
 	for what, err := range map[string]error{"change": change, "remove": removal, "leave": leave, "rotate": last.RotateKey(t.Context(), false)} {
-		if !errors.Is(err, ErrNoLeader) || !strings.Contains(err.Error(), "n1, n2") || strings.Count(err.Error(), ErrNoLeader.Error()) != 1 {
-			t.Errorf("%s: %v", what, err)
-		}
+		t.Run(what, func(t *testing.T) {
+			require.ErrorIs(t, err, ErrNoLeader)
+			assert.ErrorContains(t, err, "n1, n2")
+			assert.Equal(t, 1, strings.Count(err.Error(), ErrNoLeader.Error()), "occurrences of %q in %q", ErrNoLeader, err)
+		})
 	}
 }
 
@@ -61,7 +63,7 @@ func TestChangesWithoutADeadlineSurviveAnElection(t *testing.T) {
 	require.NoError(t, leader.raft.leave(false)) // stops without a transfer of leadership
 	for i, n := range followers {
 		if _, err := n.Propose(t.Context(), organization(fmt.Sprintf("org-%d", i))); err != nil {
-			t.Errorf("%s: %v", n.opts.Name, err)
+			t.Errorf("a change on %s during an election: %v", n.opts.Name, err)
 		}
 	}
 }
@@ -81,15 +83,17 @@ func TestNodeWithTheLastCopyOfEventsMustBeForcedToLeave(t *testing.T) {
 	}
 	awaitStable(t, nodes, 1)
 	var loses LosesEvents
-	if _, err := nodes[1].Leave(testContext(t), false); !errors.As(err, &loses) || loses.Reason != "node n2 has 5 events; wait, or use --force to lose them" {
-		t.Errorf("leave: %v", err)
-	}
+	_, err := nodes[1].Leave(testContext(t), false)
+	require.ErrorAs(t, err, &loses, "leave")
+	assert.Equal(t, "node n2 has 5 events; wait, or use --force to lose them", loses.Reason, "reason for refusing to leave")
+
 	if _, _, err := nodes[0].Remove(testContext(t), "n2", false); !errors.As(err, &loses) {
 		t.Errorf("remove: %v", err)
 	}
-	if lost, err := nodes[1].Leave(testContext(t), true); err != nil || lost != "node n2 has 5 events" {
-		t.Errorf("forced leave: %q, %v", lost, err)
-	}
+
+	lost, err := nodes[1].Leave(testContext(t), true)
+	require.NoError(t, err, "forced leave")
+	assert.Equal(t, "node n2 has 5 events", lost, "what a forced leave loses")
 }
 
 func TestReadyExplainsWhyANodeCannotJoin(t *testing.T) {
@@ -106,9 +110,9 @@ func TestReadyExplainsWhyANodeCannotJoin(t *testing.T) {
 		return nil
 	})
 	var refused *Refusal
-	if _, err := n.Leave(t.Context(), false); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "stop it instead") {
-		t.Errorf("leave: %v", err)
-	}
+	_, err := n.Leave(t.Context(), false)
+	require.ErrorAs(t, err, &refused, "leaving before the node has joined")
+	assert.Contains(t, refused.Reason, "stop it instead", "leaving before the node has joined")
 }
 
 // A duty hangs while the node loses its vote, and gets it again.
@@ -138,12 +142,12 @@ func TestStuckDutyIsReported(t *testing.T) {
 		t.Errorf("while the node leads: %v", err)
 	}
 	require.NoError(t, n.raft.leave(false))
-	if err := n.stuckDuties(later); err == nil || !strings.Contains(err.Error(), "(hanging)") {
-		t.Errorf("got %v", err)
-	}
-	if since := n.duties[len(n.duties)-2].StoppingSince(); n.stuckDuties(since.Add(stuckAfter-1)) != nil || n.stuckDuties(since.Add(stuckAfter)) == nil {
-		t.Errorf("the duty isn't reported after exactly %v", stuckAfter)
-	}
+	assert.ErrorContains(t, n.stuckDuties(later), "(hanging)", "after the node has lost its vote")
+
+	since := n.duties[len(n.duties)-2].StoppingSince()
+	assert.NoError(t, n.stuckDuties(since.Add(stuckAfter-1)), "the duty must not be reported before %v", stuckAfter)
+	assert.Error(t, n.stuckDuties(since.Add(stuckAfter)), "the duty must be reported after %v", stuckAfter)
+
 	require.NoError(t, n.raft.open(false))
 	started(2)
 }
@@ -173,10 +177,10 @@ func TestLeaderOfTheLatestTermIsBelieved(t *testing.T) {
 			t.Errorf("step %d: the leader is %q, want %q", i, got, tt.want)
 		}
 	}
+
 	c.leader.learn("b", 7)
-	if err := c.timeoutError(context.DeadlineExceeded); !errors.Is(err, ErrLate) || !slices.Equal(c.Voters(), []string{"b", "a"}) {
-		t.Errorf("with a leader, a timeout is %v, and the voters are %q", err, c.Voters())
-	}
+	assert.ErrorIs(t, c.timeoutError(context.DeadlineExceeded), ErrLate, "timeout while there is a leader")
+	assert.Equal(t, []string{"b", "a"}, c.Voters(), "voters, with the leader first")
 }
 
 func TestQuorumNeedsMoreThanHalfOfTheVoters(t *testing.T) {
@@ -184,23 +188,22 @@ func TestQuorumNeedsMoreThanHalfOfTheVoters(t *testing.T) {
 	c := newIdle(t, voterNamed("self"), voterNamed("a"), memberNamed("edge"))
 	check := func(voters string, lost, others bool) {
 		t.Helper()
-		if c.withoutQuorum() != lost || c.othersHaveQuorum() != others {
-			t.Errorf("%s: without a quorum: %t, the others could have one: %t", voters, c.withoutQuorum(), c.othersHaveQuorum())
-		}
+		assert.Equal(t, lost, c.withoutQuorum(), "%s voters running: whether the quorum is lost", voters)
+		assert.Equal(t, others, c.othersHaveQuorum(), "%s voters running: whether the others could have a quorum", voters)
 	}
 	check("one of two", true, false)
 	c.set(t, catalog.Op{Node: voterNamed("b")})
 	check("one of three", true, true)
 	c.meet(t, membership.Meta{ID: "a"})
 	check("two of three", false, true)
-	wantError(t, c.Leaderless(), "Start these voters again: b.")
-	wantError(t, c.Leaderless(), "tallygate recover")
-	wantError(t, newIdle(t, memberNamed("self"), voterNamed("a")).Leaderless(), "tallygate recover --lost ")
-	wantError(t, newIdle(t, memberNamed("self"), memberNamed("b"), voterNamed("a")).Leaderless(), "tallygate restore") // no voter is left
+	assert.ErrorContains(t, c.Leaderless(), "Start these voters again: b.")
+	assert.ErrorContains(t, c.Leaderless(), "tallygate recover")
+	assert.ErrorContains(t, newIdle(t, memberNamed("self"), voterNamed("a")).Leaderless(), "tallygate recover --lost ")
+	assert.ErrorContains(t, newIdle(t, memberNamed("self"), memberNamed("b"), voterNamed("a")).Leaderless(), "tallygate restore") // no voter is left
 	c.meet(t, membership.Meta{ID: "b"})
-	wantError(t, c.Leaderless(), "try again in a moment")
-	wantError(t, newIdle(t, voterNamed("self")).Leaderless(), "its raft data is lost")
-	wantError(t, newIdle(t, memberNamed("self")).Leaderless(), "try again in a moment")
+	assert.ErrorContains(t, c.Leaderless(), "try again in a moment")
+	assert.ErrorContains(t, newIdle(t, voterNamed("self")).Leaderless(), "its raft data is lost")
+	assert.ErrorContains(t, newIdle(t, memberNamed("self")).Leaderless(), "try again in a moment")
 
 	// Each time without a leader is logged.
 	now, w := time.Now(), &watch{c: c}
@@ -208,7 +211,6 @@ func TestQuorumNeedsMoreThanHalfOfTheVoters(t *testing.T) {
 	w.checkLeader(now.Add(leaderlessAfter))
 	c.leader.learn("edge", 1)
 	w.checkLeader(now)
-	if w.logged || !w.leaderless.IsZero() {
-		t.Errorf("with a leader, the watch has logged=%t, and no leader since %v", w.logged, w.leaderless)
-	}
+	assert.False(t, w.logged, "with a leader, the watch must forget that it has logged the lack of one")
+	assert.True(t, w.leaderless.IsZero(), "with a leader, the watch still reports no leader since %v", w.leaderless)
 }

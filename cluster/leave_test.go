@@ -3,10 +3,9 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -23,13 +22,16 @@ func TestNoVoterLeavesWhileTheOthersHaveNoMajority(t *testing.T) {
 	rest := others(nodes, leader)
 	crashed, leaving := rest[0], rest[1]
 	require.NoError(t, crashed.mux.Close()) // gossip still responds
+
 	var refused *Refusal
-	if _, err := leaving.Leave(testContext(t), true); !errors.As(err, &refused) || !strings.Contains(err.Error(), crashed.opts.Name+" doesn't respond") {
-		t.Errorf("%s left while %s doesn't respond: %v", leaving.opts.Name, crashed.opts.Name, err)
-	}
-	if _, _, err := leader.Remove(testContext(t), leaving.opts.Name, true); !errors.As(err, &refused) || !strings.Contains(err.Error(), "could not elect a leader") {
-		t.Errorf("%s was removed: %v", leaving.opts.Name, err)
-	}
+	_, err := leaving.Leave(testContext(t), true)
+	assert.ErrorAs(t, err, &refused, "leaving while another voter doesn't respond")
+	assert.ErrorContains(t, err, crashed.opts.Name+" doesn't respond", "leaving while another voter doesn't respond")
+
+	_, _, err = leader.Remove(testContext(t), leaving.opts.Name, true)
+	assert.ErrorAs(t, err, &refused, "removing a voter while another one doesn't respond")
+	assert.ErrorContains(t, err, "could not elect a leader", "removing a voter while another one doesn't respond")
+
 	leader.write("during")
 	if _, _, err := leader.Remove(testContext(t), crashed.opts.Name, true); err != nil {
 		t.Fatalf("the crashed voter can't be removed: %v", err)
@@ -55,19 +57,22 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 	leader = start(t, opts)
 	other := start(t, joinOptions(t, leader, "n2", "eu"))
 	awaitStable(t, []*node{leader, other}, 1)
-	if _, _, err := leader.Remove(testContext(t), "n2", false); err == nil || !strings.Contains(err.Error(), "some events") {
-		t.Errorf("got %v", err)
-	}
+	_, _, err := leader.Remove(testContext(t), "n2", false)
+	assert.ErrorContains(t, err, "some events", "removal without force")
 
 	// A node that the leader has refused to let go is a member like before.
-	if _, err := other.Leave(testContext(t), false); !errors.As(err, new(LosesEvents)) || other.leaving.Load() || other.certAccepted.Load() {
-		t.Errorf("got %v, leaving=%t, accepted=%t", err, other.leaving.Load(), other.certAccepted.Load())
-	}
+	_, err = other.Leave(testContext(t), false)
+	require.ErrorAs(t, err, new(LosesEvents), "leaving without force")
+	assert.False(t, other.leaving.Load(), "the node must stop leaving after the refusal")
+	assert.False(t, other.certAccepted.Load(), "after the refusal, the node must not take a rejected certificate as proof that it has left")
+
 	gone, lost, err := leader.Remove(testContext(t), "n2", true)
 	require.NoError(t, err)
-	if gone.ID != other.ID() || gone.State != catalog.NodeRemoved || lost != "some events" || !slices.Equal(leader.Removed(), []string{gone.ID}) {
-		t.Errorf("got %+v, lost %q, and the removed nodes %q", gone, lost, leader.Removed())
-	}
+	assert.Equal(t, other.ID(), gone.ID, "ID of the removed node")
+	assert.Equal(t, catalog.NodeRemoved, gone.State, "state of the removed node")
+	assert.Equal(t, "some events", lost, "what the forced removal loses")
+	assert.Equal(t, []string{gone.ID}, leader.Removed(), "removed nodes")
+
 	if leader.departures.outgoing.id != "" {
 		t.Error("the departure has not ended")
 	}
@@ -83,9 +88,9 @@ func TestNodeWithAnExpiredCertificateDoesNotBelieveThatItHasLeft(t *testing.T) {
 	awaitStable(t, append(nodes, edge), 3)
 	stopAll(edge, nodes[1], nodes[2])
 	expireCertificates(t, nodes[0], fortyDays, edge)
-	testwait.For(t, "the leader to step down", holds(func() bool { return !nodes[0].leads() }))
+	testwait.Until(t, "the leader to step down", func() bool { return !nodes[0].leads() })
 	edge = edge.restart(nil)
-	testwait.For(t, "the node to find a voter", holds(func() bool { return len(edge.leaderCandidates()) > 0 }))
+	testwait.Until(t, "the node to find a voter", func() bool { return len(edge.leaderCandidates()) > 0 })
 	if _, err := edge.Leave(t.Context(), false); err == nil {
 		t.Error("the node left a cluster without a leader")
 	}
@@ -102,7 +107,7 @@ func TestNodeJoinsAgainUnlessItIsLeaving(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := c.Leave(ended, false)
-	wantError(t, err, "canceled")
+	assert.ErrorContains(t, err, "canceled")
 	c.recheckIfRefused(rpc.ErrUnreachable)
 	if len(c.joinAgain) > 0 {
 		t.Error("an unreachable peer makes the node ask for its admission")
@@ -121,17 +126,21 @@ func TestNodeJoinsAgainUnlessItIsLeaving(t *testing.T) {
 func TestNameOfSeveralNodesMeansTheLatest(t *testing.T) {
 	t.Parallel()
 	c := newIdle(t, listed("1", "n", catalog.NodeLeft), listed("3", "n", catalog.NodeLeft), listed("2", "n", catalog.NodeRemoved), listed("0", "n", catalog.NodeLeft))
-	if c.findNode("n").ID != "0" || c.findNode("3").ID != "3" {
-		t.Errorf("found %s by name and %s by ID", c.findNode("n").ID, c.findNode("3").ID)
-	}
-	if gone, _, err := c.Remove(t.Context(), "2", false); err != nil || gone.ID != "2" { // without a leader
-		t.Errorf("removing a removed node: %+v, %v", gone, err)
-	}
+	assert.Equal(t, "0", c.findNode("n").ID, "node found by name")
+	assert.Equal(t, "3", c.findNode("3").ID, "node found by ID")
+
+	// Removing a removed node needs no leader.
+	gone, _, err := c.Remove(t.Context(), "2", false)
+	require.NoError(t, err, "removing a removed node")
+	assert.Equal(t, "2", gone.ID, "ID of the removed node")
+
 	c.set(t, catalog.Op{Node: listed("4", "n", catalog.NodeLeft)})
 	c.set(t, catalog.Op{Node: memberNamed("other")})
-	if last := c.findNode("n"); last.ID != "4" || c.hasSuccessor(last) || !c.hasSuccessor(c.findNode("0")) {
-		t.Errorf("found %s by name, or the wrong one has a successor", last.ID)
-	}
+	last := c.findNode("n")
+	assert.Equal(t, "4", last.ID, "node found by name after another one has left")
+	assert.False(t, c.hasSuccessor(last), "the latest node of a name must have no successor")
+	assert.True(t, c.hasSuccessor(c.findNode("0")), "an earlier node of a name must have a successor")
+
 	if _, _, err := c.Remove(t.Context(), "unknown", false); !errors.Is(err, ErrUnknownMember) {
 		t.Errorf("removing an unknown node: %v", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -65,9 +64,9 @@ func TestReplicaServesItsCatalogWithoutPeers(t *testing.T) {
 	n.stop()
 	seed.stop()
 	n = n.restart(nil)
-	if !n.Known() || n.View().Organization("acme") == nil {
-		t.Error("the node doesn't serve its copy of the catalog")
-	}
+	assert.True(t, n.Known(), "the node must know the catalog after a restart without peers")
+	assert.NotNil(t, n.View().Organization("acme"), "organization in the node's copy of the catalog")
+
 	assert.NoError(t, n.Joined(testContext(t)))
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
@@ -154,9 +153,9 @@ func TestNodeDoesNotStartAfterAFailedRestore(t *testing.T) {
 		t.Fatalf("restore: %v", err)
 	}
 	var refused *Refusal
-	if _, err := Open(opts); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "restore") {
-		t.Errorf("start after a failed restore: %v", err)
-	}
+	_, err = Open(opts)
+	require.ErrorAs(t, err, &refused, "start after a failed restore")
+	assert.Contains(t, refused.Reason, "restore", "start after a failed restore")
 }
 
 func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
@@ -167,9 +166,10 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	require.NoError(t, err)
 	secret := catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
 		catalog.Op{Secret: &catalog.Secret{ID: catalog.NewID(), Name: "acme/token", Sealed: sealed}})
-	if result, err := n.Propose(testContext(t), secret); err != nil || result.Err() != nil {
-		t.Fatal(err, result.Err())
-	}
+	stored, err := n.Propose(testContext(t), secret)
+	require.NoError(t, err)
+	require.NoError(t, stored.Err())
+
 	var file bytes.Buffer
 	const phrase = "correct horse battery staple"
 	_, err = n.Backup(t.Context(), &file, BackupOptions{Passphrase: phrase})
@@ -181,9 +181,10 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 		_, err := n.Backup(t.Context(), &plain, BackupOptions{NoPassphrase: true})
 		require.NoError(t, err)
 		result, err := Restore(RestoreOptions{Dir: t.TempDir(), NodeID: "new", Backup: &plain, OldKeyFile: keyFile})
-		if err != nil || len(result.Lost) != lost || result.Build != "test" || result.Created.Before(n.started) {
-			t.Errorf("with the key file %q: got %+v, %v", keyFile, result, err)
-		}
+		require.NoError(t, err, "with the key file %q", keyFile)
+		assert.Len(t, result.Lost, lost, "lost secrets with the key file %q", keyFile)
+		assert.Equal(t, "test", result.Build, "build that wrote the backup")
+		assert.False(t, result.Created.Before(n.started), "the backup is dated %v, before the node's start at %v", result.Created, n.started)
 	}
 
 	opts := testOptions(t, "m1")
@@ -198,9 +199,9 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	}
 	result, err := Restore(restore)
 	require.NoError(t, err)
-	if len(result.Lost) > 0 || result.ClusterID != n.ring.Key().ClusterID {
-		t.Errorf("secrets not restored: %q; backup of cluster %s", result.Lost, result.ClusterID)
-	}
+	assert.Empty(t, result.Lost, "secrets that were not restored")
+	assert.Equal(t, n.ring.Key().ClusterID, result.ClusterID, "cluster ID of the backup")
+
 	restore.Backup = bytes.NewReader(file.Bytes())
 	if _, err := Restore(restore); err == nil {
 		t.Error("restored into the same directory twice")
@@ -213,9 +214,9 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 		t.Error("the restored cluster has the ID of the old one")
 	}
 	plain, err := m.Sealer().Open(m.View(), "acme/token", m.View().SecretByName("acme/token").Sealed)
-	if err != nil || string(plain) != "hunter2" {
-		t.Errorf("got secret %q, %v", plain, err)
-	}
+	require.NoError(t, err, "decrypting the restored secret")
+	assert.Equal(t, "hunter2", string(plain), "restored secret")
+
 	m.write("later")
 	other := start(t, joinOptions(t, m, "m2", "eu"))
 	require.NoError(t, other.Joined(testContext(t)))
@@ -292,9 +293,10 @@ func TestDataFromBeforeClustersIsUpgraded(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, group.Close())
 	n := start(t, opts)
-	if n.View().Organization("acme") == nil || n.View().Cluster() == nil || !n.View().NodeByName("n1").Voter {
-		t.Error("the catalog lacks the organization, the cluster or the voter")
-	}
+	assert.NotNil(t, n.View().Organization("acme"), "organization from before the upgrade")
+	assert.NotNil(t, n.View().Cluster(), "cluster object after the upgrade")
+	assert.True(t, n.View().NodeByName("n1").Voter, "the upgraded node must be a voter")
+
 	other := start(t, joinOptions(t, n, "n2", "eu"))
 	require.NoError(t, other.Joined(testContext(t)))
 	if other.View().Organization("acme") == nil {
@@ -312,19 +314,22 @@ func TestRecoverNeedsAllLostVoters(t *testing.T) {
 	nodes[1].stop()
 	o := RecoverOptions{Dir: one.opts.Dir, NodeID: one.opts.NodeID, Lost: []string{"n2"}}
 	var refused *Refusal
-	if err := Recover(o); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "--lost n3") {
-		t.Fatalf("one voter not listed: %v", err)
-	}
+	err := Recover(o)
+	require.ErrorAs(t, err, &refused, "one voter not listed")
+	require.Contains(t, refused.Reason, "--lost n3", "one voter not listed")
+
 	o.Lost = append(o.Lost, "n3")
-	if err := Recover(o); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "n3 is still running as a voter") {
-		t.Fatalf("running voter listed as lost: %v", err)
-	}
+	err = Recover(o)
+	require.ErrorAs(t, err, &refused, "running voter listed as lost")
+	require.Contains(t, refused.Reason, "n3 is still running as a voter", "running voter listed as lost")
+
 	nodes[2].stop()
 	moved := nodes[2].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
 	o.Join = []string{moved.GossipAddress()}
-	if err := Recover(o); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "n3 is still running as a voter") {
-		t.Fatalf("running voter at a new address: %v", err)
-	}
+	err = Recover(o)
+	require.ErrorAs(t, err, &refused, "running voter at a new address")
+	require.Contains(t, refused.Reason, "n3 is still running as a voter", "running voter at a new address")
+
 	moved.stop()
 	require.NoError(t, Recover(o))
 	back := one.restart(nil)

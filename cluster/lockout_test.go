@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
@@ -39,7 +40,7 @@ func TestOutdatedCatalogRejectsNoCurrentVoter(t *testing.T) {
 			_, err := second.Leave(testContext(t), false)
 			require.NoError(t, err)
 			second.stop()
-			testwait.For(t, "the edge node to learn that", holds(func() bool { return lostData || !edge.isMember(second.ID()) }))
+			testwait.Until(t, "the edge node to learn that the second node is no member", func() bool { return lostData || !edge.isMember(second.ID()) })
 			edge.stop()
 
 			second = start(t, opts)
@@ -77,9 +78,8 @@ func TestNodeWithACatalogCreatesNoEmptyLog(t *testing.T) {
 	n.stop()
 	require.NoError(t, errors.Join(os.RemoveAll(filepath.Join(n.opts.Dir, "raft")), os.Remove(filepath.Join(n.opts.Dir, "keys", "node.crt"))))
 	n = n.restart(nil)
-	if n.Role() != RoleReplica || n.View().Organization("acme") == nil {
-		t.Errorf("the node is a %s with %v; want its catalog and no log", n.Role(), n.View().Organization("acme"))
-	}
+	assert.Equal(t, RoleReplica, n.Role(), "role of a node that has lost its log")
+	assert.NotNil(t, n.View().Organization("acme"), "organization in the node's copy of the catalog")
 }
 
 func TestRestoredClusterWithoutPackagesContinuesBesideTheOldOne(t *testing.T) {
@@ -99,7 +99,7 @@ func TestRestoredClusterWithoutPackagesContinuesBesideTheOldOne(t *testing.T) {
 // expectToContinueAlone waits until a node has found another cluster at its seeds, and checks that it still works.
 func expectToContinueAlone(t *testing.T, n *node) {
 	t.Helper()
-	testwait.For(t, "another cluster to be found at the seed", holds(func() bool { return n.otherAtSeed.isRecent(time.Now()) }))
+	testwait.Until(t, "another cluster to be found at the seed", func() bool { return n.otherAtSeed.isRecent(time.Now()) })
 
 	select {
 	case err := <-n.Failed():
@@ -125,12 +125,12 @@ func TestRecoveredVoterThatMissedARotationReadsItsSecrets(t *testing.T) {
 	away := nodes[2]
 	away.stop()
 	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
-	testwait.For(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) && !nodes[1].ring.Key().Holds(1) }))
+	testwait.Until(t, "the old key to be deleted", func() bool { return !nodes[0].ring.Key().Holds(1) && !nodes[1].ring.Key().Holds(1) })
 	stopAll(nodes...)
 	require.NoError(t, Recover(RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}))
 	back := away.restart(nil)
 	expectSecrets(t, back)
-	testwait.For(t, "the authority of its own key", holds(func() bool { return len(back.ring.Authorities()) > 0 })) // or it rejects new nodes
+	testwait.Until(t, "the authority of its own key", func() bool { return len(back.ring.Authorities()) > 0 }) // or it rejects new nodes
 	awaitStable(t, []*node{back, newEdge(t, back)}, 1)
 }
 
@@ -144,9 +144,7 @@ func TestSecretsAreNotEncryptedWithAKeyThatIsDeleted(t *testing.T) {
 	require.NoError(t, err)
 	next.Use = next.Newest()
 	_, term := c.raft.group().Leader()
-	if err := errors.Join(c.setKey(next), c.rewrap(testContext(t), term)); !errors.Is(err, errOtherGeneration) {
-		t.Fatal(err)
-	}
+	require.ErrorIs(t, errors.Join(c.setKey(next), c.rewrap(testContext(t), term)), errOtherGeneration)
 	for dk := range c.View().DataKeys() {
 		if dk.KeyGeneration != 1 {
 			t.Errorf("a data key is encrypted with generation %d, which the cluster doesn't use", dk.KeyGeneration)
@@ -154,7 +152,7 @@ func TestSecretsAreNotEncryptedWithAKeyThatIsDeleted(t *testing.T) {
 	}
 	require.NoError(t, c.Close(t.Context()))
 	n := start(t, opts)
-	testwait.For(t, "the key to be deleted", holds(func() bool { return !n.ring.Key().Holds(2) }))
+	testwait.Until(t, "the key to be deleted", func() bool { return !n.ring.Key().Holds(2) })
 	expectSecrets(t, n)
 }
 
@@ -168,7 +166,7 @@ func TestRecoverySparesAFormerVoter(t *testing.T) {
 	awaitStable(t, append(nodes, former), 3)
 	former.stop()
 	former = former.restart(func(o *Options) { o.NeverVote = true })
-	testwait.For(t, "the voter to be replaced", holds(func() bool { return former.Role() == RoleReplica && former.ring.Authority() == nil }))
+	testwait.Until(t, "the voter to be replaced", func() bool { return former.Role() == RoleReplica && former.ring.Authority() == nil })
 	awaitStable(t, append(nodes, former), 3)
 	one := nodes[0]
 	// without a snapshot
@@ -199,13 +197,12 @@ func TestFailedRenewalLeadsToANewAdmission(t *testing.T) {
 	awaitStable(t, nodes, 1)
 	nodes[1].stop()
 	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
-	testwait.For(t, "the old key to be deleted", holds(func() bool { return !nodes[0].ring.Key().Holds(1) }))
+	testwait.Until(t, "the old key to be deleted", func() bool { return !nodes[0].ring.Key().Holds(1) })
 	c, err := Open(nodes[1].opts) // without its services, it doesn't ask for admission at its start
 	require.NoError(t, err)
 	defer c.Close(t.Context())
-	if err := c.renew(testContext(t)); err == nil || len(c.joinAgain) == 0 {
-		t.Errorf("got %v and %d requests for admission; want an error and one", err, len(c.joinAgain))
-	}
+	assert.Error(t, c.renew(testContext(t)), "renewal after a missed rotation")
+	assert.NotEmpty(t, c.joinAgain, "requests for admission")
 }
 
 // The node was off when it lost its vote, so it still runs raft with its old certificate.
@@ -260,12 +257,12 @@ func TestReturningVoterHelpsNewVotersToElectALeader(t *testing.T) {
 		group := n.raft.group()
 		return group != nil && len(slices.DeleteFunc(group.Servers(), func(s consensus.Server) bool { return !s.Voter })) == 5
 	}
-	testwait.For(t, "two new voters", holds(func() bool {
+	testwait.Until(t, "two new voters", func() bool {
 		return len(slices.DeleteFunc(slices.Clone(added), seesFiveVoters)) == 1
-	}))
+	})
 	stopAll(nodes...)
-	testwait.For(t, "no leader", holds(func() bool { return !slices.ContainsFunc(added, (*node).leads) }))
+	testwait.Until(t, "no leader", func() bool { return !slices.ContainsFunc(added, (*node).leads) })
 	away = away.restart(nil)
 	awaitLeader(t, added).write("acme")
-	testwait.For(t, "the change on the returned voter", holds(func() bool { return away.View().Organization("acme") != nil }))
+	testwait.Until(t, "the change on the returned voter", func() bool { return away.View().Organization("acme") != nil })
 }

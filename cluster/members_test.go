@@ -5,11 +5,11 @@ import (
 	"maps"
 	"net/netip"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -56,13 +56,17 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 			return nil
 		})
 	}
+
 	self := first.Members(t.Context())[1]
-	if !self.Self || self.Analytics || self.DNS || !self.Report.Votes || self.Report.AppliedIndex == 0 || !slices.Equal(self.Public, []netip.Addr{first.Address()}) {
-		t.Errorf("the first node shows itself as %+v", self)
-	}
-	if first.Role() != RoleLeader || edge.Role() != RoleReplica {
-		t.Errorf("got roles %s and %s", first.Role(), edge.Role())
-	}
+	assert.True(t, self.Self, "the first node must mark its own entry")
+	assert.False(t, self.Analytics, "the first node must not announce analytics")
+	assert.False(t, self.DNS, "the first node must not announce DNS")
+	assert.True(t, self.Report.Votes, "the first node must report that it votes")
+	assert.NotZero(t, self.Report.AppliedIndex, "applied index of the first node")
+	assert.Equal(t, []netip.Addr{first.Address()}, self.Public, "public addresses of the first node")
+
+	assert.Equal(t, RoleLeader, first.Role(), "role of the first node")
+	assert.Equal(t, RoleReplica, edge.Role(), "role of the edge node")
 }
 
 func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
@@ -71,22 +75,29 @@ func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
 	c.set(t, catalog.Op{Node: listed("removed", "removed", catalog.NodeRemoved)}, // these three are not listed
 		catalog.Op{Node: listed("old", "dead", catalog.NodeLeft)}, catalog.Op{Node: listed("back", "dead-replaced-back", catalog.NodeLeft)})
 	c.meet(t, membership.Meta{ID: "behind", CatalogVersion: 1})
-	got := ""
+
+	type row struct {
+		name    string
+		present bool
+		lag     uint64
+	}
+	var got []row
 	for _, m := range c.Members(t.Context()) {
-		got += fmt.Sprintf("%s %t %d, ", m.Name, m.State.Present(), m.CatalogLag)
+		got = append(got, row{name: m.Name, present: m.State.Present(), lag: m.CatalogLag})
 	}
-	if want := "behind true 4, dead false 0, left false 0, self true 0, "; got != want {
-		t.Errorf("got %s; want %s", got, want)
-	}
+	want := []row{{name: "behind", present: true, lag: 4}, {name: "dead"}, {name: "left"}, {name: "self", present: true}}
+	assert.Equal(t, want, got, "members")
 
 	// A member that announces its stop has not left, and no longer leads.
 	c.set(t, catalog.Op{Node: voterNamed("stops")})
 	go c.meet(t, membership.Meta{ID: "stops", CatalogVersion: 1}).Leave(t.Context())
-	testwait.For(t, "the stop", holds(func() bool { return !c.isRunning("stops") }))
+	testwait.Until(t, "the stop", func() bool { return !c.isRunning("stops") })
 	c.leader.learn("stops", 1)
-	if m := c.Members(t.Context())[4]; m.State.Present() || m.State == StateLeft || m.Role != RoleVoter || m.CatalogLag != 0 {
-		t.Errorf("got %+v", m)
-	}
+	m := c.Members(t.Context())[4]
+	assert.False(t, m.State.Present(), "a stopped member must not be present, but is %s", m.State)
+	assert.NotEqual(t, StateLeft, m.State, "state of a stopped member")
+	assert.Equal(t, RoleVoter, m.Role, "role of a stopped leader")
+	assert.Zero(t, m.CatalogLag, "catalog lag of a stopped member")
 }
 
 func TestMetricsOfASingleNode(t *testing.T) {

@@ -28,12 +28,12 @@ func TestVoterOfTheLostHistoryGetsANewLog(t *testing.T) {
 	spare = spare.restart(func(o *Options) { o.Join = []string{one.GossipAddress()} })
 	nodes = []*node{one, spare, added}
 	awaitStable(t, nodes, 3)
-	testwait.For(t, "the returned node to lead", holds(func() bool {
+	testwait.Until(t, "the returned node to lead", func() bool {
 		if leader := awaitLeader(t, nodes); leader != spare {
 			_ = leader.raft.group().TransferLeadership(testContext(t), spare.ID()) // repeated until it works
 		}
 		return spare.leads()
-	}))
+	})
 	spare.write("later")
 	awaitStable(t, nodes, 3)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -30,8 +31,8 @@ func TestARestoredNodeReportsItsFormerCluster(t *testing.T) {
 			_ = former.gossip.Contact(t.Context(), restored.gossip.Address()) // it hangs up
 		}
 
-		testwait.For(t, "a report", holds(func() bool { return restored.OtherCluster(time.Now()) != nil }))
-		wantError(t, restored.OtherCluster(time.Now()), sign)
+		testwait.Until(t, "a report", func() bool { return restored.OtherCluster(time.Now()) != nil })
+		assert.ErrorContains(t, restored.OtherCluster(time.Now()), sign)
 		require.NoError(t, restored.OtherCluster(time.Now().Add(time.Hour)))
 		require.NoError(t, former.OtherCluster(time.Now()))
 		restored.write("later")
@@ -47,7 +48,7 @@ func TestLostVoterIsBlamedOnlyUntilItJoinsAgain(t *testing.T) {
 
 	joinWithoutVote(t, n, "n3")
 	n.onOtherCluster()
-	wantError(t, n.OtherCluster(time.Now()), "recovered without n2")
+	assert.ErrorContains(t, n.OtherCluster(time.Now()), "recovered without n2")
 
 	joinWithoutVote(t, n, "n2")
 	testwait.For(t, "no report", func() error {

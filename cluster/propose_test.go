@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -33,17 +33,20 @@ func TestProposeWaitsUntilTheNodeServesTheChange(t *testing.T) {
 	}
 	n := start(t, opts)
 	result, err := n.Propose(testContext(t), organization("acme"))
-	if !errors.Is(err, stale) || result.Version != 2 || committed.Load() != 2 || served.Load() != 2 {
-		t.Errorf("got %+v, %v; version %d was committed, and %d awaited", result, err, committed.Load(), served.Load())
-	}
-	if result, err := n.Propose(testContext(t), organization("acme")); err != nil || result.Err() == nil {
-		t.Errorf("a refused command: got %+v, %v", result, err)
-	}
+	assert.ErrorIs(t, err, stale)
+	assert.EqualValues(t, 2, result.Version, "version of the result")
+	assert.EqualValues(t, 2, committed.Load(), "version passed to OnCommit")
+	assert.EqualValues(t, 2, served.Load(), "version passed to Serves")
+
+	result, err = n.Propose(testContext(t), organization("acme"))
+	require.NoError(t, err, "a refused command must not wait to be served")
+	assert.Error(t, result.Err(), "a taken name must be refused")
+
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if n.AwaitView(ended, 2) != nil || n.AwaitView(ended, 3) == nil {
-		t.Error("AwaitView doesn't wait for exactly the version")
-	}
+	assert.NoError(t, n.AwaitView(ended, 2), "AwaitView must not wait for the current version")
+	assert.Error(t, n.AwaitView(ended, 3), "AwaitView must wait for the next version")
+
 	n.stop()
 	if _, err := n.Propose(testContext(t), organization("late")); !errors.Is(err, ErrClosed) {
 		t.Errorf("after Close: %v", err)
@@ -74,10 +77,10 @@ func TestRequestsThatNeedAVoterOrTheLeader(t *testing.T) {
 		{from: leader, to: edge, path: pathPropose, code: codeNotLeader},
 	} {
 		var err error
-		testwait.For(t, "a response", holds(func() bool {
+		testwait.Until(t, "a response", func() bool {
 			err = tt.from.client.Call(testContext(t), rpc.Peer{ID: tt.to.ID()}, tt.path, tt.in, nil)
 			return !errors.Is(err, rpc.ErrUnreachable)
-		}))
+		})
 		if rpc.CodeOf(err) != tt.code {
 			t.Errorf("%s on %s: got %v, want %s", tt.path, tt.to.opts.Name, err, tt.code)
 		}
@@ -93,9 +96,8 @@ func TestRequestsThatNeedAVoterOrTheLeader(t *testing.T) {
 	}
 
 	require.NoError(t, edge.RotateKey(testContext(t), false))
-	if edge.ring.Identity().Voter || len(edge.sealedAuthorities()) > 0 {
-		t.Error("a rotation gave a nonvoter a vote, or the key of an authority")
-	}
+	assert.False(t, edge.ring.Identity().Voter, "a rotation must not give a nonvoter a voter's certificate")
+	assert.Empty(t, edge.sealedAuthorities(), "authority keys on a nonvoter after a rotation")
 }
 
 func TestVoterForwardsAProposalOnce(t *testing.T) {
@@ -141,12 +143,13 @@ func TestNodeWithAnOlderKeyGetsTheNextOneWhenItJoins(t *testing.T) {
 	require.NoError(t, leader.ring.SetAuthority(authority))
 	result, err := leader.Propose(testContext(t), leader.command(catalog.Op{Node: memberNamed("away")}, catalog.Op{Cluster: &cl}))
 	require.NoError(t, errors.Join(err, result.Err()))
-	testwait.For(t, "the leader's next key", holds(func() bool { return leader.ring.Key().Holds(2) }))
+	testwait.Until(t, "the leader's next key", func() bool { return leader.ring.Key().Holds(2) })
 
 	testwait.For(t, "the admission", func() error { return joining.join(testContext(t), leader.ClusterAddress()) })
-	if key := joining.ring.Key(); !slices.Equal(key.Generations, next.Generations) || key.Generation() != 1 {
-		t.Errorf("the node has the %s, and generations up to %d", key, key.Newest())
-	}
+
+	key := joining.ring.Key()
+	assert.Equal(t, next.Generations, key.Generations, "key generations of the new node")
+	assert.Equal(t, 1, key.Generation(), "generation in use")
 }
 
 func TestDecisionOfTheLeaderReachesTheCaller(t *testing.T) {
@@ -159,14 +162,15 @@ func TestDecisionOfTheLeaderReachesTheCaller(t *testing.T) {
 		n.mux.Handle(pathPropose, rpc.Func(0, func(context.Context, proposals) (decisions, error) {
 			return decisions{Each: each, Leader: "next", Term: 99}, nil
 		}))
-		testwait.For(t, code, holds(func() bool {
+		testwait.Until(t, code, func() bool {
 			_, err := n.proposeTo(testContext(t), rpc.Peer{ID: n.ID()}, nil)
 			return rpc.CodeOf(err) == code
-		}))
+		})
 	}
-	if id, term, _ := n.leader.current(); id != "next" || term != 99 {
-		t.Errorf("the node knows the leader %q of term %d, want that of the response", id, term)
-	}
+
+	id, term, _ := n.leader.current()
+	assert.Equal(t, "next", id, "leader learned from the response")
+	assert.EqualValues(t, 99, term, "term learned from the response")
 }
 
 func TestJoinRequestAndAnswerDescribeBothNodes(t *testing.T) {
@@ -184,15 +188,16 @@ func TestJoinRequestAndAnswerDescribeBothNodes(t *testing.T) {
 		last.Store(&in)
 		return rpc.JoinAnswer{}, errNotLeader
 	}))
-	testwait.For(t, "the request", holds(func() bool { return rpc.CodeOf(joining.join(testContext(t), leader.ClusterAddress())) == codeNotLeader }))
+	testwait.Until(t, "the request", func() bool { return rpc.CodeOf(joining.join(testContext(t), leader.ClusterAddress())) == codeNotLeader })
+
 	in, id := *last.Load(), leader.ring.Key().ClusterID
-	if want := (rpc.JoinRequest{
+	want := rpc.JoinRequest{
 		ClusterID: id, KeyGeneration: 1, NodeID: opts.NodeID, Name: "n2", Region: "us", CSR: in.CSR, Version: "1.2.3",
 		Formats: rpc.Formats{Min: 1, Max: catalog.Format}, Clock: in.Clock, Voter: "never", Started: joining.started.UTC(),
 		GossipAddress: opts.GossipListen, ClusterAddress: opts.ClusterListen, Unshared: true,
-	}); !reflect.DeepEqual(in, want) || in.Clock.Before(in.Started) {
-		t.Errorf("got %+v, want %+v", in, want)
 	}
+	assert.Equal(t, want, in, "join request")
+	assert.False(t, in.Clock.Before(in.Started), "the request's clock, %v, is before the node's start at %v", in.Clock, in.Started)
 
 	for range 2 { // a repeated request changes nothing
 		out, err := leader.admit(testContext(t), in, 0)
@@ -225,9 +230,8 @@ func TestWhichErrorsAreRetriedAndWhichStopANode(t *testing.T) {
 		},
 	} {
 		for _, err := range errs {
-			if retryable(err) != (want == "retried") || (refusalOf(err) != nil) != (want == "stops") {
-				t.Errorf("%v: want %s", err, want)
-			}
+			assert.Equal(t, want == "retried", retryable(err), "whether the error is retried: %v", err)
+			assert.Equal(t, want == "stops", refusalOf(err) != nil, "whether the error stops the node: %v", err)
 		}
 	}
 }

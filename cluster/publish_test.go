@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"errors"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -38,9 +38,8 @@ func TestDivergenceIsReportedUntilARestart(t *testing.T) {
 		{view: after("b", "c"), ready: nil, diverged: true},
 	} {
 		own.committed(step.view, nil)
-		if err := c.Ready(); !errors.Is(err, step.ready) || c.diverged.Load() != step.diverged {
-			t.Errorf("at version %d: got %v and diverged=%v, want %v and %v", step.view.Version(), err, c.diverged.Load(), step.ready, step.diverged)
-		}
+		assert.ErrorIs(t, c.Ready(), step.ready, "readiness at version %d", step.view.Version())
+		assert.Equal(t, step.diverged, c.diverged.Load(), "whether a divergence is reported at version %d", step.view.Version())
 	}
 }
 
@@ -52,5 +51,5 @@ func TestVoterFollowsGossipWithoutRaft(t *testing.T) {
 	voter := others(nodes, leader)[0]
 	require.NoError(t, voter.raft.group().Close())
 	leader.write("acme")
-	testwait.For(t, "the change to arrive", holds(func() bool { return voter.View().Organization("acme") != nil }))
+	testwait.Until(t, "the change to arrive", func() bool { return voter.View().Organization("acme") != nil })
 }

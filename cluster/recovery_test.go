@@ -3,16 +3,13 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -30,9 +27,9 @@ func TestRecoveryKeepsTheCatalogThatTheVoterServed(t *testing.T) {
 	one.stop()
 	nodes[3].write("acme")
 	stopAll(nodes[:3]...)
-	testwait.For(t, "no leader", holds(func() bool { return nodes[3].Leader() == "" }))
+	testwait.Until(t, "no leader", func() bool { return nodes[3].Leader() == "" })
 	one = one.restart(nil)
-	testwait.For(t, "the same catalog on both", holds(func() bool { return one.View().Digest() == nodes[3].View().Digest() }))
+	testwait.Until(t, "the same catalog on both", func() bool { return one.View().Digest() == nodes[3].View().Digest() })
 	stopAll(one, nodes[3])
 
 	require.NoError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2", "n3", "n4"}}))
@@ -57,13 +54,15 @@ func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
 			nodes := newCluster(t, "eu", "us", "ap")
 			awaitStable(t, nodes, 3)
 			away := nodes[2]
-			testwait.For(t, "the addresses to be saved", holds(func() bool { return len(away.peers.all()) == 2 }))
+			testwait.Until(t, "the addresses to be saved", func() bool { return len(away.peers.all()) == 2 })
 			away.stop()
 			meanwhile(t, nodes[0], away)
 			o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}
-			if err := Recover(o); !errors.As(err, new(*Refusal)) || !strings.Contains(err.Error(), "still running") {
-				t.Fatalf("got %v, want a refusal because the voters run", err)
-			}
+
+			err := Recover(o)
+			require.ErrorAs(t, err, new(*Refusal), "recovery while the voters run")
+			require.ErrorContains(t, err, "still running", "recovery while the voters run")
+
 			stopAll(nodes...)
 			if err := Recover(o); err != nil {
 				t.Errorf("after they have stopped: %v", err)
@@ -95,9 +94,9 @@ func TestNodeWithoutACatalogWritesNoBackup(t *testing.T) {
 	first.stop()
 	n := start(t, joinOptions(t, first, "n2", "eu"))
 	var file bytes.Buffer
-	if _, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true}); !errors.Is(err, ErrNotJoined) || file.Len() > 0 {
-		t.Errorf("got %v and %d bytes, want no backup", err, file.Len())
-	}
+	_, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+	assert.ErrorIs(t, err, ErrNotJoined)
+	assert.Zero(t, file.Len(), "bytes written")
 }
 
 func TestBackupHasAllAcknowledgedChanges(t *testing.T) {
@@ -108,9 +107,9 @@ func TestBackupHasAllAcknowledgedChanges(t *testing.T) {
 		leader.write(name)
 		want := leader.View().Version()
 		edge.leader.suspect(leader.opts.NodeID) // as after a start, or after a lost request
-		if header, err := edge.Backup(t.Context(), io.Discard, BackupOptions{NoPassphrase: true}); err != nil || header.Version < want {
-			t.Errorf("got version %d, %v, want %d", header.Version, err, want)
-		}
+		header, err := edge.Backup(t.Context(), io.Discard, BackupOptions{NoPassphrase: true})
+		require.NoError(t, err)
+		assert.GreaterOrEqual(t, header.Version, want, "catalog version of the backup after adding %q", name)
 	}
 }
 
@@ -122,12 +121,12 @@ func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
 	away.stop()
 	require.NoError(t, os.WriteFile(away.peers.path, nil, 0o600))
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{nodes[0].ID(), nodes[1].ID()}}
-	wantError(t, Recover(o), "n1 and n2 are still running as voters")
+	assert.ErrorContains(t, Recover(o), "n1 and n2 are still running as voters")
 
 	stopAll(nodes...)
 	moved := nodes[1].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
 	o.Lost, o.Join = []string{"n1", "n2"}, []string{moved.ClusterAddress()}
-	wantError(t, Recover(o), "n2 is still running")
+	assert.ErrorContains(t, Recover(o), "n2 is still running")
 	moved.stop()
 	require.NoError(t, Recover(o))
 }
@@ -137,7 +136,7 @@ func TestRecoveryIgnoresEmptyNodesAtTheAddressesOfLostVoters(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)
 	kept := nodes[2]
-	testwait.For(t, "the addresses to be saved", holds(func() bool { return len(kept.peers.all()) == 2 }))
+	testwait.Until(t, "the addresses to be saved", func() bool { return len(kept.peers.all()) == 2 })
 	stopAll(nodes...)
 
 	for _, lost := range nodes[:2] {
@@ -158,10 +157,10 @@ func TestRecoveryIsRefusedIfItCannotLookForVoters(t *testing.T) {
 	n := start(t, testOptions(t, "n1"))
 	n.stop()
 	for seed, want := range map[string]string{"eu1.example.test": "give its IP address", "127.0.0.1:79466": "invalid port"} {
-		wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID(), Join: []string{seed}}), want)
+		assert.ErrorContains(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID(), Join: []string{seed}}), want)
 	}
 	require.NoError(t, os.Chmod(filepath.Join(n.opts.Dir, keyFileName), 0o644))
-	wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID()}), "chmod")
+	assert.ErrorContains(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID()}), "chmod")
 }
 
 func TestRecoveryFindsMovedVotersAfterAMissedRotation(t *testing.T) {
@@ -169,12 +168,12 @@ func TestRecoveryFindsMovedVotersAfterAMissedRotation(t *testing.T) {
 	nodes := threeVoters(t)
 	away := nodes[2]
 	away.stop()
-	testwait.For(t, "a missing voter", holds(nodes[0].missesMembers))
+	testwait.Until(t, "a missing voter", nodes[0].missesMembers)
 	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
 	stopAll(nodes...)
 	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{moved.ClusterAddress()}}
-	wantError(t, Recover(o), "a node with other keys responds")
+	assert.ErrorContains(t, Recover(o), "a node with other keys responds")
 }
 
 func TestFollowerAnswersARefreshWithTheLeadersVersion(t *testing.T) {
@@ -210,10 +209,11 @@ func TestRecoveryNeedsTheVotersOfTheServedCatalog(t *testing.T) {
 		return state
 	}
 	state := serve(catalog.Op{Node: voterNamed("new")}, catalog.Op{Node: memberNamed("edge")}, catalog.Op{Node: listed("old", "new", catalog.NodeLeft)})
-	if !slices.Equal(state.Voters, []string{n.ID(), "new"}) || !maps.Equal(state.Names, map[string]string{n.ID(): "this node", "new": "new", "edge": "edge"}) || state.NodeName("x") != "x" {
-		t.Errorf("got the voters %q, and the names %q", state.Voters, state.Names)
-	}
-	wantError(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID()}), "--lost new")
+	assert.Equal(t, []string{n.ID(), "new"}, state.Voters, "Voters")
+	assert.Equal(t, map[string]string{n.ID(): "this node", "new": "new", "edge": "edge"}, state.Names, "Names")
+	assert.Equal(t, "x", state.NodeName("x"), "name of an unknown node")
+
+	assert.ErrorContains(t, Recover(RecoverOptions{Dir: n.opts.Dir, NodeID: n.ID()}), "--lost new")
 	left := listed(n.ID(), "n1", catalog.NodeLeft)
 	left.PublicKey = n.ring.PublicKey()
 	state = serve(catalog.Op{Node: left})
@@ -234,11 +234,11 @@ func TestSurvivorFindsVotersThatJoinedAfterItStopped(t *testing.T) {
 
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1"}, Join: []string{third.ClusterAddress()}}
 	_, err := BackUpSurvivor(o)
-	wantError(t, err, "a voter is still running")
+	assert.ErrorContains(t, err, "a voter is still running")
 
 	expireCertificates(t, third, fortyDays, away)
 	_, err = BackUpSurvivor(o)
-	wantError(t, err, "the node at "+third.ClusterAddress())
+	assert.ErrorContains(t, err, "the node at "+third.ClusterAddress())
 }
 
 func TestRecoveryAsksMembersThatJoinedAfterTheVoterStopped(t *testing.T) {
@@ -251,10 +251,10 @@ func TestRecoveryAsksMembersThatJoinedAfterTheVoterStopped(t *testing.T) {
 	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
 	edge.stop()
 	edge = edge.restart(func(o *Options) { o.Join = []string{moved.GossipAddress()} })
-	testwait.For(t, "the new address", holds(func() bool { return edge.peers.address(moved.ID()) == moved.ClusterAddress() }))
+	testwait.Until(t, "the new address", func() bool { return edge.peers.address(moved.ID()) == moved.ClusterAddress() })
 
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{edge.ClusterAddress()}}
-	wantError(t, Recover(o), "n1 is still running")
+	assert.ErrorContains(t, Recover(o), "n1 is still running")
 
 	moved.stop()
 	require.NoError(t, Recover(o)) // only the non-voter runs
@@ -272,7 +272,7 @@ func TestRecoveryIsRefusedWhileANonVoterCannotBeAsked(t *testing.T) {
 
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1"}, Join: []string{edge.ClusterAddress()}}
 	_, err := BackUpSurvivor(o)
-	wantError(t, err, "can't be asked")
+	assert.ErrorContains(t, err, "can't be asked")
 
 	edge.stop()
 	_, err = BackUpSurvivor(o)

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -44,9 +44,10 @@ func TestNodeThatIsCutOffCannotCatchUp(t *testing.T) {
 
 	edge = edge.restart(func(o *Options) { o.leaderTimeout = time.Millisecond })
 	err := edge.CatchUp(t.Context())
-	if !errors.Is(err, ErrOutdated) || !errors.Is(err, ErrNoLeader) || strings.Contains(err.Error(), "applied") {
-		t.Errorf("got %v, want an error about the missing leader", err)
-	}
+	assert.ErrorIs(t, err, ErrOutdated)
+	require.ErrorIs(t, err, ErrNoLeader)
+	assert.NotContains(t, err.Error(), "applied", "the error must not speak of a change")
+
 	if _, err := edge.leaderVersion(t.Context(), nil); err == nil {
 		t.Error("a node without a vote passes its own version off as the leader's")
 	}
@@ -68,15 +69,19 @@ func TestRejectedChangeIsNotCalledApplied(t *testing.T) {
 	}
 	testwait.For(t, "a rejection", func() error {
 		rejected, err := propose("acme")
-		if rejected && err != nil || !rejected && err == nil {
-			t.Fatalf("a taken name: rejected is %v, with the error %v", rejected, err)
+
+		if rejected {
+			require.NoError(t, err, "a rejected change must not also return an error")
+		} else {
+			require.Error(t, err, "a taken name was accepted")
 		}
+
 		return err
 	})
-	testwait.For(t, "a change that is applied elsewhere", holds(func() bool {
+	testwait.Until(t, "a change that is applied elsewhere", func() bool {
 		_, err := propose(fmt.Sprint("org-", time.Now().UnixMilli()))
 		return errors.Is(err, ErrNotServed)
-	}))
+	})
 }
 
 func TestReturningNodeGetsChangesFromANodeWithoutAVote(t *testing.T) {
@@ -90,7 +95,7 @@ func TestReturningNodeGetsChangesFromANodeWithoutAVote(t *testing.T) {
 	voter.stop()
 
 	away = away.restart(nil)
-	testwait.For(t, "the change", holds(func() bool { return away.View().Organization("acme") != nil }))
+	testwait.Until(t, "the change", func() bool { return away.View().Organization("acme") != nil })
 }
 
 // endlessHandover is a transport on which a request to take over hangs until it is closed.
@@ -130,11 +135,11 @@ func TestLeaderThatRefusesAllChangesRecovers(t *testing.T) {
 	awaitStable(t, nodes, 3)
 
 	var leader *node
-	testwait.For(t, "a transfer that hangs", holds(func() bool {
+	testwait.Until(t, "a transfer that hangs", func() bool {
 		leader = awaitLeader(t, nodes)
 		_ = leader.TransferLeadership(t.Context()) // it fails
 		return asked.Load()
-	}))
+	})
 	wedged := leader.raft.group()
 
 	leader.write("acme")

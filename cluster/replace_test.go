@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -80,9 +81,11 @@ func TestNodeThatLostItsDataReturns(t *testing.T) {
 			if back.View().Organization("acme") == nil {
 				t.Error("the node doesn't have the cluster's catalog")
 			}
-			if old := back.View().NodeByID(lost.opts.NodeID); old.State != catalog.NodeLeft || old.Voter {
-				t.Errorf("its predecessor is %s, voter %t; want left and no voter", old.State, old.Voter)
-			}
+
+			old := back.View().NodeByID(lost.opts.NodeID)
+			assert.Equal(t, catalog.NodeLeft, old.State, "state of the predecessor")
+			assert.False(t, old.Voter, "the predecessor must not be a voter")
+
 			if list := back.Members(testContext(t)); len(list) != 3 {
 				t.Errorf("got %d members, want 3: %+v", len(list), list)
 			}
@@ -107,9 +110,10 @@ func TestNewNodeWaitsForItsPredecessor(t *testing.T) {
 	})
 	nodes[2] = away.restart(nil)
 	var refused *Refusal
-	if err := awaitFailure(t, next); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "choose another --name") {
-		t.Errorf("the new node stopped with: %v", err)
-	}
+	err := awaitFailure(t, next)
+	require.ErrorAs(t, err, &refused, "why the new node stopped")
+	assert.Contains(t, refused.Reason, "choose another --name", "why the new node stopped")
+
 	awaitStable(t, nodes, 3)
 }
 
@@ -130,10 +134,9 @@ func TestReplacedNodeReturns(t *testing.T) {
 	})
 	select {
 	case err := <-back.Replaced():
-		if !strings.Contains(err.Error(), nodes[1].opts.NodeID) || !strings.Contains(err.Error(), "another --name") {
-			t.Errorf("the reason lacks the other node or the remedy: %v", err)
-		}
-	case <-time.After(waitTimeout):
+		assert.ErrorContains(t, err, nodes[1].opts.NodeID, "the reason must name the successor")
+		assert.ErrorContains(t, err, "another --name", "the reason must name the remedy")
+	case <-time.After(testwait.Timeout):
 		t.Fatal("the node was not told that it was replaced")
 	}
 	testwait.For(t, "the others to accept its connections", func() error {
@@ -155,9 +158,10 @@ func TestReplacedNodeReturns(t *testing.T) {
 	unshared = false
 	again := old.restart(move)
 	var refused *Refusal
-	if err := awaitFailure(t, again); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "took its name") {
-		t.Errorf("without events, the node stopped with: %v", err)
-	}
+	err = awaitFailure(t, again)
+	require.ErrorAs(t, err, &refused, "why the replaced node without events stopped")
+	assert.Contains(t, refused.Reason, "took its name", "why the replaced node without events stopped")
+
 	again.stop()
 	other := old.restart(func(o *Options) {
 		move(o)
@@ -178,9 +182,9 @@ func TestRepeatedRemovalSparesThePredecessor(t *testing.T) {
 	next.stop()
 	for range 2 {
 		gone, _, err := nodes[2].Remove(testContext(t), old.opts.Name, true)
-		if err != nil || gone.ID != next.opts.NodeID || gone.State != catalog.NodeRemoved {
-			t.Fatalf("removed %+v, %v; want %s", gone, err, next.opts.NodeID)
-		}
+		require.NoError(t, err)
+		require.Equal(t, next.opts.NodeID, gone.ID, "the removed node must be the successor")
+		require.Equal(t, catalog.NodeRemoved, gone.State, "state of the removed node")
 	}
 	nodes[1] = old.restart(nil)
 	awaitStable(t, nodes, 3)
@@ -207,9 +211,10 @@ func TestReplacedNodeWithEventsMustBeForcedOut(t *testing.T) {
 	require.NoError(t, err)
 	_, _, err = leader.Remove(testContext(t), next.ID(), false)
 	require.NoError(t, err)
-	if _, lost, err := leader.Remove(testContext(t), old.ID(), true); err != nil || lost != "some events" {
-		t.Errorf("with force, got %q, %v", lost, err)
-	}
+
+	_, lost, err := leader.Remove(testContext(t), old.ID(), true)
+	require.NoError(t, err, "forced removal")
+	assert.Equal(t, "some events", lost, "what the forced removal loses")
 }
 
 // The removal of a predecessor can take 20 seconds, and other nodes must be able to join meanwhile.
@@ -298,9 +303,10 @@ func TestOutdatedKeyFileIsReplacedAtTheStart(t *testing.T) {
 	n.stop()
 	require.NoError(t, os.WriteFile(opts.KeyFile, former, 0o600))
 	n.restart(nil)
-	if key, err := keys.ReadKey(opts.KeyFile); err != nil || key.Newest() != 2 {
-		t.Errorf("the file has %v, %v", key, err)
-	}
+
+	key, err := keys.ReadKey(opts.KeyFile)
+	require.NoError(t, err)
+	assert.Equal(t, 2, key.Newest(), "newest generation in the key file")
 }
 
 func TestNodesWithoutACatalogCreateNoCluster(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -86,9 +87,10 @@ func TestRemovedVoterCannotReturnWithItsOwnCertificate(t *testing.T) {
 		rest[i] = rest[i].restart(nil)
 	}
 	var refused *Refusal
-	if err := awaitFailure(t, back); !errors.As(err, &refused) || !strings.Contains(refused.Reason, "was permanently removed") {
-		t.Errorf("the removed node stopped with: %v", err)
-	}
+	err = awaitFailure(t, back)
+	require.ErrorAs(t, err, &refused, "why the removed node stopped")
+	assert.Contains(t, refused.Reason, "was permanently removed", "why the removed node stopped")
+
 	awaitStable(t, rest, 1)
 	rest[1].write("later")
 }
@@ -99,7 +101,7 @@ func TestVoterThatMissedARotationReturnsWithTheNewKey(t *testing.T) {
 	away := nodes[2]
 	away.stop()
 	expireCertificates(t, away, fortyDays, away)
-	testwait.For(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
+	testwait.Until(t, "the voter to be reported as missing", nodes[0].missesMembers)
 	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
 	stopAll(nodes[:2]...)
 	expireCertificates(t, nodes[0], fortyDays, nodes[:2]...)
@@ -337,10 +339,10 @@ func TestVoterThatMissedARotationHelpsToElectALeader(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)
 	nodes[2].stop()
-	testwait.For(t, "the voter to be reported as missing", holds(nodes[0].missesMembers))
+	testwait.Until(t, "the voter to be reported as missing", nodes[0].missesMembers)
 	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
 	nodes[1].stop()
-	testwait.For(t, "the leader to be lost", holds(func() bool { return nodes[0].Leader() == "" }))
+	testwait.Until(t, "the leader to be lost", func() bool { return nodes[0].Leader() == "" })
 	returned := nodes[2].restart(func(o *Options) { o.KeyFile = filepath.Join(nodes[0].opts.Dir, keyFileName) })
 	awaitLeader(t, []*node{nodes[0], returned}).write("with-two-of-three")
 }

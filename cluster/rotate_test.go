@@ -3,10 +3,10 @@ package cluster
 import (
 	"cmp"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -35,15 +35,20 @@ func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
 			ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}},
 			Rotation: &catalog.KeyRotation{Generation: 2, Stage: tt.stage, Sealed: []byte{1}},
 		}})
-		if begun, err := c.beginRotation(t.Context(), tt.force); tt.force && begun.Generation != 2 || !tt.force && rpc.CodeOf(err) != codeUnresponsive {
-			t.Errorf("another request with force=%t: got %+v, %v", tt.force, begun, err)
+
+		begun, err := c.beginRotation(t.Context(), tt.force)
+		if tt.force {
+			assert.Equal(t, 2, begun.Generation, "generation of a forced request in stage %v; the error is %v", tt.stage, err)
+		} else {
+			assert.Equal(t, codeUnresponsive, rpc.CodeOf(err), "another request in stage %v: code of the error %v", tt.stage, err)
 		}
+
 		if got := strings.Join(c.laggingMembers(), " "); got != tt.want {
 			t.Errorf("%+v: waits for %q", tt, got)
 		}
 	}
 	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
-	wantError(t, c.followRotation(c.View()), "copy a cluster.key with that generation")
+	assert.ErrorContains(t, c.followRotation(c.View()), "copy a cluster.key with that generation")
 }
 
 func TestOldKeyIsKeptWhileTheCertificateOrASecretNeedsIt(t *testing.T) {
@@ -61,9 +66,12 @@ func TestOldKeyIsKeptWhileTheCertificateOrASecretNeedsIt(t *testing.T) {
 		file, err := keys.ReadKey(c.opts.KeyFile)
 		require.NoError(t, err)
 		self, _ := c.gossip.Member("self")
-		if key := c.ring.Key(); key.Generation() != 2 || len(key.Generations) != generations || len(file.Generations) != generations || self.KeyInUse != announced {
-			t.Errorf("%s: the node has %v, its key file %v, and it announces %d", step, key.Generations, file.Generations, self.KeyInUse)
-		}
+
+		key := c.ring.Key()
+		assert.Equal(t, 2, key.Generation(), "%s: generation in use", step)
+		assert.Len(t, key.Generations, generations, "%s: generations in the keyring", step)
+		assert.Len(t, file.Generations, generations, "%s: generations in the key file", step)
+		assert.Equal(t, announced, self.KeyInUse, "%s: announced generation", step)
 	}
 	follow("without a new certificate", 2, 1)
 	if len(c.renewNow) == 0 {
@@ -82,8 +90,9 @@ func TestOldKeyIsKeptWhileTheCertificateOrASecretNeedsIt(t *testing.T) {
 	require.NoError(t, err)
 	for file, want := range map[*keys.Key]*keys.Key{first: c.ring.Key(), newer: nil, keystest.New(t).Key: nil} {
 		require.NoError(t, errors.Join(file.Write(c.opts.KeyFile), c.updateKeyFile()))
-		if got, err := keys.ReadKey(c.opts.KeyFile); err != nil || !slices.Equal(got.Generations, cmp.Or(want, file).Generations) {
-			t.Errorf("the file with the %v has the %v, %v", file, got, err)
-		}
+
+		got, err := keys.ReadKey(c.opts.KeyFile)
+		require.NoError(t, err, "reading the file that had the %v", file)
+		assert.Equal(t, cmp.Or(want, file).Generations, got.Generations, "generations in the file that had the %v", file)
 	}
 }

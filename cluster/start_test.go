@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -23,9 +24,9 @@ func failFirstStart(t *testing.T, opts Options, taken string) {
 	l, err := net.Listen("tcp", taken)
 	require.NoError(t, err)
 	defer l.Close()
-	if _, err := tryStart(t, opts); err == nil || !strings.Contains(err.Error(), taken) {
-		t.Fatalf("got %v, want an error about %s", err, taken)
-	}
+
+	_, err = tryStart(t, opts)
+	require.ErrorContains(t, err, taken, "start while an address is taken")
 }
 
 func TestFailedFirstStartCanBeRepeated(t *testing.T) {
@@ -36,14 +37,16 @@ func TestFailedFirstStartCanBeRepeated(t *testing.T) {
 
 	joining := opts
 	joining.Join = []string{freeAddress(t)}
-	if reason := awaitRefusal(t, joining); !strings.Contains(reason, "without --join") || !strings.Contains(reason, "empty --data-dir") {
-		t.Errorf("the reason lacks a remedy: %s", reason)
-	}
+	reason := awaitRefusal(t, joining)
+	assert.Contains(t, reason, "without --join", "remedy for an unfinished first start")
+	assert.Contains(t, reason, "empty --data-dir", "remedy for an unfinished first start")
 
 	n := start(t, opts)
-	if !n.Alone() || exists(n.creatingPath()) {
+	if !n.Alone() {
 		t.Fatalf("the cluster is unfinished: %v", n.Leaderless())
 	}
+	require.NoFileExists(t, n.creatingPath(), "marker of an unfinished cluster")
+
 	n.write("acme")
 }
 
@@ -77,7 +80,7 @@ func TestFirstStartThatWasKilledWithinRaftsBootstrapCanBeRepeated(t *testing.T) 
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(s.Set([]byte("TallygateNode"), []byte(opts.NodeID)), s.Set([]byte("TallygateOrigin"), []byte("bootstrap")),
 		s.SetUint64([]byte("CurrentTerm"), 1), s.Close()))
-	testwait.For(t, "a cluster", holds(start(t, opts).Known))
+	testwait.Until(t, "a cluster", start(t, opts).Known)
 }
 
 // Kubernetes does this to a volume each time it mounts one.
@@ -85,13 +88,12 @@ func TestNodeStartsAfterItsFilesBecameWritableForTheGroup(t *testing.T) {
 	t.Parallel()
 	n := start(t, testOptions(t, "n1"))
 	stopAll(n)
-	if out, err := exec.Command("chmod", "-R", "ug+rw", n.opts.Dir).CombinedOutput(); err != nil {
-		t.Fatal(err, string(out))
-	}
+	out, err := exec.Command("chmod", "-R", "ug+rw", n.opts.Dir).CombinedOutput()
+	require.NoError(t, err, "chmod: %s", out)
+
 	n = n.restart(nil)
-	if n.ring.Certificate() == nil || n.ring.Authority() == nil {
-		t.Error("the node ignores its certificate or the key of the authority")
-	}
+	assert.NotNil(t, n.ring.Certificate(), "the node's certificate")
+	assert.NotNil(t, n.ring.Authority(), "key of the authority")
 }
 
 func TestNoNewKeyReplacesOneThatSecretsNeed(t *testing.T) {
@@ -99,9 +101,9 @@ func TestNoNewKeyReplacesOneThatSecretsNeed(t *testing.T) {
 	opts := testOptions(t, "n1")
 	stopAll(start(t, opts))
 	require.NoError(t, os.Remove(filepath.Join(opts.Dir, keyFileName)))
-	if _, err := tryStart(t, opts); err == nil || !strings.Contains(err.Error(), "secrets of the catalog") {
-		t.Errorf("got %v, want a refusal that names the secrets", err)
-	}
+
+	_, err := tryStart(t, opts)
+	assert.ErrorContains(t, err, "secrets of the catalog", "start without the key file")
 }
 
 func TestKeyFileElsewhereAndKeysOfTheNode(t *testing.T) {
@@ -129,9 +131,10 @@ func TestFirstStartThatEndedBeforeTheCertificateCanBeRepeated(t *testing.T) {
 	opts := testOptions(t, "n1")
 	interrupted := &Cluster{opts: opts}
 	require.NoError(t, interrupted.newKeys())
-	if n := start(t, opts); !n.Alone() || n.View().Cluster().ClusterID != interrupted.ring.Key().ClusterID {
-		t.Errorf("the cluster is %+v", n.View().Cluster())
-	}
+
+	n := start(t, opts)
+	assert.True(t, n.Alone(), "the repeated start must create a cluster of one")
+	assert.Equal(t, interrupted.ring.Key().ClusterID, n.View().Cluster().ClusterID, "the cluster ID must come from the existing key")
 }
 
 func TestFailedRestoreChangesNothing(t *testing.T) {
@@ -139,9 +142,9 @@ func TestFailedRestoreChangesNothing(t *testing.T) {
 	n := start(t, testOptions(t, "n1"))
 	var file bytes.Buffer
 	header, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
-	if err != nil || header.Build != "test" {
-		t.Fatalf("got %+v, %v", header, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, "test", header.Build, "Build")
+
 	n.write("later")
 	n.stop()
 	for want, o := range map[string]RestoreOptions{
@@ -151,7 +154,7 @@ func TestFailedRestoreChangesNothing(t *testing.T) {
 	} {
 		o.Dir, o.NodeID = n.opts.Dir, n.ID()
 		_, err := Restore(o)
-		wantError(t, err, want)
+		assert.ErrorContains(t, err, want)
 	}
 	if n.restart(nil).View().Organization("later") == nil {
 		t.Error("the node lost a change")

@@ -22,6 +22,6 @@ func TestNodeThatLeftWithoutKnowingItJoinsAgain(t *testing.T) {
 	other.leaving.Store(false)
 	other.AwaitStaying(testContext(t))
 	if !leader.isMember(opts.NodeID) {
-		t.Error("the node takes events again, although nobody reads them")
+		t.Error("the node takes events again, although it is not a member, so no other node reads them")
 	}
 }

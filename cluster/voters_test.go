@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -65,9 +66,9 @@ func TestLateDemotionKeepsTheLogOfAVoter(t *testing.T) {
 	late := voterRequest{CatalogVersion: voter.View().NodeByID(voter.opts.NodeID).Version - 1}
 	testwait.For(t, "the request to be rejected as outdated", func() error {
 		err := sender.client.Call(testContext(t), rpc.Peer{ID: voter.opts.NodeID}, pathDemote, late, nil)
-		if err == nil || !consensus.Exists(voter.opts.Dir) {
-			t.Fatalf("the voter has deleted its log: %v", err)
-		}
+		require.Error(t, err, "an outdated demotion must be rejected")
+		require.True(t, consensus.Exists(voter.opts.Dir), "the voter must keep its log")
+
 		if rpc.CodeOf(err) != rpc.CodeUnavailable {
 			return err
 		}
@@ -89,14 +90,14 @@ func TestRotationEndsAfterTheOnlyVoterHasLeft(t *testing.T) {
 		_, err := first.Leave(testContext(t), false)
 		left <- err
 	}()
-	testwait.For(t, "the successor to start raft", holds(func() bool {
+	testwait.Until(t, "the successor to start raft", func() bool {
 		first.watched.notify()
 		return second.raft.group() != nil
-	}))
+	})
 	first.work.Go(func() { _ = (&watch{c: first.Cluster}).serve(first.ctx) })
 	require.NoError(t, <-left)
 	first.stop()
-	testwait.For(t, "the end of the rotation", holds(func() bool { return second.View().Cluster().KeyGeneration == begun.Generation }))
+	testwait.Until(t, "the end of the rotation", func() bool { return second.View().Cluster().KeyGeneration == begun.Generation })
 }
 
 func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
@@ -119,12 +120,13 @@ func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
 			got[i].Since = time.Time{}
 		}
 		if !slices.Equal(got, want) {
-			return fmt.Errorf("got %+v", got)
+			return fmt.Errorf("got %+v, want %+v", got, want)
 		}
 		return nil
 	})
+
 	c.departures.onlyVoter.Store(new("draining"))
-	if got := (clusterAdapter{c}).Candidates(); !got[1].Never || got[3].Never {
-		t.Errorf("while draining leaves, got %+v", got)
-	}
+	got := (clusterAdapter{c}).Candidates()
+	assert.True(t, got[1].Never, "the leaving voter must be excluded from voting: %+v", got[1])
+	assert.False(t, got[3].Never, "the remaining node must be allowed to vote: %+v", got[3])
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -53,9 +54,9 @@ func TestWatchActsOnTheOwnStateInTheCatalog(t *testing.T) {
 	}
 	c.set(t, catalog.Op{Node: listed("self", "self", catalog.NodeLeft)})
 	w.check()
-	if len(c.joinAgain) != 1 || len(c.failed) > 0 {
-		t.Error("a replaced node doesn't ask for its admission")
-	}
+	assert.Len(t, c.joinAgain, 1, "a replaced node must ask for its admission")
+	assert.Empty(t, c.failed, "a replaced node must not stop")
+
 	c.set(t, catalog.Op{Node: listed("self", "self", catalog.NodeRemoved)})
 	w.check()
 	if len(c.failed) != 1 {
