@@ -17,6 +17,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -166,19 +167,15 @@ func (c *cluster) leader() *clusterNode {
 	return nil
 }
 
+// eventually waits for the condition, and logs the current voters if the test has failed.
 func (c *cluster) eventually(what string, condition func() bool) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
-	defer cancel()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			c.t.Fatalf("timed out waiting for %s; the voters are %v", what, c.voters())
+	defer func() {
+		if c.t.Failed() {
+			c.t.Logf("the voters are %v", c.voters())
 		}
-	}
+	}()
+	testwait.Until(c.t, what, condition)
 }
 
 // voters returns the IDs of the voters that the leader knows, or nil while there is a nonvoter.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
@@ -131,9 +132,7 @@ func runManager(t *testing.T, text string, lasts time.Duration, change func(*fak
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), lasts)
 		defer cancel()
-		if err := m.Run(ctx, 7); !errors.Is(err, context.DeadlineExceeded) {
-			t.Error(err)
-		}
+		assert.ErrorIs(t, m.Run(ctx, 7), context.DeadlineExceeded)
 	})
 	return s
 }
@@ -145,32 +144,49 @@ func TestManagerTakesStepsInOrder(t *testing.T) {
 		change  func(*fakeCluster)
 		want    []string
 	}{
-		"nothing to do": {"*a@r1", time.Minute, nil, nil},
-		"three voters": {"*a@r1 b@r1 c@r1", time.Second, nil, []string{
-			"promote b", "add b at b:7947", "mark b", "vote b", "promote c", "add c at c:7947", "mark c", "vote c",
-		}},
-		"a voter is listed in the catalog":                  {"*a@r1:u", time.Second, nil, []string{"mark a"}},
-		"an interrupted demotion is completed":              {"*a@r1 b@r1:mo", time.Second, nil, []string{"unmark b", "demote b"}},
-		"demotion":                                          {"*a@r1 +b@r1", time.Second, nil, []string{"remove b", "unmark b", "demote b"}},
-		"a dead voter is removed without a call to it":      {"*a@r1 +b@r1 +c@r1 +d@r1:x", time.Millisecond, nil, []string{"remove d", "unmark d"}},
-		"a new leader waits before it replaces dead voters": {"*a@r1 +b@r1 +c@r1:x d@r1", 9 * time.Second, nil, nil},
-		"dead voters are replaced after the grace period": {"*a@r1 +b@r1 +c@r1:x d@r1", 11 * time.Second, nil, []string{
-			"promote d", "add d at d:7947", "mark d", "vote d", "remove c", "unmark c",
-		}},
-		"a leader that must not vote transfers leadership": {"*a@r1:n +b@r1 +c@r1 +d@r1", time.Millisecond, func(s *fakeCluster) {
-			s.fails["transfer b"] = errors.New("not now")
-		}, []string{"transfer b"}},
-		"after a failed transfer, another voter is tried, and then none for a while": {"*a@r1:q +b@r1 +c@r1", minRetry - time.Second, func(s *fakeCluster) {
-			s.fails["transfer b"] = errors.New("no response")
-			s.fails["transfer c"] = errors.New("no response")
-		}, []string{"transfer b", "transfer c"}},
-		"a failed promotion is not retried at once": {"*a@r1 +b@r1 c@r1", 8 * time.Second, func(s *fakeCluster) {
-			s.fails["promote c"] = errors.New("no")
-			s.fails["remove b"] = errors.New("no") // until then, b makes the number of voters even
-		}, []string{"promote c"}},
-		"the catalog is changed before the raft configuration": {"*a@r1 +b@r1 -c@r1", time.Millisecond, func(s *fakeCluster) {
-			s.fails["mark c"] = errors.New("no")
-		}, []string{"mark c"}},
+		"nothing to do": {cluster: "*a@r1", lasts: time.Minute},
+		"three voters": {
+			cluster: "*a@r1 b@r1 c@r1", lasts: time.Second,
+			want: []string{"promote b", "add b at b:7947", "mark b", "vote b", "promote c", "add c at c:7947", "mark c", "vote c"},
+		},
+		"a voter is listed in the catalog":     {cluster: "*a@r1:u", lasts: time.Second, want: []string{"mark a"}},
+		"an interrupted demotion is completed": {cluster: "*a@r1 b@r1:mo", lasts: time.Second, want: []string{"unmark b", "demote b"}},
+		"demotion":                             {cluster: "*a@r1 +b@r1", lasts: time.Second, want: []string{"remove b", "unmark b", "demote b"}},
+		"a dead voter is removed without a call to it": {
+			cluster: "*a@r1 +b@r1 +c@r1 +d@r1:x", lasts: time.Millisecond,
+			want: []string{"remove d", "unmark d"},
+		},
+		"a new leader waits before it replaces dead voters": {cluster: "*a@r1 +b@r1 +c@r1:x d@r1", lasts: 9 * time.Second},
+		"dead voters are replaced after the grace period": {
+			cluster: "*a@r1 +b@r1 +c@r1:x d@r1", lasts: 11 * time.Second,
+			want: []string{"promote d", "add d at d:7947", "mark d", "vote d", "remove c", "unmark c"},
+		},
+		"a leader that must not vote transfers leadership": {
+			cluster: "*a@r1:n +b@r1 +c@r1 +d@r1", lasts: time.Millisecond,
+			change: func(s *fakeCluster) { s.fails["transfer b"] = errors.New("not now") },
+			want:   []string{"transfer b"},
+		},
+		"after a failed transfer, another voter is tried, and then none for a while": {
+			cluster: "*a@r1:q +b@r1 +c@r1", lasts: minRetry - time.Second,
+			change: func(s *fakeCluster) {
+				s.fails["transfer b"] = errors.New("no response")
+				s.fails["transfer c"] = errors.New("no response")
+			},
+			want: []string{"transfer b", "transfer c"},
+		},
+		"a failed promotion is not retried at once": {
+			cluster: "*a@r1 +b@r1 c@r1", lasts: 8 * time.Second,
+			change: func(s *fakeCluster) {
+				s.fails["promote c"] = errors.New("no")
+				s.fails["remove b"] = errors.New("no") // until then, b makes the number of voters even
+			},
+			want: []string{"promote c"},
+		},
+		"the catalog is changed before the raft configuration": {
+			cluster: "*a@r1 +b@r1 -c@r1", lasts: time.Millisecond,
+			change: func(s *fakeCluster) { s.fails["mark c"] = errors.New("no") },
+			want:   []string{"mark c"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := runManager(t, tc.cluster, tc.lasts, tc.change)
@@ -194,9 +210,8 @@ func TestNodeIsPromotedOnceItHasCaughtUp(t *testing.T) {
 			return uint64(10 * n), nil
 		}
 	})
-	if s.polls != 101 || !slices.Equal(s.calls, []string{"mark c", "vote c"}) {
-		t.Errorf("%d calls of Progress, then %q", s.polls, s.calls)
-	}
+	assert.Equal(t, 101, s.polls, "calls of Progress")
+	assert.Equal(t, []string{"mark c", "vote c"}, s.calls, "calls")
 }
 
 // A few entries can be many megabytes. If a node behind a slow link became a voter while it
@@ -212,9 +227,8 @@ func TestNodeIsNotPromotedBeforeTheLastEntry(t *testing.T) {
 			return 8, nil
 		}
 	})
-	if s.polls != received+1 || !slices.Equal(s.calls, []string{"mark c", "vote c"}) {
-		t.Errorf("%d calls of Progress, then %q", s.polls, s.calls)
-	}
+	assert.Equal(t, received+1, s.polls, "calls of Progress")
+	assert.Equal(t, []string{"mark c", "vote c"}, s.calls, "calls")
 }
 
 // The pauses are 5, 10, 20, 40, 80 and 160 s, and then 5 minutes.
@@ -247,9 +261,8 @@ func TestStalledNodeIsDemoted(t *testing.T) {
 	s := runManager(t, "*a@r1 +b@r1 +c@r1:n -d@r1", stallTimeout+time.Second, func(s *fakeCluster) {
 		s.applied = func(int) (uint64, error) { return 10, nil }
 	})
-	if len(s.calls) < 3 || !slices.Equal(s.calls[:3], []string{"remove d", "unmark d", "demote d"}) {
-		t.Errorf("got calls %q", s.calls)
-	}
+	require.GreaterOrEqual(t, len(s.calls), 3, "number of calls: %q", s.calls)
+	assert.Equal(t, []string{"remove d", "unmark d", "demote d"}, s.calls[:3], "first calls")
 }
 
 // It is always a little behind, because its link or disk is too slow for the cluster's changes.
@@ -260,9 +273,8 @@ func TestNodeThatNeverKeepsUpIsDemoted(t *testing.T) {
 			return uint64(n), nil
 		}
 	})
-	if len(s.calls) < 3 || !slices.Equal(s.calls[:3], []string{"remove d", "unmark d", "demote d"}) {
-		t.Errorf("got calls %q", s.calls)
-	}
+	require.GreaterOrEqual(t, len(s.calls), 3, "number of calls: %q", s.calls)
+	assert.Equal(t, []string{"remove d", "unmark d", "demote d"}, s.calls[:3], "first calls")
 }
 
 // A node applies no entries while it receives a snapshot, which may take minutes.
@@ -277,9 +289,7 @@ func TestNodeReceivingASnapshotIsNotStalled(t *testing.T) {
 			return s.commit, nil
 		}
 	})
-	if !slices.Equal(s.calls, []string{"mark c", "vote c"}) {
-		t.Errorf("got calls %q", s.calls)
-	}
+	assert.Equal(t, []string{"mark c", "vote c"}, s.calls, "calls")
 }
 
 func TestStepsAreCounted(t *testing.T) {
@@ -289,12 +299,16 @@ func TestStepsAreCounted(t *testing.T) {
 	m.metrics.countStep(Promote, nil)
 	m.metrics.countStep(Promote, errors.New("no"))
 	found, err := reg.Gather()
-	if err != nil || len(found) != 1 || found[0].GetName() != "tallygate_voters_steps_total" || len(found[0].GetMetric()) != 14 {
-		t.Errorf("got metrics %v, %v", found, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, found, 1, "metric families")
+	assert.Equal(t, "tallygate_voters_steps_total", found[0].GetName(), "name of the metric")
+	assert.Len(t, found[0].GetMetric(), 14, "series")
+
 	for _, m := range found[0].GetMetric() {
-		if promote := m.GetLabel()[0].GetValue() == string(Promote); promote != (m.GetCounter().GetValue() == 1) {
-			t.Errorf("got %v", m)
+		if m.GetLabel()[0].GetValue() == string(Promote) {
+			assert.Equal(t, 1.0, m.GetCounter().GetValue(), "steps with the labels %v", m.GetLabel())
+		} else {
+			assert.Zero(t, m.GetCounter().GetValue(), "steps with the labels %v", m.GetLabel())
 		}
 	}
 	if _, err := NewManager(Options{Registerer: reg}); err == nil {
@@ -309,7 +323,9 @@ func TestPromotionEndsThePausesOfACandidate(t *testing.T) {
 	require.NoError(t, err)
 	m.group, m.now, m.failures = s, func() time.Time { return noon }, map[string]*failure{"c": {pause: maxRetry}}
 	m.failed(Step{Action: Remove, NodeID: "b"}) // it says nothing about the node as a candidate
-	if !m.plan(t.Context(), 7) || len(m.failures) > 0 || !m.changed.Equal(noon) {
-		t.Errorf("after %q, got the failures %v, and the last change at %v", s.calls, m.failures, m.changed)
-	}
+
+	tookStep := m.plan(t.Context(), 7)
+	assert.True(t, tookStep, "the manager must complete a step; its calls were %q", s.calls)
+	assert.Empty(t, m.failures, "remembered failures after the calls %q", s.calls)
+	assert.WithinDuration(t, noon, m.changed, 0, "time of the last change after the calls %q", s.calls)
 }

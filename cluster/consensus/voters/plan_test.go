@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
@@ -143,9 +145,9 @@ func TestPlan(t *testing.T) {
 			self, members, servers := parseCluster(tc.cluster)
 			step := Planner{Self: self}.Plan(members, servers, tc.changed, noon)
 			got := strings.TrimSpace(string(step.Action) + " " + step.NodeID)
-			if got != tc.want || !strings.Contains(step.Reason, tc.reason) {
-				t.Errorf("got %s (%q), want %s (%q)", got, step.Reason, tc.want, tc.reason)
-			}
+			assert.Equal(t, tc.want, got, "step for %q, with the reason %q", tc.cluster, step.Reason)
+			assert.Contains(t, step.Reason, tc.reason, "reason for the step")
+
 			slices.Reverse(members)
 			slices.Reverse(servers)
 			if again := (Planner{Self: self}).Plan(members, servers, tc.changed, noon); again != step {
@@ -189,9 +191,11 @@ func (w *world) apply(t *rapid.T, step Step) {
 	before, liveBefore := w.countVoters()
 	switch step.Action {
 	case AddNonvoter:
-		if i >= 0 || m == nil || !m.Alive || m.Never {
-			t.Fatalf("can't add this node: %s", step)
-		}
+		require.Negative(t, i, "the added node is already a server: %s", step)
+		require.NotNil(t, m, "the added node must be a member: %s", step)
+		require.True(t, m.Alive, "the added node must be alive: %s", step)
+		require.False(t, m.Never, "the added node must be allowed to vote: %s", step)
+
 		w.servers, m.Open = append(w.servers, consensus.Server{ID: step.NodeID}), true
 	case Promote:
 		w.servers[i].Voter, m.Marked = true, true
@@ -211,9 +215,9 @@ func (w *world) apply(t *rapid.T, step Step) {
 	case Unmark:
 		m.Marked, m.Open = false, false
 	case Transfer:
-		if !m.Alive || !w.servers[i].Voter {
-			t.Fatalf("can't transfer to this node: %s", step)
-		}
+		require.True(t, m.Alive, "the next leader must be alive: %s", step)
+		require.True(t, w.servers[i].Voter, "the next leader must be a voter: %s", step)
+
 		w.self = step.NodeID
 	}
 	voters, live := w.countVoters()
