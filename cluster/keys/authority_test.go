@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -32,15 +33,15 @@ func TestCertificateContainsNodeAndCluster(t *testing.T) {
 		for _, u := range cert.URIs {
 			got = append(got, u.String())
 		}
-		if len(got) != len(want) || got[0] != want[0] || got[len(got)-1] != want[len(want)-1] {
-			t.Errorf("got URIs %v, want %v", got, want)
-		}
-		if len(cert.DNSNames) != 1 || cert.DNSNames[0] != keys.ServerName || cert.IsCA {
-			t.Errorf("got DNS names %v and IsCA=%v", cert.DNSNames, cert.IsCA)
-		}
-		if id := ring.Identity(); id.ID != "node-1" || id.Voter != voter || id.ClusterID != c.Key.ClusterID || !id.PublicKey.Equal(cert.PublicKey) {
-			t.Errorf("got identity %+v", id)
-		}
+		assert.Equal(t, want, got, "URIs with voter=%t", voter)
+		assert.Equal(t, []string{keys.ServerName}, cert.DNSNames, "DNS names with voter=%t", voter)
+		assert.False(t, cert.IsCA, "a node's certificate must not be an authority (voter=%t)", voter)
+
+		id := ring.Identity()
+		assert.Equal(t, "node-1", id.ID, "ID")
+		assert.Equal(t, voter, id.Voter, "Voter")
+		assert.Equal(t, c.Key.ClusterID, id.ClusterID, "ClusterID")
+		assert.True(t, id.PublicKey.Equal(cert.PublicKey), "the identity must have the certificate's public key")
 	}
 }
 
@@ -80,8 +81,10 @@ func TestSignChecksTheRequest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := c.Authority.Sign(x.csr, x.id, false, time.Now())
-			if (err == nil) != x.ok || err != nil && !errors.Is(err, keys.ErrIdentity) {
-				t.Error(err)
+			if x.ok {
+				assert.NoError(t, err)
+			} else {
+				assert.ErrorIs(t, err, keys.ErrIdentity)
 			}
 		})
 	}
@@ -91,17 +94,17 @@ func TestSealedAuthorityOpensOnlyInItsCluster(t *testing.T) {
 	c := keystest.New(t)
 	sealed := c.Authority.Seal(c.Key)
 	got, err := keys.OpenAuthority(c.Key, sealed)
-	if err != nil || got.Pin() != c.Authority.Pin() || !bytes.Equal(got.Certificate(), c.Authority.Certificate()) {
-		t.Fatalf("got another authority, or an error: %v", err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, c.Authority.Pin(), got.Pin(), "pin of the opened authority")
+	require.Equal(t, c.Authority.Certificate(), got.Certificate(), "certificate of the opened authority")
+
 	if _, err := keys.OpenAuthority(keystest.New(t).Key, sealed); !errors.Is(err, keys.ErrSealed) {
 		t.Errorf("another cluster: %v", err)
 	}
 	for name, plain := range map[string][]byte{"empty": nil, "a few bytes": []byte("abc"), "one part": {0, 0, 0, 1, 7}} {
 		wrapped := c.Key.Wrap("authority", plain)
-		if _, err := keys.OpenAuthority(c.Key, wrapped); !errors.Is(err, keys.ErrSealed) {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err := keys.OpenAuthority(c.Key, wrapped)
+		assert.ErrorIs(t, err, keys.ErrSealed, "malformed content: %s", name)
 	}
 }
 
@@ -110,9 +113,9 @@ func TestVerify(t *testing.T) {
 	a, b := c.Ring(t, "a", true), c.Ring(t, "b", true)
 	message := []byte("message")
 	signature := a.Sign(message)
-	if len(signature) != ed25519.SignatureSize || !keys.Verify(a.PublicKey(), message, signature) {
-		t.Error("a valid signature was refused")
-	}
+	assert.Len(t, signature, ed25519.SignatureSize, "signature")
+	assert.True(t, keys.Verify(a.PublicKey(), message, signature), "a valid signature must be accepted")
+
 	for name, ok := range map[string]bool{
 		"another message":   keys.Verify(a.PublicKey(), []byte("message'"), signature),
 		"another node":      keys.Verify(b.PublicKey(), message, signature),
@@ -142,8 +145,11 @@ func TestVoterCertificateContainsACatalogVersion(t *testing.T) {
 			uris = append(uris, u)
 		}
 		id, err := keys.PeerOf(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{{PublicKey: key, URIs: uris}}})
-		if want < 0 && !errors.Is(err, keys.ErrIdentity) || want >= 0 && (err != nil || !id.Voter || id.AsOf != uint64(want)) {
-			t.Errorf("%s: got %+v, %v; want version %d", uri, id, err, want)
+		if want < 0 {
+			assert.ErrorIs(t, err, keys.ErrIdentity, uri)
+		} else if assert.NoError(t, err, uri) {
+			assert.True(t, id.Voter, "%s must identify a voter", uri)
+			assert.Equal(t, uint64(want), id.AsOf, "catalog version of %s", uri)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -27,9 +28,9 @@ func FuzzParseKey(f *testing.F) {
 		}
 		text := k.Encode()
 		again, err := keys.ParseKey(text)
-		if err != nil || !bytes.Equal(again.Encode(), text) || again.Generation() != k.Generation() {
-			t.Errorf("got key %v, %v", again, err)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, string(text), string(again.Encode()), "key file after a round trip")
+		assert.Equal(t, k.Generation(), again.Generation(), "generation in use after a round trip")
 	})
 }
 

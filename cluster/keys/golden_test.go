@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -38,13 +39,16 @@ func TestStoredSecretsStillOpen(t *testing.T) {
 	store, sealer := catalog.NewStore(), keys.NewSealer(ring)
 	store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "node"}, catalog.Op{DataKey: &catalog.DataKey{ID: "k", Wrapped: stored(goldenDataKey)}}))
 	secret := stored(goldenSecret)
-	if plain, err := sealer.Open(store.View(), "name", secret); err != nil || string(plain) != "plain" {
-		t.Errorf("got the secret %q, %v", plain, err)
-	}
-	if id, err := keys.SealedBy(secret); err != nil || id != "k" {
-		t.Errorf("got the data key %q, %v", id, err)
-	}
-	if plain, err := keys.OpenWithPassphrase("correct horse", "backup", stored(goldenSeal)); err != nil || string(plain) != "plain" {
-		t.Errorf("got the seal %q, %v", plain, err)
-	}
+
+	plain, err := sealer.Open(store.View(), "name", secret)
+	require.NoError(t, err, "stored secret")
+	assert.Equal(t, "plain", string(plain), "stored secret")
+
+	id, err := keys.SealedBy(secret)
+	require.NoError(t, err, "data key of the stored secret")
+	assert.Equal(t, "k", id, "data key of the stored secret")
+
+	plain, err = keys.OpenWithPassphrase("correct horse", "backup", stored(goldenSeal))
+	require.NoError(t, err, "data sealed with a passphrase")
+	assert.Equal(t, "plain", string(plain), "data sealed with a passphrase")
 }

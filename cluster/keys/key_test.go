@@ -6,6 +6,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -37,9 +38,9 @@ func TestDerivedKeysNeverChange(t *testing.T) {
 	}
 	sealed, err := hex.DecodeString(goldenWrapped)
 	require.NoError(t, err)
-	if plain, err := k.Unwrap("purpose", sealed); err != nil || string(plain) != "plain" {
-		t.Errorf("got %q, %v; want plain", plain, err)
-	}
+	plain, err := k.Unwrap("purpose", sealed)
+	require.NoError(t, err, "data that the first build wrapped")
+	assert.Equal(t, "plain", string(plain), "data that the first build wrapped")
 }
 
 func TestGossipKeysDuringARotation(t *testing.T) {
@@ -47,9 +48,9 @@ func TestGossipKeysDuringARotation(t *testing.T) {
 	trust, use, only, _ := rotated(t, old)
 	before, _ := old.Gossip()
 	after, _ := only.Gossip()
-	if bytes.Equal(before, after) || len(before) != 32 {
-		t.Fatal("both generations have the same gossip key, or it isn't 32 bytes long")
-	}
+	require.NotEqual(t, after, before, "each generation must have its own gossip key")
+	require.Len(t, before, 32, "gossip key")
+
 	for name, c := range map[string]struct {
 		key  *keys.Key
 		want [][]byte
@@ -58,9 +59,8 @@ func TestGossipKeysDuringARotation(t *testing.T) {
 		"use": {use, [][]byte{after, before}}, "after": {only, [][]byte{after}},
 	} {
 		primary, all := c.key.Gossip()
-		if !bytes.Equal(primary, c.want[0]) || !bytes.Equal(bytes.Join(all, nil), bytes.Join(c.want, nil)) {
-			t.Errorf("%s: got primary key %x and keys %x, want %x", name, primary, all, c.want)
-		}
+		assert.Equal(t, c.want[0], primary, "stage %q: primary gossip key", name)
+		assert.Equal(t, c.want, all, "stage %q: all gossip keys", name)
 	}
 }
 
@@ -102,8 +102,9 @@ func TestUnwrapChecksPurposeAndCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			plain, err := x.key.Unwrap(x.purpose, x.sealed)
-			if !errors.Is(err, x.want) || err == nil && string(plain) != "plain" {
-				t.Errorf("got %q, %v; want %v", plain, err, x.want)
+			assert.ErrorIs(t, err, x.want)
+			if err == nil {
+				assert.Equal(t, "plain", string(plain), "unwrapped data")
 			}
 		})
 	}
@@ -117,9 +118,10 @@ func TestNextKeyNeedsTheCurrentOne(t *testing.T) {
 	trust, _, only, _ := rotated(t, c.Key)
 	sealed := c.Key.SealNext(trust)
 	got, err := c.Key.OpenNext(sealed)
-	if err != nil || got.Generation() != 1 || !got.Holds(2) {
-		t.Errorf("got key %v, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, 1, got.Generation(), "generation in use")
+	assert.True(t, got.Holds(2), "the opened key must hold generation 2: %v", got)
+
 	if _, err := only.OpenNext(sealed); !errors.Is(err, keys.ErrNoKey) {
 		t.Errorf("without the old key: %v", err)
 	}
@@ -151,12 +153,12 @@ func TestKeyGenerationsAreLimited(t *testing.T) {
 	if _, _, err := k.Rotate(); err == nil {
 		t.Error("a key got more than MaxGenerations")
 	}
-	if _, err := k.Using(9); !errors.Is(err, keys.ErrNoKey) {
-		t.Error(err)
-	}
-	if _, err := k.Only(9); !errors.Is(err, keys.ErrNoKey) {
-		t.Error(err)
-	}
+
+	_, err = k.Using(9)
+	assert.ErrorIs(t, err, keys.ErrNoKey, "Using with an unknown generation")
+
+	_, err = k.Only(9)
+	assert.ErrorIs(t, err, keys.ErrNoKey, "Only with an unknown generation")
 }
 
 func TestJoinProofIsBoundToConnectionAndRequest(t *testing.T) {
@@ -167,15 +169,15 @@ func TestJoinProofIsBoundToConnectionAndRequest(t *testing.T) {
 		exporter, request string
 		ok                bool
 	}{
-		"unchanged":          {c.Key, c.Key, "exporter", "request", true},
-		"another connection": {c.Key, c.Key, "exporter of another", "request", false},
-		"another request":    {c.Key, c.Key, "exporter", "request'", false},
-		"byte moved from the request to the exporter": {c.Key, c.Key, "exporterr", "equest", false},
-		"another cluster's key":                       {keystest.New(t).Key, c.Key, "exporter", "request", false},
-		"old key during a rotation":                   {c.Key, use, "exporter", "request", true},
-		"new key before it is used":                   {only, trust, "exporter", "request", true},
-		"old key after a rotation":                    {c.Key, only, "exporter", "request", false},
-		"new key for a node with the old one":         {only, c.Key, "exporter", "request", false},
+		"unchanged":          {by: c.Key, to: c.Key, exporter: "exporter", request: "request", ok: true},
+		"another connection": {by: c.Key, to: c.Key, exporter: "exporter of another", request: "request"},
+		"another request":    {by: c.Key, to: c.Key, exporter: "exporter", request: "request'"},
+		"byte moved from the request to the exporter": {by: c.Key, to: c.Key, exporter: "exporterr", request: "equest"},
+		"another cluster's key":                       {by: keystest.New(t).Key, to: c.Key, exporter: "exporter", request: "request"},
+		"old key during a rotation":                   {by: c.Key, to: use, exporter: "exporter", request: "request", ok: true},
+		"new key before it is used":                   {by: only, to: trust, exporter: "exporter", request: "request", ok: true},
+		"old key after a rotation":                    {by: c.Key, to: only, exporter: "exporter", request: "request"},
+		"new key for a node with the old one":         {by: only, to: c.Key, exporter: "exporter", request: "request"},
 	} {
 		proof := x.by.JoinProof([]byte("exporter"), []byte("request"))
 		if got := x.to.VerifyJoinProof([]byte(x.exporter), []byte(x.request), proof); got != x.ok {

@@ -2,16 +2,15 @@ package keys_test
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -39,14 +38,16 @@ func TestKeyFileRoundTrip(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "cluster.key")
 			require.NoError(t, os.WriteFile(path, []byte("an older key"), 0o600))
 			require.NoError(t, c.key.Write(path))
-			if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-				t.Errorf("mode %v, %v", info.Mode(), err)
-			}
+			info, err := os.Stat(path)
+			require.NoError(t, err)
+			assert.Equal(t, "-rw-------", info.Mode().Perm().String(), "mode of the key file")
+
 			got, err := keys.ReadKey(path)
 			require.NoError(t, err)
-			if got.ClusterID != c.key.ClusterID || !reflect.DeepEqual(got.Generations, c.key.Generations) || got.Generation() != c.use {
-				t.Errorf("got %+v, want %+v", got, c.key)
-			}
+			assert.Equal(t, c.key.ClusterID, got.ClusterID, "cluster ID")
+			assert.Equal(t, c.key.Generations, got.Generations, "generations")
+			assert.Equal(t, c.use, got.Generation(), "generation in use")
+
 			if left, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "*")); len(left) != 1 {
 				t.Errorf("files left behind: %v", left)
 			}
@@ -95,9 +96,9 @@ func TestInvalidKeyFilesAreRefusedWithARemedy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := keys.ParseKey([]byte(c.text))
-			if !errors.Is(err, c.want) || !strings.Contains(fmt.Sprint(err), c.message) {
-				t.Fatalf("got %v, want %v with %q", err, c.want, c.message)
-			}
+			require.ErrorIs(t, err, c.want)
+			require.ErrorContains(t, err, c.message)
+
 			if strings.Contains(err.Error(), secret[:20]) {
 				t.Errorf("the error contains the secret: %v", err)
 			}
@@ -110,7 +111,7 @@ func TestInvalidKeyFilesAreRefusedWithARemedy(t *testing.T) {
 		"extra spaces and empty lines": strings.ReplaceAll(strings.ReplaceAll(lines, " ", "  "), "\n", "\n\n"),
 	} {
 		if _, err := keys.ParseKey([]byte(spaced)); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: the key file was refused: %v", name, err)
 		}
 	}
 }
@@ -126,18 +127,19 @@ func swapped(s string) string {
 
 func TestKeyFileReadableByOthersIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cluster.key")
-	if _, err := keys.ReadKey(path); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "copy the file cluster.key") {
-		t.Errorf("missing file: %v", err)
-	}
+	_, err := keys.ReadKey(path)
+	assert.ErrorIs(t, err, fs.ErrNotExist, "missing file")
+	assert.ErrorContains(t, err, "copy the file cluster.key", "missing file")
+
 	require.NoError(t, keystest.New(t).Key.Write(path))
 	for mode, ok := range map[os.FileMode]bool{0o600: true, 0o400: true, 0o440: true, 0o644: false, 0o660: false, 0o604: false} {
 		require.NoError(t, os.Chmod(path, mode))
 		_, err := keys.ReadKey(path)
-		if ok != (err == nil) {
-			t.Errorf("mode %o: %v", mode, err)
-		}
-		if !ok && (!errors.Is(err, keys.ErrFileMode) || !strings.Contains(err.Error(), "chmod 600 "+path)) {
-			t.Errorf("mode %o: %v", mode, err)
+		if ok {
+			assert.NoError(t, err, "mode %o", mode)
+		} else {
+			assert.ErrorIs(t, err, keys.ErrFileMode, "mode %o", mode)
+			assert.ErrorContains(t, err, "chmod 600 "+path, "mode %o", mode)
 		}
 	}
 }

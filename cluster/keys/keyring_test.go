@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -40,19 +41,23 @@ func TestKeyringSurvivesARestart(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "keys")
 	ring := openVoter(t, dir, c)
 	require.NoError(t, errors.Join(ring.SetAuthority(c.Authority), ring.SetAuthorities([][]byte{c.Authority.Certificate(), c.Authority.Certificate()})))
-	if ring.Signers() != 1 || len(ring.Authorities()) != 1 || !keys.WasMember(dir) || keys.WasMember(t.TempDir()) {
-		t.Errorf("%d signers and %d authorities, want one each; member: %t", ring.Signers(), len(ring.Authorities()), keys.WasMember(dir))
-	}
+	assert.Equal(t, 1, ring.Signers(), "Signers")
+	assert.Len(t, ring.Authorities(), 1, "Authorities")
+	assert.True(t, keys.WasMember(dir), "a directory with a certificate must count as a member's")
+	assert.False(t, keys.WasMember(t.TempDir()), "an empty directory must not count as a member's")
+
 	// A copy of the directory has other modes.
 	for name, mode := range map[string]fs.FileMode{"node.key": 0o660, "node.crt": 0o644, "authorities.crt": 0o644, "authority.key": 0o644} {
 		require.NoError(t, os.Chmod(filepath.Join(dir, "keys", name), mode))
 	}
 	again := open(t, dir, c.Key)
-	if !again.PublicKey().Equal(ring.PublicKey()) || !again.Certificate().Equal(ring.Certificate()) ||
-		again.Authority() == nil || again.Authority().Pin() != c.Authority.Pin() ||
-		len(again.Authorities()) != 1 || !again.Identity().Voter {
-		t.Errorf("the keyring has changed; identity %+v", again.Identity())
-	}
+	assert.True(t, again.PublicKey().Equal(ring.PublicKey()), "the public key must survive a restart")
+	assert.True(t, again.Certificate().Equal(ring.Certificate()), "the certificate must survive a restart")
+	require.NotNil(t, again.Authority(), "signing authority after a restart")
+	assert.Equal(t, c.Authority.Pin(), again.Authority().Pin(), "pin of the authority after a restart")
+	assert.Len(t, again.Authorities(), 1, "trusted authorities after a restart")
+	assert.True(t, again.Identity().Voter, "the node must still be a voter after a restart")
+
 	require.NoError(t, again.DropAuthority())
 	if open(t, dir, c.Key).Authority() != nil {
 		t.Error("the deleted authority is back after a restart")
@@ -69,9 +74,11 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 	trust, _, _, next := rotated(t, c.Key)
 	require.NoError(t, ring.SetKey(trust))
 	require.NoError(t, ring.SetAuthority(next))
-	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("the directory has mode %v", info.Mode())
-	}
+
+	info, err := os.Stat(dir)
+	require.NoError(t, err)
+	assert.Equal(t, "-rwx------", info.Mode().Perm().String(), "permissions of the directory")
+
 	// The private keys, which are encrypted on disk.
 	var plain [][]byte
 	for _, a := range []*keys.Authority{c.Authority, next} {
@@ -81,14 +88,15 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 		plain = append(plain, b[4:36])
 	}
 	found := map[string]bool{}
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		found[d.Name()] = true
-		if info, err := d.Info(); err != nil || info.Mode().Perm() != 0o600 {
-			t.Errorf("%s has mode %v", path, info.Mode())
+		if info, err := d.Info(); assert.NoError(t, err) {
+			assert.Equal(t, "-rw-------", info.Mode().Perm().String(), "permissions of %s", path)
 		}
+
 		b, err := os.ReadFile(path)
 		if err != nil {
 			return err
@@ -98,9 +106,8 @@ func TestKeyFilesArePrivateAndEncrypted(t *testing.T) {
 			content = append(content, block.Bytes...)
 		}
 		for _, secret := range plain {
-			if bytes.Contains(content, secret) || bytes.Contains(content, []byte(base64.StdEncoding.EncodeToString(secret))) {
-				t.Errorf("%s contains an unencrypted private key of an authority", path)
-			}
+			assert.NotContains(t, string(content), string(secret), "%s contains an authority's unencrypted private key", path)
+			assert.NotContains(t, string(content), base64.StdEncoding.EncodeToString(secret), "%s contains an authority's private key in base64", path)
 		}
 		return nil
 	})
@@ -191,26 +198,43 @@ func TestOpenKeyringRefusesWrongFiles(t *testing.T) {
 		want    error
 		message string
 	}{
-		"files of another node":       {func(string) error { return nil }, "node-2", c.Key, keys.ErrIdentity, "own data directory"},
-		"files of another cluster":    {func(string) error { return nil }, "node-1", keystest.New(t).Key, keys.ErrOtherCluster, "key file"},
-		"damaged node key":            {func(dir string) error { return os.WriteFile(dir+"/keys/node.key", []byte("x"), 0o600) }, "node-1", c.Key, keys.ErrDamaged, "restore the file"},
-		"empty node key":              {func(dir string) error { return os.WriteFile(dir+"/keys/node.key", nil, 0o600) }, "node-1", c.Key, keys.ErrDamaged, "restore the file"},
-		"missing node key":            {func(dir string) error { return os.Remove(dir + "/keys/node.key") }, "node-1", c.Key, keys.ErrIdentity, "own data directory"},
-		"node key readable by others": {func(dir string) error { return os.Chmod(dir+"/keys/node.key", 0o644) }, "node-1", c.Key, keys.ErrFileMode, "chmod 600"},
-		"cluster key readable by others": {func(dir string) error {
-			return errors.Join(c.Key.Write(dir+"/cluster.key"), os.Chmod(dir+"/cluster.key", 0o604))
-		}, "node-1", c.Key, keys.ErrFileMode, "chmod 600"},
-		"no cluster key":  {func(string) error { return nil }, "node-1", nil, fs.ErrNotExist, "cluster.key"},
-		"invalid node ID": {func(string) error { return nil }, "a/b", c.Key, keys.ErrIdentity, "node ID"},
+		"files of another node":    {id: "node-2", key: c.Key, want: keys.ErrIdentity, message: "own data directory"},
+		"files of another cluster": {id: "node-1", key: keystest.New(t).Key, want: keys.ErrOtherCluster, message: "key file"},
+		"damaged node key": {
+			damage: func(dir string) error { return os.WriteFile(dir+"/keys/node.key", []byte("x"), 0o600) },
+			id:     "node-1", key: c.Key, want: keys.ErrDamaged, message: "restore the file",
+		},
+		"empty node key": {
+			damage: func(dir string) error { return os.WriteFile(dir+"/keys/node.key", nil, 0o600) },
+			id:     "node-1", key: c.Key, want: keys.ErrDamaged, message: "restore the file",
+		},
+		"missing node key": {
+			damage: func(dir string) error { return os.Remove(dir + "/keys/node.key") },
+			id:     "node-1", key: c.Key, want: keys.ErrIdentity, message: "own data directory",
+		},
+		"node key readable by others": {
+			damage: func(dir string) error { return os.Chmod(dir+"/keys/node.key", 0o644) },
+			id:     "node-1", key: c.Key, want: keys.ErrFileMode, message: "chmod 600",
+		},
+		"cluster key readable by others": {
+			damage: func(dir string) error {
+				return errors.Join(c.Key.Write(dir+"/cluster.key"), os.Chmod(dir+"/cluster.key", 0o604))
+			},
+			id: "node-1", key: c.Key, want: keys.ErrFileMode, message: "chmod 600",
+		},
+		"no cluster key":  {id: "node-1", want: fs.ErrNotExist, message: "cluster.key"},
+		"invalid node ID": {id: "a/b", key: c.Key, want: keys.ErrIdentity, message: "node ID"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			openVoter(t, dir, c)
-			require.NoError(t, x.damage(dir))
-			_, err := keys.OpenKeyring(dir, x.id, x.key, nil)
-			if !errors.Is(err, x.want) || !strings.Contains(err.Error(), x.message) {
-				t.Errorf("got %v, want %v with %q", err, x.want, x.message)
+			if x.damage != nil {
+				require.NoError(t, x.damage(dir))
 			}
+
+			_, err := keys.OpenKeyring(dir, x.id, x.key, nil)
+			assert.ErrorIs(t, err, x.want)
+			assert.ErrorContains(t, err, x.message)
 		})
 	}
 }
@@ -240,16 +264,16 @@ func TestNewerClusterKeyIsUsed(t *testing.T) {
 		generation  int
 		want        error
 	}{
-		"no stored key": {nil, c.Key, 1, nil},
-		"stored in the first stage of a rotation":      {trust, c.Key, 1, nil},
-		"stored in the second stage of a rotation":     {use, c.Key, 2, nil},
-		"stored after a rotation":                      {only, c.Key, 2, nil},
-		"stored, and no file given":                    {only, nil, 2, nil},
-		"file of a member that uses the new key":       {trust, use, 2, nil},
-		"new file after missing the end of a rotation": {trust, only, 2, nil},
-		"file of a later rotation":                     {only, third, 3, nil},
-		"file of another rotation":                     {use, conflicting, 0, keys.ErrOtherKey},
-		"file of another cluster":                      {use, keystest.New(t).Key, 0, keys.ErrOtherCluster},
+		"no stored key": {given: c.Key, generation: 1},
+		"stored in the first stage of a rotation":      {kept: trust, given: c.Key, generation: 1},
+		"stored in the second stage of a rotation":     {kept: use, given: c.Key, generation: 2},
+		"stored after a rotation":                      {kept: only, given: c.Key, generation: 2},
+		"stored, and no file given":                    {kept: only, generation: 2},
+		"file of a member that uses the new key":       {kept: trust, given: use, generation: 2},
+		"new file after missing the end of a rotation": {kept: trust, given: only, generation: 2},
+		"file of a later rotation":                     {kept: only, given: third, generation: 3},
+		"file of another rotation":                     {kept: use, given: conflicting, want: keys.ErrOtherKey},
+		"file of another cluster":                      {kept: use, given: keystest.New(t).Key, want: keys.ErrOtherCluster},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -283,16 +307,17 @@ func TestKeyFileOfEarlierVersionsIsRead(t *testing.T) {
 	former := filepath.Join(dir, "keys", "cluster.key")
 	require.NoError(t, use.Write(former))
 	ring = open(t, dir, nil)
-	if ring.Key().Generation() != 2 || ring.Authority() == nil {
-		t.Fatalf("generation %d, authority %v", ring.Key().Generation(), ring.Authority())
-	}
+	require.Equal(t, 2, ring.Key().Generation(), "generation in use, from the file in the old place")
+	require.NotNil(t, ring.Authority(), "signing authority")
+
 	require.NoError(t, ring.SetKey(only))
 	if _, err := os.Stat(former); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the old file was not deleted: %v", err)
 	}
-	if ring = open(t, dir, nil); ring.Key().Newest() != 2 || ring.Authority() == nil {
-		t.Errorf("after the rotation: generation %d, authority %v", ring.Key().Newest(), ring.Authority())
-	}
+
+	ring = open(t, dir, nil)
+	assert.Equal(t, 2, ring.Key().Newest(), "newest generation after the rotation")
+	assert.NotNil(t, ring.Authority(), "signing authority after the rotation")
 }
 
 func TestCertificateRenewal(t *testing.T) {
@@ -310,28 +335,33 @@ func TestCertificateRenewal(t *testing.T) {
 			t.Errorf("after %v: expired=%v, want %v", after, got, want)
 		}
 	}
+
 	trust, use, only, next := rotated(t, c.Key)
-	if err := errors.Join(ring.SetKey(trust), ring.SetAuthority(next),
-		ring.SetAuthorities([][]byte{c.Authority.Certificate(), next.Certificate()})); err != nil || ring.NeedsRenewal(now) {
-		t.Errorf("the certificate needs renewal before the new authority is in use: %v", err)
-	}
-	if ring.Authority().Pin() != c.Authority.Pin() || ring.AuthorityOf(2) == nil {
-		t.Error("the new authority signs before the new key is in use")
-	}
-	if err := ring.SetKey(use); err != nil || !ring.NeedsRenewal(now) || ring.Authority().Pin() != next.Pin() {
-		t.Errorf("the certificate doesn't need renewal though the new authority is in use: %v", err)
-	}
+	require.NoError(t, ring.SetKey(trust))
+	require.NoError(t, ring.SetAuthority(next))
+	require.NoError(t, ring.SetAuthorities([][]byte{c.Authority.Certificate(), next.Certificate()}))
+	assert.False(t, ring.NeedsRenewal(now), "the certificate must not need renewal before the new authority is in use")
+	assert.Equal(t, c.Authority.Pin(), ring.Authority().Pin(), "the old authority must sign until the new key is in use")
+	assert.NotNil(t, ring.AuthorityOf(2), "authority of the next generation")
+
+	require.NoError(t, ring.SetKey(use))
+	assert.True(t, ring.NeedsRenewal(now), "the certificate must need renewal once the new authority is in use")
+	assert.Equal(t, next.Pin(), ring.Authority().Pin(), "the new authority must sign once the new key is in use")
+
 	keystest.Certify(t, ring, next, true, now)
 	if ring.NeedsRenewal(now) {
 		t.Error("a certificate of the new authority needs renewal")
 	}
-	if err := ring.SetKey(only); err != nil || len(ring.Authorities()) != 1 || ring.Signers() != 1 || ring.AuthorityOf(1) != nil || ring.NeedsRenewal(now) {
-		t.Errorf("the old authority remains after the rotation: %v", err)
-	}
+
+	require.NoError(t, ring.SetKey(only))
+	assert.Len(t, ring.Authorities(), 1, "trusted authorities after the rotation")
+	assert.Equal(t, 1, ring.Signers(), "signing authorities after the rotation")
+	assert.Nil(t, ring.AuthorityOf(1), "old authority after the rotation")
+	assert.False(t, ring.NeedsRenewal(now), "the new certificate must not need renewal after the rotation")
+
 	fresh := open(t, t.TempDir(), c.Key)
-	if !fresh.NeedsRenewal(now) || fresh.Certificate() != nil {
-		t.Error("a node without a certificate needs no renewal")
-	}
+	assert.True(t, fresh.NeedsRenewal(now), "a node without a certificate must need renewal")
+	assert.Nil(t, fresh.Certificate(), "certificate of a new keyring")
 }
 
 func TestAuthoritiesOfAbandonedRotationsAreDeleted(t *testing.T) {
@@ -345,16 +375,16 @@ func TestAuthoritiesOfAbandonedRotationsAreDeleted(t *testing.T) {
 	trust, use, only, next := rotated(t, c.Key)
 	require.NoError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
 	again := open(t, dir, c.Key)
-	if again.AuthorityOf(1) == nil || again.AuthorityOf(2) == nil {
-		t.Error("an authority was lost")
-	}
+	assert.NotNil(t, again.AuthorityOf(1), "authority of the current generation")
+	assert.NotNil(t, again.AuthorityOf(2), "authority of the next generation")
+
 	if n := again.Signers(); n > keys.MaxGenerations {
 		t.Errorf("%d authorities are kept, want at most %d", n, keys.MaxGenerations)
 	}
 	require.NoError(t, errors.Join(again.SetKey(use), again.SetKey(only)))
-	if a := open(t, dir, nil).Authority(); a == nil || a.Pin() != next.Pin() {
-		t.Error("the new authority is lost after the rotation")
-	}
+	a := open(t, dir, nil).Authority()
+	require.NotNil(t, a, "signing authority after the rotation")
+	assert.Equal(t, next.Pin(), a.Pin(), "the new authority must sign after the rotation")
 }
 
 // A voter was stopped when a rotation ended, and gets the new key file.
@@ -365,12 +395,16 @@ func TestVoterThatMissedARotationKeepsTheNewAuthority(t *testing.T) {
 	trust, _, only, next := rotated(t, c.Key)
 	require.NoError(t, errors.Join(ring.SetAuthority(next), ring.SetKey(trust)))
 	back := open(t, dir, only)
-	if a := back.AuthorityOf(2); a == nil || a.Pin() != next.Pin() || back.Authority() != a || back.AuthorityOf(1) != nil {
-		t.Error("the new authority is lost, or the old one remains")
-	}
-	if len(back.Authorities()) != 0 || !back.NeedsRenewal(time.Now()) {
-		t.Error("the voter still trusts the old authority")
-	}
+
+	a := back.AuthorityOf(2)
+	require.NotNil(t, a, "new authority")
+	assert.Equal(t, next.Pin(), a.Pin(), "pin of the new authority")
+	assert.Same(t, a, back.Authority(), "the new authority must sign")
+	assert.Nil(t, back.AuthorityOf(1), "old authority")
+
+	assert.Empty(t, back.Authorities(), "the voter must no longer trust the old authority")
+	assert.True(t, back.NeedsRenewal(time.Now()), "a certificate of the old authority must need renewal")
+
 	require.NoError(t, errors.Join(back.SetAuthorities([][]byte{next.Certificate()}), back.SetKey(only)))
 	if open(t, dir, only).Authority() == nil {
 		t.Error("the new authority is lost after a restart")

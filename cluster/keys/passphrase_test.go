@@ -6,6 +6,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -41,14 +42,17 @@ func TestOpenWithPassphrase(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			plain, err := keys.OpenWithPassphrase(x.passphrase, x.purpose, x.sealed)
-			if !errors.Is(err, x.want) || err == nil && string(plain) != "plain" {
-				t.Errorf("got %q, %v; want %v", plain, err, x.want)
+			assert.ErrorIs(t, err, x.want)
+			if err == nil {
+				assert.Equal(t, "plain", string(plain), "opened data")
 			}
 		})
 	}
-	if costs := sealed[1:10]; !bytes.Equal(costs, []byte{0, 0, 0, 3, 0, 1, 0, 0, 4}) || keys.CheckPassphrase("eight888") != nil {
-		t.Errorf("got costs %x, want 3 passes over 64 MiB in 4 lanes; or eight characters are refused", costs)
-	}
+
+	costs := sealed[1:10]
+	assert.Equal(t, []byte{0, 0, 0, 3, 0, 1, 0, 0, 4}, costs, "the costs must be 3 passes over 64 MiB in 4 lanes")
+
+	assert.NoError(t, keys.CheckPassphrase("eight888"), "passphrase of eight characters")
 	for _, short := range []string{"", "seven77", "ééééééé"} {
 		if _, err := keys.SealForPassphrase(short, "backup", nil); !errors.Is(err, keys.ErrPassphrase) {
 			t.Errorf("passphrase %q: %v", short, err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -26,9 +27,8 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 		servers[i], clients[i] = r.ServerTLS(port), r.ClientTLS("", rpc)
 	}
 	s, cl, serverErr, clientErr := handshake(t, servers[0], clients[2])
-	if serverErr != nil || clientErr != nil {
-		t.Fatal(serverErr, clientErr)
-	}
+	require.NoError(t, serverErr, "server's handshake")
+	require.NoError(t, clientErr, "client's handshake")
 
 	var handshakes atomic.Int64
 	var wg sync.WaitGroup
@@ -48,8 +48,9 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 				a, b, serverErr, clientErr := handshake(t, servers[to], clients[from])
 				a.NetConn().Close()
 				b.NetConn().Close()
-				if serverErr != nil || clientErr != nil {
-					t.Errorf("after %d handshakes: %v, %v", handshakes.Load(), serverErr, clientErr)
+				serverOK := assert.NoError(t, serverErr, "server, after %d handshakes", handshakes.Load())
+				clientOK := assert.NoError(t, clientErr, "client, after %d handshakes", handshakes.Load())
+				if !serverOK || !clientOK {
 					return
 				}
 				handshakes.Add(1)
@@ -112,7 +113,7 @@ func TestHandshakesSucceedDuringARotation(t *testing.T) {
 	}
 	joiner, err := keys.OpenKeyring(t.TempDir(), "new", only, nil)
 	require.NoError(t, err)
-	if _, _, serverErr, clientErr := handshake(t, servers[0], joiner.JoinClientTLS()); serverErr != nil || clientErr != nil {
-		t.Errorf("join with the new key file: %v, %v", serverErr, clientErr)
-	}
+	_, _, serverErr, clientErr = handshake(t, servers[0], joiner.JoinClientTLS())
+	assert.NoError(t, serverErr, "server's handshake for a join with the new key file")
+	assert.NoError(t, clientErr, "client's handshake for a join with the new key file")
 }

@@ -3,10 +3,10 @@ package keys_test
 import (
 	"bytes"
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -54,22 +54,25 @@ func TestSealedSecretsOpenOnAllNodes(t *testing.T) {
 		want    error
 		message string
 	}{
-		"node that sealed it":             {view, sealer, "acme/registry", sealed, nil, ""},
-		"edge node":                       {view, keys.NewSealer(edge), "acme/registry", sealed, nil, ""},
-		"another name":                    {view, sealer, "evil/registry", sealed, keys.ErrSealed, "another name"},
-		"changed last byte":               {view, sealer, "acme/registry", changed(-1), keys.ErrSealed, "damaged"},
-		"changed format":                  {view, sealer, "acme/registry", changed(0), keys.ErrSealed, "format"},
-		"unknown data key":                {view, sealer, "acme/registry", changed(5), keys.ErrNoKey, "not in the catalog"},
-		"truncated":                       {view, sealer, "acme/registry", sealed[:40], keys.ErrSealed, "truncated"},
-		"empty":                           {view, sealer, "acme/registry", nil, keys.ErrSealed, "truncated"},
-		"data key missing in the catalog": {catalog.NewStore().View(), sealer, "acme/registry", sealed, keys.ErrNoKey, "not in the catalog"},
-		"catalog of another cluster":      {foreign.View(), foreignSealer, "acme/registry", sealed, keys.ErrNoKey, "not in the catalog"},
-		"sealer of another cluster":       {view, foreignSealer, "acme/registry", sealed, keys.ErrSealed, "cluster"},
+		"node that sealed it":             {view: view, by: sealer, name: "acme/registry", sealed: sealed},
+		"edge node":                       {view: view, by: keys.NewSealer(edge), name: "acme/registry", sealed: sealed},
+		"another name":                    {view: view, by: sealer, name: "evil/registry", sealed: sealed, want: keys.ErrSealed, message: "another name"},
+		"changed last byte":               {view: view, by: sealer, name: "acme/registry", sealed: changed(-1), want: keys.ErrSealed, message: "damaged"},
+		"changed format":                  {view: view, by: sealer, name: "acme/registry", sealed: changed(0), want: keys.ErrSealed, message: "format"},
+		"unknown data key":                {view: view, by: sealer, name: "acme/registry", sealed: changed(5), want: keys.ErrNoKey, message: "not in the catalog"},
+		"truncated":                       {view: view, by: sealer, name: "acme/registry", sealed: sealed[:40], want: keys.ErrSealed, message: "truncated"},
+		"empty":                           {view: view, by: sealer, name: "acme/registry", want: keys.ErrSealed, message: "truncated"},
+		"data key missing in the catalog": {view: catalog.NewStore().View(), by: sealer, name: "acme/registry", sealed: sealed, want: keys.ErrNoKey, message: "not in the catalog"},
+		"catalog of another cluster":      {view: foreign.View(), by: foreignSealer, name: "acme/registry", sealed: sealed, want: keys.ErrNoKey, message: "not in the catalog"},
+		"sealer of another cluster":       {view: view, by: foreignSealer, name: "acme/registry", sealed: sealed, want: keys.ErrSealed, message: "cluster"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plain, err := x.by.Open(x.view, x.name, x.sealed)
-			if !errors.Is(err, x.want) || err == nil && string(plain) != "password" || err != nil && !strings.Contains(err.Error(), x.message) {
-				t.Errorf("got %q, %v; want %v with %q", plain, err, x.want, x.message)
+			require.ErrorIs(t, err, x.want)
+			if x.want == nil {
+				assert.Equal(t, "password", string(plain), "opened secret")
+			} else {
+				assert.ErrorContains(t, err, x.message)
 			}
 		})
 	}
@@ -78,9 +81,9 @@ func TestSealedSecretsOpenOnAllNodes(t *testing.T) {
 	}
 	sealed, err = sealer.Seal(view, "empty", nil)
 	require.NoError(t, err)
-	if plain, err := sealer.Open(view, "empty", sealed); err != nil || len(plain) != 0 {
-		t.Errorf("empty secret: got %q, %v", plain, err)
-	}
+	plain, err := sealer.Open(view, "empty", sealed)
+	require.NoError(t, err, "empty secret")
+	assert.Empty(t, plain, "empty secret")
 }
 
 func TestSecretsSurviveAKeyRotation(t *testing.T) {
@@ -93,27 +96,33 @@ func TestSecretsSurviveAKeyRotation(t *testing.T) {
 	trust, use, only, _ := rotated(t, c.Key)
 	opens := func(s *keys.Sealer, sealed []byte, want string) {
 		t.Helper()
-		if plain, err := s.Open(store.View(), "a", sealed); err != nil || string(plain) != want {
-			t.Errorf("got %q, %v; want %q", plain, err, want)
+		plain, err := s.Open(store.View(), "a", sealed)
+		if assert.NoError(t, err, "opening the secret %q", want) {
+			assert.Equal(t, want, string(plain), "opened secret")
 		}
 	}
 	for _, k := range []*keys.Key{trust, use} {
 		require.NoError(t, errors.Join(ring.SetKey(k), edge.SetKey(k)))
 		opens(sealer, before, "before")
 		if k == trust {
-			if ops, err := sealer.Rewrap(store.View()); err != nil || len(ops) != 0 {
-				t.Errorf("Rewrap before the new key is in use: %d operations, %v", len(ops), err)
-			}
+			ops, err := sealer.Rewrap(store.View())
+			require.NoError(t, err, "Rewrap before the new key is in use")
+			assert.Empty(t, ops, "operations of Rewrap before the new key is in use")
 		}
 	}
+
 	ops, err := sealer.Rewrap(store.View())
-	if err != nil || len(ops) != 2 || ops[0].IfVersion == nil || ops[0].DataKey.KeyGeneration != 2 || ops[1].DataKey.KeyGeneration != 2 {
-		t.Fatalf("Rewrap returned %+v, %v", ops, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, ops, 2, "operations of Rewrap")
+	require.NotNil(t, ops[0].IfVersion, "version condition of the rewrapped data key")
+	require.Equal(t, 2, ops[0].DataKey.KeyGeneration, "generation of the rewrapped data key")
+	require.Equal(t, 2, ops[1].DataKey.KeyGeneration, "generation of the new data key")
+
 	put(t, store, ops...)
-	if ops, err := sealer.Rewrap(store.View()); err != nil || len(ops) != 0 {
-		t.Errorf("second call of Rewrap: %d operations, %v", len(ops), err)
-	}
+	ops, err = sealer.Rewrap(store.View())
+	require.NoError(t, err, "second call of Rewrap")
+	assert.Empty(t, ops, "operations of the second call of Rewrap")
+
 	require.NoError(t, errors.Join(ring.SetKey(only), edge.SetKey(only)))
 	opens(sealer, before, "before")
 	opens(keys.NewSealer(edge), before, "before")
@@ -123,17 +132,20 @@ func TestSecretsSurviveAKeyRotation(t *testing.T) {
 	if bytes.Equal(before[2:38], after[2:38]) {
 		t.Error("new secrets are sealed with a data key that the old cluster key can decrypt")
 	}
+
 	// The error names the generation that a node lacks.
 	away := keys.NewSealer(c.Ring(t, "away", false))
-	if _, err := away.Open(store.View(), "a", before); !errors.Is(err, keys.ErrNoKey) || !strings.Contains(err.Error(), "generation 2") {
-		t.Errorf("without the new key: %v", err)
-	}
-	if _, err := keys.NewSealer(ring).Open(old, "a", before); !errors.Is(err, keys.ErrNoKey) || !strings.Contains(err.Error(), "generation 1") {
-		t.Errorf("an old catalog with the new key: %v", err)
-	}
-	if ops, err := keys.NewSealer(ring).Rewrap(old); !errors.Is(err, keys.ErrNoKey) || len(ops) != 0 {
-		t.Errorf("Rewrap of an old catalog: %d operations, %v", len(ops), err)
-	}
+	_, err = away.Open(store.View(), "a", before)
+	assert.ErrorIs(t, err, keys.ErrNoKey, "without the new key")
+	assert.ErrorContains(t, err, "generation 2", "without the new key")
+
+	_, err = keys.NewSealer(ring).Open(old, "a", before)
+	assert.ErrorIs(t, err, keys.ErrNoKey, "an old catalog with the new key")
+	assert.ErrorContains(t, err, "generation 1", "an old catalog with the new key")
+
+	ops, err = keys.NewSealer(ring).Rewrap(old)
+	assert.ErrorIs(t, err, keys.ErrNoKey, "Rewrap of an old catalog")
+	assert.Empty(t, ops, "operations of Rewrap for an old catalog")
 }
 
 func TestDataKeyIsBoundToItsID(t *testing.T) {
@@ -152,9 +164,10 @@ func TestDataKeyIsBoundToItsID(t *testing.T) {
 	_, use, _, _ := rotated(t, c.Key)
 	put(t, store, catalog.Op{DataKey: &catalog.DataKey{ID: "0", KeyGeneration: 1, Wrapped: first.Wrapped}})
 	ops, err := keys.NewSealer(open(t, t.TempDir(), use)).Rewrap(store.View())
-	if !errors.Is(err, keys.ErrSealed) || len(ops) != 2 || ops[0].DataKey.ID != first.ID || *ops[0].IfVersion != first.Version {
-		t.Errorf("Rewrap returned %+v, %v", ops, err)
-	}
+	assert.ErrorIs(t, err, keys.ErrSealed, "Rewrap with a damaged data key")
+	require.Len(t, ops, 2, "operations of Rewrap")
+	assert.Equal(t, first.ID, ops[0].DataKey.ID, "ID of the rewrapped data key")
+	assert.Equal(t, first.Version, *ops[0].IfVersion, "version condition of the rewrapped data key")
 }
 
 func TestDataKeysMoveToAnotherCluster(t *testing.T) {
@@ -162,21 +175,22 @@ func TestDataKeysMoveToAnotherCluster(t *testing.T) {
 	sealed, err := sealer.Seal(store.View(), "a", []byte("secret"))
 	require.NoError(t, err)
 	secrets, err := sealer.DataKeys(store.View())
-	if err != nil || len(secrets) != 1 {
-		t.Fatal(secrets, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, secrets, 1, "data keys")
+
 	moved, other := catalog.NewStore(), keys.NewSealer(keystest.New(t).Ring(t, "voter", true))
 	for id, secret := range secrets {
 		dk, err := other.WrapDataKey(id, secret)
 		require.NoError(t, err)
 		put(t, moved, catalog.Op{DataKey: dk})
-		if _, err := other.WrapDataKey(id, secret[1:]); !errors.Is(err, keys.ErrSealed) {
-			t.Error(err)
-		}
+		_, err = other.WrapDataKey(id, secret[1:])
+		assert.ErrorIs(t, err, keys.ErrSealed, "wrapping a data key that is too short")
 	}
-	if plain, err := other.Open(moved.View(), "a", sealed); err != nil || string(plain) != "secret" {
-		t.Errorf("got %q, %v; want secret", plain, err)
-	}
+
+	plain, err := other.Open(moved.View(), "a", sealed)
+	require.NoError(t, err, "secret in the other cluster")
+	assert.Equal(t, "secret", string(plain), "secret in the other cluster")
+
 	if _, err := other.DataKeys(store.View()); !errors.Is(err, keys.ErrSealed) {
 		t.Errorf("data keys of another cluster: %v", err)
 	}

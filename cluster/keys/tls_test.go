@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -143,17 +144,17 @@ func TestAllowedConnections(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, client, serverErr, clientErr := handshake(t, x.server, x.client)
 			if x.serverErr == nil && x.clientErr == nil {
-				if serverErr != nil || clientErr != nil {
-					t.Fatalf("server: %v, client: %v", serverErr, clientErr)
-				}
-				if s.ConnectionState().Version != tls.VersionTLS13 || client.ConnectionState().DidResume {
-					t.Errorf("got state %+v, want TLS 1.3 without resumption", client.ConnectionState())
-				}
+				require.NoError(t, serverErr, "server's handshake; the client got %v", clientErr)
+				require.NoError(t, clientErr, "client's handshake")
+
+				assert.EqualValues(t, tls.VersionTLS13, s.ConnectionState().Version, "TLS version")
+				assert.False(t, client.ConnectionState().DidResume, "the client must not resume a session")
+
 				return
 			}
-			if serverErr == nil || clientErr == nil {
-				t.Fatalf("only one side returned an error: server %v, client %v", serverErr, clientErr)
-			}
+			require.Error(t, serverErr, "the server's handshake must fail; the client got %v", clientErr)
+			require.Error(t, clientErr, "the client's handshake must fail; the server got %v", serverErr)
+
 			checkError(t, "server", serverErr, x.serverErr)
 			checkError(t, "client", clientErr, x.clientErr)
 		})
@@ -182,22 +183,24 @@ func TestPeerOf(t *testing.T) {
 	c := keystest.New(t)
 	voter, edge := c.Ring(t, "voter", true), c.Ring(t, "edge", false)
 	s, client, serverErr, clientErr := handshake(t, voter.ServerTLS(port), edge.ClientTLS("voter", rpc))
-	if serverErr != nil || clientErr != nil {
-		t.Fatal(serverErr, clientErr)
-	}
+	require.NoError(t, serverErr, "server's handshake; the client got %v", clientErr)
+	require.NoError(t, clientErr, "client's handshake")
+
 	for _, x := range []struct {
 		conn *tls.Conn
 		want keys.NodeIdentity
 	}{{s, edge.Identity()}, {client, voter.Identity()}} {
 		cs := x.conn.ConnectionState()
 		got, err := keys.PeerOf(&cs)
-		if err != nil || got.ID != x.want.ID || got.Voter != x.want.Voter || got.ClusterID != x.want.ClusterID || !got.PublicKey.Equal(x.want.PublicKey) {
-			t.Errorf("got %+v, %v; want %+v", got, err, x.want)
-		}
+		require.NoError(t, err, "peer %q", x.want.ID)
+		assert.Equal(t, x.want.ID, got.ID, "ID of the peer")
+		assert.Equal(t, x.want.Voter, got.Voter, "whether peer %q is a voter", x.want.ID)
+		assert.Equal(t, x.want.ClusterID, got.ClusterID, "cluster ID of peer %q", x.want.ID)
+		assert.Equal(t, x.want.PublicKey, got.PublicKey, "public key of peer %q", x.want.ID)
 	}
-	if _, err := keys.PeerOf(nil); !errors.Is(err, keys.ErrIdentity) {
-		t.Error(err)
-	}
+
+	_, err := keys.PeerOf(nil)
+	assert.ErrorIs(t, err, keys.ErrIdentity, "without a TLS connection")
 }
 
 func TestSeedIsVerifiedByThePinInTheKeyFile(t *testing.T) {
@@ -250,16 +253,16 @@ func TestJoinProofIsRefusedOnAnotherConnection(t *testing.T) {
 	request := []byte("let me in")
 	exporters := func() (server, client []byte) {
 		s, cl, serverErr, clientErr := handshake(t, seed.ServerTLS(port), joiner.JoinClientTLS())
-		if serverErr != nil || clientErr != nil {
-			t.Fatal(serverErr, clientErr)
-		}
+		require.NoError(t, serverErr, "server's handshake; the client got %v", clientErr)
+		require.NoError(t, clientErr, "client's handshake")
+
 		var out [2][]byte
 		for i, conn := range []*tls.Conn{s, cl} {
 			cs := conn.ConnectionState()
 			b, err := keys.JoinExporter(&cs)
-			if err != nil || len(b) != 32 {
-				t.Fatal(b, err)
-			}
+			require.NoError(t, err)
+			require.Len(t, b, 32, "exported key material")
+
 			out[i] = b
 		}
 		return out[0], out[1]
