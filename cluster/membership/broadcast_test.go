@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -114,9 +115,8 @@ func TestPacketsFitTheInternetsMTU(t *testing.T) {
 			a.Broadcast(kind, "", bytes.Repeat([]byte{byte(i)}, 1+i*6))
 		}
 		time.Sleep(20 * time.Second)
-		if tap.largest.Load() > 1400 || tap.largest.Load() < 1300 {
-			t.Errorf("the largest packet has %d bytes, want 1300 to 1400", tap.largest.Load())
-		}
+		assert.LessOrEqual(t, tap.largest.Load(), int64(1400), "bytes of the largest packet")
+		assert.GreaterOrEqual(t, tap.largest.Load(), int64(1300), "bytes of the largest packet")
 	})
 }
 

@@ -5,11 +5,10 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"net"
-	"reflect"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
@@ -31,9 +30,9 @@ func TestMetadataRoundTrip(t *testing.T) {
 		b, err := want.encode()
 		require.NoError(t, err)
 		got, err := decodeMeta(b)
-		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: %+v, %v; want %+v", name, got, err, want)
-		}
+		require.NoError(t, err, name)
+		assert.Equal(t, want, got, name)
+
 		t.Logf("%s: %d bytes", name, len(b))
 	}
 }
@@ -43,9 +42,10 @@ func TestUnknownMetadataIsIgnored(t *testing.T) {
 	require.NoError(t, err)
 	// A number and a text with unknown tags.
 	b = append(b, 0x80, 0x80, 0x80, 0x10, 7, 0x81, 0x80, 0x80, 0x10, 3, 'n', 'e', 'w')
-	if got, err := decodeMeta(b); err != nil || !reflect.DeepEqual(got, fullMeta()) {
-		t.Errorf("got %+v, %v; want %+v", got, err, fullMeta())
-	}
+
+	got, err := decodeMeta(b)
+	require.NoError(t, err)
+	assert.Equal(t, fullMeta(), got)
 }
 
 func TestInvalidMetadataIsRefused(t *testing.T) {
@@ -82,9 +82,10 @@ func FuzzMetadata(f *testing.F) {
 		if err != nil {
 			t.Fatalf("decoded %+v, which can't be encoded: %v", m, err)
 		}
-		if m2, err := decodeMeta(again); err != nil || !reflect.DeepEqual(m, m2) {
-			t.Fatalf("%+v encoded and decoded is %+v, %v", m, m2, err)
-		}
+
+		m2, err := decodeMeta(again)
+		require.NoError(t, err, "decoding the encoded %+v", m)
+		require.Equal(t, m, m2, "metadata after a round trip")
 	})
 }
 
@@ -94,14 +95,15 @@ func FuzzAnnouncedHead(f *testing.F) {
 	f.Add(encodeSync("node", h))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := decodeAck(b); err == nil {
-			if again, err := decodeAck(encodeAck(h)); err != nil || again != h {
-				t.Fatalf("%v encoded and decoded is %v, %v", h, again, err)
-			}
+			again, err := decodeAck(encodeAck(h))
+			require.NoError(t, err, "decoding the ack of %v", h)
+			require.Equal(t, h, again, "head of an ack after a round trip")
 		}
 		if id, h, err := decodeSync(b); err == nil {
-			if id2, again, err := decodeSync(encodeSync(id, h)); err != nil || again != h || id2 != id {
-				t.Fatalf("%q %v encoded and decoded is %q %v, %v", id, h, id2, again, err)
-			}
+			id2, again, err := decodeSync(encodeSync(id, h))
+			require.NoError(t, err, "decoding the state sync of %q and %v", id, h)
+			require.Equal(t, h, again, "head of a state sync after a round trip")
+			require.Equal(t, id, id2, "node ID of a state sync after a round trip")
 		}
 	})
 }
@@ -130,12 +132,14 @@ func FuzzLogLine(f *testing.F) {
 	require.NoError(f, err)
 	f.Cleanup(func() { m.Close() })
 	f.Fuzz(func(t *testing.T, line []byte) {
-		if n, err := (logWriter{m}).Write(line); n != len(line) || err != nil {
-			t.Fatal(n, err)
-		}
-		if _, text := parseLine(line); len(kindOf(text)) > 48 || strings.ContainsAny(kindOf(text), "0123456789") {
-			t.Fatalf("kind %q", kindOf(text))
-		}
+		n, err := (logWriter{m}).Write(line)
+		require.NoError(t, err)
+		require.Equal(t, len(line), n, "bytes written")
+
+		_, text := parseLine(line)
+		kind := kindOf(text)
+		require.LessOrEqual(t, len(kind), 48, "length of the kind %q", kind)
+		require.NotRegexp(t, "[0-9]", kind, "kind of the log line")
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,15 +38,21 @@ type node struct {
 	heads  map[string]membership.Head
 }
 
-func (n *node) sawEvent(kind membership.EventKind, id string) bool {
+// eventsAbout returns the kinds of the events that the node has seen about a member.
+func (n *node) eventsAbout(id string) []membership.EventKind {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	var kinds []membership.EventKind
 	for _, e := range n.events {
-		if e.Kind == kind && e.Member.ID == id {
-			return true
+		if e.Member.ID == id {
+			kinds = append(kinds, e.Kind)
 		}
 	}
-	return false
+	return kinds
+}
+
+func (n *node) sawEvent(kind membership.EventKind, id string) bool {
+	return slices.Contains(n.eventsAbout(id), kind)
 }
 
 func (n *node) headOf(id string) membership.Head {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -31,18 +32,21 @@ func TestNodesDiscoverEachOtherThroughOneSeed(t *testing.T) {
 
 	for _, n := range nodes {
 		for _, m := range n.Members() {
-			if m.Self != (m.ID == n.id) || m.Name != "name-"+m.ID || m.Region != "north" || m.Formats != [2]int{1, 2} {
-				t.Errorf("%s has member %+v", n.id, m)
-			}
+			assert.Equal(t, m.ID == n.id, m.Self, "whether %s takes %s for itself", n.id, m.ID)
+			assert.Equal(t, "name-"+m.ID, m.Name, "name of %s as seen by %s", m.ID, n.id)
+			assert.Equal(t, "north", m.Region, "region of %s as seen by %s", m.ID, n.id)
+			assert.Equal(t, [2]int{1, 2}, m.Formats, "formats of %s as seen by %s", m.ID, n.id)
 		}
 	}
 }
 
 func TestJoinResolvesHostnames(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
-	if n, err := b.Join(t.Context(), []string{fmt.Sprintf("localhost:%d", a.Address().Port())}); n != 1 || err != nil {
-		t.Fatal(n, err)
-	}
+
+	n, err := b.Join(t.Context(), []string{fmt.Sprintf("localhost:%d", a.Address().Port())})
+	require.NoError(t, err)
+	require.Equal(t, 1, n, "joined nodes")
+
 	awaitAllKnown(t, 2*time.Minute, []*node{a, b})
 }
 
@@ -62,9 +66,12 @@ func TestJoinReportsInvalidSeeds(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n, err := a.Join(t.Context(), []string{c.seed})
-			if n != 0 || err == nil || c.want != nil && !errors.Is(err, c.want) {
-				t.Errorf("joined %d nodes, error %v", n, err)
+			assert.Zero(t, n, "joined nodes")
+			assert.Error(t, err)
+			if c.want != nil {
+				assert.ErrorIs(t, err, c.want)
 			}
+
 			t.Log(err)
 		})
 	}
@@ -110,10 +117,12 @@ func TestTLSConnectionsArePassedToOnStream(t *testing.T) {
 	}()
 	c := <-conns
 	defer c.Close()
+
 	hello := make([]byte, 6)
-	if _, err := io.ReadFull(c, hello); err != nil || hello[0] != 0x16 || hello[5] != 1 {
-		t.Errorf("got %x, %v; want a ClientHello", hello, err)
-	}
+	_, err := io.ReadFull(c, hello)
+	require.NoError(t, err)
+	assert.EqualValues(t, 0x16, hello[0], "%x must start a TLS handshake record", hello)
+	assert.EqualValues(t, 1, hello[5], "%x must start a ClientHello", hello)
 }
 
 func TestGarbageIsCountedAndLoggedOnce(t *testing.T) {
@@ -233,9 +242,9 @@ func TestAdvertisedAddress(t *testing.T) {
 		{"2001:db8::7", "2001:db8::7"},
 	} {
 		n := start(t, "a", func(o *membership.Options) { o.Advertise, _ = netip.ParseAddr(c.advertise) })
-		if got := n.Address(); got.Addr().String() != c.want || got.Port() == 0 {
-			t.Errorf("advertise %q: got %s, want %s with the bound port", c.advertise, got, c.want)
-		}
+		got := n.Address()
+		assert.Equal(t, c.want, got.Addr().String(), "address with Advertise=%q", c.advertise)
+		assert.NotZero(t, got.Port(), "port with Advertise=%q", c.advertise)
 	}
 }
 

@@ -1,12 +1,10 @@
 package membership
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -16,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/loglimit"
@@ -37,9 +36,8 @@ func TestMemberlistLogLinesAreParsed(t *testing.T) {
 		{"", slog.LevelInfo, ""},
 	} {
 		level, text := parseLine([]byte(c.line + "\n"))
-		if level != c.level || kindOf(text) != c.kind {
-			t.Errorf("%q: got level %v and kind %q, want %v and %q", c.line, level, kindOf(text), c.level, c.kind)
-		}
+		assert.Equal(t, c.level, level, "level of %q", c.line)
+		assert.Equal(t, c.kind, kindOf(text), "kind of %q", c.line)
 	}
 }
 
@@ -53,9 +51,9 @@ func TestMailboxLimits(t *testing.T) {
 			t.Errorf("item %d, %q: put returned %v, want %v", i, c.item, !c.fits, c.fits)
 		}
 	}
-	if got := b.takeAll(); len(got) != 3 || !b.put("1234567890") {
-		t.Errorf("got %q, want 3 items and then room for 10 bytes", got)
-	}
+
+	assert.Len(t, b.takeAll(), 3, "items in the mailbox")
+	assert.True(t, b.put("1234567890"), "the emptied mailbox must have room for 10 bytes")
 }
 
 func TestFullOutboxDropsMessages(t *testing.T) {
@@ -63,15 +61,16 @@ func TestFullOutboxDropsMessages(t *testing.T) {
 	for i := range maxQueued + 10 {
 		require.NoError(t, o.send(Message{1, "", fmt.Append(nil, i)}))
 	}
-	if n, dropped := o.queue.NumQueued(), o.dropped.Load(); n != maxQueued || dropped != 10 {
-		t.Errorf("%d queued, %d dropped; want %d and 10", n, dropped, maxQueued)
-	}
+	n, dropped := o.queue.NumQueued(), o.dropped.Load()
+	assert.Equal(t, maxQueued, n, "queued messages")
+	assert.EqualValues(t, 10, dropped, "dropped messages")
+
 	for range 100 { // each replaces the previous one with the same key
 		o.send(Message{1, "key", nil})
 	}
-	if n, dropped := o.queue.NumQueued(), o.dropped.Load(); n > maxQueued || dropped > 111 {
-		t.Errorf("with one key: %d queued, %d dropped", n, dropped)
-	}
+	n, dropped = o.queue.NumQueued(), o.dropped.Load()
+	assert.LessOrEqual(t, n, maxQueued, "queued messages after many with one key")
+	assert.LessOrEqual(t, dropped, uint64(111), "dropped messages after many with one key")
 }
 
 func TestOnlyEncryptedStreamsReachMemberlist(t *testing.T) {
@@ -106,9 +105,13 @@ func TestOnlyEncryptedStreamsReachMemberlist(t *testing.T) {
 				break
 			}
 		}
-		if pass := bytes.Equal(all, c.b) && len(all) > 0; pass != c.pass || !pass && len(all) > 0 {
-			t.Errorf("%s: %x passed, want pass=%v", name, all, c.pass)
+
+		if c.pass {
+			assert.Equal(t, c.b, all, "%s: bytes that reach memberlist", name)
+		} else {
+			assert.Empty(t, all, "%s: bytes that reach memberlist", name)
 		}
+
 		here.Close()
 	}
 }
@@ -116,9 +119,8 @@ func TestOnlyEncryptedStreamsReachMemberlist(t *testing.T) {
 // Nodes of other releases decode these bytes.
 func TestEncodingOfMetadataIsStable(t *testing.T) {
 	b, err := fullMeta().encode()
-	if got := fmt.Sprintf("%x", sha256.Sum256(b)); err != nil || got != "f8a51077b260ea550afbba7932f66f0299d5a11a513fa49250271f1aa44e7748" {
-		t.Errorf("the encoding has the hash %s, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "f8a51077b260ea550afbba7932f66f0299d5a11a513fa49250271f1aa44e7748", fmt.Sprintf("%x", sha256.Sum256(b)), "hash of the encoding")
 }
 
 func TestWhoIsTriedAgain(t *testing.T) {
@@ -182,9 +184,10 @@ func TestAnnouncementsOfOtherNodesAreChecked(t *testing.T) {
 	d.NotifyJoin(announced(at, Meta{ID: "b", Name: "b"}))
 	d.MergeRemoteState(encodeSync("b", Head{Version: 5}), false)
 	d.NotifyUpdate(announced(at, Meta{ID: "b", Name: "renamed", CatalogVersion: 4}))
-	if b, _ := m.Member("b"); b.CatalogVersion != 5 || b.LastContact.IsZero() || !maps.Equal(m.names, map[string]string{"a": "a", "renamed": "b"}) {
-		t.Errorf("got %+v, and the names %v", b, m.names)
-	}
+	b, _ := m.Member("b")
+	assert.EqualValues(t, 5, b.CatalogVersion, "catalog version after a state sync and older metadata")
+	assert.False(t, b.LastContact.IsZero(), "a state sync must count as contact")
+	assert.Equal(t, map[string]string{"a": "a", "renamed": "b"}, m.names, "IDs by name after a renaming")
 }
 
 func TestStatesAndEventsOfAMember(t *testing.T) {
@@ -201,41 +204,67 @@ func TestStatesAndEventsOfAMember(t *testing.T) {
 		}
 		join, gone := func() { d.NotifyJoin(b(0)) }, func() { d.NotifyLeave(b(0)) }
 		seen := func(state State, by string) func() { return func() { m.observe(observation{state, "b", by}) } }
-		for i, tt := range []struct {
-			do   func()
-			want string // state and its age, observer, catalog version, events
+		update := func(flags Flags) func() { return func() { d.NotifyUpdate(b(flags)) } }
+		ack := func() { d.NotifyPingComplete(b(0), time.Millisecond, encodeAck(Head{Version: 4})) }
+		outlastSuspicion := func() { time.Sleep(m.suspicionTime()) }
+		goneLongAfterReport := func() {
+			seen(StateDead, "c")()
+			time.Sleep(time.Minute)
+			gone()
+		}
+
+		for _, tt := range []struct {
+			name    string
+			do      func()
+			state   State
+			age     time.Duration // of the state
+			seenBy  string
+			version uint64    // of the catalog
+			event   EventKind // empty for no event
 		}{
-			{join, "alive 0s  3 [joined]"},
-			{join, "alive 0s  3 [joined]"},
-			{func() { d.NotifyUpdate(b(0)) }, "alive 1s  3 []"},
-			{seen(StateSuspect, "c"), "suspect 0s c 3 [suspect]"},
-			{seen(StateSuspect, "d"), "suspect 1s c 3 []"},
-			{func() { d.NotifyPingComplete(b(0), time.Millisecond, encodeAck(Head{Version: 4})) }, "alive 4s  4 [updated]"},
-			{seen(StateSuspect, "d"), "suspect 0s d 4 [suspect]"},
-			{func() { time.Sleep(m.suspicionTime()) }, "alive 35s  4 []"},
-			{seen(StateDead, "c"), "alive 36s  4 []"},
-			{seen(StateDead, "d"), "alive 37s  4 []"},
-			{gone, "dead 0s c 4 [gone]"},
-			{gone, "dead 1s c 4 []"},
-			{seen(StateSuspect, "c"), "dead 2s c 4 []"},
-			{join, "alive 0s  3 [joined]"},
-			{gone, "dead 0s  3 [gone]"}, // the observation was of its previous death
-			{join, "alive 0s  3 [joined]"},
-			{func() { seen(StateDead, "c")(); time.Sleep(time.Minute); gone() }, "dead 0s  3 [gone]"},
-			{join, "alive 0s  3 [joined]"},
-			{func() { d.NotifyUpdate(b(FlagLeaving)) }, "draining 0s  3 [updated]"},
-			{gone, "left 0s  3 [gone]"},
+			{name: "first join", do: join, state: StateAlive, version: 3, event: EventJoined},
+			{name: "repeated join", do: join, state: StateAlive, version: 3, event: EventJoined},
+			{name: "unchanged metadata", do: update(0), state: StateAlive, age: time.Second, version: 3},
+			{name: "first suspicion", do: seen(StateSuspect, "c"), state: StateSuspect, seenBy: "c", version: 3, event: EventSuspect},
+			{name: "second suspicion", do: seen(StateSuspect, "d"), state: StateSuspect, age: time.Second, seenBy: "c", version: 3},
+			{name: "ack", do: ack, state: StateAlive, age: 4 * time.Second, version: 4, event: EventUpdated},
+			{name: "suspicion after the ack", do: seen(StateSuspect, "d"), state: StateSuspect, seenBy: "d", version: 4, event: EventSuspect},
+			{name: "expired suspicion", do: outlastSuspicion, state: StateAlive, age: 35 * time.Second, version: 4},
+			{name: "first report of its death", do: seen(StateDead, "c"), state: StateAlive, age: 36 * time.Second, version: 4},
+			{name: "second report of its death", do: seen(StateDead, "d"), state: StateAlive, age: 37 * time.Second, version: 4},
+			{name: "death", do: gone, state: StateDead, seenBy: "c", version: 4, event: EventGone},
+			{name: "repeated death", do: gone, state: StateDead, age: time.Second, seenBy: "c", version: 4},
+			{name: "suspicion while dead", do: seen(StateSuspect, "c"), state: StateDead, age: 2 * time.Second, seenBy: "c", version: 4},
+			{name: "first return", do: join, state: StateAlive, version: 3, event: EventJoined},
+			{name: "death without a new report", do: gone, state: StateDead, version: 3, event: EventGone},
+			{name: "second return", do: join, state: StateAlive, version: 3, event: EventJoined},
+			{name: "death long after a report", do: goneLongAfterReport, state: StateDead, version: 3, event: EventGone},
+			{name: "third return", do: join, state: StateAlive, version: 3, event: EventJoined},
+			{name: "announced departure", do: update(FlagLeaving), state: StateDraining, version: 3, event: EventUpdated},
+			{name: "departure", do: gone, state: StateLeft, version: 3, event: EventGone},
 		} {
 			time.Sleep(time.Second)
 			tt.do()
+
 			got, _ := m.Member("b")
+			assert.Equal(t, tt.state, got.State, "%s: state", tt.name)
+			assert.Equal(t, tt.age, time.Since(got.Since), "%s: age of the state", tt.name)
+			assert.Equal(t, tt.seenBy, got.SeenBy, "%s: observer", tt.name)
+			assert.Equal(t, tt.version, got.CatalogVersion, "%s: catalog version", tt.name)
+
 			events := slicesx.Map(m.events.takeAll(), func(e Event) EventKind { return e.Kind })
-			if s := fmt.Sprintf("%s %s %s %d %s", got.State, time.Since(got.Since), got.SeenBy, got.CatalogVersion, events); s != tt.want {
-				t.Errorf("step %d: got %q, want %q", i, s, tt.want)
+			if tt.event == "" {
+				assert.Empty(t, events, "%s: events", tt.name)
+			} else {
+				assert.Equal(t, []EventKind{tt.event}, events, "%s: events", tt.name)
 			}
-			if n := int(m.present.Load()); n != len(m.names) || (n == 1) != got.State.Present() {
-				t.Errorf("step %d: %d members are present, with the names %v", i, n, m.names)
+
+			present := 0
+			if tt.state.Present() {
+				present = 1
 			}
+			assert.EqualValues(t, present, m.present.Load(), "%s: present members", tt.name)
+			assert.Len(t, m.names, present, "%s: names in use", tt.name)
 		}
 	})
 }

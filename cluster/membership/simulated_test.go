@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -38,10 +39,10 @@ func TestNodesThatJoinAtOnceDiscoverEachOther(t *testing.T) {
 		loss   float64
 		within time.Duration
 	}{
-		{5, 0, 0, 2 * time.Second},
-		{5, 50 * time.Millisecond, 0.1, 5 * time.Second},
-		{50, 5 * time.Millisecond, 0.01, 5 * time.Second},
-		{100, 50 * time.Millisecond, 0.1, 10 * time.Second},
+		{size: 5, within: 2 * time.Second},
+		{size: 5, delay: 50 * time.Millisecond, loss: 0.1, within: 5 * time.Second},
+		{size: 50, delay: 5 * time.Millisecond, loss: 0.01, within: 5 * time.Second},
+		{size: 100, delay: 50 * time.Millisecond, loss: 0.1, within: 10 * time.Second},
 	} {
 		t.Run(fmt.Sprintf("%d nodes, %v, loss %v", c.size, c.delay, c.loss), func(t *testing.T) {
 			skipIfLarge(t, c.size)
@@ -81,9 +82,9 @@ func TestUnreachableNodeIsSuspectedThenDead(t *testing.T) {
 		t.Logf("all others considered it dead %v later", took)
 		synctest.Wait()
 		for _, n := range nodes[:4] {
-			if !n.sawEvent(membership.EventSuspect, gone.id) || !n.sawEvent(membership.EventGone, gone.id) {
-				t.Errorf("%s: events %v", n.id, n.events)
-			}
+			events := n.eventsAbout(gone.id)
+			assert.Contains(t, events, membership.EventSuspect, "events on %s about the unreachable node", n.id)
+			assert.Contains(t, events, membership.EventGone, "events on %s about the unreachable node", n.id)
 		}
 	})
 }
@@ -209,9 +210,11 @@ func TestUnreachableSeedIsRetried(t *testing.T) {
 		a := start(t, "a", on(network))
 		late := network.Transport()
 		network.Partition([]netip.Addr{late.Addr().Addr()})
-		if n, err := a.Join(t.Context(), []string{late.Addr().String()}); n != 0 || err == nil {
-			t.Fatalf("joined %d nodes, error %v", n, err)
-		}
+
+		n, err := a.Join(t.Context(), []string{late.Addr().String()})
+		require.Zero(t, n, "joined nodes")
+		require.Error(t, err, "join through an unreachable seed")
+
 		time.Sleep(time.Minute)
 		b := start(t, "b", func(o *membership.Options) { o.Transport = late })
 		network.Heal()
@@ -254,15 +257,15 @@ func TestCopyOfARunningNodeIsRefused(t *testing.T) {
 		for range 10 {
 			time.Sleep(30 * time.Second)
 			for _, n := range nodes {
-				if m, _ := n.Member("node-1"); m.Address != nodes[1].Address() || m.State != membership.StateAlive {
-					t.Fatalf("%s has member %+v", n.id, m)
-				}
+				m, _ := n.Member("node-1")
+				require.Equal(t, nodes[1].Address(), m.Address, "address of the copied node as seen by %s", n.id)
+				require.Equal(t, membership.StateAlive, m.State, "state of the copied node as seen by %s", n.id)
 			}
 		}
 		for _, n := range []*node{nodes[0], copied} {
-			if c := n.log.count("empty --data-dir"); c < 1 || c > 6 {
-				t.Errorf("%s logged the remedy %d times in five minutes, want 1 to 6:\n%s", n.id, c, n.log)
-			}
+			c := n.log.count("empty --data-dir")
+			assert.GreaterOrEqual(t, c, 1, "times that %s logged the remedy in five minutes:\n%s", n.id, n.log)
+			assert.LessOrEqual(t, c, 6, "times that %s logged the remedy in five minutes:\n%s", n.id, n.log)
 		}
 	})
 }
@@ -285,9 +288,10 @@ func TestRefuseKeepsANodeOut(t *testing.T) {
 		if _, ok := a.Member("b"); ok {
 			t.Error("a accepted the refused node")
 		}
-		if n := a.log.count("node was removed"); n == 0 || n > 2 {
-			t.Errorf("logged the reason %d times in a minute, want 1 or 2:\n%s", n, a.log)
-		}
+
+		n := a.log.count("node was removed")
+		assert.NotZero(t, n, "times that the reason was logged in a minute:\n%s", a.log)
+		assert.LessOrEqual(t, n, 2, "times that the reason was logged in a minute:\n%s", a.log)
 	})
 }
 
@@ -324,9 +328,10 @@ func TestHeadSpreadsWithoutBroadcasts(t *testing.T) {
 		if nodes[1].sawEvent(membership.EventUpdated, "node-0") {
 			t.Error("a new catalog version caused an EventUpdated")
 		}
-		if m, _ := nodes[1].Member("node-0"); m.RTT != 4*time.Millisecond || m.LastContact.IsZero() {
-			t.Errorf("round trip %v, want 4ms; last contact %v", m.RTT, m.LastContact)
-		}
+
+		m, _ := nodes[1].Member("node-0")
+		assert.Equal(t, 4*time.Millisecond, m.RTT, "round-trip time")
+		assert.False(t, m.LastContact.IsZero(), "the last contact must be recorded")
 	})
 }
 
@@ -349,10 +354,11 @@ func TestChangedMetadataSpreadsQuickly(t *testing.T) {
 			return true
 		})
 		t.Logf("all nodes had the new metadata after %v", took)
+
 		err := nodes[0].SetMeta(func(m *membership.Meta) { m.Region = string(make([]byte, 600)) })
-		if m, _ := nodes[0].Member("node-0"); !errors.Is(err, membership.ErrMeta) || m.Region != "north" {
-			t.Errorf("SetMeta with too much metadata: %v; region %q", err, m.Region)
-		}
+		m, _ := nodes[0].Member("node-0")
+		assert.ErrorIs(t, err, membership.ErrMeta, "SetMeta with too much metadata")
+		assert.Equal(t, "north", m.Region, "region after the refused change")
 	})
 }
 
@@ -374,11 +380,9 @@ func TestGoneMembersAreListedForADayUnlessForgotten(t *testing.T) {
 		nodes[0].Forget("node-1")
 		nodes[0].Close() // it would only probe for a day
 		time.Sleep(23 * time.Hour)
-		if got := fmt.Sprint(nodes[0].states()); got != "map[node-0:alive node-2:left]" {
-			t.Errorf("got %s", got)
-		}
-		if time.Sleep(time.Hour); len(nodes[0].Members()) != 1 {
-			t.Errorf("after a day: %v", nodes[0].states())
-		}
+		assert.Equal(t, map[string]membership.State{"node-0": membership.StateAlive, "node-2": membership.StateLeft}, nodes[0].states(), "members after 23 hours")
+
+		time.Sleep(time.Hour)
+		assert.Len(t, nodes[0].Members(), 1, "members after a day")
 	})
 }

@@ -1,7 +1,6 @@
 package simnet_test
 
 import (
-	"errors"
 	"io"
 	"net/netip"
 	"os"
@@ -9,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
@@ -23,18 +23,20 @@ func TestNetworkDelaysAndDropsPackets(t *testing.T) {
 			_, err := a.WriteTo([]byte("hello"), b.Addr().String())
 			require.NoError(t, err)
 		}
+
 		p := <-b.PacketCh()
-		if late := time.Since(start); late != 50*time.Millisecond || p.Timestamp.Sub(start) != late {
-			t.Errorf("the packet arrived after %v with timestamp %v, want 50ms", late, p.Timestamp.Sub(start))
-		}
-		if p.From.String() != a.Addr().String() || string(p.Buf) != "hello" {
-			t.Errorf("got %q from %v", p.Buf, p.From)
-		}
+		late := time.Since(start)
+		assert.Equal(t, 50*time.Millisecond, late, "delay of the packet")
+		assert.Equal(t, late, p.Timestamp.Sub(start), "timestamp of the packet, from the start")
+		assert.Equal(t, a.Addr().String(), p.From.String(), "sender")
+		assert.Equal(t, "hello", string(p.Buf), "payload")
+
 		synctest.Wait()
 		sent, got := a.Stats(), b.Stats()
-		if sent.PacketsSent != 1000 || sent.PacketBytesSent != 5000 || got.PacketsReceived < 850 || got.PacketsReceived > 950 {
-			t.Errorf("sent %+v, received %+v", sent, got)
-		}
+		assert.EqualValues(t, 1000, sent.PacketsSent, "PacketsSent")
+		assert.EqualValues(t, 5000, sent.PacketBytesSent, "PacketBytesSent")
+		assert.GreaterOrEqual(t, got.PacketsReceived, uint64(850), "PacketsReceived")
+		assert.LessOrEqual(t, got.PacketsReceived, uint64(950), "PacketsReceived")
 	})
 }
 
@@ -52,9 +54,11 @@ func TestStreamsEndAtAPartition(t *testing.T) {
 		require.NoError(t, err)
 		_, err = c.Write([]byte("abc"))
 		require.NoError(t, err)
-		if got, err := io.ReadAll(c); string(got) != "abc" || err != nil {
-			t.Fatalf("got %q, %v", got, err)
-		}
+
+		got, err := io.ReadAll(c)
+		require.NoError(t, err)
+		require.Equal(t, "abc", string(got), "echoed data")
+
 		if took := time.Since(start); took != 80*time.Millisecond {
 			t.Errorf("took %v, want 80ms for the handshake and a round trip", took)
 		}
@@ -62,12 +66,14 @@ func TestStreamsEndAtAPartition(t *testing.T) {
 		if _, err := c.Write([]byte("abc")); err == nil {
 			t.Error("wrote to a node in another partition")
 		}
+
 		start = time.Now()
-		if _, err := a.DialTimeout(b.Addr().String(), time.Second); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != time.Second {
-			t.Errorf("dial of a node in another partition: %v after %v", err, time.Since(start))
-		}
-		if s := a.Stats(); s.StreamsOpened != 1 || s.StreamBytesSent != 3 {
-			t.Errorf("stats: %+v", s)
-		}
+		_, err = a.DialTimeout(b.Addr().String(), time.Second)
+		assert.ErrorIs(t, err, os.ErrDeadlineExceeded, "dial of a node in another partition")
+		assert.Equal(t, time.Second, time.Since(start), "time until the dial fails")
+
+		s := a.Stats()
+		assert.EqualValues(t, 1, s.StreamsOpened, "StreamsOpened")
+		assert.EqualValues(t, 3, s.StreamBytesSent, "StreamBytesSent")
 	})
 }
