@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
@@ -30,12 +31,13 @@ func TestSimulatedGossipAgreesWithMemberlist(t *testing.T) {
 			real := runMemberlist(t, size, loss, 500, 8)
 			t.Logf("%d nodes, %.0f%% packet loss: model p50 %v p99 %v, %.0f bytes per node and message; memberlist p50 %v p99 %v, %.0f bytes",
 				size, 100*loss, model.p50, model.p99, model.node, real.p50, real.p99, real.node)
-			for _, pair := range [][2]float64{
-				{model.p50.Seconds(), real.p50.Seconds()}, {model.p99.Seconds(), real.p99.Seconds()}, {model.node, real.node},
+			for name, figure := range map[string]struct{ model, real float64 }{
+				"p50":            {model.p50.Seconds(), real.p50.Seconds()},
+				"p99":            {model.p99.Seconds(), real.p99.Seconds()},
+				"bytes per node": {model.node, real.node},
 			} {
-				if pair[0] > 2*pair[1] || pair[1] > 2*pair[0] {
-					t.Errorf("%d nodes, loss %v: model %v, memberlist %v: more than a factor of 2 apart", size, loss, pair[0], pair[1])
-				}
+				assert.LessOrEqual(t, figure.model, 2*figure.real, "%d nodes, loss %v, %s: the model's figure must be at most twice memberlist's", size, loss, name)
+				assert.LessOrEqual(t, figure.real, 2*figure.model, "%d nodes, loss %v, %s: memberlist's figure must be at most twice the model's", size, loss, name)
 			}
 		}
 	}

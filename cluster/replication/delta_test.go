@@ -5,11 +5,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -19,13 +19,13 @@ func TestDeltaEncodingRoundTrip(t *testing.T) {
 	h := newHistory(t).add(1, 100)
 	d := h.delta(2, "a")
 	back, err := DecodeDelta(d.Encode())
-	if err != nil || !reflect.DeepEqual(back, d) {
-		t.Errorf("got %+v, %v; want %+v", back, err, d)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, d, back, "delta after a round trip")
+
 	head, err := DecodeDelta(d.head().Encode())
-	if err != nil || !reflect.DeepEqual(head, d.head()) || head.verify(testCluster, h.view()) != nil {
-		t.Errorf("got head %+v, %v", head, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, d.head(), head, "head after a round trip")
+	assert.NoError(t, head.verify(testCluster, h.view()), "signature of the decoded head")
 }
 
 func TestVerifyAcceptsOnlySignaturesOfVoters(t *testing.T) {
@@ -89,8 +89,12 @@ func TestOnlyTheLastRecordOfALogCanBeTorn(t *testing.T) {
 		"wrong checksum, and more": {slices.Concat(bad, good), false},
 		"zeros, and more":          {slices.Concat(make([]byte, recordHead), good), false},
 	} {
-		if _, _, err := readRecord(tt.log); err == nil || errors.Is(err, errTorn) != tt.torn {
-			t.Errorf("%s: got %v", name, err)
+		_, _, err := readRecord(tt.log)
+		if tt.torn {
+			assert.ErrorIs(t, err, errTorn, name)
+		} else {
+			assert.Error(t, err, name)
+			assert.NotErrorIs(t, err, errTorn, name)
 		}
 	}
 }
@@ -123,9 +127,9 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		d, err := DecodeDelta(b)
 		if err != nil {
-			if d != nil || !errors.Is(err, ErrDeltaDamaged) {
-				t.Fatal(d, err)
-			}
+			require.Nil(t, d, "delta returned with the error %v", err)
+			require.ErrorIs(t, err, ErrDeltaDamaged)
+
 			return
 		}
 		if again := d.Encode(); !bytes.Equal(again, b) {
@@ -149,7 +153,7 @@ func FuzzReadSnapshot(f *testing.F) {
 			t.Fatal("got another state without an error")
 		}
 		if err != nil && !errors.Is(err, ErrSnapshotDamaged) && !errors.Is(err, catalog.ErrSnapshotDamaged) && !errors.Is(err, catalog.ErrSnapshotFormat) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want an error about a damaged snapshot or its format", err)
 		}
 	})
 }
@@ -197,8 +201,7 @@ func TestMalformedDeltasAreRefused(t *testing.T) {
 	} {
 		w := wire{Kind: wireDelta, Version: 1, Digest: make([]byte, 32), Body: []byte{1}}
 		change(&w)
-		if _, err := DecodeDelta(must(encoding.Marshal(w))); !errors.Is(err, ErrDeltaDamaged) {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err := DecodeDelta(must(encoding.Marshal(w)))
+		assert.ErrorIs(t, err, ErrDeltaDamaged, name)
 	}
 }

@@ -222,9 +222,11 @@ func crashAtEveryStep(t *testing.T, powerFails bool) {
 		}
 		h.commitAll(t, r, 31) // it accepts further versions
 		assert.NoError(t, r.Close())
-		if r, err = Open(Options{Dir: dir, ClusterID: testCluster}); err != nil || r.View().Digest() != h.view().Digest() {
-			t.Errorf("%d steps: after further versions: %v", steps, err)
-		}
+
+		r, err = Open(Options{Dir: dir, ClusterID: testCluster})
+		require.NoError(t, err, "%d steps: Open after further versions", steps)
+		assert.Equal(t, h.view().Digest(), r.View().Digest(), "%d steps: digest after further versions", steps)
+
 		assert.NoError(t, r.Close())
 		if done {
 			t.Logf("%d steps", steps)
@@ -353,9 +355,8 @@ func TestOnlyTheLatestDamagedDirectoriesAreKept(t *testing.T) {
 	flip(t, filepath.Join(dir, "replica", snapshotName(10)), 2)
 	openDir(t, dir, nil)
 	found, _ := filepath.Glob(filepath.Join(dir, damagedPrefix+"*"))
-	if len(found) != keptDamaged || strings.HasSuffix(found[0], "20250102") {
-		t.Errorf("kept %v", found)
-	}
+	require.Len(t, found, keptDamaged, "kept directories")
+	assert.NotRegexp(t, `20250102$`, found[0], "oldest kept directory")
 }
 
 // Earlier versions began the next log while they wrote its snapshot.
@@ -370,9 +371,9 @@ func TestLogsWithoutTheirSnapshotContinueEachOther(t *testing.T) {
 	grow(t, filepath.Join(dir, "replica", snapshotName(20)+".tmp"), []byte("tgrep"))
 	for _, want := range []uint64{25, 30} {
 		r := openDir(t, dir, nil)
-		if got := r.View().Version(); got != want || value(r.metrics.damaged) != 0 {
-			t.Errorf("got version %d and %v damaged files, want %d and none", got, value(r.metrics.damaged), want)
-		}
+		assert.Equal(t, want, r.View().Version(), "catalog version")
+		assert.Zero(t, value(r.metrics.damaged), "damaged files when opening version %d", want)
+
 		h.commitAll(t, r, 30)
 		require.NoError(t, r.Close())
 	}
@@ -495,9 +496,8 @@ func TestReplicaWorksWhileTheDiskIsFull(t *testing.T) {
 		if n := value(r.metrics.disk); n < 2 {
 			t.Errorf("%v failures counted, want at least 2", n)
 		}
-		if err := r.DiskErr(); err == nil || !strings.Contains(err.Error(), "no space left") {
-			t.Errorf("got the problem %v, want the disk's error", err)
-		}
+		assert.ErrorContains(t, r.DiskErr(), "no space left", "problem reported while the disk is full")
+
 		files.set(false)
 		h.commitAll(t, r, 15)
 		advance(15 * time.Second)
@@ -517,8 +517,8 @@ func TestFilesArePrivate(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, newHistory(t).replicaAt(t, 1, Options{Dir: dir}).Close())
 	for _, name := range []string{"", snapshotName(1), logName(1)} {
-		if info, err := os.Stat(filepath.Join(dir, "replica", name)); err != nil || info.Mode()&0o077 != 0 {
-			t.Errorf("replica/%s: got %v, %v", name, info, err)
-		}
+		info, err := os.Stat(filepath.Join(dir, "replica", name))
+		require.NoError(t, err, "replica/%s", name)
+		assert.Zero(t, info.Mode()&0o077, "permissions of group and others on replica/%s", name)
 	}
 }

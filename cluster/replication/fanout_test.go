@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 var fanoutNodes = flag.Int("fanout", 0, "run TestFanOut with this many nodes too (1000 takes a few minutes of two cores)")
@@ -88,11 +90,7 @@ func simulate(t *testing.T, nodes int, loss float64, l load) (f figures) {
 			}
 			time.Sleep(3 * time.Second)
 		}
-		for deadline := time.Now().Add(2 * time.Minute); !w.converged(); time.Sleep(100 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("the nodes have not converged after two minutes")
-			}
-		}
+		testwait.Within(t, 2*time.Minute, "the nodes to converge", w.converged)
 		time.Sleep(5 * time.Second)
 		after := w.bytes()
 		changes := float64(len(began))

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestMembersWithoutAVoteProvideOnlySignedChanges(t *testing.T) {
@@ -84,7 +87,7 @@ func TestFetchedChangesKeepTheSignaturesFromGossip(t *testing.T) {
 
 	r := openDir(t, dir, nil) // they survive a restart
 	answer, err := NewServer(r.Log(), r.View).Deltas(t.Context(), DeltasRequest{From: 2, MaxBytes: fetchBytes})
-	if err != nil || answer.Version != 4 || len(answer.Deltas) != 2 {
-		t.Errorf("the node has version %d and %d signed deltas, want 4 and 2: %v", answer.Version, len(answer.Deltas), err)
-	}
+	require.NoError(t, err)
+	assert.EqualValues(t, 4, answer.Version, "catalog version after a restart")
+	assert.Len(t, answer.Deltas, 2, "signed deltas after a restart")
 }

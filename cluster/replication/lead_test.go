@@ -5,6 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestBurstIsAnnouncedWithoutAllDeltas(t *testing.T) {
@@ -23,13 +26,16 @@ func TestBurstIsAnnouncedWithoutAllDeltas(t *testing.T) {
 			}
 			last = key
 		}
-		if deltas == 0 || deltas > 10 || len(gossip.keys()) > 20 || last != "h" {
-			t.Errorf("%d messages, %d of them deltas; want at most 20 and 10, and the head last", len(gossip.keys()), deltas)
-		}
+		assert.NotZero(t, deltas, "broadcast deltas")
+		assert.LessOrEqual(t, deltas, 10, "broadcast deltas")
+		assert.LessOrEqual(t, len(gossip.keys()), 20, "broadcast messages")
+		assert.Equal(t, "h", last, "the last message must be the head")
+
 		head, err := DecodeDelta(gossip.sent()[len(gossip.sent())-1])
-		if err != nil || head.Version != 201 || head.Term != 5 || head.verify(testCluster, h.view()) != nil {
-			t.Errorf("got head %+v, %v", head, err)
-		}
+		require.NoError(t, err)
+		assert.EqualValues(t, 201, head.Version, "version of the head")
+		assert.EqualValues(t, 5, head.Term, "term of the head")
+		assert.NoError(t, head.verify(testCluster, h.view()), "signature of the head")
 	})
 }
 
@@ -46,13 +52,16 @@ func TestNewLeaderRepeatsTheLastDelta(t *testing.T) {
 		}
 		r.Lead(9)
 		synctest.Wait()
-		if gossip.count() != 2 || gossip.keys()[1] != "h" {
-			t.Fatalf("broadcast %v, want a delta and the head", gossip.keys())
-		}
+		require.Len(t, gossip.keys(), 2, "a new leader must broadcast a delta and the head")
+		require.Equal(t, "h", gossip.keys()[1], "the second message must be the head")
+
 		d, err := DecodeDelta(gossip.sent()[0])
-		if err != nil || d.Version != 10 || d.Leader != "b" || d.Term != 9 || d.verify(testCluster, h.view()) != nil {
-			t.Errorf("got delta %+v, %v", d, err)
-		}
+		require.NoError(t, err)
+		assert.EqualValues(t, 10, d.Version, "version of the repeated delta")
+		assert.Equal(t, "b", d.Leader, "signer of the repeated delta")
+		assert.EqualValues(t, 9, d.Term, "term of the repeated delta")
+		assert.NoError(t, d.verify(testCluster, h.view()), "signature of the repeated delta")
+
 		if answer, _ := NewServer(r.Log(), r.View).Deltas(t.Context(), DeltasRequest{From: 10}); len(answer.Deltas) != 1 {
 			t.Error("earlier releases can't fetch the signed delta")
 		}
@@ -70,23 +79,30 @@ func TestNewLeaderRepeatsTheLastDelta(t *testing.T) {
 func TestLogDropsTheOldestDeltas(t *testing.T) {
 	h := newHistory(t).add(50, 100)
 	for name, l := range map[string]*Log{"by count": NewLog(10, 0), "by bytes": NewLog(0, 9*1000)} {
-		for v := uint64(1); v <= 51; v++ {
-			l.add(h.all[v-1])
-		}
-		first, last := l.Range()
-		if last != 51 || first < 38 || first > 45 || len(l.from(first)) != int(last-first+1) || l.from(first-1) != nil {
-			t.Errorf("%s: the log has versions %d to %d", name, first, last)
-		}
-		if l.add(h.all[9]); len(l.from(10)) != 1 {
-			t.Errorf("%s: deltas from before a gap are kept", name)
-		}
-		other := h.delta(10, "a")
-		other.Digest[0]++
-		for _, d := range []*Delta{h.delta(9, "a"), other, h.delta(11, "a")} {
-			l.sign(d)
-		}
-		if l.add(h.all[10]); !slices.Equal(l.from(10), h.all[9:11]) {
-			t.Errorf("%s: a delta was replaced by another one, or dropped too early", name)
-		}
+		t.Run(name, func(t *testing.T) {
+			for v := uint64(1); v <= 51; v++ {
+				l.add(h.all[v-1])
+			}
+
+			first, last := l.Range()
+			assert.EqualValues(t, 51, last, "last version in the log")
+			assert.GreaterOrEqual(t, first, uint64(38), "first version in the log")
+			assert.LessOrEqual(t, first, uint64(45), "first version in the log")
+			assert.Len(t, l.from(first), int(last-first+1), "deltas of versions %d to %d", first, last)
+			assert.Nil(t, l.from(first-1), "deltas from a dropped version")
+
+			l.add(h.all[9])
+			assert.Len(t, l.from(10), 1, "deltas in the log after a gap")
+
+			other := h.delta(10, "a")
+			other.Digest[0]++
+			for _, d := range []*Delta{h.delta(9, "a"), other, h.delta(11, "a")} {
+				l.sign(d)
+			}
+			l.add(h.all[10])
+			if !slices.Equal(l.from(10), h.all[9:11]) {
+				t.Error("a delta was replaced by another one, or dropped too early")
+			}
+		})
 	}
 }

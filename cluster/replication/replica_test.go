@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -12,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -69,15 +69,15 @@ func TestSignerMustBeAVoterAtThatVersion(t *testing.T) {
 		}
 		r.Receive(h.delta(2, "a").Encode(), "peer")
 		synctest.Wait()
-		if r.View().Version() != 3 || gossip.count() != 2 {
-			t.Errorf("got version %d, want 3; relayed %v", r.View().Version(), gossip.keys())
-		}
+		assert.EqualValues(t, 3, r.View().Version(), "version after the signer has become a voter")
+		assert.Len(t, gossip.keys(), 2, "relayed messages")
+
 		r.Receive(h.delta(5, "b").Encode(), "peer") // b is a voter at version 3, but not at version 4
 		r.Receive(h.delta(4, "a").Encode(), "peer")
 		synctest.Wait()
-		if r.View().Version() != 4 || value(r.metrics.deltas.WithLabelValues(resultForged)) != 1 {
-			t.Errorf("got version %d, want 4 and one forged delta", r.View().Version())
-		}
+		assert.EqualValues(t, 4, r.View().Version(), "version after a delta signed by a former voter")
+		assert.Equal(t, 1.0, value(r.metrics.deltas.WithLabelValues(resultForged)), "deltas counted as forged")
+
 		r.Receive(h.delta(5, "a").Encode(), "peer")
 		synctest.Wait()
 		if r.View().Version() != 5 {
@@ -110,9 +110,8 @@ func TestDigestMismatchIsResolvedByAVotersSnapshot(t *testing.T) {
 				if r.View().Digest() != h.views[5].Digest() {
 					t.Errorf("version %d differs from the voter's snapshot", r.View().Version())
 				}
-				if value(r.metrics.deltas.WithLabelValues(resultMismatch)) != 1 || value(r.metrics.replaced) != 1 {
-					t.Error("the mismatch was not counted")
-				}
+				assert.Equal(t, 1.0, value(r.metrics.deltas.WithLabelValues(resultMismatch)), "deltas counted as mismatches")
+				assert.Equal(t, 1.0, value(r.metrics.replaced), "counted replacements of the catalog")
 			})
 		})
 	}
@@ -146,9 +145,9 @@ func TestFalseAnnouncementIsForgotten(t *testing.T) {
 		defer startServing(t, r.Serve)()
 		r.Announce(1_000_000, nil, "mallory")
 		advance(time.Minute)
-		if r.Behind() != 0 || calls == 0 || calls > 10 {
-			t.Errorf("%d versions behind, want 0; %d calls of Deltas, want 1 to 10", r.Behind(), calls)
-		}
+		assert.Zero(t, r.Behind(), "versions behind")
+		assert.NotZero(t, calls, "calls of Deltas")
+		assert.LessOrEqual(t, calls, 10, "calls of Deltas")
 	})
 }
 
@@ -180,9 +179,8 @@ func TestSnapshotReplacesMissingDeltas(t *testing.T) {
 		defer startServing(t, r.Serve)()
 		r.Announce(11, nil, "a")
 		advance(time.Second)
-		if r.View().Digest() != h.view().Digest() || !everything {
-			t.Errorf("got version %d, want the latest one and nil changes", r.View().Version())
-		}
+		assert.Equal(t, h.view().Digest(), r.View().Digest(), "digest of the replica, which has version %d", r.View().Version())
+		assert.True(t, everything, "OnCommit must get nil changes after a snapshot")
 	})
 }
 
@@ -215,9 +213,8 @@ func TestSnapshotIsFetchedFromAnotherVoterIfOneLags(t *testing.T) {
 				defer startServing(t, r.Serve)()
 				r.Announce(11, nil, "ahead")
 				advance(time.Second)
-				if r.View().Version() != 11 || !slices.Equal(asked, tt.asked) {
-					t.Errorf("got version %d, want 11; asked %v, want %v", r.View().Version(), asked, tt.asked)
-				}
+				assert.EqualValues(t, 11, r.View().Version(), "catalog version")
+				assert.Equal(t, tt.asked, asked, "voters asked for a snapshot")
 			})
 		})
 	}
@@ -251,9 +248,8 @@ func TestStalledOrDamagedSnapshotIsAbandoned(t *testing.T) {
 		r := mustOpen(t, Options{Fetch: fetch})
 		defer startServing(t, r.Serve)()
 		advance(20 * time.Second)
-		if r.View().Version() != 4 || !slices.Equal(asked, []string{"stalls", "damaged", "a"}) {
-			t.Errorf("got version %d, want 4; asked %v", r.View().Version(), asked)
-		}
+		assert.EqualValues(t, 4, r.View().Version(), "catalog version")
+		assert.Equal(t, []string{"stalls", "damaged", "a"}, asked, "voters asked for a snapshot")
 	})
 }
 
@@ -286,9 +282,10 @@ func TestCommitNeverPublishesAnOlderVersion(t *testing.T) {
 	other := newHistory(t)
 	other.made = 50
 	other.add(5, 10)
-	if err := r.Commit(other.views[6], nil, other.all[5:]); !errors.Is(err, ErrDiverged) || r.View() != h.views[6] {
-		t.Errorf("Commit of another history: %v", err)
-	}
+	err := r.Commit(other.views[6], nil, other.all[5:])
+	assert.ErrorIs(t, err, ErrDiverged, "Commit of another history")
+	assert.Same(t, h.views[6], r.View(), "the served catalog must stay after a Commit of another history")
+
 	if other.add(1, 10); !errors.Is(r.Commit(other.views[7], nil, other.all[5:]), ErrDiverged) {
 		t.Error("a batch that passes the served version with another digest is accepted")
 	}
@@ -305,13 +302,14 @@ func TestOnCommitGetsNilChangesAfterADivergence(t *testing.T) {
 	r, err := Open(Options{Dir: dir, ClusterID: testCluster, OnCommit: func(_ *catalog.View, changes []catalog.Change) { allChanged = changes == nil }})
 	require.NoError(t, err)
 	served.commitAll(t, r, 6)
-	if err := r.Commit(group.views[6], group.changes[5], group.all[5:6]); !errors.Is(err, ErrDiverged) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, r.Commit(group.views[6], group.changes[5], group.all[5:6]), ErrDiverged, "Commit of the served version with another digest")
+
 	allChanged = false
-	if err := r.Commit(group.views[7], group.changes[6], group.all[6:]); err != nil || r.View() != group.views[7] || !allChanged {
-		t.Errorf("got version %d, nil changes: %v, %v", r.View().Version(), allChanged, err)
-	}
+	err = r.Commit(group.views[7], group.changes[6], group.all[6:])
+	require.NoError(t, err, "Commit of the next version")
+	assert.Same(t, group.views[7], r.View(), "the replica must serve the group's version 7, and has version %d", r.View().Version())
+	assert.True(t, allChanged, "OnCommit must get nil changes")
+
 	if first, last := r.Log().Range(); last != 0 {
 		t.Errorf("the log still has versions %d to %d of the other history", first, last)
 	}
@@ -343,9 +341,7 @@ func TestLeaderIsAskedLast(t *testing.T) {
 		},
 	}
 	h.replicaAt(t, 1, Options{Fetch: fetch}).fetch(t.Context(), 1, false)
-	if !slices.Equal(asked, []string{"ahead", "near", "leader"}) {
-		t.Errorf("asked %v", asked)
-	}
+	assert.Equal(t, []string{"ahead", "near", "leader"}, asked, "peers asked for deltas")
 }
 
 func TestServerLimits(t *testing.T) {
@@ -359,29 +355,31 @@ func TestServerLimits(t *testing.T) {
 		req          DeltasRequest
 		count, first int
 	}{
-		"all deltas":                            {DeltasRequest{From: 3, MaxBytes: 1 << 20, Unsigned: true}, 19, 3},
-		"deltas up to MaxBytes":                 {DeltasRequest{From: 3, MaxBytes: 3000, Unsigned: true}, 2, 3},
-		"at least one delta":                    {DeltasRequest{From: 3, MaxBytes: -1, Unsigned: true}, 1, 3},
-		"version older than the log":            {DeltasRequest{From: 2, MaxBytes: 1 << 20, Unsigned: true}, 0, 3},
-		"version not committed yet":             {DeltasRequest{From: 22, MaxBytes: 1 << 20, Unsigned: true}, 0, 3},
-		"earlier release gets signed deltas":    {DeltasRequest{From: 21, MaxBytes: 1 << 20}, 1, 3},
-		"earlier release must fetch a snapshot": {DeltasRequest{From: 3, MaxBytes: 1 << 20}, 0, 0},
-		"earlier release with Seals":            {DeltasRequest{From: 21, MaxBytes: 1 << 20, Seals: true}, 0, 0},
+		"all deltas":                            {req: DeltasRequest{From: 3, MaxBytes: 1 << 20, Unsigned: true}, count: 19, first: 3},
+		"deltas up to MaxBytes":                 {req: DeltasRequest{From: 3, MaxBytes: 3000, Unsigned: true}, count: 2, first: 3},
+		"at least one delta":                    {req: DeltasRequest{From: 3, MaxBytes: -1, Unsigned: true}, count: 1, first: 3},
+		"version older than the log":            {req: DeltasRequest{From: 2, MaxBytes: 1 << 20, Unsigned: true}, count: 0, first: 3},
+		"version not committed yet":             {req: DeltasRequest{From: 22, MaxBytes: 1 << 20, Unsigned: true}, count: 0, first: 3},
+		"earlier release gets signed deltas":    {req: DeltasRequest{From: 21, MaxBytes: 1 << 20}, count: 1, first: 3},
+		"earlier release must fetch a snapshot": {req: DeltasRequest{From: 3, MaxBytes: 1 << 20}, count: 0, first: 0},
+		"earlier release with Seals":            {req: DeltasRequest{From: 21, MaxBytes: 1 << 20, Seals: true}, count: 0, first: 0},
 	} {
-		answer, err := server.Deltas(context.Background(), c.req)
-		if err != nil || len(answer.Deltas) != c.count || answer.First != uint64(c.first) || answer.Version != 21 {
-			t.Errorf("%s: %d deltas, first %d, version %d, %v", name, len(answer.Deltas), answer.First, answer.Version, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			answer, err := server.Deltas(context.Background(), c.req)
+			require.NoError(t, err)
+			assert.Equal(t, c.count, len(answer.Deltas), "number of deltas")
+			assert.Equal(t, uint64(c.first), answer.First, "first available version")
+			assert.EqualValues(t, 21, answer.Version, "catalog version")
+		})
 	}
+
 	for range maxSnapshots + 1 { // each frees its slot
 		require.NoError(t, server.Snapshot(t.Context(), io.Discard))
 	}
 	for range maxSnapshots {
 		server.slots <- struct{}{}
 	}
-	if err := server.Snapshot(context.Background(), io.Discard); !errors.Is(err, ErrBusy) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, server.Snapshot(context.Background(), io.Discard), ErrBusy, "snapshot while all slots are taken")
 }
 
 // A node that was cut off for long must soon have the current catalog again.
@@ -403,9 +401,11 @@ func TestPausesBetweenFailedFetchesAreLimited(t *testing.T) {
 		r.Announce(4, nil, "a")
 		advance(time.Hour - 1)
 		calls := fetches.Load()
-		if calls < 240 || calls > 730 || r.Behind() != 3 || value(r.metrics.fetches.WithLabelValues("error")) != float64(calls) {
-			t.Errorf("%d calls in an hour, want one every 5 to 15 s; %d versions behind", calls, r.Behind())
-		}
+		assert.GreaterOrEqual(t, calls, int64(240), "fetches in an hour, with pauses of at most 15 s")
+		assert.LessOrEqual(t, calls, int64(730), "fetches in an hour, with pauses of at least 5 s")
+		assert.EqualValues(t, 3, r.Behind(), "versions behind")
+		assert.Equal(t, float64(calls), value(r.metrics.fetches.WithLabelValues("error")), "fetches counted as errors")
+
 		if advance(15 * time.Second); r.View().Version() != 4 {
 			t.Errorf("got version %d after the voter returned", r.View().Version())
 		}
@@ -451,9 +451,11 @@ func TestLongGapIsFetchedWithoutPauses(t *testing.T) {
 		defer startServing(t, r.Serve)()
 		r.Announce(20, nil, "a")
 		advance(2 * fetchAfter)
-		if first, last := r.Log().Range(); first != 2 || last != 20 || r.View().Version() != 20 {
-			t.Errorf("got version %d, and deltas %d to %d", r.View().Version(), first, last)
-		}
+
+		first, last := r.Log().Range()
+		assert.EqualValues(t, 2, first, "first version in the log")
+		assert.EqualValues(t, 20, last, "last version in the log")
+		assert.EqualValues(t, 20, r.View().Version(), "catalog version")
 	})
 }
 
@@ -474,8 +476,11 @@ func TestOnlyAVotersAnnouncementReplacesTheCatalog(t *testing.T) {
 			advance(time.Minute)
 			stop()
 			require.NoError(t, r.Close())
-			if (openDir(t, dir, nil).View().Digest() == digest) != tt.replaced || tt.replaced && value(r.metrics.fetches.WithLabelValues("snapshot")) != 1 {
-				t.Errorf("%+v: the stored catalog is the wrong one, or it was fetched again", tt)
+
+			replaced := openDir(t, dir, nil).View().Digest() == digest
+			assert.Equal(t, tt.replaced, replaced, "whether node %q replaces its catalog after an announcement by %q", tt.self, tt.from)
+			if tt.replaced {
+				assert.Equal(t, 1.0, value(r.metrics.fetches.WithLabelValues("snapshot")), "fetched snapshots")
 			}
 		})
 	}
@@ -493,13 +498,13 @@ func TestOnlySignedHeadsAreForwardedAndOnlyOnce(t *testing.T) {
 				r.Receive(d.Encode(), "peer")
 			}
 			synctest.Wait()
-			if gossip.count() != 1 || !bytes.Equal(gossip.sent()[0], head.Encode()) || r.Behind() != behind {
-				t.Errorf("voting=%t: forwarded %v, %d versions behind", voting, gossip.keys(), r.Behind())
-			}
+			assert.Equal(t, [][]byte{head.Encode()}, gossip.sent(), "voting=%t: forwarded messages", voting)
+			assert.Equal(t, behind, r.Behind(), "voting=%t: versions behind", voting)
+
 			r.Receive(h.delta(2, "a").Encode(), "peer")
-			if synctest.Wait(); (r.View().Version() == 1) != voting || gossip.count() != 2 {
-				t.Errorf("voting=%t: version %d after a delta, forwarded %v", voting, r.View().Version(), gossip.keys())
-			}
+			synctest.Wait()
+			assert.Equal(t, voting, r.View().Version() == 1, "whether a replica with voting=%t stays at version 1 after a gossiped delta", voting)
+			assert.Len(t, gossip.keys(), 2, "voting=%t: forwarded messages after a delta", voting)
 		})
 	}
 }
@@ -513,9 +518,9 @@ func TestCommandOfANewerBuildStopsTheFetching(t *testing.T) {
 		newer := &Delta{Version: 2, Command: must(catalog.EncodeCommand(&catalog.Command{Format: catalog.Format + 1}))}
 		newer.Digest = sha256.Sum256(append(before[:], newer.Command...))
 		r.Receive(newer.signed(testCluster, "a", 1, signer("a")).Encode(), "peer")
-		if advance(time.Minute); r.View().Version() != 1 || r.Behind() != 1 {
-			t.Errorf("got version %d, %d behind", r.View().Version(), r.Behind())
-		}
+		advance(time.Minute)
+		assert.EqualValues(t, 1, r.View().Version(), "catalog version")
+		assert.EqualValues(t, 1, r.Behind(), "versions behind")
 	})
 }
 
@@ -523,22 +528,24 @@ func TestCommandOfANewerBuildStopsTheFetching(t *testing.T) {
 func TestSnapshotReplacesNoNewerCatalog(t *testing.T) {
 	h := newHistory(t).add(3, 10)
 	r := h.replicaAt(t, 3, Options{})
-	older := r.install(h.views[2], true, "a")
-	require.NoError(t, r.Commit(h.views[3], nil, nil))
-	if older || r.install(h.views[4], false, "a") || r.View().Version() != 3 {
-		t.Errorf("got version %d", r.View().Version())
-	}
+	assert.False(t, r.install(h.views[2], true, "a"), "an older snapshot must be refused")
 
-	// One of the same version only replaces a catalog that may be wrong.
+	require.NoError(t, r.Commit(h.views[3], nil, nil))
+	assert.False(t, r.install(h.views[4], false, "a"), "a voter must refuse a snapshot")
+	assert.EqualValues(t, 3, r.View().Version(), "catalog version")
+
+	// A snapshot of the same version only replaces a catalog that may be wrong.
 	other := newHistory(t, "b").add(2, 10).view()
 	r = h.replicaAt(t, 2, Options{})
 	r.advance(h.all[2:3], false)
-	if r.install(other, false, "a") || !r.install(h.views[3], true, "a") || value(r.metrics.replaced) != 0 || len(r.Log().from(3)) != 1 {
-		t.Error("the catalog was replaced without a reason")
-	}
-	if !r.install(other, true, "a") || r.View() != other || r.Log().from(3) != nil {
-		t.Error("the wrong catalog remains, or its deltas")
-	}
+	assert.False(t, r.install(other, false, "a"), "without a digest mismatch, a different snapshot of the same version must be refused")
+	assert.True(t, r.install(h.views[3], true, "a"), "a snapshot that equals the catalog must be accepted")
+	assert.Zero(t, value(r.metrics.replaced), "counted replacements of the catalog")
+	assert.Len(t, r.Log().from(3), 1, "deltas of the unchanged catalog")
+
+	assert.True(t, r.install(other, true, "a"), "after a digest mismatch, a different snapshot of the same version must be accepted")
+	assert.Same(t, other, r.View(), "the replica must serve the snapshot")
+	assert.Nil(t, r.Log().from(3), "deltas of the replaced catalog")
 }
 
 // The routing table is only compiled again where these changes say.
@@ -549,15 +556,17 @@ func TestOnCommitGetsEachChangedObjectOnce(t *testing.T) {
 	}
 	var got []catalog.Change
 	r := h.replicaAt(t, 1, Options{OnCommit: func(_ *catalog.View, changes []catalog.Change) { got = changes }})
-	for _, want := range []int{3, 0} { // the second time, they are outdated
-		if n, err := r.advance(h.all[1:4], false); n != want || err != nil || len(got) != 2 {
-			t.Errorf("applied %d deltas, %v, with the changes %v; want %d, and two changes", n, err, got, want)
-		}
+	for _, want := range []int{3, 0} { // the second time, the deltas are outdated
+		n, err := r.advance(h.all[1:4], false)
+		require.NoError(t, err)
+		assert.Equal(t, want, n, "applied deltas")
+		assert.Len(t, got, 2, "changes passed to OnCommit")
 	}
+
 	require.NoError(t, r.Commit(h.views[7], h.changes[4], h.all[4:6]))
-	if _, last := r.Log().Range(); got != nil || last != 0 {
-		t.Errorf("with a missing delta, got the changes %v, and a log up to %d", got, last)
-	}
+	_, last := r.Log().Range()
+	assert.Nil(t, got, "changes passed to OnCommit when a delta is missing")
+	assert.Zero(t, last, "last version in the log when a delta is missing")
 }
 
 func TestOnlyConsecutiveDeltasOfAnAnswerAreUsed(t *testing.T) {
@@ -576,16 +585,21 @@ func TestOnlyConsecutiveDeltasOfAnAnswerAreUsed(t *testing.T) {
 		"a log that is too new": {answer: DeltasAnswer{nil, 3, 4}, behind: true},
 		"a log that has them":   {answer: DeltasAnswer{nil, 2, 4}},
 	} {
-		r := mustOpen(t, Options{Fetch: &fakeFetch{deltas: func(p Peer, _ DeltasRequest) (DeltasAnswer, error) {
-			if p.ID == "down" {
-				return DeltasAnswer{}, errors.New("down")
-			}
-			return tt.answer, nil
-		}}})
-		got, behind := r.fetchDeltas(t.Context(), 1, []Peer{{ID: "down"}, {ID: "a"}})
-		if got.err != nil || len(got.deltas) != tt.deltas || got.more != tt.more || got.latest != tt.latest || behind != tt.behind {
-			t.Errorf("%s: got %+v, behind=%t", name, got, behind)
-		}
+		t.Run(name, func(t *testing.T) {
+			r := mustOpen(t, Options{Fetch: &fakeFetch{deltas: func(p Peer, _ DeltasRequest) (DeltasAnswer, error) {
+				if p.ID == "down" {
+					return DeltasAnswer{}, errors.New("down")
+				}
+				return tt.answer, nil
+			}}})
+
+			got, behind := r.fetchDeltas(t.Context(), 1, []Peer{{ID: "down"}, {ID: "a"}})
+			require.NoError(t, got.err)
+			assert.Len(t, got.deltas, tt.deltas, "usable deltas")
+			assert.Equal(t, tt.more, got.more, "whether more deltas are available")
+			assert.Equal(t, tt.latest, got.latest, "whether the replica has the latest version")
+			assert.Equal(t, tt.behind, behind, "whether the replica needs a snapshot")
+		})
 	}
 }
 
@@ -623,8 +637,7 @@ func TestSlowSnapshotIsNotAbandoned(t *testing.T) {
 			body, err := fast(p)
 			return slowReader{body}, err
 		}
-		if got := mustOpen(t, Options{Fetch: fetch}).fetch(t.Context(), 0, true); got.view == nil {
-			t.Error(got.err)
-		}
+		got := mustOpen(t, Options{Fetch: fetch}).fetch(t.Context(), 0, true)
+		assert.NotNil(t, got.view, "fetched catalog; the error is %v", got.err)
 	})
 }

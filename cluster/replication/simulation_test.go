@@ -156,7 +156,7 @@ func (n *simNode) start() {
 	}
 	var err error
 	if n.replica, err = Open(opts); err != nil {
-		w.tb.Error(err)
+		w.tb.Errorf("open the replica of %s: %v", opts.NodeID, err)
 		return
 	}
 	n.process.Store(&simProcess{n.replica, NewServer(n.replica.Log(), n.replica.View)})
