@@ -20,6 +20,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -187,12 +188,11 @@ func hasLabels(m *dto.Metric, labels []string) bool {
 // connection is passed on. By then, the first call may already have returned, so wait for it.
 func (n *node) handshakes(tb testing.TB, outcome string) float64 {
 	tb.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Millisecond) {
-		count := n.value(tb, "tallygate_rpc_handshakes_total", "outcome", outcome)
-		if count > 0 || outcome != outcomeOK || time.Now().After(deadline) {
-			return count
-		}
+	count := func() float64 { return n.value(tb, "tallygate_rpc_handshakes_total", "outcome", outcome) }
+	if outcome == outcomeOK {
+		testwait.Until(tb, "a successful handshake to be counted", func() bool { return count() > 0 })
 	}
+	return count()
 }
 
 // syncBuffer is a buffer for log output that is safe for concurrent use.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/keys"
@@ -62,9 +63,10 @@ func TestJoinErrors(t *testing.T) {
 	a.mux.HandleJoin(JoinFunc(a.ring, func(context.Context, JoinRequest) (JoinAnswer, error) {
 		return JoinAnswer{}, Errorf(CodeNameTaken, "choose another --name")
 	}))
-	if err := join(); CodeOf(err) != CodeNameTaken || !strings.Contains(err.Error(), "choose another --name") {
-		t.Errorf("the handler refuses: %v", err)
-	}
+	err := join()
+	assert.Equal(t, CodeNameTaken, CodeOf(err), "code of the handler's refusal")
+	assert.ErrorContains(t, err, "choose another --name", "message of the handler's refusal")
+
 	a.mux.HandleJoin(JoinFunc(a.ring, func(context.Context, JoinRequest) (JoinAnswer, error) { panic("oh") }))
 	if err := join(); CodeOf(err) != CodeInternal {
 		t.Errorf("the handler panics: %v", err)
@@ -107,9 +109,9 @@ func TestJoinProofIsBoundToConnectionAndRequest(t *testing.T) {
 		sent = joinEnvelope{Proof: n.Key().JoinProof(b, request), Request: request}
 		return sent
 	})
-	if err != nil || called != 1 {
-		t.Fatalf("valid proof: %v", err)
-	}
+	require.NoError(t, err, "valid proof")
+	require.Equal(t, 1, called, "calls of the handler after a valid proof")
+
 	other, _ := encode(JoinRequest{NodeID: "m"})
 	for name, prove := range map[string]func([]byte) joinEnvelope{
 		"proof of another connection": func([]byte) joinEnvelope { return sent },
@@ -121,9 +123,8 @@ func TestJoinProofIsBoundToConnectionAndRequest(t *testing.T) {
 		},
 		"no proof": func([]byte) joinEnvelope { return joinEnvelope{Request: request} },
 	} {
-		if err := sendJoin(t, a, n, prove); CodeOf(err) != CodeWrongKey {
-			t.Errorf("%s: %v", name, err)
-		}
+		err := sendJoin(t, a, n, prove)
+		assert.Equal(t, CodeWrongKey, CodeOf(err), "%s: code of the error %v", name, err)
 	}
 	err = sendJoin(t, a, n, func(b []byte) joinEnvelope {
 		return joinEnvelope{Proof: n.Key().JoinProof(b, []byte{0xff}), Request: []byte{0xff}}
@@ -187,7 +188,7 @@ func TestJoinsAreLimitedOnlyWhileTheyLast(t *testing.T) {
 	_, err := joiner.Join(t.Context(), seed.address, JoinRequest{})
 	require.NoError(t, err)
 	testwait.Until(t, "the last place is free again", func() bool { return seed.mux.joins.enter(other) })
-	if _, err := joiner.Join(t.Context(), seed.address, JoinRequest{}); !errors.Is(err, ErrUnreachable) || seed.handshakes(t, outcomeBusy) != 1 {
-		t.Errorf("one more than the limit: %v", err)
-	}
+	_, err = joiner.Join(t.Context(), seed.address, JoinRequest{})
+	assert.ErrorIs(t, err, ErrUnreachable, "one more than the limit")
+	assert.Equal(t, 1.0, seed.handshakes(t, outcomeBusy), "handshakes refused as busy")
 }

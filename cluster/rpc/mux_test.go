@@ -122,17 +122,16 @@ func TestHandshakesAreLimitedBySource(t *testing.T) {
 		l.leave(first)
 	}
 	l.leave(other)
-	if l.now != 0 || len(l.sources) != 0 {
-		t.Errorf("%d slots are still in use, by %v", l.now, l.sources)
-	}
+	assert.Zero(t, l.now, "slots in use after all were released")
+	assert.Empty(t, l.sources, "sources after all slots were released")
+
 	for range 3 {
 		for _, a := range []string{"192.0.2.1:1", "192.0.2.2:1", "192.0.2.3:1"} {
 			l.enter(source(tcp(a)))
 		}
 	}
-	if !l.enter(other) || l.enter(source(tcp("192.0.2.9:1"))) {
-		t.Error("the limit for all sources doesn't work")
-	}
+	assert.True(t, l.enter(other), "the last slot must be available")
+	assert.False(t, l.enter(source(tcp("192.0.2.9:1"))), "a new source must get no slot beyond the limit for all sources")
 }
 
 func TestSourceOfIPv6IsItsNetwork(t *testing.T) {
@@ -238,7 +237,7 @@ func TestAccessToProtocols(t *testing.T) {
 				}
 			}
 			if x.outcome == outcomeOK && err != nil {
-				t.Fatal(err)
+				t.Fatalf("a connection that must be accepted failed: %v", err)
 			}
 			testwait.Until(t, "the outcome "+x.outcome+" is counted", func() bool { return n.handshakes(t, x.outcome) == before+1 })
 		})
@@ -341,9 +340,8 @@ func TestServeConn(t *testing.T) {
 	b := c.node(t, "b", false)
 	var got echoResponse
 	err = b.client.Call(t.Context(), Peer{ID: "a", Address: gossip.Addr().String()}, "/v1/echo", echoRequest{Text: "hello", N: 1}, &got)
-	if err != nil || got.Text != "hello 1" {
-		t.Errorf("got %+v, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "hello 1", got.Text, "echoed text")
 }
 
 func TestCloseCancelsHandlersAndWaits(t *testing.T) {
@@ -410,7 +408,5 @@ func TestServeContinuesAfterTemporaryErrors(t *testing.T) {
 	go func() { ended <- n.mux.Serve(ctx, &flaky{ln, 3}) }()
 	assert.NoError(t, n.client.Call(t.Context(), Peer{ID: "a", Address: ln.Addr().String()}, "/v1/echo", echoRequest{}, nil))
 	cancel()
-	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, <-ended, context.Canceled, "result of Serve")
 }

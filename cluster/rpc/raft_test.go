@@ -67,9 +67,7 @@ func TestVotersElectALeaderAndReplicate(t *testing.T) {
 	for i, n := range []*node{a, b} {
 		n.client.resolve = resolve
 		trans := NewRaftTransport(n.mux, n.client, n.id, string(servers[i].Address), nil)
-		if trans.LocalAddr() != servers[i].Address {
-			t.Errorf("got local address %s", trans.LocalAddr())
-		}
+		assert.Equal(t, servers[i].Address, trans.LocalAddr(), "LocalAddr")
 		rafts[i], fsms[i] = startVoter(t, n, trans, servers)
 	}
 	// On a busy machine, the leader may lose its lease. Then there is a new election, and entries

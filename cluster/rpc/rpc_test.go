@@ -57,8 +57,9 @@ func TestConcurrentCallsShareAConnection(t *testing.T) {
 	for i := range 2 * maxStreams { // more than the limit, so that some wait
 		calls.Go(func() {
 			var got echoResponse
-			if err := b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{N: i}, &got); err != nil || got.Text != fmt.Sprintf(" %d", i) {
-				t.Errorf("call %d: got %+v, %v", i, got, err)
+			err := b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{N: i}, &got)
+			if assert.NoError(t, err, "call %d", i) {
+				assert.Equal(t, fmt.Sprintf(" %d", i), got.Text, "echoed text of call %d", i)
 			}
 		})
 	}
@@ -106,12 +107,14 @@ func TestErrorsAreTransmitted(t *testing.T) {
 			check := func(how string, err error) {
 				t.Helper()
 				var e *Error
-				if !errors.As(err, &e) || e.Code != c.code || !strings.Contains(e.Message, c.message) || len(e.Message) >= len(long) {
-					t.Errorf("%s: got %.200v, want %s with %q", how, err, c.code, c.message)
+				if assert.ErrorAs(t, err, &e, how) {
+					assert.Equal(t, c.code, e.Code, "%s: code", how)
+					assert.Contains(t, e.Message, c.message, "%s: message", how)
+					assert.Less(t, len(e.Message), len(long), "%s: length of the message", how)
 				}
-				if CodeOf(err) != c.code || !errors.Is(err, &Error{Code: c.code}) {
-					t.Errorf("%s: CodeOf or errors.Is doesn't find the code in %.200v", how, err)
-				}
+
+				assert.Equal(t, c.code, CodeOf(err), "%s: result of CodeOf", how)
+				assert.ErrorIs(t, err, &Error{Code: c.code}, how)
 			}
 			check("call", b.client.Call(t.Context(), a.peer(), "/v1/fails", nil, nil))
 			_, err := b.client.Stream(t.Context(), a.peer(), "/v1/fails/at-first", nil)
@@ -141,13 +144,12 @@ func TestErrorIs(t *testing.T) {
 			t.Errorf("errors.Is(err, %v): got %t, want %t", target, got, want)
 		}
 	}
-	if CodeOf(nil) != "" || CodeOf(errPlain) != "" {
-		t.Error("CodeOf returned a code for another error")
-	}
+	assert.Empty(t, CodeOf(nil), "code of nil")
+	assert.Empty(t, CodeOf(errPlain), "code of a plain error")
+
 	for code, local := range map[string]error{CodeDeadlineExceeded: context.DeadlineExceeded, CodeCanceled: context.Canceled, CodeTooLarge: ErrTooLarge} {
-		if !errors.Is(&Error{Code: code}, local) || errors.Is(err, local) {
-			t.Errorf("only %s must match %v", code, local)
-		}
+		assert.ErrorIs(t, &Error{Code: code}, local, "error with the code %s", code)
+		assert.NotErrorIs(t, err, local, "only the code %s may match", code)
 	}
 	for err, want := range map[error]string{
 		nil: callOK, err: callError, errNoAnswer: callDeadline, context.Canceled: callCanceled, errPlain: callFailed,
@@ -185,16 +187,16 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		body         []byte
 		code         string
 	}{
-		"unknown path":               {"POST", "/v1/other", nil, ok, CodeUnknownPath},
-		"path with a trailing slash": {"POST", "/v1/echo/", nil, ok, CodeUnknownPath},
-		"wrong method":               {"GET", "/v1/echo", nil, nil, CodeBadRequest},
-		"body that isn't CBOR":       {"POST", "/v1/echo", nil, []byte("\xff\xff\xff"), CodeBadRequest},
-		"body of another type":       {"POST", "/v1/echo", nil, []byte{0x83, 1, 2, 3}, CodeBadRequest},
-		"data after the body":        {"POST", "/v1/echo", nil, append(bytes.Clone(ok), ok...), CodeBadRequest},
-		"body that is too long":      {"POST", "/v1/echo", nil, make([]byte, 1001), CodeTooLarge},
-		"invalid timeout":            {"POST", "/v1/echo", http.Header{headerTimeout: {"soon"}}, ok, CodeBadRequest},
-		"negative timeout":           {"POST", "/v1/echo", http.Header{headerTimeout: {"-1"}}, ok, CodeBadRequest},
-		"timeout that is too long":   {"POST", "/v1/echo", http.Header{headerTimeout: {"9223372036854775807"}}, ok, CodeBadRequest},
+		"unknown path":               {method: "POST", path: "/v1/other", body: ok, code: CodeUnknownPath},
+		"path with a trailing slash": {method: "POST", path: "/v1/echo/", body: ok, code: CodeUnknownPath},
+		"wrong method":               {method: "GET", path: "/v1/echo", code: CodeBadRequest},
+		"body that isn't CBOR":       {method: "POST", path: "/v1/echo", body: []byte("\xff\xff\xff"), code: CodeBadRequest},
+		"body of another type":       {method: "POST", path: "/v1/echo", body: []byte{0x83, 1, 2, 3}, code: CodeBadRequest},
+		"data after the body":        {method: "POST", path: "/v1/echo", body: append(bytes.Clone(ok), ok...), code: CodeBadRequest},
+		"body that is too long":      {method: "POST", path: "/v1/echo", body: make([]byte, 1001), code: CodeTooLarge},
+		"invalid timeout":            {method: "POST", path: "/v1/echo", header: http.Header{headerTimeout: {"soon"}}, body: ok, code: CodeBadRequest},
+		"negative timeout":           {method: "POST", path: "/v1/echo", header: http.Header{headerTimeout: {"-1"}}, body: ok, code: CodeBadRequest},
+		"timeout that is too long":   {method: "POST", path: "/v1/echo", header: http.Header{headerTimeout: {"9223372036854775807"}}, body: ok, code: CodeBadRequest},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := send(c.method, c.path, c.header, c.body); CodeOf(err) != c.code {
@@ -220,16 +222,25 @@ func TestReadBounded(t *testing.T) {
 		size  int
 		limit int64
 		ok    bool
-	}{{0, 10, true}, {10, 10, true}, {11, 10, false}, {1 << 20, 10, false}} {
-		b, err := readBounded(bytes.NewReader(make([]byte, c.size)), -1, c.limit)
-		if (err == nil) != c.ok || err == nil && len(b) != c.size {
-			t.Errorf("%d bytes, limit %d: got %d, %v", c.size, c.limit, len(b), err)
-		}
-		b, err = readBounded(bytes.NewReader(make([]byte, c.size)), int64(c.size), c.limit)
-		if (err == nil) != c.ok || err == nil && len(b) != c.size {
-			t.Errorf("%d declared bytes, limit %d: got %d, %v", c.size, c.limit, len(b), err)
+	}{
+		{size: 0, limit: 10, ok: true},
+		{size: 10, limit: 10, ok: true},
+		{size: 11, limit: 10},
+		{size: 1 << 20, limit: 10},
+	} {
+		for _, declared := range []int64{-1, int64(c.size)} {
+			t.Run(fmt.Sprintf("size=%d declared=%d limit=%d", c.size, declared, c.limit), func(t *testing.T) {
+				b, err := readBounded(bytes.NewReader(make([]byte, c.size)), declared, c.limit)
+				if !c.ok {
+					assert.Error(t, err, "a body above the limit must be refused")
+					return
+				}
+				require.NoError(t, err)
+				assert.Len(t, b, c.size, "body")
+			})
 		}
 	}
+
 	if _, err := readBounded(strings.NewReader("abc"), 4, 10); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("body shorter than declared: %v", err)
 	}
@@ -252,9 +263,9 @@ func TestHandlerGetsTheDeadlineOfTheCaller(t *testing.T) {
 	check := func(ctx context.Context, low, high time.Duration) {
 		t.Helper()
 		require.NoError(t, b.client.Call(ctx, a.peer(), "/v1/left", nil, nil))
-		if got := <-left; got <= low || got > high {
-			t.Errorf("the handler has %s left, want %s to %s", got, low, high)
-		}
+		got := <-left
+		assert.Greater(t, got, low, "time that the handler has left")
+		assert.LessOrEqual(t, got, high, "time that the handler has left")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
@@ -285,10 +296,8 @@ func TestCallEndsWithItsContext(t *testing.T) {
 	short, stop := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer stop()
 	b.client.timeout = 50 * time.Millisecond
-	for name, ctx := range map[string]context.Context{"with a deadline": short, "without one": t.Context()} {
-		if err := b.client.Call(ctx, a.peer(), "/v1/forever", nil, nil); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%s: got %v", name, err)
-		}
+	for name, ctx := range map[string]context.Context{"with a deadline": short, "without a deadline": t.Context()} {
+		assert.ErrorIs(t, b.client.Call(ctx, a.peer(), "/v1/forever", nil, nil), context.DeadlineExceeded, name)
 	}
 }
 
@@ -308,12 +317,12 @@ func TestPanicInAHandlerAffectsOnlyItsCall(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	got, err := io.ReadAll(s)
-	if string(got) != "some" || CodeOf(err) != CodeInternal {
-		t.Errorf("panic within the response: got %q, %v", got, err)
-	}
-	if _, again := s.Read(make([]byte, 1)); again == nil || again.Error() != err.Error() {
-		t.Errorf("the next read returned %v, want the same error", again)
-	}
+	assert.Equal(t, "some", string(got), "data received before the panic")
+	require.Equal(t, CodeInternal, CodeOf(err), "panic within the response: code of the error %v", err)
+
+	_, again := s.Read(make([]byte, 1))
+	assert.EqualError(t, again, err.Error(), "the next read must return the same error")
+
 	if err := b.client.Call(t.Context(), a.peer(), "/v1/echo", nil, nil); err != nil {
 		t.Errorf("call of another handler: %v", err)
 	}
@@ -323,9 +332,8 @@ func TestPanicInAHandlerAffectsOnlyItsCall(t *testing.T) {
 	if got := a.value(t, "tallygate_rpc_requests_total", "outcome", requestPanic, "path", "/v1/panic"); got != 1 {
 		t.Errorf("counted %v panics, want 1", got)
 	}
-	if !strings.Contains(a.log.String(), "before the response") || !strings.Contains(a.log.String(), "rpc_test.go") {
-		t.Errorf("the log lacks the panic or its stack trace:\n%s", a.log)
-	}
+	assert.Contains(t, a.log.String(), "before the response", "the log must contain the panic")
+	assert.Contains(t, a.log.String(), "rpc_test.go", "the log must contain the stack trace")
 }
 
 func TestStream(t *testing.T) {
@@ -343,9 +351,9 @@ func TestStream(t *testing.T) {
 		s, err := b.client.Stream(t.Context(), a.peer(), "/v1/bytes", echoRequest{N: n})
 		require.NoError(t, err)
 		got, err := io.ReadAll(s)
-		if err != nil || len(got) != n*size {
-			t.Errorf("got %d of %d bytes, %v", len(got), n*size, err)
-		}
+		require.NoError(t, err, "stream of %d chunks", n)
+		require.Equal(t, n*size, len(got), "bytes in a stream of %d chunks", n)
+
 		for i := range n {
 			if got[i*size] != byte(i) {
 				t.Fatalf("chunk %d has the wrong data", i)
@@ -756,8 +764,9 @@ func TestInvalidResponses(t *testing.T) {
 		"/v1/channel":  &Error{Code: CodeInternal},
 	} {
 		err := b.client.Call(t.Context(), a.peer(), path, nil, new(echoResponse))
-		if err == nil || want != nil && !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", path, err, want)
+		assert.Error(t, err, path)
+		if want != nil {
+			assert.ErrorIs(t, err, want, path)
 		}
 	}
 	if _, err := b.client.Stream(t.Context(), a.peer(), "/v1/status", nil); CodeOf(err) != CodeInternal {
@@ -806,8 +815,9 @@ func TestLargeResponseOverASlowLink(t *testing.T) {
 	const size = 4 << 20
 	b.mux.Handle("/v1/large", Func(0, func(context.Context, struct{}) ([]byte, error) { return make([]byte, size), nil }))
 	a.client.timeout = 2 * time.Second
+
 	var got []byte
-	if err := a.client.Call(t.Context(), Peer{ID: "b", Address: slowRelay(t, b)}, "/v1/large", nil, &got); err != nil || len(got) != size {
-		t.Errorf("got %d bytes, %v", len(got), err)
-	}
+	err := a.client.Call(t.Context(), Peer{ID: "b", Address: slowRelay(t, b)}, "/v1/large", nil, &got)
+	require.NoError(t, err)
+	assert.Equal(t, size, len(got), "bytes received")
 }
