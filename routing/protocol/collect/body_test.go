@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -53,9 +55,8 @@ func TestReadBody(t *testing.T) {
 			if body.Partial != nil {
 				status = body.Partial.Status
 			}
-			if got := string(body.Bytes); status != tt.status || got != tt.want {
-				t.Errorf("got %q, status %d; want %q, status %d", got, status, tt.want, tt.status)
-			}
+			assert.Equal(t, tt.status, status, "status")
+			assert.Equal(t, tt.want, string(body.Bytes), "body")
 		})
 	}
 }
@@ -81,9 +82,9 @@ func TestBodyCharsets(t *testing.T) {
 	} {
 		r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(tt.body))
 		r.Header.Set("Content-Type", tt.media)
-		if b := ReadBody(r, 100); string(b.Bytes) != tt.want || b.Partial != nil {
-			t.Errorf("%s: got %q, %v; want %q", name, b.Bytes, b.Partial, tt.want)
-		}
+		b := ReadBody(r, 100)
+		assert.Equal(t, tt.want, string(b.Bytes), "%s: decoded body", name)
+		assert.Nil(t, b.Partial, "%s: fault", name)
 	}
 }
 
@@ -96,20 +97,20 @@ func TestAllowed(t *testing.T) {
 		allowed bool
 		byToken bool
 	}{
-		"no access rules":                       {nil, "", true, false},
-		"open access without a token":           {&catalog.EventAccess{}, "", true, false},
-		"open access with a valid token":        {&catalog.EventAccess{TokenHashes: two}, "Bearer one", true, true},
-		"open access with tokens, no header":    {&catalog.EventAccess{TokenHashes: two}, "", true, false},
-		"open access with an unknown token":     {&catalog.EventAccess{TokenHashes: two}, "Bearer no", true, false},
-		"restricted, no tokens configured":      {&catalog.EventAccess{Restricted: true}, "Bearer one", false, false},
-		"restricted, no header":                 {&catalog.EventAccess{Restricted: true, TokenHashes: two}, "", false, false},
-		"restricted with a wrong token":         {&catalog.EventAccess{Restricted: true, TokenHashes: two}, "Bearer three", false, false},
-		"restricted with the first token":       {&catalog.EventAccess{Restricted: true, TokenHashes: two}, "Bearer one", true, true},
-		"restricted with the second token":      {&catalog.EventAccess{Restricted: true, TokenHashes: two}, "bearer   two ", true, true},
-		"restricted with the hash as the token": {&catalog.EventAccess{Restricted: true, TokenHashes: two}, "Bearer " + hash("one"), false, false},
-		"restricted with another scheme":        {&catalog.EventAccess{Restricted: true, TokenHashes: two}, "Basic one", false, false},
-		"restricted with an empty token":        {&catalog.EventAccess{Restricted: true, TokenHashes: []string{""}}, "Bearer ", false, false},
-		"restricted, malformed hash configured": {&catalog.EventAccess{Restricted: true, TokenHashes: []string{"zz", hash("one")}}, "Bearer one", true, true},
+		"no access rules":                       {allowed: true},
+		"open access without a token":           {access: &catalog.EventAccess{}, allowed: true},
+		"open access with a valid token":        {access: &catalog.EventAccess{TokenHashes: two}, header: "Bearer one", allowed: true, byToken: true},
+		"open access with tokens, no header":    {access: &catalog.EventAccess{TokenHashes: two}, allowed: true},
+		"open access with an unknown token":     {access: &catalog.EventAccess{TokenHashes: two}, header: "Bearer no", allowed: true},
+		"restricted, no tokens configured":      {access: &catalog.EventAccess{Restricted: true}, header: "Bearer one", allowed: false},
+		"restricted, no header":                 {access: &catalog.EventAccess{Restricted: true, TokenHashes: two}, allowed: false},
+		"restricted with a wrong token":         {access: &catalog.EventAccess{Restricted: true, TokenHashes: two}, header: "Bearer three", allowed: false},
+		"restricted with the first token":       {access: &catalog.EventAccess{Restricted: true, TokenHashes: two}, header: "Bearer one", allowed: true, byToken: true},
+		"restricted with the second token":      {access: &catalog.EventAccess{Restricted: true, TokenHashes: two}, header: "bearer   two ", allowed: true, byToken: true},
+		"restricted with the hash as the token": {access: &catalog.EventAccess{Restricted: true, TokenHashes: two}, header: "Bearer " + hash("one"), allowed: false},
+		"restricted with another scheme":        {access: &catalog.EventAccess{Restricted: true, TokenHashes: two}, header: "Basic one", allowed: false},
+		"restricted with an empty token":        {access: &catalog.EventAccess{Restricted: true, TokenHashes: []string{""}}, header: "Bearer ", allowed: false},
+		"restricted, malformed hash configured": {access: &catalog.EventAccess{Restricted: true, TokenHashes: []string{"zz", hash("one")}}, header: "Bearer one", allowed: true, byToken: true},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -117,9 +118,9 @@ func TestAllowed(t *testing.T) {
 			if tt.header != "" {
 				h.Set("Authorization", tt.header)
 			}
-			if allowed, byToken := Allowed(tt.access, h); allowed != tt.allowed || byToken != tt.byToken {
-				t.Errorf("got %v, %v; want %v, %v", allowed, byToken, tt.allowed, tt.byToken)
-			}
+			allowed, byToken := Allowed(tt.access, h)
+			assert.Equal(t, tt.allowed, allowed, "whether the request is allowed")
+			assert.Equal(t, tt.byToken, byToken, "whether a token allowed it")
 		})
 	}
 }
@@ -128,17 +129,15 @@ func TestRespond(t *testing.T) {
 	w := httptest.NewRecorder()
 	Respond(w, 400, []*event.Event{{ID: [16]byte{1, 2, 3, 15: 255}}}, &Fault{Status: 400, Reason: "expected a value", At: 0, Object: 1})
 	want := `{"stored":1,"ids":["01020300-0000-0000-0000-0000000000ff"],"error":"expected a value","at":0,"object":1}` + "\n"
-	if w.Body.String() != want || w.Code != 400 || w.Header().Get("Content-Type") != "application/json" {
-		t.Errorf("got %d %s", w.Code, w.Body)
-	}
+	assert.Equal(t, want, w.Body.String(), "response with an event and a fault")
+	assert.Equal(t, 400, w.Code, "status")
+	assert.Equal(t, "application/json", w.Header().Get("Content-Type"), "Content-Type")
+
 	w = httptest.NewRecorder()
 	Respond(w, 400, nil, &Fault{Reason: "no value \a"}) // JSON has fewer escape sequences than Go
-	if got := w.Body.String(); got != `{"stored":0,"ids":[],"error":"no value \u0007","at":0,"object":0}`+"\n" {
-		t.Errorf("got %s", got)
-	}
+	assert.Equal(t, `{"stored":0,"ids":[],"error":"no value \u0007","at":0,"object":0}`+"\n", w.Body.String(), "response with a control character")
+
 	w = httptest.NewRecorder()
 	Respond(w, 200, nil, nil)
-	if got := w.Body.String(); got != `{"stored":0,"ids":[]}`+"\n" {
-		t.Errorf("got %s", got)
-	}
+	assert.Equal(t, `{"stored":0,"ids":[]}`+"\n", w.Body.String(), "response without events")
 }

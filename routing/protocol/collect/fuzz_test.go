@@ -7,6 +7,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
@@ -26,20 +28,26 @@ func FuzzParse(f *testing.F) {
 		if len(objects) > limits.Objects {
 			t.Fatalf("got %d objects, want at most %d", len(objects), limits.Objects)
 		}
-		if fault != nil && (fault.At < 0 || fault.At > int64(len(body)) || fault.Reason == "" || fault.Status < 400 || fault.Status > 499) {
-			t.Fatalf("got invalid fault %+v for a body of %d bytes", fault, len(body))
+		if fault != nil {
+			require.GreaterOrEqual(t, fault.At, int64(0), "offset of the fault %q", fault.Reason)
+			require.LessOrEqual(t, fault.At, int64(len(body)), "offset of the fault %q", fault.Reason)
+			require.NotEmpty(t, fault.Reason, "reason of the fault")
+			require.GreaterOrEqual(t, fault.Status, 400, "status of the fault %q", fault.Reason)
+			require.LessOrEqual(t, fault.Status, 499, "status of the fault %q", fault.Reason)
 		}
+
 		for _, o := range objects {
 			if len(o.Variables) > limits.Keys {
 				t.Fatalf("got %d values, want at most %d", len(o.Variables), limits.Keys)
 			}
 			for _, v := range o.Variables {
-				if v.Name == "" || len(v.Name) > variables.MaxName || len(v.Value) > variables.MaxValue || !utf8.ValidString(v.Name+v.Value) {
-					t.Fatalf("got invalid variable %q = %q", v.Name, v.Value)
-				}
+				require.NotEmpty(t, v.Name, "name of the variable with value %q", v.Value)
+				require.LessOrEqual(t, len(v.Name), variables.MaxName, "length of the name %q", v.Name)
+				require.LessOrEqual(t, len(v.Value), variables.MaxValue, "length of the value of %q", v.Name)
+				require.True(t, utf8.ValidString(v.Name+v.Value), "invalid UTF-8 in %q = %q", v.Name, v.Value)
 			}
-			if !o.Time.IsZero() && (o.Time.Before(now.Add(-limits.Past)) || o.Time.After(now.Add(maxAhead))) {
-				t.Fatalf("got time %v outside the limits", o.Time)
+			if !o.Time.IsZero() {
+				require.WithinRange(t, o.Time, now.Add(-limits.Past), now.Add(maxAhead), "time of the object")
 			}
 		}
 
@@ -118,7 +126,6 @@ func checkValues(t *testing.T, name string, value any, got map[string]string) {
 	if name == "" {
 		return
 	}
-	if have, ok := got[name]; !ok || have != event.Cut(leaf, variables.MaxValue) {
-		t.Fatalf("got %q = %q, %v; want %q", name, have, ok, leaf)
-	}
+	require.Contains(t, got, name, "parsed variables")
+	require.Equal(t, event.Cut(leaf, variables.MaxValue), got[name], "variable %q", name)
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
@@ -116,20 +119,19 @@ func TestParse(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			objects, fault := Parse([]byte(tt.body), nil, DefaultLimits(), now)
-			if got := flat(objects); got != tt.want {
-				t.Errorf("got %s\nwant %s", got, tt.want)
+			assert.Equal(t, tt.want, flat(objects), "parsed objects")
+			if tt.bad == "" {
+				assert.Nil(t, fault, "fault")
+				return
 			}
-			switch {
-			case fault == nil && tt.bad != "":
-				t.Errorf("got no fault, want %q", tt.bad)
-			case fault == nil:
-			case fault.Reason != tt.bad || fault.At != tt.at:
-				t.Errorf("got fault %q at %d, want %q at %d", fault.Reason, fault.At, tt.bad, tt.at)
-			case (fault.Status == http.StatusRequestEntityTooLarge) != (strings.HasPrefix(tt.bad, "more than") || strings.HasPrefix(tt.bad, "a name is") || strings.Contains(tt.bad, "deeper")):
-				t.Errorf("got status %d for %q", fault.Status, tt.bad)
-			case fault.Object != len(objects):
-				t.Errorf("got fault in object %d, want %d", fault.Object, len(objects))
-			}
+
+			require.NotNil(t, fault, "want the fault %q", tt.bad)
+			assert.Equal(t, tt.bad, fault.Reason, "reason of the fault")
+			assert.Equal(t, tt.at, fault.At, "offset of the fault")
+			assert.Equal(t, len(objects), fault.Object, "index of the faulty object")
+
+			overLimit := strings.HasPrefix(tt.bad, "more than") || strings.HasPrefix(tt.bad, "a name is") || strings.Contains(tt.bad, "deeper")
+			assert.Equal(t, overLimit, fault.Status == http.StatusRequestEntityTooLarge, "whether the status is 413; got %d", fault.Status)
 		})
 	}
 }
@@ -140,12 +142,10 @@ func TestInvalidObjectsDontAffectOthers(t *testing.T) {
 		`{"a":1} {"$time":"yesterday","b":{"c":"}"}} {"a":3} {"$type":{}}`,
 	} {
 		objects, fault := Parse([]byte(body), nil, DefaultLimits(), now)
-		if got := flat(objects); got != "a=1 | a=3" {
-			t.Errorf("%s: got %s", body, got)
-		}
-		if fault == nil || fault.Object != 1 || !strings.HasPrefix(fault.Reason, "$time") {
-			t.Errorf("%s: got fault %+v, want that of the second object", body, fault)
-		}
+		assert.Equal(t, "a=1 | a=3", flat(objects), "%s: valid objects", body)
+		require.NotNil(t, fault, "%s: fault", body)
+		assert.Equal(t, 1, fault.Object, "%s: index of the first faulty object", body)
+		assert.Regexp(t, `^\$time`, fault.Reason, "%s: reason of the fault", body)
 	}
 	limits := DefaultLimits()
 	limits.Objects = 2
@@ -159,26 +159,30 @@ func TestParseSpecialProperties(t *testing.T) {
 		"$user_agent":"curl/8.5","$domain":"dl.acme.com","$referrer":"https://acme.com/","$time":"2026-11-24T11:00:00+01:00",
 		"$unique_id":"u-1","$headers":{"dnt":"0","X-A":["1","2"],"x-b":3},"plan":"pro"}
 		{"$version":null,"$remote_address":null,"$headers":null,"$time":null,"$headers":{}}`), nil, DefaultLimits(), now)
-	if fault != nil {
-		t.Fatal(fault)
-	}
+	require.Nil(t, fault, "fault")
 	o := objects[0]
-	if o.Version != "1.10" || o.Type != "install" || o.RemoteAddress.String() != "203.0.113.9" || o.UserAgent != "curl/8.5" ||
-		o.Domain != "dl.acme.com" || o.Referrer != "https://acme.com/" || o.UniqueID != "u-1" {
-		t.Errorf("got %+v", o)
-	}
-	if want := time.Date(2026, 11, 24, 10, 0, 0, 0, time.UTC); !o.Time.Equal(want) || o.Time.Location() != time.UTC {
-		t.Errorf("got time %v, want %v", o.Time, want)
-	}
-	if got := o.Headers["X-A"]; len(got) != 2 || o.Headers.Get("Dnt") != "0" || o.Headers.Get("X-B") != "3" {
-		t.Errorf("got headers %v", o.Headers)
-	}
-	if len(o.Variables) != 1 || o.Variables[0] != (event.Variable{Name: "plan", Value: "pro"}) {
-		t.Errorf("got variables %v, want only plan", o.Variables)
-	}
-	if e := objects[1]; e.Version != "" || e.RemoteAddress.IsValid() || !e.Time.IsZero() {
-		t.Errorf("null properties: got %+v, want none set", e)
-	}
+	assert.Equal(t, "1.10", o.Version, "Version")
+	assert.Equal(t, "install", o.Type, "Type")
+	assert.Equal(t, "203.0.113.9", o.RemoteAddress.String(), "RemoteAddress")
+	assert.Equal(t, "curl/8.5", o.UserAgent, "UserAgent")
+	assert.Equal(t, "dl.acme.com", o.Domain, "Domain")
+	assert.Equal(t, "https://acme.com/", o.Referrer, "Referrer")
+	assert.Equal(t, "u-1", o.UniqueID, "UniqueID")
+
+	want := time.Date(2026, 11, 24, 10, 0, 0, 0, time.UTC)
+	assert.WithinDuration(t, want, o.Time, 0, "Time")
+	assert.Same(t, time.UTC, o.Time.Location(), "time zone")
+
+	assert.Len(t, o.Headers["X-A"], 2, "values of the header X-A")
+	assert.Equal(t, "0", o.Headers.Get("Dnt"), "Dnt")
+	assert.Equal(t, "3", o.Headers.Get("X-B"), "X-B")
+
+	assert.Equal(t, []event.Variable{{Name: "plan", Value: "pro"}}, o.Variables, "Variables")
+
+	nulls := objects[1]
+	assert.Empty(t, nulls.Version, "null $version")
+	assert.Zero(t, nulls.RemoteAddress, "null $remote_address")
+	assert.True(t, nulls.Time.IsZero(), "null $time became %v", nulls.Time)
 }
 
 func TestTruncatedBodyKeepsCompleteObjects(t *testing.T) {
@@ -190,31 +194,34 @@ func TestTruncatedBodyKeepsCompleteObjects(t *testing.T) {
 		``:                    0,
 	} {
 		objects, fault := Parse([]byte(body), cut, DefaultLimits(), now)
-		if len(objects) != want || fault == nil || fault.Reason != cut.Reason || fault.Status != 413 || fault.At != int64(len(body)) {
-			t.Errorf("%s: got %d objects and fault %+v", body, len(objects), fault)
-		}
+		assert.Len(t, objects, want, "%s: objects", body)
+		require.NotNil(t, fault, "%s: fault", body)
+		assert.Equal(t, cut.Reason, fault.Reason, "%s: reason of the fault", body)
+		assert.Equal(t, 413, fault.Status, "%s: status of the fault", body)
+		assert.Equal(t, int64(len(body)), fault.At, "%s: offset of the fault", body)
 	}
+
 	// A fault before the truncation is reported instead.
-	if _, fault := Parse([]byte(`{"a":x} {"a":1}`), cut, DefaultLimits(), now); fault == nil || fault.Status != 400 || fault.At != 5 {
-		t.Errorf("got fault %+v, want status 400 at 5", fault)
-	}
+	_, fault := Parse([]byte(`{"a":x} {"a":1}`), cut, DefaultLimits(), now)
+	require.NotNil(t, fault, "fault before the truncation")
+	assert.Equal(t, 400, fault.Status, "status of a fault before the truncation")
+	assert.EqualValues(t, 5, fault.At, "offset of a fault before the truncation")
 }
 
 func TestLongValuesAreTruncated(t *testing.T) {
 	objects, fault := Parse([]byte(`{"a":"`+strings.Repeat("é", variables.MaxValue)+`"}`), nil, DefaultLimits(), now)
-	if fault != nil || len(objects[0].Variables[0].Value) != variables.MaxValue {
-		t.Errorf("got fault %v and a value of %d bytes, want %d", fault, len(objects[0].Variables[0].Value), variables.MaxValue)
-	}
+	require.Nil(t, fault, "fault")
+	assert.Len(t, objects[0].Variables[0].Value, variables.MaxValue, "truncated value")
 }
 
 func TestHeadersAsListOfNamesAndValues(t *testing.T) {
 	objects, fault := Parse([]byte(`{"$headers":[{"name":"Accept-Language","value":"de"},{"value":"1","name":"dnt"},{"name":"","value":"x"},{}]}`), nil, DefaultLimits(), now)
-	if fault != nil {
-		t.Fatal(fault)
-	}
-	if h := objects[0].Headers; len(h) != 2 || h.Get("Accept-Language") != "de" || h.Get("Dnt") != "1" {
-		t.Errorf("got headers %v", h)
-	}
+	require.Nil(t, fault, "fault")
+	h := objects[0].Headers
+	require.Len(t, h, 2, "headers")
+	assert.Equal(t, "de", h.Get("Accept-Language"), "Accept-Language")
+	assert.Equal(t, "1", h.Get("Dnt"), "Dnt")
+
 	limits, two := DefaultLimits(), []byte(`{"$headers":[{"name":"a","value":"1"},{"name":"b","value":"2"}]}`)
 	for limits.Headers = range 3 {
 		if _, fault := Parse(two, nil, limits, now); (fault == nil) != (limits.Headers == 2) {
@@ -226,19 +233,21 @@ func TestHeadersAsListOfNamesAndValues(t *testing.T) {
 func TestPropertiesWithTheNamesOfServers(t *testing.T) {
 	objects, fault := Parse([]byte(`{"$remote_addr":"203.0.113.9","$http_user_agent":"curl/8.5","$http_referer":"https://acme.org/","ip":"x"}
 		{"$remoteAddress":"203.0.113.9","$userAgent":"curl/8.5","$referer":"https://acme.org/","$ip":"none","$channel":"beta"}`), nil, DefaultLimits(), now)
-	if fault != nil || len(objects) != 2 {
-		t.Fatalf("got %d objects, fault %v", len(objects), fault)
-	}
+	require.Nil(t, fault, "fault")
+	require.Len(t, objects, 2, "objects")
+
 	for i, want := range []string{"ip=x", "$channel=beta"} {
 		o := objects[i]
-		if o.RemoteAddress.String() != "203.0.113.9" || o.UserAgent != "curl/8.5" || o.Referrer != "https://acme.org/" || flat(objects[i:i+1]) != want {
-			t.Errorf("object %d: got %+v", i, o)
-		}
+		assert.Equal(t, "203.0.113.9", o.RemoteAddress.String(), "object %d: RemoteAddress", i)
+		assert.Equal(t, "curl/8.5", o.UserAgent, "object %d: UserAgent", i)
+		assert.Equal(t, "https://acme.org/", o.Referrer, "object %d: Referrer", i)
+		assert.Equal(t, want, flat(objects[i:i+1]), "object %d: variables", i)
 	}
 	for name := range strings.FieldsSeq("$client_ip $Client-Address $IP") { // as variables, they would be stored
 		objects, _ := Parse([]byte(`{"`+name+`":"203.0.113.9","$uniqueId":"u"}`), nil, DefaultLimits(), now)
-		if o := objects[0]; o.RemoteAddress.String() != "203.0.113.9" || o.UniqueID != "u" || o.Variables != nil {
-			t.Errorf("%s: got %+v", name, o)
-		}
+		o := objects[0]
+		assert.Equal(t, "203.0.113.9", o.RemoteAddress.String(), "%s: RemoteAddress", name)
+		assert.Equal(t, "u", o.UniqueID, "%s: UniqueID", name)
+		assert.Nil(t, o.Variables, "%s: Variables", name)
 	}
 }

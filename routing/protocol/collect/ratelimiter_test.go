@@ -20,16 +20,16 @@ func TestEventRateLimitPerClient(t *testing.T) {
 		n     int
 		want  bool
 	}{
-		{"burst used up", one, 0, 1, false},
-		{"same address, mapped into IPv6", netip.MustParseAddr("::ffff:192.0.2.1"), 0, 1, false},
-		{"another client", other, 0, 1000, true},
-		{"half a second later", one, time.Second / 2, 100, true},
-		{"one more than refilled", one, time.Second / 2, 1, false},
-		{"loopback", netip.MustParseAddr("127.0.0.1"), 0, 1e6, true},
-		{"unknown address", netip.Addr{}, 0, 1e6, true},
-		{"IPv6 client", netip.MustParseAddr("2001:db8::1"), 0, 2000, true},
-		{"another address of its /64 network", netip.MustParseAddr("2001:db8::2"), 0, 1, false},
-		{"next /64 network", netip.MustParseAddr("2001:db8:0:1::1"), 0, 1, true},
+		{name: "burst used up", addr: one, n: 1, want: false},
+		{name: "same address, mapped into IPv6", addr: netip.MustParseAddr("::ffff:192.0.2.1"), n: 1, want: false},
+		{name: "another client", addr: other, n: 1000, want: true},
+		{name: "half a second later", addr: one, after: time.Second / 2, n: 100, want: true},
+		{name: "one more than refilled", addr: one, after: time.Second / 2, n: 1, want: false},
+		{name: "loopback", addr: netip.MustParseAddr("127.0.0.1"), n: 1e6, want: true},
+		{name: "unknown address", addr: netip.Addr{}, n: 1e6, want: true},
+		{name: "IPv6 client", addr: netip.MustParseAddr("2001:db8::1"), n: 2000, want: true},
+		{name: "another address of its /64 network", addr: netip.MustParseAddr("2001:db8::2"), n: 1, want: false},
+		{name: "next /64 network", addr: netip.MustParseAddr("2001:db8:0:1::1"), n: 1, want: true},
 	} {
 		if got := limiter.Allow(test.addr, now.Add(test.after), test.n); got != test.want {
 			t.Errorf("%s: got %v, want %v", test.name, got, test.want)

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestParse(t *testing.T) {
@@ -21,9 +24,10 @@ func TestParse(t *testing.T) {
 		"2026/11/30 9:05", "2026-11-30 9:05:00", "2026-11-30 09:05:00,000",
 		"1796029500", "1796029500.0", "1796029500,0", "1796029500000", "1796029500000000", "1796029500000000000", " 1796029500 ", "1.796029500E+09",
 	} {
-		if got, err := Parse(s); err != nil || !got.Equal(want) || got.Location() != time.UTC {
-			t.Errorf("Parse(%q) = %v, %v; want %v", s, got, err, want)
-		}
+		got, err := Parse(s)
+		require.NoError(t, err, "Parse(%q)", s)
+		assert.WithinDuration(t, want, got, 0, "Parse(%q)", s)
+		assert.Same(t, time.UTC, got.Location(), "time zone of Parse(%q)", s)
 	}
 	for s, want := range map[string]time.Time{
 		"2026-11-30":                   time.Date(2026, 11, 30, 0, 0, 0, 0, time.UTC),
@@ -37,9 +41,9 @@ func TestParse(t *testing.T) {
 		"2026-11-30\u00A000:00:00.0000000019\u202FZ": time.Date(2026, 11, 30, 0, 0, 0, 1, time.UTC),
 		"1890-01-01 00:57+0057":                      time.Date(1890, 1, 1, 0, 0, 0, 0, time.UTC),
 	} {
-		if got, err := Parse(s); err != nil || !got.Equal(want) {
-			t.Errorf("Parse(%q) = %v, %v; want %v", s, got, err, want)
-		}
+		got, err := Parse(s)
+		require.NoError(t, err, "Parse(%q)", s)
+		assert.WithinDuration(t, want, got, 0, "Parse(%q)", s)
 	}
 }
 
@@ -83,9 +87,9 @@ func TestParseFormattedTimes(t *testing.T) {
 		hours := time.FixedZone("", (random.IntN(24)-12)*60*60)
 		forms = append(forms, want.In(hours).Format("2006-01-02 15:04:05.999999999-07"))
 		for _, s := range forms {
-			if got, err := Parse(s); err != nil || !got.Equal(want) {
-				t.Fatalf("Parse(%q) = %v, %v; want %v", s, got, err, want)
-			}
+			got, err := Parse(s)
+			require.NoError(t, err, "Parse(%q)", s)
+			require.WithinDuration(t, want, got, 0, "Parse(%q)", s)
 		}
 	}
 }
@@ -99,8 +103,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil || got.Year() < 1 || got.Year() > 9999 {
 			return
 		}
-		if again, err := Parse(got.Format(time.RFC3339Nano)); err != nil || !again.Equal(got) {
-			t.Errorf("Parse(%q) = %v, which parses to %v, %v", s, got, again, err)
-		}
+		again, err := Parse(got.Format(time.RFC3339Nano))
+		require.NoError(t, err, "Parse(%q) = %v, formatted and parsed again", s, got)
+		assert.WithinDuration(t, got, again, 0, "Parse(%q) = %v, formatted and parsed again", s, got)
 	})
 }
