@@ -9,6 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -19,13 +22,13 @@ func TestAuthRequirementIsCached(t *testing.T) {
 		kept   time.Duration
 		want   access
 	}{
-		{"open", 200, requirementTTL, accessOpen},
-		{"redirect", 307, requirementTTL, accessOpen},
-		{"challenge", 401, requirementTTL, accessToken},
-		{"forbidden", 403, unknownRequirementTTL, accessUnknown},
-		{"not found", 404, unknownRequirementTTL, accessUnknown},
-		{"rate limit", 429, unknownRequirementTTL, accessUnknown},
-		{"server error", 500, 0, accessUnknown},
+		{name: "open", status: 200, kept: requirementTTL, want: accessOpen},
+		{name: "redirect", status: 307, kept: requirementTTL, want: accessOpen},
+		{name: "challenge", status: 401, kept: requirementTTL, want: accessToken},
+		{name: "forbidden", status: 403, kept: unknownRequirementTTL, want: accessUnknown},
+		{name: "not found", status: 404, kept: unknownRequirementTTL, want: accessUnknown},
+		{name: "rate limit", status: 429, kept: unknownRequirementTTL, want: accessUnknown},
+		{name: "server error", status: 500, kept: 0, want: accessUnknown},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -37,9 +40,10 @@ func TestAuthRequirementIsCached(t *testing.T) {
 				check := func(wantRequests int) {
 					t.Helper()
 					got, err := d.of(t.Context(), endpoint{"https", "registry.example", "acme/app"})
-					if err != nil || got.access != tt.want {
-						t.Errorf("got %+v, %v; want access %v", got, err, tt.want)
+					if assert.NoError(t, err) {
+						assert.Equal(t, tt.want, got.access, "access")
 					}
+
 					if requests != wantRequests {
 						t.Errorf("got %d requests, want %d", requests, wantRequests)
 					}
@@ -63,9 +67,9 @@ func TestNotFoundDoesNotTellAuthRequirement(t *testing.T) {
 		return reply(r, 404, ""), nil
 	}), newMetrics(nil))
 	for range 2 {
-		if open, err := d.repository(t.Context(), endpoint{"https", "registry.example", "acme/app"}, "manifests/nope"); open.access != accessUnknown || err != nil {
-			t.Errorf("got %+v, %v; want accessUnknown", open, err)
-		}
+		open, err := d.repository(t.Context(), endpoint{"https", "registry.example", "acme/app"}, "manifests/nope")
+		require.NoError(t, err)
+		assert.Equal(t, accessUnknown, open.access, "access after a 404, want accessUnknown")
 	}
 	if requests != 2 {
 		t.Errorf("got %d requests, want 2", requests)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -33,9 +34,9 @@ func TestBlobRedirectsArePassedUnchanged(t *testing.T) {
 			path := "/v2/acme/app/blobs/" + digest(t, layers[0])
 			for _, method := range []string{http.MethodGet, http.MethodHead} {
 				resp := g.do(t, method, path)
-				if got, want := resp.Header.Get("Location"), storage.URL+path+signature; resp.StatusCode != http.StatusTemporaryRedirect || got != want {
-					t.Errorf("%s: got %s to %q, want %q", method, resp.Status, got, want)
-				}
+				assert.Equal(t, http.StatusTemporaryRedirect, resp.StatusCode, "%s: status", method)
+				assert.Equal(t, storage.URL+path+signature, resp.Header.Get("Location"), "%s: Location", method)
+
 				if body := text(t, resp); body != "" {
 					t.Errorf("%s: got body %q, want none", method, body)
 				}
@@ -164,18 +165,17 @@ func TestBlobRangeAndConditionalRequests(t *testing.T) {
 				}
 				return
 			}
-			if body != tt.body || resp.Header.Get("Content-Length") != tt.length {
-				t.Errorf("got body %q with Content-Length %q, want %q with %s", body, resp.Header.Get("Content-Length"), tt.body, tt.length)
-			}
+			assert.Equal(t, tt.body, body, "body")
+			assert.Equal(t, tt.length, resp.Header.Get("Content-Length"), "Content-Length")
+
 			if resp.Header.Get("Set-Cookie") != "" {
 				t.Error("the client got a cookie of the registry")
 			}
 			if kind := resp.Header.Get("Content-Type"); tt.status != 304 && kind != "application/octet-stream" {
 				t.Errorf("got Content-Type %q, want application/octet-stream", kind)
 			}
-			if resp.Header.Get("Docker-Content-Digest") != sum || resp.Header.Get("X-Content-Type-Options") != "nosniff" {
-				t.Errorf("got header %v, want digest and nosniff", resp.Header)
-			}
+			assert.Equal(t, sum, resp.Header.Get("Docker-Content-Digest"), "Docker-Content-Digest")
+			assert.Equal(t, "nosniff", resp.Header.Get("X-Content-Type-Options"), "X-Content-Type-Options")
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -28,9 +29,8 @@ func TestManyPullsShareOneFetchAndOneToken(t *testing.T) {
 		var pulls sync.WaitGroup
 		for range 100 {
 			pulls.Go(func() {
-				if w := s.ask(getTag); w.Body.String() != "a" {
-					s.t.Errorf("got %d %s", w.Code, w.Body)
-				}
+				w := s.ask(getTag)
+				assert.Equal(s.t, "a", w.Body.String(), "body of a response with status %d", w.Code)
 			})
 		}
 		if pulls.Wait(); len(s.events) != 100 {
@@ -291,9 +291,9 @@ func TestUntrackedRequestsAreNotLogged(t *testing.T) {
 		var log strings.Builder
 		s.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		s.expect("GET /v2/secret/manifests/1|Dnt: 1", "404")
-		if s.expect("GET /v2/other/manifests/1", "404"); strings.Contains(log.String(), "secret") || !strings.Contains(log.String(), "other") {
-			s.t.Errorf("got the log %q, want only the tracked request", &log)
-		}
+		s.expect("GET /v2/other/manifests/1", "404")
+		assert.NotContains(s.t, log.String(), "secret", "the log names the untracked request")
+		assert.Contains(s.t, log.String(), "other", "the log must name the tracked request")
 	})
 }
 
@@ -307,9 +307,9 @@ func TestMovedTagIsNoticedAfterTTL(t *testing.T) {
 		time.Sleep(14 * time.Second)
 		s.expect(getTag, "200 first after []")
 		time.Sleep(time.Second)
-		if w := s.expect(headTag, "200 after [HEAD]"); w.Header().Get("Docker-Content-Digest") != sum("second") {
-			s.t.Errorf("got the header %v", w.Header())
-		}
+		w := s.expect(headTag, "200 after [HEAD]")
+		assert.Equal(s.t, sum("second"), w.Header().Get("Docker-Content-Digest"), "digest of the moved tag after the TTL")
+
 		s.expect(getTag, "200 second after [GET]")
 		s.answers["/manifests/1"] = "200 first"
 		time.Sleep(tagTTL)
@@ -468,9 +468,12 @@ func TestManifestNotModified(t *testing.T) {
 		strings.Repeat(`"x",`, maxForwarded): 200,
 	} {
 		resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1", "If-None-Match", condition)
-		if body := text(t, resp); resp.StatusCode != want || want == 304 && body != "" || resp.Header.Get("Docker-Content-Digest") != digest(t, img) {
-			t.Errorf("If-None-Match %.80s: got %s, want %d; header %v", condition, resp.Status, want, resp.Header)
+		body := text(t, resp)
+		assert.Equal(t, want, resp.StatusCode, "If-None-Match %.80s: status", condition)
+		if want == http.StatusNotModified {
+			assert.Empty(t, body, "If-None-Match %.80s: body", condition)
 		}
+		assert.Equal(t, digest(t, img), resp.Header.Get("Docker-Content-Digest"), "If-None-Match %.80s: Docker-Content-Digest", condition)
 	}
 	if e := countable(g.takeEvents()); len(e) != 2 { // one for each 200
 		t.Errorf("got %d countable events, want 2", len(e))
@@ -486,9 +489,10 @@ func TestManifestCacheSizeIsLimited(t *testing.T) {
 		m.keep(key, &cachedManifest{digest: key.reference, body: body}) // replaces it
 		m.confirm(key.endpoint, key.reference)
 	}
-	if bytes, n := m.kept.Size(); bytes > maxKeptBytes || bytes != int64(n)*(maxKept+keptOverhead) || n < 200 {
-		t.Errorf("cache has %d bytes in %d manifests", bytes, n)
-	}
+	bytes, n := m.kept.Size()
+	assert.LessOrEqual(t, bytes, int64(maxKeptBytes), "cached bytes")
+	assert.Equal(t, int64(n)*(maxKept+keptOverhead), bytes, "cached bytes for %d manifests", n)
+	assert.GreaterOrEqual(t, n, 200, "cached manifests")
 }
 
 func TestNormalAccept(t *testing.T) {
@@ -518,9 +522,11 @@ func TestOnlyPublicResponsesMayBeStoredByOthers(t *testing.T) {
 			scripted(t, image, func(s *script) {
 				s.answers = map[string]string{"/v2/": "403", "m.test": "200 mirrored", "r.test": "200 a|Cache-Control: public|Last-Modified: then", "/tags/list": "200 {}|Cache-Control: public|Last-Modified: then"}
 				w := s.expect(request+tt.as, "200")
-				if h := w.Header(); h.Get("Cache-Control") != tt.want || h.Get("Vary") != "Accept, Authorization" || h.Get("Last-Modified") != "then" || w.Body.String() == "mirrored" {
-					s.t.Errorf("%s, %+v: got %v %s", request, tt, h, w.Body)
-				}
+				h := w.Header()
+				assert.Equal(s.t, tt.want, h.Get("Cache-Control"), "%s, %+v: Cache-Control", request, tt)
+				assert.Equal(s.t, "Accept, Authorization", h.Get("Vary"), "%s, %+v: Vary", request, tt)
+				assert.Equal(s.t, "then", h.Get("Last-Modified"), "%s, %+v: Last-Modified", request, tt)
+				assert.NotEqual(s.t, "mirrored", w.Body.String(), "%s, %+v: the response must not come from the mirror", request, tt)
 			})
 		}
 	}
@@ -535,9 +541,10 @@ func TestPrivateManifestsAreCheckedAndPassedOn(t *testing.T) {
 			"Accept": {"a/b"}, "Accept-Encoding": {"identity"}, "Authorization": {"Bearer user"}, "User-Agent": {"x"},
 			"If-None-Match": {"y"}, "If-Modified-Since": {"then"}, "Via": {"1.1 tallygate"},
 		}
-		if !reflect.DeepEqual(s.header, want) || w.Header().Get("Docker-Content-Digest") != sum("a") || w.Header().Get("Content-Length") != "1" {
-			s.t.Errorf("the registry got %v, and the client %v", s.header, w.Header())
-		}
+		assert.Equal(s.t, want, s.header, "header that the registry got")
+		assert.Equal(s.t, sum("a"), w.Header().Get("Docker-Content-Digest"), "Docker-Content-Digest")
+		assert.Equal(s.t, "1", w.Header().Get("Content-Length"), "Content-Length")
+
 		for _, tt := range []struct{ request, answer, want string }{
 			{request: "GET " + byDigest, answer: "200 b|Docker-Content-Digest: ", want: "502"},
 			{request: "HEAD " + byDigest, answer: "200 b", want: "502"},
@@ -567,9 +574,7 @@ func TestEventsOfAPull(t *testing.T) {
 				{Type: event.BlobFetch, Reference: sum("a"), Digest: sum("a"), Status: 200, OriginHost: "r.test"},
 				{Type: event.BlobFetch, Reference: sum("b"), Digest: sum("b"), Status: 307, OriginHost: "r.test"},
 			}
-			if !reflect.DeepEqual(s.events, want) {
-				s.t.Errorf("got %+v\nwant %+v", s.events, want)
-			}
+			assert.Equal(s.t, want, s.events, "events")
 		})
 	}
 }
@@ -584,8 +589,9 @@ func TestExpiredManifestIsConfirmedByItsDigest(t *testing.T) {
 		s.expect(get+`|If-None-Match: "e"`, "304 after []")
 		time.Sleep(publicTTL)
 		s.answers[sum("a")] = "503"
-		if got := s.expect(get, "200 a after [HEAD]").Header()["Warning"]; len(got) != 2 || got[1] != staleWarning {
-			s.t.Errorf("got the warnings %q, want the registry's and ours", got)
+		warnings := s.expect(get, "200 a after [HEAD]").Header()["Warning"]
+		if assert.Len(s.t, warnings, 2, "want the registry's warning and the gateway's") {
+			assert.Equal(s.t, staleWarning, warnings[1], "the gateway's warning")
 		}
 	})
 }

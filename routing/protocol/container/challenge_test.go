@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestParseChallenges(t *testing.T) {
@@ -102,9 +104,9 @@ func FuzzParseChallenges(f *testing.F) {
 			t.Errorf("got %d challenges, want at most %d", len(list), maxChallenges)
 		}
 		for _, c := range list {
-			if c.scheme == "" || c.scheme != strings.ToLower(c.scheme) || len(c.params) > maxParams {
-				t.Errorf("got invalid challenge %+v", c)
-			}
+			assert.NotEmpty(t, c.scheme, "scheme of %+v", c)
+			assert.Equal(t, strings.ToLower(c.scheme), c.scheme, "the scheme must be in lower case")
+			assert.LessOrEqual(t, len(c.params), maxParams, "number of parameters in %+v", c)
 		}
 	})
 }

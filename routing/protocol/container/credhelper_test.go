@@ -28,9 +28,9 @@ func TestHelperReplacesExpiredPasswords(t *testing.T) {
 		name, user, challenge string
 		expired               int
 	}{
-		{"basic authentication", "AWS", `Basic realm="https://registry.example/"`, 403},
-		{"token server", "oauth2accesstoken", `Bearer realm="https://registry.example/token"`, 401},
-		{"refresh token", refreshName, `Bearer realm="https://registry.example/token"`, 401},
+		{name: "basic authentication", user: "AWS", challenge: `Basic realm="https://registry.example/"`, expired: 403},
+		{name: "token server", user: "oauth2accesstoken", challenge: `Bearer realm="https://registry.example/token"`, expired: 401},
+		{name: "refresh token", user: refreshName, challenge: `Bearer realm="https://registry.example/token"`, expired: 401},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newMemoryVault(t)

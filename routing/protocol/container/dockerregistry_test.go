@@ -28,6 +28,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/crane"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -205,22 +206,24 @@ func TestDockerRegistryWithTokenAuthentication(t *testing.T) {
 				t.Fatalf("%s%s: got countable events %+v, want two", repository, reference, counted)
 			}
 			for _, e := range counted {
-				if e.Type != event.ManifestFetch || e.Version != "1.0" || e.Status != http.StatusOK || e.OriginHost != registry.host {
-					t.Errorf("got event %+v", e)
-				}
+				assert.Equal(t, event.ManifestFetch, e.Type, "Type of event %+v", e)
+				assert.Equal(t, "1.0", e.Version, "Version of event %+v", e)
+				assert.Equal(t, http.StatusOK, e.Status, "Status of event %+v", e)
+				assert.Equal(t, registry.host, e.OriginHost, "OriginHost of event %+v", e)
 			}
-			if counted[0].Digest != digest(t, idx) || counted[1].Platform != "linux" || counted[1].Arch != "arm64" {
-				t.Errorf("got events %+v, want the index and its linux/arm64 image", counted)
-			}
+			assert.Equal(t, digest(t, idx), counted[0].Digest, "digest in the event of the index")
+			assert.Equal(t, "linux", counted[1].Platform, "platform in the event of the image")
+			assert.Equal(t, "arm64", counted[1].Arch, "architecture in the event of the image")
 		}
 		if n := auth.anonymous.Load(); n != 1 {
 			t.Errorf("after %s: got %d anonymous tokens, want 1", repository, n)
 		}
 	}
 	resp := g.do(t, http.MethodGet, "/v2/acme/secret/manifests/1.0")
-	if body := text(t, resp); resp.StatusCode != http.StatusUnauthorized || !strings.Contains(body, codeUnauthorized) {
-		t.Errorf("private image: got %s %s, want 401", resp.Status, body)
-	}
+	body := text(t, resp)
+	assert.Equal(t, http.StatusUnauthorized, resp.StatusCode, "private image: status")
+	assert.Contains(t, body, codeUnauthorized, "private image")
+
 	if len(served(g.takeEvents())) != 0 {
 		t.Error("an error was recorded as a successful pull")
 	}
@@ -287,12 +290,13 @@ func TestDockerRegistrySchema1Manifest(t *testing.T) {
 	g := newGateway(t, host(catalog.Image{Registry: registry.host, Repository: "acme/app", PlainHTTP: true}))
 	resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1.0")
 	body := text(t, resp)
-	if resp.StatusCode != http.StatusOK || !isSigned(resp.Header.Get("Content-Type")) || !strings.Contains(body, `"signatures"`) {
-		t.Errorf("got %s %v %s, want a signed manifest", resp.Status, resp.Header, body)
-	}
-	if e := countable(g.takeEvents()); len(e) != 1 || e[0].Digest != resp.Header.Get("Docker-Content-Digest") {
-		t.Errorf("got events %+v, want one with the digest of the response", e)
-	}
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "status; body: %s", body)
+	assert.True(t, isSigned(resp.Header.Get("Content-Type")), "Content-Type %q doesn't name a signed manifest", resp.Header.Get("Content-Type"))
+	assert.Contains(t, body, `"signatures"`)
+
+	counted := countable(g.takeEvents())
+	require.Len(t, counted, 1, "countable events")
+	assert.Equal(t, resp.Header.Get("Docker-Content-Digest"), counted[0].Digest, "the event must have the digest of the response")
 }
 
 func TestDockerRegistryTags(t *testing.T) {
@@ -304,7 +308,6 @@ func TestDockerRegistryTags(t *testing.T) {
 	g := newGateway(t, host(catalog.Image{Name: "deep/er/app", Registry: registry.host, Repository: "acme/app", PlainHTTP: true}))
 	got, err := crane.ListTags(g.host()+"/deep/er/app", crane.Insecure)
 	slices.Sort(got) // this registry returns tags in any order
-	if err != nil || !slices.Equal(got, []string{"v1", "v2"}) {
-		t.Errorf("got tags %v, %v; want v1 and v2", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, []string{"v1", "v2"}, got, "tags")
 }

@@ -49,17 +49,19 @@ func TestOneDomainWithSeveralRegistries(t *testing.T) {
 	for name, img := range images {
 		t.Run(name, func(t *testing.T) {
 			opts := g.craneOptions("alice", "secret")
-			if got, err := crane.Digest(g.host()+"/"+name+":1", opts...); err != nil || got != digest(t, img) {
-				t.Errorf("got digest %s, %v; want %s", got, err, digest(t, img))
-			}
+			got, err := crane.Digest(g.host()+"/"+name+":1", opts...)
+			require.NoError(t, err)
+			assert.Equal(t, digest(t, img), got, "digest")
+
 			pulled, err := crane.Pull(g.host()+"/"+name+"@"+digest(t, img), opts...)
 			require.NoError(t, err)
 			_, err = pulled.RawConfigFile()
 			assert.NoError(t, err)
 			tags, err := crane.ListTags(g.host()+"/"+name, opts...)
-			if slices.Sort(tags); err != nil || !slices.Equal(tags, []string{"1", "2", "3", "signature"}) {
-				t.Errorf("got tags %v, %v; want 1, 2, 3 and signature", tags, err)
-			}
+			require.NoError(t, err)
+			slices.Sort(tags)
+			assert.Equal(t, []string{"1", "2", "3", "signature"}, tags, "tags")
+
 			login, _ := g.login(t, "scope=repository:"+name+":pull", "Authorization", basicHeader("alice", "secret"))
 			for _, path := range []string{"tags/list", "tags/list?n=1", "referrers/" + digest(t, img), "manifests/1", "manifests/none", "blobs/" + someSHA256} {
 				resp := g.doTLS(t, http.MethodGet, "/v2/"+name+"/"+path, "Authorization", "Bearer "+login.Token)
@@ -78,9 +80,8 @@ func TestOneDomainWithSeveralRegistries(t *testing.T) {
 	}
 	for _, b := range []*backend{withToken, open} {
 		for _, r := range b.takeRequests() {
-			if strings.HasPrefix(r.Header.Get("Authorization"), "Basic") || strings.Contains(r.Header.Get("Authorization"), tokenPrefix) {
-				t.Errorf("a registry received Authorization %q", r.Header.Get("Authorization"))
-			}
+			assert.NotRegexp(t, `^Basic`, r.Header.Get("Authorization"), "a public registry received the client's password")
+			assert.NotContains(t, r.Header.Get("Authorization"), tokenPrefix, "a public registry received a token of the gateway")
 		}
 	}
 }

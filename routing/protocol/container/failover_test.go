@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -33,8 +34,9 @@ func TestFailoverToAnotherRegistry(t *testing.T) {
 			}
 			s.expect(getTag, "200 a")
 			s.expect("GET blobs/"+sum("b"), "200 b")
-			if len(s.events) != 2 || s.events[0].OriginHost != "copy.test" || s.events[1].OriginHost != "copy.test" {
-				s.t.Errorf("%s: got the events %+v, want two at copy.test", tt.failure, s.events)
+			if assert.Len(s.t, s.events, 2, "%s: events", tt.failure) {
+				assert.Equal(s.t, "copy.test", s.events[0].OriginHost, "%s: origin in the manifest's event", tt.failure)
+				assert.Equal(s.t, "copy.test", s.events[1].OriginHost, "%s: origin in the blob's event", tt.failure)
 			}
 
 			// The first registry may have what the others lack.
@@ -261,9 +263,10 @@ func TestClientsPullFromTheirMirror(t *testing.T) {
 	digestAt := func(tag, country string) string {
 		t.Helper()
 		resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+tag, "Country", country)
-		if text(t, resp); resp.StatusCode != http.StatusOK || resp.Header.Get("Cache-Control") != "private" {
-			t.Errorf("%s from %s: %s, Cache-Control %q", tag, country, resp.Status, resp.Header.Get("Cache-Control"))
-		}
+		text(t, resp)
+		assert.Equal(t, http.StatusOK, resp.StatusCode, "%s from %s: status", tag, country)
+		assert.Equal(t, "private", resp.Header.Get("Cache-Control"), "%s from %s: Cache-Control", tag, country)
+
 		return resp.Header.Get("Docker-Content-Digest")
 	}
 	for range 2 { // the second response comes from the cache

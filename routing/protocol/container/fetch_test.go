@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -43,9 +46,11 @@ func TestRedirectsToAnotherRegistryAreFollowed(t *testing.T) {
 				t.Errorf("pulled %s, want %s", got, childOf(t, idx))
 			}
 			counted := countable(g.takeEvents())
-			if len(counted) != 2 || counted[0].Version != "1.2" || counted[0].Digest != digest(t, idx) || counted[1].Arch != "arm64" {
-				t.Errorf("got countable events %+v, want the index and its arm64 image", counted)
-			}
+			require.Len(t, counted, 2, "countable events: want the index and its arm64 image")
+			assert.Equal(t, "1.2", counted[0].Version, "version in the event of the index")
+			assert.Equal(t, digest(t, idx), counted[0].Digest, "digest in the event of the index")
+			assert.Equal(t, "arm64", counted[1].Arch, "architecture in the event of the image")
+
 			if n := target.tokens.Load(); n != 1 {
 				t.Errorf("second registry issued %d tokens, want 1", n)
 			}
@@ -58,9 +63,9 @@ func TestRedirectsToAnotherRegistryAreFollowed(t *testing.T) {
 			}
 			resp := g.do(t, http.MethodGet, "/v2/app/tags/list?n=1")
 			body := text(t, resp)
-			if !strings.Contains(body, `"name":"app"`) || strings.Contains(body, "mirror") || resp.Header.Get("Link") != `</v2/app/tags/list?n=1&last=x>; rel="next"` {
-				t.Errorf("got tags %s with link %q, want those of the public name", body, resp.Header.Get("Link"))
-			}
+			assert.Contains(t, body, `"name":"app"`, "the tag list must have the public name")
+			assert.NotContains(t, body, "mirror", "the tag list reveals the name at the second registry")
+			assert.Equal(t, `</v2/app/tags/list?n=1&last=x>; rel="next"`, resp.Header.Get("Link"), "Link")
 		})
 	}
 }
@@ -71,9 +76,9 @@ func TestBlobRedirectToOpenRegistry(t *testing.T) {
 	first := newRedirectingRegistry(t, true, func(rest string) string { return target.URL + "/v2/acme/app/" + rest })
 	g := newGateway(t, host(first.image("acme/app")))
 	resp := g.do(t, http.MethodGet, "/v2/acme/app/blobs/"+someSHA256)
-	if resp.StatusCode != http.StatusTemporaryRedirect || resp.Header.Get("Location") != target.URL+"/v2/acme/app/blobs/"+someSHA256 {
-		t.Errorf("got %s to %q, want the redirect of the registry", resp.Status, resp.Header.Get("Location"))
-	}
+	assert.Equal(t, http.StatusTemporaryRedirect, resp.StatusCode, "status")
+	assert.Equal(t, target.URL+"/v2/acme/app/blobs/"+someSHA256, resp.Header.Get("Location"), "the client must get the registry's redirect")
+
 	// A signed URL belongs to storage, even if its path looks like that of a registry.
 	signed := newRedirectingRegistry(t, true, func(string) string { return target.URL + "/v2/acme/app/blobs/" + someSHA256 + signature })
 	g = newGateway(t, host(signed.image("acme/app")))
@@ -89,9 +94,8 @@ func TestRedirectLoopBetweenRegistriesEnds(t *testing.T) {
 	g := newGateway(t, host(one.image("acme/app")))
 	for _, path := range []string{"manifests/1.2", "blobs/" + someSHA256, "tags/list"} {
 		resp := g.do(t, http.MethodGet, "/v2/acme/app/"+path)
-		if resp.StatusCode != http.StatusBadGateway || !strings.Contains(text(t, resp), codeUnavailable) {
-			t.Errorf("%s: got %s, want 502", path, resp.Status)
-		}
+		assert.Equal(t, http.StatusBadGateway, resp.StatusCode, "%s: status", path)
+		assert.Contains(t, text(t, resp), codeUnavailable, "%s: body", path)
 	}
 	if n := len(one.takeRequests()) + len(two.takeRequests()); n > 60 {
 		t.Errorf("registries got %d requests, want at most 60", n)
@@ -113,7 +117,6 @@ func TestPrivatePullsStayAtTheirRegistry(t *testing.T) {
 	})
 	g := newSecureGateway(t, host(v.privateImage("app", "acme/app")))
 	resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/1.2", "Authorization", basicHeader("alice", "secret"))
-	if resp.StatusCode != http.StatusTemporaryRedirect || requests != 0 {
-		t.Errorf("got %s and %d requests to the other registry, want a redirect and none", resp.Status, requests)
-	}
+	assert.Equal(t, http.StatusTemporaryRedirect, resp.StatusCode, "status")
+	assert.Zero(t, requests, "requests to the other registry")
 }

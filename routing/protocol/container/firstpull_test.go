@@ -2,7 +2,6 @@ package container
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -12,6 +11,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -111,9 +113,7 @@ func TestFirstPullCreatesPackage(t *testing.T) {
 			go func() { done <- g.Serve(ctx) }()
 			testwait.Until(t, "a package is created", func() bool { return len(packages.names()) > 0 })
 			cancel()
-			if err := <-done; !errors.Is(err, context.Canceled) {
-				t.Error(err)
-			}
+			assert.ErrorIs(t, <-done, context.Canceled)
 			if got := packages.names(); !slices.Equal(got, []string{"acme acme/new"}) {
 				t.Errorf("got packages %v, want only acme/new", got)
 			}
@@ -248,9 +248,10 @@ func TestFirstPullCountsForItsFuturePackage(t *testing.T) {
 		var e event.Event
 		s.serve(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v2/acme/new/manifests/1", nil), fakeHost{"acme/new": {Collection: c}},
 			func(_ *table.Rule, fill func(*event.Event)) { fill(&e) })
-		if e.Package != "acme/new" || e.PackageID != "id of acme/new" || e.PackageType != "docker" {
-			s.t.Errorf("got the event %+v", e)
-		}
+		assert.Equal(s.t, "acme/new", e.Package, "Package of the event")
+		assert.Equal(s.t, "id of acme/new", e.PackageID, "PackageID of the event")
+		assert.Equal(s.t, "docker", e.PackageType, "PackageType of the event")
+
 		if s.firstPulls.save(false); !slices.Equal(packages.saved, []FirstPull{{"acme", "c", "acme/*", "acme/new"}}) {
 			s.t.Errorf("got the first pulls %+v", packages.saved)
 		}
@@ -272,9 +273,10 @@ func TestFirstPullAfterADeletionGetsNoWithdrawnVersion(t *testing.T) {
 	if body := text(t, refused); refused.StatusCode != http.StatusForbidden {
 		t.Errorf("got %d, want 403: %s", refused.StatusCode, body)
 	}
-	if events := g.takeEvents(); len(events) != 1 || events[0].PackageID != "id of acme/app" {
-		t.Errorf("got %+v, want one event of the package", events)
-	}
+	events := g.takeEvents()
+	require.Len(t, events, 1, "events")
+	assert.Equal(t, "id of acme/app", events[0].PackageID, "PackageID of the event")
+
 	if g.pull(t, "acme/app:latest") != digest(t, good) {
 		t.Error("latest doesn't lead to 1.0.0")
 	}

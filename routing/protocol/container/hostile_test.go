@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -281,9 +282,10 @@ func TestPrivateAddressesAreRefused(t *testing.T) {
 	g := newGateway(t, host(b.image("acme/app")),
 		func(o *origin.Options) { o.AllowPrivate = false })
 	resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1")
-	if body := text(t, resp); resp.StatusCode != http.StatusBadGateway || !strings.Contains(body, "private IP address") {
-		t.Errorf("got %s %s, want 502 because of a private IP address", resp.Status, body)
-	}
+	body := text(t, resp)
+	assert.Equal(t, http.StatusBadGateway, resp.StatusCode, "status")
+	assert.Contains(t, body, "private IP address")
+
 	if n := len(b.takeRequests()); n != 0 {
 		t.Errorf("registry got %d requests, want none", n)
 	}
@@ -312,31 +314,50 @@ func TestHostileClients(t *testing.T) {
 		status             int
 		code               string
 	}{
-		{"start an upload", "POST", "/v2/acme/app/blobs/uploads/", nil, 405, codeUnsupported},
-		{"continue an upload", "PATCH", "/v2/acme/app/blobs/uploads/1", nil, 405, codeUnsupported},
-		{"finish an upload", "PUT", "/v2/acme/app/blobs/uploads/1?digest=" + someSHA256, nil, 405, codeUnsupported},
-		{"push a manifest", "PUT", "/v2/acme/app/manifests/1", nil, 405, codeUnsupported},
-		{"delete a manifest", "DELETE", "/v2/acme/app/manifests/1", nil, 405, codeUnsupported},
-		{"delete a blob", "DELETE", "/v2/acme/app/blobs/" + someSHA256, nil, 405, codeUnsupported},
-		{"POST to the API base", "POST", "/v2/", nil, 405, codeUnsupported},
-		{"unknown method", "BREW", "/v2/acme/app/manifests/1", nil, 405, codeUnsupported},
-		{"upload status", "GET", "/v2/acme/app/blobs/uploads/1", nil, 404, codeUnsupported},
-		{"unknown image", "GET", "/v2/acme/other/manifests/1", nil, 404, codeNameUnknown},
-		{"unknown tag", "GET", "/v2/acme/app/manifests/2", nil, 404, codeManifestUnknown},
-		{"unknown blob", "GET", "/v2/acme/app/blobs/" + someSHA256, nil, 404, codeBlobUnknown},
-		{"catalog", "GET", "/v2/_catalog", nil, 404, codeUnsupported},
-		{"escaped parent folder", "GET", "/v2/acme/%2e%2e/manifests/1", nil, 400, codeNameInvalid},
-		{"escaped slash", "GET", "/v2/acme%2fapp/manifests/1", nil, 400, codeNameInvalid},
-		{"reference of 10 KB", "GET", "/v2/acme/app/manifests/" + long[:10<<10], nil, 400, codeNameInvalid},
-		{"Accept of 60 KB", "GET", "/v2/acme/app/manifests/1", []string{"Accept", long}, 200, ""},
-		{"If-None-Match of 60 KB", "GET", "/v2/acme/app/manifests/1", []string{"If-None-Match", long}, 200, ""},
-		{"User-Agent of 60 KB", "GET", "/v2/acme/app/manifests/1", []string{"User-Agent", long}, 200, ""},
-		{"range of a manifest", "GET", "/v2/acme/app/manifests/1", []string{"Range", "bytes=0-1"}, 200, ""},
-		{"credentials for a public image", "GET", "/v2/acme/app/manifests/1", []string{"Authorization", "Basic YTpi"}, 200, ""},
-		{"query on a manifest", "GET", "/v2/acme/app/manifests/1?x=" + long[:1000], nil, 200, ""},
-		{"malformed query on tags", "GET", "/v2/acme/app/tags/list?n=%zz&=&;", nil, 200, ""},
-		{"chain of gateways", "GET", "/v2/acme/app/manifests/1", []string{"Via", "1.1 tallygate, 1.1 tallygate", "Via", "2 cdn"}, 200, ""},
-		{"loop of gateways", "GET", "/v2/acme/app/manifests/1", []string{"Via", strings.Repeat("1.1 tallygate, ", 4)}, 508, codeUnavailable},
+		{name: "start an upload", method: "POST", path: "/v2/acme/app/blobs/uploads/", status: 405, code: codeUnsupported},
+		{name: "continue an upload", method: "PATCH", path: "/v2/acme/app/blobs/uploads/1", status: 405, code: codeUnsupported},
+		{name: "finish an upload", method: "PUT", path: "/v2/acme/app/blobs/uploads/1?digest=" + someSHA256, status: 405, code: codeUnsupported},
+		{name: "push a manifest", method: "PUT", path: "/v2/acme/app/manifests/1", status: 405, code: codeUnsupported},
+		{name: "delete a manifest", method: "DELETE", path: "/v2/acme/app/manifests/1", status: 405, code: codeUnsupported},
+		{name: "delete a blob", method: "DELETE", path: "/v2/acme/app/blobs/" + someSHA256, status: 405, code: codeUnsupported},
+		{name: "POST to the API base", method: "POST", path: "/v2/", status: 405, code: codeUnsupported},
+		{name: "unknown method", method: "BREW", path: "/v2/acme/app/manifests/1", status: 405, code: codeUnsupported},
+		{name: "upload status", method: "GET", path: "/v2/acme/app/blobs/uploads/1", status: 404, code: codeUnsupported},
+		{name: "unknown image", method: "GET", path: "/v2/acme/other/manifests/1", status: 404, code: codeNameUnknown},
+		{name: "unknown tag", method: "GET", path: "/v2/acme/app/manifests/2", status: 404, code: codeManifestUnknown},
+		{name: "unknown blob", method: "GET", path: "/v2/acme/app/blobs/" + someSHA256, status: 404, code: codeBlobUnknown},
+		{name: "catalog", method: "GET", path: "/v2/_catalog", status: 404, code: codeUnsupported},
+		{name: "escaped parent folder", method: "GET", path: "/v2/acme/%2e%2e/manifests/1", status: 400, code: codeNameInvalid},
+		{name: "escaped slash", method: "GET", path: "/v2/acme%2fapp/manifests/1", status: 400, code: codeNameInvalid},
+		{name: "reference of 10 KB", method: "GET", path: "/v2/acme/app/manifests/" + long[:10<<10], status: 400, code: codeNameInvalid},
+		{name: "Accept of 60 KB", method: "GET", path: "/v2/acme/app/manifests/1", header: []string{"Accept", long}, status: 200},
+		{name: "If-None-Match of 60 KB", method: "GET", path: "/v2/acme/app/manifests/1", header: []string{"If-None-Match", long}, status: 200},
+		{name: "User-Agent of 60 KB", method: "GET", path: "/v2/acme/app/manifests/1", header: []string{"User-Agent", long}, status: 200},
+		{name: "range of a manifest", method: "GET", path: "/v2/acme/app/manifests/1", header: []string{"Range", "bytes=0-1"}, status: 200},
+		{
+			name:   "credentials for a public image",
+			method: "GET",
+			path:   "/v2/acme/app/manifests/1",
+			header: []string{"Authorization", "Basic YTpi"},
+			status: 200,
+		},
+		{name: "query on a manifest", method: "GET", path: "/v2/acme/app/manifests/1?x=" + long[:1000], status: 200},
+		{name: "malformed query on tags", method: "GET", path: "/v2/acme/app/tags/list?n=%zz&=&;", status: 200},
+		{
+			name:   "chain of gateways",
+			method: "GET",
+			path:   "/v2/acme/app/manifests/1",
+			header: []string{"Via", "1.1 tallygate, 1.1 tallygate", "Via", "2 cdn"},
+			status: 200,
+		},
+		{
+			name:   "loop of gateways",
+			method: "GET",
+			path:   "/v2/acme/app/manifests/1",
+			header: []string{"Via", strings.Repeat("1.1 tallygate, ", 4)},
+			status: 508,
+			code:   codeUnavailable,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			resp := g.do(t, tt.method, tt.path, tt.header...)
@@ -357,7 +378,7 @@ func TestHostileClients(t *testing.T) {
 			t.Errorf("registry got a header of %d bytes", n)
 		}
 		if !strings.HasPrefix(r.URL.Path, "/v2/acme/app/") && r.URL.Path != "/v2/" && r.URL.Path != "/token" {
-			t.Errorf("registry got a request for %s", r.URL)
+			t.Errorf("registry got a request for %s, want only /v2/, /token and paths of acme/app", r.URL)
 		}
 	}
 }
@@ -370,9 +391,9 @@ func TestStalledClientIsDisconnected(t *testing.T) {
 	if err == nil {
 		t.Error("got no error for a client that reads nothing")
 	}
-	if len(w.deadlines) != 2 || time.Until(w.deadlines[0]) > writeTimeout || !w.deadlines[1].IsZero() {
-		t.Errorf("got write deadlines %v, want one within the timeout, then none", w.deadlines)
-	}
+	require.Len(t, w.deadlines, 2, "write deadlines")
+	assert.LessOrEqual(t, time.Until(w.deadlines[0]), writeTimeout, "time until the first write deadline")
+	assert.True(t, w.deadlines[1].IsZero(), "the write deadline must be cleared at the end, got %v", w.deadlines[1])
 }
 
 // stuckWriter is a client that reads nothing until the write deadline.

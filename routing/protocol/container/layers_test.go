@@ -6,12 +6,14 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -55,9 +57,9 @@ func TestWhichRequestsShareTheRedirectOfALayer(t *testing.T) {
 
 				method := cmp.Or(tt.method, http.MethodGet)
 				location := s.request(method, cmp.Or(tt.path, someLayer), tt.header...).Header().Get("Location")
-				if !strings.HasPrefix(location, "https://storage.test/layer"+signature) || !strings.HasSuffix(location, method) {
-					t.Errorf("got %q, want the unchanged URL for %s", location, method)
-				}
+				assert.Regexp(t, "^"+regexp.QuoteMeta("https://storage.test/layer"+signature), location, "Location must keep the signed URL unchanged")
+				assert.Regexp(t, regexp.QuoteMeta(method)+"$", location, "Location must be the URL for %s", method)
+
 				s.expectAsked(t, tt.asked)
 			})
 		})
@@ -168,8 +170,6 @@ func TestAnonymousRequestForAnImageWithStoredCredentialsIsNoFailure(t *testing.T
 		s.answers["r.test"] = "401"
 		s.ask(getTag)
 		s.ask("GET blobs/" + someSHA256)
-		if len(s.events) > 0 {
-			s.t.Errorf("got the events %+v", s.events)
-		}
+		assert.Empty(s.t, s.events, "events")
 	})
 }

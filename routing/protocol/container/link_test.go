@@ -79,9 +79,11 @@ func FuzzRewriteLinks(f *testing.F) {
 				t.Fatalf("%q gives %q", line, rest)
 			}
 			u, err := url.Parse(target)
-			if err != nil || u.Host != "" || !strings.HasPrefix(u.Path, "/v2/rocket/") || u.Fragment != "" {
-				t.Fatalf("%q gives %q", line, target)
-			}
+			require.NoError(t, err, "%q was rewritten to %q", line, target)
+			require.Empty(t, u.Host, "Host after %q was rewritten to %q", line, target)
+			require.Regexp(t, `^/v2/rocket/`, u.Path, "Path after %q was rewritten to %q", line, target)
+			require.Empty(t, u.Fragment, "Fragment after %q was rewritten to %q", line, target)
+
 			rest = next
 		}
 	})

@@ -11,6 +11,7 @@ import (
 
 	gcrname "github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -49,9 +50,9 @@ func TestTagPaginationStaysOnGateway(t *testing.T) {
 			repository, err := gcrname.NewRepository(g.host()+"/deep/er/app", gcrname.Insecure)
 			require.NoError(t, err)
 			got, err := remote.List(repository, remote.WithContext(t.Context()), remote.WithPageSize(2))
-			if err != nil || !slices.Equal(got, want) {
-				t.Errorf("got tags %v, %v; want %v", got, err, want)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, want, got, "tags of all pages")
+
 			resp := g.do(t, http.MethodGet, "/v2/deep/er/app/tags/list?n=2")
 			if got, want := resp.Header.Get("Link"), `</v2/deep/er/app/tags/list?last=v1&n=2>; rel="next"`; got != want {
 				t.Errorf("got link %s, want %s", got, want)
@@ -72,9 +73,10 @@ func TestListReferrers(t *testing.T) {
 	require.NoError(t, err)
 	found, err := remote.Referrers(ref, remote.WithContext(t.Context()))
 	require.NoError(t, err)
-	if m, err := found.IndexManifest(); err != nil || len(m.Manifests) != 0 {
-		t.Errorf("got referrers %v, %v; want none", m, err)
-	}
+	m, err := found.IndexManifest()
+	require.NoError(t, err)
+	assert.Empty(t, m.Manifests, "referrers")
+
 	if events := g.takeEvents(); len(events) != 0 {
 		t.Errorf("got events %+v for a list, want none", events)
 	}

@@ -5,6 +5,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // FuzzTokenRequest checks that only valid repository names, and not too many, reach a
@@ -28,9 +31,10 @@ func FuzzTokenRequest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if len(req.names) > req.scopes || req.scopes > maxScopes || strings.Contains(req.user, ":") {
-			t.Errorf("got invalid token request %+v", req)
-		}
+		assert.LessOrEqual(t, len(req.names), req.scopes, "more repository names than scopes in %+v", req)
+		assert.LessOrEqual(t, req.scopes, maxScopes, "number of scopes")
+		assert.NotContains(t, req.user, ":", "user name")
+
 		for _, name := range req.names {
 			if !validName(name) {
 				t.Errorf("got invalid repository name %q", name)
@@ -55,12 +59,13 @@ func FuzzReadToken(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if lifetime := answer.lifetime(); lifetime < 0 || lifetime > longestLifetime {
-			t.Errorf("%q: got lifetime %s, want 0 to %s", body, lifetime, longestLifetime)
-		}
+		lifetime := answer.lifetime()
+		assert.GreaterOrEqual(t, lifetime, time.Duration(0), "%q: lifetime", body)
+		assert.LessOrEqual(t, lifetime, longestLifetime, "%q: lifetime", body)
+
 		given := clientToken{tokenBearer, "https://registry.example", answer.value()}
-		if back, ok := parseClientToken(given.String()); !ok || back != given {
-			t.Errorf("%q: token changed to %+v, %v after a round trip", body, back, ok)
-		}
+		back, ok := parseClientToken(given.String())
+		assert.True(t, ok, "%q: the client token can't be parsed", body)
+		assert.Equal(t, given, back, "%q: client token after a round trip", body)
 	})
 }

@@ -6,12 +6,14 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"net/url"
-	"reflect"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -102,9 +104,9 @@ func TestWrongPasswordsAreRarelyResent(t *testing.T) {
 func TestPasswordGuessesAreLimitedPerClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newLoginGateway()
-		if w := b.login(aliceAddress, "alice", "right"); w.Code != http.StatusOK {
-			t.Fatal(w.Code)
-		}
+		w := b.login(aliceAddress, "alice", "right")
+		require.Equal(t, http.StatusOK, w.Code, "status of the first login")
+
 		var all sync.WaitGroup
 		refused := 0
 		for i := range 100 {
@@ -120,9 +122,9 @@ func TestPasswordGuessesAreLimitedPerClient(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if b.failed != maxFailures || refused != 100-maxFailures {
-			t.Errorf("registry rejected %d guesses and the gateway %d, want %d and %d", b.failed, refused, maxFailures, 100-maxFailures)
-		}
+		assert.Equal(t, maxFailures, b.failed, "guesses that the registry rejected")
+		assert.Equal(t, 100-maxFailures, refused, "guesses that the gateway refused")
+
 		if w := b.login(aliceAddress, "alice", "right"); w.Code != http.StatusOK {
 			t.Errorf("known password of the same client: got %d %s, want 200", w.Code, w.Body)
 		}
@@ -262,9 +264,9 @@ func TestPasswordsOnlyReachTrustedTokenServers(t *testing.T) {
 		{registry: "docker.io", realm: "https://auth.docker.io/token", want: true},
 	} {
 		realm, _ := url.Parse(tt.realm)
-		if got := new(Handler).mayReceive(realm, loginRequest{at: resolve(tt.registry, "a", false), credentialPolicy: credentialPolicy{true, tt.tokenHost}}); got != tt.want {
-			t.Errorf("%+v: got %v", tt, got)
-		}
+		login := loginRequest{at: resolve(tt.registry, "a", false), credentialPolicy: credentialPolicy{true, tt.tokenHost}}
+		got := new(Handler).mayReceive(realm, login)
+		assert.Equal(t, tt.want, got, "whether %s may receive passwords for %s with token host %q", tt.realm, tt.registry, tt.tokenHost)
 	}
 }
 
@@ -275,9 +277,8 @@ func TestSimultaneousLoginsAllGetAToken(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 4 * maxFailures { // successes don't use up the client's limit
 			all.Go(func() {
-				if w := b.login(aliceAddress, fmt.Sprint("user", i/2), "right"); !strings.Contains(w.Body.String(), want) {
-					t.Errorf("got %d %s", w.Code, w.Body)
-				}
+				w := b.login(aliceAddress, fmt.Sprint("user", i/2), "right")
+				assert.Contains(t, w.Body.String(), want, "login %d, with status %d", i, w.Code)
 			})
 		}
 		all.Wait()
@@ -293,9 +294,8 @@ func TestLoginGoesToTheRegistryOfItsFirstPrivateImage(t *testing.T) {
 	alice := credentials{user: "alice", password: "secret"}
 	got, ok := new(Handler).loginRequestOf(tokenRequest{credentials: alice, names: strings.Fields("unknown public a c d b"), scopes: 6, offline: true}, h)
 	want := loginRequest{alice, credentialPolicy{true, "auth.test"}, "acme", endpoint{"https", "r.test", "x/a"}, []string{"x/a", "x/b"}, 0, true, 0}
-	if !ok || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
+	require.True(t, ok, "no registry was chosen for the login")
+	assert.Equal(t, want, got, "login request")
 }
 
 func TestGatewayLoginGrantsStoredImagesOfOneOwner(t *testing.T) {
@@ -311,8 +311,12 @@ func TestGatewayLoginGrantsStoredImagesOfOneOwner(t *testing.T) {
 		want := gatewayClaims{"id of " + gatewayToken, "acme", []string{"a", "b"}, time.Now().Unix() + 300}
 		for _, later := range []time.Duration{gatewayTokenLifetime - time.Second, time.Second} {
 			time.Sleep(later)
-			if got, err := handler.openClaims(g.clientToken); !reflect.DeepEqual(got, want) || (err != nil) != (later == time.Second) {
-				t.Errorf("got %+v, %v; want %+v for five minutes", got, err, want)
+			got, err := handler.openClaims(g.clientToken)
+			assert.Equal(t, want, got, "claims of the token")
+			if later == time.Second {
+				assert.Error(t, err, "the token must expire after five minutes")
+			} else {
+				assert.NoError(t, err, "a second before the token expires")
 			}
 		}
 	})
@@ -324,9 +328,11 @@ func TestTokenOfAStoredCredentialIsReplacedWhenItExpires(t *testing.T) {
 		vault.addToken(gatewayToken, "acme")
 		vault.store("", "r.test", Credential{ID: "o", Username: "operator", Password: "x", ServePrivate: true})
 		s.vault, s.answers = vault, map[string]string{"r.test": withToken, "/token": `200 {"token": "one"}`, "as one /manifests/1": "200 a", "as two /manifests/1": "200 b"}
-		if s.expect(get, "403 after []"); len(s.Problems()) != 1 || s.Problems()[0].Owner != "acme" {
-			s.t.Errorf("with only the operator's credential: got the problems %+v", s.Problems())
+		s.expect(get, "403 after []")
+		if assert.Len(s.t, s.Problems(), 1, "problems with only the operator's credential") {
+			assert.Equal(s.t, "acme", s.Problems()[0].Owner, "owner of the problem")
 		}
+
 		vault.store("acme", "r.test", Credential{ID: "c", Username: "bot", Password: "x", ServePrivate: true})
 		s.expect(get, "200 a")
 		s.answers["/token"] = `200 {"token": "two"}`
@@ -350,15 +356,15 @@ func TestLoginsAtRegistriesWithAnOpenRoot(t *testing.T) {
 			const login = "GET /v2/_token?scope=repository(plugin):app:*|Authorization: "
 			right := basicHeader("alice", "right")
 			s.answers = map[string]string{"/v2/": "200", "r.test": repository, "as " + right + " /token": `200 {"token": "t"}`, "as " + right + " /tags/list": "200"}
-			if w := s.expect(login+right, `200 {"token":"`+want.String()+`"`); w.Header().Get("Cache-Control") != "no-store" {
-				s.t.Errorf("got the header %v", w.Header())
-			}
+			w := s.expect(login+right, `200 {"token":"`+want.String()+`"`)
+			assert.Equal(s.t, "no-store", w.Header().Get("Cache-Control"), "Cache-Control of a token")
+
 			if repository == "200" {
 				return
 			}
-			if w := s.expect(login+basicHeader("alice", "wrong"), "401"); w.Header().Get("Www-Authenticate") != `Basic realm="get.test"` {
-				s.t.Errorf("got the header %v", w.Header())
-			}
+			w = s.expect(login+basicHeader("alice", "wrong"), "401")
+			assert.Equal(s.t, `Basic realm="get.test"`, w.Header().Get("Www-Authenticate"), "challenge after a wrong password")
+
 			s.expect(login+basicHeader("", "wrong"), "401")
 			refresh := "|Authorization: Bearer " + clientToken{tokenRefresh, "https://r.test", "t"}.String()
 			s.expect("GET /v2/"+refresh, "401")

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -17,8 +20,12 @@ func TestLookupsTellWhyTheyFail(t *testing.T) {
 	} {
 		scripted(t, catalog.Image{}, func(s *script) {
 			s.answers = map[string]string{"HEAD /manifests/1": answer, "cdn.test/a": "200 a"}
-			if head, err := s.AskDigest(s.t.Context(), s.pkg.Image, "", "1"); !errors.Is(err, want) || (head == Head{sum("a"), true}) != (want == nil) {
-				s.t.Errorf("%s: got %+v, %v; want %v", answer, head, err, want)
+			head, err := s.AskDigest(s.t.Context(), s.pkg.Image, "", "1")
+			assert.ErrorIs(s.t, err, want, "the registry answers %q", answer)
+			if want == nil {
+				assert.Equal(s.t, Head{sum("a"), true}, head, "the registry answers %q", answer)
+			} else {
+				assert.NotEqual(s.t, Head{sum("a"), true}, head, "the registry answers %q", answer)
 			}
 		})
 	}
@@ -39,9 +46,9 @@ func TestListsOfTagsAndPlatforms(t *testing.T) {
 			s.t.Errorf("got the tags %s", got)
 		}
 		s.answers["tags/list?last=page-two"] = "200 <html>"
-		if got, err := s.Tags(s.t.Context(), s.pkg); len(got) != 1 || err == nil {
-			s.t.Errorf("with a broken second page: got %v, %v", got, err)
-		}
+		got, err := s.Tags(s.t.Context(), s.pkg)
+		assert.Len(s.t, got, 1, "tags with a broken second page")
+		assert.Error(s.t, err, "with a broken second page")
 	})
 }
 
@@ -56,8 +63,14 @@ func TestLookupsUseOnlyPasswordsThatMayServe(t *testing.T) {
 			vault.store("acme", "r.test", Credential{ID: "c", Username: "bot", Password: "right", ServePrivate: serves})
 			tags, err := s.AskTags(s.t.Context(), s.pkg.Image, "acme")
 			digest, _ := s.Digest(s.t.Context(), s.pkg, "1")
-			if (len(tags) == 1) != serves || errors.Is(err, ErrNoPassword) == serves || (digest == sum("a")) != serves {
-				s.t.Errorf("may serve: %v: got %v, %v and the digest %q", serves, tags, err, digest)
+			if serves {
+				assert.NotErrorIs(s.t, err, ErrNoPassword, "with a password that may serve")
+				assert.Len(s.t, tags, 1, "tags with a password that may serve; error: %v", err)
+				assert.Equal(s.t, sum("a"), digest, "digest with a password that may serve")
+			} else {
+				assert.ErrorIs(s.t, err, ErrNoPassword, "with a password that may not serve")
+				assert.Empty(s.t, tags, "tags with a password that may not serve")
+				assert.NotEqual(s.t, sum("a"), digest, "digest with a password that may not serve")
 			}
 		}
 		for as, want := range map[string]error{"": ErrDenied, "globex": ErrNoPassword} {
@@ -72,9 +85,10 @@ func TestTokenServersAreFoundAtTheRootOrInARepository(t *testing.T) {
 	for _, at := range []string{"/v2/", "/acme/app/manifests/latest"} {
 		scripted(t, catalog.Image{}, func(s *script) {
 			s.answers = map[string]string{"r.test": "200", at: withToken}
-			if realm, service, err := TokenServers(s)(s.t.Context(), "https://r.test", "acme/app"); realm != "https://r.test/token" || service != "s" || err != nil {
-				s.t.Errorf("%s: got %q, %q, %v", at, realm, service, err)
-			}
+			realm, service, err := TokenServers(s)(s.t.Context(), "https://r.test", "acme/app")
+			require.NoError(s.t, err, "challenge at %s", at)
+			assert.Equal(s.t, "https://r.test/token", realm, "challenge at %s: realm", at)
+			assert.Equal(s.t, "s", service, "challenge at %s: service", at)
 		})
 	}
 }

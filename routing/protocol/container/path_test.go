@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/distribution/reference"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 var (
@@ -43,9 +45,8 @@ func TestParsePath(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := parsePath(tt.path)
-			if err != nil || got != tt.want {
-				t.Errorf("got %+v, %v; want %+v", got, err, tt.want)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, got)
 		})
 	}
 }
@@ -100,9 +101,8 @@ func TestParsePathErrors(t *testing.T) {
 			if !errors.As(err, &e) {
 				t.Fatalf("got %+v, %v; want a refusal", got, err)
 			}
-			if e.status != tt.status || e.code != tt.code {
-				t.Errorf("got %d %s, want %d %s", e.status, e.code, tt.status, tt.code)
-			}
+			assert.Equal(t, tt.status, e.status, "status")
+			assert.Equal(t, tt.code, e.code, "code")
 		})
 	}
 }
@@ -120,9 +120,9 @@ func FuzzParsePath(f *testing.F) {
 		got, err := parsePath(path)
 		if err != nil {
 			var e *refusal
-			if !errors.As(err, &e) || e.status >= http.StatusInternalServerError {
-				t.Errorf("%q: %v", path, err)
-			}
+			require.ErrorAs(t, err, &e, "%q", path)
+			assert.Less(t, e.status, http.StatusInternalServerError, "%q: status", path)
+
 			return
 		}
 		if got.kind == apiBase {
@@ -143,13 +143,15 @@ func FuzzParsePath(f *testing.F) {
 		}
 		ep := endpoint{"https", "registry.example", got.name}
 		u, err := url.Parse(ep.url(got.rest()))
-		if err != nil || u.EscapedPath() != u.Path || u.Host != "registry.example" || u.RawQuery != "" || u.Fragment != "" {
-			t.Errorf("%q gives the URL %v, %v", path, u, err)
-		}
+		require.NoError(t, err, "registry URL for %q", path)
+		assert.Equal(t, u.Path, u.EscapedPath(), "the registry URL for %q must need no escaping", path)
+		assert.Equal(t, "registry.example", u.Host, "Host of the registry URL for %q", path)
+		assert.Empty(t, u.RawQuery, "RawQuery of the registry URL for %q", path)
+		assert.Empty(t, u.Fragment, "Fragment of the registry URL for %q", path)
+
 		again, err := parsePath(u.Path)
-		if err != nil || again != got {
-			t.Errorf("%q gives %+v, which reads as %+v, %v", path, got, again, err)
-		}
+		require.NoError(t, err, "parsing the registry URL for %q", path)
+		assert.Equal(t, got, again, "parsing the registry URL for %q", path)
 	})
 }
 

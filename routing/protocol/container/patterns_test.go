@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -48,9 +49,7 @@ func (h *testCatalog) try(ops ...catalog.Op) []*catalog.Error {
 
 func (h *testCatalog) apply(t *testing.T, ops ...catalog.Op) {
 	t.Helper()
-	for _, err := range h.try(ops...) {
-		t.Fatal(err)
-	}
+	require.Empty(t, h.try(ops...), "errors of the catalog")
 }
 
 // host compiles the catalog and returns a host, or nil if it isn't served.
@@ -139,18 +138,21 @@ func TestDuplicatePatternsAreRefused(t *testing.T) {
 		name, pattern, again string
 		code                 catalog.Code // empty: accepted
 	}{
-		{"identical", "acme/*", "acme/*", catalog.CodePatternIsDuplicated},
-		{"equivalent", "acme/{a, b}", "acme/{b,a}", catalog.CodeCollectionConflict},
-		{"subset", "acme/*", "acme/{a,b}", ""},
+		{name: "identical", pattern: "acme/*", again: "acme/*", code: catalog.CodePatternIsDuplicated},
+		{name: "equivalent", pattern: "acme/{a, b}", again: "acme/{b,a}", code: catalog.CodeCollectionConflict},
+		{name: "subset", pattern: "acme/*", again: "acme/{a,b}"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := newTestCatalog(t, "acme", "globex")
 			h.apply(t, domainOp("acme", "cr.acme.dev", catalog.Asserted), domainOp("acme", "eu.acme.dev", catalog.Asserted))
 			h.apply(t, collectionOp("c", "acme", "cr.acme.dev", tt.pattern, "one.example"))
 			errs := h.try(collectionOp("d", "acme", "cr.acme.dev", tt.again, "two.example"))
-			if (tt.code == "") != (len(errs) == 0) || len(errs) > 0 && errs[0].Code != tt.code {
-				t.Errorf("got errors %v, want %q", errs, tt.code)
+			if tt.code == "" {
+				assert.Empty(t, errs, "errors for the second pattern")
+			} else if assert.NotEmpty(t, errs, "the second pattern was accepted, want %s", tt.code) {
+				assert.Equal(t, tt.code, errs[0].Code, "errors for the second pattern: %v", errs)
 			}
+
 			h.apply(t, collectionOp("e", "acme", "eu.acme.dev", tt.again, "two.example"))
 			h.apply(t, collectionOp("f", "globex", "", tt.again, "two.example"))
 		})
@@ -179,9 +181,10 @@ func TestCollectionsOfTwoOwnersOnOneDomain(t *testing.T) {
 	h.apply(t, domainOp("acme", host, catalog.Verified))
 	// The other owner's pattern is more specific, but that owner isn't verified.
 	expect("first owner verified", map[string]string{"tools/saw-1": "one.example", "tools/axe": "one.example"})
-	if errs := h.try(domainOp("globex", host, catalog.Verified)); len(errs) != 1 || errs[0].Code != catalog.CodeDomainInUse {
-		t.Errorf("second verification: got errors %v, want CodeDomainInUse", errs)
-	}
+	errs := h.try(domainOp("globex", host, catalog.Verified))
+	require.Len(t, errs, 1, "errors of the second owner's verification")
+	assert.Equal(t, catalog.CodeDomainInUse, errs[0].Code, "error of the second owner's verification")
+
 	h.apply(t, domainOp("acme", host, catalog.Pending))
 	h.apply(t, domainOp("globex", host, catalog.Verified))
 	expect("second owner verified", map[string]string{"tools/saw-1": "two.example", "tools/axe": ""})

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -70,9 +71,9 @@ func TestShortPausesAreWaitedOut(t *testing.T) {
 	}
 	refusals = maxTries
 	resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/other")
-	if after := resp.Header.Get("Retry-After"); resp.StatusCode != http.StatusTooManyRequests || after != "1" {
-		t.Errorf("while the registry keeps refusing: got %s, Retry-After %q; want 429 and 1", resp.Status, after)
-	}
+	assert.Equal(t, http.StatusTooManyRequests, resp.StatusCode, "while the registry keeps refusing: status")
+	assert.Equal(t, "1", resp.Header.Get("Retry-After"), "while the registry keeps refusing: Retry-After")
+
 	if resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/other"); resp.StatusCode != http.StatusNotFound {
 		t.Errorf("after the pause: got %s, want 404", resp.Status)
 	}
@@ -158,9 +159,8 @@ func TestRateLimitedTokenServerIsNotRetried(t *testing.T) {
 			w := httptest.NewRecorder()
 			h.serve(w, httptest.NewRequest(http.MethodGet, "/v2/"+name+"/manifests/1", nil),
 				host(catalog.Image{Registry: "registry.example", Repository: name}), untracked)
-			if w.Code != http.StatusTooManyRequests || w.Header().Get("Retry-After") != "600" {
-				t.Errorf("%s: got %d %v, want 429 with Retry-After", name, w.Code, w.Header())
-			}
+			assert.Equal(t, http.StatusTooManyRequests, w.Code, "%s: status", name)
+			assert.Equal(t, "600", w.Header().Get("Retry-After"), "%s: Retry-After", name)
 		}
 		if requests != 1 {
 			t.Errorf("token server got %d requests, want 1", requests)

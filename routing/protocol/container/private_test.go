@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -191,18 +192,17 @@ func TestPrivatePullWithClientCredentials(t *testing.T) {
 	g := newSecureGateway(t, host(v.privateImage("skates", "acme/secret-skates")))
 	img, err := crane.Pull(g.host()+"/skates:1", append(g.craneOptions("alice", "secret"), crane.WithContext(t.Context()))...)
 	require.NoError(t, err)
-	if layers, err := img.Layers(); err != nil || len(layers) != 2 {
-		t.Fatalf("layers: %v, %v", layers, err)
-	}
+	layers, err := img.Layers()
+	require.NoError(t, err, "layers")
+	require.Len(t, layers, 2, "layers")
+
 	for _, r := range v.takeLogins() {
-		if r.Form.Get("scope") != "repository:acme/secret-skates:pull" || r.Header.Get("Authorization") != basicHeader("alice", "secret") {
-			t.Errorf("token server got the form %v, or the wrong credentials", r.Form)
-		}
+		assert.Equal(t, "repository:acme/secret-skates:pull", r.Form.Get("scope"), "scope that the token server got")
+		assert.Equal(t, basicHeader("alice", "secret"), r.Header.Get("Authorization"), "credentials that the token server got")
 	}
 	for _, e := range g.takeEvents() {
-		if e.Version != "1" || e.OriginHost != v.host() {
-			t.Errorf("got event %+v", e)
-		}
+		assert.Equal(t, "1", e.Version, "Version of event %+v", e)
+		assert.Equal(t, v.host(), e.OriginHost, "OriginHost of event %+v", e)
 	}
 	for _, r := range v.takeRequests() {
 		if strings.HasPrefix(r.Header.Get("Authorization"), "Basic") {
@@ -241,9 +241,8 @@ func TestPrivatePullGrantsNoAccessToOthers(t *testing.T) {
 					if name == "closed" && registry == "down" && resp.StatusCode == http.StatusBadGateway {
 						continue // as for any image whose registry is down
 					}
-					if resp.StatusCode != http.StatusUnauthorized || !strings.Contains(body, codeUnauthorized) {
-						t.Errorf("registry %s: %s/%s with %v: got %s %s, want 401", registry, name, path, header, resp.Status, body)
-					}
+					assert.Equal(t, http.StatusUnauthorized, resp.StatusCode, "registry %s: status of %s/%s with %v", registry, name, path, header)
+					assert.Contains(t, body, codeUnauthorized, "registry %s: body of %s/%s with %v", registry, name, path, header)
 				}
 			}
 		}
@@ -268,9 +267,10 @@ func TestChallengeNamesGatewayAndPublicName(t *testing.T) {
 		"/v2/skates/tags/list":   realm + `,scope="repository:skates:pull"`,
 	} {
 		resp := g.doTLS(t, http.MethodGet, path)
-		if body := text(t, resp); resp.StatusCode != http.StatusUnauthorized || resp.Header.Get("Www-Authenticate") != want || strings.Contains(body, "secret") {
-			t.Errorf("%s: got %s with challenge %q, want 401 with %q: %s", path, resp.Status, resp.Header.Get("Www-Authenticate"), want, body)
-		}
+		body := text(t, resp)
+		assert.Equal(t, http.StatusUnauthorized, resp.StatusCode, "%s: status", path)
+		assert.Equal(t, want, resp.Header.Get("Www-Authenticate"), "%s: Www-Authenticate", path)
+		assert.NotContains(t, body, "secret", "%s: the body reveals the repository's name", path)
 	}
 }
 
@@ -285,9 +285,9 @@ func TestPublicImagesOnHostsWithPrivateImages(t *testing.T) {
 	))
 	for _, opts := range [][]crane.Option{g.craneOptions("", ""), g.craneOptions("alice", "secret")} {
 		for _, name := range []string{"acme/open", "else"} {
-			if got, err := crane.Digest(g.host()+"/"+name+":1", opts...); err != nil || got != digest(t, img) {
-				t.Errorf("%s: got digest %s, error %v", name, got, err)
-			}
+			got, err := crane.Digest(g.host()+"/"+name+":1", opts...)
+			require.NoError(t, err, name)
+			assert.Equal(t, digest(t, img), got, "digest of %s", name)
 		}
 	}
 	for _, r := range other.takeLogins() {
@@ -311,18 +311,18 @@ func TestCredentialsAreSentOnlyToTheirRegistry(t *testing.T) {
 	alice := []string{"Authorization", basicHeader("alice", "secret")}
 
 	both, status := g.login(t, "scope=repository:acme/a:pull&scope=repository:acme/b:pull", alice...)
-	if status != http.StatusOK || len(a.takeLogins()) != 1 || len(b.takeLogins()) != 0 {
-		t.Fatalf("login with scopes of two registries: got status %d, or requests to the wrong token server", status)
-	}
+	require.Equal(t, http.StatusOK, status, "login with scopes of two registries: status")
+	require.Len(t, a.takeLogins(), 1, "logins at the registry of the first scope")
+	require.Empty(t, b.takeLogins(), "logins at the registry of the second scope")
+
 	if resp := g.doTLS(t, http.MethodGet, "/v2/acme/a/manifests/1", "Authorization", "Bearer "+both.Token); resp.StatusCode != http.StatusOK {
 		t.Errorf("image of the first registry: got %s, want 200", resp.Status)
 	}
 	_ = b.takeRequests()
 	for _, p := range []string{both.Token, clientToken{tokenBasic, a.URL, "x"}.String()} {
 		resp := g.doTLS(t, http.MethodGet, "/v2/acme/b/manifests/1", "Authorization", "Bearer "+p)
-		if resp.StatusCode != http.StatusUnauthorized || !strings.Contains(resp.Header.Get("Www-Authenticate"), `error="invalid_token"`) {
-			t.Errorf("image of the other registry: got %s %v, want 401 and invalid_token", resp.Status, resp.Header)
-		}
+		assert.Equal(t, http.StatusUnauthorized, resp.StatusCode, "image of the other registry: status")
+		assert.Contains(t, resp.Header.Get("Www-Authenticate"), `error="invalid_token"`, "image of the other registry: Www-Authenticate")
 	}
 	if len(b.takeRequests()) != 0 {
 		t.Error("a registry received another registry's token")
@@ -330,10 +330,12 @@ func TestCredentialsAreSentOnlyToTheirRegistry(t *testing.T) {
 
 	// Without a scope, the gateway can't determine the registry of a login.
 	none, status := g.login(t, "account=alice&offline_token=true", alice...)
-	if status != http.StatusOK || none.Token != (clientToken{kind: tokenAnonymous}).String() || none.RefreshToken != "" ||
-		len(a.takeLogins()) != 0 || len(b.takeLogins()) != 0 {
-		t.Errorf("login without a scope for several registries: got %d %+v, want an anonymous token", status, none)
-	}
+	assert.Equal(t, http.StatusOK, status, "status of a login without a scope")
+	assert.Equal(t, (clientToken{kind: tokenAnonymous}).String(), none.Token, "a login without a scope must get an anonymous token")
+	assert.Empty(t, none.RefreshToken, "refresh token of a login without a scope")
+	assert.Empty(t, a.takeLogins(), "a login without a scope reached the first registry")
+	assert.Empty(t, b.takeLogins(), "a login without a scope reached the second registry")
+
 	if resp := g.doTLS(t, http.MethodGet, "/v2/", "Authorization", "Bearer "+none.Token); resp.StatusCode != http.StatusOK {
 		t.Errorf("/v2/ after that login: got %s, want 200", resp.Status)
 	}
@@ -348,26 +350,33 @@ func TestLoginWithoutScope(t *testing.T) {
 		t.Errorf("login with wrong credentials: got status %d, want 401", status)
 	}
 	answer, status := g.login(t, "service=x&client_id=docker&offline_token=true&account=alice", "Authorization", basicHeader("alice", "secret"))
-	if status != http.StatusOK || answer.RefreshToken == "" || answer.ExpiresIn != 120 || answer.IssuedAt == "" || answer.AccessToken != answer.Token {
-		t.Fatalf("got %d %+v, want a token and a refresh token", status, answer)
-	}
+	require.Equal(t, http.StatusOK, status, "status")
+	require.NotEmpty(t, answer.RefreshToken, "RefreshToken")
+	require.Equal(t, 120.0, answer.ExpiresIn, "ExpiresIn")
+	require.NotEmpty(t, answer.IssuedAt, "IssuedAt")
+	require.Equal(t, answer.Token, answer.AccessToken, "AccessToken")
+
 	// The gateway issues its own refresh token, valid only for that registry.
-	if strings.Contains(answer.RefreshToken, v.URL) || answer.RefreshToken == v.offline {
-		t.Errorf("got refresh token %q, want one issued by the gateway", answer.RefreshToken)
-	}
+	assert.NotContains(t, answer.RefreshToken, v.URL, "the refresh token reveals the registry's URL")
+	assert.NotEqual(t, v.offline, answer.RefreshToken, "the client got the registry's own refresh token")
+
 	form := url.Values{
 		"grant_type": {"refresh_token"}, "refresh_token": {answer.RefreshToken}, "service": {"x"},
 		"scope": {"repository:acme/secret:pull,push"}, "client_id": {"docker"},
 	}
 	resp := g.doTLS(t, http.MethodPost, "/token", form.Encode())
 	var fresh tokenAnswer
-	if err := json.NewDecoder(resp.Body).Decode(&fresh); err != nil || resp.StatusCode != http.StatusOK || fresh.TokenType != "Bearer" || fresh.Scope != "repository:acme/secret:pull" {
-		t.Fatalf("refresh: got %s %+v, %v", resp.Status, fresh, err)
-	}
+	require.Equal(t, http.StatusOK, resp.StatusCode, "refresh: status")
+	require.NoError(t, json.NewDecoder(resp.Body).Decode(&fresh), "refresh")
+	require.Equal(t, "Bearer", fresh.TokenType, "refresh: TokenType")
+	require.Equal(t, "repository:acme/secret:pull", fresh.Scope, "refresh: Scope")
+
 	logins := v.takeLogins()
-	if last := logins[len(logins)-1]; last.Method != http.MethodPost || last.PostForm.Get("refresh_token") != "for-long" || last.PostForm.Get("scope") != "repository:acme/secret:pull" {
-		t.Errorf("token server got the form %v", last.PostForm)
-	}
+	last := logins[len(logins)-1]
+	assert.Equal(t, http.MethodPost, last.Method, "method that the token server got")
+	assert.Equal(t, "for-long", last.PostForm.Get("refresh_token"), "refresh token that the token server got")
+	assert.Equal(t, "repository:acme/secret:pull", last.PostForm.Get("scope"), "scope that the token server got")
+
 	if resp := g.doTLS(t, http.MethodGet, "/v2/acme/secret/manifests/1", "Authorization", "Bearer "+fresh.AccessToken); resp.StatusCode != http.StatusOK {
 		t.Errorf("pull with the refreshed token: got %s, want 200", resp.Status)
 	}
@@ -406,9 +415,11 @@ func TestCredentialsAreSentOnlyToAllowedServers(t *testing.T) {
 			tt.change(&img)
 			g := newSecureGateway(t, host(img))
 			answer, status := g.login(t, tt.query, "Authorization", basicHeader("alice", "secret"))
-			if status != tt.status || status == http.StatusOK && answer.Token != (clientToken{kind: tokenAnonymous}).String() {
-				t.Errorf("got %d %+v, want status %d", status, answer, tt.status)
+			assert.Equal(t, tt.status, status, "status")
+			if status == http.StatusOK {
+				assert.Equal(t, clientToken{kind: tokenAnonymous}.String(), answer.Token, "want an anonymous token")
 			}
+
 			if n := len(v.takeLogins()); n != 0 {
 				t.Errorf("the token server received %d requests, want none", n)
 			}
@@ -439,9 +450,9 @@ func TestCredentialsAreSentOnlyToAllowedServers(t *testing.T) {
 		g.plainCredentials = true
 		for _, path := range []string{"/token?scope=repository:acme/secret:pull", "/v2/acme/secret/manifests/1"} {
 			resp := g.do(t, http.MethodGet, path, "Authorization", basicHeader("alice", "secret"))
-			if body := text(t, resp); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "only over HTTPS") {
-				t.Errorf("%s: got %s %s, want 403", path, resp.Status, body)
-			}
+			body := text(t, resp)
+			assert.Equal(t, http.StatusForbidden, resp.StatusCode, "%s: status", path)
+			assert.Contains(t, body, "only over HTTPS", path)
 		}
 		if resp := g.do(t, http.MethodGet, "/token"); resp.StatusCode != http.StatusOK {
 			t.Errorf("anonymous token: got %s, want 200", resp.Status)
@@ -458,9 +469,10 @@ func TestRegistryWithBasicAuth(t *testing.T) {
 	img := image(t)
 	v.pushDirect(t, "acme/secret:1", img)
 	g := newSecureGateway(t, host(v.privateImage("skates", "acme/secret")))
-	if got, err := crane.Digest(g.host()+"/skates:1", g.craneOptions("alice", "secret")...); err != nil || got != digest(t, img) {
-		t.Errorf("got digest %s, error %v", got, err)
-	}
+	got, err := crane.Digest(g.host()+"/skates:1", g.craneOptions("alice", "secret")...)
+	require.NoError(t, err)
+	assert.Equal(t, digest(t, img), got, "digest")
+
 	if _, err := crane.Digest(g.host()+"/skates:1", g.craneOptions("alice", "wrong")...); err == nil {
 		t.Error("pull with wrong credentials succeeded")
 	}
@@ -474,9 +486,9 @@ func TestPullWithBasicAuthAndNoLogin(t *testing.T) {
 	v.pushDirect(t, "acme/secret:1", image(t))
 	g := newSecureGateway(t, host(v.privateImage("", "acme/secret")))
 	resp := g.doTLS(t, http.MethodGet, "/v2/acme/secret/manifests/1", "Authorization", basicHeader("alice", "secret"))
-	if resp.StatusCode != http.StatusOK || resp.Header.Get("Cache-Control") != "private, no-store" || resp.Header.Get("Vary") != "Accept, Authorization" {
-		t.Errorf("got %s %v, want 200 and a response that isn't cached", resp.Status, resp.Header)
-	}
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "status")
+	assert.Equal(t, "private, no-store", resp.Header.Get("Cache-Control"), "Cache-Control")
+	assert.Equal(t, "Accept, Authorization", resp.Header.Get("Vary"), "Vary")
 }
 
 func TestInvalidTokenRequests(t *testing.T) {
@@ -487,22 +499,28 @@ func TestInvalidTokenRequests(t *testing.T) {
 		header             []string
 		status             int
 	}{
-		{"unsupported method", "PUT", "/token", nil, 405},
-		{"Bearer token", "GET", "/token", []string{"Authorization", "Bearer x"}, 400},
-		{"malformed credentials", "GET", "/token", []string{"Authorization", "Basic !"}, 400},
-		{"malformed query", "GET", "/token?%zz", nil, 400},
-		{"too many scopes", "GET", "/token?scope=" + strings.Repeat("a:b:pull+", maxScopes+1), nil, 400},
-		{"no grant type", "POST", "/token", []string{""}, 400},
-		{"unsupported grant type", "POST", "/token", []string{"grant_type=client_credentials"}, 400},
-		{"empty refresh token", "POST", "/token", []string{"grant_type=refresh_token"}, 400},
-		{"form too large", "POST", "/token", []string{"grant_type=password&x=" + strings.Repeat("x", maxForm)}, 400},
-		{"user name with a colon", "POST", "/token", []string{"grant_type=password&username=a:b&password=c"}, 400},
+		{name: "unsupported method", method: "PUT", path: "/token", status: 405},
+		{name: "Bearer token", method: "GET", path: "/token", header: []string{"Authorization", "Bearer x"}, status: 400},
+		{name: "malformed credentials", method: "GET", path: "/token", header: []string{"Authorization", "Basic !"}, status: 400},
+		{name: "malformed query", method: "GET", path: "/token?%zz", status: 400},
+		{name: "too many scopes", method: "GET", path: "/token?scope=" + strings.Repeat("a:b:pull+", maxScopes+1), status: 400},
+		{name: "no grant type", method: "POST", path: "/token", header: []string{""}, status: 400},
+		{name: "unsupported grant type", method: "POST", path: "/token", header: []string{"grant_type=client_credentials"}, status: 400},
+		{name: "empty refresh token", method: "POST", path: "/token", header: []string{"grant_type=refresh_token"}, status: 400},
+		{
+			name:   "form too large",
+			method: "POST",
+			path:   "/token",
+			header: []string{"grant_type=password&x=" + strings.Repeat("x", maxForm)},
+			status: 400,
+		},
+		{name: "user name with a colon", method: "POST", path: "/token", header: []string{"grant_type=password&username=a:b&password=c"}, status: 400},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			resp := g.doTLS(t, tt.method, tt.path, tt.header...)
-			if body := text(t, resp); resp.StatusCode != tt.status || !strings.Contains(body, codeUnsupported) {
-				t.Errorf("got %s %s, want status %d", resp.Status, body, tt.status)
-			}
+			body := text(t, resp)
+			assert.Equal(t, tt.status, resp.StatusCode, "status")
+			assert.Contains(t, body, codeUnsupported)
 		})
 	}
 }
@@ -535,13 +553,19 @@ func TestOnlyChallengesForPrivateImagesNameTheTokenServer(t *testing.T) {
 		target              target
 		authorization, want string
 	}{
-		"no private images":    {host(public), "get.test", base, "", `Basic realm="registry"`},
-		"no Host header":       {mixed, "", base, "", `Basic realm="registry"`},
-		"a public image":       {mixed, "get.test", target{kind: manifest, name: "open"}, "", `Basic realm="get.test"`},
-		"an unknown image":     {mixed, "get.test", target{kind: manifest, name: "missing"}, "", `Basic realm="get.test"`},
-		"a private image":      {mixed, "get.test", target{kind: manifest, name: "secret"}, "", bearer + scope},
-		"a rejected token":     {mixed, "get.test", target{kind: manifest, name: "secret"}, "Bearer old", bearer + scope + `,error="invalid_token"`},
-		"a login with a token": {mixed, "get.test", base, "Bearer old", bearer},
+		"no private images": {images: host(public), host: "get.test", target: base, want: `Basic realm="registry"`},
+		"no Host header":    {images: mixed, target: base, want: `Basic realm="registry"`},
+		"a public image":    {images: mixed, host: "get.test", target: target{kind: manifest, name: "open"}, want: `Basic realm="get.test"`},
+		"an unknown image":  {images: mixed, host: "get.test", target: target{kind: manifest, name: "missing"}, want: `Basic realm="get.test"`},
+		"a private image":   {images: mixed, host: "get.test", target: target{kind: manifest, name: "secret"}, want: bearer + scope},
+		"a rejected token": {
+			images:        mixed,
+			host:          "get.test",
+			target:        target{kind: manifest, name: "secret"},
+			authorization: "Bearer old",
+			want:          bearer + scope + `,error="invalid_token"`,
+		},
+		"a login with a token": {images: mixed, host: "get.test", target: base, authorization: "Bearer old", want: bearer},
 	} {
 		r := httptest.NewRequest(http.MethodGet, "/v2/", nil)
 		r.Host = tt.host

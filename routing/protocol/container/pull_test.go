@@ -9,6 +9,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -34,18 +35,23 @@ func TestPullWithAnonymousToken(t *testing.T) {
 		t.Fatalf("got countable events %+v, want two", counted)
 	}
 	top, child := counted[0], counted[1]
-	if top.Reference != "1.2" || top.Version != "1.2" || top.Digest != digest(t, idx) || top.Platform != "" {
-		t.Errorf("event of the index: got %+v", top)
-	}
-	if child.Digest != childOf(t, idx) || child.Reference != child.Digest || child.Version != "1.2" ||
-		child.Platform != "linux" || child.Arch != "arm64" {
-		t.Errorf("event of the child: got %+v", child)
-	}
+	assert.Equal(t, "1.2", top.Reference, "event of the index: Reference")
+	assert.Equal(t, "1.2", top.Version, "event of the index: Version")
+	assert.Equal(t, digest(t, idx), top.Digest, "event of the index: Digest")
+	assert.Empty(t, top.Platform, "event of the index: Platform")
+
+	assert.Equal(t, childOf(t, idx), child.Digest, "event of the child: Digest")
+	assert.Equal(t, child.Digest, child.Reference, "event of the child: Reference")
+	assert.Equal(t, "1.2", child.Version, "event of the child: Version")
+	assert.Equal(t, "linux", child.Platform, "event of the child: Platform")
+	assert.Equal(t, "arm64", child.Arch, "event of the child: Arch")
+
 	blobs := 0
 	for _, e := range events {
-		if e.OriginHost != b.host() || e.Status != http.StatusOK || e.Package != "acme/app" {
-			t.Errorf("got event %+v", e)
-		}
+		assert.Equal(t, b.host(), e.OriginHost, "OriginHost of event %+v", e)
+		assert.Equal(t, http.StatusOK, e.Status, "Status of event %+v", e)
+		assert.Equal(t, "acme/app", e.Package, "Package of event %+v", e)
+
 		if e.Type == event.BlobFetch {
 			blobs++
 		}
@@ -58,14 +64,14 @@ func TestPullWithAnonymousToken(t *testing.T) {
 func TestAnonymousTokensAreHiddenFromClients(t *testing.T) {
 	b, g := newImageGateway(t, image(t))
 	resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/1", "Authorization", "Bearer mine", "Cookie", "a=b", "X-Forwarded-For", "192.0.2.1")
-	if resp.StatusCode != http.StatusOK || resp.Header.Get("Www-Authenticate") != "" {
-		t.Errorf("got %s with header %v, want 200 without a challenge", resp.Status, resp.Header)
-	}
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "status")
+	assert.Empty(t, resp.Header.Get("Www-Authenticate"), "challenge that the client got")
+
 	_ = text(t, resp)
 	for _, r := range b.takeRequests() {
-		if r.Header.Get("Authorization") == "Bearer mine" || r.Header.Get("Cookie") != "" || r.Header.Get("X-Forwarded-For") != "" {
-			t.Errorf("registry received the client's header: %v", r.Header)
-		}
+		assert.NotEqual(t, "Bearer mine", r.Header.Get("Authorization"), "the registry received the client's Authorization")
+		assert.Empty(t, r.Header.Get("Cookie"), "the registry received the client's Cookie")
+		assert.Empty(t, r.Header.Get("X-Forwarded-For"), "the registry received the client's X-Forwarded-For")
 	}
 }
 
@@ -91,14 +97,15 @@ func TestClientsAreRedirectedToOpenRegistries(t *testing.T) {
 	for _, method := range []string{http.MethodGet, http.MethodHead} {
 		resp := g.do(t, method, "/v2/renamed/manifests/1?ns=docker.io")
 		_ = text(t, resp)
-		if resp.StatusCode != http.StatusFound || resp.Header.Get("Location") != want {
-			t.Errorf("%s: got %s to %q, want %q", method, resp.Status, resp.Header.Get("Location"), want)
-		}
+		assert.Equal(t, http.StatusFound, resp.StatusCode, "%s: status", method)
+		assert.Equal(t, want, resp.Header.Get("Location"), "%s: Location", method)
 	}
 	events := g.takeEvents()
-	if len(events) != 2 || !events[0].Countable || events[1].Countable || events[0].Version != "1" {
-		t.Errorf("got events %+v, want two of which the first is countable", events)
-	}
+	require.Len(t, events, 2, "events")
+	assert.True(t, events[0].Countable, "the GET must count")
+	assert.False(t, events[1].Countable, "the HEAD must not count")
+	assert.Equal(t, "1", events[0].Version, "version in the event of the GET")
+
 	// The gateway probes the registry once, and the repository once.
 	probes := 0
 	for _, r := range b.takeRequests() {
@@ -125,17 +132,19 @@ func TestManifestHeadersAndBody(t *testing.T) {
 	require.NoError(t, err)
 	for _, reference := range []string{"1", digest(t, img), strings.Replace(digest(t, img), ":", "%3A", 1)} {
 		for _, method := range []string{http.MethodGet, http.MethodHead} {
-			resp := g.do(t, method, "/v2/acme/app/manifests/"+reference,
-				"Accept", "application/vnd.oci.image.manifest.v1+json", "Accept", "application/vnd.docker.distribution.manifest.v2+json")
-			body := text(t, resp)
-			if resp.StatusCode != http.StatusOK || resp.Header.Get("Docker-Content-Digest") != digest(t, img) ||
-				resp.Header.Get("Content-Type") != "application/vnd.docker.distribution.manifest.v2+json" ||
-				resp.Header.Get("Content-Length") != fmt.Sprint(len(raw)) {
-				t.Errorf("%s %s: got %s %v", method, reference, resp.Status, resp.Header)
-			}
-			if method == http.MethodGet && body != string(raw) {
-				t.Errorf("got body %s, want %s", body, raw)
-			}
+			t.Run(method+" "+reference, func(t *testing.T) {
+				resp := g.do(t, method, "/v2/acme/app/manifests/"+reference,
+					"Accept", "application/vnd.oci.image.manifest.v1+json", "Accept", "application/vnd.docker.distribution.manifest.v2+json")
+				body := text(t, resp)
+				assert.Equal(t, http.StatusOK, resp.StatusCode, "status")
+				assert.Equal(t, digest(t, img), resp.Header.Get("Docker-Content-Digest"), "Docker-Content-Digest")
+				assert.Equal(t, "application/vnd.docker.distribution.manifest.v2+json", resp.Header.Get("Content-Type"), "Content-Type")
+				assert.Equal(t, fmt.Sprint(len(raw)), resp.Header.Get("Content-Length"), "Content-Length")
+
+				if method == http.MethodGet && body != string(raw) {
+					t.Errorf("got body %s, want %s", body, raw)
+				}
+			})
 		}
 	}
 	for _, r := range b.takeRequests() {
@@ -162,9 +171,8 @@ func TestPullFromCollection(t *testing.T) {
 		t.Errorf("pulled %s, want %s", got, digest(t, img))
 	}
 	for _, e := range g.takeEvents() {
-		if e.Package != "acme/new" || e.PackageType != "docker" {
-			t.Errorf("got event %+v", e)
-		}
+		assert.Equal(t, "acme/new", e.Package, "Package of event %+v", e)
+		assert.Equal(t, "docker", e.PackageType, "PackageType of event %+v", e)
 	}
 }
 
@@ -172,10 +180,10 @@ func TestAPIBaseNeedsNoCredentials(t *testing.T) {
 	g := newGateway(t, host())
 	for _, path := range []string{"/v2/", "/v2"} {
 		resp := g.do(t, http.MethodGet, path)
-		if body := text(t, resp); resp.StatusCode != http.StatusOK || body != "{}" ||
-			resp.Header.Get("Docker-Distribution-Api-Version") != "registry/2.0" {
-			t.Errorf("%s: got %s %s %v", path, resp.Status, body, resp.Header)
-		}
+		body := text(t, resp)
+		assert.Equal(t, http.StatusOK, resp.StatusCode, "%s: status", path)
+		assert.Equal(t, "{}", body, "%s: body", path)
+		assert.Equal(t, "registry/2.0", resp.Header.Get("Docker-Distribution-Api-Version"), "%s: Docker-Distribution-Api-Version", path)
 	}
 }
 
@@ -198,8 +206,8 @@ func TestAttachedManifestsAreNotCountedAsPulls(t *testing.T) {
 		{"the same from the cache", digest(t, signature), event.Companion},
 	} {
 		_ = text(t, g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+tt.reference))
-		if events := g.takeEvents(); len(events) != 1 || events[0].Uncounted != tt.want {
-			t.Errorf("%s: got events %+v, want one with Uncounted %q", tt.what, events, tt.want)
-		}
+		events := g.takeEvents()
+		require.Len(t, events, 1, "%s: events", tt.what)
+		assert.Equal(t, tt.want, events[0].Uncounted, "%s: why the event doesn't count", tt.what)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func digestNumber(i int) string { return fmt.Sprintf("sha256:%064x", i) }
@@ -59,14 +61,13 @@ func TestMemoryFollowsTagsThroughDigests(t *testing.T) {
 	m.setTag(ep, digestNumber(0), "1.2")
 	m.add(ep, digestNumber(0), "1.2", imageIndex, indexOf(child(1, "linux", "amd64")))
 	m.add(ep, digestNumber(9), "", imageIndex, indexOf(child(1, "linux", "amd64")))
-	if got := m.get(ep, digestNumber(1)); got != (manifestMetadata{os: "linux", arch: "amd64", tag: "1.2", index: digestNumber(9)}) {
-		t.Errorf("got %+v", got)
-	}
+	want := manifestMetadata{os: "linux", arch: "amd64", tag: "1.2", index: digestNumber(9)}
+	assert.Equal(t, want, m.get(ep, digestNumber(1)), "child of a tagged and an untagged index")
+
 	// A tag that points to the child itself keeps its platform.
 	m.setTag(ep, digestNumber(1), "1.2-amd64")
-	if got := m.get(ep, digestNumber(1)); got != (manifestMetadata{os: "linux", arch: "amd64", tag: "1.2-amd64", index: digestNumber(9)}) {
-		t.Errorf("got %+v", got)
-	}
+	want.tag = "1.2-amd64"
+	assert.Equal(t, want, m.get(ep, digestNumber(1)), "child with a tag of its own")
 }
 
 func TestMemoryIsBounded(t *testing.T) {
@@ -100,9 +101,9 @@ func FuzzLearnIndex(f *testing.F) {
 		m.add(ep, digestNumber(0), "1", imageIndex, body)
 		for _, key := range m.cache.Keys() {
 			known, _ := m.cache.Peek(key)
-			if !validDigest(key.digest) || platformName(known.os) != known.os || archName(known.arch) != known.arch {
-				t.Errorf("cached %+v for %+v", known, key)
-			}
+			assert.True(t, validDigest(key.digest), "invalid digest in the cached key %+v", key)
+			assert.Equal(t, platformName(known.os), known.os, "platform cached for %+v", key)
+			assert.Equal(t, archName(known.arch), known.arch, "architecture cached for %+v", key)
 		}
 	})
 }

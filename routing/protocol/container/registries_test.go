@@ -1,8 +1,10 @@
 package container
 
 import (
-	"reflect"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
@@ -14,18 +16,34 @@ func TestRegistryAliases(t *testing.T) {
 		plain                      bool
 		want                       string
 	}{
-		{"Docker Hub", "docker.io", "acme/app", false, "https://registry-1.docker.io/v2/acme/app/x"},
-		{"Docker Hub's index", "index.docker.io", "acme/app", false, "https://registry-1.docker.io/v2/acme/app/x"},
-		{"Docker Hub's website", "registry.hub.docker.com", "acme/app", false, "https://registry-1.docker.io/v2/acme/app/x"},
-		{"Docker Hub's registry", "registry-1.docker.io", "acme/app", false, "https://registry-1.docker.io/v2/acme/app/x"},
-		{"official image", "docker.io", "alpine", false, "https://registry-1.docker.io/v2/library/alpine/x"},
-		{"official image with library/", "docker.io", "library/alpine", false, "https://registry-1.docker.io/v2/library/alpine/x"},
-		{"upper case", "Docker.IO", "alpine", false, "https://registry-1.docker.io/v2/library/alpine/x"},
-		{"Docker Hub ignores PlainHTTP", "docker.io", "alpine", true, "https://registry-1.docker.io/v2/library/alpine/x"},
-		{"another registry", "ghcr.io", "acme/app", false, "https://ghcr.io/v2/acme/app/x"},
-		{"one-word image of another registry", "ghcr.io", "app", false, "https://ghcr.io/v2/app/x"},
-		{"port", "registry.example:5000", "app", false, "https://registry.example:5000/v2/app/x"},
-		{"HTTP", "localhost:5000", "app", true, "http://localhost:5000/v2/app/x"},
+		{name: "Docker Hub", registry: "docker.io", repository: "acme/app", want: "https://registry-1.docker.io/v2/acme/app/x"},
+		{name: "Docker Hub's index", registry: "index.docker.io", repository: "acme/app", want: "https://registry-1.docker.io/v2/acme/app/x"},
+		{
+			name:       "Docker Hub's website",
+			registry:   "registry.hub.docker.com",
+			repository: "acme/app",
+			want:       "https://registry-1.docker.io/v2/acme/app/x",
+		},
+		{name: "Docker Hub's registry", registry: "registry-1.docker.io", repository: "acme/app", want: "https://registry-1.docker.io/v2/acme/app/x"},
+		{name: "official image", registry: "docker.io", repository: "alpine", want: "https://registry-1.docker.io/v2/library/alpine/x"},
+		{
+			name:       "official image with library/",
+			registry:   "docker.io",
+			repository: "library/alpine",
+			want:       "https://registry-1.docker.io/v2/library/alpine/x",
+		},
+		{name: "upper case", registry: "Docker.IO", repository: "alpine", want: "https://registry-1.docker.io/v2/library/alpine/x"},
+		{
+			name:       "Docker Hub ignores PlainHTTP",
+			registry:   "docker.io",
+			repository: "alpine",
+			plain:      true,
+			want:       "https://registry-1.docker.io/v2/library/alpine/x",
+		},
+		{name: "another registry", registry: "ghcr.io", repository: "acme/app", want: "https://ghcr.io/v2/acme/app/x"},
+		{name: "one-word image of another registry", registry: "ghcr.io", repository: "app", want: "https://ghcr.io/v2/app/x"},
+		{name: "port", registry: "registry.example:5000", repository: "app", want: "https://registry.example:5000/v2/app/x"},
+		{name: "HTTP", registry: "localhost:5000", repository: "app", plain: true, want: "http://localhost:5000/v2/app/x"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := resolve(tt.registry, tt.repository, tt.plain).url("x"); got != tt.want {
@@ -67,9 +85,9 @@ func TestUpstreamOf(t *testing.T) {
 		},
 	} {
 		tt.want.owner = "acme"
-		if got, ok := upstreamOf(tt.rule, "acme/app"); !ok || !reflect.DeepEqual(got, tt.want) {
-			t.Errorf("got %+v, want %+v", got, tt.want)
-		}
+		got, ok := upstreamOf(tt.rule, "acme/app")
+		require.True(t, ok, "the rule has no upstream, want %+v", tt.want)
+		assert.Equal(t, tt.want, got)
 	}
 	for name, r := range map[string]*table.Rule{
 		"empty rule": {}, "file package": {Package: &catalog.Package{Type: catalog.File}},

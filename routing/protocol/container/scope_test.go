@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -128,9 +129,7 @@ func TestListsGetTheReadActionsThatTheRegistryRequires(t *testing.T) {
 		} {
 			t.Run(way+", "+client, func(t *testing.T) {
 				v := newScopedRegistry(t, tt.user == "", challenge)
-				if !lists(t, v.gateway(t, tt.pulls, "alice")) {
-					t.Error("got no list")
-				}
+				assert.True(t, lists(t, v.gateway(t, tt.pulls, "alice")), "the client got no list")
 				if asked := v.asked(); slices.ContainsFunc(asked, func(scope string) bool { return !slices.Contains(allowed, scope) }) {
 					t.Errorf("asked for tokens with %q", asked)
 				}
@@ -142,9 +141,9 @@ func TestListsGetTheReadActionsThatTheRegistryRequires(t *testing.T) {
 func TestActionsForAnotherRepositoryAreNotRequested(t *testing.T) {
 	v := newScopedRegistry(t, false, "repository:acme/other:metadata_read")
 	g := v.gateway(t, catalog.PrivatePulls{ServeStored: true}, "alice")
-	if got := g.answerOneChallenge(t, "tags/list", "me", gatewayToken); got == http.StatusOK || !slices.Equal(v.asked(), []string{"repository:acme/app:pull"}) {
-		t.Errorf("got %d after asking for tokens with %q", got, v.asked())
-	}
+	got := g.answerOneChallenge(t, "tags/list", "me", gatewayToken)
+	assert.NotEqual(t, http.StatusOK, got, "status of the tag list")
+	assert.Equal(t, []string{"repository:acme/app:pull"}, v.asked(), "scopes of the requested tokens")
 }
 
 func TestAccountThatMayNotListCanStillPull(t *testing.T) {
@@ -153,8 +152,8 @@ func TestAccountThatMayNotListCanStillPull(t *testing.T) {
 		list := g.answerOneChallenge(t, "tags/list", "bob", password)
 		_, problems := g.problems.Size()
 		pull := g.answerOneChallenge(t, "manifests/1.0", "bob", password)
-		if list == http.StatusOK || pull != http.StatusOK || problems > 0 {
-			t.Errorf("%+v: got %d for the list, %d for a pull, and %d problems", pulls, list, pull, problems)
-		}
+		assert.NotEqual(t, http.StatusOK, list, "%+v: status of the tag list", pulls)
+		assert.Equal(t, http.StatusOK, pull, "%+v: status of the pull", pulls)
+		assert.Zero(t, problems, "%+v: reported problems", pulls)
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/table"
@@ -157,9 +159,13 @@ func (s *script) expect(request, want string) *httptest.ResponseRecorder {
 	got = strings.TrimSpace(got+" "+w.Header().Get("Retry-After")) + " " + cmp.Or(w.Header().Get("Location"), w.Body.String())
 
 	response, sent, compared := strings.Cut(want, " after ")
-	if !strings.HasPrefix(got, response) || compared && fmt.Sprint(s.sent) != sent {
-		s.t.Errorf("%.80s: got %.200s after %v, want %.200s", request, got, s.sent, want)
+	if !strings.HasPrefix(got, response) {
+		s.t.Errorf("%.80s: got the response %.200q after %v, want it to begin with %.200q", request, got, s.sent, response)
 	}
+	if compared {
+		assert.Equal(s.t, sent, fmt.Sprint(s.sent), "%.80s: manifest requests that registries got", request)
+	}
+
 	s.sent = nil
 	return w
 }

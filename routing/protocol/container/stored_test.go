@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -120,9 +121,9 @@ func TestPrivatePullWithGatewayToken(t *testing.T) {
 	for range 2 {
 		img, err := crane.Pull(g.host()+"/skates:1", append(g.craneOptions("anything", gatewayToken), crane.WithContext(t.Context()))...)
 		require.NoError(t, err)
-		if layers, err := img.Layers(); err != nil || len(layers) != 2 {
-			t.Fatalf("layers: %v, %v", layers, err)
-		}
+		layers, err := img.Layers()
+		require.NoError(t, err, "layers")
+		require.Len(t, layers, 2, "layers")
 	}
 	logins := v.takeLogins()
 	for _, r := range logins {
@@ -134,19 +135,20 @@ func TestPrivatePullWithGatewayToken(t *testing.T) {
 		t.Errorf("got %d token requests for two pulls of one image, want at most 2", len(logins))
 	}
 	for _, r := range v.takeRequests() {
-		if auth := r.Header.Get("Authorization"); strings.Contains(auth, tokenPrefix) || strings.Contains(auth, gatewayToken) {
-			t.Errorf("registry received Authorization %q", auth)
-		}
+		auth := r.Header.Get("Authorization")
+		assert.NotContains(t, auth, tokenPrefix, "the registry received a client token")
+		assert.NotContains(t, auth, gatewayToken, "the registry received the client's gateway token")
 	}
 	// The client gets a token of the gateway, which doesn't reveal its claims.
 	answer, status := g.login(t, "scope=repository:skates:pull", "Authorization", basicHeader("x", gatewayToken))
-	if status != http.StatusOK || !strings.HasPrefix(answer.Token, "tg1.g..") || strings.Contains(answer.Token, "acme") || answer.ExpiresIn != gatewayTokenLifetime.Seconds() {
-		t.Errorf("login: got %d %+v", status, answer)
-	}
+	assert.Equal(t, http.StatusOK, status, "login: status")
+	assert.Regexp(t, `^tg1\.g\.\.`, answer.Token, "login: want a token of the gateway")
+	assert.NotContains(t, answer.Token, "acme", "login: the token reveals its owner")
+	assert.Equal(t, gatewayTokenLifetime.Seconds(), answer.ExpiresIn, "login: ExpiresIn")
+
 	resp := g.doTLS(t, http.MethodGet, "/v2/skates/manifests/1", "Authorization", "Bearer "+answer.Token)
-	if resp.StatusCode != http.StatusOK || resp.Header.Get("Cache-Control") != "private, no-store" {
-		t.Errorf("got %s with Cache-Control %q, want 200 and no caching", resp.Status, resp.Header.Get("Cache-Control"))
-	}
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "status of the pull")
+	assert.Equal(t, "private, no-store", resp.Header.Get("Cache-Control"), "Cache-Control")
 }
 
 func TestGatewayTokenAccessFollowsItsHolder(t *testing.T) {
@@ -156,9 +158,7 @@ func TestGatewayTokenAccessFollowsItsHolder(t *testing.T) {
 	v.pushDirect(t, "acme/other:1", img)
 	g, s := newGatewayWithVault(t, v, v.privateImage("direct", "acme/secret-skates"))
 	login, status := g.login(t, "scope=repository:skates:pull", "Authorization", basicHeader("x", gatewayToken))
-	if status != http.StatusOK {
-		t.Fatal(status)
-	}
+	require.Equal(t, http.StatusOK, status, "status of the login")
 	bearer := "Bearer " + login.Token
 	check := func(name, authorization string, want int) {
 		t.Helper()
@@ -248,19 +248,22 @@ func TestUnconfirmedTokenServerGetsNoCredentials(t *testing.T) {
 	for _, path := range []string{"skates", "direct"} {
 		password := map[string]string{"skates": gatewayToken, "direct": "secret"}[path]
 		resp := g.doTLS(t, http.MethodGet, "/v2/"+path+"/manifests/1", "Authorization", basicHeader("alice", password))
-		if body := text(t, resp); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "token server") {
-			t.Errorf("%s: got %s %s, want 403", path, resp.Status, body)
-		}
+		body := text(t, resp)
+		assert.Equal(t, http.StatusForbidden, resp.StatusCode, "%s: status", path)
+		assert.Contains(t, body, "token server", path)
 	}
 	for _, r := range v.takeLogins() {
 		if r.Header.Get("Authorization") != "" {
 			t.Error("the new token server received credentials")
 		}
 	}
-	list := g.Problems()
-	if len(list) != 1 || list[0].Registry != v.host() || list[0].Owner != "acme" || !strings.Contains(list[0].Detail, hostPort(moved)) || strings.Contains(list[0].Detail, old) {
-		t.Errorf("got problems %+v, want one that names the new token server", list)
-	}
+	problems := g.Problems()
+	require.Len(t, problems, 1, "problems")
+	assert.Equal(t, v.host(), problems[0].Registry, "registry of the problem")
+	assert.Equal(t, "acme", problems[0].Owner, "owner of the problem")
+	assert.Contains(t, problems[0].Detail, hostPort(moved), "the problem must name the new token server")
+	assert.NotContains(t, problems[0].Detail, old, "the problem names the old token server")
+
 	s.store("acme", v.host(), Credential{ID: "c", Version: 2, Username: "alice", Password: "secret", TokenHost: hostPort(moved), ServePrivate: true})
 	if resp := g.doTLS(t, http.MethodGet, "/v2/skates/manifests/1", "Authorization", basicHeader("x", gatewayToken)); resp.StatusCode != http.StatusOK {
 		t.Errorf("after the owner's confirmation: got %s, want 200", resp.Status)
@@ -274,14 +277,17 @@ func TestRejectedStoredCredentialIsReported(t *testing.T) {
 	s.store("acme", v.host(), Credential{ID: "c", Version: 2, Username: "alice", Password: "changed", TokenHost: hostPort(v.auth), ServePrivate: true})
 	resp := g.doTLS(t, http.MethodGet, "/v2/skates/manifests/1", "Authorization", basicHeader("x", gatewayToken))
 	body := text(t, resp)
-	if list := g.Problems(); resp.StatusCode != http.StatusForbidden || len(list) != 1 || strings.Contains(body+list[0].Detail, "changed") {
-		t.Errorf("got %s %s and problems %+v, want 403 and one problem without the password", resp.Status, body, list)
-	}
+	problems := g.Problems()
+	assert.Equal(t, http.StatusForbidden, resp.StatusCode, "status with a rejected password; body: %s", body)
+	require.Len(t, problems, 1, "problems")
+	assert.NotContains(t, body, "changed", "the response reveals the password")
+	assert.NotContains(t, problems[0].Detail, "changed", "the problem reveals the password")
+
 	s.store("acme", v.host(), Credential{ID: "c", Version: 3, Username: "alice", Password: "secret", TokenHost: hostPort(v.auth), ServePrivate: true})
 	resp = g.doTLS(t, http.MethodGet, "/v2/skates/manifests/1", "Authorization", basicHeader("x", gatewayToken))
-	if list := g.Problems(); resp.StatusCode != http.StatusOK || len(list) != 0 {
-		t.Errorf("with the right password: got %s and problems %+v, want 200 and none", resp.Status, list)
-	}
+	problems = g.Problems()
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "with the right password: status")
+	assert.Empty(t, problems, "with the right password: problems")
 }
 
 func TestChangedCredentialGetsNewToken(t *testing.T) {

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -56,9 +59,9 @@ func TestServeHTTPWithCompiledTable(t *testing.T) {
 			t.Errorf("%s: got %s, want %d: %s", tt.repository, resp.Status, tt.status, body)
 		}
 	}
-	if len(events) != 2 || events[0].Digest != digest(t, img) || events[1].Package != "acme/tools/saw" {
-		t.Errorf("got events %+v", events)
-	}
+	require.Len(t, events, 2, "events")
+	assert.Equal(t, digest(t, img), events[0].Digest, "digest in the first event")
+	assert.Equal(t, "acme/tools/saw", events[1].Package, "package in the second event")
 }
 
 func TestSkopeoCopiesThroughTheGateway(t *testing.T) {
@@ -87,13 +90,15 @@ func TestSkopeoCopiesThroughTheGateway(t *testing.T) {
 				t.Fatalf("%s: %v\n%s", reference, err, out)
 			}
 			counted := countable(g.takeEvents())
-			if len(counted) == 0 || !strings.HasSuffix(reference, counted[0].Reference) || counted[0].Version != "1.0" && reference != "open:1.0" {
-				t.Errorf("%s: got countable events %+v", reference, counted)
+			require.NotEmpty(t, counted, "%s: countable events", reference)
+			assert.True(t, strings.HasSuffix(reference, counted[0].Reference), "%s: the first event has another reference, %q", reference, counted[0].Reference)
+			if reference != "open:1.0" {
+				assert.Equal(t, "1.0", counted[0].Version, "%s: version in the first event", reference)
 			}
+
 			for _, e := range counted[1:] {
-				if e.Digest == "" || filepath.Base(e.Reference) != e.Digest {
-					t.Errorf("%s: got event %+v of a child", reference, e)
-				}
+				assert.NotEmpty(t, e.Digest, "%s: digest in the child's event %+v", reference, e)
+				assert.Equal(t, e.Digest, filepath.Base(e.Reference), "%s: a child's reference must be its digest", reference)
 			}
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -19,9 +21,9 @@ func (g *gateway) pullVersion(t *testing.T, digest, agent string) string {
 	g.takeEvents()
 	g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+digest, "User-Agent", agent, "Accept", anyManifest)
 	events := g.takeEvents()
-	if len(events) != 1 || !events[0].Countable {
-		t.Fatalf("got events %+v, want one that is countable", events)
-	}
+	require.Len(t, events, 1, "events")
+	require.True(t, events[0].Countable, "the pull must count: %+v", events[0])
+
 	return events[0].Version
 }
 
@@ -128,8 +130,7 @@ func TestClientsAtOtherAddressesHaveTheirOwnTags(t *testing.T) {
 		keyOf := func(address string) tagRequestKey {
 			return (&pull{handler: s.Handler, r: &http.Request{RemoteAddr: address, Header: http.Header{}, URL: new(url.URL)}}).tagRequestKeyOf(endpoint{})
 		}
-		if keyOf(aliceAddress) == keyOf(bobAddress) || keyOf("192.0.2.1:1") != keyOf("192.0.2.1:2") {
-			s.t.Error("clients aren't told apart by their address alone")
-		}
+		assert.NotEqual(s.t, keyOf(bobAddress), keyOf(aliceAddress), "clients at different addresses must have different keys")
+		assert.Equal(s.t, keyOf("192.0.2.1:2"), keyOf("192.0.2.1:1"), "the client's port must not change the key")
 	})
 }

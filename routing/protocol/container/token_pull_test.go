@@ -2,9 +2,10 @@ package container
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -42,14 +43,13 @@ func TestExpiredTokenIsReplacedOnce(t *testing.T) {
 		t.Fatalf("got status %d, want 200", status)
 	}
 	b.valid.Clear() // as if the registry had changed its key
-	if status := get(); status != http.StatusOK || b.tokens.Load() != 2 {
-		t.Errorf("got status %d and %d token requests, want 200 and 2", status, b.tokens.Load())
-	}
+	assert.Equal(t, http.StatusOK, get(), "old token rejected: status")
+	assert.EqualValues(t, 2, b.tokens.Load(), "old token rejected: token requests")
+
 	b.valid.Clear()
 	b.lifetime = -time.Second // new tokens are already expired
-	if status := get(); status != http.StatusUnauthorized || b.tokens.Load() != 3 {
-		t.Errorf("new token rejected: got status %d and %d token requests, want 401 and 3", status, b.tokens.Load())
-	}
+	assert.Equal(t, http.StatusUnauthorized, get(), "new token rejected: status")
+	assert.EqualValues(t, 3, b.tokens.Load(), "new token rejected: token requests")
 }
 
 func TestRegistryErrorsArePassedToClients(t *testing.T) {
@@ -58,9 +58,9 @@ func TestRegistryErrorsArePassedToClients(t *testing.T) {
 			s.answers = map[string]string{"r.test": "401|Www-Authenticate: " + challenge, "/token": `403 {"errors":[{"code":"DENIED"}]}`}
 			for range 2 {
 				w := s.expect(getTag, `401 {"errors":[{"code":"UNAUTHORIZED"`)
-				if got := w.Header().Get("Www-Authenticate"); got == "" || strings.Contains(got, `realm="https://r.test`) {
-					s.t.Errorf("%s: got challenge %q, want one that doesn't name the registry", challenge, got)
-				}
+				got := w.Header().Get("Www-Authenticate")
+				assert.NotEmpty(s.t, got, "%s: Www-Authenticate", challenge)
+				assert.NotContains(s.t, got, `realm="https://r.test`, "%s: the client's challenge names the registry", challenge)
 			}
 			if events := served(s.events); len(events) != 0 {
 				s.t.Errorf("%s: an error was recorded as a successful pull: %+v", challenge, events)

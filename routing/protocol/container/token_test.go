@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -64,9 +65,9 @@ func TestTokenIsReusedUntilShortlyBeforeExpiry(t *testing.T) {
 					return reply(r, 200, tt.body), nil
 				}), newMetrics(nil))
 				get := func() {
-					if got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0)); err != nil || got != "t" {
-						t.Fatalf("got %q, %v", got, err)
-					}
+					got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0))
+					require.NoError(t, err)
+					require.Equal(t, "t", got, "token")
 				}
 				get()
 				time.Sleep(tt.used - time.Millisecond)
@@ -104,9 +105,8 @@ func TestEachRepositoryHasItsOwnToken(t *testing.T) {
 			seen[got] = true
 		}
 	}
-	if len(seen) != 4 || requests != 4 {
-		t.Errorf("got %d tokens by %d requests, want 4 by 4", len(seen), requests)
-	}
+	assert.Len(t, seen, 4, "distinct tokens")
+	assert.Equal(t, 4, requests, "token requests")
 }
 
 func TestConcurrentRequestsShareOneTokenRequest(t *testing.T) {
@@ -128,8 +128,9 @@ func TestConcurrentRequestsShareOneTokenRequest(t *testing.T) {
 		synctest.Wait()
 		for range 50 {
 			wg.Go(func() {
-				if got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0)); err != nil || got != "t" {
-					t.Errorf("got %q, %v; want t", got, err)
+				got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0))
+				if assert.NoError(t, err) {
+					assert.Equal(t, "t", got, "token")
 				}
 			})
 		}
@@ -173,8 +174,9 @@ func TestExpireRemovesOnlyTheRejectedToken(t *testing.T) {
 	}), newMetrics(nil))
 	get := func(want string) {
 		t.Helper()
-		if got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0)); err != nil || got != want {
-			t.Errorf("got %q, %v; want %q", got, err, want)
+		got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0))
+		if assert.NoError(t, err) {
+			assert.Equal(t, want, got, "token")
 		}
 	}
 	get("t1")
@@ -191,9 +193,9 @@ func TestInvalidRealmsAreNotAsked(t *testing.T) {
 	}), newMetrics(nil))
 	for _, realm := range []string{"", "http://auth.example/token", "https://u:p@auth.example/token", "file:///etc/passwd", "https://[::1/token"} {
 		got, err := tokens.token(t.Context(), authRequirement{access: accessToken, realm: realm}.tokenKey(someRepository, 0))
-		if e := new(refusal); !errors.As(err, &e) || e.status != 502 {
-			t.Errorf("%q: got %q, %v; want status 502", realm, got, err)
-		}
+		var refused *refusal
+		require.ErrorAs(t, err, &refused, "realm %q, token %q", realm, got)
+		assert.Equal(t, 502, refused.status, "status for realm %q", realm)
 	}
 }
 
@@ -224,16 +226,16 @@ func TestInvalidTokenResponses(t *testing.T) {
 				return reply(r, tt.status, tt.body, tt.header...), nil
 			}), newMetrics(nil))
 			got, err := tokens.token(t.Context(), someRequirement.tokenKey(someRepository, 0))
-			var e *refusal
-			switch {
-			case tt.want == 0:
-				if !errors.Is(err, errNotPublic) {
-					t.Errorf("got %q, %v; want errNotPublic", got, err)
-				}
-			case !errors.As(err, &e) || e.status != tt.want:
-				t.Errorf("got %q, %v; want status %d", got, err, tt.want)
-			case tt.want == 429 && e.header.Get("Retry-After") != "7":
-				t.Errorf("got header %v, want Retry-After: 7", e.header)
+			if tt.want == 0 {
+				assert.ErrorIs(t, err, errNotPublic, "got token %q", got)
+				return
+			}
+
+			var refused *refusal
+			require.ErrorAs(t, err, &refused, "got token %q, want status %d", got, tt.want)
+			assert.Equal(t, tt.want, refused.status, "status of the refusal %q", err)
+			if tt.want == 429 {
+				assert.Equal(t, "7", refused.header.Get("Retry-After"), "Retry-After")
 			}
 		})
 	}

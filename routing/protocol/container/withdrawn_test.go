@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -22,9 +23,8 @@ func TestTagsOfAVersion(t *testing.T) {
 		"2.0-cuda-1.4.2": "2.0", "alpine-3.19": "", "sha-1234567": "", "latest-cuda-12.1.0": "",
 		"2031-04-05": "2031-04-05", "2031-04-05-alpine": "2031-04-05",
 	} {
-		if got := VersionOf(tag); got != version || Covers("1.4.2", tag) != (version == "1.4.2") {
-			t.Errorf("%s: got version %q, want %q; covered by 1.4.2: %v", tag, got, version, Covers("1.4.2", tag))
-		}
+		assert.Equal(t, version, VersionOf(tag), "version of tag %s", tag)
+		assert.Equal(t, version == "1.4.2", Covers("1.4.2", tag), "whether 1.4.2 covers tag %s", tag)
 	}
 }
 
@@ -50,25 +50,35 @@ func TestWithdrawnTagsAreRefusedAndMovingOnesGoBack(t *testing.T) {
 			g.takeEvents()
 			for tag := range strings.FieldsSeq("1.4.2 v1.4.2 1.4.2-alpine 1-slim 2.0 sha-abc1234") {
 				get, head := g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+tag), g.do(t, http.MethodHead, "/v2/acme/app/manifests/"+tag)
-				if body := text(t, get); get.StatusCode != 403 || head.StatusCode != 403 || !strings.Contains(body, `"DENIED"`) || !strings.Contains(body, "was withdrawn: stolen token") {
-					t.Errorf("%s: got %d, for HEAD %d: %s", tag, get.StatusCode, head.StatusCode, body)
-				}
+				body := text(t, get)
+				assert.Equal(t, 403, get.StatusCode, "%s: status of GET", tag)
+				assert.Equal(t, 403, head.StatusCode, "%s: status of HEAD", tag)
+				assert.Contains(t, body, `"DENIED"`, tag)
+				assert.Contains(t, body, "was withdrawn: stolen token", tag)
 			}
+
 			events := g.takeEvents()
-			if len(events) != 12 || slices.ContainsFunc(events, func(e event.Event) bool { return e.Uncounted != event.Withdrawn || e.Countable }) {
-				t.Errorf("got the events %+v, want one for each refusal that doesn't count", events)
+			assert.Len(t, events, 12, "want one event for each refusal")
+			for _, e := range events {
+				assert.Equal(t, event.Withdrawn, e.Uncounted, "why the refusal of %s doesn't count", e.Reference)
+				assert.False(t, e.Countable, "the refusal of %s counts", e.Reference)
 			}
+
 			for tag, want := range map[string]string{"latest": "1.4.1", "1.4": "1.4.1", "1": "1.4.1", "alpine": "1.4.1-alpine", "edge": "edge", "1.4.20": "1.4.20"} {
 				if got := g.pull(t, "acme/app:"+tag); got != digests[want] {
 					t.Errorf("%s doesn't lead to %s", tag, want)
 				}
 			}
-			if list := text(t, g.do(t, http.MethodGet, "/v2/acme/app/tags/list")); !strings.Contains(list, `"1.4.20"`) || strings.Contains(list, `1.4.2"`) || strings.Contains(list, "1.4.2-") {
-				t.Errorf("got list %s", list)
-			}
-			if all, err := g.Tags(t.Context(), pkg); err != nil || len(all) != len(digests) || !slices.Contains(all, "1.4.2") {
-				t.Errorf("got tags %v, %v", all, err)
-			}
+
+			list := text(t, g.do(t, http.MethodGet, "/v2/acme/app/tags/list"))
+			assert.Contains(t, list, `"1.4.20"`, "tag list for clients")
+			assert.NotContains(t, list, `1.4.2"`, "tag list for clients")
+			assert.NotContains(t, list, "1.4.2-", "tag list for clients")
+
+			all, err := g.Tags(t.Context(), pkg)
+			require.NoError(t, err)
+			assert.Len(t, all, len(digests), "Tags must include withdrawn tags")
+			assert.Contains(t, all, "1.4.2", "Tags must include withdrawn tags")
 		})
 	}
 }
@@ -104,9 +114,9 @@ func TestWithdrawnImagesAreKnownAfterTheirTagsWereDeleted(t *testing.T) {
 		"distroless-1.4.2": "", "sha-abc1234": "", "20260101": "", "main": "",
 	} {
 		resp := g.do(t, http.MethodGet, "/v2/acme/app/manifests/"+tag)
-		if body := text(t, resp); resp.Header.Get("Docker-Content-Digest") != digests[want] || (resp.StatusCode == http.StatusForbidden) != (want == "") {
-			t.Errorf("%s: got %d %s, want the image of %q", tag, resp.StatusCode, body, want)
-		}
+		body := text(t, resp)
+		assert.Equal(t, digests[want], resp.Header.Get("Docker-Content-Digest"), "%s: want the digest of image %q", tag, want)
+		assert.Equal(t, want == "", resp.StatusCode == http.StatusForbidden, "whether %s is refused; got %d %s", tag, resp.StatusCode, body)
 	}
 }
 
@@ -120,16 +130,17 @@ func TestOnlyClientsWithAccessLearnOfAWithdrawal(t *testing.T) {
 	h["app"].Package.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Reason: "stolen token", Previous: "1.1"}}
 	g := newSecureGateway(t, h)
 	login := basicHeader("alice", "secret")
-	if resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/1.2", "Authorization", login); resp.StatusCode != 403 || !strings.Contains(text(t, resp), "stolen token") {
-		t.Errorf("with access: got %d", resp.StatusCode)
-	}
+	resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/1.2", "Authorization", login)
+	assert.Equal(t, 403, resp.StatusCode, "with access: status")
+	assert.Contains(t, text(t, resp), "stolen token", "with access: body")
+
 	if resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/latest", "Authorization", login); resp.Header.Get("Docker-Content-Digest") != digest(t, good) {
 		t.Errorf("latest: got %d %s", resp.StatusCode, text(t, resp))
 	}
 	for _, tag := range []string{"1.2", "latest"} {
-		if resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/"+tag); resp.StatusCode != 401 || strings.Contains(text(t, resp), "stolen") {
-			t.Errorf("%s without access: got %d", tag, resp.StatusCode)
-		}
+		resp := g.doTLS(t, http.MethodGet, "/v2/app/manifests/"+tag)
+		assert.Equal(t, 401, resp.StatusCode, "%s without access: status", tag)
+		assert.NotContains(t, text(t, resp), "stolen", "%s without access: body", tag)
 	}
 }
 
@@ -185,8 +196,7 @@ func TestListsWithoutWithdrawnTagsAreNotTheRegistrys(t *testing.T) {
 		s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.2"}}
 		s.answers = map[string]string{"r.test": `200 {"tags": ["1.1", "1.2"]}`}
 		s.expect("GET tags/list", `200 {"name":"app","tags":["1.1"]}`)
-		if length := s.expect("HEAD tags/list", "200").Header().Get("Content-Length"); length != "" {
-			s.t.Errorf("got the length %s", length)
-		}
+		length := s.expect("HEAD tags/list", "200").Header().Get("Content-Length")
+		assert.Empty(s.t, length, "Content-Length for HEAD of a filtered tag list")
 	})
 }
