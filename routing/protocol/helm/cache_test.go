@@ -2,7 +2,6 @@ package helm
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -11,13 +10,19 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const at = "https://o.test/index.yaml"
 
+// hangs is the status of a repository that never responds.
+const hangs = 0
+
 // repository is a transport whose response a test can change.
 type repository struct {
-	status          int // 0: it hangs
+	status          int // an HTTP status, or hangs
 	body            string
 	fetches, bodies int
 }
@@ -27,7 +32,7 @@ func (r *repository) RoundTrip(req *http.Request) (*http.Response, error) {
 	r.fetches++
 	w.Header().Set("Etag", `"`+strconv.Itoa(len(body))+`"`)
 	switch status {
-	case 0:
+	case hangs:
 		time.Sleep(15 * time.Second)
 		return nil, errors.New("timeout")
 	case http.StatusOK:
@@ -53,23 +58,25 @@ func withRepository(t *testing.T, test func(*testing.T, *repository, *Indexes)) 
 func TestIndexIsCachedAndServedWhileOriginIsDown(t *testing.T) {
 	withRepository(t, func(t *testing.T, r *repository, c *Indexes) {
 		for _, step := range []struct {
-			name   string
-			later  time.Duration
-			status int
-			want   string // fetches and bodies so far, time waited, result
+			name            string
+			later           time.Duration
+			status          int
+			fetches, bodies int // totals after the step
+			waited          time.Duration
+			result          string // empty: any result
 		}{
-			{"the first fetch hangs", 0, 0, "1 0 10s error"},
-			{"only the first client waits", time.Minute, 0, "2 0 0s error"},
-			{"refused", time.Minute, http.StatusForbidden, "3 0 0s error"},
-			{"fetched for later clients", time.Minute, http.StatusOK, "4 1 0s"},
-			{"within the TTL", TTL - time.Second, http.StatusOK, "4 1 0s index"},
-			{"after the TTL, unchanged", time.Second, http.StatusOK, "5 1 0s index"},
-			{"origin down", TTL, http.StatusBadGateway, "6 1 0s index"},
-			{"during the pause", retryAfter - time.Second, http.StatusOK, "6 1 0s index"},
-			{"origin hangs", time.Second, 0, "7 1 2s index"},
-			{"deleted", time.Minute, http.StatusNotFound, "8 1 0s none"},
-			{"back", TTL, http.StatusOK, "9 2 0s index"},
-			{"gone", TTL, http.StatusGone, "10 2 0s none"},
+			{name: "the first fetch hangs", status: hangs, fetches: 1, bodies: 0, waited: 10 * time.Second, result: "error"},
+			{name: "only the first client waits", later: time.Minute, status: hangs, fetches: 2, bodies: 0, result: "error"},
+			{name: "refused", later: time.Minute, status: http.StatusForbidden, fetches: 3, bodies: 0, result: "error"},
+			{name: "fetched for later clients", later: time.Minute, status: http.StatusOK, fetches: 4, bodies: 1},
+			{name: "within the TTL", later: TTL - time.Second, status: http.StatusOK, fetches: 4, bodies: 1, result: "index"},
+			{name: "after the TTL, unchanged", later: time.Second, status: http.StatusOK, fetches: 5, bodies: 1, result: "index"},
+			{name: "origin down", later: TTL, status: http.StatusBadGateway, fetches: 6, bodies: 1, result: "index"},
+			{name: "during the pause", later: retryAfter - time.Second, status: http.StatusOK, fetches: 6, bodies: 1, result: "index"},
+			{name: "origin hangs", later: time.Second, status: hangs, fetches: 7, bodies: 1, waited: 2 * time.Second, result: "index"},
+			{name: "deleted", later: time.Minute, status: http.StatusNotFound, fetches: 8, bodies: 1, result: "none"},
+			{name: "back", later: TTL, status: http.StatusOK, fetches: 9, bodies: 2, result: "index"},
+			{name: "gone", later: TTL, status: http.StatusGone, fetches: 10, bodies: 2, result: "none"},
 		} {
 			time.Sleep(step.later)
 			r.status = step.status
@@ -80,8 +87,12 @@ func TestIndexIsCachedAndServedWhileOriginIsDown(t *testing.T) {
 				result = "none"
 			}
 			synctest.Wait()
-			if got := fmt.Sprint(r.fetches, r.bodies, time.Since(began), " ", result); !strings.HasPrefix(got, step.want) {
-				t.Errorf("%s: got %s, want %s", step.name, got, step.want)
+
+			assert.Equal(t, step.fetches, r.fetches, "%s: fetches so far", step.name)
+			assert.Equal(t, step.bodies, r.bodies, "%s: bodies sent so far", step.name)
+			assert.Equal(t, step.waited, time.Since(began), "%s: time waited", step.name)
+			if step.result != "" {
+				assert.Equal(t, step.result, result, "%s: result", step.name)
 			}
 		}
 	})
@@ -90,21 +101,29 @@ func TestIndexIsCachedAndServedWhileOriginIsDown(t *testing.T) {
 func TestChartsWaitForANewIndex(t *testing.T) {
 	withRepository(t, func(t *testing.T, r *repository, c *Indexes) {
 		const link = "git.example/new-1.tgz"
-		for i, step := range []struct {
-			later      time.Duration
-			status     int
-			body, want string
+		const withLink = "entries:\n  new:\n  - urls:\n    - https://" + link + "\n"
+		for _, step := range []struct {
+			name          string
+			later         time.Duration
+			status        int
+			body          string
+			want, wantErr string
 		}{
-			{0, http.StatusForbidden, "", "origin answered 403"},
-			{retryAfter, http.StatusOK, index, "<nil>"},
-			{doubtAfter - time.Second, http.StatusOK, "entries:\n  new:\n  - urls:\n    - https://" + link + "\n", "<nil>"},
-			{time.Second, http.StatusOK, "entries:\n  new:\n  - urls:\n    - https://" + link + "\n", "https://" + link + "<nil>"},
-			{TTL, http.StatusOK, "entries:\n  new:\n  - urls:\n    - /new-1.tgz\n", "<nil>"},
+			{name: "origin refuses", status: http.StatusForbidden, wantErr: "origin answered 403"},
+			{name: "index without the chart", later: retryAfter, status: http.StatusOK, body: index},
+			{name: "chart added, too early to fetch", later: doubtAfter - time.Second, status: http.StatusOK, body: withLink},
+			{name: "chart added and fetched", later: time.Second, status: http.StatusOK, body: withLink, want: "https://" + link},
+			{name: "chart moved", later: TTL, status: http.StatusOK, body: "entries:\n  new:\n  - urls:\n    - /new-1.tgz\n"},
 		} {
 			time.Sleep(step.later)
 			r.status, r.body = step.status, step.body
-			if chart, err := c.Chart(t.Context(), at, link); fmt.Sprint(chart, err) != step.want {
-				t.Errorf("step %d: got %q, %v; want %s", i, chart, err, step.want)
+
+			chart, err := c.Chart(t.Context(), at, link)
+			assert.Equal(t, step.want, chart, "%s: URL of the chart", step.name)
+			if step.wantErr == "" {
+				assert.NoError(t, err, step.name)
+			} else {
+				assert.EqualError(t, err, step.wantErr, step.name)
 			}
 		}
 		if chart, err := c.Chart(t.Context(), at, "o.test/new-1.tgz"); chart != "https://o.test/new-1.tgz" {
@@ -118,9 +137,12 @@ func TestCacheSizeIsLimited(t *testing.T) {
 		r.body = index + strings.Repeat("#", maxCachedBytes/8)
 		for i, name := range strings.Split("aaaabcd", "") { // an index that is fetched again counts once
 			_, err := c.Get(t.Context(), "https://o.test/"+name+"/index.yaml")
-			if bytes, indexes := c.cache.Size(); err != nil || bytes > maxCachedBytes || indexes != min(max(i-2, 1), 3) {
-				t.Errorf("step %d: got %v, and %d bytes in %d indexes", i, err, bytes, indexes)
-			}
+			require.NoError(t, err, "step %d", i)
+
+			bytes, indexes := c.cache.Size()
+			assert.LessOrEqual(t, bytes, int64(maxCachedBytes), "step %d: cached bytes", i)
+			assert.Equal(t, min(max(i-2, 1), 3), indexes, "step %d: cached indexes", i)
+
 			time.Sleep(TTL)
 		}
 	})

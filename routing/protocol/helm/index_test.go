@@ -3,6 +3,9 @@ package helm
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // index has the format of `helm repo index`, with URLs in all fields that can have them.
@@ -62,9 +65,7 @@ func TestOnlyChartURLsAreRewritten(t *testing.T) {
 		"no final line end": func(s string) string { return strings.TrimSuffix(s, "\n") },
 	} {
 		x := parse([]byte(convert(index)), "")
-		if got := string(x.Body); got != convert(want) {
-			t.Errorf("%s: got\n%s", name, got)
-		}
+		assert.Equal(t, convert(want), string(x.Body), "%s: rewritten index", name)
 	}
 	const json = `{"entries":{"rocket":[{"description":"\"urls\":[\"https://a.example\"]","home":"https://a.example","urls":["https://a.example/rocket-1.tgz"]}]}}`
 	if got, want := string(parse([]byte(json), "").Body), strings.Replace(json, "https://a.example/rocket", "index.yaml/a.example/rocket", 1); got != want {
@@ -87,9 +88,9 @@ func TestChart(t *testing.T) {
 		"git.example/%zz":                                                  "",
 		"":                                                                 "",
 	} {
-		if got, ok := x.Chart(link); got != want || ok != (want != "") {
-			t.Errorf("Chart(%s) = %q, want %q", link, got, want)
-		}
+		got, ok := x.Chart(link)
+		assert.Equal(t, want, got, "Chart(%q)", link)
+		assert.Equal(t, want != "", ok, "whether Chart(%q) finds a chart", link)
 	}
 }
 
@@ -107,25 +108,27 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		x := parse(data, "")
 		for key, raw := range x.charts {
-			if got, ok := x.Chart(strings.ReplaceAll(key, "%", "%25")); !ok || strings.ReplaceAll(got, "%2B", "+") != strings.ReplaceAll(raw, "%2B", "+") {
-				t.Errorf("Chart(%q) = %q, want %q", key, got, raw)
-			}
+			got, ok := x.Chart(strings.ReplaceAll(key, "%", "%25"))
+			require.True(t, ok, "Chart(%q) finds nothing, want %q", key, raw)
+			assert.Equal(t, strings.ReplaceAll(raw, "%2B", "+"), strings.ReplaceAll(got, "%2B", "+"), "Chart(%q)", key)
 		}
 	})
 }
 
 func TestLinksRelativeToTheHost(t *testing.T) {
 	x := parse([]byte("entries:\n  rocket:\n  - name: rocket\n    urls:\n    - /charts/rocket-1.0.0.tgz\n"), "https://charts.example")
-	if chart, ok := x.Chart("charts.example/charts/rocket-1.0.0.tgz"); !ok || chart != "https://charts.example/charts/rocket-1.0.0.tgz" || !strings.Contains(string(x.Body), "index.yaml/charts.example/charts/") {
-		t.Errorf("got %q, %v with %s", chart, ok, x.Body)
-	}
+	chart, ok := x.Chart("charts.example/charts/rocket-1.0.0.tgz")
+	require.True(t, ok, "the chart isn't found in:\n%s", x.Body)
+	assert.Equal(t, "https://charts.example/charts/rocket-1.0.0.tgz", chart, "URL of the chart")
+	assert.Contains(t, string(x.Body), "index.yaml/charts.example/charts/", "rewritten index")
 }
 
 func TestETagFollowsTheIndex(t *testing.T) {
 	tag := parse([]byte(index), "").ETag
-	if !strings.HasPrefix(tag, `"`) || tag != parse([]byte(index), "").ETag || tag == parse([]byte(index+"#"), "").ETag {
-		t.Errorf("got %s, want a quoted tag of the content", tag)
-	}
+	assert.Regexp(t, `^"`, tag, "the ETag must be quoted")
+	assert.Equal(t, parse([]byte(index), "").ETag, tag, "ETag of the same index")
+	assert.NotEqual(t, parse([]byte(index+"#"), "").ETag, tag, "ETag of a changed index")
+
 	if x := parse([]byte("entries:\n  a:\n  - urls:\n    - //cdn.example/a.tgz\n"), "https://charts.example"); x.Body != nil {
 		t.Errorf("a link to another host became %s", x.Body)
 	}

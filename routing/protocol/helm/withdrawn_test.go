@@ -1,8 +1,9 @@
 package helm
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -22,8 +23,8 @@ func TestIndexLacksWithdrawnCharts(t *testing.T) {
 		}
 
 		got := string(x.Without(&catalog.Package{Withdrawn: []catalog.Withdrawal{{Version: "2.0.0"}}}).Body)
-		if strings.Contains(got, "2.0.0") || !strings.Contains(got, `version: "1.10"`) || !strings.Contains(got, "fast") {
-			t.Errorf("%s: got\n%s", name, got)
-		}
+		assert.NotContains(t, got, "2.0.0", "%s: the index lists the withdrawn version", name)
+		assert.Contains(t, got, `version: "1.10"`, "%s: the index must keep the other entries", name)
+		assert.Contains(t, got, "fast", "%s: the index must keep the other entries", name)
 	}
 }
