@@ -6,9 +6,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -24,9 +24,8 @@ func TestTheProgramIsFoundDespiteMisleadingNamesAndModes(t *testing.T) {
 			out, status := f.run(f.script())
 
 			got, _ := os.ReadFile(f.target)
-			if status != 0 || strings.Contains(string(got), otherProgram) {
-				f.Errorf("%q: got status %d and the command %q:\n%s", b, status, got, out)
-			}
+			assert.Equal(f.T, 0, status, "%q: exit status; output:\n%s", b, out)
+			assert.NotContains(f.T, string(got), otherProgram, "%q: the wrong file became the command; output:\n%s", b, out)
 			require.NoError(f.T, os.RemoveAll(filepath.Dir(f.target)))
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -83,9 +84,8 @@ func TestChooseAgreesWith95Of100Projects(t *testing.T) {
 			t.Errorf("%s is marked wrong: %t, and has these mistakes:\n%s", p.name, p.wrong, strings.Join(mistakes, "\n"))
 		}
 	}
-	if len(projects) != 100 || right < 95 {
-		t.Errorf("%d of %d projects are entirely right, want at least 95 of 100", right, len(projects))
-	}
+	assert.Equal(t, 100, len(projects), "projects in the sample")
+	assert.GreaterOrEqual(t, right, 95, "projects with the right file for every system")
 }
 
 func TestChooseIgnoresTheOrderOfFiles(t *testing.T) {
@@ -154,9 +154,9 @@ func TestChoose(t *testing.T) {
 		{"source code fills no gap", "r", "linux/amd64", "r.tar.gz r-linux-arm64 r-darwin", ""},
 		{"no files", "", "linux/amd64", "", ""},
 	} {
-		if got, ok := ReadNames(c.project, strings.Fields(c.files)).Choose(mustParse(t, c.system)); got != c.want || ok != (c.want != "") {
-			t.Errorf("%s: got %q, %t, want %q", c.name, got, ok, c.want)
-		}
+		got, ok := ReadNames(c.project, strings.Fields(c.files)).Choose(mustParse(t, c.system))
+		assert.Equal(t, c.want, got, c.name)
+		assert.Equal(t, c.want != "", ok, "%s: whether a file is chosen", c.name)
 	}
 }
 
@@ -170,17 +170,14 @@ func TestParseSystem(t *testing.T) {
 		}
 	}
 	for _, s := range Systems {
-		if got := mustParse(t, s.String()); got != s {
-			t.Errorf("%s: got %s", s, got)
-		}
+		assert.Equal(t, s, mustParse(t, s.String()), "system after formatting and parsing")
 	}
 	for text, want := range map[string]string{
 		"": "like linux/amd64/musl", "a/b/c/d": "like linux/amd64/musl", "beos/amd64": "such as linux", "linux/z80": "such as amd64",
 		"linux/amd64/bionic": "gnu or musl", "darwin/arm64/musl": "write darwin/arm64",
 	} {
-		if _, err := ParseSystem(text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %v, want %q", text, err, want)
-		}
+		_, err := ParseSystem(text)
+		assert.ErrorContains(t, err, want, "%q", text)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -26,9 +27,8 @@ func (f *fixture) installsArchive(entries, want string, words ...string) string 
 	f.Helper()
 	f.offer("r.tar", f.pack("r.tar", strings.Fields(entries)...))
 	out, status := f.run(f.script(), words...)
-	if got := commandsIn(filepath.Dir(f.target)); status != 0 || got != want {
-		f.Fatalf("%s: got %q and the status %d, want %q:\n%s", entries, got, status, want, out)
-	}
+	require.Equal(f.T, 0, status, "%s: exit status; output:\n%s", entries, out)
+	require.Equal(f.T, want, commandsIn(filepath.Dir(f.target)), "%s: installed commands; output:\n%s", entries, out)
 	return out
 }
 
@@ -60,9 +60,8 @@ func TestFormulaInstallsTheExecutablesIfNoneIsTheProgram(t *testing.T) {
 	inShells(t, []string{"dash"}, func(f *fixture) {
 		for entries, want := range withoutProgram {
 			keg, err := f.brew(f.pack("r.tar", strings.Fields(entries)...))
-			if got := commandsIn(filepath.Join(keg, "bin")); err != nil || got != want {
-				f.Errorf("%s: got %q (%v), want %q", entries, got, err, want)
-			}
+			require.NoError(f.T, err, entries)
+			assert.Equal(f.T, want, commandsIn(filepath.Join(keg, "bin")), "%s: installed commands", entries)
 		}
 	})
 }
@@ -96,9 +95,8 @@ func TestUpgradesRenewTheAliasAndNameWhatStays(t *testing.T) {
 		f.wantContent("rocket", "something else")
 
 		out := f.installsArchive("two* three*", "one rocket three two")
-		if strings.Count(out, "stays as it was") != 2 || !strings.Contains(out, f.command("one")+" stays") {
-			f.Errorf("want warnings about one and rocket:\n%s", out)
-		}
+		assert.Equal(f.T, 2, strings.Count(out, "stays as it was"), "want warnings about one and rocket:\n%s", out)
+		assert.Contains(f.T, out, f.command("one")+" stays", "output")
 	})
 }
 
@@ -117,9 +115,8 @@ func TestExecutablesKeepTheirFilesInUpgrades(t *testing.T) {
 			out, _ := f.run(f.script())
 
 			folders, _ := os.ReadDir(f.command(".rocket.files"))
-			if got := f.start(f.command("three")); got != version+" a b" || len(folders) != 1 {
-				f.Errorf("version %s says %q, and there are %d folders:\n%s", version, got, len(folders), out)
-			}
+			assert.Equal(f.T, version+" a b", f.start(f.command("three")), "output of the command three, after:\n%s", out)
+			assert.Len(f.T, folders, 1, "folders in .rocket.files with version %s, after:\n%s", version, out)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -134,9 +135,9 @@ func (f *fixture) holdsBundle(version string) {
 	dir := filepath.Dir(f.target)
 	entries, _ := os.ReadDir(dir)
 	versions, _ := os.ReadDir(filepath.Join(dir, ".rocket.files"))
-	if got := f.installedVersion(); got != version || len(entries) != 2 || len(versions) != 1 {
-		f.Errorf("got the version %q, want %q alone; there are %v and %v", got, version, entries, versions)
-	}
+	assert.Equal(f.T, version, f.installedVersion(), "installed version")
+	assert.Len(f.T, entries, 2, "want only the command and .rocket.files")
+	assert.Len(f.T, versions, 1, "versions in .rocket.files")
 }
 
 func (f *fixture) anyBundle() bundle {
@@ -181,8 +182,13 @@ func TestCompiledProgramGetsAFolderOnlyIfItNeedsFiles(t *testing.T) {
 			f.offer("r.tar", b.tar(f.T, ""))
 			out, status := f.run(f.script())
 			command, _ := os.ReadFile(f.target)
-			if status != 0 || (string(command) != compiled) != wantFolder || strings.Contains(out, "Cargo.toml") == wantFolder {
-				f.Errorf("%s: the command is %q after:\n%s", names, command, out)
+			assert.Equal(f.T, 0, status, "%s: exit status; output:\n%s", names, out)
+			if wantFolder {
+				assert.NotEqual(f.T, compiled, string(command), "%s: the program was installed without its folder", names)
+				assert.NotContains(f.T, out, "Cargo.toml", "%s: output", names)
+			} else {
+				assert.Equal(f.T, compiled, string(command), "%s: the command must be the program itself", names)
+				assert.Contains(f.T, out, "Cargo.toml", "%s: output", names)
 			}
 
 			if _, err := exec.LookPath("ruby"); err == nil && f.isDash() {
@@ -215,13 +221,13 @@ func TestUpgradesKeepAFolderWithNewOrChangedFiles(t *testing.T) {
 		written := map[string]string{} // files by their folders
 		install := func() (folder string) {
 			out, status := f.run(f.script())
-			if status != 0 || strings.Count(out, "is kept in") != len(written) {
-				f.Fatalf("status %d, want %d kept folders:\n%s", status, len(written), out)
-			}
+			require.Equal(f.T, 0, status, "exit status; output:\n%s", out)
+			require.Equal(f.T, len(written), strings.Count(out, "is kept in"), "kept folders in the output:\n%s", out)
+
 			for kept, file := range written {
-				if data, _ := os.ReadFile(file); string(data) != "b" || !strings.Contains(out, "is kept in "+kept+"\n") {
-					f.Errorf("%s has %q after:\n%s", file, data, out)
-				}
+				data, _ := os.ReadFile(file)
+				assert.Equal(f.T, "b", string(data), "content of %s after:\n%s", file, out)
+				assert.Contains(f.T, out, "is kept in "+kept+"\n", "output")
 			}
 
 			_, folder, _ = strings.Cut(out, "Its files are in ")
@@ -271,9 +277,9 @@ func TestFailedUpgradeKeepsTheInstalledFolder(t *testing.T) {
 		} {
 			f.offer("r.tar", c.archive)
 			path := f.pathWith("curl", "sha256sum", "tar", "mv="+c.mv+"\nexec "+mv+` "$@"`)
-			if out, status := f.run(f.script(), path); status == 0 || strings.Contains(out, "Installed Rocket") {
-				f.Errorf("%s: status %d:\n%s", name, status, out)
-			}
+			out, status := f.run(f.script(), path)
+			assert.NotZero(f.T, status, "%s: exit status; output:\n%s", name, out)
+			assert.NotContains(f.T, out, "Installed Rocket", "%s: output", name)
 			f.holdsBundle("1")
 		}
 	})
@@ -290,9 +296,8 @@ func TestOverlappingInstallationsLeaveAProgramThatRuns(t *testing.T) {
 			second := "PATH=" + Sh.quote(os.Getenv("PATH")) + " sh " + Sh.quote(script)
 			mv := "mv=" + need(f.T, "mv") + ` "$@"; for a; do case $a in ` + moved + ") " + second + ";; esac; done"
 			out, _ := f.run(f.script(), f.pathWith("curl", "sha256sum", "tar", mv))
-			if got := f.installedVersion(); got != "1" || strings.Count(out, "Installed Rocket") != 2 {
-				f.Errorf("after %s, the program says %q:\n%s", moved, got, out)
-			}
+			assert.Equal(f.T, "1", f.installedVersion(), "version with a second installation after moving %s; output:\n%s", moved, out)
+			assert.Equal(f.T, 2, strings.Count(out, "Installed Rocket"), "finished installations after moving %s; output:\n%s", moved, out)
 		}
 		f.installsBundle(withJar, "2")
 	})
@@ -305,9 +310,10 @@ func TestPowerShellPutsTheProgramBackAfterAFailure(t *testing.T) {
 		require.NoError(f.T, os.Mkdir(blocker, 0o755))
 
 		f.offer("r.tar", f.anyBundle().tar(f.T, "2"))
-		if out, status := f.run(f.script()); status != 1 || !strings.Contains(out, "cannot replace") {
-			f.Errorf("status %d:\n%s", status, out)
-		}
+		out, status := f.run(f.script())
+		assert.Equal(f.T, 1, status, "exit status; output:\n%s", out)
+		assert.Contains(f.T, out, "cannot replace", "output")
+
 		require.NoError(f.T, os.Remove(blocker))
 		f.holds(rocket)
 	})
@@ -341,9 +347,9 @@ func TestScriptInGitBashReplacesTheExe(t *testing.T) {
 
 		f.offer("r.tar", bundle{"100%/rocket.exe": reads("fuel.dll"), "100%/fuel.dll": "2"}.tar(f.T, ""))
 		out, _ := f.run(f.script(), path)
-		if _, err := os.Stat(f.target); err == nil || f.start(script) != "2 a b" {
-			f.Errorf("the .exe is left, or the script doesn't start the program:\n%s", out)
-		}
+		_, err := os.Stat(f.target)
+		assert.Error(f.T, err, "the .exe is left after:\n%s", out)
+		assert.Equal(f.T, "2 a b", f.start(script), "output of the script that starts the program, after:\n%s", out)
 		if got := f.startedByBatchFile(); got != reads("fuel.dll") {
 			f.Errorf("rocket.cmd starts %q", got)
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -104,8 +105,11 @@ func TestOtherMissingLibrariesStopNothing(t *testing.T) {
 		} {
 			f.offerBuilds(map[string]bundle{"-gnu": b, "-musl": {"rocket": rocket}})
 			out, _ := f.run(f.script())
-			if !strings.Contains(out, warning) || strings.Contains(out, "Warning") != (warning != "") {
-				f.Errorf("want the warning %q:\n%s", warning, out)
+			if warning == "" {
+				assert.NotContains(f.T, out, "Warning", "output when the program lacks no library")
+			} else {
+				assert.Contains(f.T, out, "Warning", "output when a library is missing")
+				assert.Contains(f.T, out, warning, "output when a library is missing")
 			}
 			f.holds(b["rocket"])
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -50,12 +51,9 @@ func TestOldLibstdcxxStopsOnlyAnUpgradeIfNoBuildStarts(t *testing.T) {
 
 			require.NoError(f.T, os.Remove(f.target))
 			out, status := f.run(f.script())
-			if status != 0 || !strings.Contains(out, "may not start until you install") {
-				f.Errorf("a first installation has status %d, want 0 and a warning:\n%s", status, out)
-			}
-			if strings.Contains(out, "Nothing was installed") {
-				f.Errorf("a first installation reports a failure:\n%s", out)
-			}
+			assert.Equal(f.T, 0, status, "exit status of a first installation; output:\n%s", out)
+			assert.Contains(f.T, out, "may not start until you install", "a first installation must warn")
+			assert.NotContains(f.T, out, "Nothing was installed", "a first installation reports a failure")
 			f.holds(tooNew["rocket"])
 		}
 	})

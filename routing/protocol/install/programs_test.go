@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -26,17 +27,17 @@ func TestProgramsAreAlsoInstalledUnderTheirOwnNames(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
 		dir := filepath.Dir(f.target)
 		for _, c := range []struct{ entries, programs, want, warning string }{
-			{"r/rk-1.2.3* r/LICENSE", "", "rk rocket", ""},
-			{"git-window_Linux_x86_64*", "", "git-window rocket", ""},
-			{"rocket-unknown-linux-musl*", "", "rocket", ""},
-			{"cargo-v5*", "", "cargo-v5 rocket", ""},
-			{"cargo-apple*", "", "cargo-apple rocket", ""},
-			{"rk-linux-amd64*", "rk", "rk rocket", ""},
-			{"rocket-linux-amd64* rocketx*", "rocketx", "rocket rocketx", ""},
-			{"linux-amd64*", "", "rocket", ""},
-			{"rocket* rocketx*", "rocket rocketx", "rocket rocketx", ""},
-			{"rocket* rocketx*", "rocketx later", "rocket rocketx", "has no program later"},
-			{"bin/rk* bin/rkx* lib/fuel.so", "rk rkx", "rk rkx rocket", ""},
+			{entries: "r/rk-1.2.3* r/LICENSE", want: "rk rocket"},
+			{entries: "git-window_Linux_x86_64*", want: "git-window rocket"},
+			{entries: "rocket-unknown-linux-musl*", want: "rocket"},
+			{entries: "cargo-v5*", want: "cargo-v5 rocket"},
+			{entries: "cargo-apple*", want: "cargo-apple rocket"},
+			{entries: "rk-linux-amd64*", programs: "rk", want: "rk rocket"},
+			{entries: "rocket-linux-amd64* rocketx*", programs: "rocketx", want: "rocket rocketx"},
+			{entries: "linux-amd64*", want: "rocket"},
+			{entries: "rocket* rocketx*", programs: "rocket rocketx", want: "rocket rocketx"},
+			{entries: "rocket* rocketx*", programs: "rocketx later", want: "rocket rocketx", warning: "has no program later"},
+			{entries: "bin/rk* bin/rkx* lib/fuel.so", programs: "rk rkx", want: "rk rkx rocket"},
 		} {
 			archive := f.pack("r.tar", strings.Fields(c.entries)...)
 			f.programs = strings.Fields(c.programs)
@@ -44,10 +45,12 @@ func TestProgramsAreAlsoInstalledUnderTheirOwnNames(t *testing.T) {
 
 			f.run(f.script())
 			out, status := f.run(f.script()) // an upgrade
+			assert.Equal(f.T, 0, status, "%s: exit status; output:\n%s", c.entries, out)
+			assert.Equal(f.T, c.want, commandsIn(dir), "%s: installed commands; output:\n%s", c.entries, out)
+
 			complains := strings.Contains(out, "Warning") || strings.Contains(out, "not installed")
-			if got := commandsIn(dir); status != 0 || got != c.want || complains != (c.warning != "") || !strings.Contains(out, c.warning) {
-				f.Errorf("%s: got %q and the status %d, want %q:\n%s", c.entries, got, status, c.want, out)
-			}
+			assert.Equal(f.T, c.warning != "", complains, "%s: whether the script warns; output:\n%s", c.entries, out)
+			assert.Contains(f.T, out, c.warning, "%s: output", c.entries)
 			if first := strings.Fields(c.want)[0]; f.lang == Sh && f.start(filepath.Join(dir, first)) != "lift-off" {
 				f.Errorf("%s: %s doesn't start", c.entries, first)
 			}
@@ -77,9 +80,8 @@ func TestAProgramThatAVersionLacksKeepsItsFiles(t *testing.T) {
 
 			dir := filepath.Dir(f.target)
 			folders, _ := os.ReadDir(filepath.Join(dir, ".rocket.files"))
-			if status != 0 || len(folders) != step.folders {
-				f.Errorf("%s: got %d folders and the status %d:\n%s", step.entries, len(folders), status, out)
-			}
+			assert.Equal(f.T, 0, status, "%s: exit status; output:\n%s", step.entries, out)
+			assert.Len(f.T, folders, step.folders, "%s: folders in .rocket.files; output:\n%s", step.entries, out)
 			if f.lang == Sh && f.start(filepath.Join(dir, "rocketx")) != "lift-off" {
 				f.Errorf("%s: rocketx doesn't start", step.entries)
 			}
@@ -92,9 +94,9 @@ func TestAFurtherProgramDoesNotReplaceTheMainOne(t *testing.T) {
 		f.programs = []string{"rocket", "rocketx"}
 		f.offer("r.tar", f.pack("r.tar", "rocketx*"))
 
-		if out, status := f.run(f.script()); status == 0 || commandsIn(filepath.Dir(f.target)) != "" {
-			f.Errorf("got the status %d:\n%s", status, out)
-		}
+		out, status := f.run(f.script())
+		assert.NotZero(f.T, status, "exit status; output:\n%s", out)
+		assert.Empty(f.T, commandsIn(filepath.Dir(f.target)), "installed commands; output:\n%s", out)
 	})
 }
 
@@ -106,9 +108,11 @@ func TestTheNameInAnArchiveReplacesNoOtherProgram(t *testing.T) {
 
 		f.offer("r.tar", f.pack("r.tar", "cli*"))
 		out, status := f.run(f.script())
-		if got, _ := os.ReadFile(other); status != 0 || string(got) != otherProgram || !strings.Contains(out, "so it is kept") {
-			f.Errorf("the other program is %q, and the status %d:\n%s", got, status, out)
-		}
+		assert.Equal(f.T, 0, status, "exit status; output:\n%s", out)
+		assert.Contains(f.T, out, "so it is kept", "output")
+
+		got, _ := os.ReadFile(other)
+		assert.Equal(f.T, otherProgram, string(got), "content of the other program")
 	})
 }
 
@@ -116,9 +120,9 @@ func TestTheNameInAnArchiveHidesNoOtherCommand(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
 		f.offer("r.tar", f.pack("r.tar", "sort-3.12*"))
 		out, status := f.run(f.script())
-		if got := commandsIn(filepath.Dir(f.target)); status != 0 || got != "rocket" || !strings.Contains(out, "the command sort remains") {
-			f.Errorf("the commands are %q, and the status %d:\n%s", got, status, out)
-		}
+		assert.Equal(f.T, 0, status, "exit status; output:\n%s", out)
+		assert.Equal(f.T, "rocket", commandsIn(filepath.Dir(f.target)), "installed commands")
+		assert.Contains(f.T, out, "the command sort remains", "output")
 	})
 }
 
@@ -127,9 +131,8 @@ func TestFormulaInstallsFurtherPrograms(t *testing.T) {
 		for entries, programs := range map[string]string{"rk-1.2.3*": "", "rocket* rk*": "rocket rk later", "bin/rk* bin/other* lib/fuel.so": "rk"} {
 			f.programs = strings.Fields(programs)
 			keg, err := f.brew(f.pack("r.tar", strings.Fields(entries)...))
-			if got := commandsIn(filepath.Join(keg, "bin")); err != nil || got != "rk rocket" {
-				f.Errorf("%s: got %q, %v", entries, got, err)
-			}
+			require.NoError(f.T, err, entries)
+			assert.Equal(f.T, "rk rocket", commandsIn(filepath.Join(keg, "bin")), "%s: installed commands", entries)
 		}
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"testing"
 	"unicode"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -162,12 +163,13 @@ func (f *fixture) installs(words ...string) string {
 	f.Helper()
 	_ = os.WriteFile(f.target, []byte("old"), 0o755) // fails before the first installation
 	out, status := f.run(f.script(), words...)
-	if status != 0 {
-		f.Fatalf("status %d:\n%s", status, out)
-	}
+	require.Equal(f.T, 0, status, "exit status; output:\n%s", out)
+
 	f.holds(rocket)
-	if info, err := os.Stat(f.target); f.lang == Sh && (err != nil || info.Mode() != 0o755) {
-		f.Errorf("the program is not executable: %v", err)
+	if f.lang == Sh {
+		info, err := os.Stat(f.target)
+		require.NoError(f.T, err)
+		assert.Equal(f.T, "-rwxr-xr-x", info.Mode().String(), "mode of the program")
 	}
 	return out
 }
@@ -177,9 +179,10 @@ func (f *fixture) fails(message string, words ...string) {
 	f.Helper()
 	require.NoError(f.T, os.MkdirAll(filepath.Dir(f.target), 0o755))
 	require.NoError(f.T, os.WriteFile(f.target, []byte("old"), 0o755))
-	if out, status := f.run(f.script(), words...); status != 1 || !strings.Contains(out, message) {
-		f.Errorf("status %d, want 1 and %q:\n%s", status, message, out)
-	}
+
+	out, status := f.run(f.script(), words...)
+	assert.Equal(f.T, 1, status, "exit status; output:\n%s", out)
+	assert.Contains(f.T, out, message, "output")
 	f.holds("old")
 }
 
@@ -187,9 +190,12 @@ func (f *fixture) fails(message string, words ...string) {
 func (f *fixture) holds(want string) {
 	f.Helper()
 	got, err := os.ReadFile(f.target)
-	if entries, _ := os.ReadDir(filepath.Dir(f.target)); string(got) != want || len(entries) != 1 {
-		f.Errorf("the program is %.50q (%v), want %q alone in %v", got, err, want, entries)
+	if string(got) != want { // a program may be a large binary
+		f.Errorf("the program is %.50q (%v), want %.50q", got, err, want)
 	}
+
+	entries, _ := os.ReadDir(filepath.Dir(f.target))
+	assert.Len(f.T, entries, 1, "the program must be alone in its directory")
 }
 
 func (f *fixture) wantRequests(want ...string) {
@@ -411,9 +417,8 @@ func TestTextAfterTheScriptDoesNotRun(t *testing.T) {
 
 func TestPathWithATrailingSlashGetsNoAdvice(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
-		if out := f.installs("PATH=" + filepath.Dir(f.target) + "/:" + os.Getenv("PATH")); strings.Contains(out, "your PATH") {
-			f.Error(out)
-		}
+		out := f.installs("PATH=" + filepath.Dir(f.target) + "/:" + os.Getenv("PATH"))
+		assert.NotContains(f.T, out, "your PATH", "output")
 	})
 }
 
@@ -425,9 +430,9 @@ func TestScriptsNeedAHomeOrADirectory(t *testing.T) {
 		}
 		// zsh sets HOME when it starts.
 		for _, prefix := range []string{"unset HOME\n", "HOME=\n", "HOME=/\n"} {
-			if out, status := f.run(append([]byte(prefix), f.script()...)); status != 1 || !strings.Contains(out, "BIN_DIR") {
-				f.Errorf("%sstatus %d:\n%s", prefix, status, out)
-			}
+			out, status := f.run(append([]byte(prefix), f.script()...))
+			assert.Equal(f.T, 1, status, "exit status after %q; output:\n%s", prefix, out)
+			assert.Contains(f.T, out, "BIN_DIR", "output after %q", prefix)
 		}
 		f.wantRequests()
 	})
@@ -439,9 +444,9 @@ func TestPrintedCommandsWork(t *testing.T) {
 		if f.lang == Sh {
 			_, export, _ := strings.Cut(out, "profile:\n")
 			export, _, _ = strings.Cut(export, "\n")
-			if got, _ := f.run([]byte(export + "\nrocket")); got != "lift-off\n" {
-				f.Errorf("%s: %s", export, got)
-			}
+			got, _ := f.run([]byte(export + "\nrocket"))
+			assert.Equal(f.T, "lift-off\n", got, "output of rocket after the printed command %q", export)
+
 			if out := f.installs("PATH=" + filepath.Dir(f.target) + ":" + os.Getenv("PATH")); strings.Contains(out, "PATH") {
 				f.Errorf("needless advice:\n%s", out)
 			}
@@ -566,26 +571,29 @@ func TestCutScriptsRunNothing(t *testing.T) {
 func TestHostileTextsAreOnlyPrinted(t *testing.T) {
 	inShells(t, shells, func(f *fixture) {
 		for message, want := range map[string]string{hostile: hostile, "-n a\ntouch pwned\x00\x1b[2J\xff'": "-n a touch pwned  [2J\ufffd'"} {
-			if out, status := f.run(Failure(f.lang, message)); status != 1 || out != want+"\n" {
-				f.Errorf("status %d, output %q, want 1 and %q", status, out, want)
-			}
+			out, status := f.run(Failure(f.lang, message))
+			assert.Equal(f.T, 1, status, "exit status of the failure %q", message)
+			assert.Equal(f.T, want+"\n", out, "output of the failure %q", message)
 		}
+
 		program := `it's $(touch pwned) ’`
 		script := Script(f.lang, Params{Name: hostile, Program: program, URL: f.server.URL + "/install"})
-		if out, status := f.run(script); status != 0 || !strings.Contains(out, "Installed "+hostile) {
-			f.Errorf("status %d:\n%s", status, out)
-		}
+		out, status := f.run(script)
+		assert.Equal(f.T, 0, status, "exit status with a hostile name; output:\n%s", out)
+		assert.Contains(f.T, out, "Installed "+hostile, "output with a hostile name")
 		f.target = strings.Replace(f.target, "bin/rocket", "bin/"+program, 1)
 		f.holds(rocket)
 		if f.lang == PowerShell && bytes.ContainsFunc(script, func(r rune) bool { return r > unicode.MaxASCII }) {
 			f.Error("the script is not ASCII")
 		}
-		if out, status := f.run(Script(f.lang, Params{Name: "../rocket"})); status != 1 || !strings.Contains(out, "not a valid name") {
-			f.Errorf("status %d:\n%s", status, out)
-		}
-		if out, status := f.run(Answer{Error: "a\ntouch pwned"}.Text()); status != 0 || out != "" {
-			f.Errorf("an answer ran with status %d:\n%s", status, out)
-		}
+
+		out, status = f.run(Script(f.lang, Params{Name: "../rocket"}))
+		assert.Equal(f.T, 1, status, "exit status with a path as the name; output:\n%s", out)
+		assert.Contains(f.T, out, "not a valid name", "output with a path as the name")
+
+		out, status = f.run(Answer{Error: "a\ntouch pwned"}.Text())
+		assert.Equal(f.T, 0, status, "exit status of an answer that is run as a script")
+		assert.Empty(f.T, out, "output of an answer that is run as a script")
 	})
 }
 
@@ -593,13 +601,16 @@ func TestPowerShellTextsAndInvalidNames(t *testing.T) {
 	if got, want := string(Failure(PowerShell, "it's ’\\\n")), "& { throw ([regex]::Unescape('it''s \\u2019\\u005c ')) }\n"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got := string(Script(PowerShell, Params{Name: "name", Program: "program", URL: "https://get.test/i"})); strings.Contains(got, "'@NAME@'") ||
-		!strings.Contains(got, "'program'") || !strings.Contains(got, "'https://get.test/i'") || got[:40] != powerShellScript[:40] {
-		t.Errorf("got %s", got)
-	}
+
+	got := string(Script(PowerShell, Params{Name: "name", Program: "program", URL: "https://get.test/i"}))
+	assert.NotContains(t, got, "'@NAME@'", "the script still has a placeholder")
+	assert.Contains(t, got, "'program'", "the script must name the program")
+	assert.Contains(t, got, "'https://get.test/i'", "the script must name the URL")
+	assert.Equal(t, powerShellScript[:40], got[:40], "start of the PowerShell script")
+
 	for _, program := range []string{"..", "a/b", `a\b`, "a*"} {
 		if got := string(Script(Sh, Params{Name: "r", Program: program})); !strings.Contains(got, "is not a valid name") {
-			t.Errorf("%s: got %.80s", program, got)
+			t.Errorf("program %q: got the script %.80q, want a refusal of the name", program, got)
 		}
 	}
 }
