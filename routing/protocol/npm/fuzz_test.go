@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -23,9 +26,10 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body string, byID bool) {
 		in, fault := Read(httptest.NewRequest("POST", "/", strings.NewReader(body)), byID, now)
 		if fault != nil {
-			if fault.Status < 400 || fault.Status > 499 || fault.Reason == "" {
-				t.Errorf("got invalid fault %+v", fault)
-			}
+			assert.GreaterOrEqual(t, fault.Status, 400, "status of the fault %q", fault.Reason)
+			assert.LessOrEqual(t, fault.Status, 499, "status of the fault %q", fault.Reason)
+			assert.NotEmpty(t, fault.Reason, "reason of the fault")
+
 			return
 		}
 		if in.Package == "" && !byID {
@@ -34,8 +38,9 @@ func FuzzRead(f *testing.F) {
 		e := &event.Event{Time: now}
 		in.Fill(e)
 		back, err := event.DecodeBatch(event.AppendBatch(nil, []*event.Event{e}))
-		if err != nil || len(back) != 1 || back[0].Version != e.Version || len(back[0].Variables) != len(e.Variables) {
-			t.Errorf("event changed by encoding: %+v, %v", e, err)
-		}
+		require.NoError(t, err, "decoding the event %+v", e)
+		require.Len(t, back, 1, "decoded events")
+		assert.Equal(t, e.Version, back[0].Version, "version after encoding and decoding")
+		assert.Len(t, back[0].Variables, len(e.Variables), "variables after encoding and decoding")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -30,9 +31,9 @@ func TestMatch(t *testing.T) {
 		"/package-event/install//twice": {"/twice", true},
 	}
 	for path, want := range tests {
-		if id, ok := Match(path); id != want.id || ok != want.ok {
-			t.Errorf("Match(%q) = %q, %v; want %q, %v", path, id, ok, want.id, want.ok)
-		}
+		id, ok := Match(path)
+		assert.Equal(t, want.id, id, "ID in %q", path)
+		assert.Equal(t, want.ok, ok, "whether %q matches", path)
 	}
 }
 
@@ -42,19 +43,20 @@ func TestReadCapturedBody(t *testing.T) {
 	body, err := os.ReadFile("testdata/scarf-1.4.0.json")
 	require.NoError(t, err)
 	in, fault := Read(post(string(body)), false, time.Now())
-	if fault != nil {
-		t.Fatal(fault)
-	}
-	if in.Package != "rocket-skates" || in.Version != "2.0.1" {
-		t.Errorf("got package %q, version %q", in.Package, in.Version)
-	}
+	require.Nil(t, fault, "fault")
+	assert.Equal(t, "rocket-skates", in.Package, "Package")
+	assert.Equal(t, "2.0.1", in.Version, "Version")
+
 	e := &event.Event{}
 	in.Fill(e)
-	if e.Type != event.PackageInstall || e.Version != "2.0.1" ||
-		e.Platform != "linux" || e.Arch != "amd64" ||
-		e.Client != "node" || e.ClientVersion != "20.20.2" || e.ClientClass != "client" {
-		t.Errorf("got %+v", e)
-	}
+	assert.Equal(t, event.PackageInstall, e.Type, "Type")
+	assert.Equal(t, "2.0.1", e.Version, "Version")
+	assert.Equal(t, "linux", e.Platform, "Platform")
+	assert.Equal(t, "amd64", e.Arch, "Arch")
+	assert.Equal(t, "node", e.Client, "Client")
+	assert.Equal(t, "20.20.2", e.ClientVersion, "ClientVersion")
+	assert.Equal(t, "client", e.ClientClass, "ClientClass")
+
 	found := map[string]string{}
 	for _, v := range e.Variables {
 		found[v.Name] = v.Value
@@ -106,9 +108,11 @@ func TestVersionOfTheParentComesFirst(t *testing.T) {
 	for body, want := range map[string]string{`{"$version":"3"}`: "3", `{"$version":"3","dependencyInfo":{"parent":{"version":"1"}}}`: "1"} {
 		in, _ := Read(post(body), true, time.Now())
 		e := &event.Event{Client: "curl", Platform: "macos", Arch: "arm64"}
-		if in.Fill(e); e.Version != want || e.Client != "curl" || e.Platform != "macos" || e.Arch != "arm64" {
-			t.Errorf("%s: got %+v, want version %s and the client of the request", body, e, want)
-		}
+		in.Fill(e)
+		assert.Equal(t, want, e.Version, "%s: Version", body)
+		assert.Equal(t, "curl", e.Client, "%s: Client must stay as the request set it", body)
+		assert.Equal(t, "macos", e.Platform, "%s: Platform must stay as the request set it", body)
+		assert.Equal(t, "arm64", e.Arch, "%s: Arch must stay as the request set it", body)
 	}
 }
 
