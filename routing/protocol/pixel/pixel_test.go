@@ -8,15 +8,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 func TestImageIsOneTransparentPixel(t *testing.T) {
 	img, err := png.Decode(bytes.NewReader(imageBytes))
 	require.NoError(t, err)
-	if b := img.Bounds(); b.Dx() != 1 || b.Dy() != 1 {
-		t.Errorf("got bounds %v, want 1x1", b)
-	}
+	assert.Equal(t, 1, img.Bounds().Dx(), "width")
+	assert.Equal(t, 1, img.Bounds().Dy(), "height")
+
 	if _, _, _, a := img.At(0, 0).RGBA(); a != 0 {
 		t.Errorf("got alpha %d, want 0", a)
 	}
@@ -41,9 +42,9 @@ func TestServe(t *testing.T) {
 				t.Errorf("%s: %s = %q, want %q", method, name, got, want)
 			}
 		}
-		if want := map[string]int{http.MethodGet: 67, http.MethodHead: 0}[method]; res.StatusCode != 200 || w.Body.Len() != want {
-			t.Errorf("%s: got status %d with %d bytes, want 200 with %d", method, res.StatusCode, w.Body.Len(), want)
-		}
+		want := map[string]int{http.MethodGet: 67, http.MethodHead: 0}[method]
+		assert.Equal(t, 200, res.StatusCode, "%s: status", method)
+		assert.Equal(t, want, w.Body.Len(), "%s: body size", method)
 	}
 }
 
@@ -52,16 +53,14 @@ func TestSnippetsEscapeTheirValues(t *testing.T) {
 	for name, snippet := range map[string]string{
 		"html": HTML("static.example", id), "markdown": Markdown("static.example", id), "spa": SPA("static.example", id),
 	} {
-		if strings.Count(snippet, "<script>") > 1 || strings.Contains(snippet, "alert(1)//\\") {
-			t.Errorf("%s: id is not escaped: %s", name, snippet)
-		}
+		assert.LessOrEqual(t, strings.Count(snippet, "<script>"), 1, "%s: the ID adds a <script> tag: %s", name, snippet)
+		assert.NotContains(t, snippet, "alert(1)//\\", "%s: the ID is not escaped", name)
 	}
 	for name, snippet := range map[string]string{
 		"html": HTML(`static.example"><b>`, "1"), "spa": SPA(`static.example"</script>`, "1"),
 	} {
-		if strings.Contains(snippet, "<b>") || strings.Count(snippet, "</script>") > 1 {
-			t.Errorf("%s: host is not escaped: %s", name, snippet)
-		}
+		assert.NotContains(t, snippet, "<b>", "%s: the host is not escaped", name)
+		assert.LessOrEqual(t, strings.Count(snippet, "</script>"), 1, "%s: the host adds a </script> tag: %s", name, snippet)
 	}
 }
 
