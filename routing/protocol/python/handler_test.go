@@ -8,10 +8,12 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -80,9 +82,9 @@ func TestSimpleAPI(t *testing.T) {
 				tt.method = "GET"
 			}
 			resp := do(h, host, &n, tt.method, tt.path, tt.headers...)
-			if resp.StatusCode != tt.status || resp.Header.Get("Location") != tt.location {
-				t.Errorf("got %d to %q, want %d to %q", resp.StatusCode, resp.Header.Get("Location"), tt.status, tt.location)
-			}
+			assert.Equal(t, tt.status, resp.StatusCode, "status")
+			assert.Equal(t, tt.location, resp.Header.Get("Location"), "Location")
+
 			if tt.status >= 400 && !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
 				t.Errorf("got an error with Content-Type %q, want text/plain", resp.Header.Get("Content-Type"))
 			}
@@ -121,9 +123,9 @@ func TestWheelEvent(t *testing.T) {
 			{Name: "python_tag", Value: "cp312"},
 		},
 	}
-	if got := n.all(); len(got) != 1 || !reflect.DeepEqual(got[0], want) {
-		t.Errorf("got %+v\nwant %+v", got[0], want)
-	}
+	events := n.all()
+	require.Len(t, events, 1, "events")
+	assert.Equal(t, want, events[0], "event of the download")
 }
 
 func TestHTMLPage(t *testing.T) {
@@ -145,9 +147,7 @@ func TestHTMLPage(t *testing.T) {
 </body>
 </html>
 `
-	if got := read(t, resp); got != want {
-		t.Errorf("got %s\nwant %s", got, want)
-	}
+	assert.Equal(t, want, read(t, resp))
 	if got := resp.Header.Get("Content-Type"); got != "text/html; charset=utf-8" {
 		t.Errorf("got Content-Type %q", got)
 	}
@@ -173,36 +173,19 @@ func TestJSONPage(t *testing.T) {
    "size": 2048, "provenance": "https://index.example/integrity/1"}
  ]
 }`
-	if got := read(t, resp); !sameJSON(t, got, want) {
-		t.Errorf("got %s\nwant %s", got, want)
-	}
-}
-
-func sameJSON(t *testing.T, a, b string) bool {
-	t.Helper()
-	var x, y any
-	for s, v := range map[string]*any{a: &x, b: &y} {
-		if err := json.Unmarshal([]byte(s), v); err != nil {
-			t.Fatalf("%s: %v", s, err)
-		}
-	}
-	return reflect.DeepEqual(x, y)
+	assert.JSONEq(t, want, read(t, resp))
 }
 
 func TestProjectList(t *testing.T) {
 	h := newHandler(t, Options{})
 	host := hostWith(&catalog.PythonProject{Project: "b"}, &catalog.PythonProject{Project: "a"})
-	if got := read(t, doGet(h, host, "/simple/")); !strings.Contains(got, "<a href=\"/simple/a/\">a</a><br>\n<a href=\"/simple/b/\">b</a><br>\n") {
-		t.Error(got)
-	}
+	assert.Contains(t, read(t, doGet(h, host, "/simple/")), "<a href=\"/simple/a/\">a</a><br>\n<a href=\"/simple/b/\">b</a><br>\n")
+
 	got := read(t, doGet(h, host, "/simple/", "Accept: "+jsonType))
-	if !sameJSON(t, got, `{"meta":{"api-version":"1.0"},"projects":[{"name":"a"},{"name":"b"}]}`) {
-		t.Error(got)
-	}
+	assert.JSONEq(t, `{"meta":{"api-version":"1.0"},"projects":[{"name":"a"},{"name":"b"}]}`, got)
+
 	got = read(t, doGet(h, hostWith(), "/simple/", "Accept: "+jsonType))
-	if !sameJSON(t, got, `{"meta":{"api-version":"1.0"},"projects":[]}`) {
-		t.Error(got)
-	}
+	assert.JSONEq(t, `{"meta":{"api-version":"1.0"},"projects":[]}`, got)
 }
 
 func TestPageNotModified(t *testing.T) {
@@ -211,9 +194,9 @@ func TestPageNotModified(t *testing.T) {
 	const path = "/simple/rocket-skates/"
 	html := doGet(h, host, path)
 	tag := html.Header.Get("Etag")
-	if tag == "" || strings.HasPrefix(tag, "W/") {
-		t.Fatalf("got ETag %q, want a strong one", tag)
-	}
+	require.NotEmpty(t, tag, "ETag")
+	require.NotRegexp(t, `^W/`, tag, "the ETag must be strong")
+
 	for name, headers := range map[string][]string{
 		"ETag":               {"If-None-Match: " + tag},
 		"weak ETag":          {"If-None-Match: W/" + tag},
@@ -223,20 +206,26 @@ func TestPageNotModified(t *testing.T) {
 		"with other headers": {"If-None-Match: " + tag, "If-Modified-Since: Mon, 02 Jan 2006 15:04:05 GMT"},
 	} {
 		for _, method := range []string{"GET", "HEAD"} {
-			var n recorder
-			resp := do(h, host, &n, method, path, headers...)
-			if resp.StatusCode != 304 || resp.Header.Get("Etag") != tag || read(t, resp) != "" || resp.Header.Get("Vary") == "" || resp.Header.Get("Cache-Control") == "" {
-				t.Errorf("%s, %s: got status %d with header %v, want 304", name, method, resp.StatusCode, resp.Header)
-			}
-			if e := n.all(); len(e) != 1 || e[0].Status != 304 || e[0].Countable {
-				t.Errorf("%s: got events %+v, want one with status 304", name, e)
-			}
+			t.Run(name+", "+method, func(t *testing.T) {
+				var n recorder
+				resp := do(h, host, &n, method, path, headers...)
+				assert.Equal(t, 304, resp.StatusCode, "status")
+				assert.Equal(t, tag, resp.Header.Get("Etag"), "Etag")
+				assert.Empty(t, read(t, resp), "body")
+				assert.NotEmpty(t, resp.Header.Get("Vary"), "Vary")
+				assert.NotEmpty(t, resp.Header.Get("Cache-Control"), "Cache-Control")
+
+				events := n.all()
+				require.Len(t, events, 1, "events")
+				assert.Equal(t, 304, events[0].Status, "status in the event")
+				assert.False(t, events[0].Countable, "a 304 must not count")
+			})
 		}
 	}
 	asJSON := doGet(h, host, path, "Accept: "+jsonType, "If-None-Match: "+tag)
-	if asJSON.StatusCode != 200 || asJSON.Header.Get("Etag") == tag {
-		t.Errorf("JSON page with the ETag of the HTML page: got status %d, want 200 with another ETag", asJSON.StatusCode)
-	}
+	assert.Equal(t, 200, asJSON.StatusCode, "JSON page with the ETag of the HTML page: status")
+	assert.NotEqual(t, tag, asJSON.Header.Get("Etag"), "JSON page with the ETag of the HTML page: Etag")
+
 	if resp := doGet(h, host, path, `If-None-Match: "other"`); resp.StatusCode != 200 {
 		t.Errorf("other ETag: got status %d, want 200", resp.StatusCode)
 	}
@@ -249,9 +238,9 @@ func TestHeadReturnsHeadersOfGet(t *testing.T) {
 		for _, accept := range []string{"text/html", jsonType} {
 			get := doGet(h, host, path, "Accept: "+accept)
 			head := do(h, host, new(recorder), "HEAD", path, "Accept: "+accept)
-			if get.StatusCode != head.StatusCode || !reflect.DeepEqual(get.Header, head.Header) || head.Header.Get("Content-Length") == "" {
-				t.Errorf("%s: GET %v\nHEAD %v", path, get.Header, head.Header)
-			}
+			assert.Equal(t, get.StatusCode, head.StatusCode, "%s as %s: status of HEAD", path, accept)
+			assert.Equal(t, get.Header, head.Header, "%s as %s: header of HEAD", path, accept)
+			assert.NotEmpty(t, head.Header.Get("Content-Length"), "%s as %s: Content-Length of HEAD", path, accept)
 		}
 	}
 }
@@ -260,9 +249,10 @@ func TestHeadOfFileAsksTheOrigin(t *testing.T) {
 	h := newHandler(t, Options{Transport: origins{
 		"index.example": serveText(jsonType, skates),
 		"files.example": func(w http.ResponseWriter, r *http.Request) {
+			assert.Equal(t, http.MethodHead, r.Method, "method that the origin got")
+			assert.Equal(t, "identity", r.Header.Get("Accept-Encoding"), "Accept-Encoding that the origin got")
+
 			switch {
-			case r.Method != http.MethodHead || r.Header.Get("Accept-Encoding") != "identity":
-				t.Errorf("origin got %s with header %v, want HEAD without compression", r.Method, r.Header)
 			case strings.HasSuffix(r.URL.Path, ".metadata"):
 				http.NotFound(w, r)
 			case strings.HasPrefix(r.URL.Path, "/a/"):
@@ -278,16 +268,19 @@ func TestHeadOfFileAsksTheOrigin(t *testing.T) {
 	var n recorder
 	resp := do(h, host, &n, "HEAD", "/simple/rocket-skates/"+wheelName)
 	want := http.Header{"Accept-Ranges": {"bytes"}, "Content-Length": {"2048"}, "Cache-Control": {"no-store"}}
-	if resp.StatusCode != http.StatusOK || !reflect.DeepEqual(resp.Header, want) {
-		t.Errorf("got status %d with header %v, want 200 with %v", resp.StatusCode, resp.Header, want)
-	}
-	if e := n.all(); len(e) != 1 || e[0].Status != http.StatusOK || e[0].Uncounted != event.Head || e[0].Version != "1.1" {
-		t.Errorf("got events %+v", e)
-	}
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "status")
+	assert.Equal(t, want, resp.Header, "Header")
+
+	events := n.all()
+	require.Len(t, events, 1, "events")
+	assert.Equal(t, http.StatusOK, events[0].Status, "Status of the event")
+	assert.Equal(t, event.Head, events[0].Uncounted, "Uncounted of the event")
+	assert.Equal(t, "1.1", events[0].Version, "Version of the event")
+
 	n = recorder{}
-	if resp := do(h, host, &n, "HEAD", "/simple/rocket-skates/"+wheelName+".metadata"); resp.StatusCode != http.StatusNotFound || len(n.all()) > 0 {
-		t.Errorf("metadata missing at the origin: got status %d and events %+v, want 404 and none", resp.StatusCode, n.all())
-	}
+	resp = do(h, host, &n, "HEAD", "/simple/rocket-skates/"+wheelName+".metadata")
+	assert.Equal(t, http.StatusNotFound, resp.StatusCode, "metadata missing at the origin: status")
+	assert.Empty(t, n.all(), "metadata missing at the origin: events")
 }
 
 func TestLargePagesAreCompressed(t *testing.T) {
@@ -295,15 +288,15 @@ func TestLargePagesAreCompressed(t *testing.T) {
 	host := hostWith(skatesProject())
 	plain := doGet(h, host, "/simple/rocket-skates/", "Accept-Encoding: gzip;q=0, br")
 	zipped := doGet(h, host, "/simple/rocket-skates/", "Accept-Encoding: br, gzip")
-	if plain.Header.Get("Content-Encoding") != "" || zipped.Header.Get("Content-Encoding") != "gzip" {
-		t.Fatalf("got encodings %q and %q, want none and gzip", plain.Header.Get("Content-Encoding"), zipped.Header.Get("Content-Encoding"))
-	}
+	require.Empty(t, plain.Header.Get("Content-Encoding"), "Content-Encoding for a client that refuses gzip")
+	require.Equal(t, "gzip", zipped.Header.Get("Content-Encoding"), "Content-Encoding for a client that accepts gzip")
+
 	zr, err := gzip.NewReader(zipped.Body)
 	require.NoError(t, err)
 	unzipped, err := io.ReadAll(zr)
-	if err != nil || string(unzipped) != read(t, plain) {
-		t.Errorf("compressed page differs: %v", err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, read(t, plain), string(unzipped), "decompressed page")
+
 	if plain.Header.Get("Etag") == zipped.Header.Get("Etag") {
 		t.Error("both encodings have the same strong ETag")
 	}
@@ -323,16 +316,18 @@ func TestCatalogFiles(t *testing.T) {
 			newFile("skates-other.whl", "3.0", "https://files.acme.example/other", "other.example"),
 		}})
 		got := read(t, doGet(h, host, "/simple/skates/", "Accept: "+jsonType))
-		if !sameJSON(t, got, `{"meta":{"api-version":"1.0"},"name":"skates","files":[{"filename":"skates-2.0-py3-none-any.whl","url":"/simple/skates/skates-2.0-py3-none-any.whl#sha256=`+sum2+`","hashes":{"sha256":"`+sum2+`"},"requires-python":">=3.9","gpg-sig":false,"upload-time":"2026-11-02T03:04:05Z"}]}`) {
-			t.Error(got)
-		}
+		assert.JSONEq(t, `{"meta":{"api-version":"1.0"},"name":"skates","files":[{"filename":"skates-2.0-py3-none-any.whl","url":"/simple/skates/skates-2.0-py3-none-any.whl#sha256=`+sum2+`","hashes":{"sha256":"`+sum2+`"},"requires-python":">=3.9","gpg-sig":false,"upload-time":"2026-11-02T03:04:05Z"}]}`, got)
+
 		var n recorder
-		if resp := do(h, host, &n, "GET", "/simple/skates/skates-2.0-py3-none-any.whl"); resp.Header.Get("Location") != "https://files.acme.example/w/skates-2.0-py3-none-any.whl" {
-			t.Errorf("got location %q", resp.Header.Get("Location"))
-		}
-		if e := n.all(); len(e) != 1 || e[0].Version != "2.0" || e[0].OriginHost != "files.acme.example" || e[0].Platform != "" {
-			t.Errorf("got events %+v", e)
-		}
+		resp := do(h, host, &n, "GET", "/simple/skates/skates-2.0-py3-none-any.whl")
+		assert.Equal(t, "https://files.acme.example/w/skates-2.0-py3-none-any.whl", resp.Header.Get("Location"), "Location")
+
+		events := n.all()
+		require.Len(t, events, 1, "events")
+		assert.Equal(t, "2.0", events[0].Version, "Version of the event")
+		assert.Equal(t, "files.acme.example", events[0].OriginHost, "OriginHost of the event")
+		assert.Empty(t, events[0].Platform, "Platform of the event")
+
 		for _, path := range []string{"skates-other.whl", "skates-2.0-py3-none-any.whl.asc"} {
 			if resp := doGet(h, host, "/simple/skates/"+path); resp.StatusCode != 404 {
 				t.Errorf("%s: got status %d, want 404", path, resp.StatusCode)
@@ -357,9 +352,9 @@ func TestCatalogFiles(t *testing.T) {
 		if want := []string{"rocket_skates-1.0.tar.gz", wheelName, "rocket_skates-2.0.tar.gz"}; !reflect.DeepEqual(names, want) {
 			t.Errorf("got files %q, want %q", names, want)
 		}
-		if !reflect.DeepEqual(page.Versions, []string{"1.0", "1.1", "2.0"}) || page.Meta.APIVersion != "1.0" {
-			t.Errorf("got versions %q and API version %s", page.Versions, page.Meta.APIVersion)
-		}
+		assert.Equal(t, []string{"1.0", "1.1", "2.0"}, page.Versions, "Versions")
+		assert.Equal(t, "1.0", page.Meta.APIVersion, "API version")
+
 		for file, want := range map[string]string{"rocket_skates-1.0.tar.gz": "https://own.example/1.0", "rocket_skates-2.0.tar.gz": "https://own.example/2.0"} {
 			if got := doGet(h, host, "/simple/rocket-skates/"+file).Header.Get("Location"); got != want {
 				t.Errorf("%s: got location %q, want %q", file, got, want)
@@ -440,12 +435,14 @@ func TestSmallPartsOfFilesAreTransferred(t *testing.T) {
 			}
 			continue
 		}
-		if got := read(t, resp); resp.StatusCode != http.StatusPartialContent || got != want || resp.Header.Get("Content-Range") == "" {
-			t.Errorf("%s: got status %d, %.20q and header %v, want 206 and %.20q", ranges, resp.StatusCode, got, resp.Header, want)
-		}
-		if e := n.all(); len(e) != 1 || e[0].Countable {
-			t.Errorf("%s: got events %+v, want one that doesn't count", ranges, e)
-		}
+		got := read(t, resp)
+		assert.Equal(t, http.StatusPartialContent, resp.StatusCode, "%s: status", ranges)
+		assert.Equal(t, want, got, "%s: body", ranges)
+		assert.NotEmpty(t, resp.Header.Get("Content-Range"), "%s: Content-Range", ranges)
+
+		events := n.all()
+		require.Len(t, events, 1, "%s: events", ranges)
+		assert.False(t, events[0].Countable, "%s: a small part must not count", ranges)
 	}
 }
 
@@ -466,8 +463,11 @@ func TestChangeLinks(t *testing.T) {
 		"based": `<base href="https://based.example/b/"><link href=s><a href="%zz"><a href="[https://based.example/b/x.whl]"/>`,
 	} {
 		got, err := h.Links(httptest.NewRequest("GET", "/", nil), "https://"+host+".example/whl/cu118/rocket/", func(link string) string { return "[" + link + "]" })
-		if string(got) != want || (err == nil) == (want == "") {
-			t.Errorf("%s: got %s, %v\nwant %s", host, got, err, want)
+		assert.Equal(t, want, string(got), "%s: page with changed links", host)
+		if want == "" {
+			assert.Error(t, err, host)
+		} else {
+			assert.NoError(t, err, host)
 		}
 	}
 }
@@ -496,22 +496,20 @@ func TestPagesAreSentInTheRequestedFormatAndMayBeCached(t *testing.T) {
 	} {
 		for _, path := range []string{"/simple/", "/simple/rocket-skates/"} {
 			got := doGet(h, host, path, "Accept: "+accept).Header
-			if !strings.HasPrefix(got.Get("Content-Type"), want) || got.Get("Cache-Control") != "public, max-age=60" || !strings.Contains(got.Get("Vary"), "Accept") {
-				t.Errorf("%s as %s: got %v, want %s", path, accept, got, want)
-			}
+			assert.Regexp(t, "^"+regexp.QuoteMeta(want), got.Get("Content-Type"), "%s as %s: Content-Type", path, accept)
+			assert.Equal(t, "public, max-age=60", got.Get("Cache-Control"), "%s as %s: Cache-Control", path, accept)
+			assert.Contains(t, got.Get("Vary"), "Accept", "%s as %s: Vary", path, accept)
 		}
 	}
 	var n recorder
-	if do(h, host, &n, "GET", "/simple/rocket-skates/"); n.all()[0].OriginHost != "index.example" {
-		t.Errorf("got the event %+v", n.all()[0])
-	}
+	do(h, host, &n, "GET", "/simple/rocket-skates/")
+	assert.Equal(t, "index.example", n.all()[0].OriginHost, "OriginHost of the event")
 }
 
 func TestOnlyGETsOfInstallersWantLinks(t *testing.T) {
 	for request, want := range map[[2]string]bool{{"GET", jsonType}: true, {"HEAD", jsonType}: false, {"GET", "text/html"}: false} {
-		if got := WantsLinks(&http.Request{Method: request[0], Header: http.Header{"Accept": {"a/b", request[1]}}}); got != want {
-			t.Errorf("%s: got %v", request, got)
-		}
+		got := WantsLinks(&http.Request{Method: request[0], Header: http.Header{"Accept": {"a/b", request[1]}}})
+		assert.Equal(t, want, got, "whether a %s that accepts %s wants links", request[0], request[1])
 	}
 }
 
@@ -527,10 +525,17 @@ func TestEachProjectAndHostHasItsOwnPage(t *testing.T) {
 	for _, rule := range host.rules {
 		rule.Package.Index.RepositoryURL = "https://index.example/"
 	}
-	for _, tt := range [][3]string{{"own.example", "a", "own-2.zip"}, {"other.example", "a", "a-1.zip"}, {"own.example", "b", "b-1.zip"}, {"own.example", "gone", "no project"}} {
-		host.name = tt[0]
-		if got := read(t, doGet(h, host, "/simple/"+tt[1]+"/")); !strings.Contains(got, tt[2]) || strings.Contains(got, "own-2") != (tt[2] == "own-2.zip") {
-			t.Errorf("%s: got %s", tt, got)
+	for _, tt := range []struct{ host, project, want string }{
+		{host: "own.example", project: "a", want: "own-2.zip"},
+		{host: "other.example", project: "a", want: "a-1.zip"},
+		{host: "own.example", project: "b", want: "b-1.zip"},
+		{host: "own.example", project: "gone", want: "no project"},
+	} {
+		host.name = tt.host
+		got := read(t, doGet(h, host, "/simple/"+tt.project+"/"))
+		assert.Contains(t, got, tt.want, "page of %s on %s", tt.project, tt.host)
+		if tt.want != "own-2.zip" {
+			assert.NotContains(t, got, "own-2", "page of %s on %s", tt.project, tt.host)
 		}
 	}
 }

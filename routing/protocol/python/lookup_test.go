@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -94,7 +95,7 @@ func xProject(more ...string) *catalog.PythonProject {
 
 // get requests the page of x. It returns the status, whether the page is marked as stale,
 // and whether it has release 2.0.
-func get(h *Handler, host projects) (status int, stale, second bool) {
+func get(h *Handler, host projects) (status int, stale, hasRelease2 bool) {
 	resp := doGet(h, host, "/simple/x/")
 	var b bytes.Buffer
 	_, _ = b.ReadFrom(resp.Body)
@@ -114,9 +115,11 @@ func TestExpiredPagesAreRequestedAgain(t *testing.T) {
 		get(h, host)
 		x.wantRequests(t, "before the TTL ends", 1)
 		time.Sleep(time.Second)
-		if status, stale, second := get(h, host); status != 200 || stale || second {
-			t.Errorf("unchanged page: got status %d, stale %v, release 2.0 %v", status, stale, second)
-		}
+		status, stale, hasRelease2 := get(h, host)
+		assert.Equal(t, 200, status, "unchanged page: status")
+		assert.False(t, stale, "unchanged page: whether the page is marked as stale")
+		assert.False(t, hasRelease2, "unchanged page: whether the page lists release 2.0")
+
 		x.wantRequests(t, "after the TTL", 2)
 		if x.conditional != 1 {
 			t.Errorf("got %d conditional requests, want 1", x.conditional)
@@ -125,9 +128,9 @@ func TestExpiredPagesAreRequestedAgain(t *testing.T) {
 		x.wantRequests(t, "after a 304", 2)
 		x.set(func(x *index) { x.page = pageB })
 		time.Sleep(time.Minute)
-		if _, stale, second := get(h, host); stale || !second {
-			t.Errorf("changed page: got stale %v, release 2.0 %v", stale, second)
-		}
+		_, stale, hasRelease2 = get(h, host)
+		assert.False(t, stale, "changed page: whether the page is marked as stale")
+		assert.True(t, hasRelease2, "changed page: whether the page lists release 2.0")
 	})
 }
 
@@ -141,32 +144,38 @@ func TestStalePagesAreServedWhileOriginIsDown(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		x.set(func(x *index) { x.status, x.page = 500, pageB })
 		resp := doGet(h, host, "/simple/x/")
-		if resp.StatusCode != 200 || resp.Header.Get("Warning") != `110 tallygate "Response is Stale"` || resp.Header.Get("Age") != "120" || resp.Header.Get("Cache-Control") != "no-cache" {
-			t.Errorf("got status %d with header %v, want a stale page", resp.StatusCode, resp.Header)
-		}
+		assert.Equal(t, 200, resp.StatusCode, "status of a stale page")
+		assert.Equal(t, `110 tallygate "Response is Stale"`, resp.Header.Get("Warning"), "Warning of a stale page")
+		assert.Equal(t, "120", resp.Header.Get("Age"), "Age of a stale page")
+		assert.Equal(t, "no-cache", resp.Header.Get("Cache-Control"), "Cache-Control of a stale page")
+
 		var n recorder
-		if resp := do(h, host, &n, "GET", "/simple/x/x-1.0.tar.gz"); resp.StatusCode != 302 || resp.Header.Get("Warning") == "" {
-			t.Errorf("file of a stale page: got status %d, want 302 with a warning", resp.StatusCode)
-		}
-		if e := n.all(); len(e) != 1 || e[0].Type != event.BinaryDownload {
-			t.Errorf("got events %v, want one download", e)
-		}
+		resp = do(h, host, &n, "GET", "/simple/x/x-1.0.tar.gz")
+		assert.Equal(t, 302, resp.StatusCode, "file of a stale page: status")
+		assert.NotEmpty(t, resp.Header.Get("Warning"), "file of a stale page: Warning")
+
+		events := n.all()
+		require.Len(t, events, 1, "events")
+		assert.Equal(t, event.BinaryDownload, events[0].Type, "Type of the event")
+
 		x.wantRequests(t, "failing origin", 2)
 		time.Sleep(retryAfter)
 		get(h, host)
 		x.wantRequests(t, "after the pause", 3)
 		down["one.example"].Store(true)
 		time.Sleep(time.Minute)
-		if status, stale, _ := get(h, host); status != 200 || !stale {
-			t.Errorf("origin known to be down: got status %d, stale %v", status, stale)
-		}
+		status, stale, _ := get(h, host)
+		assert.Equal(t, 200, status, "origin known to be down: status")
+		assert.True(t, stale, "origin known to be down: whether the page is marked as stale")
+
 		x.wantRequests(t, "origin known to be down", 3)
 		down["one.example"].Store(false)
 		x.set(func(x *index) { x.status = 0 })
 		time.Sleep(retryAfter)
-		if status, stale, second := get(h, host); status != 200 || stale || !second {
-			t.Errorf("origin up again: got status %d, stale %v, release 2.0 %v", status, stale, second)
-		}
+		status, stale, hasRelease2 := get(h, host)
+		assert.Equal(t, 200, status, "origin up again: status")
+		assert.False(t, stale, "origin up again: whether the page is marked as stale")
+		assert.True(t, hasRelease2, "origin up again: whether the page lists release 2.0")
 	})
 }
 
@@ -180,12 +189,13 @@ func TestDownOriginWithoutCachedPage(t *testing.T) {
 		for _, path := range []string{"/simple/x/", "/simple/x/x-1.0.tar.gz"} {
 			var n recorder
 			resp := do(h, host, &n, "GET", path)
-			if resp.StatusCode != 503 || resp.Header.Get("Retry-After") != "5" {
-				t.Errorf("%s: got status %d with header %v, want 503 with Retry-After", path, resp.StatusCode, resp.Header)
-			}
-			if got := n.all(); len(got) != 1 || got[0].Uncounted != event.Failed || got[0].OriginHost != "one.example" {
-				t.Errorf("%s: got events %+v, want one failed event", path, got)
-			}
+			assert.Equal(t, 503, resp.StatusCode, "%s: status", path)
+			assert.Equal(t, "5", resp.Header.Get("Retry-After"), "%s: Retry-After", path)
+
+			events := n.all()
+			require.Len(t, events, 1, "%s: events", path)
+			assert.Equal(t, event.Failed, events[0].Uncounted, "%s: Uncounted of the event", path)
+			assert.Equal(t, "one.example", events[0].OriginHost, "%s: OriginHost of the event", path)
 		}
 		x.wantRequests(t, "no cached page, although the origin is known to be down", 1)
 		x.set(func(x *index) { x.status, x.page = 0, pageA })
@@ -205,13 +215,16 @@ func TestStalePageIsServedWhileOriginIsSlow(t *testing.T) {
 		time.Sleep(time.Minute)
 		x.set(func(x *index) { x.delay, x.page = 10*time.Second, pageB })
 		start := time.Now()
-		if status, stale, second := get(h, host); status != 200 || !stale || second || time.Since(start) != refreshWait {
-			t.Errorf("got status %d, stale %v, release 2.0 %v after %v", status, stale, second, time.Since(start))
-		}
+		status, stale, hasRelease2 := get(h, host)
+		assert.Equal(t, 200, status, "slow origin: status")
+		assert.True(t, stale, "slow origin: whether the page is marked as stale")
+		assert.False(t, hasRelease2, "slow origin: whether the page lists release 2.0")
+		assert.Equal(t, refreshWait, time.Since(start), "slow origin: time waited")
+
 		time.Sleep(10 * time.Second)
-		if _, stale, second := get(h, host); stale || !second {
-			t.Errorf("after the fetch: got stale %v, release 2.0 %v", stale, second)
-		}
+		_, stale, hasRelease2 = get(h, host)
+		assert.False(t, stale, "after the fetch: whether the page is marked as stale")
+		assert.True(t, hasRelease2, "after the fetch: whether the page lists release 2.0")
 	})
 }
 
@@ -257,9 +270,9 @@ func TestCloseCancelsFetches(t *testing.T) {
 		start := time.Now()
 		_ = h.Close()
 		wg.Wait()
-		if status, _, _ := get(h, host); status != 503 || time.Since(start) != 0 {
-			t.Errorf("after Close: got status %d after %v, want 503 immediately", status, time.Since(start))
-		}
+		status, _, _ := get(h, host)
+		assert.Equal(t, 503, status, "after Close: status")
+		assert.Zero(t, time.Since(start), "after Close: time waited")
 	})
 }
 
@@ -273,18 +286,21 @@ func TestFailoverToAnotherIndex(t *testing.T) {
 			var n recorder
 			do(h, host, &n, "GET", "/simple/x/")
 			resp := do(h, host, &n, "GET", "/simple/x/x-1.0.tar.gz")
-			if len(n.all()) != 2 || n.all()[0].OriginHost != n.all()[1].OriginHost {
-				t.Fatalf("got events %+v, want two of the same origin", n.all())
-			}
-			return n.all()[0].OriginHost, resp.Header.Get("Location")
+			events := n.all()
+			require.Len(t, events, 2, "events")
+			require.Equal(t, events[0].OriginHost, events[1].OriginHost, "the file must have the same origin as the page")
+			return events[0].OriginHost, resp.Header.Get("Location")
 		}
-		if host, location := download(); host != "one.example" || location != "https://one.example/simple/x/x-1.0.tar.gz" {
-			t.Errorf("both up: got %s, %s", host, location)
-		}
+
+		originHost, location := download()
+		assert.Equal(t, "one.example", originHost, "both up: origin")
+		assert.Equal(t, "https://one.example/simple/x/x-1.0.tar.gz", location, "both up: location")
+
 		down["one.example"].Store(true)
-		if host, location := download(); host != "two.example" || location != "https://two.example/mirror/x/x-1.0.tar.gz" {
-			t.Errorf("first index down, page still fresh: got %s, %s", host, location)
-		}
+		originHost, location = download()
+		assert.Equal(t, "two.example", originHost, "first index down, page still fresh: origin")
+		assert.Equal(t, "https://two.example/mirror/x/x-1.0.tar.gz", location, "first index down, page still fresh: location")
+
 		down["one.example"].Store(false)
 		time.Sleep(time.Minute)
 		if host, _ := download(); host != "one.example" {
@@ -330,9 +346,10 @@ func TestNotFoundFromFailoverIndexKeepsStalePage(t *testing.T) {
 		get(h, host)
 		one.set(func(x *index) { x.status = 500 })
 		time.Sleep(time.Minute)
-		if status, stale, _ := get(h, host); status != 200 || !stale {
-			t.Errorf("got status %d, stale %v; want the stale page", status, stale)
-		}
+		status, stale, _ := get(h, host)
+		assert.Equal(t, 200, status, "status")
+		assert.True(t, stale, "whether the page is marked as stale")
+
 		fresh := newHandler(t, Options{Transport: origins{"one.example": one.ServeHTTP, "two.example": two.ServeHTTP}})
 		if status, _, _ := get(fresh, host); status != 503 {
 			t.Errorf("without a cached page: got status %d, want 503, so that installers don't try another index", status)
@@ -460,9 +477,9 @@ func TestCacheSizeIsLimited(t *testing.T) {
 		}
 	}
 	bytes, pages := h.cache.Size()
-	if pages < 2 || pages == len(all) {
-		t.Errorf("cache has %d pages with %d bytes, want some of %d pages", pages, bytes, len(all))
-	}
+	assert.GreaterOrEqual(t, pages, 2, "cached pages, with %d bytes", bytes)
+	assert.NotEqual(t, len(all), pages, "all pages are still cached, with %d bytes", bytes)
+
 	checkSize(t, h)
 
 	small := newHandler(t, Options{Transport: origins{"one.example": page}, CacheBytes: 1})
@@ -480,9 +497,9 @@ func TestCacheSizeAfterPackageChanges(t *testing.T) {
 		doGet(h, hostWith(p), "/simple/x/")
 		checkSize(t, h)
 	}
-	if n, pages := h.cache.Size(); pages != 1 || n > 32<<10 {
-		t.Errorf("cache has %d pages with %d bytes, want 1 page", pages, n)
-	}
+	n, pages := h.cache.Size()
+	assert.Equal(t, 1, pages, "cached pages")
+	assert.LessOrEqual(t, n, int64(32<<10), "cached bytes")
 }
 
 // checkSize checks that the size of the cache is the sum of its entries.
@@ -554,8 +571,8 @@ func TestMetrics(t *testing.T) {
 		"tallygate_python_cache_pages":                  2,
 		"tallygate_python_cache_bytes":                  float64(cacheBytes),
 	} {
-		if value, ok := got[series]; !ok || value != want {
-			t.Errorf("%s: got %v, want %v", series, value, want)
+		if assert.Contains(t, got, series, "metrics") {
+			assert.Equal(t, want, got[series], series)
 		}
 	}
 	if !strings.Contains(log.String(), "origin=none.example") {
@@ -570,12 +587,14 @@ func TestCatalogFilesNeedNoIndex(t *testing.T) {
 		Files: []catalog.PythonFile{{FileName: "skates-1.0.tar.gz", Version: "1.0", URL: "https://files.example/skates-1.0.tar.gz"}},
 	})
 	resp := do(h, host, n, "GET", "/simple/skates/skates-1.0.tar.gz")
-	if got := resp.Header.Get("Location"); resp.StatusCode != http.StatusFound || got != "https://files.example/skates-1.0.tar.gz" {
-		t.Errorf("index down: got status %d to %q, want a redirect to the file", resp.StatusCode, got)
-	}
-	if events := n.all(); len(events) != 1 || events[0].Version != "1.0" || !events[0].Countable {
-		t.Errorf("got events %+v, want one of version 1.0", events)
-	}
+	assert.Equal(t, http.StatusFound, resp.StatusCode, "index down: status")
+	assert.Equal(t, "https://files.example/skates-1.0.tar.gz", resp.Header.Get("Location"), "index down: Location")
+
+	events := n.all()
+	require.Len(t, events, 1, "events")
+	assert.Equal(t, "1.0", events[0].Version, "Version of the event")
+	assert.True(t, events[0].Countable, "the download must count")
+
 	if resp := do(h, host, n, "GET", "/simple/skates/skates-2.0.tar.gz"); resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("file of the index: got status %d, want 503", resp.StatusCode)
 	}

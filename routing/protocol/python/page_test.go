@@ -6,13 +6,16 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestLongPagesAreReadWholeOrRefused(t *testing.T) {
 	base := &url.URL{Scheme: "https", Host: "index.example"}
-	if p, err := parseHTML([]byte(manyLinks(maxFiles)), base, "rocket-skates"); err != nil || len(p.Files) != maxFiles {
-		t.Errorf("a page at the limit isn't read whole: %v", err)
-	}
+	p, err := parseHTML([]byte(manyLinks(maxFiles)), base, "rocket-skates")
+	require.NoError(t, err, "page at the limit")
+	assert.Equal(t, maxFiles, len(p.Files), "files read from a page at the limit")
 
 	for field, list := range map[string]string{
 		"files":    `"files":[{}` + strings.Repeat(`,{}`, maxFiles) + `]`,
@@ -27,7 +30,7 @@ func TestLongPagesAreReadWholeOrRefused(t *testing.T) {
 func TestClientsLearnThatAPageIsTooLarge(t *testing.T) {
 	h := newHandler(t, Options{Transport: origins{"index.example": serveText("text/html", manyLinks(maxFiles+1))}})
 	resp := do(h, hostWith(skatesProject()), new(recorder), "GET", "/simple/rocket-skates/")
-	if body := read(t, resp); resp.StatusCode != http.StatusBadGateway || !strings.Contains(body, "more than 100000 files") {
-		t.Errorf("got %d %.200s", resp.StatusCode, body)
-	}
+	body := read(t, resp)
+	assert.Equal(t, http.StatusBadGateway, resp.StatusCode, "status")
+	assert.Contains(t, body, "more than 100000 files")
 }

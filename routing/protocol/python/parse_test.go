@@ -3,11 +3,11 @@ package python
 import (
 	"fmt"
 	"net/url"
-	"reflect"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -34,9 +34,8 @@ func TestNormalized(t *testing.T) {
 		"": "", "-a": "", "a-": "", "a b": "", "a/b": "", "é": "", "a\x00b": "", strings.Repeat("a", 256): "",
 	} {
 		got, ok := normalized(in)
-		if got != want || ok != (want != "") {
-			t.Errorf("normalized(%q) = %q, %v; want %q", in, got, ok, want)
-		}
+		assert.Equal(t, want, got, "normalized(%q)", in)
+		assert.Equal(t, want != "", ok, "whether %q is a valid name", in)
 	}
 }
 
@@ -46,51 +45,122 @@ func TestParseFileName(t *testing.T) {
 		want           distribution
 		platform, arch string
 	}{
-		{"six-1.16.0-py2.py3-none-any.whl", "six", distribution{kind: wheel, version: "1.16.0", python: "py2.py3", abi: "none", platform: "any"}, "", ""},
-		{"numpy-1.26.4-cp312-cp312-manylinux_2_17_x86_64.manylinux2014_x86_64.whl", "numpy", distribution{kind: wheel, version: "1.26.4", python: "cp312", abi: "cp312", platform: "manylinux_2_17_x86_64.manylinux2014_x86_64"}, "linux", "amd64"},
-		{"numpy-1.26.4-cp312-cp312-musllinux_1_1_aarch64.whl", "numpy", distribution{kind: wheel, version: "1.26.4", python: "cp312", abi: "cp312", platform: "musllinux_1_1_aarch64"}, "linux", "arm64"},
-		{"numpy-1.26.4-cp312-cp312-macosx_11_0_arm64.whl", "numpy", distribution{kind: wheel, version: "1.26.4", python: "cp312", abi: "cp312", platform: "macosx_11_0_arm64"}, "macos", "arm64"},
-		{"x-1-cp39-abi3-macosx_10_9_universal2.whl", "x", distribution{kind: wheel, version: "1", python: "cp39", abi: "abi3", platform: "macosx_10_9_universal2"}, "macos", ""},
-		{"x-1-cp39-abi3-macosx_10_9_x86_64.macosx_11_0_arm64.whl", "x", distribution{kind: wheel, version: "1", python: "cp39", abi: "abi3", platform: "macosx_10_9_x86_64.macosx_11_0_arm64"}, "macos", ""},
-		{"x-1-cp39-cp39-win_amd64.whl", "x", distribution{kind: wheel, version: "1", python: "cp39", abi: "cp39", platform: "win_amd64"}, "windows", "amd64"},
-		{"x-1-cp39-cp39-win32.whl", "x", distribution{kind: wheel, version: "1", python: "cp39", abi: "cp39", platform: "win32"}, "windows", "386"},
-		{"x-1-cp313-cp313-ios_13_0_arm64_iphoneos.whl", "x", distribution{kind: wheel, version: "1", python: "cp313", abi: "cp313", platform: "ios_13_0_arm64_iphoneos"}, "ios", "arm64"},
-		{"x-1-cp313-cp313-android_21_arm64_v8a.whl", "x", distribution{kind: wheel, version: "1", python: "cp313", abi: "cp313", platform: "android_21_arm64_v8a"}, "android", "arm64"},
-		{"torch-2.0.0+cu118-cp311-cp311-linux_x86_64.whl", "torch", distribution{kind: wheel, version: "2.0.0+cu118", python: "cp311", abi: "cp311", platform: "linux_x86_64"}, "linux", "amd64"},
-		{"x-1.0-2local-py3-none-any.whl", "x", distribution{kind: wheel, version: "1.0", build: "2local", python: "py3", abi: "none", platform: "any"}, "", ""},
-		{"x-1.0-local-py3-none-any.whl", "x", distribution{kind: wheel}, "", ""},
-		{"x-y-1.0-py3-none-any.whl", "x", distribution{kind: wheel}, "", ""},
-		{"x-1-2-3-py3-none-any.whl", "x", distribution{kind: wheel}, "", ""},
-		{"x-1--py3-none-any.whl", "x", distribution{kind: wheel}, "", ""},
-		{"x-1-py3-none-linux_x86_64.win_amd64.whl", "x", distribution{kind: wheel, version: "1", python: "py3", abi: "none", platform: "linux_x86_64.win_amd64"}, "", "amd64"},
-		{"x-.tar.gz", "x", distribution{kind: sdist}, "", ""},
-		{"x.egg", "x", distribution{kind: egg}, "", ""},
-		{"x-y.egg", "x", distribution{kind: egg}, "", ""},
-		{"broken.whl", "broken", distribution{kind: wheel}, "", ""},
-		{"rocket_skates-1.0.tar.gz", "rocket-skates", distribution{kind: sdist, version: "1.0"}, "", ""},
-		{"Rocket-Skates-1.0rc1.post2.zip", "rocket-skates", distribution{kind: sdist, version: "1.0rc1.post2"}, "", ""},
-		{"foo-2-1.0.tar.gz", "foo-2", distribution{kind: sdist, version: "1.0"}, "", ""},
-		{"foo-2-1.0.tar.gz", "foo", distribution{kind: sdist, version: "2-1.0"}, "", ""},
-		{"other-1.0.tar.bz2", "foo", distribution{kind: sdist, version: "1.0"}, "", ""},
-		{"foo-v1.0.tgz", "foo", distribution{kind: sdist, version: "v1.0"}, "", ""},
-		{"foo-1!2.0.tar.xz", "foo", distribution{kind: sdist, version: "1!2.0"}, "", ""},
-		{"foo.tar.gz", "foo", distribution{kind: sdist}, "", ""},
-		{"foo-latest.tar.gz", "foo", distribution{kind: sdist}, "", ""},
-		{"foo-1.0.linux-x86_64.tar.gz", "foo", distribution{kind: sdist, version: "1.0"}, "", ""},
-		{"foo-1.0-py2.7-win32.egg", "foo", distribution{kind: egg, version: "1.0"}, "", ""},
-		{"foo-1.0.win32-py2.7.exe", "foo", distribution{kind: installer, version: "1.0"}, "", ""},
-		{"foo-1.0.win-amd64-py2.7.msi", "foo", distribution{kind: installer, version: "1.0"}, "", ""},
-		{"foo-1.0-1.noarch.rpm", "foo", distribution{kind: installer, version: "1.0-1"}, "", ""},
-		{"foo-1.0.txt", "foo", distribution{}, "", ""},
-		{".whl", "foo", distribution{}, "", ""},
+		{
+			name:    "six-1.16.0-py2.py3-none-any.whl",
+			project: "six",
+			want:    distribution{kind: wheel, version: "1.16.0", python: "py2.py3", abi: "none", platform: "any"},
+		},
+		{
+			name:     "numpy-1.26.4-cp312-cp312-manylinux_2_17_x86_64.manylinux2014_x86_64.whl",
+			project:  "numpy",
+			want:     distribution{kind: wheel, version: "1.26.4", python: "cp312", abi: "cp312", platform: "manylinux_2_17_x86_64.manylinux2014_x86_64"},
+			platform: "linux",
+			arch:     "amd64",
+		},
+		{
+			name:     "numpy-1.26.4-cp312-cp312-musllinux_1_1_aarch64.whl",
+			project:  "numpy",
+			want:     distribution{kind: wheel, version: "1.26.4", python: "cp312", abi: "cp312", platform: "musllinux_1_1_aarch64"},
+			platform: "linux",
+			arch:     "arm64",
+		},
+		{
+			name:     "numpy-1.26.4-cp312-cp312-macosx_11_0_arm64.whl",
+			project:  "numpy",
+			want:     distribution{kind: wheel, version: "1.26.4", python: "cp312", abi: "cp312", platform: "macosx_11_0_arm64"},
+			platform: "macos",
+			arch:     "arm64",
+		},
+		{
+			name:     "x-1-cp39-abi3-macosx_10_9_universal2.whl",
+			project:  "x",
+			want:     distribution{kind: wheel, version: "1", python: "cp39", abi: "abi3", platform: "macosx_10_9_universal2"},
+			platform: "macos",
+		},
+		{
+			name:     "x-1-cp39-abi3-macosx_10_9_x86_64.macosx_11_0_arm64.whl",
+			project:  "x",
+			want:     distribution{kind: wheel, version: "1", python: "cp39", abi: "abi3", platform: "macosx_10_9_x86_64.macosx_11_0_arm64"},
+			platform: "macos",
+		},
+		{
+			name:     "x-1-cp39-cp39-win_amd64.whl",
+			project:  "x",
+			want:     distribution{kind: wheel, version: "1", python: "cp39", abi: "cp39", platform: "win_amd64"},
+			platform: "windows",
+			arch:     "amd64",
+		},
+		{
+			name:     "x-1-cp39-cp39-win32.whl",
+			project:  "x",
+			want:     distribution{kind: wheel, version: "1", python: "cp39", abi: "cp39", platform: "win32"},
+			platform: "windows",
+			arch:     "386",
+		},
+		{
+			name:     "x-1-cp313-cp313-ios_13_0_arm64_iphoneos.whl",
+			project:  "x",
+			want:     distribution{kind: wheel, version: "1", python: "cp313", abi: "cp313", platform: "ios_13_0_arm64_iphoneos"},
+			platform: "ios",
+			arch:     "arm64",
+		},
+		{
+			name:     "x-1-cp313-cp313-android_21_arm64_v8a.whl",
+			project:  "x",
+			want:     distribution{kind: wheel, version: "1", python: "cp313", abi: "cp313", platform: "android_21_arm64_v8a"},
+			platform: "android",
+			arch:     "arm64",
+		},
+		{
+			name:     "torch-2.0.0+cu118-cp311-cp311-linux_x86_64.whl",
+			project:  "torch",
+			want:     distribution{kind: wheel, version: "2.0.0+cu118", python: "cp311", abi: "cp311", platform: "linux_x86_64"},
+			platform: "linux",
+			arch:     "amd64",
+		},
+		{
+			name:    "x-1.0-2local-py3-none-any.whl",
+			project: "x",
+			want:    distribution{kind: wheel, version: "1.0", build: "2local", python: "py3", abi: "none", platform: "any"},
+		},
+		{name: "x-1.0-local-py3-none-any.whl", project: "x", want: distribution{kind: wheel}},
+		{name: "x-y-1.0-py3-none-any.whl", project: "x", want: distribution{kind: wheel}},
+		{name: "x-1-2-3-py3-none-any.whl", project: "x", want: distribution{kind: wheel}},
+		{name: "x-1--py3-none-any.whl", project: "x", want: distribution{kind: wheel}},
+		{
+			name:    "x-1-py3-none-linux_x86_64.win_amd64.whl",
+			project: "x",
+			want:    distribution{kind: wheel, version: "1", python: "py3", abi: "none", platform: "linux_x86_64.win_amd64"},
+			arch:    "amd64",
+		},
+		{name: "x-.tar.gz", project: "x", want: distribution{kind: sdist}},
+		{name: "x.egg", project: "x", want: distribution{kind: egg}},
+		{name: "x-y.egg", project: "x", want: distribution{kind: egg}},
+		{name: "broken.whl", project: "broken", want: distribution{kind: wheel}},
+		{name: "rocket_skates-1.0.tar.gz", project: "rocket-skates", want: distribution{kind: sdist, version: "1.0"}},
+		{name: "Rocket-Skates-1.0rc1.post2.zip", project: "rocket-skates", want: distribution{kind: sdist, version: "1.0rc1.post2"}},
+		{name: "foo-2-1.0.tar.gz", project: "foo-2", want: distribution{kind: sdist, version: "1.0"}},
+		{name: "foo-2-1.0.tar.gz", project: "foo", want: distribution{kind: sdist, version: "2-1.0"}},
+		{name: "other-1.0.tar.bz2", project: "foo", want: distribution{kind: sdist, version: "1.0"}},
+		{name: "foo-v1.0.tgz", project: "foo", want: distribution{kind: sdist, version: "v1.0"}},
+		{name: "foo-1!2.0.tar.xz", project: "foo", want: distribution{kind: sdist, version: "1!2.0"}},
+		{name: "foo.tar.gz", project: "foo", want: distribution{kind: sdist}},
+		{name: "foo-latest.tar.gz", project: "foo", want: distribution{kind: sdist}},
+		{name: "foo-1.0.linux-x86_64.tar.gz", project: "foo", want: distribution{kind: sdist, version: "1.0"}},
+		{name: "foo-1.0-py2.7-win32.egg", project: "foo", want: distribution{kind: egg, version: "1.0"}},
+		{name: "foo-1.0.win32-py2.7.exe", project: "foo", want: distribution{kind: installer, version: "1.0"}},
+		{name: "foo-1.0.win-amd64-py2.7.msi", project: "foo", want: distribution{kind: installer, version: "1.0"}},
+		{name: "foo-1.0-1.noarch.rpm", project: "foo", want: distribution{kind: installer, version: "1.0-1"}},
+		{name: "foo-1.0.txt", project: "foo", want: distribution{}},
+		{name: ".whl", project: "foo", want: distribution{}},
 	} {
 		got := parseFileName(tt.name, tt.project)
 		if got != tt.want {
 			t.Errorf("%s of %s:\n got %+v\nwant %+v", tt.name, tt.project, got, tt.want)
 		}
-		if p, a := got.system(); p != tt.platform || a != tt.arch {
-			t.Errorf("%s: got platform %q, %q; want %q, %q", tt.name, p, a, tt.platform, tt.arch)
-		}
+		platform, arch := got.system()
+		assert.Equal(t, tt.platform, platform, "platform of %s", tt.name)
+		assert.Equal(t, tt.arch, arch, "architecture of %s", tt.name)
 	}
 }
 
@@ -158,12 +228,9 @@ func TestParseHTML(t *testing.T) {
 		{Name: "x-1.2+b.zip", URL: "https://index.example/pool/x-1.2%2Bb.zip", host: "index.example", Yanked: flagOr[string]{true, "broken"}, dist: distribution{kind: sdist, version: "1.2+b"}},
 		{Name: "x-1.3.tar.gz", URL: "https://index.example/download?id=7", host: "index.example", dist: distribution{kind: sdist, version: "1.3"}},
 	}
-	if !reflect.DeepEqual(got.Files, want) {
-		t.Errorf("got %+v\nwant %+v", got.Files, want)
-	}
-	if got.Meta.APIVersion != "1.1" || got.Status.Status != "deprecated" {
-		t.Errorf("got version %s and status %+v, want 1.1 and deprecated", got.Meta.APIVersion, got.Status)
-	}
+	assert.Equal(t, want, got.Files, "files")
+	assert.Equal(t, "1.1", got.Meta.APIVersion, "API version")
+	assert.Equal(t, "deprecated", got.Status.Status, "project status")
 }
 
 // hostile has links that must not be served, with the names that a page gives them.
@@ -240,9 +307,9 @@ func TestCoreMetadataTakesPrecedence(t *testing.T) {
 		`"requires-python":">=3","dist-info-metadata":null`: false,
 	} {
 		p, err := parseJSON([]byte(`{"meta":{"api-version":"1.0"},"files":[{"filename":"x-1.zip","url":"x-1.zip",`+in+`}]}`), mustURL("https://i.example/"), "x")
-		if err != nil || len(p.Files) != 1 || (p.Files[0].Metadata != nil) != want {
-			t.Errorf("%s: got %+v, %v; want %v", in, p, err, want)
-		}
+		require.NoError(t, err, in)
+		require.Len(t, p.Files, 1, "%s: Files", in)
+		assert.Equal(t, want, p.Files[0].Metadata != nil, "%s: whether the file has metadata", in)
 	}
 }
 
@@ -254,14 +321,14 @@ func TestYankedWithEmptyReason(t *testing.T) {
 		`"yanked":"a crash"`: true,
 	} {
 		p, err := parseJSON([]byte(`{"meta":{"api-version":"1.0"},"files":[{"filename":"x-1.zip","url":"x-1.zip",`+in+`}]}`), mustURL("https://i.example/"), "x")
-		if err != nil || len(p.Files) != 1 || p.Files[0].Yanked.set != want {
-			t.Errorf("%s: got %+v, %v; want %v", in, p, err, want)
-		}
+		require.NoError(t, err, in)
+		require.Len(t, p.Files, 1, "%s: Files", in)
+		assert.Equal(t, want, p.Files[0].Yanked.set, "%s: whether the file is yanked", in)
 	}
 	p, err := parseHTML([]byte(`<a href="x-1.zip" data-yanked="">x-1.zip</a>`), mustURL("https://i.example/"), "x")
-	if err != nil || len(p.Files) != 1 || !p.Files[0].Yanked.set {
-		t.Errorf("HTML: got %+v, %v; want a yanked file", p, err)
-	}
+	require.NoError(t, err, "HTML")
+	require.Len(t, p.Files, 1, "HTML: Files")
+	assert.True(t, p.Files[0].Yanked.set, "HTML: an empty data-yanked must yank the file")
 }
 
 func FuzzNormalized(f *testing.F) {
@@ -299,9 +366,7 @@ func FuzzParseFileName(f *testing.F) {
 		d := parseFileName(name, project)
 		d.system()
 		for _, part := range []string{d.version, d.build, d.python, d.abi, d.platform} {
-			if !strings.Contains(name, part) {
-				t.Errorf("%q is not in %q", part, name)
-			}
+			assert.Contains(t, name, part, "each parsed part must come from the file name")
 		}
 		if d.kind == "" && d.version != "" {
 			t.Errorf("%q: got version %q without a kind", name, d.version)
@@ -342,14 +407,16 @@ func FuzzParseJSON(f *testing.F) {
 func checkPage(t *testing.T, p *page) {
 	seen := map[string]bool{}
 	for _, f := range p.Files {
-		if !validFileName(f.Name) || seen[f.Name] {
-			t.Errorf("got invalid or repeated name %q", f.Name)
-		}
+		assert.True(t, validFileName(f.Name), "invalid file name %q", f.Name)
+		assert.False(t, seen[f.Name], "repeated file name %q", f.Name)
 		seen[f.Name] = true
+
 		u, err := url.Parse(f.URL)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(f.URL, " \r\n\x00#") {
-			t.Errorf("got invalid URL %q", f.URL)
-		}
+		require.NoError(t, err)
+		assert.Contains(t, []string{"http", "https"}, u.Scheme, "scheme of %q", f.URL)
+		assert.NotEmpty(t, u.Host, "host of %q", f.URL)
+		assert.Nil(t, u.User, "credentials in %q", f.URL)
+		assert.False(t, strings.ContainsAny(f.URL, " \r\n\x00#"), "whitespace, NUL or a fragment in %q", f.URL)
 	}
 	v := newView(p, skatesProject(), "h.example")
 	base := mustURL("https://gateway.example/simple/rocket-skates/")
@@ -357,16 +424,18 @@ func checkPage(t *testing.T, p *page) {
 	require.NoError(t, err)
 	fromJSON, err := parseJSON(renderJSON(&v.page), base, "rocket-skates")
 	require.NoError(t, err)
-	if len(fromHTML.Files) != len(p.Files) || len(fromJSON.Files) != len(p.Files) {
-		t.Fatalf("page has %d files, but %d as HTML and %d as JSON", len(p.Files), len(fromHTML.Files), len(fromJSON.Files))
-	}
+	require.Len(t, fromHTML.Files, len(p.Files), "files after a round trip through HTML")
+	require.Len(t, fromJSON.Files, len(p.Files), "files after a round trip through JSON")
+
 	for i, want := range p.Files {
-		for _, got := range []*file{fromHTML.Files[i], fromJSON.Files[i]} {
-			if got.Name != want.Name || got.URL != "https://gateway.example"+link("rocket-skates", want.Name) ||
-				got.RequiresPython != want.RequiresPython || got.Yanked != want.Yanked ||
-				(got.Metadata == nil) != (want.Metadata == nil) || got.Hashes.preferred() != want.Hashes.preferred() || !reflect.DeepEqual(got.GPGSig, want.GPGSig) {
-				t.Errorf("got  %+v\nwant %+v", got, want)
-			}
+		for format, got := range map[string]*file{"HTML": fromHTML.Files[i], "JSON": fromJSON.Files[i]} {
+			assert.Equal(t, want.Name, got.Name, "%s in %s: Name", want.Name, format)
+			assert.Equal(t, "https://gateway.example"+link("rocket-skates", want.Name), got.URL, "%s in %s: URL", want.Name, format)
+			assert.Equal(t, want.RequiresPython, got.RequiresPython, "%s in %s: RequiresPython", want.Name, format)
+			assert.Equal(t, want.Yanked, got.Yanked, "%s in %s: Yanked", want.Name, format)
+			assert.Equal(t, want.Metadata == nil, got.Metadata == nil, "%s in %s: whether metadata is absent", want.Name, format)
+			assert.Equal(t, want.Hashes.preferred(), got.Hashes.preferred(), "%s in %s: Hashes", want.Name, format)
+			assert.Equal(t, want.GPGSig, got.GPGSig, "%s in %s: GPGSig", want.Name, format)
 		}
 	}
 }
@@ -397,7 +466,6 @@ func TestInvalidAttributesOfAFileAreDropped(t *testing.T) {
 		Name: "x-1.zip", URL: "https://index.example/simple/x/x-1.zip", Hashes: hashes{"sha256=" + sum}, Yanked: flagOr[string]{set: true},
 		host: "index.example", dist: distribution{kind: sdist, version: "1"},
 	}
-	if !f.clean(base, "x") || !reflect.DeepEqual(f, want) {
-		t.Errorf("got %+v\nwant %+v", f, want)
-	}
+	assert.True(t, f.clean(base, "x"), "the whole file was dropped")
+	assert.Equal(t, want, f, "cleaned file")
 }

@@ -22,9 +22,7 @@ func TestServeHTTPWithCompiledTable(t *testing.T) {
 			{Package: &catalog.Package{ID: "p1", Owner: "acme", Name: "rocket-skates", Type: catalog.Python, Index: skatesProject()}},
 		},
 	})
-	if len(result.Errors) > 0 {
-		t.Fatal(result.Errors[0])
-	}
+	require.Empty(t, result.Errors, "errors of the catalog")
 	rules, err := table.Build(store.View(), table.Options{BaseDomain: "gateway.example"})
 	require.NoError(t, err)
 	host := rules.Host("acme.gateway.gateway.example")

@@ -1,10 +1,13 @@
 package python
 
 import (
-	"slices"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -27,9 +30,8 @@ func TestVersionsCompareAsByPEP440(t *testing.T) {
 			}
 		}
 	}
-	if !Covers("1.5", "1.5+cpu") || Covers("1.5+cpu", "1.5") {
-		t.Error("a version must cover its local versions, and not the other way round")
-	}
+	assert.True(t, Covers("1.5", "1.5+cpu"), "1.5 must cover its local version 1.5+cpu")
+	assert.False(t, Covers("1.5+cpu", "1.5"), "the local version 1.5+cpu must not cover 1.5")
 }
 
 func TestWithdrawnFilesAreYankedAndGone(t *testing.T) {
@@ -48,22 +50,26 @@ func TestWithdrawnFilesAreYankedAndGone(t *testing.T) {
 	}
 	for name, want := range map[string]int{wheelName: 410, wheelName + ".metadata": 410, "rocket_skates-1.0.tar.gz": 302} {
 		resp := do(h, host, events, "GET", page+name)
-		if body := read(t, resp); resp.StatusCode != want || want == 410 && !strings.Contains(body, "rocket-skates 1.1.0 was withdrawn: A") {
-			t.Errorf("%s: got %d %s, want %d", name, resp.StatusCode, body, want)
+		body := read(t, resp)
+		assert.Equal(t, want, resp.StatusCode, "%s: status", name)
+		if want == http.StatusGone {
+			assert.Contains(t, body, "rocket-skates 1.1.0 was withdrawn: A", name)
 		}
 	}
-	if files, err := h.Files(t.Context(), rule.Package); err != nil || len(files) != 2 || files[0] != (File{"rocket_skates-1.0.tar.gz", "1.0", 1024, time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC), true}) {
-		t.Errorf("got files %v, %v", files, err)
-	}
+
+	files, err := h.Files(t.Context(), rule.Package)
+	require.NoError(t, err)
+	require.Len(t, files, 2, "files")
+	assert.Equal(t, File{"rocket_skates-1.0.tar.gz", "1.0", 1024, time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC), true}, files[0], "first file")
 }
 
 func TestFilesOfTheCatalogOutliveTheIndex(t *testing.T) {
 	project := skatesProject()
 	project.Files = []catalog.PythonFile{{FileName: "rocket_skates-2.0.tar.gz", Version: "2.0", URL: "https://files.example/2", Domain: "other.example", UploadTime: "2026-11-02T03:04:05Z"}}
 	files, err := newHandler(t, Options{Transport: origins{}}).Files(t.Context(), hostWith(project).rules[project.Project].Package)
-	if want := []File{{"rocket_skates-2.0.tar.gz", "2.0", 0, time.Date(2026, 11, 2, 3, 4, 5, 0, time.UTC), false}}; err == nil || !slices.Equal(files, want) {
-		t.Errorf("got %v, %v; want %v and an error", files, err, want)
-	}
+	want := []File{{"rocket_skates-2.0.tar.gz", "2.0", 0, time.Date(2026, 11, 2, 3, 4, 5, 0, time.UTC), false}}
+	assert.Error(t, err, "the unreachable index must be reported")
+	assert.Equal(t, want, files, "files")
 }
 
 func TestAllFilesOfAVersionInTheCatalogAreWithdrawn(t *testing.T) {
@@ -74,11 +80,12 @@ func TestAllFilesOfAVersionInTheCatalogAreWithdrawn(t *testing.T) {
 	h, host, events := newHandler(t, Options{Transport: origins{}}), hostWith(project), new(recorder)
 	host.rules["x"].Package.Withdrawn = []catalog.Withdrawal{{Version: "2"}}
 	for i, f := range project.Files {
-		if resp := do(h, host, events, "GET", "/simple/x/"+f.FileName); resp.StatusCode != 410 || resp.Header.Get("Cache-Control") != "no-store" {
-			t.Errorf("%s: got %d %v", f.FileName, resp.StatusCode, resp.Header)
-		}
-		if got := events.all(); len(got) != i+1 || got[i].Uncounted != event.Withdrawn {
-			t.Errorf("%s: got the events %+v", f.FileName, got)
-		}
+		resp := do(h, host, events, "GET", "/simple/x/"+f.FileName)
+		assert.Equal(t, 410, resp.StatusCode, "%s: status", f.FileName)
+		assert.Equal(t, "no-store", resp.Header.Get("Cache-Control"), "%s: Cache-Control", f.FileName)
+
+		got := events.all()
+		require.Len(t, got, i+1, "%s: events", f.FileName)
+		assert.Equal(t, event.Withdrawn, got[i].Uncounted, "%s: why the event doesn't count", f.FileName)
 	}
 }
