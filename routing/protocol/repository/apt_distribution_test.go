@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -82,9 +83,8 @@ func (w *world) expectOffers(x *Index, want map[string]string) {
 
 		signed, _ := x.File(path+"/InRelease", "")
 		byHash, _ := x.File(path+"/by-hash/SHA256/"+digest(list), "")
-		if !strings.Contains(signed, digest(list)) || byHash != list {
-			w.t.Errorf("%s: got %q by its hash, and %s", path, byHash, signed)
-		}
+		assert.Contains(w.t, signed, digest(list), "%s: InRelease must have the digest of the list", path)
+		assert.Equal(w.t, list, byHash, "%s: list fetched by its hash", path)
 	}
 }
 
@@ -110,9 +110,7 @@ func TestEachDistributionGetsTheNearestBuild(t *testing.T) {
 		})
 
 		sources, _ := x.File("jammy/next/acme.sources", "https://get.test/apt/")
-		if !strings.Contains(sources, "URIs: https://get.test/apt/jammy/\nSuites: stable/ next/\n") {
-			t.Errorf("got %s", sources)
-		}
+		assert.Contains(t, sources, "URIs: https://get.test/apt/jammy/\nSuites: stable/ next/\n", "jammy/next/acme.sources")
 		for _, path := range []string{"jammy/Packages", "jammy/jammy/stable/Packages", "jammy/stable/Release", "pool/a.sources", "/a.sources"} {
 			if _, ok := x.File(path, ""); ok {
 				t.Errorf("%s exists", path)
@@ -212,9 +210,7 @@ func TestNamesThatDpkgInstallsAreListed(t *testing.T) {
 		}
 		w.release("1", named("r"), named("rocket_exporter"), named("_rocket"))
 		good := w.expect("1 1")
-		if got := good.Entries[0].Omitted; !strings.Contains(got, `"_rocket" must begin with a letter or digit`) {
-			t.Errorf("got %q", got)
-		}
+		assert.Contains(t, good.Entries[0].Omitted, `"_rocket" must begin with a letter or digit`, "why the file is omitted")
 		w.stop()
 
 		// An earlier release has refused one of them.

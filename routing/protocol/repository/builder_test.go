@@ -24,6 +24,7 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/clearsign"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/ulikunitz/xz"
 
@@ -72,7 +73,7 @@ func TestControlFilesDescribeOnlyTheirOwnFile(t *testing.T) {
 		var h head
 		h.Write([]byte(content))
 		if d := (apt{}).read(&h, "sum"); d.Stanza != want && (d.Stanza != "" || !strings.Contains(d.Invalid, want)) {
-			t.Errorf("got %+v, want %q", d, want)
+			t.Errorf("got stanza %q and refusal %q, want %q as the stanza or in the refusal", d.Stanza, d.Invalid, want)
 		}
 	}
 }
@@ -90,9 +91,9 @@ func TestLargeFilesWithEachCompressionAreRead(t *testing.T) {
 		w.Close()
 		var h head
 		size, _ := io.Copy(&h, io.MultiReader(bytes.NewReader(debOf(suffix, archive.Bytes())), bytes.NewReader(make([]byte, maxHead))))
-		if d := (apt{}).read(&h, "sum"); !strings.Contains(d.Stanza, fmt.Sprintf("/rocket_arm64.deb\nSize: %d\n", size)) || len(h.data) != maxHead {
-			t.Errorf("%s: got %+v, and %d bytes are kept", suffix, d, len(h.data))
-		}
+		d := (apt{}).read(&h, "sum")
+		assert.Contains(t, d.Stanza, fmt.Sprintf("/rocket_arm64.deb\nSize: %d\n", size), "%s: stanza; refusal: %q", suffix, d.Invalid)
+		assert.Equal(t, maxHead, len(h.data), "%s: bytes kept in memory", suffix)
 	}
 }
 
@@ -276,9 +277,10 @@ func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
 		p.Withdrawn = []catalog.Withdrawal{{Version: "10", Reason: "Broken"}}
 		w.apply(catalog.Op{Package: &p})
 		second := w.expect("5 4 3 2 1 11-rc1")
-		if text, _ := second.File(byHash, ""); text != first.packages(Stable) || !second.Date.After(first.Date) || second.Date.After(time.Now()) {
-			t.Errorf("%s follows %s, and the former list is %q", second.Date, first.Date, text)
-		}
+		text, _ := second.File(byHash, "")
+		assert.Equal(t, first.packages(Stable), text, "former list, fetched by its hash")
+		assert.True(t, second.Date.After(first.Date), "the new date %s must be after the former date %s", second.Date, first.Date)
+		assert.False(t, second.Date.After(time.Now()), "the new date %s is in the future", second.Date)
 
 		replaced := w.file("a.deb", "5", "other")
 		replaced.Replaced, w.list.Releases = time.Now(), w.list.Releases[:7]
@@ -317,23 +319,29 @@ func TestClientsGetSignedListsOfEachSuite(t *testing.T) {
 		w.release("1", w.file("a.deb", "1", "a"), releases.File{Name: "a.rpm"})
 		w.release("2-rc1", w.file("a.deb", "2~rc1", "a"))
 		x := w.expect("1 2~rc1")
-		for suite, want := range map[string][3]string{Stable: {"1", "acme.sources", "stable/"}, Next: {"2~rc1", "next/any.sources", "stable/ next/"}} {
-			sources, _ := x.File(want[1], "https://get.test/apt")
+		for suite, want := range map[string]struct{ version, sourcesFile, suites string }{
+			Stable: {version: "1", sourcesFile: "acme.sources", suites: "stable/"},
+			Next:   {version: "2~rc1", sourcesFile: "next/any.sources", suites: "stable/ next/"},
+		} {
+			sources, _ := x.File(want.sourcesFile, "https://get.test/apt")
 			fields, keys, _ := strings.Cut(sources, "Signed-By:\n ")
 			trusted, _ := openpgp.ReadArmoredKeyRing(strings.NewReader(strings.NewReplacer("\n .\n ", "\n\n", "\n ", "\n").Replace(keys)))
-			if fields != "Types: deb\nURIs: https://get.test/apt\nSuites: "+want[2]+"\n" || len(trusted) != 2 || strings.Contains(keys, "\n \n") {
-				t.Errorf("%s: got %s", want[1], sources)
-			}
+			assert.Equal(t, "Types: deb\nURIs: https://get.test/apt\nSuites: "+want.suites+"\n", fields, "fields of %s", want.sourcesFile)
+			assert.Len(t, trusted, 2, "keys in %s:\n%s", want.sourcesFile, sources)
+			assert.NotContains(t, keys, "\n \n", "blank line in the keys of %s", want.sourcesFile)
+
 			list, _ := x.File(suite+"/Packages", "")
-			if byHash, _ := x.File(suite+"/by-hash/SHA256/"+digest(list), ""); byHash != list || strings.Count(list, "Package:") != 1 || !strings.Contains(list, "Version: "+want[0]+"\n") {
-				t.Errorf("%s: got %q, and %q by its hash", suite, list, byHash)
-			}
+			byHash, _ := x.File(suite+"/by-hash/SHA256/"+digest(list), "")
+			assert.Equal(t, list, byHash, "%s: list fetched by its hash", suite)
+			assert.Equal(t, 1, strings.Count(list, "Package:"), "%s: packages in the list:\n%s", suite, list)
+			assert.Contains(t, list, "Version: "+want.version+"\n", suite)
+
 			signed, _ := x.File(suite+"/InRelease", "")
 			block, _ := clearsign.Decode([]byte(signed))
 			text := fmt.Sprintf("Suite: %s\nCodename: %[1]s\nDate: %s\nAcquire-By-Hash: yes\nSHA256:\n %s %d Packages", suite, x.Date.Format(time.RFC1123), digest(list), len(list))
-			if _, err := block.VerifySignature(trusted, nil); err != nil || strings.TrimSpace(string(block.Plaintext)) != text {
-				t.Errorf("%s: got %v for %s", suite, err, signed)
-			}
+			_, err := block.VerifySignature(trusted, nil)
+			require.NoError(t, err, "%s: signature of InRelease:\n%s", suite, signed)
+			assert.Equal(t, text, strings.TrimSpace(string(block.Plaintext)), "%s: signed text of InRelease", suite)
 		}
 		if _, ok := x.File("stable/a.sources", ""); ok {
 			t.Error("a suite has a .sources file")
@@ -357,9 +365,9 @@ func TestDateFollowsTheSlowerClockAndNeverGoesBack(t *testing.T) {
 			versions = strings.TrimSpace(fmt.Sprint(i, " ", versions))
 			w.release(fmt.Sprint(i), w.file("a.deb", fmt.Sprint(i), "a"))
 			date := w.expect(versions).Date
-			if time.Since(date).Truncate(time.Minute) != step.age || !date.After(last) {
-				t.Errorf("the host's clock is off by %s: got %s after %s, want an age of %s", step.skew, date, last, step.age)
-			}
+			assert.Equal(t, step.age, time.Since(date).Truncate(time.Minute), "the host's clock is off by %s: age of the index", step.skew)
+			assert.True(t, date.After(last), "the host's clock is off by %s: the date %s must be after %s", step.skew, date, last)
+
 			last = date
 		}
 	})
@@ -377,9 +385,10 @@ func TestFilesOfANewReleaseAppearTogether(t *testing.T) {
 		broken := w.file("b.deb", "2.1", "b")
 		content, _ := w.files.Swap(broken.SHA256, errors.New("the host is down"))
 		r.Uploading, r.Files = false, append(r.Files, broken)
-		if e := w.expect("1").Entries; e[0].Omitted != "its release waits for b.deb" || e[1].Omitted != "it can't be read: the host is down" {
-			t.Errorf("got %+v", e)
-		}
+		entries := w.expect("1").Entries
+		assert.Equal(t, "its release waits for b.deb", entries[0].Omitted, "why the readable file is omitted")
+		assert.Equal(t, "it can't be read: the host is down", entries[1].Omitted, "why b.deb is omitted")
+
 		w.files.Store(broken.SHA256, content)
 		time.Sleep(9 * time.Minute)
 		w.expect("1")
@@ -392,9 +401,8 @@ func TestFilesOfANewReleaseAppearTogether(t *testing.T) {
 		w.files.Store("fails", errors.New("the host is down"))
 		r.Files = append(r.Files, releases.File{Name: "c.deb", SHA256: "invalid"}, releases.File{Name: "d.deb", SHA256: "fails"}, releases.File{Name: "e.deb", SHA256: "hangs"})
 		w.pause(time.Minute)
-		if e := w.expect("2 2.1 1").Entries; e[2].Omitted != "it is not a Debian package" {
-			t.Errorf("got %+v", e)
-		}
+		entries = w.expect("2 2.1 1").Entries
+		assert.Equal(t, "it is not a Debian package", entries[2].Omitted, "why c.deb is omitted")
 	})
 }
 
@@ -451,15 +459,14 @@ func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 		"ECDSA":             {Key: key(packet.Config{Algorithm: packet.PubKeyAlgoECDSA, Curve: packet.CurveNistP256}, ""), Force: true},
 		"version 6":         {Key: key(packet.Config{Algorithm: packet.PubKeyAlgoEd25519, V6Keys: true}, ""), Force: true},
 	} {
-		if _, _, err := change(c); !errors.As(err, new(releases.Refusal)) {
-			t.Errorf("%s: got %v", name, err)
-		}
+		_, _, err := change(c)
+		assert.ErrorAs(t, err, new(releases.Refusal), "the key must be refused: %s", name)
 	}
 	stale, _, _ := w.ChangeKeys(KeyChange{Owner: "acme", Key: spare})
 	replaced, _, err := change(KeyChange{Key: spare})
-	if err != nil || strings.Contains(own.Private, spare) {
-		t.Fatalf("the spare key was refused or stored: %v", err)
-	}
+	require.NoError(t, err, "changing to the spare key")
+	require.NotContains(t, own.Private, spare, "the spare private key was stored")
+
 	if result, _ := w.catalog.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, stale)); result.Err() == nil {
 		t.Error("of two changes at once, the second has replaced the spare key of the first")
 	}
@@ -471,13 +478,14 @@ func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 		private, _ := w.signer(k)
 		signed, _ := w.format.signList(&list{listID: listID{suite: Stable}}, epoch, private)
 		block, _ := clearsign.Decode([]byte(signed))
-		if signer, err := block.VerifySignature(trusted, nil); err != nil || fmt.Sprintf("%X", signer.PrimaryKey.Fingerprint) != k.Signing {
-			t.Errorf("the first clients don't accept %s: %v", k.Signing, err)
-		}
+		signer, err := block.VerifySignature(trusted, nil)
+		require.NoError(t, err, "the first clients don't accept %s", k.Signing)
+		assert.Equal(t, k.Signing, fmt.Sprintf("%X", signer.PrimaryKey.Fingerprint), "fingerprint of the signer")
 	}
-	if again, _, err := change(KeyChange{Force: true}); err != nil || again.Signing != replaced.Signing || again.Spare == replaced.Spare {
-		t.Errorf("a new spare key: got %s and %s, %v", again.Signing, again.Spare, err)
-	}
+	again, _, err := change(KeyChange{Force: true})
+	require.NoError(t, err, "a new spare key")
+	assert.Equal(t, replaced.Signing, again.Signing, "a new spare key must not change the signing key")
+	assert.NotEqual(t, replaced.Spare, again.Spare, "the spare key wasn't replaced")
 }
 
 func TestOtherPackagesAndArchitecturesAreNoDuplicates(t *testing.T) {
@@ -520,12 +528,14 @@ func TestEachOwnerAndDomainHasItsOwnIndex(t *testing.T) {
 		w.apply(catalog.Op{Organization: &catalog.Organization{ID: "other", Name: "orbit"}}, catalog.Op{Package: &own}, catalog.Op{Package: &theirs})
 		w.release("1", w.file("a.deb", "1", "a"))
 		w.expect("1")
-		if x, err := w.Index("acme", "get.acme.test"); err != nil || len(x.Entries) != 1 || x.Entries[0].PackageID != "own" {
-			t.Errorf("the domain has %+v, %v", x, err)
-		}
-		if x, err := w.Index("orbit", ""); err != nil || !x.Date.IsZero() {
-			t.Errorf("an owner without keys has %+v, %v", x, err)
-		}
+		x, err := w.Index("acme", "get.acme.test")
+		require.NoError(t, err, "index of the domain")
+		require.Len(t, x.Entries, 1, "entries in the index of the domain")
+		assert.Equal(t, "own", x.Entries[0].PackageID, "package in the index of the domain")
+
+		x, err = w.Index("orbit", "")
+		require.NoError(t, err, "index of an owner without keys")
+		assert.True(t, x.Date.IsZero(), "an owner without keys has an index dated %s", x.Date)
 	})
 }
 

@@ -19,16 +19,46 @@ func TestMainPackage(t *testing.T) {
 		files         []Entry
 		want          string
 	}{
-		{"the project's name wins", "Kite_Line", stable("kl kite-line-dbgsym kite-line"), "kite-line"},
-		{"a program wins over its parts", "kite", stable("kite-dbg kite-devel kite-doc kite-libs libkite1 kite-server"), "kite-server"},
-		{"the program may have another name", "kite", stable("kite-common libkite1 windlass-gui windlass"), "windlass"},
-		{"a bundled dependency loses", "kite", stable("jq kite-cli"), "kite-cli"},
-		{"a library wins over its headers", "kite", stable("libkite-dev libkite1.2-0-dbgsym libkite1.2-0"), "libkite1.2-0"},
-		{"the project's name isn't a role", "libre-data", stable("helper libre-data-dbg libre-data-cli"), "libre-data-cli"},
-		{"a renamed package has its new name", "kite", append(stable("kite-cli"), release(Stable, "v1", "kite")...), "kite-cli"},
-		{"a release without the program is skipped", "kite", append(stable("kite-doc"), release(Stable, "v1", "kite")...), "kite"},
-		{"a pre-release loses", "kite", append(stable("libkite1"), release(Next, "v3-rc1", "kite")...), "libkite1"},
-		{"a file that is left out isn't named", "kite", []Entry{{Content: Content{Name: "kite"}, Omitted: addedLater}}, ""},
+		{name: "the project's name wins", project: "Kite_Line", files: stable("kl kite-line-dbgsym kite-line"), want: "kite-line"},
+		{
+			name:    "a program wins over its parts",
+			project: "kite",
+			files:   stable("kite-dbg kite-devel kite-doc kite-libs libkite1 kite-server"),
+			want:    "kite-server",
+		},
+		{name: "the program may have another name", project: "kite", files: stable("kite-common libkite1 windlass-gui windlass"), want: "windlass"},
+		{name: "a bundled dependency loses", project: "kite", files: stable("jq kite-cli"), want: "kite-cli"},
+		{
+			name:    "a library wins over its headers",
+			project: "kite",
+			files:   stable("libkite-dev libkite1.2-0-dbgsym libkite1.2-0"),
+			want:    "libkite1.2-0",
+		},
+		{
+			name:    "the project's name isn't a role",
+			project: "libre-data",
+			files:   stable("helper libre-data-dbg libre-data-cli"),
+			want:    "libre-data-cli",
+		},
+		{
+			name:    "a renamed package has its new name",
+			project: "kite",
+			files:   append(stable("kite-cli"), release(Stable, "v1", "kite")...),
+			want:    "kite-cli",
+		},
+		{
+			name:    "a release without the program is skipped",
+			project: "kite",
+			files:   append(stable("kite-doc"), release(Stable, "v1", "kite")...),
+			want:    "kite",
+		},
+		{name: "a pre-release loses", project: "kite", files: append(stable("libkite1"), release(Next, "v3-rc1", "kite")...), want: "libkite1"},
+		{
+			name:    "a file that is left out isn't named",
+			project: "kite",
+			files:   []Entry{{Content: Content{Name: "kite"}, Omitted: addedLater}},
+			want:    "",
+		},
 	} {
 		if got := MainPackage(c.files, "", c.project); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -46,14 +47,12 @@ func TestFullIndexKeepsTheNewestOfEachLine(t *testing.T) {
 		before := requests()
 		w.apply(catalog.Op{Organization: &catalog.Organization{ID: "other", Name: "orbit"}})
 		time.Sleep(time.Minute)
-		if w.expect("2.1.2 2.0.1 1.9.1") != x || requests() != before {
-			t.Errorf("another change has cost a new index, or requests: %v after %v", requests(), before)
-		}
+		assert.Same(t, x, w.expect("2.1.2 2.0.1 1.9.1"), "an unrelated change has stored a new index")
+		assert.Equal(t, before, requests(), "requests after an unrelated change")
 
 		w.pause(time.Minute)
-		if w.expect("2.1.2 2.0.1 1.9.1") != x || w.ranges.Load() != before[1]+4 {
-			t.Errorf("the next leader has stored a new index, or read more than one release: %v after %v", requests(), before)
-		}
+		assert.Same(t, x, w.expect("2.1.2 2.0.1 1.9.1"), "the next leader has stored a new index")
+		assert.Equal(t, before[1]+4, w.ranges.Load(), "range requests: the next leader must read only one release")
 
 		p := *w.catalog.View().Package("p")
 		p.Withdraw(catalog.Withdrawal{Version: "2.1.2", Reason: "Broken"})
@@ -76,12 +75,10 @@ func TestOlderFilesAreReadByRange(t *testing.T) {
 		w.release("2", w.file("a.deb", "2", strings.Repeat("x", maxControl-100)))
 		w.release("1", w.file("a.deb", "1", "a"))
 		x := w.expect("3 2 1")
-		if downloads, ranges := w.downloads.Load(), w.ranges.Load(); downloads != 1 || ranges != 3 {
-			t.Errorf("got %d downloads and %d ranges, want 1 and 3", downloads, ranges)
-		}
-		if e := x.Entries; e[1].Omitted != errFileTooLarge.Error() || !strings.Contains(e[3].Stanza, "\nSize: 2180\n") {
-			t.Errorf("got %+v and %+v", e[1], e[3])
-		}
+		assert.EqualValues(t, 1, w.downloads.Load(), "whole downloads")
+		assert.EqualValues(t, 3, w.ranges.Load(), "range requests")
+		assert.Equal(t, errFileTooLarge.Error(), x.Entries[1].Omitted, "why the large file is omitted")
+		assert.Contains(t, x.Entries[3].Stanza, "\nSize: 2180\n", "stanza of a file that was read by range")
 	})
 }
 
@@ -118,9 +115,7 @@ func TestIndexOfAnEarlierReleaseIsRepaired(t *testing.T) {
 		w.files.Clear()
 		w.run()
 		x := w.expect("1")
-		if got := x.packages(Stable); got != good.packages(Stable) {
-			t.Errorf("got %s", got)
-		}
+		assert.Equal(t, good.packages(Stable), x.packages(Stable), "repaired package list")
 		for _, want := range []string{bad.Former[0].Text, bad.packages(Stable)} {
 			if got, _ := x.File(byHash(Stable, digest(want)), ""); got != want {
 				t.Errorf("a former list is %q, want %q", got, want)
@@ -133,9 +128,8 @@ func TestFormerListsReferToThePresentOne(t *testing.T) {
 	const present = "a\n\nb\n\nc\n\nd\n\n"
 	for text, parts := range map[string]int{"": 1, present: 1, "b\n\nc\n\n": 2, "x\n\ny\n\na\n\nz\n\nd\n\nb\n\n": 4} {
 		l := formerList{Parts: partsOf(text, stanzaOffsets(present))}
-		if got := l.text(present); got != text || len(l.Parts) != parts {
-			t.Errorf("got %q from %+v, want %q from %d parts", got, l.Parts, text, parts)
-		}
+		assert.Equal(t, text, l.text(present), "list rebuilt from %+v", l.Parts)
+		assert.Len(t, l.Parts, parts, "parts of %q", text)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/ProtonMail/go-crypto/openpgp"
 	"github.com/sassoftware/go-rpmutils"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -120,7 +122,7 @@ func signedList(t *testing.T, x *Index, folder string) string {
 	keys, _ := openpgp.ReadArmoredKeyRing(strings.NewReader(file("acme.asc")))
 	repomd, signature := file(folder+"repodata/repomd.xml"), file(folder+"repodata/repomd.xml.asc")
 	if _, err := openpgp.CheckArmoredDetachedSignature(keys, strings.NewReader(repomd), strings.NewReader(signature), nil); err != nil {
-		t.Fatalf("%s: %v", folder, err)
+		t.Fatalf("signature of %srepodata/repomd.xml: %v", folder, err)
 	}
 	return folder + href.FindStringSubmatch(repomd)[1]
 }
@@ -149,9 +151,10 @@ func TestADistributionGetsItsOwnRPMsAndGeneralOnes(t *testing.T) {
 
 			var got []string
 			for _, m := range href.FindAllStringSubmatch(list, -1) {
-				if file, ok := ParsePoolPath(catalog.RPM, "/rpm/"+folder+"stable/"+m[1]); !ok || file.Name != "rocket" {
-					t.Errorf("%s is read as %+v", m[1], file)
-				}
+				file, ok := ParsePoolPath(catalog.RPM, "/rpm/"+folder+"stable/"+m[1])
+				require.True(t, ok, "%s is not a valid pool path", m[1])
+				assert.Equal(t, "rocket", file.Name, "package name in %s", m[1])
+
 				_, version, _ := strings.Cut(strings.TrimSuffix(m[1], ".x86_64.rpm"), "rocket-")
 				got = append(got, version)
 			}
@@ -160,17 +163,16 @@ func TestADistributionGetsItsOwnRPMsAndGeneralOnes(t *testing.T) {
 			}
 		}
 
-		if list, _ := x.File(former, ""); !strings.Contains(former, digest(list)) {
-			t.Errorf("the former list is %.200q", list)
-		}
+		list, _ := x.File(former, "")
+		assert.Contains(t, former, digest(list), "the former list must match the digest in its path; got %.200q", list)
+
 		if got := w.ranges.Load(); got != 2 {
 			t.Errorf("the long header of the older file was read with %d ranges", got)
 		}
 
 		ofApt, _ := New(w.store)[catalog.Apt].Keys("acme")
-		if _, _, err := w.ChangeKeys(KeyChange{Owner: "acme", Key: ofApt.Private, Force: true}); err == nil || !strings.Contains(err.Error(), "RSA") {
-			t.Errorf("apt's key for rpm: got %v", err)
-		}
+		_, _, err := w.ChangeKeys(KeyChange{Owner: "acme", Key: ofApt.Private, Force: true})
+		assert.ErrorContains(t, err, "RSA", "apt's key for rpm")
 	})
 }
 
