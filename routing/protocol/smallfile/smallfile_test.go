@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/origin"
@@ -91,9 +92,9 @@ func TestAnOriginThatHangsOnlyDelaysTheChosenFilesOfItsOwner(t *testing.T) {
 		synctest.Wait()
 
 		for _, q := range []Request{numbered("bolt", 0), {Owner: "acme", URL: "https://other.test/install.sh"}} {
-			if _, err := files.Get(t.Context(), q); err != nil || hanging.Load() != maxShareFetches {
-				t.Errorf("%s: got %v with %d fetches that hang", q.URL, err, hanging.Load())
-			}
+			_, err := files.Get(t.Context(), q)
+			require.NoError(t, err, q.URL)
+			assert.EqualValues(t, maxShareFetches, hanging.Load(), "%s: fetches that hang", q.URL)
 		}
 		clients.Wait()
 		time.Sleep(fetchTimeout)
@@ -107,9 +108,8 @@ func TestMemoryIsLimitedForEachOwnerAndTheNode(t *testing.T) {
 	for owner := range 2 + maxBytes/maxShareBytes {
 		for i := range 1 + maxShareBytes/MaxSize {
 			file, err := files.Get(t.Context(), numbered(fmt.Sprint("o", owner), i))
-			if err != nil || len(file.Body) != MaxSize {
-				t.Fatalf("got %v", err)
-			}
+			require.NoError(t, err, "file %d of owner %d", i, owner)
+			require.Equal(t, MaxSize, len(file.Body), "size of file %d of owner %d", i, owner)
 		}
 	}
 
@@ -128,9 +128,9 @@ func TestMemoryIsLimitedForEachOwnerAndTheNode(t *testing.T) {
 
 func TestALoopOfRedirectsIsAFailure(t *testing.T) {
 	files := filesOf(func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.String(), http.StatusFound) })
-	if file, err := files.Get(t.Context(), numbered("acme", 0)); file != nil || !errors.Is(err, origin.ErrBadRedirect) {
-		t.Errorf("got %v and %v", file, err)
-	}
+	file, err := files.Get(t.Context(), numbered("acme", 0))
+	assert.Nil(t, file, "file")
+	assert.ErrorIs(t, err, origin.ErrBadRedirect)
 }
 
 func TestOnlyTheEncodingOfAPlainFileIsRemoved(t *testing.T) {
@@ -149,9 +149,9 @@ func TestOnlyTheEncodingOfAPlainFileIsRemoved(t *testing.T) {
 
 	for name, want := range map[string][]byte{"Packages": []byte("text"), "Packages.gz": small, "large": nil} {
 		file, err := files.Get(t.Context(), Request{URL: "https://o.test/" + name})
-		if err != nil || !bytes.Equal(file.Body, want) || file.TooLarge != (want == nil) {
-			t.Errorf("%s: got %+v and %v", name, file, err)
-		}
+		require.NoError(t, err, name)
+		assert.Equal(t, string(want), string(file.Body), "%s: body", name)
+		assert.Equal(t, want == nil, file.TooLarge, "%s: TooLarge", name)
 	}
 }
 
@@ -170,9 +170,10 @@ func TestSlowClientsHoldLimitedMemory(t *testing.T) {
 		holds(last)
 	}
 
-	if holds(&File{Body: body}) || !holds(last) || !holds(&File{Body: body[:unheldSize]}) {
-		t.Error("want only a further large file to be refused")
-	}
+	assert.False(t, holds(&File{Body: body}), "at the limit, another large file must be refused")
+	assert.True(t, holds(last), "at the limit, a file that is already held must be accepted")
+	assert.True(t, holds(&File{Body: body[:unheldSize]}), "at the limit, a small file must be accepted")
+
 	if _, ok := files.Hold(Request{Owner: "acme"}, &File{Body: body}); !ok {
 		t.Error("files that clients choose keep a fixed one from being sent")
 	}
@@ -193,9 +194,9 @@ func TestAnOlderFileReplacesANewerOne(t *testing.T) {
 
 		modified, content = modified.Add(-time.Hour), "good"
 		time.Sleep(TTL)
-		if file, err := files.Get(t.Context(), numbered("acme", 0)); err != nil || string(file.Body) != content {
-			t.Errorf("got %+v and %v", file, err)
-		}
+		file, err := files.Get(t.Context(), numbered("acme", 0))
+		require.NoError(t, err)
+		assert.Equal(t, content, string(file.Body), "body")
 	})
 }
 
@@ -227,9 +228,9 @@ func TestAScriptIsTextWhateverItsOriginSays(t *testing.T) {
 	})
 
 	file, err := files.Get(t.Context(), Request{URL: "https://o.test/install.ps1"})
-	if err != nil || string(file.Body) != script || file.ContentType != "text/plain" {
-		t.Errorf("got %+v and %v", file, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, script, string(file.Body), "body")
+	assert.Equal(t, "text/plain", file.ContentType, "ContentType")
 }
 
 func TestAnOriginGetsNoRequestBeforeItsRetryAfter(t *testing.T) {
@@ -242,9 +243,10 @@ func TestAnOriginGetsNoRequestBeforeItsRetryAfter(t *testing.T) {
 		})
 
 		for minute, want := range []int32{1, 1, 2} {
-			if _, err := files.Get(t.Context(), numbered("acme", 0)); err == nil || requests.Load() != want {
-				t.Errorf("minute %d: got %v after %d requests, want %d", minute, err, requests.Load(), want)
-			}
+			_, err := files.Get(t.Context(), numbered("acme", 0))
+			assert.Error(t, err, "minute %d", minute)
+			assert.Equal(t, want, requests.Load(), "minute %d: requests to the origin so far", minute)
+
 			time.Sleep(time.Minute)
 		}
 
