@@ -46,14 +46,15 @@ func TestRestoredClusterReplacesTheAccountKey(t *testing.T) {
 			}
 			a, err := tm.i.account()
 			require.NoError(t, err)
-			if known[a.Key] || a.Next != "" || a.Cluster != current {
-				t.Errorf("the account still has a key of the original cluster, or no final one: %s", a.Cluster)
-			}
+			assert.False(t, known[a.Key], "the account still has a key of the original cluster")
+			assert.Empty(t, a.Next, "pending key after the key change")
+			assert.Equal(t, current, a.Cluster, "cluster of the account")
+
 			version := a.version
 			require.NoError(t, tm.moveAccount())
-			if a, err = tm.i.account(); err != nil || a.version != version {
-				t.Errorf("the key was replaced again (%v)", err)
-			}
+			a, err = tm.i.account()
+			require.NoError(t, err, "reading the account after the second move")
+			assert.Equal(t, version, a.version, "account version: a second move must not replace the key again")
 		})
 	}
 }
@@ -86,9 +87,10 @@ func TestInterruptedKeyChangeContinuesAfterARestore(t *testing.T) {
 	require.NoError(t, next.moveAccount())
 	a, err = next.i.account()
 	require.NoError(t, err)
-	if a.Next != "" || a.Cluster != current || a.Generation != 1 {
-		t.Errorf("the key change didn't end: the key is of generation %d, and the next one is stored: %t", a.Generation, a.Next != "")
-	}
+	assert.Empty(t, a.Next, "pending key after the key change")
+	assert.Equal(t, current, a.Cluster, "cluster of the account")
+	assert.Equal(t, 1, a.Generation, "generation of the account key")
+
 	if _, err := next.authorities[0].client.GetAccount(t.Context(), acme.Account{PrivateKey: a.key}); err != nil {
 		t.Errorf("the issuer doesn't know the account's key: %v", err)
 	}
@@ -103,9 +105,8 @@ func TestKnownAccountNeedsNoBinding(t *testing.T) {
 	tc.lead(t, issuer).scanAndWait()
 	tc.domain(t, "acme", "docs.acme.org", catalog.Verified)
 	tc.lead(t, issuer).scanAndWait() // the next leader
-	if len(issuer.issued) != 2 || issuer.created != 1 {
-		t.Errorf("%d certificates were issued, and %d accounts were created; want 2 and 1", len(issuer.issued), issuer.created)
-	}
+	assert.Len(t, issuer.issued, 2, "issued certificates")
+	assert.Equal(t, 1, issuer.created, "created accounts")
 }
 
 // The leader stops between the issuer's answer and the write to the catalog, and the next one orders a
@@ -135,9 +136,8 @@ func TestAccountIsFoundAfterAnInterruptedKeyChange(t *testing.T) {
 	tc.domain(t, "acme", "docs.acme.org", catalog.Verified)
 	next.scanAndWait()
 	assert.NoError(t, next.moveAccount())
-	if issuer.created != 1 || len(issuer.issued) != 2 {
-		t.Errorf("%d accounts and %d certificates were created, want 1 and 2", issuer.created, len(issuer.issued))
-	}
+	assert.Equal(t, 1, issuer.created, "created accounts")
+	assert.Len(t, issuer.issued, 2, "issued certificates")
 }
 
 // The leader stops while it replaces the account's key, and then the cluster's key is replaced again. Anyone
@@ -171,9 +171,12 @@ func TestAccountKeyIsAsNewAsTheClusterKey(t *testing.T) {
 			for range 3 {
 				require.NoError(t, tm.moveAccount())
 			}
-			if a, err = tm.i.account(); err != nil || a.Key == half.Key || a.Key == half.Next || a.Generation != 3 || a.Next != "" {
-				t.Errorf("the account has an old key, of generation %d (%v)", a.Generation, err)
-			}
+			a, err = tm.i.account()
+			require.NoError(t, err)
+			assert.NotEqual(t, half.Key, a.Key, "the account still has its key from before the interrupted change")
+			assert.NotEqual(t, half.Next, a.Key, "the account has the key that the interrupted change prepared")
+			assert.Equal(t, 3, a.Generation, "generation of the account key")
+			assert.Empty(t, a.Next, "pending key after the key change")
 		})
 	}
 }
@@ -198,9 +201,8 @@ func TestIssuerThatIsDownIsAskedOnce(t *testing.T) {
 	once := asked.Load()
 	tc.domain(t, "acme", "d.acme.org", catalog.Verified)
 	tm.scanAndWait()
-	if len(second.issued) != 4 || asked.Load() != once {
-		t.Errorf("the second issuer issued %d certificates, want 4; the first got %d requests, then %d", len(second.issued), once, asked.Load())
-	}
+	assert.Len(t, second.issued, 4, "certificates from the second issuer")
+	assert.Equal(t, once, asked.Load(), "requests to the issuer that is down, after another scan")
 }
 
 // A restored copy of the cluster changes the account's key, and the issuer refuses the original's signatures.
@@ -222,16 +224,14 @@ func TestLostAccountIsReplaced(t *testing.T) {
 		tm.scanAndWait()
 		tc.now = tc.now.Add(time.Hour)
 	}
-	if len(issuer.issued) != 2 {
-		t.Error(tm.i.store.failing("get.acme.org"))
-	}
+	assert.Len(t, issuer.issued, 2, "issued certificates; reported problem: %q", tm.i.store.failing("get.acme.org"))
 }
 
 func TestLeaderWithoutIssuersKnowsTheThumbprint(t *testing.T) {
 	tc := newTestCluster(t)
 	want, err := tc.lead(t, newFakeACME(t, tc)).i.thumbprint(t.Context())
 	require.NoError(t, err)
-	if got, err := tc.issuer(&leadership{}, "b").thumbprint(t.Context()); got != want || err != nil {
-		t.Errorf("got %q, %v; want %q", got, err, want)
-	}
+	got, err := tc.issuer(&leadership{}, "b").thumbprint(t.Context())
+	require.NoError(t, err)
+	assert.Equal(t, want, got, "thumbprint")
 }

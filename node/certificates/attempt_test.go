@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"reflect"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // Let's Encrypt issues five certificates a week for one name.
@@ -48,9 +47,8 @@ func TestCertificatesAreNotReplacedAgainAndAgain(t *testing.T) {
 				tm.askIssuer("get.acme.org")
 				tm.scanAndWait()
 			}
-			if n := len(issuer.issued); n == 0 || n > tt.most {
-				t.Errorf("%d certificates were issued in a week, want 1 to %d", n, tt.most)
-			}
+			assert.NotEmpty(t, issuer.issued, "certificates issued in a week")
+			assert.LessOrEqual(t, len(issuer.issued), tt.most, "certificates issued in a week")
 		})
 	}
 }
@@ -83,9 +81,8 @@ func TestCertificateThatCannotBeStoredIsKept(t *testing.T) {
 	for range 12 {
 		scan()
 	}
-	if f := i.store.find("get.acme.org"); f.kind != "acme" || len(issuer.issued) != 1 {
-		t.Errorf("got kind %s after %d orders, want acme after one", f.kind, len(issuer.issued))
-	}
+	assert.Equal(t, "acme", i.store.find("get.acme.org").kind, "kind of the served certificate")
+	assert.Len(t, issuer.issued, 1, "issued certificates")
 }
 
 // Let's Encrypt allows five failed validations of a name per hour. An order may fail two.
@@ -248,9 +245,7 @@ func TestFailingNamesDontHoldUpOthers(t *testing.T) {
 		return transport.RoundTrip(r)
 	})
 	tm.scan()
-	for len(tm.slots) < cap(tm.retries) {
-		time.Sleep(time.Millisecond)
-	}
+	testwait.Until(t, "the retries take all slots that they may use", func() bool { return len(tm.slots) >= cap(tm.retries) })
 	tc.domain(t, "acme", "new.acme.org", catalog.Verified)
 	assert.NoError(t, tm.want("new.acme.org").wait(t.Context()))
 	close(hang)
@@ -296,9 +291,9 @@ func TestLostAnswerToAWriteIsNoFailure(t *testing.T) {
 		return result, err
 	}
 	tm.scanAndWait()
-	if list := tm.i.store.List(); len(list) != 1 || list[0].Problem != "" {
-		t.Errorf("got %+v, want a certificate without a problem", list)
-	}
+	list := tm.i.store.List()
+	require.Len(t, list, 1, "listed certificates")
+	assert.Empty(t, list[0].Problem, "problem of the certificate")
 }
 
 // The leader doesn't scan these hosts: only handshakes ask for their certificates.
@@ -316,7 +311,7 @@ func TestFailureOfAWrongClockBlocksNoHost(t *testing.T) {
 		tm.i.store.choose(t.Context(), host)
 		tc.now = right.Add(2 * time.Minute)
 		if !tm.i.store.choose(t.Context(), host).valid() {
-			t.Errorf("%s: %s", host, tm.i.store.failing(host))
+			t.Errorf("%s has no valid certificate after the clock was corrected; reported problem: %q", host, tm.i.store.failing(host))
 		}
 	}
 }
@@ -349,9 +344,9 @@ func TestIssuedCertificateIsDownloadedAgain(t *testing.T) {
 	}
 	tm := tc.lead(t, issuer)
 	tm.scanAndWait()
-	if f := tm.i.store.find("get.acme.org"); !f.valid() || len(issuer.issued) != 1 {
-		t.Errorf("got kind %s and %d certificates, want acme and one", f.kind, len(issuer.issued))
-	}
+	f := tm.i.store.find("get.acme.org")
+	assert.True(t, f.valid(), "want a valid certificate, got kind %q", f.kind)
+	assert.Len(t, issuer.issued, 1, "issued certificates")
 }
 
 func TestOrderWithoutACertificateIsReplaced(t *testing.T) {
@@ -363,9 +358,7 @@ func TestOrderWithoutACertificateIsReplaced(t *testing.T) {
 	first.scanAndWait()
 	tc.now = tc.now.Add(time.Hour)
 	tc.lead(t, issuer).scanAndWait()
-	if !tc.store.find("get.acme.org").valid() {
-		t.Error(tc.store.failing("get.acme.org"))
-	}
+	assert.True(t, tc.store.find("get.acme.org").valid(), "want a valid certificate; reported problem: %q", tc.store.failing("get.acme.org"))
 }
 
 func TestFailureIsReportedWithTheNextAttempt(t *testing.T) {
@@ -386,10 +379,15 @@ func TestFailureIsReportedWithTheNextAttempt(t *testing.T) {
 		op, err := sealOp(tc.catalog.View(), tc.store.opts.Sealer, statePrefix+name, tt.state)
 		require.NoError(t, err)
 		tc.put(t, op)
+
 		list := tc.store.List()
-		if tt.want == "" && len(list) > 0 || tt.want != "" && (len(list) != 1 || list[0].Owner != "acme" || !strings.Contains(list[0].Problem, tt.want)) {
-			t.Errorf("%+v: got %+v, want %q", tt.state, list, tt.want)
+		if tt.want == "" {
+			assert.Empty(t, list, "listed certificates in state %+v", tt.state)
+			continue
 		}
+		require.Len(t, list, 1, "listed certificates in state %+v", tt.state)
+		assert.Equal(t, "acme", list[0].Owner, "owner in state %+v", tt.state)
+		assert.Contains(t, list[0].Problem, tt.want, "problem in state %+v", tt.state)
 	}
 }
 
@@ -397,9 +395,8 @@ func TestStateOfAWrongClockIsMovedAsAWhole(t *testing.T) {
 	at := func(s int64) state {
 		return state{At: time.Unix(s, 0), Next: time.Unix(s+1, 0), Resume: time.Unix(s+2, 0), Validations: []time.Time{time.Unix(s-1, 0)}}
 	}
-	if got := at(100).earlier(time.Minute); !reflect.DeepEqual(got, at(40)) || !(state{}).earlier(time.Minute).Resume.IsZero() {
-		t.Errorf("got %+v, want %+v", got, at(40))
-	}
+	assert.Equal(t, at(40), at(100).earlier(time.Minute), "state moved back by a minute")
+	assert.True(t, (state{}).earlier(time.Minute).Resume.IsZero(), "an unset Resume must stay unset")
 }
 
 func TestKeyFromBeforeALeakIsNotStored(t *testing.T) {
@@ -412,7 +409,5 @@ func TestKeyFromBeforeALeakIsNotStored(t *testing.T) {
 	o, _ := tm.begin(tc.catalog.View(), name, state{})
 	_, err := tm.scheduleRevocation(t.Context(), issuer.issued[0].Raw)
 	require.NoError(t, err)
-	if err := tm.issue(t.Context(), o); err == nil || !strings.Contains(err.Error(), "older than the request") {
-		t.Errorf("got %v, want a refusal of the key", err)
-	}
+	assert.ErrorContains(t, tm.issue(t.Context(), o), "older than the request", "the key from before the leak must be refused")
 }

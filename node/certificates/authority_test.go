@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -117,9 +118,8 @@ func TestRenewalIsExemptFromRateLimits(t *testing.T) {
 	}
 	tm.scanAndWait()
 	want := []order{{"new.example.org", false}, {"get.example.org", true}}
-	if got := issuer.newOrders(); !slices.Equal(got, want) || len(issuer.issued) != 2 {
-		t.Errorf("got orders %v, want %v", got, want)
-	}
+	assert.Equal(t, want, issuer.newOrders(), "orders")
+	assert.Len(t, issuer.issued, 2, "issued certificates")
 }
 
 func TestShortLimitOfTheAccountStaysShort(t *testing.T) {
@@ -139,9 +139,7 @@ func TestShortLimitOfTheAccountStaysShort(t *testing.T) {
 	tm.scanAndWait()
 	tc.now = tc.now.Add(2 * time.Minute)
 	tm.scanAndWait()
-	if len(issuer.issued) != 1 {
-		t.Error(tm.i.store.failing("a.acme.org"))
-	}
+	assert.Len(t, issuer.issued, 1, "issued certificates; reported problem: %q", tm.i.store.failing("a.acme.org"))
 }
 
 func TestErrorsOfIssuers(t *testing.T) {
@@ -149,17 +147,17 @@ func TestErrorsOfIssuers(t *testing.T) {
 		problem        acme.Problem
 		final, forgets bool
 	}{
-		{acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: 403}, true, true},
-		{acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: 403, Resource: acme.Authorization{}}, true, false},
-		{acme.Problem{Type: acme.ProblemTypeMalformed, Status: 400}, true, true},
-		{acme.Problem{Type: acme.ProblemTypeBadNonce, Status: 400}, false, false},
-		{acme.Problem{Status: 429}, false, false},
-		{acme.Problem{Status: 500}, false, false},
+		{problem: acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: 403}, final: true, forgets: true},
+		{problem: acme.Problem{Type: acme.ProblemTypeUnauthorized, Status: 403, Resource: acme.Authorization{}}, final: true, forgets: false},
+		{problem: acme.Problem{Type: acme.ProblemTypeMalformed, Status: 400}, final: true, forgets: true},
+		{problem: acme.Problem{Type: acme.ProblemTypeBadNonce, Status: 400}, final: false, forgets: false},
+		{problem: acme.Problem{Status: 429}, final: false, forgets: false},
+		{problem: acme.Problem{Status: 500}, final: false, forgets: false},
 	} {
 		a := &authority{known: new(acme.Account)}
-		if a.checkAccount(tt.problem); isFinal(tt.problem) != tt.final || (a.known == nil) != tt.forgets {
-			t.Errorf("%+v: final: %t, account: %v", tt, isFinal(tt.problem), a.known)
-		}
+		a.checkAccount(tt.problem)
+		assert.Equal(t, tt.final, isFinal(tt.problem), "whether the error is final: %+v", tt)
+		assert.Equal(t, tt.forgets, a.known == nil, "whether the account is forgotten: %+v", tt)
 	}
 }
 
@@ -170,10 +168,14 @@ func TestLongestLimitOfTheFirstFreeIssuerCounts(t *testing.T) {
 		issuer      int
 		scope       string
 		hours, want time.Duration
-	}{{0, "", 3, 0}, {1, "", 5, 3}, {0, ".acme.org", 1, 3}, {0, "get.acme.org", 9, 5}} {
+	}{
+		{issuer: 0, hours: 3, want: 0},
+		{issuer: 1, hours: 5, want: 3},
+		{issuer: 0, scope: ".acme.org", hours: 1, want: 3},
+		{issuer: 0, scope: "get.acme.org", hours: 9, want: 5},
+	} {
 		tm.authorities[tt.issuer].addLimit(tt.scope, limit{until: tc.now.Add(tt.hours * time.Hour)}, tc.now)
-		if got := max(tm.limitedUntil(tc.catalog.View(), "get.acme.org").Sub(tc.now), 0); got != tt.want*time.Hour {
-			t.Errorf("%+v: limited for %s", tt, got)
-		}
+		got := max(tm.limitedUntil(tc.catalog.View(), "get.acme.org").Sub(tc.now), 0)
+		assert.Equal(t, tt.want*time.Hour, got, "wait after issuer %d limited scope %q for %d hours", tt.issuer, tt.scope, tt.hours)
 	}
 }

@@ -2,15 +2,14 @@ package certificates
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/libdns/libdns"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -23,9 +22,10 @@ func TestChallengeHandshakeTimesOutWithoutALeader(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		begun := time.Now()
-		if pair, err := i.challenge(ctx, "stranger.example"); pair != nil || err == nil {
-			t.Errorf("got %v, %v; want an error", pair, err)
-		}
+		pair, err := i.challenge(ctx, "stranger.example")
+		assert.Nil(t, pair, "challenge certificate")
+		assert.Error(t, err, "challenge without a leader")
+
 		if waited := time.Since(begun); waited > leaderTimeout {
 			t.Errorf("the handshake waited %s, want at most %s", waited, leaderTimeout)
 		}
@@ -46,13 +46,12 @@ func TestDNSHook(t *testing.T) {
 	_, err = h.DeleteRecords(t.Context(), "gw.example.org.", record("digest"))
 	require.NoError(t, err)
 	got, err := os.ReadFile(log)
+	require.NoError(t, err)
 	const want = "present _acme-challenge.docker.gw.example.org. digest\ncleanup _acme-challenge.docker.gw.example.org. digest\n"
-	if err != nil || string(got) != want {
-		t.Errorf("the hook was called with %q, %v; want %q", got, err, want)
-	}
-	if _, err := h.AppendRecords(t.Context(), "gw.example.org.", record("refused")); err == nil || !strings.Contains(err.Error(), "no such zone") {
-		t.Errorf("got %v, want an error with the hook's output", err)
-	}
+	assert.Equal(t, want, string(got), "calls of the hook")
+
+	_, err = h.AppendRecords(t.Context(), "gw.example.org.", record("refused"))
+	assert.ErrorContains(t, err, "no such zone", "the error must include the hook's output")
 }
 
 func TestHangingHookEndsWithTheOrder(t *testing.T) {
@@ -68,7 +67,6 @@ func TestHangingHookEndsWithTheOrder(t *testing.T) {
 		cancel(errNotLeader)
 	}()
 	_, err := hook{program}.AppendRecords(ctx, "gw.example.org.", []libdns.Record{libdns.TXT{Name: "_acme-challenge", Text: "digest"}})
-	if !errors.Is(err, errNotLeader) || !strings.Contains(err.Error(), "contacting the provider") {
-		t.Errorf("got %v, want the reason and the hook's output", err)
-	}
+	assert.ErrorIs(t, err, errNotLeader, "the error must say why the order ended")
+	assert.ErrorContains(t, err, "contacting the provider", "the error must include the hook's output")
 }

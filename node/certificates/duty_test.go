@@ -20,6 +20,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -126,15 +127,14 @@ func TestDutiesRunByThemselves(t *testing.T) {
 		before, _ := i.account()
 		tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
 		pass(3 * i.opts.Scan)
-		if after, _ := i.account(); after.Key == before.Key || !slices.Equal(issuer.revoked, []string{"1"}) {
-			t.Errorf("the account has a new key: %t; revoked: %q; want a new key and serial 1", after.Key != before.Key, issuer.revoked)
-		}
+		after, _ := i.account()
+		assert.NotEqual(t, before.Key, after.Key, "the account key must change with the cluster's key")
+		assert.Equal(t, []string{"1"}, issuer.revoked, "revoked serials")
 
 		tm := i.leading()
 		stop()
-		if i.leads() == nil || !errors.Is(tm.want("late.acme.org").err, errNotLeader) {
-			t.Error("the node orders certificates after its term")
-		}
+		assert.Error(t, i.leads(), "the node still leads after its term")
+		assert.ErrorIs(t, tm.want("late.acme.org").err, errNotLeader, "order after the node's term")
 	})
 }
 
@@ -155,9 +155,9 @@ func TestNoCertificateIsOrderedBeforeTheSwitch(t *testing.T) {
 
 		close(checked)
 		expectAlert(t, other.store, name)
-		if _, err := other.store.Renew(t.Context(), name, false); err == nil || !strings.Contains(err.Error(), "doesn't point to this gateway yet") {
-			t.Errorf("renew: got %v", err)
-		}
+		_, err := other.store.Renew(t.Context(), name, false)
+		assert.ErrorContains(t, err, "doesn't point to this gateway yet", "renew")
+
 		pass(time.Hour)
 		expectOrders(t, f, "before the switch")
 
@@ -274,9 +274,11 @@ func TestOtherNodesAskTheLeader(t *testing.T) {
 		expectOrders(t, issuer, "for needless requests")
 
 		info, err := other.store.Renew(t.Context(), strings.ToUpper(host), true)
-		if err != nil || info.Serial != "2" || info.Owner != "acme" || !slices.Equal(issuer.revoked, []string{"1"}) {
-			t.Errorf("got %+v, %v, and revoked %q; want serial 2 instead of 1", info, err, issuer.revoked)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, "2", info.Serial, "serial after the renewal")
+		assert.Equal(t, "acme", info.Owner, "owner after the renewal")
+		assert.Equal(t, []string{"1"}, issuer.revoked, "revoked serials")
+
 		for store, name := range map[*Store]string{other.store: "stranger.example.org", tc.store: host, leader.store: "https://" + host} {
 			if _, err := store.Renew(t.Context(), name, false); !errors.As(err, new(*Mistake)) {
 				t.Errorf("renew %s: got %v, want a Mistake", name, err)
@@ -340,15 +342,16 @@ func TestEveryNodeAnswersTLSChallenges(t *testing.T) {
 	require.NoError(t, errors.Join(solver.Present(t.Context(), challenge("later")), solver.CleanUp(t.Context(), challenge("earlier"))))
 	sum := sha256.Sum256([]byte("later"))
 	for _, i := range []*Issuer{leader, other} {
-		if pair, err := i.challenge(t.Context(), name); err != nil || pair == nil || !bytes.Contains(pair.Certificate[0], sum[:]) {
-			t.Errorf("node %s: got %v, want the challenge's certificate", i.opts.Self, err)
-		}
+		pair, err := i.challenge(t.Context(), name)
+		require.NoError(t, err, "node %s", i.opts.Self)
+		require.NotNil(t, pair, "node %s: challenge certificate", i.opts.Self)
+		assert.Contains(t, string(pair.Certificate[0]), string(sum[:]), "node %s: the certificate must answer the later challenge", i.opts.Self)
 	}
 	require.NoError(t, solver.CleanUp(t.Context(), challenge("later")))
 	for _, i := range []*Issuer{leader, other} {
-		if pair, err := i.challenge(t.Context(), name); pair != nil || err != nil {
-			t.Errorf("node %s after the order: got %v, %v; want neither", i.opts.Self, pair, err)
-		}
+		pair, err := i.challenge(t.Context(), name)
+		assert.Nil(t, pair, "node %s after the order: challenge certificate", i.opts.Self)
+		assert.NoError(t, err, "node %s after the order", i.opts.Self)
 	}
 	for want, protocols := range map[bool][]string{true: {acmez.ACMETLS1Protocol}, false: {acmez.ACMETLS1Protocol, "h2"}} {
 		if validates(&tls.ClientHelloInfo{SupportedProtos: protocols}) != want {
@@ -366,17 +369,18 @@ func TestEveryNodeAnswersDNSChallenges(t *testing.T) {
 		freeze(outdated)
 		expect := func(i *Issuer, host string, wantErr error, want ...string) {
 			t.Helper()
-			if got, err := i.Record(t.Context(), host); !errors.Is(err, wantErr) || !slices.Equal(got, want) {
-				t.Errorf("%s on %s: got %q, %v; want %q, %v", host, i.opts.Self, got, err, want, wantErr)
-			}
+			got, err := i.Record(t.Context(), host)
+			assert.ErrorIs(t, err, wantErr, "DNS record of %s on node %s", host, i.opts.Self)
+			assert.Equal(t, want, got, "DNS record of %s on node %s", host, i.opts.Self)
 		}
 		solvers := tm.i.solvers(1, []string{"*." + host})
 		solver, c := solvers[acme.ChallengeTypeDNS01], acme.Challenge{Identifier: acme.Identifier{Value: host}, KeyAuthorization: "token.key"}
 		var awaited string
 		tm.i.opts.Answered = func(_ context.Context, name, value string) { awaited = name + " " + value }
-		if err := errors.Join(solver.Present(t.Context(), c), solver.(acmez.Waiter).Wait(t.Context(), c)); err != nil || len(solvers) != 1 {
-			t.Fatalf("got %v and %d solvers, want only that for DNS", err, len(solvers))
-		}
+		err := errors.Join(solver.Present(t.Context(), c), solver.(acmez.Waiter).Wait(t.Context(), c))
+		require.NoError(t, err)
+		require.Len(t, solvers, 1, "want only the DNS solver")
+
 		if want := "_acme-challenge." + host + " " + c.DNS01KeyAuthorization(); awaited != want {
 			t.Errorf("the leader waited for %q, want %q", awaited, want)
 		}
@@ -413,9 +417,12 @@ func TestListExplainsWhyACertificateIsNotUsed(t *testing.T) {
 	}
 	want = []string{"damaged.acme.org own", "expired.acme.org own", "issued.acme.org acme"}
 	list, valid := tc.store.Troubled()
-	if valid != 2 || !slices.EqualFunc(list, want, func(i Info, want string) bool { return i.Domain+" "+i.Kind == want }) {
-		t.Errorf("got %+v and %d valid ones, want %q and 2", list, valid, want)
+	var troubled []string
+	for _, info := range list {
+		troubled = append(troubled, info.Domain+" "+info.Kind)
 	}
+	assert.Equal(t, want, troubled, "domains and kinds of troubled certificates")
+	assert.Equal(t, 2, valid, "valid certificates")
 }
 
 func TestHostsBelowAWildcard(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -101,9 +102,9 @@ func TestOperatorCanRenewDuringThePause(t *testing.T) {
 	if orders := issuer.newOrders(); len(orders) != 1 {
 		t.Fatalf("the leader made %d orders, want none during the pause", len(orders))
 	}
-	if err := tm.i.renew(t.Context(), renewRequest{Name: "get.acme.org"}); err != nil || len(issuer.issued) != 1 {
-		t.Errorf("renewal by the operator: %v, %d certificates", err, len(issuer.issued))
-	}
+	err := tm.i.renew(t.Context(), renewRequest{Name: "get.acme.org"})
+	require.NoError(t, err, "renewal by the operator")
+	assert.Len(t, issuer.issued, 1, "issued certificates after the operator's renewal")
 }
 
 func TestNextIssuerIsUsedAfterAFailure(t *testing.T) {
@@ -112,9 +113,8 @@ func TestNextIssuerIsUsedAfterAFailure(t *testing.T) {
 	first, second := newFakeACME(t, tc), newFakeACME(t, tc)
 	first.refuse = func(order) (*acme.Problem, string) { return rateLimited("Service busy; retry later."), "" }
 	tc.lead(t, first, second).scanAndWait()
-	if len(first.newOrders()) != 1 || len(second.issued) != 1 {
-		t.Errorf("the second issuer issued %d certificates, want 1", len(second.issued))
-	}
+	assert.Len(t, first.newOrders(), 1, "orders at the first issuer")
+	assert.Len(t, second.issued, 1, "certificates from the second issuer")
 }
 
 func TestCertificatesOfEarlierVersionsAreUsed(t *testing.T) {
@@ -134,9 +134,9 @@ func TestCertificatesOfEarlierVersionsAreUsed(t *testing.T) {
 		tc.put(t, op)
 	}
 	tm.scanAndWait()
-	if f := tm.i.store.find("get.acme.org"); f.kind != "acme" || len(issuer.issued) > 0 {
-		t.Errorf("got kind %s and %d new certificates, want acme and none", f.kind, len(issuer.issued))
-	}
+	assert.Equal(t, "acme", tm.i.store.find("get.acme.org").kind, "kind of the served certificate")
+	assert.Empty(t, issuer.issued, "newly issued certificates")
+
 	if tc.catalog.View().SecretByName("certificates/lock/issue_cert_get.acme.org") != nil {
 		t.Error("the lock of the earlier version wasn't deleted")
 	}
@@ -291,15 +291,20 @@ func TestExpiringCertificatesAreReportedWhereverTheyAreFrom(t *testing.T) {
 	if failing := tc.store.Failing(); len(failing) > 0 {
 		t.Errorf("%q are reported 28 days before they expire", failing)
 	}
-	if troubled, valid := tc.store.Troubled(); len(troubled) > 0 || valid == 0 {
-		t.Errorf("got %+v and %d valid ones, want only valid ones", troubled, valid)
-	}
+	troubled, valid := tc.store.Troubled()
+	assert.Empty(t, troubled, "troubled certificates 28 days before they expire")
+	assert.NotZero(t, valid, "valid certificates 28 days before they expire")
+
 	tc.now = tc.now.Add(26 * 24 * time.Hour)
 	issuer.refuse = unauthorized
 	tm.scanAndWait()
-	if got, _ := tc.store.Troubled(); len(got) != 2 || got[0].Domain != "issued.acme.org" || got[0].Problem == "" || got[1].Domain != "uploaded.acme.org" || got[1].Kind != "own" {
-		t.Errorf("got %+v, want the one that can't be renewed and the uploaded one", got)
-	}
+	troubled, _ = tc.store.Troubled()
+	require.Len(t, troubled, 2, "troubled certificates 2 days before they expire")
+	assert.Equal(t, "issued.acme.org", troubled[0].Domain, "first troubled certificate")
+	assert.NotEmpty(t, troubled[0].Problem, "problem of the certificate that can't be renewed")
+	assert.Equal(t, "uploaded.acme.org", troubled[1].Domain, "second troubled certificate")
+	assert.Equal(t, "own", troubled[1].Kind, "kind of the uploaded certificate")
+
 	want := []string{"file.example.org", "issued.acme.org", "uploaded.acme.org"}
 	if failing := tc.store.Failing(); !slices.Equal(failing, want) {
 		t.Errorf("%q are reported, want %q", failing, want)

@@ -1,10 +1,10 @@
 package certificates
 
 import (
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -29,9 +29,10 @@ func TestCertificateReturnsWithTheDomainOfTheSameOwner(t *testing.T) {
 			expectAlert(t, tc.store, host)
 			tc.domain(t, "harbor", host, catalog.Pending)
 			expectAlert(t, tc.store, host)
-			if list := tc.store.List(); len(list) != 1 || !strings.Contains(list[0].Problem, "pending") {
-				t.Errorf("got %+v, want a certificate that waits for the verification", list)
-			}
+			list := tc.store.List()
+			require.Len(t, list, 1, "listed certificates")
+			assert.Contains(t, list[0].Problem, "pending", "problem of a certificate that waits for the domain's verification")
+
 			d = tc.domain(t, "harbor", host, catalog.Verified)
 			expectSerial(t, tc.store, host, serial)
 

@@ -96,9 +96,7 @@ func TestRateLimitDoesntDelayADownload(t *testing.T) {
 		tc.now = tc.now.Add(2 * time.Hour)
 		tm.scanAndWait()
 	}
-	if !tc.store.find("get.acme.org").valid() {
-		t.Error(tc.store.failing("get.acme.org"))
-	}
+	assert.True(t, tc.store.find("get.acme.org").valid(), "want a valid certificate; reported problem: %q", tc.store.failing("get.acme.org"))
 }
 
 func TestUnfinishedOrderLeaksWithTheCertificate(t *testing.T) {
@@ -115,9 +113,10 @@ func TestUnfinishedOrderLeaksWithTheCertificate(t *testing.T) {
 		t.Fatalf("got orders %v while downloads fail, want %v", got, want)
 	}
 	info, err := tc.lead(t, issuer).i.store.Renew(t.Context(), name, true)
-	if slices.Sort(issuer.revoked); err != nil || info.Serial != "3" || !slices.Equal(issuer.revoked, []string{"1", "2"}) {
-		t.Errorf("serial %q is served and %q are revoked (%v); want 3, and 1 and 2", info.Serial, issuer.revoked, err)
-	}
+	require.NoError(t, err)
+	slices.Sort(issuer.revoked)
+	assert.Equal(t, "3", info.Serial, "served serial")
+	assert.Equal(t, []string{"1", "2"}, issuer.revoked, "revoked serials")
 }
 
 func TestIssuerThatFailsOnReplacements(t *testing.T) {
@@ -163,9 +162,7 @@ func TestDeactivatedAccountIsReplacedWithItsKey(t *testing.T) {
 	require.NoError(t, tm.moveAccount())
 	tc.now = tc.now.Add(time.Hour)
 	tm.scanAndWait()
-	if len(issuer.issued) != 2 {
-		t.Error(tc.store.failing(name))
-	}
+	assert.Len(t, issuer.issued, 2, "issued certificates after the key rotation; reported problem: %q", tc.store.failing(name))
 }
 
 func TestUnneededCertificateIsRevoked(t *testing.T) {
@@ -181,16 +178,19 @@ func TestUnneededCertificateIsRevoked(t *testing.T) {
 	if !slices.Contains(served.Names, covering) {
 		t.Errorf("the certificate for %q is served, which isn't renewed", served.Names)
 	}
-	if info, err := tm.i.store.Renew(t.Context(), host, true); err != nil || info.Serial != served.Serial || !slices.Equal(issuer.revoked, []string{"1"}) {
-		t.Errorf("host: serial %q is served and %q are revoked (%v)", info.Serial, issuer.revoked, err)
-	}
+	info, err := tm.i.store.Renew(t.Context(), host, true)
+	require.NoError(t, err, "revoking the host's certificate")
+	assert.Equal(t, served.Serial, info.Serial, "served serial after revoking the host's certificate")
+	assert.Equal(t, []string{"1"}, issuer.revoked, "revoked serials after revoking the host's certificate")
+
 	tm = tc.lead(t, issuer) // without DNS-01
-	if _, err := tm.i.store.Renew(t.Context(), covering, true); err != nil || !slices.Contains(issuer.revoked, served.Serial) {
-		t.Errorf("wildcard: %q are revoked, want %s (%v)", issuer.revoked, served.Serial, err)
-	}
-	if f := tm.i.store.choose(t.Context(), host); !f.valid() || f.pair.Leaf.DNSNames[0] != host {
-		t.Error("the host has no certificate of its own")
-	}
+	_, err = tm.i.store.Renew(t.Context(), covering, true)
+	require.NoError(t, err, "revoking the wildcard")
+	assert.Contains(t, issuer.revoked, served.Serial, "revoked serials after revoking the wildcard")
+
+	f := tm.i.store.choose(t.Context(), host)
+	require.True(t, f.valid(), "the host has no valid certificate after the wildcard was revoked")
+	assert.Equal(t, host, f.pair.Leaf.DNSNames[0], "the host must get a certificate of its own")
 }
 
 func TestSuggestionSurvivesAFailedRequest(t *testing.T) {

@@ -3,11 +3,11 @@ package certificates
 import (
 	"crypto/x509"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -22,9 +22,7 @@ func TestActiveCertificateIsNotRevoked(t *testing.T) {
 	tm.scanAndWait()
 	for _, name := range []string{"get.acme.org", "other.acme.org"} {
 		err := tm.i.renew(t.Context(), renewRequest{Name: name, Version: 1 << 40, Revoke: issuer.issued[0].Raw})
-		if err == nil || !strings.Contains(err.Error(), "it is used by") {
-			t.Errorf("request for %s: got %v, want an error", name, err)
-		}
+		assert.ErrorContains(t, err, "it is used by", "request for %s", name)
 	}
 }
 
@@ -63,9 +61,8 @@ func TestRequestedRenewalDoesNotCountAsEarlyAfterAFailure(t *testing.T) {
 	tc.now = tc.now.Add(6 * time.Hour)
 	tm.scanAndWait()
 	cert, _ := tm.i.store.open(tc.catalog.View(), acmePrefix+"get.acme.org")
-	if len(issuer.issued) != 2 || cert.early != 0 {
-		t.Errorf("%d certificates were issued, %d of them early; want 2 and none", len(issuer.issued), cert.early)
-	}
+	assert.Len(t, issuer.issued, 2, "issued certificates")
+	assert.Zero(t, cert.early, "renewals counted as early")
 }
 
 func TestRenewalInTheSuggestedWindow(t *testing.T) {
@@ -95,9 +92,9 @@ func TestRenewalInTheSuggestedWindow(t *testing.T) {
 				tc.now = tc.now.Add(6 * time.Hour)
 			}
 			at := tc.now.Add(-6 * time.Hour).Sub(begun)
-			if at < window[0] || at > max(window[1], 0)+6*time.Hour {
-				t.Errorf("renewed after %s, want %s to %s", at, window[0], window[1])
-			}
+			assert.GreaterOrEqual(t, at, window[0], "time until the renewal, with a window from %s to %s", window[0], window[1])
+			assert.LessOrEqual(t, at, max(window[1], 0)+6*time.Hour, "time until the renewal, with a window from %s to %s", window[0], window[1])
+
 			if got, want := issuer.newOrders(), []order{{"get.acme.org", false}, {"get.acme.org", true}}; !slices.Equal(got, want) {
 				t.Errorf("got orders %v, want %v", got, want)
 			}
@@ -131,9 +128,8 @@ func TestRenewalWithANewIssuer(t *testing.T) {
 	tc.lead(t, before).scanAndWait()
 	tc.now = tc.now.Add(61 * 24 * time.Hour)
 	tc.lead(t, after).scanAndWait()
-	if got := after.newOrders(); len(after.issued) != 1 || got[0].Replaces {
-		t.Errorf("the new issuer got the orders %v and issued %d certificates", got, len(after.issued))
-	}
+	require.Len(t, after.issued, 1, "certificates from the new issuer")
+	assert.False(t, after.newOrders()[0].Replaces, "the order claims to replace a certificate that the new issuer doesn't know")
 }
 
 func TestRenewalRevokesNothingAndAppliesOnce(t *testing.T) {
@@ -143,9 +139,11 @@ func TestRenewalRevokesNothingAndAppliesOnce(t *testing.T) {
 	tm := tc.lead(t, issuer)
 	tc.domain(t, "acme", name, catalog.Verified)
 	tm.scanAndWait()
-	if info, err := tm.i.store.Renew(t.Context(), name, false); err != nil || info.Serial != "2" || len(issuer.revoked) > 0 {
-		t.Errorf("got serial %q, %v, and revoked %q; want 2 and none", info.Serial, err, issuer.revoked)
-	}
+	info, err := tm.i.store.Renew(t.Context(), name, false)
+	require.NoError(t, err)
+	assert.Equal(t, "2", info.Serial, "serial after the renewal")
+	assert.Empty(t, issuer.revoked, "revoked serials")
+
 	if tm.requested(name, versionOf(tm.i.store.opts.View(), acmePrefix+name)) {
 		t.Error("the request also applies to the new certificate")
 	}

@@ -1,10 +1,10 @@
 package certificates
 
 import (
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -48,9 +48,10 @@ func TestRevocationSurvivesFailures(t *testing.T) {
 				tm := tc.lead(t, issuer)
 				require.NoError(t, next(t, tc, tm))
 				served, _ := tc.store.Of(name)
-				if !slices.Contains(issuer.revoked, "1") || served.Kind != "acme" || slices.Contains(issuer.revoked, served.Serial) {
-					t.Errorf("serial 1 has leaked, %q are revoked, and %q is served", issuer.revoked, served.Serial)
-				}
+				assert.Contains(t, issuer.revoked, "1", "the leaked serial must be revoked")
+				assert.Equal(t, "acme", served.Kind, "kind of the served certificate")
+				assert.NotContains(t, issuer.revoked, served.Serial, "the served serial must not be revoked")
+
 				if left := tm.revocations(); len(left) > 0 {
 					t.Errorf("%d revocations are left", len(left))
 				}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -29,27 +30,27 @@ func TestRedirectsToHTTPS(t *testing.T) {
 	for name, tt := range map[string]struct {
 		method, url, agent, proto, want string
 	}{
-		"browser":                           {"GET", "http://get.acme.org/a?b=c%20d", browser, "", "https://get.acme.org/a?b=c%20d"},
-		"another port":                      {"GET", "http://get.acme.org:8080/a", browser, "", "https://get.acme.org:8443/a"},
-		"the default port":                  {"GET", "http://get.acme.org:80/a", browser, "", "https://get.acme.org/a"},
-		"uppercase host":                    {"HEAD", "http://GET.acme.org./a", browser, "", "https://get.acme.org/a"},
-		"path with two slashes":             {"GET", "http://get.acme.org//evil.org/a", browser, "", "https://get.acme.org//evil.org/a"},
-		"pip":                               {"GET", "http://get.acme.org/simple/", "pip/26.0", "", "https://get.acme.org/simple/"},
-		"curl, which follows no redirects":  {"GET", "http://get.acme.org/a", "curl/8.14.1", "", ""},
-		"image client":                      {"GET", "http://get.acme.org/v2/", "docker/29", "", ""},
-		"image client, without the slash":   {"GET", "http://get.acme.org/v2", "docker/29", "", ""},
-		"file below /v2.0":                  {"GET", "http://get.acme.org/v2.0/a", browser, "", "https://get.acme.org/v2.0/a"},
-		"no user agent":                     {"GET", "http://get.acme.org/a", "", "", ""},
-		"HTTPS":                             {"GET", "https://get.acme.org/a", browser, "", ""},
-		"HTTPS in capitals":                 {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: HTTPS", ""},
-		"health check":                      {"GET", "http://get.acme.org/readyz", "kube-probe/1.34", "", ""},
-		"POST":                              {"POST", "http://get.acme.org/a", browser, "", ""},
-		"HTTPS at a proxy":                  {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: https", ""},
-		"HTTPS at the first of two proxies": {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: https,http", ""},
-		"HTTPS in the standard header":      {"GET", "http://get.acme.org/a", browser, `Forwarded: for=192.0.2.1;proto="https"`, ""},
-		"HTTP at a proxy":                   {"GET", "http://get.acme.org/a", browser, "X-Forwarded-Proto: http", "https://get.acme.org/a"},
-		"host without certificate":          {"GET", "http://plain.acme.org/a", browser, "", ""},
-		"unknown host":                      {"GET", "http://evil.org/a", browser, "", ""},
+		"browser":                           {method: "GET", url: "http://get.acme.org/a?b=c%20d", agent: browser, want: "https://get.acme.org/a?b=c%20d"},
+		"another port":                      {method: "GET", url: "http://get.acme.org:8080/a", agent: browser, want: "https://get.acme.org:8443/a"},
+		"the default port":                  {method: "GET", url: "http://get.acme.org:80/a", agent: browser, want: "https://get.acme.org/a"},
+		"uppercase host":                    {method: "HEAD", url: "http://GET.acme.org./a", agent: browser, want: "https://get.acme.org/a"},
+		"path with two slashes":             {method: "GET", url: "http://get.acme.org//evil.org/a", agent: browser, want: "https://get.acme.org//evil.org/a"},
+		"pip":                               {method: "GET", url: "http://get.acme.org/simple/", agent: "pip/26.0", want: "https://get.acme.org/simple/"},
+		"curl, which follows no redirects":  {method: "GET", url: "http://get.acme.org/a", agent: "curl/8.14.1", want: ""},
+		"image client":                      {method: "GET", url: "http://get.acme.org/v2/", agent: "docker/29", want: ""},
+		"image client, without the slash":   {method: "GET", url: "http://get.acme.org/v2", agent: "docker/29", want: ""},
+		"file below /v2.0":                  {method: "GET", url: "http://get.acme.org/v2.0/a", agent: browser, want: "https://get.acme.org/v2.0/a"},
+		"no user agent":                     {method: "GET", url: "http://get.acme.org/a", want: ""},
+		"HTTPS":                             {method: "GET", url: "https://get.acme.org/a", agent: browser, want: ""},
+		"HTTPS in capitals":                 {method: "GET", url: "http://get.acme.org/a", agent: browser, proto: "X-Forwarded-Proto: HTTPS", want: ""},
+		"health check":                      {method: "GET", url: "http://get.acme.org/readyz", agent: "kube-probe/1.34", want: ""},
+		"POST":                              {method: "POST", url: "http://get.acme.org/a", agent: browser, want: ""},
+		"HTTPS at a proxy":                  {method: "GET", url: "http://get.acme.org/a", agent: browser, proto: "X-Forwarded-Proto: https", want: ""},
+		"HTTPS at the first of two proxies": {method: "GET", url: "http://get.acme.org/a", agent: browser, proto: "X-Forwarded-Proto: https,http", want: ""},
+		"HTTPS in the standard header":      {method: "GET", url: "http://get.acme.org/a", agent: browser, proto: `Forwarded: for=192.0.2.1;proto="https"`, want: ""},
+		"HTTP at a proxy":                   {method: "GET", url: "http://get.acme.org/a", agent: browser, proto: "X-Forwarded-Proto: http", want: "https://get.acme.org/a"},
+		"host without certificate":          {method: "GET", url: "http://plain.acme.org/a", agent: browser, want: ""},
+		"unknown host":                      {method: "GET", url: "http://evil.org/a", agent: browser, want: ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := httptest.NewRequest(tt.method, tt.url, nil)
@@ -59,9 +60,9 @@ func TestRedirectsToHTTPS(t *testing.T) {
 			}
 			response := httptest.NewRecorder()
 			h.ServeHTTP(response, r)
-			if got := response.Header().Get("Location"); got != tt.want || (tt.want == "") != (response.Code == http.StatusTeapot) {
-				t.Errorf("got %d to %q, want %q", response.Code, got, tt.want)
-			}
+			assert.Equal(t, tt.want, response.Header().Get("Location"), "Location")
+			assert.Equal(t, tt.want == "", response.Code == http.StatusTeapot, "whether the request reached the next handler; got status %d", response.Code)
+
 			if allowed := response.Header().Get("Access-Control-Allow-Origin") == "*"; allowed != (tt.want != "") {
 				t.Errorf("Access-Control-Allow-Origin: * is sent: %v, want %v", allowed, tt.want != "")
 			}
@@ -109,12 +110,15 @@ func TestNamesOfCertificateFilesUseHTTPS(t *testing.T) {
 	require.NoError(t, err)
 	tc.store.opts.Files = files{pair}
 	tc.upload(t, "get.acme.org", "get.acme.org")
-	if info, ok := tc.store.Of("get.acme.org"); !ok || info.Kind != "files" || info.Serial != pair.Leaf.SerialNumber.Text(16) {
-		t.Errorf("got %+v, want the certificate from the file", info)
-	}
-	if list := tc.store.List(); len(list) != 1 || !strings.Contains(list[0].Problem, "--gateway-tls-cert") {
-		t.Errorf("the list doesn't show that the file's certificate is served: %+v", list)
-	}
+	info, ok := tc.store.Of("get.acme.org")
+	require.True(t, ok, "get.acme.org has no certificate")
+	assert.Equal(t, "files", info.Kind, "kind of the served certificate")
+	assert.Equal(t, pair.Leaf.SerialNumber.Text(16), info.Serial, "served serial, which must come from the file")
+
+	list := tc.store.List()
+	require.Len(t, list, 1, "listed certificates")
+	assert.Contains(t, list[0].Problem, "--gateway-tls-cert", "the list must show that the file's certificate is served")
+
 	for host, want := range map[string]int{"get.acme.org": http.StatusFound, "other.acme.org": http.StatusNotFound} {
 		r := httptest.NewRequest("GET", "/", nil)
 		r.Host = host

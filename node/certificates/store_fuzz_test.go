@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 )
 
@@ -23,9 +25,8 @@ func FuzzPut(f *testing.F) {
 		var wrong *Mistake
 		switch {
 		case errors.As(err, &wrong):
-			if wrong.Field == "" || wrong.Message == "" {
-				t.Errorf("a Mistake without field or message: %+v", wrong)
-			}
+			assert.NotEmpty(t, wrong.Field, "field of the Mistake %+v", *wrong)
+			assert.NotEmpty(t, wrong.Message, "message of the Mistake %+v", *wrong)
 		case err != nil:
 			t.Errorf("got %v, want a Mistake", err)
 		default:

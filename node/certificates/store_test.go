@@ -3,7 +3,6 @@ package certificates
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"net"
 	"reflect"
 	"slices"
@@ -91,8 +90,9 @@ func handshake(t testing.TB, s server.Certificates, name string) (serial string,
 
 func expectSerial(t *testing.T, s server.Certificates, name, serial string) {
 	t.Helper()
-	if got, err := handshake(t, s, name); got != serial || err != nil {
-		t.Errorf("%s: got %q, %v; want %q", name, got, err, serial)
+	got, err := handshake(t, s, name)
+	if assert.NoError(t, err, "handshake for %q", name) {
+		assert.Equal(t, serial, got, "serial served for %q", name)
 	}
 }
 
@@ -101,9 +101,8 @@ func expectAlert(t *testing.T, s server.Certificates, name string) {
 	t.Helper()
 	_, err := handshake(t, s, name)
 	var op *net.OpError
-	if !errors.As(err, &op) || !strings.Contains(err.Error(), "unrecognized name") {
-		t.Errorf("%q: got %v, want the alert unrecognized_name", name, err)
-	}
+	assert.ErrorAs(t, err, &op, "the handshake for %q must fail with the alert unrecognized_name", name)
+	assert.ErrorContains(t, err, "unrecognized name", "the handshake for %q must fail with the alert unrecognized_name", name)
 }
 
 func TestUploadedCertificateIsServedOnEveryNode(t *testing.T) {
@@ -122,9 +121,8 @@ func TestUploadedCertificateIsServedOnEveryNode(t *testing.T) {
 	expectSerial(t, tc.otherStore, "get.acme.org", second)
 	for _, late := range []catalog.Op{put, remove} {
 		result, _ := tc.catalog.Apply(catalog.NewCommand(tc.now, catalog.Actor{Kind: "node", Operator: true}, late))
-		if len(result.Errors) != 1 || result.Errors[0].Code != catalog.CodeVersionMismatch {
-			t.Errorf("a change of the first certificate: got %v, want a conflict", result.Err())
-		}
+		require.Len(t, result.Errors, 1, "errors of a late change to the first certificate")
+		assert.Equal(t, catalog.CodeVersionMismatch, result.Errors[0].Code, "late change to the first certificate: %v", result.Err())
 	}
 
 	op, ok := tc.store.Delete("get.acme.org")
@@ -164,9 +162,11 @@ func TestCertificateIsNotServedForTheNextOwner(t *testing.T) {
 	expectAlert(t, tc.otherStore, "get.acme.org")
 	tc.domain(t, "evil", "get.acme.org", catalog.Verified)
 	expectAlert(t, tc.otherStore, "get.acme.org")
-	if list := tc.otherStore.List(); len(list) != 1 || list[0].Owner != "acme" || !strings.Contains(list[0].Problem, "not acme's any more") {
-		t.Errorf("got list %+v", list)
-	}
+	list := tc.otherStore.List()
+	require.Len(t, list, 1, "listed certificates")
+	assert.Equal(t, "acme", list[0].Owner, "owner of the certificate")
+	assert.Contains(t, list[0].Problem, "not acme's any more", "problem of the certificate")
+
 	const host = "kim.docker.base.test"
 	tc.put(t, catalog.Op{User: &catalog.User{ID: "kim", Name: "kim"}})
 	expectSerial(t, tc.store, host, tc.upload(t, host, host))
@@ -183,9 +183,11 @@ func TestCertificateUploadedForAPendingDomain(t *testing.T) {
 	tc.domain(t, "acme", "get.acme.org", catalog.Pending)
 	serial := tc.upload(t, "get.acme.org", "get.acme.org")
 	expectAlert(t, tc.otherStore, "get.acme.org")
-	if list := tc.otherStore.List(); len(list) != 1 || list[0].Owner != "acme" || !strings.Contains(list[0].Problem, "pending") {
-		t.Errorf("got list %+v", list)
-	}
+	list := tc.otherStore.List()
+	require.Len(t, list, 1, "listed certificates")
+	assert.Equal(t, "acme", list[0].Owner, "owner of the certificate")
+	assert.Contains(t, list[0].Problem, "pending", "problem of the certificate")
+
 	tc.domain(t, "evil", "get.acme.org", catalog.Verified)
 	expectAlert(t, tc.otherStore, "get.acme.org")
 	tc.domain(t, "evil", "get.acme.org", catalog.Lost)
@@ -196,9 +198,9 @@ func TestCertificateUploadedForAPendingDomain(t *testing.T) {
 	tc.domain(t, "evil", "new.acme.org", catalog.Pending)
 	certPEM, keyPEM := certtest.New(t, tc.now.Add(time.Hour), "new.acme.org")
 	var wrong *Mistake
-	if _, _, err := tc.store.Put("new.acme.org", certPEM, keyPEM); !errors.As(err, &wrong) || !strings.Contains(wrong.Message, "acme, evil") {
-		t.Errorf("with two claims to the name: got %v, want a Mistake that names both owners", err)
-	}
+	_, _, err := tc.store.Put("new.acme.org", certPEM, keyPEM)
+	require.ErrorAs(t, err, &wrong, "with two claims to the name")
+	assert.Contains(t, wrong.Message, "acme, evil", "with two claims to the name, the message must name both owners")
 }
 
 func TestCertificateFollowsARenamedOwner(t *testing.T) {
@@ -266,9 +268,10 @@ func TestExpiredCertificateIsTheLastChoice(t *testing.T) {
 	expectSerial(t, tc.store, "a.acme.org", exact)
 	wild := tc.upload(t, "*.acme.org", "*.acme.org")
 	expectSerial(t, tc.store, "a.acme.org", wild)
-	if info, ok := tc.store.Of("*.acme.org"); !ok || info.Serial != wild {
-		t.Errorf("got %+v, want the wildcard", info)
-	}
+	info, ok := tc.store.Of("*.acme.org")
+	require.True(t, ok, "*.acme.org has no certificate")
+	assert.Equal(t, wild, info.Serial, "serial of the wildcard")
+
 	if first := tc.store.firstUploaded(); !first.After(tc.now) {
 		t.Errorf("the metric shows the expiry %s of the replaced certificate", first)
 	}
@@ -350,9 +353,9 @@ func TestPutRejectsUnusableCertificates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, _, err := tc.store.Put(tt.domain, tt.cert, tt.key)
 			var wrong *Mistake
-			if !errors.As(err, &wrong) || wrong.Field != tt.field || !strings.Contains(wrong.Message, tt.message) {
-				t.Errorf("got %v, want %s: …%s…", err, tt.field, tt.message)
-			}
+			require.ErrorAs(t, err, &wrong)
+			assert.Equal(t, tt.field, wrong.Field, "Field")
+			assert.Contains(t, wrong.Message, tt.message, "Message")
 		})
 	}
 }
@@ -377,29 +380,29 @@ func TestNamesOwner(t *testing.T) {
 		owner        string
 		ours, serves bool
 	}{
-		"get.acme.org":              {"acme", false, true},
-		"pending.acme.org":          {"", false, false},
-		"unknown.org":               {"", false, false},
-		"acme.docker.base.test":     {"acme", false, true},
-		"acme.gateway.base.test":    {"acme", false, true},
-		"nobody.docker.base.test":   {"nobody", false, false},
-		"x.acme.docker.base.test":   {"", true, false},
-		"*.docker.base.test":        {"", true, false},
-		"base.test":                 {"", true, true},
-		"static.base.test":          {"", true, true},
-		"www.base.test":             {"", true, false},
-		"admin.test":                {"", true, true},
-		"get.acme.org.base.test":    {"", true, false},
-		"evilbase.test":             {"", true, false},
-		"eviltest":                  {"", false, false},
-		"earlier.base.test":         {"acme", false, true},
-		"acme.docker.old.base.test": {"acme", false, true},
-		"acme.docker.base.test.io":  {"", false, false},
+		"get.acme.org":              {owner: "acme", ours: false, serves: true},
+		"pending.acme.org":          {ours: false, serves: false},
+		"unknown.org":               {ours: false, serves: false},
+		"acme.docker.base.test":     {owner: "acme", ours: false, serves: true},
+		"acme.gateway.base.test":    {owner: "acme", ours: false, serves: true},
+		"nobody.docker.base.test":   {owner: "nobody", ours: false, serves: false},
+		"x.acme.docker.base.test":   {ours: true, serves: false},
+		"*.docker.base.test":        {ours: true, serves: false},
+		"base.test":                 {ours: true, serves: true},
+		"static.base.test":          {ours: true, serves: true},
+		"www.base.test":             {ours: true, serves: false},
+		"admin.test":                {ours: true, serves: true},
+		"get.acme.org.base.test":    {ours: true, serves: false},
+		"evilbase.test":             {ours: true, serves: false},
+		"eviltest":                  {ours: false, serves: false},
+		"earlier.base.test":         {owner: "acme", ours: false, serves: true},
+		"acme.docker.old.base.test": {owner: "acme", ours: false, serves: true},
+		"acme.docker.base.test.io":  {ours: false, serves: false},
 	} {
 		owner, ours, serves := names.Owner(tc.catalog.View(), host)
-		if owner != want.owner || ours != want.ours || serves != want.serves {
-			t.Errorf("%s: got %q %v %v, want %+v", host, owner, ours, serves, want)
-		}
+		assert.Equal(t, want.owner, owner, "owner of %s", host)
+		assert.Equal(t, want.ours, ours, "whether %s is the gateway's own name", host)
+		assert.Equal(t, want.serves, serves, "whether %s is served", host)
 	}
 }
 
@@ -431,11 +434,12 @@ func TestReplacedCertificateIsNotReported(t *testing.T) {
 	}
 	certPEM, keyPEM := certtest.New(t, tc.now.AddDate(1, 0, 0), "*.acme.org")
 	op, info, err := tc.store.Put("*.Acme.org", certPEM, keyPEM)
-	if err != nil || !info.WarnAt().Equal(info.NotAfter.Add(-14*24*time.Hour)) {
-		t.Fatalf("got %v and a warning at %s, want it 14 days before %s", err, info.WarnAt(), info.NotAfter)
-	}
+	require.NoError(t, err)
+	require.WithinDuration(t, info.NotAfter.Add(-14*24*time.Hour), info.WarnAt(), 0, "the warning must start 14 days before the expiry")
+
 	tc.put(t, op)
-	if troubled, valid := tc.store.Troubled(); len(troubled) > 0 || valid != 1 || len(tc.store.Failing()) > 0 {
-		t.Errorf("got %+v, %q and %d valid ones; want only a valid one", troubled, tc.store.Failing(), valid)
-	}
+	troubled, valid := tc.store.Troubled()
+	assert.Empty(t, troubled, "troubled certificates")
+	assert.Equal(t, 1, valid, "valid certificates")
+	assert.Empty(t, tc.store.Failing(), "failing certificates")
 }
