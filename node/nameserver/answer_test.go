@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestAnswers(t *testing.T) {
@@ -19,44 +21,46 @@ func TestAnswers(t *testing.T) {
 		answer string
 		ns     string
 	}{
-		"owner's host":                       {"acme.docker.gw.example.org.", dns.TypeA, dns.RcodeSuccess, "A 192.0.2.1", ""},
-		"mixed case":                         {"AcMe.dockeR.gw.eXample.org.", dns.TypeA, dns.RcodeSuccess, "A 192.0.2.1", ""},
-		"IPv6":                               {"acme.gateway.gw.example.org.", dns.TypeAAAA, dns.RcodeSuccess, "AAAA 2001:db8::1", ""},
-		"base domain":                        {"gw.example.org.", dns.TypeA, dns.RcodeSuccess, "A 192.0.2.1", ""},
-		"pixel host":                         {"static.gw.example.org.", dns.TypeA, dns.RcodeSuccess, "A 192.0.2.1", ""},
-		"type without records":               {"acme.docker.gw.example.org.", dns.TypeMX, dns.RcodeSuccess, "", soa},
-		"unknown owner":                      {"nobody.docker.gw.example.org.", dns.TypeA, dns.RcodeNameError, "", soa},
-		"subdomain of an owner's host":       {"x.acme.docker.gw.example.org.", dns.TypeA, dns.RcodeNameError, "", soa},
-		"parent of the owners' hosts":        {"docker.gw.example.org.", dns.TypeA, dns.RcodeSuccess, "", soa},
-		"SOA":                                {"gw.example.org.", dns.TypeSOA, dns.RcodeSuccess, soa, ""},
-		"DS":                                 {"gw.example.org.", dns.TypeDS, dns.RcodeSuccess, "", soa},
-		"CAA":                                {"gw.example.org.", dns.TypeCAA, dns.RcodeSuccess, `CAA 0 issue "ca.example"`, ""},
-		"CAA of a host":                      {"acme.docker.gw.example.org.", dns.TypeCAA, dns.RcodeSuccess, "", soa},
-		"name server":                        {"us2.ns.gw.example.org.", dns.TypeA, dns.RcodeSuccess, "A 192.0.2.3", ""},
-		"unknown name server":                {"us9.ns.gw.example.org.", dns.TypeA, dns.RcodeNameError, "", soa},
-		"parent of the name servers":         {"ns.gw.example.org.", dns.TypeA, dns.RcodeSuccess, "", soa},
-		"ANY":                                {"gw.example.org.", dns.TypeANY, dns.RcodeSuccess, `HINFO "RFC8482" ""`, ""},
-		"ACME challenge":                     {"_acme-challenge.docker.gw.example.org.", dns.TypeTXT, dns.RcodeSuccess, `TXT "a-digest"`, ""},
-		"ACME challenge, type A":             {"_acme-challenge.docker.gw.example.org.", dns.TypeA, dns.RcodeSuccess, "", soa},
-		"no ACME challenge":                  {"_acme-challenge.gateway.gw.example.org.", dns.TypeTXT, dns.RcodeNameError, "", soa},
-		"ACME challenge, leader unreachable": {"_acme-challenge.unsure.gw.example.org.", dns.TypeTXT, dns.RcodeServerFailure, "", ""},
-		"another domain":                     {"example.org.", dns.TypeA, dns.RcodeRefused, "", ""},
-		"domain with the same ending":        {"evilgw.example.org.", dns.TypeA, dns.RcodeRefused, "", ""},
-		"dot inside a label":                 {`evil\.gw.example.org.`, dns.TypeA, dns.RcodeRefused, "", ""},
-		"root":                               {".", dns.TypeNS, dns.RcodeRefused, "", ""},
-		"incremental zone transfer":          {"gw.example.org.", dns.TypeIXFR, dns.RcodeRefused, "", ""},
-		"name server, IPv6":                  {"us2.ns.gw.example.org.", dns.TypeAAAA, dns.RcodeSuccess, "AAAA 2001:db8::3", ""},
-		"NS of a host":                       {"static.gw.example.org.", dns.TypeNS, dns.RcodeSuccess, "", soa},
-		"zone transfer":                      {"gw.example.org.", dns.TypeAXFR, dns.RcodeRefused, "", ""},
+		"owner's host":                       {name: "acme.docker.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeSuccess, answer: "A 192.0.2.1"},
+		"mixed case":                         {name: "AcMe.dockeR.gw.eXample.org.", qtype: dns.TypeA, rcode: dns.RcodeSuccess, answer: "A 192.0.2.1"},
+		"IPv6":                               {name: "acme.gateway.gw.example.org.", qtype: dns.TypeAAAA, rcode: dns.RcodeSuccess, answer: "AAAA 2001:db8::1"},
+		"base domain":                        {name: "gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeSuccess, answer: "A 192.0.2.1"},
+		"pixel host":                         {name: "static.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeSuccess, answer: "A 192.0.2.1"},
+		"type without records":               {name: "acme.docker.gw.example.org.", qtype: dns.TypeMX, rcode: dns.RcodeSuccess, ns: soa},
+		"unknown owner":                      {name: "nobody.docker.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeNameError, ns: soa},
+		"subdomain of an owner's host":       {name: "x.acme.docker.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeNameError, ns: soa},
+		"parent of the owners' hosts":        {name: "docker.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeSuccess, ns: soa},
+		"SOA":                                {name: "gw.example.org.", qtype: dns.TypeSOA, rcode: dns.RcodeSuccess, answer: soa},
+		"DS":                                 {name: "gw.example.org.", qtype: dns.TypeDS, rcode: dns.RcodeSuccess, ns: soa},
+		"CAA":                                {name: "gw.example.org.", qtype: dns.TypeCAA, rcode: dns.RcodeSuccess, answer: `CAA 0 issue "ca.example"`},
+		"CAA of a host":                      {name: "acme.docker.gw.example.org.", qtype: dns.TypeCAA, rcode: dns.RcodeSuccess, ns: soa},
+		"name server":                        {name: "us2.ns.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeSuccess, answer: "A 192.0.2.3"},
+		"unknown name server":                {name: "us9.ns.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeNameError, ns: soa},
+		"parent of the name servers":         {name: "ns.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeSuccess, ns: soa},
+		"ANY":                                {name: "gw.example.org.", qtype: dns.TypeANY, rcode: dns.RcodeSuccess, answer: `HINFO "RFC8482" ""`},
+		"ACME challenge":                     {name: "_acme-challenge.docker.gw.example.org.", qtype: dns.TypeTXT, rcode: dns.RcodeSuccess, answer: `TXT "a-digest"`},
+		"ACME challenge, type A":             {name: "_acme-challenge.docker.gw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeSuccess, ns: soa},
+		"no ACME challenge":                  {name: "_acme-challenge.gateway.gw.example.org.", qtype: dns.TypeTXT, rcode: dns.RcodeNameError, ns: soa},
+		"ACME challenge, leader unreachable": {name: "_acme-challenge.unsure.gw.example.org.", qtype: dns.TypeTXT, rcode: dns.RcodeServerFailure},
+		"another domain":                     {name: "example.org.", qtype: dns.TypeA, rcode: dns.RcodeRefused},
+		"domain with the same ending":        {name: "evilgw.example.org.", qtype: dns.TypeA, rcode: dns.RcodeRefused},
+		"dot inside a label":                 {name: `evil\.gw.example.org.`, qtype: dns.TypeA, rcode: dns.RcodeRefused},
+		"root":                               {name: ".", qtype: dns.TypeNS, rcode: dns.RcodeRefused},
+		"incremental zone transfer":          {name: "gw.example.org.", qtype: dns.TypeIXFR, rcode: dns.RcodeRefused},
+		"name server, IPv6":                  {name: "us2.ns.gw.example.org.", qtype: dns.TypeAAAA, rcode: dns.RcodeSuccess, answer: "AAAA 2001:db8::3"},
+		"NS of a host":                       {name: "static.gw.example.org.", qtype: dns.TypeNS, rcode: dns.RcodeSuccess, ns: soa},
+		"zone transfer":                      {name: "gw.example.org.", qtype: dns.TypeAXFR, rcode: dns.RcodeRefused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := ask(t, s, query(tt.name, tt.qtype), "198.51.100.7")
-			if r.Rcode != tt.rcode || summary(r.Answer) != tt.answer || summary(r.Ns) != tt.ns {
-				t.Errorf("got %s\n%s\n%s\nwant %s\n%s\n%s", dns.RcodeToString[r.Rcode], summary(r.Answer), summary(r.Ns), dns.RcodeToString[tt.rcode], tt.answer, tt.ns)
-			}
-			if r.RecursionAvailable || r.Authoritative != (tt.rcode == dns.RcodeSuccess || tt.rcode == dns.RcodeNameError) {
-				t.Errorf("got flags %+v", r.MsgHdr)
-			}
+			assert.Equal(t, tt.rcode, r.Rcode, "got %s, want %s", dns.RcodeToString[r.Rcode], dns.RcodeToString[tt.rcode])
+			assert.Equal(t, tt.answer, summary(r.Answer), "answer section")
+			assert.Equal(t, tt.ns, summary(r.Ns), "authority section")
+
+			assert.False(t, r.RecursionAvailable, "RecursionAvailable flag")
+			wantAuthoritative := tt.rcode == dns.RcodeSuccess || tt.rcode == dns.RcodeNameError
+			assert.Equal(t, wantAuthoritative, r.Authoritative, "Authoritative flag")
+
 			for _, rr := range r.Answer {
 				ttl := map[uint16]uint32{dns.TypeA: 30, dns.TypeAAAA: 30, dns.TypeSOA: 30, dns.TypeCAA: 300, dns.TypeANY: 3600}[tt.qtype]
 				if strings.Contains(tt.name, ".ns.") {
@@ -75,9 +79,8 @@ func TestAnswers(t *testing.T) {
 
 func TestNSResponseContainsAddresses(t *testing.T) {
 	r := ask(t, newServer(t, 0, testGateways(), testRegions()), query("gw.example.org.", dns.TypeNS), "198.51.100.7")
-	if len(r.Answer) != 4 || len(r.Extra) != 7 {
-		t.Errorf("got %s\n%s\nwant 4 name servers with 7 addresses", summary(r.Answer), summary(r.Extra))
-	}
+	assert.Len(t, r.Answer, 4, "name servers")
+	assert.Len(t, r.Extra, 7, "addresses of the name servers")
 }
 
 func TestNearestAvailableRegionIsReturned(t *testing.T) {
@@ -94,14 +97,14 @@ func TestNearestAvailableRegionIsReturned(t *testing.T) {
 		from, subnet string
 		want         string
 	}{
-		"resolver's address":         {s, "203.0.113.9", "", "192.0.2.4"},
-		"client subnet":              {s, "198.51.100.9", "203.0.113.0/24", "192.0.2.4"},
-		"IPv6 client subnet":         {s, "198.51.100.9", "2001:db8:f::/48", "192.0.2.4"},
-		"empty client subnet":        {s, "203.0.113.9", "0.0.0.0/0", "192.0.2.4"},
-		"unknown country":            {s, "192.0.2.99", "", "192.0.2.1"},
-		"region set by the operator": {s, "10.1.0.1", "", "192.0.2.2 192.0.2.3"},
-		"region with two gateways":   {s, "10.0.0.1", "", "192.0.2.2 192.0.2.3"},
-		"nearest region unavailable": {without("ap"), "203.0.113.9", "", "192.0.2.1"},
+		"resolver's address":         {s: s, from: "203.0.113.9", want: "192.0.2.4"},
+		"client subnet":              {s: s, from: "198.51.100.9", subnet: "203.0.113.0/24", want: "192.0.2.4"},
+		"IPv6 client subnet":         {s: s, from: "198.51.100.9", subnet: "2001:db8:f::/48", want: "192.0.2.4"},
+		"empty client subnet":        {s: s, from: "203.0.113.9", subnet: "0.0.0.0/0", want: "192.0.2.4"},
+		"unknown country":            {s: s, from: "192.0.2.99", want: "192.0.2.1"},
+		"region set by the operator": {s: s, from: "10.1.0.1", want: "192.0.2.2 192.0.2.3"},
+		"region with two gateways":   {s: s, from: "10.0.0.1", want: "192.0.2.2 192.0.2.3"},
+		"nearest region unavailable": {s: without("ap"), from: "203.0.113.9", want: "192.0.2.1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := query("gw.example.org.", dns.TypeA)
@@ -155,9 +158,9 @@ func TestResponseForAllClientsHasScopeZero(t *testing.T) {
 		q := query("gw.example.org.", qtype)
 		addSubnet(q, netip.MustParsePrefix("203.0.113.0/24"))
 		r := ask(t, s, q, "198.51.100.9")
-		if subnet := r.IsEdns0().Option[0].(*dns.EDNS0_SUBNET); subnet.SourceScope != 0 || subnet.SourceNetmask != 24 {
-			t.Errorf("%s: got client subnet %v, want scope 0", name, subnet)
-		}
+		subnet := r.IsEdns0().Option[0].(*dns.EDNS0_SUBNET)
+		assert.Zero(t, subnet.SourceScope, "%s: scope of the client subnet", name)
+		assert.EqualValues(t, 24, subnet.SourceNetmask, "%s: netmask of the client subnet", name)
 	}
 }
 
@@ -237,17 +240,19 @@ func TestResponseSizeIsLimited(t *testing.T) {
 			}
 			r := ask(t, s, q, "198.51.100.9")
 			packed, err := r.Pack()
-			if err != nil || len(packed) > tt.most || !r.Truncated {
-				t.Errorf("got %d bytes, truncated %v, %v; want at most %d, truncated", len(packed), r.Truncated, err, tt.most)
-			}
+			require.NoError(t, err)
+			assert.LessOrEqual(t, len(packed), tt.most, "response size in bytes")
+			assert.True(t, r.Truncated, "Truncated flag")
 		})
 	}
-	if r := s.answer(t.Context(), query("gw.example.org.", dns.TypeNS), netip.MustParseAddr("198.51.100.9"), false); r.Truncated || len(r.Answer) != 100 {
-		t.Errorf("over TCP: got %d name servers, want 100", len(r.Answer))
-	}
-	if r := ask(t, s, query("gw.example.org.", dns.TypeA), "198.51.100.9"); r.Truncated || len(r.Answer) != maxAddresses {
-		t.Errorf("got %d addresses, want %d", len(r.Answer), maxAddresses)
-	}
+
+	r := s.answer(t.Context(), query("gw.example.org.", dns.TypeNS), netip.MustParseAddr("198.51.100.9"), false)
+	assert.False(t, r.Truncated, "the response over TCP is truncated")
+	assert.Len(t, r.Answer, 100, "name servers over TCP")
+
+	r = ask(t, s, query("gw.example.org.", dns.TypeA), "198.51.100.9")
+	assert.False(t, r.Truncated, "the response with addresses is truncated")
+	assert.Len(t, r.Answer, maxAddresses, "addresses")
 }
 
 func TestErrorCodesOfInvalidQueries(t *testing.T) {
@@ -280,15 +285,15 @@ func TestErrorCodesOfInvalidQueries(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := ask(t, s, tt.q, "198.51.100.9")
-			if r.Rcode != tt.rcode || r.IsEdns0() == nil || !r.IsEdns0().Do() {
-				t.Errorf("got %s\nwant %s", r, dns.RcodeToString[tt.rcode])
-			}
+			assert.Equal(t, tt.rcode, r.Rcode, "want %s, got:\n%s", dns.RcodeToString[tt.rcode], r)
+			require.NotNil(t, r.IsEdns0(), "EDNS record of the response")
+			assert.True(t, r.IsEdns0().Do(), "the response must repeat the DO bit")
 		})
 	}
 	q := option(&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: "0102030405060708"})
 	q.Question = nil
 	r := ask(t, s, q, "198.51.100.9")
-	if cookie := r.IsEdns0().Option[0].(*dns.EDNS0_COOKIE).Cookie; r.Rcode != dns.RcodeSuccess || !s.cookies.valid(unhex(t, cookie), netip.MustParseAddr("198.51.100.9")) {
-		t.Errorf("a request for a cookie: got %s", r)
-	}
+	cookie := r.IsEdns0().Option[0].(*dns.EDNS0_COOKIE).Cookie
+	assert.Equal(t, dns.RcodeSuccess, r.Rcode, "response code of a request for a cookie")
+	assert.True(t, s.cookies.valid(unhex(t, cookie), netip.MustParseAddr("198.51.100.9")), "the returned cookie %s is invalid", cookie)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -41,9 +42,9 @@ func FuzzQuery(f *testing.F) {
 			t.Errorf("got %d bytes, want at most %d", len(b), maxUDP)
 		}
 		back := new(dns.Msg)
-		if err := back.Unpack(b); err != nil || !back.Response || back.Id != q.Id {
-			t.Errorf("got an invalid response: %v\n%s", err, back)
-		}
+		require.NoError(t, back.Unpack(b), "unpacking the response")
+		assert.True(t, back.Response, "Response flag of:\n%s", back)
+		assert.Equal(t, q.Id, back.Id, "ID of the response")
 	})
 }
 
@@ -59,9 +60,10 @@ func FuzzParsePlace(f *testing.F) {
 			return
 		}
 		for _, o := range []Place{{}, {90, 0}, {-90, 180}, places()["NZ"], p} {
-			if d := p.distance(o); !(d >= 0 && d <= math.Pi) || d != o.distance(p) {
-				t.Errorf("%q: got distance %v to %v", text, d, o)
-			}
+			d := p.distance(o)
+			assert.GreaterOrEqual(t, d, 0.0, "distance from %q to %v", text, o)
+			assert.LessOrEqual(t, d, math.Pi, "distance from %q to %v", text, o)
+			assert.Equal(t, o.distance(p), d, "the distance between %q and %v must be the same both ways", text, o)
 		}
 	})
 }

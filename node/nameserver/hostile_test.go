@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -146,7 +147,6 @@ func TestConnectionsPerNetworkAreLimited(t *testing.T) {
 	for _, conn := range open {
 		conn.Close()
 	}
-	if len(l.open) != 0 || l.all != 0 {
-		t.Errorf("%d connections of %d networks are still counted", l.all, len(l.open))
-	}
+	assert.Empty(t, l.open, "networks still counted after all connections were closed")
+	assert.Zero(t, l.all, "connections still counted after all were closed")
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -19,24 +20,22 @@ func TestCookies(t *testing.T) {
 	copy(c.key[:], unhex(t, "e5e973e5a6b2a43f48e7dc849e37bfcf"))
 	from := netip.MustParseAddr("198.51.100.100")
 	cookie := c.make(unhex(t, "2464c4abcf10c957"), from)
-	if got := hex.EncodeToString(cookie); got != "2464c4abcf10c957010000005cf79f111f8130c3eee29480" {
-		t.Errorf("got %s", got)
-	}
+	assert.Equal(t, "2464c4abcf10c957010000005cf79f111f8130c3eee29480", hex.EncodeToString(cookie), "cookie of the RFC's example")
 	for name, tt := range map[string]struct {
 		from  netip.Addr
 		after time.Duration
-		flip  int
+		flip  int // index of the byte to change, or -1
 		want  bool
 	}{
-		"immediately":                {from, 0, -1, true},
-		"IPv4-mapped address":        {netip.MustParseAddr("::ffff:198.51.100.100"), 0, -1, true},
-		"at the end of its lifetime": {from, cookieLife, -1, true},
-		"expired":                    {from, cookieLife + time.Second, -1, false},
-		"from the future":            {from, -cookieFuture - time.Second, -1, false},
-		"another address":            {from.Next(), 0, -1, false},
-		"another client cookie":      {from, 0, 0, false},
-		"another version":            {from, 0, 8, false},
-		"wrong hash":                 {from, 0, 23, false},
+		"immediately":                {from: from, flip: -1, want: true},
+		"IPv4-mapped address":        {from: netip.MustParseAddr("::ffff:198.51.100.100"), flip: -1, want: true},
+		"at the end of its lifetime": {from: from, after: cookieLife, flip: -1, want: true},
+		"expired":                    {from: from, after: cookieLife + time.Second, flip: -1, want: false},
+		"from the future":            {from: from, after: -cookieFuture - time.Second, flip: -1, want: false},
+		"another address":            {from: from.Next(), flip: -1, want: false},
+		"another client cookie":      {from: from, flip: 0, want: false},
+		"another version":            {from: from, flip: 8, want: false},
+		"wrong hash":                 {from: from, flip: 23, want: false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			at = time.Unix(1559731985, 0).Add(tt.after)
@@ -87,19 +86,20 @@ func testResponsesPerNetworkAreLimited(t *testing.T) {
 	s := newServer(t, 10, testGateways(), testRegions())
 	full, truncated, dropped := flood(t, s, "198.51.100.7", "")
 	time.Sleep(300 * time.Millisecond)
-	if later, _, _ := flood(t, s, "198.51.100.200", ""); full != 10 || later != 3 {
-		t.Errorf("got %d full responses, and later %d in the same network; want 10 and 3", full, later)
-	}
+	later, _, _ := flood(t, s, "198.51.100.200", "")
+	assert.Equal(t, 10, full, "full responses to the first flood")
+	assert.Equal(t, 3, later, "full responses in the same network 300 ms later")
+
 	// Each limited query is randomly dropped or truncated, so both must occur in 2,000 queries.
-	if truncated == 0 || dropped == 0 {
-		t.Errorf("got %d truncated responses and %d dropped queries, want both", truncated, dropped)
-	}
+	assert.NotZero(t, truncated, "truncated responses")
+	assert.NotZero(t, dropped, "dropped queries")
+
 	if r := ask(t, s, query("gw.example.org.", dns.TypeA), "203.0.113.7"); len(r.Answer) == 0 {
 		t.Error("no response for another network")
 	}
-	if r := s.answer(t.Context(), query("gw.example.org.", dns.TypeA), netip.MustParseAddr("198.51.100.9"), false); r == nil || r.Truncated {
-		t.Error("responses over TCP are limited, too")
-	}
+	r := s.answer(t.Context(), query("gw.example.org.", dns.TypeA), netip.MustParseAddr("198.51.100.9"), false)
+	require.NotNil(t, r, "a query over TCP was dropped")
+	assert.False(t, r.Truncated, "a response over TCP was truncated")
 
 	// The server's cookie proves that the source address isn't forged.
 	client := "0102030405060708"

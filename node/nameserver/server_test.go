@@ -2,10 +2,10 @@ package nameserver
 
 import (
 	"context"
-	"errors"
 	"testing"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,23 +20,24 @@ func TestServeUDPAndTCP(t *testing.T) {
 		for _, network := range []string{"udp", "tcp"} {
 			client := &dns.Client{Net: network}
 			r, _, err := client.Exchange(query("gw.example.org.", dns.TypeA), s.Address())
-			if err != nil || summary(r.Answer) != "A 192.0.2.1" {
-				t.Errorf("%s: got %v, %v", network, r, err)
-			}
+			require.NoError(t, err, network)
+			assert.Equal(t, "A 192.0.2.1", summary(r.Answer), "answer over %s", network)
 		}
-		if got, err := s.Text(ctx, "_acme-challenge.docker.gw.example.org"); err != nil || len(got) != 1 || got[0] != "a-digest" {
-			t.Errorf("got the texts %q, %v", got, err)
-			ended, cancel := context.WithCancel(t.Context())
-			cancel()
-			if err := s.Serve(ended); !errors.Is(err, context.Canceled) { // the supervisor doesn't call Bind
-				t.Errorf("after a restart: got %v, want %v", err, context.Canceled)
-			}
-		}
+
+		texts, err := s.Text(ctx, "_acme-challenge.docker.gw.example.org")
+		assert.NoError(t, err)
+		assert.Equal(t, []string{"a-digest"}, texts, "TXT records of the challenge")
+
 		cancel()
 		if err := <-done; err == nil {
 			t.Error("Serve returned no error")
 		}
 	}
+
+	// The supervisor restarts Serve without calling Bind.
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	assert.ErrorIs(t, s.Serve(ended), context.Canceled, "Serve after a restart")
 }
 
 // Invalid packets get a short error or no response, so that the server can't amplify an attack.
@@ -68,9 +69,9 @@ func TestInvalidPacketsAreNotAmplified(t *testing.T) {
 		if r.Id == q.Id && len(r.Answer) > 0 {
 			break
 		}
-		if r.Id != 0x0102 || r.Rcode != dns.RcodeFormatError || r.Len() > len(broken) {
-			t.Errorf("invalid packet: got %s", r)
-		}
+		assert.EqualValues(t, 0x0102, r.Id, "ID of the response to an invalid packet")
+		assert.Equal(t, dns.RcodeFormatError, r.Rcode, "code of the response to an invalid packet")
+		assert.LessOrEqual(t, r.Len(), len(broken), "the response must not be larger than the invalid packet")
 	}
 }
 
