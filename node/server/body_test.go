@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -29,12 +29,13 @@ func TestBodyTimeout(t *testing.T) {
 				conn := dial(t, s)
 				fmt.Fprintf(conn, "%s / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nd", method)
 				r := bufio.NewReader(conn)
-				if resp, body := read(t, r); resp.StatusCode != http.StatusRequestTimeout || strings.Contains(body, "false") {
-					t.Errorf("status %d: %s", resp.StatusCode, body)
-				}
-				if _, err := r.ReadByte(); os.IsTimeout(err) || err == nil {
-					t.Errorf("the connection is still open: %v", err)
-				}
+				resp, body := read(t, r)
+				assert.Equal(t, http.StatusRequestTimeout, resp.StatusCode, "status")
+				assert.NotContains(t, body, "false", "the handler's read must end with a timeout")
+
+				_, err := r.ReadByte()
+				assert.False(t, os.IsTimeout(err), "the connection is still open: %v", err)
+				assert.Error(t, err, "the connection is still open")
 			})
 		}
 	}
@@ -46,14 +47,14 @@ func TestReadDeadlineEndsWithTheBody(t *testing.T) {
 	w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 	r := httptest.NewRequest("POST", "/", strings.NewReader("body"))
 	framed(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if len(w.set) != 1 || w.set[0].Before(time.Now()) {
-			t.Errorf("before the body: %v", w.set)
+		if assert.Len(t, w.set, 1, "read deadlines before the body") {
+			assert.False(t, w.set[0].Before(time.Now()), "the read deadline %v is in the past", w.set[0])
 		}
+
 		io.Copy(io.Discard, r.Body)
 	}), time.Hour).ServeHTTP(w, r)
-	if len(w.set) != 2 || !w.set[1].IsZero() {
-		t.Errorf("after the body: %v", w.set)
-	}
+	require.Len(t, w.set, 2, "read deadlines after the body")
+	assert.True(t, w.set[1].IsZero(), "the read deadline must be cleared after the body, got %v", w.set[1])
 }
 
 type deadlines struct {
@@ -98,8 +99,10 @@ func TestAnswerEndsIfClientStopsReading(t *testing.T) {
 			require.NoError(t, err)
 			defer resp.Body.Close()
 			close(begun)
-			if err := <-ended; resp.Proto != version || version == "HTTP/1.1" && !os.IsTimeout(err) {
-				t.Errorf("%s: %v", resp.Proto, err)
+			err = <-ended
+			assert.Equal(t, version, resp.Proto, "protocol")
+			if version == "HTTP/1.1" {
+				assert.True(t, os.IsTimeout(err), "the handler's write must time out, got %v", err)
 			}
 		})
 	}
@@ -109,18 +112,20 @@ func TestAnswerEndsIfClientStopsReading(t *testing.T) {
 func TestWriteDeadlineIsOnlySetWhileAPartIsWritten(t *testing.T) {
 	w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 	AbortStalled(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if n, err := w.Write(make([]byte, 2*answerPart+1)); n != 2*answerPart+1 || err != nil {
-			t.Errorf("wrote %d bytes, %v", n, err)
-		}
+		n, err := w.Write(make([]byte, 2*answerPart+1))
+		assert.Equal(t, 2*answerPart+1, n, "written bytes")
+		assert.NoError(t, err)
+
 		require.NoError(t, http.NewResponseController(w).Flush())
 	})).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
 	var set []bool
 	for _, deadline := range w.written {
 		set = append(set, deadline.After(time.Now()))
 	}
-	if want := []bool{true, true, true, false, true, false}; !slices.Equal(set, want) || w.Body.Len() != 2*answerPart+1 || !w.Flushed {
-		t.Errorf("got deadlines %v for %d bytes, want %v", set, w.Body.Len(), want)
-	}
+	want := []bool{true, true, true, false, true, false}
+	assert.Equal(t, want, set, "whether each call set or cleared the write deadline")
+	assert.Equal(t, 2*answerPart+1, w.Body.Len(), "body size")
+	assert.True(t, w.Flushed, "the response wasn't flushed")
 }
 
 func TestHandlerMaySetShorterWriteDeadline(t *testing.T) {
@@ -133,7 +138,7 @@ func TestHandlerMaySetShorterWriteDeadline(t *testing.T) {
 		_ = control.Flush()
 		_ = control.SetWriteDeadline(time.Time{})
 	}), time.Hour).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
-	if len(w.written) != 2 || !w.written[0].Equal(soon) || !w.written[1].IsZero() {
-		t.Errorf("got deadlines %v, want %v and none", w.written, soon)
-	}
+	require.Len(t, w.written, 2, "write deadlines")
+	assert.WithinDuration(t, soon, w.written[0], 0, "the handler's write deadline")
+	assert.True(t, w.written[1].IsZero(), "the write deadline must be cleared at the end, got %v", w.written[1])
 }

@@ -5,8 +5,12 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestConnectionsAboveTheLimitAreRejected(t *testing.T) {
@@ -20,32 +24,35 @@ func TestConnectionsAboveTheLimitAreRejected(t *testing.T) {
 			server = other
 		}
 		conn := dial(t, server)
-		if resp := ask(t, conn); resp.StatusCode != http.StatusOK || resp.Close != (i >= 17) {
-			t.Fatalf("connection %d: status %d, close %v", i, resp.StatusCode, resp.Close)
-		}
+		resp := ask(t, conn)
+		require.Equal(t, http.StatusOK, resp.StatusCode, "connection %d: status", i)
+		require.Equal(t, i >= 17, resp.Close, "whether the response closes connection %d", i)
+
 		kept = append(kept, conn)
 	}
 	// The last answer closed its connection. Idle connections now use up the limit.
-	wait(t, func() bool { return limit.Open() == 17 })
+	testwait.Until(t, "17 connections are open", func() bool { return limit.Open() == 17 })
 	for limit.Open() < 20 {
 		before := limit.Open()
 		dial(t, s)
-		wait(t, func() bool { return limit.Open() > before })
+		testwait.Until(t, "the new connection is counted", func() bool { return limit.Open() > before })
 	}
 	resp, body := read(t, bufio.NewReader(dial(t, s)))
-	if resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") != "1" || !strings.Contains(body, "too many connections") {
-		t.Errorf("connection above the limit: got %d %v %q; want 503 with Retry-After", resp.StatusCode, resp.Header, body)
-	}
+	assert.Equal(t, http.StatusServiceUnavailable, resp.StatusCode, "connection above the limit: status")
+	assert.Equal(t, "1", resp.Header.Get("Retry-After"), "connection above the limit: Retry-After")
+	assert.Contains(t, body, "too many connections", "connection above the limit")
+
 	if limit.Refused() != 1 {
 		t.Error("no refused connection was counted")
 	}
-	if resp := ask(t, kept[0]); resp.StatusCode != http.StatusOK || !resp.Close {
-		t.Errorf("open connection at the limit: got status %d, close %v; want 200, close", resp.StatusCode, resp.Close)
-	}
+	resp = ask(t, kept[0])
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "open connection at the limit: status")
+	assert.True(t, resp.Close, "at the limit, a response must close its connection")
+
 	for _, conn := range kept {
 		conn.Close()
 	}
-	wait(t, func() bool { return limit.Open() < 10 })
+	testwait.Until(t, "fewer than 10 connections are open", func() bool { return limit.Open() < 10 })
 	if resp := ask(t, dial(t, s)); resp.StatusCode != http.StatusOK {
 		t.Errorf("after connections were closed: got status %d, want 200", resp.StatusCode)
 	}
@@ -57,10 +64,11 @@ func TestRejectionsAreExplainedOnlyWithoutTLS(t *testing.T) {
 	secure := start(t, Options{Handler: hello(), ConnLimit: limit, Certificates: newFiles(t).files})
 	for s, want := range map[*Server]string{plain: fullAnswer, secure: ""} {
 		conn := dial(t, s)
-		if got, err := io.ReadAll(conn); err != nil || string(got) != want {
-			t.Errorf("got %q, %v; want %q", got, err, want)
-		}
+		got, err := io.ReadAll(conn)
+		require.NoError(t, err, "rejection (TLS: %t)", s == secure)
+		assert.Equal(t, want, string(got), "rejection (TLS: %t)", s == secure)
+
 		conn.Close()
 	}
-	wait(t, func() bool { return len(limit.explaining) == 0 }) // so that later clients get an explanation, too
+	testwait.Until(t, "the explanations have ended", func() bool { return len(limit.explaining) == 0 }) // so that later clients get an explanation, too
 }

@@ -36,25 +36,35 @@ func TestCheckFiles(t *testing.T) {
 		inKey     bool   // the error is in the key's file
 		message   string // "": the files are valid
 	}{
-		"certificate and key":                 {certPEM, keyPEM, false, ""},
-		"chain":                               {slices.Concat(certPEM, authorityPEM), keyPEM, false, ""},
-		"both in one file":                    {slices.Concat(keyPEM, certPEM), slices.Concat(keyPEM, certPEM), false, ""},
-		"text around the certificate":         {slices.Concat([]byte("subject=get.acme.org\n"), certPEM), keyPEM, false, ""},
-		"missing certificate file":            {nil, keyPEM, false, "doesn't exist; check the path"},
-		"missing key file":                    {certPEM, nil, true, "doesn't exist; check the path"},
-		"key instead of certificate":          {keyPEM, keyPEM, false, "contains no PEM certificate; use a PEM file with the server's certificate"},
-		"certificate instead of key":          {certPEM, certPEM, true, "contains no PEM private key; use the file that begins with"},
-		"truncated certificate":               {truncated(certPEM), keyPEM, false, "contains an invalid certificate"},
-		"truncated key":                       {certPEM, truncated(keyPEM), true, "doesn't belong to the certificate in"},
-		"key of another certificate":          {certPEM, otherKey, true, "use the certificate and key that were created together"},
-		"chain in the wrong order":            {slices.Concat(otherCert, certPEM), keyPEM, false, "put the server's certificate first"},
-		"encrypted key":                       {certPEM, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte{1}}), true, "decrypt it with: openssl pkey"},
-		"encrypted key in the legacy format":  {certPEM, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}, Bytes: []byte{1}}), true, "decrypt it with: openssl pkey"},
-		"expired certificate":                 {expiredCert, expiredKey, false, "expired on"},
-		"certificate that isn't valid yet":    {futureCert, futureKey, false, "is not valid before"},
-		"certificate without names":           {namelessCert, namelessKey, false, "has no host in its subject alternative names"},
-		"certificate for an IP address":       {addressCert, addressKey, false, ""},
-		"chain without the key's certificate": {slices.Concat(certPEM, authorityPEM), otherKey, true, "created together"},
+		"certificate and key":         {cert: certPEM, key: keyPEM},
+		"chain":                       {cert: slices.Concat(certPEM, authorityPEM), key: keyPEM},
+		"both in one file":            {cert: slices.Concat(keyPEM, certPEM), key: slices.Concat(keyPEM, certPEM)},
+		"text around the certificate": {cert: slices.Concat([]byte("subject=get.acme.org\n"), certPEM), key: keyPEM},
+		"missing certificate file":    {key: keyPEM, message: "doesn't exist; check the path"},
+		"missing key file":            {cert: certPEM, inKey: true, message: "doesn't exist; check the path"},
+		"key instead of certificate":  {cert: keyPEM, key: keyPEM, message: "contains no PEM certificate; use a PEM file with the server's certificate"},
+		"certificate instead of key":  {cert: certPEM, key: certPEM, inKey: true, message: "contains no PEM private key; use the file that begins with"},
+		"truncated certificate":       {cert: truncated(certPEM), key: keyPEM, message: "contains an invalid certificate"},
+		"truncated key":               {cert: certPEM, key: truncated(keyPEM), inKey: true, message: "doesn't belong to the certificate in"},
+		"key of another certificate":  {cert: certPEM, key: otherKey, inKey: true, message: "use the certificate and key that were created together"},
+		"chain in the wrong order":    {cert: slices.Concat(otherCert, certPEM), key: keyPEM, message: "put the server's certificate first"},
+		"encrypted key": {
+			cert:    certPEM,
+			key:     pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte{1}}),
+			inKey:   true,
+			message: "decrypt it with: openssl pkey",
+		},
+		"encrypted key in the legacy format": {
+			cert:    certPEM,
+			key:     pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}, Bytes: []byte{1}}),
+			inKey:   true,
+			message: "decrypt it with: openssl pkey",
+		},
+		"expired certificate":                 {cert: expiredCert, key: expiredKey, message: "expired on"},
+		"certificate that isn't valid yet":    {cert: futureCert, key: futureKey, message: "is not valid before"},
+		"certificate without names":           {cert: namelessCert, key: namelessKey, message: "has no host in its subject alternative names"},
+		"certificate for an IP address":       {cert: addressCert, key: addressKey},
+		"chain without the key's certificate": {cert: slices.Concat(certPEM, authorityPEM), key: otherKey, inKey: true, message: "created together"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -71,12 +81,10 @@ func TestCheckFiles(t *testing.T) {
 				return
 			}
 			var wrong *FileError
-			if !errors.As(err, &wrong) {
-				t.Fatalf("got %v", err)
-			}
-			if wrong.Key != tt.inKey || !strings.Contains(wrong.Message, tt.message) {
-				t.Errorf("got key %v, %q; want key %v, %q", wrong.Key, wrong.Message, tt.inKey, tt.message)
-			}
+			require.ErrorAs(t, err, &wrong)
+			assert.Equal(t, tt.inKey, wrong.Key, "whether the error blames the key file: %v", err)
+			assert.Contains(t, wrong.Message, tt.message, "Message")
+
 			if want := map[bool]string{false: d.cert, true: d.key}[tt.inKey]; wrong.Path != want {
 				t.Errorf("path %s, want %s", wrong.Path, want)
 			}
@@ -117,19 +125,17 @@ func TestCheckPairReadsTheWholeChain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			pair, err := CheckPair("c", "k", tt.cert, tt.key, time.Now())
 			if tt.err != "" {
-				if err == nil || !strings.Contains(err.Error(), tt.err) {
-					t.Errorf("got %v, want %q", err, tt.err)
-				}
+				assert.ErrorContains(t, err, tt.err)
 				return
 			}
 			require.NoError(t, err)
-			if len(pair.Certificate) != 2 || !bytes.Equal(pair.Certificate[1], a.root.Raw) {
-				t.Errorf("got %d certificates, want the leaf and its issuer", len(pair.Certificate))
-			}
+			require.Equal(t, 2, len(pair.Certificate), "certificates in the chain: want the leaf and its issuer")
+			assert.Equal(t, a.root.Raw, pair.Certificate[1], "the second certificate must be the issuer's")
+
 			certPEM, keyPEM, err := EncodePair(pair)
-			if err != nil || !bytes.Equal(certPEM, slices.Concat(leaf, issuer)) {
-				t.Errorf("EncodePair returned %s, %v", certPEM, err)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, string(slices.Concat(leaf, issuer)), string(certPEM), "encoded chain")
+
 			_, err = tls.X509KeyPair(certPEM, keyPEM)
 			assert.NoError(t, err)
 		})
@@ -140,14 +146,21 @@ func TestMissingIssuer(t *testing.T) {
 	a := newAuthority(t)
 	leaf, key := a.issue(t, "get.acme.org", nil)
 	issuer := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.root.Raw})
-	for _, tt := range []struct {
+	for name, tt := range map[string]struct {
 		cert []byte
 		want string
-	}{{leaf, "test authority"}, {slices.Concat(leaf, leaf), "test authority"}, {slices.Concat(leaf, issuer), ""}} {
+	}{
+		"leaf alone":      {cert: leaf, want: "test authority"},
+		"leaf twice":      {cert: slices.Concat(leaf, leaf), want: "test authority"},
+		"leaf and issuer": {cert: slices.Concat(leaf, issuer)},
+	} {
 		pair, err := CheckPair("c", "k", tt.cert, key, time.Now())
-		require.NoError(t, err)
-		if got := MissingIssuer(pair); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
-			t.Errorf("got %q, want %q", got, tt.want)
+		require.NoError(t, err, name)
+
+		if tt.want == "" {
+			assert.Empty(t, MissingIssuer(pair), name)
+		} else {
+			assert.Contains(t, MissingIssuer(pair), tt.want, name)
 		}
 	}
 }

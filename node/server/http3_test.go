@@ -2,7 +2,6 @@ package server
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -15,7 +14,10 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // startHTTP3 starts a server with HTTP/3 and returns the TLS configuration for its clients.
@@ -39,7 +41,7 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 	overUDP := &http3.Transport{TLSClientConfig: config.Clone()}
 	defer overUDP.Close()
 	for want, transport := range map[string]http.RoundTripper{"HTTP/1.1 get.acme.org": overTCP, "HTTP/3.0 get.acme.org": overUDP} {
-		resp, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + s.Address() + "/")
+		resp, err := (&http.Client{Transport: transport, Timeout: testwait.Timeout}).Get("https://" + s.Address() + "/")
 		require.NoError(t, err)
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
@@ -59,15 +61,14 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 	// Clients may reach the listener at another port.
 	for host, want := range map[string]string{"get.acme.org": "443", "get.acme.org:444": "444"} {
 		w := httptest.NewRecorder()
-		if s.udp.announce(hello()).ServeHTTP(w, httptest.NewRequest("GET", "https://"+host+"/", nil)); w.Header().Get("Alt-Svc") != `h3=":`+want+`"; ma=86400` {
-			t.Errorf("%s: got %v", host, w.Header())
-		}
+		s.udp.announce(hello()).ServeHTTP(w, httptest.NewRequest("GET", "https://"+host+"/", nil))
+		assert.Equal(t, `h3=":`+want+`"; ma=86400`, w.Header().Get("Alt-Svc"), "Alt-Svc for %s", host)
 	}
 }
 
 func dialUDP(t *testing.T, s *Server, config *tls.Config) (*quic.Conn, error) {
 	t.Helper()
-	conn, err := quic.DialAddr(t.Context(), s.Address(), http3.ConfigureTLSConfig(config), &quic.Config{HandshakeIdleTimeout: patience})
+	conn, err := quic.DialAddr(t.Context(), s.Address(), http3.ConfigureTLSConfig(config), &quic.Config{HandshakeIdleTimeout: testwait.Timeout})
 	if err == nil {
 		t.Cleanup(func() { _ = conn.CloseWithError(0, "") })
 	}
@@ -80,16 +81,16 @@ func Test0RTTIsNotAccepted(t *testing.T) {
 	config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	transport := &http3.Transport{TLSClientConfig: config.Clone()}
 	defer transport.Close()
-	resp, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + s.Address() + "/")
+	resp, err := (&http.Client{Transport: transport, Timeout: testwait.Timeout}).Get("https://" + s.Address() + "/")
 	require.NoError(t, err)
 	resp.Body.Close()
-	conn, err := quic.DialAddrEarly(t.Context(), s.Address(), http3.ConfigureTLSConfig(config), &quic.Config{HandshakeIdleTimeout: patience})
+	conn, err := quic.DialAddrEarly(t.Context(), s.Address(), http3.ConfigureTLSConfig(config), &quic.Config{HandshakeIdleTimeout: testwait.Timeout})
 	require.NoError(t, err)
 	defer conn.CloseWithError(0, "")
 	<-conn.HandshakeComplete()
-	if state := conn.ConnectionState(); !state.TLS.DidResume || state.Used0RTT {
-		t.Errorf("resumed: %v, 0-RTT: %v; want a resumed session without 0-RTT", state.TLS.DidResume, state.Used0RTT)
-	}
+	state := conn.ConnectionState()
+	assert.True(t, state.TLS.DidResume, "the session wasn't resumed")
+	assert.False(t, state.Used0RTT, "the resumed session used 0-RTT")
 }
 
 func TestConnectionLimitIncludesHTTP3(t *testing.T) {
@@ -104,13 +105,13 @@ func TestConnectionLimitIncludesHTTP3(t *testing.T) {
 	if _, err := dialUDP(t, s, config); err == nil {
 		t.Error("a connection above the limit was accepted")
 	}
-	if limit.Open() != 16 || limit.Refused() == 0 {
-		t.Errorf("got %d open and %d refused connections, want 16 and at least 1", limit.Open(), limit.Refused())
-	}
+	assert.EqualValues(t, 16, limit.Open(), "open connections")
+	assert.NotZero(t, limit.Refused(), "refused connections")
+
 	for _, conn := range open {
 		_ = conn.CloseWithError(0, "")
 	}
-	wait(t, func() bool { return limit.Open() == 0 })
+	testwait.Until(t, "all connections are closed", func() bool { return limit.Open() == 0 })
 	if _, err := dialUDP(t, s, config); err != nil {
 		t.Errorf("after connections were closed: %v", err)
 	}
@@ -125,8 +126,8 @@ func TestHTTP3HeaderTimeout(t *testing.T) {
 	// HEADERS frame of 100 bytes, first byte only
 	_, err = stream.Write([]byte{0x01, 0x40, 0x64, 0x00})
 	require.NoError(t, err)
-	_ = stream.SetReadDeadline(time.Now().Add(patience))
-	if _, err := io.ReadAll(stream); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("got %v, want a reset stream", err)
-	}
+	_ = stream.SetReadDeadline(time.Now().Add(testwait.Timeout))
+	_, err = io.ReadAll(stream)
+	assert.Error(t, err, "the server must reset the stream")
+	assert.NotErrorIs(t, err, os.ErrDeadlineExceeded, "the server must reset the stream")
 }

@@ -5,9 +5,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -42,9 +42,9 @@ func TestErrorsDoNotNameTheClient(t *testing.T) {
 			// a reset
 			require.NoError(t, conn.(*net.TCPConn).SetLinger(0))
 			conn.Close()
-			if f := <-failures; f.err == nil || strings.Contains(f.err.Error(), f.client) {
-				t.Errorf("client %s: got error %v, want one without the address", f.client, f.err)
-			}
+			f := <-failures
+			require.Error(t, f.err, "after the client reset the connection")
+			assert.NotContains(t, f.err.Error(), f.client, "the error names the client's address")
 		})
 	}
 }

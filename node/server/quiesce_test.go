@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -16,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
@@ -51,7 +52,7 @@ func TestDrainAnswersOrRefusesEveryConnection(t *testing.T) {
 				}
 			})
 		}
-		wait(t, func() bool { return answered.Load() >= 200 })
+		testwait.Until(t, "200 requests are answered", func() bool { return answered.Load() >= 200 })
 		require.NoError(t, s.Drain(t.Context()))
 		clients.Wait()
 	}
@@ -78,9 +79,10 @@ func TestDrainWaitsForSlowAcceptLoop(t *testing.T) {
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(context.Background()) }()
 	write(t, second, "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-	if answer, err := io.ReadAll(second); err != nil || !strings.HasSuffix(string(answer), "hello") {
-		t.Errorf("got %q, %v; want a response to the second connection", answer, err)
-	}
+	answer, err := io.ReadAll(second)
+	require.NoError(t, err, "response on the second connection")
+	assert.Regexp(t, `hello$`, string(answer), "response on the second connection")
+
 	assert.NoError(t, <-drained)
 }
 
@@ -93,7 +95,7 @@ func TestDrainClosesConnectionsAcceptedBeforeAPanic(t *testing.T) {
 	}})
 	conn := dial(t, s)
 	ask(t, conn)
-	wait(t, func() bool { return accepts.Load() >= 3 }) // until the loop has restarted
+	testwait.Until(t, "the accept loop has restarted", func() bool { return accepts.Load() >= 3 })
 	assert.NoError(t, s.Drain(context.Background()))
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want EOF", err)

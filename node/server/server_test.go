@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -20,19 +19,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
-
-// patience is a time limit that only a hang reaches.
-const patience = 2 * time.Minute
-
-func wait(t *testing.T, condition func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("timed out")
-		}
-	}
-}
 
 // dial opens a connection that ends with the test.
 func dial(t *testing.T, s *Server) net.Conn {
@@ -40,7 +29,7 @@ func dial(t *testing.T, s *Server) net.Conn {
 	conn, err := net.Dial("tcp", s.Address())
 	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close() })
-	require.NoError(t, conn.SetDeadline(time.Now().Add(patience)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testwait.Timeout)))
 	return conn
 }
 
@@ -77,7 +66,7 @@ func start(t testing.TB, opts Options) *Server {
 	if opts.Network == "" {
 		opts.Network, opts.Address = "tcp", "127.0.0.1:0"
 	}
-	opts.Logger, opts.HeaderTime = quiet(), cmp.Or(opts.HeaderTime, patience)
+	opts.Logger, opts.HeaderTime = quiet(), cmp.Or(opts.HeaderTime, testwait.Timeout)
 	s := New(opts)
 	require.NoError(t, s.Bind())
 	tree := suture.New("test", suture.Spec{FailureBackoff: time.Millisecond, FailureThreshold: 1e9})
@@ -94,7 +83,7 @@ func hello() http.Handler {
 
 // get sends a request on a new connection and returns the status.
 func get(address string) (int, error) {
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testwait.Timeout}
 	resp, err := client.Get("http://" + address + "/")
 	if err != nil {
 		return 0, err
@@ -108,9 +97,7 @@ func TestBindFailsIfAddressIsInUse(t *testing.T) {
 	require.NoError(t, err)
 	defer l.Close()
 	s := New(Options{Name: "gateway", Network: "tcp", Address: l.Addr().String(), Logger: quiet()})
-	if err := s.Bind(); err == nil || !strings.Contains(err.Error(), "gateway") {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorContains(t, s.Bind(), "gateway")
 }
 
 func TestServerKeepsItsAddressAfterAPanic(t *testing.T) {
@@ -122,11 +109,12 @@ func TestServerKeepsItsAddressAfterAPanic(t *testing.T) {
 		}
 	}})
 	address := s.Address()
-	if status, err := get(address); err != nil || status != 200 {
-		t.Fatal(status, err)
-	}
+	status, err := get(address)
+	require.NoError(t, err)
+	require.Equal(t, 200, status, "status before the panic")
+
 	panics.Store(3)
-	wait(t, func() bool {
+	testwait.Until(t, "the server answers again after three panics", func() bool {
 		status, _ := get(address) // the first connection wakes the loop, which then panics
 		return status == 200 && panics.Load() == 0
 	})
@@ -143,9 +131,9 @@ func TestHandlerPanicReturns500(t *testing.T) {
 		panic("test panic")
 	})})
 	for range 2 {
-		if status, err := get(s.Address()); err != nil || status != http.StatusInternalServerError {
-			t.Errorf("status %d, %v", status, err)
-		}
+		status, err := get(s.Address())
+		require.NoError(t, err)
+		assert.Equal(t, http.StatusInternalServerError, status, "status")
 	}
 	if status, err := get(s.Address() + "/abort"); err == nil {
 		t.Errorf("an aborted answer looks complete, with status %d", status)
@@ -154,22 +142,26 @@ func TestHandlerPanicReturns500(t *testing.T) {
 
 func TestConnectionClosesAfterAnAmbiguousRequest(t *testing.T) {
 	s := start(t, Options{Name: "gateway", Handler: hello()})
-	for request, want := range map[string]string{
-		"GET / HTTP/1.1\r\nHost: a\r\n\r\n":                                           "200, closes: false",
-		"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx":                    "200, closes: false",
-		"GET / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx":                     "200, closes: true",
-		"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n":   "200, closes: true",
-		"GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n":                            "200, closes: true",
-		"GET / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n":                      "200, closes: false",
-		"GET / HTTP/1.1\r\nHost: a\r\nX: " + strings.Repeat("x", 60<<10) + "\r\n\r\n": "200, closes: false",
-		"GET / HTTP/1.1\r\nHost: a\r\nX: " + strings.Repeat("x", 70<<10) + "\r\n\r\n": "431, closes: true",
+	for request, want := range map[string]struct {
+		status int
+		closes bool
+	}{
+		"GET / HTTP/1.1\r\nHost: a\r\n\r\n":                                           {status: 200, closes: false},
+		"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx":                    {status: 200, closes: false},
+		"GET / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx":                     {status: 200, closes: true},
+		"POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n":   {status: 200, closes: true},
+		"GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n":                            {status: 200, closes: true},
+		"GET / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n":                      {status: 200, closes: false},
+		"GET / HTTP/1.1\r\nHost: a\r\nX: " + strings.Repeat("x", 60<<10) + "\r\n\r\n": {status: 200, closes: false},
+		"GET / HTTP/1.1\r\nHost: a\r\nX: " + strings.Repeat("x", 70<<10) + "\r\n\r\n": {status: 431, closes: true},
 	} {
 		conn := dial(t, s)
 		write(t, conn, request)
 		resp, _ := read(t, bufio.NewReader(conn))
-		if got := fmt.Sprint(resp.StatusCode, ", closes: ", resp.Close || resp.Header.Get("Connection") == "close"); got != want {
-			t.Errorf("%.70q: got %s, want %s", request, got, want)
-		}
+
+		closes := resp.Close || resp.Header.Get("Connection") == "close"
+		assert.Equal(t, want.status, resp.StatusCode, "status of %.70q", request)
+		assert.Equal(t, want.closes, closes, "whether the connection closes after %.70q", request)
 	}
 }
 
@@ -188,7 +180,7 @@ func TestDrainFinishesActiveRequestsAndAcceptsNoMore(t *testing.T) {
 	<-entered
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(context.Background()) }()
-	wait(t, func() bool { return !s.Listening() })
+	testwait.Until(t, "the server stops listening", func() bool { return !s.Listening() })
 	close(release)
 	assert.NoError(t, <-drained)
 	if status := <-answered; status != 200 {
@@ -221,10 +213,11 @@ func TestDrainClosesKeepAliveConnectionsFirst(t *testing.T) {
 	}
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(context.Background()) }()
-	wait(t, s.leaving.Load)
-	if resp := ask(t, conn); resp.StatusCode != http.StatusOK || !resp.Close {
-		t.Errorf("during the drain: status %d, close %t", resp.StatusCode, resp.Close)
-	}
+	testwait.Until(t, "the drain has begun", s.leaving.Load)
+	resp := ask(t, conn)
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "during the drain: status")
+	assert.True(t, resp.Close, "during the drain, a response must close its connection")
+
 	// The only connection is closed, so the drain ends before DisconnectTimeout is over.
 	assert.NoError(t, <-drained)
 }
@@ -233,9 +226,9 @@ func TestServerThatIsDrainedBeforeItServesFreesItsPort(t *testing.T) {
 	s := New(Options{Network: "tcp", Address: "127.0.0.1:0", Logger: quiet()})
 	require.NoError(t, s.Bind())
 	require.NoError(t, s.Drain(t.Context()))
-	if s.Listening() || !errors.Is(s.listener.Close(), net.ErrClosed) {
-		t.Error("the server still listens")
-	}
+	assert.False(t, s.Listening(), "the server still listens after the drain")
+	assert.ErrorIs(t, s.listener.Close(), net.ErrClosed, "the drain must close the listener")
+
 	if err := s.Serve(t.Context()); !errors.Is(err, suture.ErrDoNotRestart) {
 		t.Errorf("got %v, want no restart", err)
 	}

@@ -10,7 +10,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // oneListener is a store that has the same listener for every address.
@@ -38,8 +41,8 @@ func TestKeptListenerAnswersEveryConnection(t *testing.T) {
 	for range 8 {
 		clients.Go(func() {
 			for !done.Load() {
-				if status, err := get(l.Addr().String()); err != nil || status != http.StatusOK {
-					t.Errorf("got status %d, %v; want 200", status, err)
+				status, err := get(l.Addr().String())
+				if !assert.NoError(t, err) || !assert.Equal(t, http.StatusOK, status, "status") {
 					return
 				}
 				answered.Add(1)
@@ -48,7 +51,7 @@ func TestKeptListenerAnswersEveryConnection(t *testing.T) {
 	}
 	awaitAnswers := func() {
 		enough := answered.Load() + 50
-		wait(t, func() bool { return answered.Load() >= enough || t.Failed() })
+		testwait.Until(t, "50 more requests are answered", func() bool { return answered.Load() >= enough || t.Failed() })
 	}
 
 	for range 3 {

@@ -25,6 +25,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // authority is a CA for tests.
@@ -207,43 +209,39 @@ func TestHandshakes(t *testing.T) {
 		alpn    string
 		err     string
 	}{
-		"a modern client gets TLS 1.3 and HTTP/2":     {nil, tls.VersionTLS13, "h2", ""},
-		"TLS 1.2 is accepted":                         {func(c *tls.Config) { c.MaxVersion = tls.VersionTLS12 }, tls.VersionTLS12, "h2", ""},
-		"TLS 1.1 is rejected":                         {func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11 }, 0, "", "protocol version not supported"},
-		"a client without ALPN gets HTTP/1.1":         {func(c *tls.Config) { c.NextProtos = nil }, tls.VersionTLS13, "", ""},
-		"a client with HTTP/1.1 only gets it":         {func(c *tls.Config) { c.NextProtos = []string{"http/1.1"} }, tls.VersionTLS13, "http/1.1", ""},
-		"an unknown ALPN protocol is rejected":        {func(c *tls.Config) { c.NextProtos = []string{"imap"} }, 0, "", "no application protocol"},
-		"an unknown name gets the certificate anyway": {func(c *tls.Config) { c.ServerName = "evil.example" }, 0, "", "valid for get.acme.org, not evil.example"},
-		"no name gets the certificate": {func(c *tls.Config) {
+		"a modern client gets TLS 1.3 and HTTP/2":     {version: tls.VersionTLS13, alpn: "h2"},
+		"TLS 1.2 is accepted":                         {change: func(c *tls.Config) { c.MaxVersion = tls.VersionTLS12 }, version: tls.VersionTLS12, alpn: "h2"},
+		"TLS 1.1 is rejected":                         {change: func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11 }, err: "protocol version not supported"},
+		"a client without ALPN gets HTTP/1.1":         {change: func(c *tls.Config) { c.NextProtos = nil }, version: tls.VersionTLS13},
+		"a client with HTTP/1.1 only gets it":         {change: func(c *tls.Config) { c.NextProtos = []string{"http/1.1"} }, version: tls.VersionTLS13, alpn: "http/1.1"},
+		"an unknown ALPN protocol is rejected":        {change: func(c *tls.Config) { c.NextProtos = []string{"imap"} }, err: "no application protocol"},
+		"an unknown name gets the certificate anyway": {change: func(c *tls.Config) { c.ServerName = "evil.example" }, err: "valid for get.acme.org, not evil.example"},
+		"no name gets the certificate": {change: func(c *tls.Config) {
 			c.ServerName, c.InsecureSkipVerify = "", true
-		}, tls.VersionTLS13, "h2", ""},
+		}, version: tls.VersionTLS13, alpn: "h2"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			state, err := s.handshake(t, tt.change)
 			if tt.err != "" {
-				if err == nil || !strings.Contains(err.Error(), tt.err) {
-					t.Errorf("got %v, want %q", err, tt.err)
-				}
+				assert.ErrorContains(t, err, tt.err)
 				return
 			}
 			require.NoError(t, err)
-			if state.Version != tt.version || state.NegotiatedProtocol != tt.alpn {
-				t.Errorf("got %s, %q", tls.VersionName(state.Version), state.NegotiatedProtocol)
-			}
+			assert.Equal(t, tls.VersionName(tt.version), tls.VersionName(state.Version), "TLS version")
+			assert.Equal(t, tt.alpn, state.NegotiatedProtocol, "NegotiatedProtocol")
 		})
 	}
-	if log := s.log.String(); strings.Contains(log, "127.0.0.1") || strings.Contains(log, "evil") {
-		t.Errorf("the log names a client:\n%s", log)
-	}
+	log := s.log.String()
+	assert.NotContains(t, log, "127.0.0.1", "the log names a client")
+	assert.NotContains(t, log, "evil", "the log names a client")
 }
 
 func TestPlainHTTPOnTheTLSPortGets400(t *testing.T) {
 	s := startTLS(t, hello())
 	status, err := get(s.server.Address())
-	if err != nil || status != http.StatusBadRequest {
-		t.Errorf("status %d, %v", status, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, http.StatusBadRequest, status, "status")
 }
 
 func TestChangedCertificateIsReloaded(t *testing.T) {
@@ -371,9 +369,9 @@ func TestHandshakesSucceedDuringRenewal(t *testing.T) {
 func TestDrainOverHTTP2FinishesActiveRequests(t *testing.T) {
 	entered, release := make(chan struct{}), make(chan struct{})
 	s := startTLS(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ProtoMajor != 2 || r.TLS.ServerName != "get.acme.org" {
-			t.Errorf("the handler sees %s for %q", r.Proto, r.TLS.ServerName)
-		}
+		assert.Equal(t, 2, r.ProtoMajor, "HTTP version that the handler sees")
+		assert.Equal(t, "get.acme.org", r.TLS.ServerName, "server name that the handler sees")
+
 		close(entered)
 		<-release
 		io.WriteString(w, "done")
@@ -382,7 +380,7 @@ func TestDrainOverHTTP2FinishesActiveRequests(t *testing.T) {
 	defer transport.CloseIdleConnections()
 	answered := make(chan error, 1)
 	go func() {
-		resp, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + s.server.Address() + "/")
+		resp, err := (&http.Client{Transport: transport, Timeout: testwait.Timeout}).Get("https://" + s.server.Address() + "/")
 		if err == nil {
 			_, err = io.Copy(io.Discard, resp.Body)
 			resp.Body.Close()
@@ -392,7 +390,7 @@ func TestDrainOverHTTP2FinishesActiveRequests(t *testing.T) {
 	<-entered
 	drained := make(chan error, 1)
 	go func() { drained <- s.server.Drain(context.Background()) }()
-	wait(t, func() bool { return !s.server.Listening() })
+	testwait.Until(t, "the server stops listening", func() bool { return !s.server.Listening() })
 	close(release)
 	assert.NoError(t, <-answered)
 	assert.NoError(t, <-drained)

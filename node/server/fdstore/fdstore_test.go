@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -67,9 +68,9 @@ func (m manager) stored() (string, *os.File) {
 	require.NoError(m.t, earlier.sockets[l.Addr().String()].file.Close())
 
 	message, file := m.receive()
-	if !strings.HasPrefix(message, "FDSTORE=1\n") || strings.Contains(message, ":") {
-		m.t.Fatalf("got %q, want FDSTORE=1 and a name without colons", message)
-	}
+	require.Regexp(m.t, "^FDSTORE=1\n", message, "message that stores the listener")
+	require.NotContains(m.t, message, ":", "the listener's name must have no colons")
+
 	return l.Addr().String(), file
 }
 
@@ -104,9 +105,9 @@ func TestUnusedListenerFreesItsPortAtOnce(t *testing.T) {
 
 	next := m.start(file)
 	next.CloseUnused(":80")
-	if message, _ := m.receive(); message != "FDSTOREREMOVE=1\nFDNAME="+file.Name() || next.Has(address) {
-		t.Errorf("got %q, want the listener removed", message)
-	}
+	message, _ := m.receive()
+	assert.Equal(t, "FDSTOREREMOVE=1\nFDNAME="+file.Name(), message, "message that removes the listener")
+	assert.False(t, next.Has(address), "the store still has the unused listener")
 
 	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
