@@ -77,8 +77,8 @@ func (tc *testCluster) issuer(l *leadership, node string, from ...*fakeACME) *Is
 	return NewIssuer(store, opts)
 }
 
-// lead returns a leader's term with the given issuers. Its duties don't run by themselves: tests call
-// them.
+// lead returns a leader's term with the given issuers. No background loop runs, so the test must call
+// the term's duties, such as scan.
 func (tc *testCluster) lead(t *testing.T, from ...*fakeACME) *term {
 	t.Helper()
 	tm := newTerm(t.Context(), tc.issuer(&leadership{term: 1}, "a", from...), 1)

@@ -39,7 +39,7 @@ func TestErrorsDoNotNameTheClient(t *testing.T) {
 			s := start(t, Options{Name: "gateway", Handler: handler})
 			conn := dial(t, s)
 			fmt.Fprint(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nbegun")
-			// a reset
+			// Without lingering, Close resets the connection.
 			require.NoError(t, conn.(*net.TCPConn).SetLinger(0))
 			conn.Close()
 			f := <-failures

@@ -79,7 +79,7 @@ func TestBlobRedirectToOpenRegistry(t *testing.T) {
 	assert.Equal(t, http.StatusTemporaryRedirect, resp.StatusCode, "status")
 	assert.Equal(t, target.URL+"/v2/acme/app/blobs/"+someSHA256, resp.Header.Get("Location"), "the client must get the registry's redirect")
 
-	// A signed URL belongs to storage, even if its path looks like that of a registry.
+	// A signed URL belongs to storage, even if its path looks like a registry path.
 	signed := newRedirectingRegistry(t, true, func(string) string { return target.URL + "/v2/acme/app/blobs/" + someSHA256 + signature })
 	g = newGateway(t, host(signed.image("acme/app")))
 	if resp := g.do(t, http.MethodGet, "/v2/acme/app/blobs/"+someSHA256); !strings.HasSuffix(resp.Header.Get("Location"), signature) {

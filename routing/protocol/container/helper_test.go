@@ -181,7 +181,7 @@ func (g *gateway) takeEvents() []event.Event {
 	return events
 }
 
-// served returns the events without those of failed requests.
+// served removes the events of failed requests, and returns the rest.
 func served(events []event.Event) []event.Event {
 	return slices.DeleteFunc(events, func(e event.Event) bool { return e.Uncounted == event.Failed })
 }
@@ -273,7 +273,7 @@ func withNextLink(next http.Handler) http.Handler {
 
 func (b *backend) host() string { return hostPort(b.Server) }
 
-// image returns an image whose public name is that of its repository.
+// image returns an image that the gateway serves under its repository's name.
 func (b *backend) image(repository string) catalog.Image {
 	return catalog.Image{Registry: b.host(), Repository: repository, PlainHTTP: true}
 }

@@ -159,8 +159,8 @@ func TestDuplicatePatternsAreRefused(t *testing.T) {
 	}
 }
 
-// Only the collections of the owner who has verified a domain are served there. Those of
-// other owners who added it take effect if the domain changes owner.
+// A domain serves only the collections of the owner who has verified it. Another owner's
+// collections on that domain take effect if the domain passes to that owner.
 func TestCollectionsOfTwoOwnersOnOneDomain(t *testing.T) {
 	const host = "cr.example.dev"
 	h := newTestCatalog(t, "acme", "globex")

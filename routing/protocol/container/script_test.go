@@ -119,7 +119,7 @@ func sum(body string) string {
 	return digest
 }
 
-// ask sends "METHOD PATH[|NAME: VALUE]...". Paths without a leading slash are those of app.
+// ask sends "METHOD PATH[|NAME: VALUE]...". A path without a leading slash is relative to /v2/app/.
 func (s *script) ask(request string) *httptest.ResponseRecorder {
 	lines := strings.Split(request, "|")
 	method, path, _ := strings.Cut(lines[0], " ")

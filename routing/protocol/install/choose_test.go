@@ -52,8 +52,8 @@ func readProjects(t *testing.T) []*project {
 	return projects
 }
 
-// mistakes checks the systems that the project names, and all of Systems. One that it doesn't name must get a file for a processor
-// that it can run, or none if there is none.
+// mistakes returns the wrong choices for the systems in p.want and in Systems. A system that isn't in p.want must get the file
+// for another processor that it can run. If the project has no such file, the system must get nothing.
 func (p *project) mistakes() (mistakes []string) {
 	alsoRuns := map[string][]string{
 		"darwin/arm64": {"amd64"}, "windows/arm64": {"amd64", "386"}, "windows/amd64": {"386"}, "linux/armv7/gnu": {"armv6", "armv5"},

@@ -32,7 +32,7 @@ func (f *fixture) installsArchive(entries, want string, words ...string) string 
 	return out
 }
 
-// command returns the file of a command beside the program.
+// command returns the path of the named command in the program's directory.
 func (f *fixture) command(name string) string {
 	return filepath.Join(filepath.Dir(f.target), name+filepath.Ext(f.target))
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// tags are those of a header. A value is a list of numbers, or texts with "|" between them.
+// tags maps the tag numbers of an RPM header to their values. A value is a list of numbers, or texts with "|" between them.
 type tags map[int]any
 
 func (h tags) bytes() []byte {
