@@ -43,7 +43,7 @@ func TestOnlyMembersMayConnectAndGossip(t *testing.T) {
 	_, err = c.issueCertificate("unknown", nil)
 	assert.ErrorContains(t, err, "is not a member")
 
-	// Only a voter is trusted as one.
+	// A peer that the catalog doesn't list as a voter isn't trusted as a voter.
 	_, deltas := fetcher{c}.Deltas(t.Context(), replication.Peer{ID: "demoted", Voter: true}, replication.DeltasRequest{})
 	_, snapshot := fetcher{c}.Snapshot(t.Context(), replication.Peer{ID: "demoted"})
 	assert.ErrorIs(t, deltas, errNoVoter, "fetching deltas from a nonvoter")

@@ -107,7 +107,7 @@ func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 	awaitStable(t, nodes, 3)
 }
 
-// No record of a node needs a newer format, so the command only claims to.
+// No record of a node needs a newer format, so the test sets the newer format on the command.
 func TestAdmissionThatNeedsANewerFormatRaisesIt(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -166,7 +166,7 @@ func TestChangesOfTheCommonFormatAreReported(t *testing.T) {
 	})
 }
 
-// A change of routes never waits for an upgrade. After one, it raises the format for its audit entry.
+// A change of routes never waits for an upgrade. After an upgrade, the change raises the format for its audit entry.
 func TestAuditFormatWaitsForAllMembers(t *testing.T) {
 	t.Parallel()
 	nodes := threeVoters(t)

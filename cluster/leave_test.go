@@ -78,7 +78,8 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 	}
 }
 
-// Others refuse the certificate of a node that has left, but also one that has expired.
+// Members refuse the certificate of a node that has left. They also refuse an expired certificate, so a refusal alone
+// doesn't prove a departure.
 func TestNodeWithAnExpiredCertificateDoesNotBelieveThatItHasLeft(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, "eu", "us", "ap")

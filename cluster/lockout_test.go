@@ -226,7 +226,8 @@ func TestFormerVoterIsPromotedWithANewCertificate(t *testing.T) {
 	})
 }
 
-// Otherwise it would serve without being a member: nobody would read its events, or wait for it in a rotation.
+// A node that didn't join again would serve without being a member. No other node would read its events, and a key
+// rotation wouldn't wait for it.
 func TestNodeWhoseAdmissionWasLostInARecoveryJoinsAgain(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, "eu", "us", "ap")

@@ -17,8 +17,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/replication"
 )
 
-// Without a leader, a returning voter gets the catalog from another one, but not the log. Both then show the
-// same version, and the operator can't tell which one to recover.
+// Without a leader, a returning voter gets the catalog from another voter, but not the log. Both voters then show the
+// same catalog version, so the operator may recover the voter with the shorter log.
 func TestRecoveryKeepsTheCatalogThatTheVoterServed(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, "eu", "us", "ap", "sa", "af")
@@ -40,7 +40,7 @@ func TestRecoveryKeepsTheCatalogThatTheVoterServed(t *testing.T) {
 	}
 }
 
-// The voters reject the certificate of the one that was off, so they can't say that they vote.
+// The running voters reject the certificate of the voter that was stopped, so that voter can't ask whether they still vote.
 func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
 	t.Parallel()
 	for name, meanwhile := range map[string]func(t *testing.T, running, away *node){
@@ -71,7 +71,7 @@ func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
 	}
 }
 
-// The operator's key file is that of the cluster which the restore replaced, and the backup is of another one.
+// The operator's key file belongs to the cluster that the restore replaces. The backup comes from a different cluster.
 func TestRestoredNodeStartsWithoutTheReplacedFiles(t *testing.T) {
 	t.Parallel()
 	var file bytes.Buffer
@@ -87,7 +87,7 @@ func TestRestoredNodeStartsWithoutTheReplacedFiles(t *testing.T) {
 	start(t, opts).write("acme")
 }
 
-// A daily backup continues on a node that has lost its disk, and would replace the good ones.
+// A daily backup continues on a node that has lost its disk, and its empty backups would replace the good backups.
 func TestNodeWithoutACatalogWritesNoBackup(t *testing.T) {
 	t.Parallel()
 	first := start(t, testOptions(t, "n1"))

@@ -20,7 +20,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// newReplaceable returns a cluster of three voters like that of scripts/package/compose.yaml: the first node
+// newReplaceable returns a cluster of three voters, set up as in scripts/package/compose.yaml: the first node
 // has no --join, and creates the key outside of its data directory. A node that is away can be replaced
 // after twice the grace period.
 func newReplaceable(t *testing.T, grace time.Duration) []*node {
@@ -275,7 +275,7 @@ func TestNodeThatLostItsDataReturnsAfterARotation(t *testing.T) {
 	nodes[0].stop()
 	opts := withoutData(t, nodes[0])
 
-	// If the file could not be written, the node says which one it needs.
+	// If the rotation could not update the key file, the node asks for a copy of the current key.
 	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
 	require.NoError(t, os.WriteFile(opts.KeyFile, former, 0o600))
 	outdated := start(t, opts)

@@ -279,7 +279,7 @@ func TestNodeCatchesUpAfterAllItsVotersWereReplaced(t *testing.T) {
 	first.stop()
 	second.write("meanwhile")
 
-	// Without its services, it is like a node that was cut off: it doesn't ask for admission by itself.
+	// The node runs without its services, so it doesn't ask for admission at its start. That simulates a node that was cut off.
 	cutOff, err := Open(opts)
 	require.NoError(t, err)
 	defer cutOff.Close(t.Context())

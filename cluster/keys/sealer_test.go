@@ -160,7 +160,7 @@ func TestDataKeyIsBoundToItsID(t *testing.T) {
 		t.Errorf("data key with another ID: %v", err)
 	}
 
-	// A damaged data key doesn't keep the others from a rotation.
+	// A damaged data key doesn't prevent the other data keys from being rewrapped.
 	_, use, _, _ := rotated(t, c.Key)
 	put(t, store, catalog.Op{DataKey: &catalog.DataKey{ID: "0", KeyGeneration: 1, Wrapped: first.Wrapped}})
 	ops, err := keys.NewSealer(open(t, t.TempDir(), use)).Rewrap(store.View())

@@ -548,7 +548,7 @@ func TestSnapshotReplacesNoNewerCatalog(t *testing.T) {
 	assert.Nil(t, r.Log().from(3), "deltas of the replaced catalog")
 }
 
-// The routing table is only compiled again where these changes say.
+// The routing table is recompiled only for the objects that OnCommit reports as changed.
 func TestOnCommitGetsEachChangedObjectOnce(t *testing.T) {
 	h := newHistory(t)
 	for i, n := range []int{1, 2, 1, 3, 4, 5} {

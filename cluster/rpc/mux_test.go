@@ -382,7 +382,7 @@ func TestServeErrors(t *testing.T) {
 	}
 }
 
-// flaky is a listener whose Accept fails a few times, like that of a process without free file
+// flaky is a listener whose Accept fails a few times, as it does when the process runs out of file
 // descriptors.
 type flaky struct {
 	net.Listener

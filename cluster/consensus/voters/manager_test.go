@@ -265,7 +265,7 @@ func TestStalledNodeIsDemoted(t *testing.T) {
 	assert.Equal(t, []string{"remove d", "unmark d", "demote d"}, s.calls[:3], "first calls")
 }
 
-// It is always a little behind, because its link or disk is too slow for the cluster's changes.
+// The node is always a little behind, because its link or disk is too slow for the cluster's changes.
 func TestNodeThatNeverKeepsUpIsDemoted(t *testing.T) {
 	s := runManager(t, "*a@r1 +b@r1 +c@r1:n -d@r1", catchUpTimeout+time.Second, func(s *fakeCluster) {
 		s.applied = func(n int) (uint64, error) {
@@ -322,7 +322,7 @@ func TestPromotionEndsThePausesOfACandidate(t *testing.T) {
 	m, err := NewManager(Options{Planner: Planner{Self: "a"}, Cluster: s})
 	require.NoError(t, err)
 	m.group, m.now, m.failures = s, func() time.Time { return noon }, map[string]*failure{"c": {pause: maxRetry}}
-	m.failed(Step{Action: Remove, NodeID: "b"}) // it says nothing about the node as a candidate
+	m.failed(Step{Action: Remove, NodeID: "b"}) // a failed removal doesn't count against the node as a candidate
 
 	tookStep := m.plan(t.Context(), 7)
 	assert.True(t, tookStep, "the manager must complete a step; its calls were %q", s.calls)
