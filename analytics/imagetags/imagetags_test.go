@@ -256,7 +256,7 @@ func TestUnknownDigestIsRetriedLessAndLess(t *testing.T) {
 		w.pull("kite", "nightly", 2)
 		w.expectQuestions(23*time.Hour, "")
 		w.expectQuestions(2*time.Hour, "list 2.0.0")
-		w.expectQuestions(72*time.Hour, "") // nobody has pulled it meanwhile
+		w.expectQuestions(72*time.Hour, "") // the digest wasn't pulled again
 	})
 }
 

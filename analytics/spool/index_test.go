@@ -19,7 +19,7 @@ func TestIndexIsDroppedOnlyIfItMayHideAWrongSequence(t *testing.T) {
 		"after a stop":  {func(*Spool, []byte) error { return nil }, false},
 		"after a crash": {func(s *Spool, _ []byte) error { return os.WriteFile(s.runningPath(), nil, 0o600) }, true},
 		"with a wrong sequence": {func(s *Spool, data []byte) error {
-			data[len(data)/2+9] ^= 1 // adds 2^40 to that of the third message
+			data[len(data)/2+9] ^= 1 // adds 2^40 to the sequence of the third message
 			return os.WriteFile(s.newBlocks().path(1), data, 0o600)
 		}, true},
 	} {

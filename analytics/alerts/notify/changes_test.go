@@ -129,7 +129,7 @@ func TestImportantChangesAreAnnounced(t *testing.T) {
 		{name: "a node's socket", by: catalog.Actor{Kind: "local", Operator: true}, ops: ops{elsewhere}},
 		{name: "ten releases", by: leesToken, ops: tenReleases},
 		{name: "the origin of another package", by: leesToken, ops: ops{fileAt("skates", "acme/rocket", "1.0")}},
-		{name: "a website beside a route", by: leesToken, ops: ops{withWebsite}},
+		{name: "a website in addition to a route", by: leesToken, ops: ops{withWebsite}},
 		{name: "a new member", by: leesToken, ops: ops{withRole("eve", catalog.RoleMember)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
