@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -37,9 +38,9 @@ func TestRollupsGiveTheSameReportsAsRows(t *testing.T) {
 	month := func(want bool) {
 		t.Helper()
 		rollUp(t, s, later)
-		if rolled, err := s.RollMonth(t.Context(), later); err != nil || rolled != want {
-			t.Fatal(rolled, err)
-		}
+		rolled, err := s.RollMonth(t.Context(), later)
+		require.NoError(t, err)
+		require.Equal(t, want, rolled, "whether a month was rolled up")
 	}
 	month(true)
 	compareReports(t, s, dice, "month merged")
@@ -77,39 +78,45 @@ func TestRollupsKeepOnlyFrequentValues(t *testing.T) {
 	writeEvents(t, s, 2, events)
 	rollUp(t, s, now)
 	for _, packageID := range []string{"", "m"} {
-		day := at.Truncate(24 * time.Hour)
-		q := report.Query{Owner: "many", PackageID: packageID, From: day, To: day.AddDate(0, 0, 1)}
-		rows, err := report.New(s).Top(t.Context(), q, report.ByVersion, 5000)
-		if err != nil || len(rows) != 2002 {
-			t.Fatalf("%d versions, %v", len(rows), err)
-		}
-		if want := (report.Row{Key: report.Others, Label: report.Others, Count: 501, Unique: -1}); rows[0] != want {
-			t.Errorf("first %+v, want %+v", rows[0], want)
-		}
-		if rows[1].Count != 3 || rows[2].Key != "real" || rows[2].Count != 3 {
-			t.Errorf("next %+v", rows[1:3])
-		}
-		if totals, err := report.New(s).Totals(t.Context(), q); err != nil || totals.Downloads != 2506 {
-			t.Errorf("%+v, %v", totals, err)
-		}
-		q.Filters = only(report.ByVersion, "a999") // one of the others, so rows are read
-		if totals, err := report.New(s).Totals(t.Context(), q); err != nil || totals.Downloads != 1 {
-			t.Errorf("a rare version: %+v, %v", totals, err)
-		}
-		q.Filters = only(report.ByVersion, report.Others)
-		if totals, err := report.New(s).Totals(t.Context(), q); err != nil || totals.Downloads != 501 {
-			t.Errorf("all others: %+v, %v", totals, err)
-			if days, err := s.Expire(t.Context(), now); err != nil || days != 1 {
-				t.Fatalf("%d days expired, %v", days, err)
+		t.Run("package="+packageID, func(t *testing.T) {
+			day := at.Truncate(24 * time.Hour)
+			q := report.Query{Owner: "many", PackageID: packageID, From: day, To: day.AddDate(0, 0, 1)}
+			rows, err := report.New(s).Top(t.Context(), q, report.ByVersion, 5000)
+			require.NoError(t, err)
+			require.Equal(t, 2002, len(rows), "number of versions")
+
+			if want := (report.Row{Key: report.Others, Label: report.Others, Count: 501, Unique: -1}); rows[0] != want {
+				t.Errorf("first %+v, want %+v", rows[0], want)
 			}
-			if totals, err := report.New(s).Totals(t.Context(), report.Query{Filters: only(report.ByVersion, "a999")}); !errors.Is(err, report.ErrExpired) {
-				t.Errorf("a rare version that has expired: %+v, %v", totals, err)
-			}
-		}
+			assert.EqualValues(t, 3, rows[1].Count, "count of the second row")
+			assert.Equal(t, "real", rows[2].Key, "version of the third row")
+			assert.EqualValues(t, 3, rows[2].Count, "count of the third row")
+
+			totals, err := report.New(s).Totals(t.Context(), q)
+			require.NoError(t, err)
+			assert.EqualValues(t, 2506, totals.Downloads, "Downloads")
+
+			q.Filters = only(report.ByVersion, "a999") // one of the others, so rows are read
+			totals, err = report.New(s).Totals(t.Context(), q)
+			require.NoError(t, err, "a rare version")
+			assert.EqualValues(t, 1, totals.Downloads, "a rare version: Downloads")
+
+			q.Filters = only(report.ByVersion, report.Others)
+			totals, err = report.New(s).Totals(t.Context(), q)
+			require.NoError(t, err, "all others")
+			assert.EqualValues(t, 501, totals.Downloads, "all others: Downloads")
+		})
 	}
+
+	days, err := s.Expire(t.Context(), now)
+	require.NoError(t, err)
+	require.Equal(t, 1, days, "expired days")
+
+	_, err = report.New(s).Totals(t.Context(), report.Query{Filters: only(report.ByVersion, "a999")})
+	assert.ErrorIs(t, err, report.ErrExpired, "a rare version that has expired")
 }
 
-// Uniques of a merged month are exact up to the limit, like those of days.
+// A merged month counts unique sources exactly up to the limit, as merged days do.
 func TestUniquesOfMergedMonthsAreExact(t *testing.T) {
 	s, _ := rolledStore(t, rand.New(rand.NewPCG(1, 2)), 500)
 	sequence := uint64(1000)
@@ -131,18 +138,19 @@ func TestUniquesOfMergedMonthsAreExact(t *testing.T) {
 	month(time.Date(2026, 10, 1, 0, 0, 0, 0, time.UTC), 0, 900)
 	rollUp(t, s, rollNow)
 	for range 2 {
-		if rolled, err := s.RollMonth(t.Context(), rollNow); err != nil || !rolled {
-			t.Fatal(rolled, err)
-		}
+		rolled, err := s.RollMonth(t.Context(), rollNow)
+		require.NoError(t, err)
+		require.True(t, rolled, "no month was rolled up")
 	}
 	for _, from := range []int{8, 9, 10} {
 		q := report.Query{Owner: "many", PackageID: "m", From: time.Date(2026, time.Month(from), 1, 0, 0, 0, 0, time.UTC), To: november(3)}
 		got, err := report.New(s).Totals(t.Context(), q)
 		require.NoError(t, err)
 		want, err := report.New(withoutRollups{s}).Totals(t.Context(), q)
-		if err != nil || got != want || got.UniqueSources == 0 {
-			t.Errorf("from %d: %+v, want %+v, %v", from, got, want, err)
-		}
+		require.NoError(t, err, "from month %d", from)
+		assert.Equal(t, want, got, "from month %d", from)
+		assert.NotZero(t, got.UniqueSources, "from month %d: UniqueSources", from)
+
 		q.Measure = report.UniqueSources
 		points, err := report.New(s).Series(t.Context(), q, report.Month)
 		want2, err2 := report.New(withoutRollups{s}).Series(t.Context(), q, report.Month)
@@ -176,18 +184,22 @@ func TestUniquesIncludeExpiredRows(t *testing.T) {
 		t.Helper()
 		totals, err := report.New(s).Totals(t.Context(), q)
 		require.NoError(t, err)
-		if n := totals.UniqueSources; n < (expired+kept)*95/100 || n > (expired+kept)*105/100 {
-			t.Errorf("%s: %d unique sources of %d", when, n, expired+kept)
-		}
+		n := totals.UniqueSources
+		assert.GreaterOrEqual(t, n, int64((expired+kept)*95/100), "%s: UniqueSources", when)
+		assert.LessOrEqual(t, n, int64((expired+kept)*105/100), "%s: UniqueSources", when)
+
 		rows, err := report.New(s).Top(t.Context(), q, report.ByVersion, 5)
-		if err != nil || len(rows) != 1 || rows[0].Count != expired+kept || rows[0].Unique != unique {
-			t.Errorf("%s: %+v, %v; want %d unique", when, rows, err, unique)
-		}
+		require.NoError(t, err, when)
+		require.Len(t, rows, 1, "%s: versions", when)
+		assert.EqualValues(t, expired+kept, rows[0].Count, "%s: downloads of the version", when)
+		assert.Equal(t, unique, rows[0].Unique, "%s: unique sources of the version", when)
 	}
 	expect("with all rows", expired+kept)
-	if days, err := s.Expire(t.Context(), now); err != nil || days != 1 {
-		t.Fatalf("%d days expired, %v", days, err)
-	}
+
+	days, err := s.Expire(t.Context(), now)
+	require.NoError(t, err)
+	require.Equal(t, 1, days, "expired days")
+
 	expect("after a day has expired", -1) // unknown
 }
 
@@ -306,34 +318,46 @@ func TestManyUniquesAreEstimated(t *testing.T) {
 	got, err := report.New(s).Totals(t.Context(), q)
 	require.NoError(t, err)
 	const want = 3*perDay - 2*overlap
-	if got.Downloads != 3*perDay || !got.Approximate || got.UniqueSources < want*98/100 || got.UniqueSources > want*102/100 {
-		t.Errorf("%+v, want about %d sources", got, want)
-	}
-	// A day with a sketch, whose number may be below the limit, is counted from rows.
+	assert.EqualValues(t, 3*perDay, got.Downloads, "Downloads")
+	assert.True(t, got.Approximate, "so many sources must be marked as an estimate")
+	assert.GreaterOrEqual(t, got.UniqueSources, int64(want*98/100), "UniqueSources")
+	assert.LessOrEqual(t, got.UniqueSources, int64(want*102/100), "UniqueSources")
+
+	// A day with a sketch is counted from its rows if it may have few enough sources for an exact count.
 	one := report.Query{Owner: "acme", From: november(10), To: november(11), Measure: report.UniqueSources}
-	if got, err := report.New(s).Totals(t.Context(), one); err != nil || got.Approximate || got.UniqueSources != perDay || got.UniqueEndpoints != 200 {
-		t.Errorf("one day: %+v, %v", got, err)
-	}
-	if got, err := report.New(s).Series(t.Context(), one, report.Week); err != nil || len(got) != 1 || got[0].Approximate || got[0].Count != perDay {
-		t.Errorf("one day, by week: %+v, %v", got, err)
-	}
+	oneDay, err := report.New(s).Totals(t.Context(), one)
+	require.NoError(t, err, "one day")
+	assert.False(t, oneDay.Approximate, "one day: the count must be exact")
+	assert.EqualValues(t, perDay, oneDay.UniqueSources, "one day: UniqueSources")
+	assert.EqualValues(t, 200, oneDay.UniqueEndpoints, "one day: UniqueEndpoints")
+
+	points, err := report.New(s).Series(t.Context(), one, report.Week)
+	require.NoError(t, err, "one day, by week")
+	require.Len(t, points, 1, "one day, by week")
+	assert.False(t, points[0].Approximate, "one day, by week: the count must be exact")
+	assert.EqualValues(t, perDay, points[0].Count, "one day, by week: Count")
+
 	q.PackageID = "p2"
-	if got, err := report.New(s).Totals(t.Context(), q); err != nil || got.Approximate || got.UniqueSources != 0 {
-		t.Errorf("a package without events: %+v, %v", got, err)
-	}
+	unused, err := report.New(s).Totals(t.Context(), q)
+	require.NoError(t, err, "a package without events")
+	assert.False(t, unused.Approximate, "a package without events: the count must be exact")
+	assert.Zero(t, unused.UniqueSources, "a package without events: UniqueSources")
+
 	days, err := report.New(s).Series(t.Context(), report.Query{Owner: "acme", From: q.From, To: q.To, Measure: report.UniqueSources}, report.Day)
-	if err != nil || len(days) != 3 {
-		t.Fatal(days, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, days, 3, "days")
+
 	for _, p := range days {
 		if p.Count != perDay {
 			t.Errorf("%v: %d sources, want %d", p.Time, p.Count, perDay)
 		}
 	}
+
 	weeks, err := report.New(s).Series(t.Context(), report.Query{Owner: "acme", From: q.From, To: q.To, Measure: report.UniqueSources}, report.Week)
-	if err != nil || len(weeks) != 1 || weeks[0].Count != got.UniqueSources || !weeks[0].Approximate {
-		t.Errorf("by week: %+v, %v, want %d", weeks, err, got.UniqueSources)
-	}
+	require.NoError(t, err, "by week")
+	require.Len(t, weeks, 1, "weeks")
+	assert.Equal(t, got.UniqueSources, weeks[0].Count, "unique sources of the week")
+	assert.True(t, weeks[0].Approximate, "the week's count must be marked as an estimate")
 }
 
 func TestTopFiltersBySubstring(t *testing.T) {
@@ -344,9 +368,10 @@ func TestTopFiltersBySubstring(t *testing.T) {
 		}
 		q := report.Query{Owner: "acme", Filters: []report.Filter{{Dimension: report.ByCompany, Contains: "iniT"}}}
 		rows, err := report.New(s).Top(t.Context(), q, report.ByCompany, 10)
-		if err != nil || len(rows) != 1 || rows[0].Key != "Initech" || rows[0].Count == 0 {
-			t.Errorf("rolled up %t: %+v, %v", rolled, rows, err)
-		}
+		require.NoError(t, err, "rolled up %t", rolled)
+		require.Len(t, rows, 1, "rolled up %t: matching companies", rolled)
+		assert.Equal(t, "Initech", rows[0].Key, "rolled up %t: company", rolled)
+		assert.NotZero(t, rows[0].Count, "rolled up %t: downloads", rolled)
 	}
 }
 
@@ -370,13 +395,12 @@ func TestDaysWithoutEventsAreNotRead(t *testing.T) {
 	expect := func(when string, spans int) {
 		t.Helper()
 		got, err := report.Spans(t.Context(), s, q)
-		if err != nil || got != spans {
-			t.Errorf("%s: rows of %d periods are read, want %d, %v", when, got, spans, err)
-		}
+		require.NoError(t, err, when)
+		assert.Equal(t, spans, got, "%s: periods whose rows are read", when)
+
 		totals, err := report.New(s).Totals(t.Context(), q)
-		if err != nil || totals.Downloads != int64(len(events)) {
-			t.Errorf("%s: %d downloads, want %d, %v", when, totals.Downloads, len(events), err)
-		}
+		require.NoError(t, err, when)
+		assert.Equal(t, int64(len(events)), totals.Downloads, "%s: Downloads", when)
 	}
 	expect("rolled up", 1) // the end
 	writeEvents(t, s, 2, []*event.Event{add(100), add(61)})
@@ -395,9 +419,13 @@ func TestBacklog(t *testing.T) {
 	writeEvents(t, s, 1, events)
 	check := func(q report.Query, want report.Backlog) {
 		t.Helper()
-		if got, err := report.New(s).Backlog(t.Context(), q); err != nil || got.Days != want.Days || !got.First.Equal(want.First) || !got.Last.Equal(want.Last) {
-			t.Errorf("%v to %v: %+v, %v, want %+v", q.From, q.To, got, err, want)
-		}
+		got, err := report.New(s).Backlog(t.Context(), q)
+		require.NoError(t, err)
+
+		period := fmt.Sprintf("backlog from %v to %v", q.From, q.To)
+		assert.Equal(t, want.Days, got.Days, "%s: days", period)
+		assert.WithinDuration(t, want.First, got.First, 0, "%s: first day", period)
+		assert.WithinDuration(t, want.Last, got.Last, 0, "%s: last day", period)
 	}
 	check(report.Query{}, report.Backlog{Days: 4, First: day(-9), Last: day(-4)})
 	check(report.Query{From: day(-7).Add(time.Hour), To: day(-4)}, report.Backlog{Days: 2, First: day(-7), Last: day(-5)})
@@ -417,11 +445,16 @@ func TestEachDimensionHasTheValuesOfItsField(t *testing.T) {
 	for _, packageID := range []string{"", "package"} {
 		q := report.Query{PackageID: packageID, From: november(10), To: november(11)}
 		lists, err := report.New(s).Changes(t.Context(), q, november(9), november(10), report.Dimensions(), 5)
+		require.NoError(t, err, "package %q", packageID)
+
 		for _, by := range report.Dimensions() {
-			want := strings.NewReplacer("major_", "", "minor_", "", "resolved_", "").Replace(string(by))
-			if rows := lists[by].Rows; err != nil || len(rows) != 1 || rows[0].Key != want || rows[0].Count != 1 {
-				t.Errorf("package %q by %s: %+v, %v", packageID, by, rows, err)
-			}
+			t.Run(fmt.Sprintf("package=%s,by=%s", packageID, by), func(t *testing.T) {
+				want := strings.NewReplacer("major_", "", "minor_", "", "resolved_", "").Replace(string(by))
+				rows := lists[by].Rows
+				require.Len(t, rows, 1, "rows")
+				assert.Equal(t, want, rows[0].Key, "key")
+				assert.EqualValues(t, 1, rows[0].Count, "count")
+			})
 		}
 	}
 }
