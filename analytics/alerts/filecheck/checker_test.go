@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -89,10 +90,19 @@ func (tc *testChecker) Failures(context.Context, report.Query, int) ([]report.Fa
 }
 
 func (tc *testChecker) Record(e *event.Event) {
-	if got, want := fmt.Sprintln(e.Type, e.Uncounted, e.Owner, e.PackageID, e.Package, e.PackageType, e.Domain, e.UserAgent, e.Time),
-		fmt.Sprintln(event.FileCheck, event.Check, "acme p rocket", catalog.File, domain, origin.CheckAgent, tc.now); got != want || e.Status != 0 && e.OriginHost == "" {
-		tc.t.Errorf("recorded %q at origin %q, want %q", got, e.OriginHost, want)
+	assert.Equal(tc.t, event.FileCheck, e.Type, "recorded Type")
+	assert.Equal(tc.t, event.Check, e.Uncounted, "recorded Uncounted")
+	assert.Equal(tc.t, "acme", e.Owner, "recorded Owner")
+	assert.Equal(tc.t, "p", e.PackageID, "recorded PackageID")
+	assert.Equal(tc.t, "rocket", e.Package, "recorded Package")
+	assert.Equal(tc.t, string(catalog.File), e.PackageType, "recorded PackageType")
+	assert.Equal(tc.t, domain, e.Domain, "recorded Domain")
+	assert.Equal(tc.t, origin.CheckAgent, e.UserAgent, "recorded UserAgent")
+	assert.Equal(tc.t, tc.now.String(), e.Time.String(), "recorded Time")
+	if e.Status != 0 {
+		assert.NotEmpty(tc.t, e.OriginHost, "origin that answered %d for %s", e.Status, e.Path)
 	}
+
 	since := ""
 	for _, v := range e.Variables {
 		since = " since " + v.Value
@@ -342,9 +352,12 @@ func TestWhichFilesAreRequestedWhere(t *testing.T) {
 	}
 	tc.failures = []report.Failure{{PackageID: "p", Path: "/dl/1", Domain: domain, Status: unavailable, Since: tc.now}}
 	require.NoError(t, tc.update(t.Context(), tc.now))
-	if f := tc.files[2]; len(tc.files) != 7 || f.target != (target{"https://a.test/1", "a.test", true, false}) || !f.missing.IsZero() {
-		t.Errorf("got %d files, among them %+v", len(tc.files), f)
-	}
+
+	require.Len(t, tc.files, 7, "files to check")
+	f := tc.files[2]
+	assert.Equal(t, target{location: "https://a.test/1", host: "a.test", failover: true}, f.target, "target of the third file")
+	assert.True(t, f.missing.IsZero(), "the third file counts as missing since %v", f.missing)
+
 	var got []string
 	for _, s := range tc.fileSets(t.Context()) {
 		got = append(got, strings.ReplaceAll(fmt.Sprint(s.files, s.others[0], s.failover, s.mirror), "https://", ""))

@@ -2,7 +2,6 @@ package filecheck
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -12,10 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -118,9 +119,12 @@ func TestOriginThatRefusesAFileIsAvoided(t *testing.T) {
 			o.after(originInterval + time.Minute)
 			o.serves("p", false)
 			o.serves("q", true)
-			if list := o.pool.FileChecks().Refusals; len(list) != 1 || !strings.Contains(list[0].Answer, "/1.2/linux.tgz") || strings.Contains(list[0].Answer, "token") {
-				t.Errorf("got refusals %+v", list)
-			}
+
+			list := o.pool.FileChecks().Refusals
+			require.Len(t, list, 1, "refusals")
+			assert.Contains(t, list[0].Answer, "/1.2/linux.tgz", "answer in the refusal")
+			assert.NotContains(t, list[0].Answer, "token", "answer in the refusal")
+
 			o.answer = respond(200, "")
 			o.after(longestPause)
 			o.serves("p", true)
@@ -258,9 +262,9 @@ func TestRetryAfterAppliesToOnePackage(t *testing.T) {
 		t.Errorf("got requests %q, want one for each package", o.requests)
 	}
 	list := o.pool.FileChecks().Refusals
-	if len(list) != 2 || !strings.HasSuffix(list[0].String(), ": rate limit or quota exceeded; retried at 17:20 UTC") {
-		t.Fatalf("got refusals %v", list)
-	}
+	require.Len(t, list, 2, "refusals")
+	require.Regexp(t, `: rate limit or quota exceeded; retried at 17:20 UTC$`, list[0].String(), "first refusal")
+
 	o.answer = respond(200, "")
 	o.after(2 * time.Minute)
 	o.serves("p", true)
@@ -277,9 +281,9 @@ func TestRequestRatePerHostIsLimited(t *testing.T) {
 		}
 		o.update(list, o.now)
 		o.after(time.Hour)
-		if n := len(o.requests); n < 300 || n > 361 {
-			t.Errorf("a host that %s got %d requests in an hour, want 300 to 361", name, n)
-		}
+		n := len(o.requests)
+		assert.GreaterOrEqual(t, n, 300, "requests in an hour to a host that %s", name)
+		assert.LessOrEqual(t, n, 361, "requests in an hour to a host that %s", name)
 	}
 }
 
@@ -348,18 +352,13 @@ func TestRunPublishesRefusals(t *testing.T) {
 	tc.answer = respond(429, "")
 	tc.redirects = []report.Redirect{{PackageID: "p", Path: "/dl/a", Domain: domain}}
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error)
+	ended := make(chan error, 1)
 	go func() { ended <- tc.Run(ctx, 0) }()
-	for end := time.Now().Add(2 * time.Minute); len(tc.opts.Origins.FileChecks().Refusals) == 0; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Error("no refusal was published")
-			break
-		}
-	}
+
+	testwait.Until(t, "a published refusal", func() bool { return len(tc.opts.Origins.FileChecks().Refusals) > 0 })
+
 	cancel()
-	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorIs(t, <-ended, context.Canceled)
 }
 
 func TestRefusalsAreConfirmedAndKeptAcrossUpdates(t *testing.T) {
@@ -369,10 +368,10 @@ func TestRefusalsAreConfirmedAndKeptAcrossUpdates(t *testing.T) {
 		status int
 		pause  time.Duration
 	}{
-		{respond(429, ""), []string{"/a"}, 429, firstPause},
-		{respond(503, "", "Retry-After", "90"), []string{"/a"}, 503, 90 * time.Second},
-		{respond(500, ""), []string{"/a", "/b", "/c"}, 500, firstPause},
-		{respond(403, "", "X-Ratelimit-Remaining", "0"), []string{"/a", "/b", "/c"}, 403, firstPause},
+		{answer: respond(429, ""), paths: []string{"/a"}, status: 429, pause: firstPause},
+		{answer: respond(503, "", "Retry-After", "90"), paths: []string{"/a"}, status: 503, pause: 90 * time.Second},
+		{answer: respond(500, ""), paths: []string{"/a", "/b", "/c"}, status: 500, pause: firstPause},
+		{answer: respond(403, "", "X-Ratelimit-Remaining", "0"), paths: []string{"/a", "/b", "/c"}, status: 403, pause: firstPause},
 	} {
 		o := newTestOrigins(t)
 		o.answer = tt.answer
@@ -383,18 +382,17 @@ func TestRefusalsAreConfirmedAndKeptAcrossUpdates(t *testing.T) {
 			o.after(0)
 		}
 		list := o.pool.FileChecks().Refusals
-		if len(list) != 1 || !slices.Equal(o.requests, tt.paths) {
-			t.Fatalf("%d: got refusals %+v after requests %q", tt.status, list, o.requests)
-		}
+		require.Len(t, list, 1, "status %d: refusals after the requests %q", tt.status, o.requests)
+		require.Equal(t, tt.paths, o.requests, "status %d: requests", tt.status)
+
 		want := origin.Refusal{
 			PackageID: "p", Origin: o.server.URL, Path: tt.paths[last], Status: tt.status, Answer: list[0].Answer,
 			Failover: true, Since: start, Retry: start.Add(time.Duration(last)*confirmPause + tt.pause),
 		}
-		if list[0] != want || strings.Contains(want.Answer, "key") {
-			t.Errorf("got %#v, want %#v", list[0], want)
-		}
+		assert.Equal(t, want, list[0], "status %d: refusal", tt.status)
+		assert.NotContains(t, want.Answer, "key", "status %d: answer in the refusal", tt.status)
 
-		// The next leader takes it over for this package and origin only.
+		// The next leader inherits the refusal, but only for the same package and origin.
 		o.fileSets = nil
 		o.update([]*fileSet{o.fileSet("q", "/a"), {packageID: "p", origin: "other.test", files: []string{"https://other.test/a"}}}, o.now)
 		if list := o.pool.FileChecks().Refusals; len(list) > 0 {
