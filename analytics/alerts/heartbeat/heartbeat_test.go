@@ -6,11 +6,12 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -61,9 +62,8 @@ func wantResult(t *testing.T, server *httptest.Server, allowPrivate bool, want s
 	s := New(Options{Transport: origin.New(origin.Options{AllowPrivate: allowPrivate}).Transport()})
 
 	got := fmt.Sprint(s.Send(t.Context(), safeguard.Heartbeat{URL: server.URL + "/s3cret"}))
-	if !strings.Contains(got, want) || strings.Contains(got, "s3cret") {
-		t.Errorf("got %q, want %q without the URL", got, want)
-	}
+	assert.Contains(t, got, want, "result of sending")
+	assert.NotContains(t, got, "s3cret", "the result must hide the URL")
 }
 
 func TestOnlyWebURLsAreAccepted(t *testing.T) {
@@ -130,12 +130,18 @@ func TestHeartbeatsFollowTheSettingAndTheClustersState(t *testing.T) {
 			requests int
 			problem  string
 		}{
-			{"paused", func() {}, time.Hour, 0, ""},
-			{"resumed", func() { w.setting.Paused = false }, time.Second, 1, ""},
-			{"a healthy hour", func() {}, time.Hour, 12, ""},
-			{"an alarm", func() { w.alarm = "Recording stopped" }, time.Hour, 0, "Recording stopped"},
-			{"fixed", func() { w.alarm = "" }, retryPause, 1, ""},
-			{"another monitor, which fails", func() { w.setting.Value.URL, w.status = "https://monitor.test/b", 503 }, time.Minute, 2, "503"},
+			{name: "paused", change: func() {}, wait: time.Hour, requests: 0},
+			{name: "resumed", change: func() { w.setting.Paused = false }, wait: time.Second, requests: 1},
+			{name: "a healthy hour", change: func() {}, wait: time.Hour, requests: 12},
+			{name: "an alarm", change: func() { w.alarm = "Recording stopped" }, wait: time.Hour, requests: 0, problem: "Recording stopped"},
+			{name: "fixed", change: func() { w.alarm = "" }, wait: retryPause, requests: 1},
+			{
+				name:     "another monitor, which fails",
+				change:   func() { w.setting.Value.URL, w.status = "https://monitor.test/b", 503 },
+				wait:     time.Minute,
+				requests: 2,
+				problem:  "503",
+			},
 		} {
 			w.mu.Lock()
 			w.requests = 0
@@ -146,9 +152,11 @@ func TestHeartbeatsFollowTheSettingAndTheClustersState(t *testing.T) {
 			synctest.Wait()
 
 			problem := s.Status().Problem
-			isExpected := strings.Contains(problem, step.problem) && (problem == "") == (step.problem == "")
-			if w.requests != step.requests || !isExpected {
-				t.Errorf("%s: got %d requests and %q, want %d and %q", step.name, w.requests, problem, step.requests, step.problem)
+			assert.Equal(t, step.requests, w.requests, "%s: requests", step.name)
+			if step.problem == "" {
+				assert.Empty(t, problem, "%s: problem", step.name)
+			} else {
+				assert.Contains(t, problem, step.problem, "%s: problem", step.name)
 			}
 		}
 
