@@ -4,11 +4,11 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -23,11 +23,9 @@ func TestAMessageSurvivesTheLeaderAndKeepsItsID(t *testing.T) {
 	hook.status = http.StatusServiceUnavailable
 	w.round(first)
 	id := hook.wantRequests(t, 1)[0]["id"]
-	if id == nil || id == "" {
-		t.Fatalf("got the ID %#v, want one that isn't empty", id)
-	}
+	require.NotEmpty(t, id, "message ID")
 
-	// The origin has recovered, but people are still told.
+	// The origin has recovered, but the pending message is still delivered.
 	w.failures = nil
 	hook.status = http.StatusOK
 	w.refused = errors.New("not the leader")
@@ -41,9 +39,8 @@ func TestAMessageSurvivesTheLeaderAndKeepsItsID(t *testing.T) {
 		wantFields(t, m, object{"id": id, "header": id, "title": "acme: ghcr.io has been unavailable."})
 	}
 	got := w.stored(second, sub)
-	if len(got.Pending) != 0 || got.Problem != "" {
-		t.Errorf("got %d pending messages and the problem %q, want neither", len(got.Pending), got.Problem)
-	}
+	assert.Empty(t, got.Pending, "pending messages")
+	assert.Empty(t, got.Problem, "problem after the delivery")
 }
 
 // The next leader would send the message again, with another ID.
@@ -65,9 +62,8 @@ func TestOnlyDiscordTurnsAWebhookOffWith404(t *testing.T) {
 		w.round(s)
 
 		got := w.stored(s, sub)
-		if got.Confirmed != stays || got.Problem == "" {
-			t.Errorf("%s: got confirmed %t and the problem %q; want %t and a problem", channel, got.Confirmed, got.Problem, stays)
-		}
+		assert.Equal(t, stays, got.Confirmed, "%s: webhook is still on after a 404", channel)
+		assert.NotEmpty(t, got.Problem, "%s: problem after a 404", channel)
 	}
 }
 
@@ -86,9 +82,8 @@ func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
 	hook.wantRequests(t, 1)
 
 	got := w.stored(s, sub)
-	if got.Confirmed || !strings.Contains(got.Problem, "410 Gone") {
-		t.Errorf("got confirmed %t and the problem %q, want it turned off by 410 Gone", got.Confirmed, got.Problem)
-	}
+	assert.False(t, got.Confirmed, "410 Gone must turn the webhook off")
+	assert.Contains(t, got.Problem, "410 Gone", "problem of the subscription")
 
 	if err := s.Test(t.Context(), byKim, "u-kim", sub.ID); err == nil {
 		t.Error("a refused test message was reported as delivered")
@@ -102,9 +97,8 @@ func TestGoneWebhookIsTurnedOffUntilATestMessageArrives(t *testing.T) {
 	wantFields(t, hook.wantRequests(t, 4)[2], object{"kind": "test"})
 
 	got = w.stored(s, sub)
-	if !got.Confirmed || got.Problem != "" {
-		t.Errorf("got confirmed %t and the problem %q, want it turned on, without a problem", got.Confirmed, got.Problem)
-	}
+	assert.True(t, got.Confirmed, "a delivered test message must turn the webhook on")
+	assert.Empty(t, got.Problem, "problem after the test message")
 }
 
 func TestTestMessagesAreLimited(t *testing.T) {
@@ -198,7 +192,6 @@ func TestRefusedMessageDoesNotBlockLaterOnes(t *testing.T) {
 	w.now = w.now.Add(time.Second)
 	w.round(s)
 	got = w.stored(s, sub)
-	if len(got.Pending) != 0 || got.Problem == "" {
-		t.Errorf("%d messages are pending, problem %q; want none, and the reason", len(got.Pending), got.Problem)
-	}
+	assert.Empty(t, got.Pending, "pending messages after the maximum age")
+	assert.NotEmpty(t, got.Problem, "reason for dropping the message")
 }

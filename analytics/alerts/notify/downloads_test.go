@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -18,31 +21,30 @@ func TestUsualDownloads(t *testing.T) {
 		median  int64
 		isUsual bool
 	}{
-		"as ever":                       {110, []int64{100, 90, 110, 100, 95, 105, 100, 100}, 100, true},
-		"a spike":                       {300, []int64{100, 90, 110, 100, 95, 105, 100, 100}, 100, false},
-		"a drop":                        {20, []int64{100, 90, 110, 100, 95, 105, 100, 100}, 100, false},
-		"nothing":                       {0, []int64{100, 90, 110, 100, 95, 105, 100, 100}, 100, false},
-		"small numbers":                 {30, []int64{3, 1, 0, 4, 2, 2, 5, 1}, 2, true},
-		"a spike after one spike":       {300, []int64{100, 900, 110, 100, 95, 105, 100, 100}, 100, false},
-		"a drop after one outage":       {0, []int64{100, 0, 110, 100, 95, 105, 100, 100}, 100, false},
-		"numbers that always vary":      {700, []int64{20, 900, 30, 800, 25, 20, 40, 30}, 30, true},
-		"a package that is a week old":  {900, []int64{10, 0, 0, 0, 0, 0, 0, 0}, 0, true},
-		"a package that is a month old": {900, []int64{100, 90, 110, 100, 0, 0, 0, 0}, 100, false},
-		"twice as many":                 {200, []int64{100, 100, 100, 100}, 100, false},
-		"almost twice as many":          {199, []int64{100, 100, 100, 100}, 100, true},
-		"half as many":                  {50, []int64{100, 100, 100, 100}, 100, false},
-		"almost half as many":           {101, []int64{200, 200, 200, 200}, 200, true},
-		"fifty more":                    {60, []int64{10, 10, 10, 10}, 10, false},
-		"fewer than fifty less":         {0, []int64{49, 49, 49, 49}, 49, true},
-		"a package of three weeks":      {900, []int64{100, 100, 100, 0}, 0, true},
-		"no downloads before":           {900, []int64{0, 0, 0, 0}, 0, true},
-		"a drop after two outages":      {0, []int64{100, 0, 0, 100, 100}, 100, true},
-		"steady growth":                 {200, []int64{180, 160, 150, 130, 120, 110, 100, 90}, 125, true},
+		"as ever":                       {n: 110, earlier: []int64{100, 90, 110, 100, 95, 105, 100, 100}, median: 100, isUsual: true},
+		"a spike":                       {n: 300, earlier: []int64{100, 90, 110, 100, 95, 105, 100, 100}, median: 100, isUsual: false},
+		"a drop":                        {n: 20, earlier: []int64{100, 90, 110, 100, 95, 105, 100, 100}, median: 100, isUsual: false},
+		"nothing":                       {n: 0, earlier: []int64{100, 90, 110, 100, 95, 105, 100, 100}, median: 100, isUsual: false},
+		"small numbers":                 {n: 30, earlier: []int64{3, 1, 0, 4, 2, 2, 5, 1}, median: 2, isUsual: true},
+		"a spike after one spike":       {n: 300, earlier: []int64{100, 900, 110, 100, 95, 105, 100, 100}, median: 100, isUsual: false},
+		"a drop after one outage":       {n: 0, earlier: []int64{100, 0, 110, 100, 95, 105, 100, 100}, median: 100, isUsual: false},
+		"numbers that always vary":      {n: 700, earlier: []int64{20, 900, 30, 800, 25, 20, 40, 30}, median: 30, isUsual: true},
+		"a package that is a week old":  {n: 900, earlier: []int64{10, 0, 0, 0, 0, 0, 0, 0}, median: 0, isUsual: true},
+		"a package that is a month old": {n: 900, earlier: []int64{100, 90, 110, 100, 0, 0, 0, 0}, median: 100, isUsual: false},
+		"twice as many":                 {n: 200, earlier: []int64{100, 100, 100, 100}, median: 100, isUsual: false},
+		"almost twice as many":          {n: 199, earlier: []int64{100, 100, 100, 100}, median: 100, isUsual: true},
+		"half as many":                  {n: 50, earlier: []int64{100, 100, 100, 100}, median: 100, isUsual: false},
+		"almost half as many":           {n: 101, earlier: []int64{200, 200, 200, 200}, median: 200, isUsual: true},
+		"fifty more":                    {n: 60, earlier: []int64{10, 10, 10, 10}, median: 10, isUsual: false},
+		"fewer than fifty less":         {n: 0, earlier: []int64{49, 49, 49, 49}, median: 49, isUsual: true},
+		"a package of three weeks":      {n: 900, earlier: []int64{100, 100, 100, 0}, median: 0, isUsual: true},
+		"no downloads before":           {n: 900, earlier: []int64{0, 0, 0, 0}, median: 0, isUsual: true},
+		"a drop after two outages":      {n: 0, earlier: []int64{100, 0, 0, 100, 100}, median: 100, isUsual: true},
+		"steady growth":                 {n: 200, earlier: []int64{180, 160, 150, 130, 120, 110, 100, 90}, median: 125, isUsual: true},
 	} {
 		median, isUsual := compareWithMedian(c.n, c.earlier)
-		if median != c.median || isUsual != c.isUsual {
-			t.Errorf("%s: got median %d, usual %t; want %d, %t", name, median, isUsual, c.median, c.isUsual)
-		}
+		assert.Equal(t, c.median, median, "%s: median", name)
+		assert.Equal(t, c.isUsual, isUsual, "%s: the count is usual", name)
 	}
 }
 
@@ -91,9 +93,8 @@ func TestChanceDoesNotExplainUnusualDownloads(t *testing.T) {
 	}
 
 	got, err := w.node().explainDifference(t.Context(), subject{owner: "acme"}, w.now, 50)
-	if err != nil || len(got) > 0 {
-		t.Errorf("got %+v, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Empty(t, got, "explanations")
 }
 
 func TestWhatExplainsUnusualDownloads(t *testing.T) {
@@ -116,9 +117,8 @@ func TestWhatExplainsUnusualDownloads(t *testing.T) {
 		"p": {{Name: "version 2.1", Count: 110, Previous: 10}, client},
 	} {
 		got, err := w.node().explainDifference(t.Context(), subject{owner: "acme", packageID: id}, w.now, 100)
-		if err != nil || !slices.Equal(got, want) {
-			t.Errorf("package %q: got %+v, %v; want %+v", id, got, err, want)
-		}
+		require.NoError(t, err, "package %q", id)
+		assert.Equal(t, want, got, "package %q", id)
 	}
 }
 
@@ -142,9 +142,9 @@ func TestNewCompanies(t *testing.T) {
 		t.Fatalf("got %d queries, want 2", len(w.asked))
 	}
 	recent, earlier := w.asked[0], w.asked[1]
-	if !recent.From.Equal(since) || !recent.To.Equal(since.Add(3*day)) {
-		t.Errorf("the first query is from %v to %v, want three days from %v", recent.From, recent.To, since)
-	}
+	assert.WithinDuration(t, since, recent.From, 0, "start of the first query")
+	assert.WithinDuration(t, since.Add(3*day), recent.To, 0, "end of the first query")
+
 	if !earlier.To.Equal(since) {
 		t.Errorf("the second query ends at %v, want %v", earlier.To, since)
 	}
@@ -168,9 +168,8 @@ func TestNewCompaniesFollowTheFiltersAndMeasureOfTheSubject(t *testing.T) {
 		}
 
 		got, err := w.node().checkCompanies(t.Context(), subject{filters: "country=DE", events: events}, w.now.Add(-3*day))
-		if err != nil || len(got) != want {
-			t.Errorf("events %t: got %d messages, %v; want %d", events, len(got), err, want)
-		}
+		require.NoError(t, err, "counting events: %t", events)
+		assert.Len(t, got, want, "messages; counting events: %t", events)
 
 		var filters [][]report.Filter
 		for _, q := range w.asked {
@@ -186,9 +185,9 @@ func TestTheTextNamesAtMostTenNewCompanies(t *testing.T) {
 	m := newWorld(t).node().newCompanies(subject{}, make([]Count, 12))
 
 	lines := strings.Split(m.Text, "\n")
-	if len(lines) != 11 || lines[10] != "and 2 more" {
-		t.Errorf("got %q, want ten companies and %q", lines, "and 2 more")
-	}
+	require.Len(t, lines, 11, "ten companies and a line for the rest")
+	assert.Equal(t, "and 2 more", lines[10], "last line")
+
 	if len(m.Companies) != 12 {
 		t.Errorf("got %d companies for programs, want all 12", len(m.Companies))
 	}

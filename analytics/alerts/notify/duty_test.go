@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report/trend"
@@ -81,10 +81,12 @@ func TestFailuresAreThoseOfTheSubjectAndKinds(t *testing.T) {
 	w.subscribeTo(s, hook, OriginFailure)
 	require.NoError(t, s.Subscribe(t.Context(), byKim, &Subscription{UserID: "u-kim", PackageID: "p-rocket", Channel: Webhook, Address: hook.URL, Kinds: usualKinds}))
 	w.round(s)
+
 	want := []string{"acme/rocket: domain of acme p-rocket", "acme/rocket: origin of acme p-rocket", "acme: origin of acme "}
-	if got := slices.Sorted(slices.Values(hook.values("title"))); !slices.Equal(got, want) || reads != 1 || !slices.Contains(hook.values("text"), "Wait.") {
-		t.Errorf("got %v after %d reads, want %q after one", hook.received(), reads, want)
-	}
+	got := slices.Sorted(slices.Values(hook.values("title")))
+	assert.Equal(t, want, got, "titles")
+	assert.Equal(t, 1, reads, "reads of the failures")
+	assert.Contains(t, hook.values("text"), "Wait.", "texts")
 }
 
 func TestUnreadableFailuresAreNoRecovery(t *testing.T) {
@@ -165,12 +167,12 @@ func TestChartsOfMonthsNameTheHighestDay(t *testing.T) {
 		days = append(days, Count{Name: "2026-12-04"})
 	}
 	html, err := summaryHTML(Message{Title: "<b>", Summary: &Summary{Days: days}}, "https://gate.test/details", "https://gate.test/stop")
+	require.NoError(t, err)
 	for _, want := range []string{"&lt;b&gt;", "Highest: 2,000 on 2 December", `height="1"`, `height="120"`, `height="60"`, `/stop">Unsubscribe`} {
-		if !strings.Contains(html, want) || err != nil {
-			t.Errorf("%s is missing in %s, %v", want, html, err)
-		}
+		assert.Contains(t, html, want)
 	}
-	if html, err := summaryHTML(Message{Summary: &Summary{Days: days[3:]}}, "", ""); err != nil || strings.Contains(html, "Chart") {
-		t.Errorf("without downloads: %s, %v", html, err)
-	}
+
+	html, err = summaryHTML(Message{Summary: &Summary{Days: days[3:]}}, "", "")
+	require.NoError(t, err, "without downloads")
+	assert.NotContains(t, html, "Chart", "without downloads")
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -56,9 +58,9 @@ func TestFailuresAndRecoveriesOfOriginsAreReportedOnce(t *testing.T) {
 
 	sub := s.Of("u-kim")[0]
 	working := seen[sub.ID].workingSince
-	if len(sub.Failing) != 1 || len(sub.Recovered) > 0 || len(working) > 0 {
-		t.Errorf("got failing %v, recovered %v, working %v; want only ghcr.io failing, and quay.io forgotten", sub.Failing, sub.Recovered, working)
-	}
+	assert.Len(t, sub.Failing, 1, "only ghcr.io should be failing")
+	assert.Empty(t, sub.Recovered, "recovered origins; quay.io should be forgotten")
+	assert.Empty(t, working, "working origins; quay.io should be forgotten")
 }
 
 func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {

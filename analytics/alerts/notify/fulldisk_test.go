@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -32,9 +34,11 @@ func TestAFullDiskIsReportedDailyWithoutStoringAnything(t *testing.T) {
 	after(minPause, 2)
 	after(day-time.Second, 2)
 	after(time.Second, 3)
-	if ids := hook.values("id"); ids[0] != ids[1] || ids[1] == ids[2] {
-		t.Errorf("got the IDs %q, want the same one only for the second attempt", ids)
-	}
+
+	ids := hook.values("id")
+	assert.Equal(t, ids[0], ids[1], "the second attempt must keep the message ID")
+	assert.NotEqual(t, ids[1], ids[2], "the next day's message needs a new ID")
+
 	if w.store.View().Version() != version {
 		t.Error("the catalog has changed")
 	}

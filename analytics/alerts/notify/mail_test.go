@@ -22,11 +22,12 @@ import (
 
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/oauth2"
 )
 
-// mailServer is a real mail server whose responses can be those of a provider.
+// mailServer is a real mail server that can imitate the responses of a mail provider.
 type mailServer struct {
 	methods []string // login methods; none: no login
 	works   string   // the method that accepts a password
@@ -142,9 +143,7 @@ func TestOtherLoginMethodsAreTried(t *testing.T) {
 	s := &mailServer{methods: []string{"PLAIN", "LOGIN", "CRAM-MD5"}}
 	m := s.start(t, false)
 	m.Username, m.Password = "kim", "s3cret"
-	if err := sendMail(t, m); err == nil || !strings.Contains(err.Error(), "check the user in --smtp-url") {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorContains(t, sendMail(t, m), "check the user in --smtp-url")
 	if want := []string{"PLAIN", "LOGIN", "CRAM-MD5"}; !slices.Equal(s.tried, want) {
 		t.Errorf("tried %v, want %v", s.tried, want)
 	}
@@ -175,9 +174,8 @@ func TestLoginEndsEarly(t *testing.T) {
 	} {
 		m := s.start(t, false)
 		m.Username, m.Password = "kim", "s3cret"
-		if err := sendMail(t, m); err == nil || !strings.Contains(err.Error(), want) || len(s.tried) > 1 {
-			t.Errorf("got %v after %v, want %q after at most one attempt", err, s.tried, want)
-		}
+		assert.ErrorContains(t, sendMail(t, m), want)
+		assert.LessOrEqual(t, len(s.tried), 1, "login attempts: tried %v of %v", s.tried, s.methods)
 	}
 }
 
@@ -298,9 +296,7 @@ func TestTokenErrorsNameTheRemedy(t *testing.T) {
 		}))
 		err := sendMail(t, &Mail{Host: "127.0.0.1", Port: 1, From: &mail.Address{Address: "a@example.org"}, Username: "kim", TokenURL: provider.URL, ClientID: "app", ClientSecret: "s3cret"})
 		provider.Close()
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want %q", err, want)
-		}
+		assert.ErrorContains(t, err, want)
 	}
 }
 
@@ -333,9 +329,7 @@ func TestMailErrorsNameTheRemedy(t *testing.T) {
 			if test.login != nil {
 				s.methods, m.Username, m.Password = []string{"LOGIN"}, "kim", "s3cret"
 			}
-			if err := sendMail(t, m); err == nil || !strings.Contains(err.Error(), test.want) {
-				t.Errorf("got %v, want %q", err, test.want)
-			}
+			assert.ErrorContains(t, sendMail(t, m), test.want)
 		})
 	}
 }
@@ -345,14 +339,10 @@ func TestWrongSchemesOfMailServersAreNamed(t *testing.T) {
 	s := new(mailServer)
 	m := s.start(t, true)
 	m.TLS = false
-	if err := sendMail(t, m); err == nil || !strings.Contains(err.Error(), "use smtps:// instead") {
-		t.Errorf("TLS from the start: got %v", err)
-	}
+	assert.ErrorContains(t, sendMail(t, m), "use smtps:// instead", "TLS from the start")
 	m = s.start(t, false)
 	m.TLS = true
-	if err := sendMail(t, m); err == nil || !strings.Contains(err.Error(), "use smtp:// instead") {
-		t.Errorf("STARTTLS: got %v", err)
-	}
+	assert.ErrorContains(t, sendMail(t, m), "use smtp:// instead", "STARTTLS")
 }
 
 func TestUnknownAuthoritiesOfMailServersAreNamed(t *testing.T) {
@@ -363,9 +353,9 @@ func TestUnknownAuthoritiesOfMailServersAreNamed(t *testing.T) {
 		conn.Close()
 	}
 	var unknown *tls.CertificateVerificationError
-	if err = c.explain(err); !errors.As(err, &unknown) || !strings.Contains(err.Error(), "--smtp-ca") {
-		t.Errorf("got %v", err)
-	}
+	err = c.explain(err)
+	assert.ErrorAs(t, err, &unknown)
+	assert.ErrorContains(t, err, "--smtp-ca")
 }
 
 func TestMessagesSayWhereTheirLinksWork(t *testing.T) {
@@ -378,8 +368,10 @@ func TestMessagesSayWhereTheirLinksWork(t *testing.T) {
 		"https://192.0.2.7":        "",
 	} {
 		s := New(Options{BaseURL: func() string { return url }})
-		if got := s.LinkProblem(); !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("%s: got %q, want %q", url, got, want)
+		if want == "" {
+			assert.Empty(t, s.LinkProblem(), "links to %q", url)
+		} else {
+			assert.Contains(t, s.LinkProblem(), want, "links to %q", url)
 		}
 	}
 }
@@ -411,8 +403,10 @@ func TestOnlyTheTrustedCertificateItselfCanHaveAnyName(t *testing.T) {
 		issue(nil, "stranger", "relay.example.org"):         "set --smtp-ca",
 	} {
 		err := c.explain(c.verify(tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}}))
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %q", certificate.Subject, err, want)
+		if want == "" {
+			assert.NoError(t, err, "certificate of %s", certificate.Subject)
+		} else {
+			assert.ErrorContains(t, err, want, "certificate of %s", certificate.Subject)
 		}
 	}
 }

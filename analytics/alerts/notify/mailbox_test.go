@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"errors"
 	"io"
 	"net/mail"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/emersion/go-smtp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -85,9 +85,9 @@ func TestAMailboxThatDoesNotExistGetsNoSubscription(t *testing.T) {
 	_, s, _ := setupMail(t)
 
 	err := s.Subscribe(t.Context(), byKim, kimsSubscription(Email, "nobody@example.org", usualKinds...))
-	if _, ok := errors.AsType[*DeliveryError](err); !ok || !strings.Contains(err.Error(), "no such mailbox") {
-		t.Errorf("got %v, want a DeliveryError with the server's response", err)
-	}
+	assert.ErrorAs(t, err, new(*DeliveryError))
+	assert.ErrorContains(t, err, "no such mailbox")
+
 	if len(s.Of("u-kim")) != 0 {
 		t.Errorf("got %d subscriptions, want none", len(s.Of("u-kim")))
 	}
@@ -123,9 +123,9 @@ func TestAnAddressIsConfirmedBeforeItGetsMail(t *testing.T) {
 	})
 
 	date, err := failure.Date()
-	if err != nil || !date.Equal(w.now) {
-		t.Errorf("got the date %v, %v; want %v", date, err, w.now)
-	}
+	require.NoError(t, err)
+	assert.WithinDuration(t, w.now, date, 0, "date")
+
 	if !strings.HasSuffix(failure.Get("Message-ID"), "@example.org>") {
 		t.Errorf("got the Message-ID %q, want one with the sender's domain", failure.Get("Message-ID"))
 	}

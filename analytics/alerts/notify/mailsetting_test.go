@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/emersion/go-smtp"
+	"github.com/stretchr/testify/assert"
 )
 
 func TestMailFollowsTheSettingUnlessFlagsReplaceIt(t *testing.T) {
@@ -46,9 +47,7 @@ func TestResumedMailReportsOnlyProblemsThatAreStillOpen(t *testing.T) {
 	s.opts.StoredMail = func() (*Mail, error) { return server, nil }
 	s.round(t.Context(), 1, map[string]*progress{})
 	headers, _ := box.wantMessages(t, 2) // the first asks for the confirmation
-	if got := headers[1].Get("Subject"); !strings.Contains(got, "open.example.org") {
-		t.Errorf("got %q", got)
-	}
+	assert.Contains(t, headers[1].Get("Subject"), "open.example.org", "subject")
 }
 
 func TestATypedMailServerIsGuardedAndKeepsItsPassword(t *testing.T) {
@@ -60,9 +59,8 @@ func TestATypedMailServerIsGuardedAndKeepsItsPassword(t *testing.T) {
 	for allowed, want := range map[bool]string{false: "--allow-private-origins", true: "check the user and password in the mail setting"} {
 		s.opts.AllowPrivate = allowed
 		got := fmt.Sprint(s.TestMail(t.Context(), typed, "kim@example.org"))
-		if !strings.Contains(got, want) || strings.Contains(got, "s3cret") {
-			t.Errorf("got %q, want %q without the password", got, want)
-		}
+		assert.Contains(t, got, want, "private addresses allowed: %t", allowed)
+		assert.NotContains(t, got, "s3cret", "the error must hide the password")
 	}
 }
 

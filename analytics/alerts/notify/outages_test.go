@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -66,9 +69,13 @@ func TestTheWeeklySummaryBeginsWithOpenProblems(t *testing.T) {
 		err   error
 		want  string
 	}{
-		{"none", nil, nil, ""},
-		{"two", []Failure{{Title: "There is no backup."}, {Title: "eu2 is slow."}}, nil, "Open problems:\nThere is no backup.\neu2 is slow.\n\n"},
-		{"unknown", nil, errors.New("not checked"), "Open problems:\n" + problemsUnknown + "\n\n"},
+		{name: "none", want: ""},
+		{
+			name:  "two",
+			found: []Failure{{Title: "There is no backup."}, {Title: "eu2 is slow."}},
+			want:  "Open problems:\nThere is no backup.\neu2 is slow.\n\n",
+		},
+		{name: "unknown", err: errors.New("not checked"), want: "Open problems:\n" + problemsUnknown + "\n\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w, s, following, other := operatorsHooks(t)
@@ -85,9 +92,8 @@ func TestTheWeeklySummaryBeginsWithOpenProblems(t *testing.T) {
 func TestOpenProblemsComeFirstInHTML(t *testing.T) {
 	m := Message{Text: "Open problems:\nThere is no backup.\n\n7 downloads.", Summary: &Summary{Problems: []string{"There is no backup."}}}
 	html, err := summaryHTML(m, "", "")
+	require.NoError(t, err)
 
 	_, rest, _ := strings.Cut(html, "<b>Open problems:</b><br>There is no backup.</p>")
-	if err != nil || !strings.Contains(rest, `">7 downloads.</p>`) {
-		t.Errorf("got %s, %v; want the problems as lines, and then the count", html, err)
-	}
+	assert.Contains(t, rest, `">7 downloads.</p>`, "the problems must come first, as lines, and then the count:\n%s", html)
 }

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -58,26 +61,58 @@ func TestNewsAboutReleasesAreSentOnce(t *testing.T) {
 		return releases.Advisory{Advisory: catalog.Advisory{ID: id, Affected: "< 1.2", Fixed: "1.2", Published: at}}
 	}
 	for _, step := range []struct {
-		do   func()
-		want string // kind, title and text
+		name  string
+		do    func()
+		kind  string // empty: no message
+		start string // how the title, followed by the text, begins
 	}{
-		{func() { w.rocket(func(*catalog.Package) {}) }, ""},
-		{func() { w.rocket(withdrawing("1.1")) }, "withdrawal acme/rocket: 1.1 was withdrawn. By an operator on 16 December 2026, 12:02 UTC. Its downloads are refused. Reason: Stolen token"},
-		{func() { w.rocket(withdrawing("1.1")) }, ""},
-		{func() { w.must(catalog.Op{Approve: &catalog.Approval{PackageID: "p-rocket", Version: "1.1"}}) }, "withdrawal-undone acme/rocket: 1.1 is no longer withdrawn."},
-		{func() { w.rocket(withdrawing("1.1")) }, "withdrawal acme/rocket: 1.1 was withdrawn."},
-		{func() {
-			harmless := advisory("NONE", w.now)
-			harmless.Affected = "None"
-			publish(&releases.List{Advisories: []releases.Advisory{harmless, advisory("OLD", created.Add(-time.Hour)), advisory("NEW", w.now), advisory("NEW", w.now)}})
-		}, "advisory acme/rocket: new security advisory NEW. Affected: < 1.2. Fixed in: 1.2."},
-		{func() {
-			publish(&releases.List{Releases: []releases.Release{{Tag: "v1.2", Files: []releases.File{{Name: "a.tgz", SHA256: digest, Replaced: w.now}}}}})
-		}, "file-replaced acme/rocket: a.tgz of 1.2 was replaced after its release. It changed on 16 December 2026, 12:04 UTC. This version has had 1,160 downloads since."},
-		{func() {
-			w.must(catalog.Op{Approve: &catalog.Approval{PackageID: "p-rocket", Version: "1.2", File: "a.tgz", SHA256: digest}})
-		}, "file-confirmed acme/rocket: a.tgz of 1.2 was confirmed."},
-		{func() { w.subscribeTo(s, late, WeeklySummary); _, round, _ = w.leader() }, ""},
+		{name: "a new package", do: func() { w.rocket(func(*catalog.Package) {}) }},
+		{
+			name:  "a withdrawal",
+			do:    func() { w.rocket(withdrawing("1.1")) },
+			kind:  "withdrawal",
+			start: "acme/rocket: 1.1 was withdrawn. By an operator on 16 December 2026, 12:02 UTC. Its downloads are refused. Reason: Stolen token",
+		},
+		{name: "the same withdrawal again", do: func() { w.rocket(withdrawing("1.1")) }},
+		{
+			name:  "the withdrawal is undone",
+			do:    func() { w.must(catalog.Op{Approve: &catalog.Approval{PackageID: "p-rocket", Version: "1.1"}}) },
+			kind:  "withdrawal-undone",
+			start: "acme/rocket: 1.1 is no longer withdrawn.",
+		},
+		{
+			name:  "a second withdrawal",
+			do:    func() { w.rocket(withdrawing("1.1")) },
+			kind:  "withdrawal",
+			start: "acme/rocket: 1.1 was withdrawn.",
+		},
+		{
+			name: "harmless, old and new advisories",
+			do: func() {
+				harmless := advisory("NONE", w.now)
+				harmless.Affected = "None"
+				publish(&releases.List{Advisories: []releases.Advisory{harmless, advisory("OLD", created.Add(-time.Hour)), advisory("NEW", w.now), advisory("NEW", w.now)}})
+			},
+			kind:  "advisory",
+			start: "acme/rocket: new security advisory NEW. Affected: < 1.2. Fixed in: 1.2.",
+		},
+		{
+			name: "a replaced file",
+			do: func() {
+				publish(&releases.List{Releases: []releases.Release{{Tag: "v1.2", Files: []releases.File{{Name: "a.tgz", SHA256: digest, Replaced: w.now}}}}})
+			},
+			kind:  "file-replaced",
+			start: "acme/rocket: a.tgz of 1.2 was replaced after its release. It changed on 16 December 2026, 12:04 UTC. This version has had 1,160 downloads since.",
+		},
+		{
+			name: "the file is confirmed",
+			do: func() {
+				w.must(catalog.Op{Approve: &catalog.Approval{PackageID: "p-rocket", Version: "1.2", File: "a.tgz", SHA256: digest}})
+			},
+			kind:  "file-confirmed",
+			start: "acme/rocket: a.tgz of 1.2 was confirmed.",
+		},
+		{name: "a new subscriber and a new leader", do: func() { w.subscribeTo(s, late, WeeklySummary); _, round, _ = w.leader() }},
 	} {
 		before := len(hook.received())
 		step.do()
@@ -86,21 +121,27 @@ func TestNewsAboutReleasesAreSentOnce(t *testing.T) {
 		w.refused = nil
 		round()
 		round()
-		var got []string
-		for _, m := range hook.received()[before:] {
-			got = append(got, fmt.Sprint(m["kind"], " ", m["title"], " ", m["text"]))
+
+		sent := hook.received()[before:]
+		if step.kind == "" {
+			require.Empty(t, sent, "%s: messages", step.name)
+			continue
 		}
-		if len(got) != min(1, len(step.want)) || !strings.HasPrefix(strings.Join(got, ""), step.want) {
-			t.Fatalf("got %q, want %q", got, step.want)
-		}
+		require.Len(t, sent, 1, "%s: messages", step.name)
+		require.Equal(t, step.kind, sent[0]["kind"], "%s: kind", step.name)
+		require.Regexp(t, "^"+regexp.QuoteMeta(step.start), fmt.Sprint(sent[0]["title"], " ", sent[0]["text"]), step.name)
 	}
+
 	if got := late.received(); len(got) != 0 {
 		t.Errorf("a new subscriber got %v", got)
 	}
+
 	q := w.asked[len(w.asked)-1]
-	if got := fmt.Sprintln(q.Owner, q.PackageID, q.From.Format(time.TimeOnly), q.Filters); got != "acme p-rocket 12:04:00 [{version [1.2 v1.2 v1.2] false }]\n" {
-		t.Errorf("the downloads of the replaced file are those of %s", got)
-	}
+	const query = "query for the downloads of the replaced file"
+	assert.Equal(t, "acme", q.Owner, query)
+	assert.Equal(t, "p-rocket", q.PackageID, query)
+	assert.Equal(t, "12:04:00", q.From.Format(time.TimeOnly), query)
+	assert.Equal(t, []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.2", "v1.2", "v1.2"}}}, q.Filters, query)
 }
 
 func TestManyNewsWaitAndOldOnesAreLeftOut(t *testing.T) {
@@ -173,11 +214,13 @@ func TestOwnersWithoutASubscriptionGetEmail(t *testing.T) {
 		}
 	}
 	round()
+
 	headers, bodies := server.box.received()
-	if len(headers) != 1 || !strings.Contains(headers[0].Get("To"), "lou@example.org") || headers[0].Get("List-Unsubscribe") != "" || !strings.Contains(bodies[0], "you are or were an owner of acme/rocket") {
-		t.Errorf("got %v: %q", headers, bodies)
-	}
-	if len(hook.received()) != 1 || len(s.list("")) != 1 {
-		t.Errorf("%d messages to kim's webhook and %d subscriptions, want 1 each", len(hook.received()), len(s.list("")))
-	}
+	require.Len(t, headers, 1, "emails")
+	assert.Contains(t, headers[0].Get("To"), "lou@example.org", "To")
+	assert.Empty(t, headers[0].Get("List-Unsubscribe"), "List-Unsubscribe")
+	assert.Contains(t, bodies[0], "you are or were an owner of acme/rocket", "body")
+
+	assert.Len(t, hook.received(), 1, "messages to kim's webhook")
+	assert.Len(t, s.list(""), 1, "subscriptions")
 }

@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -32,9 +34,9 @@ func TestInvalidSubscriptionsNameTheirField(t *testing.T) {
 		err := w.node().Subscribe(t.Context(), byKim, sub)
 		if mistake, ok := errors.AsType[*Mistake](err); ok {
 			return cmp.Or(mistake.Field, "none")
-		} else if err != nil || sub.Recipient() != "chat.example.org" {
-			t.Errorf("%v, recipient %q", err, sub.Recipient())
 		}
+		assert.NoError(t, err)
+		assert.Equal(t, "chat.example.org", sub.Recipient(), "recipient")
 		return ""
 	}
 	for name, c := range map[string]struct {
@@ -80,29 +82,60 @@ func TestInvalidSubscriptionsNameTheirField(t *testing.T) {
 func TestMessagesAreAboutTheirSubject(t *testing.T) {
 	w := newWorld(t).withSubjects()
 	s := w.node()
-	const others = "unusual-downloads new-company weekly-summary monthly-summary"
-	for sub, want := range map[*Subscription]string{
-		{OwnerID: "o-acme"}:      "origin-failure domain-failure " + others + "; acme: 1,010 downloads in November; package 1; acme  []",
-		{PackageID: "p-rocket"}:  "origin-failure domain-failure " + others + "; acme/rocket: 1,010 downloads in November; version 1; acme p-rocket []",
-		{PackageID: "p-signups"}: "origin-failure domain-failure " + others + "; acme/signups: 1 event in November; version 1; acme p-signups []",
-		{SegmentID: "s-1"}:       others + "; Germany (acme): 1,010 downloads in November; package 1; acme  [{country [DE] false }]",
+	const (
+		ofCounts = "unusual-downloads new-company weekly-summary monthly-summary"
+		all      = "origin-failure domain-failure " + ofCounts
+	)
+	for name, tt := range map[string]struct {
+		sub        *Subscription
+		kinds      string
+		title, top string // of the monthly summary
+		filters    []report.Filter
+	}{
+		"an owner": {
+			sub: &Subscription{OwnerID: "o-acme"}, kinds: all,
+			title: "acme: 1,010 downloads in November", top: "package 1",
+		},
+		"a package with downloads": {
+			sub: &Subscription{PackageID: "p-rocket"}, kinds: all,
+			title: "acme/rocket: 1,010 downloads in November", top: "version 1",
+		},
+		"a package with events": {
+			sub: &Subscription{PackageID: "p-signups"}, kinds: all,
+			title: "acme/signups: 1 event in November", top: "version 1",
+		},
+		"a segment": {
+			sub: &Subscription{SegmentID: "s-1"}, kinds: ofCounts,
+			title: "Germany (acme): 1,010 downloads in November", top: "package 1",
+			filters: []report.Filter{{Dimension: report.ByCountry, Values: []string{"DE"}}},
+		},
 	} {
-		sub.UserID = "u-kim"
-		list, err := s.Preview(t.Context(), sub)
-		require.NoError(t, err)
-		var kinds []Kind
-		for _, m := range list {
-			kinds = append(kinds, m.Kind)
-		}
-		m, q := list[len(list)-1], w.asked[len(w.asked)-1]
-		got := fmt.Sprintf("%s; %s; %s; %s %s %v", strings.Trim(fmt.Sprint(kinds), "[]"), m.Title, m.Summary.Top[0].Name, q.Owner, q.PackageID, q.Filters)
-		if got != want || !slices.Equal(kinds, sub.PossibleKinds(w.store.View())) {
-			t.Errorf("got  %s\nwant %s", got, want)
-		}
-		sub.UserID = "u-eve"
-		if _, err := s.Preview(t.Context(), sub); !errors.Is(err, ErrNotFound) {
-			t.Errorf("a stranger's preview: %v", err)
-		}
+		t.Run(name, func(t *testing.T) {
+			sub := *tt.sub
+			sub.UserID = "u-kim"
+			list, err := s.Preview(t.Context(), &sub)
+			require.NoError(t, err)
+
+			var kinds []Kind
+			for _, m := range list {
+				kinds = append(kinds, m.Kind)
+			}
+			require.Equal(t, "["+tt.kinds+"]", fmt.Sprint(kinds), "previewed kinds")
+			assert.Equal(t, kinds, sub.PossibleKinds(w.store.View()), "possible kinds")
+
+			summary := list[len(list)-1]
+			assert.Equal(t, tt.title, summary.Title, "title of the summary")
+			assert.Equal(t, tt.top, summary.Summary.Top[0].Name, "top row of the summary")
+
+			q := w.asked[len(w.asked)-1]
+			assert.Equal(t, "acme", q.Owner, "queried owner")
+			assert.Equal(t, tt.sub.PackageID, q.PackageID, "queried package")
+			assert.ElementsMatch(t, tt.filters, q.Filters, "queried filters")
+
+			sub.UserID = "u-eve"
+			_, err = s.Preview(t.Context(), &sub)
+			assert.ErrorIs(t, err, ErrNotFound, "a stranger's preview")
+		})
 	}
 }
 
@@ -121,18 +154,24 @@ func TestNewsGoToThoseWhoCoverThePackage(t *testing.T) {
 		{ID: "stranger", UserID: "u-eve", PackageID: "p-rocket", Confirmed: true},
 		{ID: "disabled", UserID: "u-lou", OwnerID: "o-acme", Confirmed: true},
 	})
-	if len(list) != 2 || list[0].ID != "owner" || list[1].ID != "package" || len(unreached) > 0 {
-		t.Errorf("%d recipients, want the first two; unreached: %v", len(list), unreached)
+
+	var recipients []string
+	for _, sub := range list {
+		recipients = append(recipients, sub.ID)
 	}
+	assert.Equal(t, []string{"owner", "package"}, recipients, "recipients")
+	assert.Empty(t, unreached, "unreached")
 }
 
 // A round reads a subscription, and may need minutes before it stores it.
 func TestARemovedSubscriptionIsNotStoredAgain(t *testing.T) {
 	_, s, _, sub := setup(t, Webhook, OriginFailure)
 	read, err := s.Get("u-kim", sub.ID)
-	if err = errors.Join(err, s.Unsubscribe(t.Context(), byKim, "u-kim", sub.ID)); err != nil || s.store(t.Context(), 1, read) || len(s.Of("u-kim")) > 0 {
-		t.Errorf("subscriptions: %v, %v", s.Of("u-kim"), err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, s.Unsubscribe(t.Context(), byKim, "u-kim", sub.ID))
+
+	assert.False(t, s.store(t.Context(), 1, read), "storing a removed subscription must fail")
+	assert.Empty(t, s.Of("u-kim"), "kim's subscriptions")
 }
 
 func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
@@ -148,9 +187,9 @@ func TestWhoLosesAccessGetsNoMoreMessages(t *testing.T) {
 	}
 
 	err := s.Subscribe(t.Context(), byKim, kimsSubscription(Webhook, hook.URL, usualKinds...))
-	if mistake, ok := errors.AsType[*Mistake](err); !ok || mistake.Field != "about" {
-		t.Errorf("a new subscription: got %v, want a mistake in the field about", err)
-	}
+	var mistake *Mistake
+	require.ErrorAs(t, err, &mistake, "a new subscription")
+	assert.Equal(t, "about", mistake.Field, "field of the mistake %q", err)
 }
 
 func TestUnsubscribingByTheLinkOfAMessage(t *testing.T) {
@@ -266,7 +305,7 @@ func TestTheAuditLogNamesWhoChangedASubscription(t *testing.T) {
 	require.NoError(t, s.Unsubscribe(t.Context(), Recipient, sub.UserID, sub.ID))
 
 	entries := slices.Collect(s.opts.View().Audit(catalog.AuditQuery{ID: sub.ID}))
-	if len(entries) != 2 || entries[0].Actor != Recipient || entries[1].Actor != byKim {
-		t.Errorf("got %+v", entries)
-	}
+	require.Len(t, entries, 2, "audit entries")
+	assert.Equal(t, Recipient, entries[0].Actor, "who unsubscribed")
+	assert.Equal(t, byKim, entries[1].Actor, "who subscribed")
 }

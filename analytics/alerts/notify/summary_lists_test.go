@@ -26,10 +26,10 @@ func (w withLists) Top(_ context.Context, _ report.Query, by report.Dimension, _
 
 func TestTheSummaryOfOnePackageHasVersionsAndPlatforms(t *testing.T) {
 	for _, tt := range []struct{ name, packages, counted, platform, want string }{
-		{"one package", "kite", "kite", "linux", "Top versions:\n2.1: 7\n\nTop platforms:\nlinux: 7"},
-		{"no platform is known", "kite", "kite", "", "Top versions:\n2.1: 7"},
-		{"another package is idle", "kite reel", "kite", "linux", "Top packages:\nkite: 7"},
-		{"another package was deleted", "kite", "kite reel", "linux", "Top packages:\nkite: 7\nreel: 7"},
+		{name: "one package", packages: "kite", counted: "kite", platform: "linux", want: "Top versions:\n2.1: 7\n\nTop platforms:\nlinux: 7"},
+		{name: "no platform is known", packages: "kite", counted: "kite", want: "Top versions:\n2.1: 7"},
+		{name: "another package is idle", packages: "kite reel", counted: "kite", platform: "linux", want: "Top packages:\nkite: 7"},
+		{name: "another package was deleted", packages: "kite", counted: "kite reel", platform: "linux", want: "Top packages:\nkite: 7\nreel: 7"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newWorld(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -38,11 +39,6 @@ func (w *watched) setOperator(name string, isOperator bool) {
 	w.must(catalog.Op{User: &catalog.User{ID: "u-" + name, Name: name, Operator: isOperator}})
 }
 
-func (w *watched) noError(err error) {
-	w.t.Helper()
-	require.NoError(w.t, err)
-}
-
 func (w *watched) makeMail(isConfirmed bool) {
 	sub := w.stored(w.leader, w.sub)
 	sub.Channel, sub.Confirmed = Email, isConfirmed
@@ -70,9 +66,7 @@ func TestTheLeaderKnowsSinceWhenNobodyIsTold(t *testing.T) {
 			if !since.Equal(began) {
 				t.Errorf("got %v, want %v", since, began)
 			}
-			if !strings.Contains(strings.Join(reasons, ""), want) {
-				t.Errorf("got the reasons %q", reasons)
-			}
+			assert.Contains(t, strings.Join(reasons, ""), want, "reasons")
 		})
 	}
 }
@@ -83,8 +77,8 @@ func TestWhatEndsTheTimeWithoutUsableNotifications(t *testing.T) {
 
 	for name, change := range map[string]func(*watched){
 		"a delivered message":         func(w *watched) { w.round(w.leader) },
-		"a test on another node":      func(w *watched) { w.noError(w.node().Test(t.Context(), byKim, "u-eve", w.sub.ID)) },
-		"no notification":             func(w *watched) { w.noError(w.node().Unsubscribe(t.Context(), byKim, "u-eve", w.sub.ID)) },
+		"a test on another node":      func(w *watched) { require.NoError(w.t, w.node().Test(t.Context(), byKim, "u-eve", w.sub.ID)) },
+		"no notification":             func(w *watched) { require.NoError(w.t, w.node().Unsubscribe(t.Context(), byKim, "u-eve", w.sub.ID)) },
 		"only an unconfirmed address": func(w *watched) { w.makeMail(false) },
 		"another notification":        func(w *watched) { w.subscribeTo(w.leader, w.hook, ClusterProblem) },
 		"the end of the term":         func(w *watched) { _ = w.leader.Run(ended, 1) },
@@ -134,7 +128,7 @@ func TestOnlyTestsAreSentWhileTheHeartbeatIsPaused(t *testing.T) {
 	}
 	w.hook.wantRequests(t, 0)
 
-	w.noError(w.leader.Test(t.Context(), byKim, "u-eve", w.sub.ID))
+	require.NoError(w.t, w.leader.Test(t.Context(), byKim, "u-eve", w.sub.ID))
 	w.hook.wantRequests(t, 1)
 
 	// The summary has waited, but not the problem, which is over.

@@ -5,9 +5,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/origin"
@@ -16,9 +18,8 @@ import (
 // The key, message and signature are the example of the Standard Webhooks libraries.
 func TestSignatureOfStandardWebhooks(t *testing.T) {
 	got, err := sign("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", []byte(`{"test": 2432232314}`))
-	if want := "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE="; err != nil || got != want {
-		t.Errorf("got %s, %v, want %s", got, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=", got)
 }
 
 func TestWebhooksAreSigned(t *testing.T) {
@@ -34,9 +35,10 @@ func TestWebhooksAreSigned(t *testing.T) {
 	sub := w.subscribe(s, Webhook, hook.URL)
 	require.NoError(t, s.Test(t.Context(), byKim, "u-kim", sub.ID))
 	want, err := sign(sub.SigningKey, header.Get("Webhook-Id"), header.Get("Webhook-Timestamp"), body)
-	if err != nil || header.Get("Webhook-Signature") != want || header.Get("Webhook-Timestamp") != fmt.Sprint(w.now.Unix()) || header.Get("Content-Type") != "application/json" {
-		t.Errorf("got %v, %v, want signature %s", header, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, header.Get("Webhook-Signature"), "Webhook-Signature")
+	assert.Equal(t, fmt.Sprint(w.now.Unix()), header.Get("Webhook-Timestamp"), "Webhook-Timestamp")
+	assert.Equal(t, "application/json", header.Get("Content-Type"), "Content-Type")
 }
 
 func TestDiscordMessagesFitWithTheirLinks(t *testing.T) {
@@ -48,11 +50,15 @@ func TestDiscordMessagesFitWithTheirLinks(t *testing.T) {
 	} {
 		for _, details := range []string{"https://gate.example.org/acme", "https://gate.example.org/?" + strings.Repeat("version=1&", 300)} {
 			text := discordText(m, details, "https://gate.example.org/unsubscribe")
-			if n := characters(text); n > 2000 || len(m.Text) > 2000 && n < 1990 {
-				t.Errorf("%s: %d characters", name, n)
+			n := characters(text)
+			assert.LessOrEqual(t, n, 2000, "%s: characters", name)
+			if len(m.Text) > 2000 {
+				assert.GreaterOrEqual(t, n, 1990, "%s: characters left after shortening", name)
 			}
-			if !strings.HasSuffix(text, "[Unsubscribe](<https://gate.example.org/unsubscribe>)") || len(details) < 100 && !strings.Contains(text, "[Details](<"+details+">)") {
-				t.Errorf("%s: links are missing in %s", name, text)
+
+			assert.Regexp(t, regexp.QuoteMeta("[Unsubscribe](<https://gate.example.org/unsubscribe>)")+"$", text, name)
+			if len(details) < 100 {
+				assert.Contains(t, text, "[Details](<"+details+">)", name)
 			}
 		}
 	}
@@ -81,9 +87,9 @@ func TestOnlyShortReasonsOfWebhooksAreShown(t *testing.T) {
 		}))
 		t.Cleanup(hook.Close)
 		s := w.node()
-		if err := s.Test(t.Context(), byKim, "u-kim", w.subscribe(s, Slack, hook.URL).ID); err == nil || !strings.HasSuffix(err.Error(), test.want) {
-			t.Errorf("got %v, want %s", err, test.want)
-		}
+		err := s.Test(t.Context(), byKim, "u-kim", w.subscribe(s, Slack, hook.URL).ID)
+		require.Error(t, err, "response %d %q", test.status, test.body)
+		assert.Regexp(t, regexp.QuoteMeta(test.want)+"$", err.Error(), "response %d %q", test.status, test.body)
 	}
 }
 
@@ -91,9 +97,9 @@ func TestErrorsOfWebhooksHideTheirURL(t *testing.T) {
 	w, hook := newWorld(t), newWebhook(t)
 	s := w.node()
 	hook.Close()
-	if err := s.Test(t.Context(), byKim, "u-kim", w.subscribe(s, Slack, hook.URL+"/s3cret").ID); err == nil || strings.Contains(err.Error(), "s3cret") {
-		t.Errorf("got %v", err)
-	}
+	err := s.Test(t.Context(), byKim, "u-kim", w.subscribe(s, Slack, hook.URL+"/s3cret").ID)
+	require.Error(t, err)
+	assert.NotContains(t, err.Error(), "s3cret")
 }
 
 func TestProgramsMayAnswerAnythingAndGetNoNotice(t *testing.T) {
@@ -109,8 +115,14 @@ func TestProgramsMayAnswerAnythingAndGetNoNotice(t *testing.T) {
 	for channel, chat := range map[Channel]bool{Webhook: false, Slack: true} {
 		sub := w.subscribe(s, channel, hook.URL)
 		err := s.Test(t.Context(), byKim, "u-kim", sub.ID)
-		if (err != nil) != chat || strings.Contains(string(body), "own machine") != chat || (sub.SigningKey == "") != chat {
-			t.Errorf("%s: sent %s, %v; signing key %q", channel, body, err, sub.SigningKey)
+		if chat {
+			assert.Error(t, err, "%s: an unexpected response", channel)
+			assert.Contains(t, string(body), "own machine", "%s: notice about links", channel)
+			assert.Empty(t, sub.SigningKey, "%s: signing key", channel)
+		} else {
+			assert.NoError(t, err, "%s: an unexpected response", channel)
+			assert.NotContains(t, string(body), "own machine", "%s: notice about links", channel)
+			assert.NotEmpty(t, sub.SigningKey, "%s: signing key", channel)
 		}
 	}
 }
@@ -122,8 +134,8 @@ func TestWebhooksOnPrivateAddressesAreRefused(t *testing.T) {
 	s.client.Transport = origin.New(origin.Options{}).Transport()
 
 	err := s.Test(t.Context(), byKim, "u-kim", sub.ID)
-	if err == nil || !strings.Contains(err.Error(), "--allow-private-origins") || strings.Contains(err.Error(), "s3cret") {
-		t.Errorf("got %v, want an error that names --allow-private-origins, but not the URL", err)
-	}
+	require.ErrorContains(t, err, "--allow-private-origins")
+	assert.NotContains(t, err.Error(), "s3cret", "the error must hide the URL")
+
 	hook.wantRequests(t, 0)
 }
