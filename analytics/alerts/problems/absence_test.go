@@ -14,12 +14,12 @@ func TestAbsenceNamesNodesUntilTheyAreProblems(t *testing.T) {
 		eu2Since time.Duration
 		want     string
 	}{
-		{member.StateAlive, member.StateDraining, 0, ""},
-		{member.StateSuspect, member.StateLeft, 0, ""},
-		{member.StateDead, member.StateAlive, grace - time.Second, "eu2 isn’t responding"},
-		{member.StateDead, member.StateDead, 0, "eu2 and us1 aren’t responding"},
-		{member.StateStopped, member.StateDead, 0, "us1 isn’t responding, and eu2 is stopped"},
-		{member.StateDead, member.StateStopped, grace, "us1 is stopped"},
+		{eu2: member.StateAlive, us1: member.StateDraining, want: ""},
+		{eu2: member.StateSuspect, us1: member.StateLeft, want: ""},
+		{eu2: member.StateDead, us1: member.StateAlive, eu2Since: grace - time.Second, want: "eu2 isn’t responding"},
+		{eu2: member.StateDead, us1: member.StateDead, want: "eu2 and us1 aren’t responding"},
+		{eu2: member.StateStopped, us1: member.StateDead, want: "us1 isn’t responding, and eu2 is stopped"},
+		{eu2: member.StateDead, us1: member.StateStopped, eu2Since: grace, want: "us1 is stopped"},
 	} {
 		w := newWorld(t)
 		w.away(1, tt.eu2Since)

@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/member"
 )
@@ -42,8 +45,7 @@ func TestOnlySeriousProblemsStopTheHeartbeat(t *testing.T) {
 		found.nodes.Nodes = []Node{{Member: member.Member{ID: "leader", State: member.StateAlive}}, c.node}
 
 		alarm, err := found.Alarm(t.Context(), "writer")
-		if err != nil || (alarm != "") != c.stops {
-			t.Errorf("%s: got %q and %v, want an alarm: %t", name, alarm, err, c.stops)
-		}
+		require.NoError(t, err, name)
+		assert.Equal(t, c.stops, alarm != "", "%s: whether there is an alarm; got %q", name, alarm)
 	}
 }

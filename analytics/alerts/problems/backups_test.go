@@ -1,9 +1,11 @@
 package problems
 
 import (
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestBackedUpMeansThatALostServerCanBeRestored(t *testing.T) {
@@ -53,14 +55,12 @@ func TestBackedUpMeansThatALostServerCanBeRestored(t *testing.T) {
 			if list := (viewer{view: w.store.View(), now: now}).backupProblems(&w.cluster); len(list) > 0 {
 				got = list[0]
 			}
-			if got.Kind != c.kind || !strings.Contains(got.Cause+got.Action.Text, c.says) {
-				t.Errorf("got %+v, want %q with %q", got, c.kind, c.says)
-			}
+			assert.Equal(t, c.kind, got.Kind, "kind of the problem %+v", got)
+			assert.Contains(t, got.Cause+got.Action.Text, c.says, "cause and remedy")
 
 			state := BackupStateOf(w.cluster.Nodes)
-			if state.Flaw() != c.flaw || state.Complete().IsZero() != (c.flaw != "") {
-				t.Errorf("complete at %s with the flaw %q, want %q", state.Complete(), state.Flaw(), c.flaw)
-			}
+			assert.Equal(t, c.flaw, state.Flaw(), "Flaw")
+			assert.Equal(t, c.flaw != "", state.Complete().IsZero(), "whether a complete backup is missing; its time is %s", state.Complete())
 		})
 	}
 }
@@ -70,9 +70,8 @@ func TestPackagesNeedABackupWithoutStatisticsToo(t *testing.T) {
 	w.cluster.Nodes = w.cluster.Nodes[:1]
 
 	list := viewer{view: w.store.View(), now: now.Add(7 * day)}.backupProblems(&w.cluster)
-	if len(list) != 1 || list[0].Kind != "catalog-on-one-disk" {
-		t.Errorf("got %+v", list)
-	}
+	require.Len(t, list, 1, "problems")
+	assert.Equal(t, "catalog-on-one-disk", list[0].Kind, "kind of the problem")
 }
 
 func TestACompleteBackupOnAnyDiskEndsTheProblemOfAnIncompleteOne(t *testing.T) {
@@ -80,7 +79,5 @@ func TestACompleteBackupOnAnyDiskEndsTheProblemOfAnIncompleteOne(t *testing.T) {
 	w.storeOn(0, day)
 	w.node(0).HalfBackup.Time, w.node(0).LocalStatisticsBackup = now.Add(-time.Minute), now
 
-	if got := w.list(Scope{Cluster: true}); got != "" {
-		t.Errorf("got %s", got)
-	}
+	assert.Empty(t, w.list(Scope{Cluster: true}), "problems")
 }

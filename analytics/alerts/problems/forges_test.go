@@ -1,8 +1,10 @@
 package problems
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/releases"
 )
@@ -25,9 +27,9 @@ func TestForgesCauseWarningsForOperators(t *testing.T) {
 			w.node(1).Faults = faults
 
 			list, _ := w.finder().List(t.Context(), Scope{Cluster: true}, Fresh)
-			if len(list) == 0 || !strings.Contains(list[len(list)-1].Action.Text, remedy) {
-				t.Errorf("the remedy is missing from %+v", list)
-			}
+			require.NotEmpty(t, list, "problems")
+			assert.Contains(t, list[len(list)-1].Action.Text, remedy, "remedy of the last problem")
+
 			if list.Critical() {
 				t.Error("a problem is critical")
 			}

@@ -87,14 +87,12 @@ func TestALinkIsLeftBehindUntilItHasARoute(t *testing.T) {
 
 func TestCurrentAndPinnedLinksAreNoProblem(t *testing.T) {
 	f := newWorld(t).afterRename(newLink, "/dl/1.0/cli_1.0_Linux.tgz", "/dl/latest/missing.tgz")
-	if list, _ := f.List(t.Context(), Scope{}, Fresh); len(list) > 0 {
-		t.Errorf("got %+v", list)
-	}
+	list, _ := f.List(t.Context(), Scope{}, Fresh)
+	assert.Empty(t, list, "problems")
 }
 
 func TestOtherOwnersDoNotSeeALinkThatIsLeftBehind(t *testing.T) {
 	f := newWorld(t).afterRename(oldLink)
-	if list, _ := f.List(t.Context(), Scope{Owner: "orbit"}, Fresh); len(list) > 0 {
-		t.Errorf("got %+v", list)
-	}
+	list, _ := f.List(t.Context(), Scope{Owner: "orbit"}, Fresh)
+	assert.Empty(t, list, "problems")
 }

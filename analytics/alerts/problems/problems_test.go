@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -100,9 +101,14 @@ func (w *world) Top(_ context.Context, q report.Query, _ report.Dimension, _ int
 }
 
 func (w *world) Totals(_ context.Context, q report.Query) (report.Totals, error) {
-	if q.Owner != "acme" || q.PackageID != "server" || q.Measure != report.Downloads || len(q.Filters) != 1 || slices.Contains(q.Filters[0].Values, "2.4.0") {
-		w.t.Errorf("companies are counted for %+v, want the vulnerable downloads of acme/server", q)
+	const query = "companies must be counted for the vulnerable downloads of acme/server"
+	assert.Equal(w.t, "acme", q.Owner, query)
+	assert.Equal(w.t, "server", q.PackageID, query)
+	assert.Equal(w.t, report.Downloads, q.Measure, query)
+	if assert.Len(w.t, q.Filters, 1, query) {
+		assert.NotContains(w.t, q.Filters[0].Values, "2.4.0", query)
 	}
+
 	return report.Totals{Companies: 31}, nil
 }
 
@@ -132,9 +138,13 @@ func (w *world) list(scope Scope) string {
 	list, complete := w.finder().List(w.t.Context(), scope, Fresh)
 	var lines []string
 	for _, p := range list {
-		if !complete || p.Kind == "" || p.Cause == "" || p.Effect == "" || p.Action.Text == "" || (p.Action.Path == "") != (p.Action.Label == "") {
-			w.t.Errorf("incomplete problem: %+v", p)
-		}
+		assert.True(w.t, complete, "the list with %q is incomplete", p.Title)
+		assert.NotEmpty(w.t, p.Kind, "kind of %q", p.Title)
+		assert.NotEmpty(w.t, p.Cause, "cause of %q", p.Title)
+		assert.NotEmpty(w.t, p.Effect, "effect of %q", p.Title)
+		assert.NotEmpty(w.t, p.Action.Text, "remedy of %q", p.Title)
+		assert.Equal(w.t, p.Action.Label == "", p.Action.Path == "", "the link of %q needs both label and path, or neither: %+v", p.Title, p.Action)
+
 		lines = append(lines, fmt.Sprintf("%s %s: %s | %s | %s", p.Severity, p.Kind, p.Title, p.Effect, p.Action.Label))
 	}
 	return strings.Join(lines, "\n")
@@ -197,7 +207,7 @@ func TestProblems(t *testing.T) {
 			func(w *world) { w.away(2, time.Hour); w.node(2).Role = cluster.RoleReplica },
 			"warning node-down: us1 isn’t responding | eu1 and eu2 answer its downloads. | How to restart it",
 		},
-		"a gateway restarts, and that of a drained node is down": {
+		"a gateway restarts, and a drained node's gateway is down": {
 			func(w *world) {
 				w.node(0).Gateway, w.node(0).GatewaySince = errors.New("refused"), now.Add(-59*time.Second)
 				w.node(1).Gateway, w.node(1).State = errors.New("refused"), cluster.StateDraining
@@ -467,7 +477,7 @@ func TestProblems(t *testing.T) {
 			func(w *world) { w.down(0, 1); w.fail("server", 6); w.nowhere = true },
 			"critical origin-down: ghcr.io has been unavailable since 11:00 UTC | 6 requests for acme/server failed. | Edit package",
 		},
-		"nobody has asked it since": {func(w *world) { w.down(time.Hour, 0) }, ""},
+		"no recent request to the origin": {func(w *world) { w.down(time.Hour, 0) }, ""},
 		"files are missing, and others refused": {
 			func(w *world) {
 				w.failures = []report.Failure{
@@ -661,9 +671,10 @@ func TestChecksRunOnDemandAndOnceForAll(t *testing.T) {
 				t.Fatalf("%s: the nodes were asked %d times, want %d", what, w.asked.Load(), asked)
 			}
 		}
-		if _, err := f.FindOrigins(t.Context()); err != nil || !f.FindDomains(t.Context()).Complete {
-			t.Fatal(err)
-		}
+		_, err := f.FindOrigins(t.Context())
+		require.NoError(t, err)
+		require.True(t, f.FindDomains(t.Context()).Complete, "the findings about domains are incomplete")
+
 		time.Sleep(time.Hour)
 		expect("an idle node with notifications", 0)
 
@@ -693,9 +704,10 @@ func TestChecksRunOnDemandAndOnceForAll(t *testing.T) {
 		// Pages don't wait long for newer findings, and a slow check rests five times as long.
 		w.hang = make(chan struct{})
 		time.Sleep(time.Second)
-		if asked := time.Now(); !f.Find(t.Context(), Recent).Complete || time.Since(asked) != refreshTimeout {
-			t.Errorf("a page waited for %v, or its findings are incomplete", time.Since(asked))
-		}
+		asked := time.Now()
+		assert.True(t, f.Find(t.Context(), Recent).Complete, "a page got incomplete findings")
+		assert.Equal(t, refreshTimeout, time.Since(asked), "time that the page waited")
+
 		time.Sleep(2 * time.Second)
 		close(w.hang)
 		time.Sleep(5 * time.Second)
@@ -741,9 +753,9 @@ func TestOtherNodesTryAnOriginOnlyNowAndThen(t *testing.T) {
 		f.Find(t.Context(), Fresh)
 	}
 	w.node(1).Origins = []origin.Health{{Host: "ghcr.io", Up: true, Checked: true}}
-	if got := w.list(Scope{}); w.tried.Load() != 1 || !strings.Contains(got, "ghcr.io is down from eu1") {
-		t.Errorf("%d requests, want 1: %s", w.tried.Load(), got)
-	}
+	got := w.list(Scope{})
+	assert.EqualValues(t, 1, w.tried.Load(), "requests to the origin")
+	assert.Contains(t, got, "ghcr.io is down from eu1", "problems")
 }
 
 func TestWhatSubscribersAreToldAbout(t *testing.T) {
@@ -758,9 +770,9 @@ func TestWhatSubscribersAreToldAbout(t *testing.T) {
 		for _, p := range list {
 			got = append(got, fmt.Sprint(p.Key(), " ", p.Notify, " ", list.Failing("server"), " ", list.Failing("worker")))
 		}
-		if err != nil || err2 != nil {
-			t.Error(err, err2)
-		}
+		assert.NoError(t, err, "finding problems")
+		assert.NoError(t, err2, "listing problems")
+
 		return got
 	}
 	if got, want := keys(f.FindOrigins(t.Context())), []string{"origin-fails of ghcr.io true true false", "node-down on eu2 false true false"}; !slices.Equal(got, want) {
@@ -780,27 +792,36 @@ func TestWhatSubscribersAreToldAbout(t *testing.T) {
 
 func TestSummariesAndEffects(t *testing.T) {
 	const rest = "none yet; 1 served; %s; vulnerabilities not checked; %d of 3 voters, 2 needed; all events stored; 30 GB free, or more; within 8 ms; last at 11:00 UTC"
-	for _, c := range []struct {
-		change          func(*world)
-		summary, effect string
+	for name, c := range map[string]struct {
+		change  func(*world)
+		summary string // empty: not checked
+		effect  string
 	}{
-		{func(*world) {}, "3 of 3 nodes answer; " + fmt.Sprintf(rest, "no failed downloads", 3), "Downloads continue."},
-		{
-			func(w *world) {
+		"no problem": {
+			change:  func(*world) {},
+			summary: "3 of 3 nodes answer; " + fmt.Sprintf(rest, "no failed downloads", 3),
+			effect:  "Downloads continue.",
+		},
+		"absent nodes and failing packages": {
+			change: func(w *world) {
 				w.away(1, time.Hour)
 				w.node(2).State = cluster.StateDraining
 				w.fail("server", 1)
 				w.fail("moon", 1)
 			},
-			"2 of 3 nodes answer, 1 drained; " + fmt.Sprintf(rest, "1 problem", 2), "Downloads continue, except for 2 packages.",
+			summary: "2 of 3 nodes answer, 1 drained; " + fmt.Sprintf(rest, "1 problem", 2),
+			effect:  "Downloads continue, except for 2 packages.",
 		},
-		{func(w *world) { w.claim(catalog.Failing, true, day) }, "", "Downloads continue, but some will fail within 14 days."},
-		{
-			func(w *world) {
+		"a failing domain": {
+			change: func(w *world) { w.claim(catalog.Failing, true, day) },
+			effect: "Downloads continue, but some will fail within 14 days.",
+		},
+		"a lost domain and a gateway that is down": {
+			change: func(w *world) {
 				w.claim(catalog.Lost, false, 0)
 				w.node(1).Gateway, w.node(1).Faults = errors.New("refused"), []Fault{{Kind: NotReady}}
 			},
-			"", "Downloads continue, except for those from eu2 and those from get.acme.test.",
+			effect: "Downloads continue, except for those from eu2 and those from get.acme.test.",
 		},
 	} {
 		w := newWorld(t)
@@ -808,13 +829,16 @@ func TestSummariesAndEffects(t *testing.T) {
 		c.change(w)
 		findings := w.finder().Find(t.Context(), Fresh)
 		list, err := findings.List(t.Context(), Scope{Cluster: true})
+		require.NoError(t, err, name)
+
 		var texts []string
 		for _, s := range findings.Summaries(list) {
 			texts = append(texts, s.Text)
 		}
-		if got := strings.Join(texts, "; "); c.summary != "" && got != c.summary || list.Effect() != c.effect || err != nil {
-			t.Errorf("got  %s | %s, %v\nwant %s | %s", got, list.Effect(), err, c.summary, c.effect)
+		if c.summary != "" {
+			assert.Equal(t, c.summary, strings.Join(texts, "; "), "%s: summary", name)
 		}
+		assert.Equal(t, c.effect, list.Effect(), "%s: effect", name)
 	}
 }
 
@@ -823,9 +847,8 @@ func TestTheSummaryOfReleasesSaysWhatWasChecked(t *testing.T) {
 	expect := func(want string, wantUnused bool) {
 		t.Helper()
 		text, unused := w.finder().Find(t.Context(), Fresh).describe(Releases)
-		if text != want || unused != wantUnused {
-			t.Errorf("got %q, %t, want %q, %t", text, unused, want, wantUnused)
-		}
+		assert.Equal(t, want, text, "summary")
+		assert.Equal(t, wantUnused, unused, "whether the check counts as unused, with the summary %q", text)
 	}
 	advise := func(p catalog.Package) {
 		p.Advisories = []catalog.Advisory{{ID: "GHSA-1", Affected: "< 2.0.0"}}
@@ -857,10 +880,14 @@ func TestReplacedFilesAreProblemsUntilAPersonDecides(t *testing.T) {
 	known.List = list
 	facts := releaseFacts{packages: []packageFacts{{p: &p, replaced: Unconfirmed(&p, []releases.Known{known, known})}}}
 	for user, want := range map[string]string{"ann": "Confirm…", "kim": "Details"} {
-		got := viewer{Scope{User: w.store.View().User(user)}, w.store.View(), now}.releaseProblems(facts)
-		if len(got) != 1 || !got.Critical() || got[0].Title != "a.tgz of 1.2 was replaced after its release" || got[0].Action.Label != want || strings.Contains(got[0].Cause, " other") {
-			t.Errorf("%s: %+v", user, got)
-		}
+		t.Run(user, func(t *testing.T) {
+			got := viewer{Scope{User: w.store.View().User(user)}, w.store.View(), now}.releaseProblems(facts)
+			require.Len(t, got, 1, "problems")
+			assert.True(t, got.Critical(), "the problem must be critical")
+			assert.Equal(t, "a.tgz of 1.2 was replaced after its release", got[0].Title, "title")
+			assert.Equal(t, want, got[0].Action.Label, "label of the action")
+			assert.NotContains(t, got[0].Cause, " other", "cause")
+		})
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster"
 )
 
@@ -70,9 +72,7 @@ func TestOperatorsGetOneWarningForAllSettings(t *testing.T) {
 	w.set("c", y, x, x)
 
 	const want = "--a and --c have one value on eu1, and another on eu2 and us1. --b has one value on eu2, and another on eu1 and us1."
-	if got := settingsCause(t, w.finder(), Scope{Cluster: true}); got != want {
-		t.Errorf("got %q", got)
-	}
+	assert.Equal(t, want, settingsCause(t, w.finder(), Scope{Cluster: true}), "cause shown to operators")
 	if got := settingsCause(t, w.finder(), Scope{Cluster: true, Public: true}); got != "" {
 		t.Errorf("others get %q", got)
 	}
@@ -85,7 +85,7 @@ func TestWarningAboutSettingsOutlastsARestart(t *testing.T) {
 	expect := func(when string, warns bool) {
 		t.Helper()
 		if got := settingsCause(t, f, Scope{Cluster: true}); (got != "") != warns {
-			t.Errorf("%s: got %q", when, got)
+			t.Errorf("%s: got the warning %q; want a warning: %t", when, got, warns)
 		}
 	}
 	start := func(ago time.Duration, value Setting) {
