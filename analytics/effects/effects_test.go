@@ -37,11 +37,16 @@ func TestOverlapsAreNewAndNameOnlyVisiblePackages(t *testing.T) {
 		cmd    *catalog.Command
 		want   int
 	}{
-		{"a new package", access.Local, command(files("jib", "/kite")), 1},
-		{"a changed path", access.Local, command(files("sail", "/kite")), 1},
-		{"the caller may not see the other package", access.Identity{User: &catalog.User{ID: "guest"}}, command(files("sail", "/kite")), 0},
-		{"the overlap is old", access.Local, command(files("sail", "/boat")), 0},
-		{"the other package is deleted", access.Local, command(files("sail", "/kite"), deleteKite), 0},
+		{name: "a new package", caller: access.Local, cmd: command(files("jib", "/kite")), want: 1},
+		{name: "a changed path", caller: access.Local, cmd: command(files("sail", "/kite")), want: 1},
+		{
+			name:   "the caller may not see the other package",
+			caller: access.Identity{User: &catalog.User{ID: "guest"}},
+			cmd:    command(files("sail", "/kite")),
+			want:   0,
+		},
+		{name: "the overlap is old", caller: access.Local, cmd: command(files("sail", "/boat")), want: 0},
+		{name: "the other package is deleted", caller: access.Local, cmd: command(files("sail", "/kite"), deleteKite), want: 0},
 	} {
 		got := Of(t.Context(), Change{Command: tt.cmd, Caller: tt.caller, Before: store.View(), Table: routes}).Only(Overlap)
 		if len(got) != tt.want {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -35,21 +36,23 @@ func TestDeletionSaysWhetherWithdrawalsReturn(t *testing.T) {
 
 	const ended = "ends its withdrawals (2.1)"
 	for _, tt := range []struct {
-		name    string
-		members int
-		cmd     *catalog.Command
-		want    string
+		name         string
+		commonFormat int
+		cmd          *catalog.Command
+		want         string
 	}{
-		{"nothing is withdrawn", previous, command(remove("sail")), ""},
-		{"a package of another name replaces it", upgraded, command(remove("kite"), put("new", "kyte")), ended},
-		{"another package takes its name", upgraded, command(remove("kite"), put("sail", "kite")), ended},
-		{"it is created again at once", upgraded, command(remove("kite"), put("new", "kite")), ""},
-		{"a member runs the previous release", previous, command(remove("kite"), put("new", "kite")), "withdraw 2.1 again"},
+		{name: "nothing is withdrawn", commonFormat: previous, cmd: command(remove("sail")), want: ""},
+		{name: "a package of another name replaces it", commonFormat: upgraded, cmd: command(remove("kite"), put("new", "kyte")), want: ended},
+		{name: "another package takes its name", commonFormat: upgraded, cmd: command(remove("kite"), put("sail", "kite")), want: ended},
+		{name: "it is created again at once", commonFormat: upgraded, cmd: command(remove("kite"), put("new", "kite")), want: ""},
+		{name: "a member runs the previous release", commonFormat: previous, cmd: command(remove("kite"), put("new", "kite")), want: "withdraw 2.1 again"},
 	} {
-		change := Change{Command: tt.cmd, Caller: access.Local, Before: store.View(), CommonFormat: func() int { return tt.members }}
+		change := Change{Command: tt.cmd, Caller: access.Local, Before: store.View(), CommonFormat: func() int { return tt.commonFormat }}
 		got := strings.Join(Of(t.Context(), change).Only(EndedWithdrawals, LostDecisions).Texts(), "|")
-		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
-			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		if tt.want == "" {
+			assert.Empty(t, got, tt.name)
+		} else {
+			assert.Contains(t, got, tt.want, tt.name)
 		}
 	}
 }
