@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -21,12 +22,25 @@ func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
 		files    []string
 		current  []byte // the salt in use; nil if the node creates a new one
 	}{
-		"in the same month":           {time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC), nil, backup, []string{"salt-2026-11", "salt-2026-12"}, november},
-		"in the next month":           {time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), nil, backup, []string{"salt-2026-12"}, december},
-		"when both months are over":   {time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), nil, backup, nil, nil},
-		"from a backup without salts": {time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), nil, nil, nil, nil},
-		"with a damaged salt":         {time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), nil, map[string][]byte{"2026-11": {1}, "2026-12": december}, []string{"salt-2026-12"}, nil},
-		"with an existing salt":       {time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), november, backup, []string{"salt-2026-12"}, november},
+		"in the same month": {
+			now: time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC), salts: backup,
+			files: []string{"salt-2026-11", "salt-2026-12"}, current: november,
+		},
+		"in the next month": {
+			now: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), salts: backup,
+			files: []string{"salt-2026-12"}, current: december,
+		},
+		"when both months are over":   {now: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), salts: backup},
+		"from a backup without salts": {now: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)},
+		"with a damaged salt": {
+			now:   time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC),
+			salts: map[string][]byte{"2026-11": {1}, "2026-12": december},
+			files: []string{"salt-2026-12"},
+		},
+		"with an existing salt": {
+			now: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), existing: november, salts: backup,
+			files: []string{"salt-2026-12"}, current: november,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -36,9 +50,9 @@ func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
 				require.NoError(t, writeSalt(filepath.Join(dir, "salt-2026-12"), tt.existing, true))
 			}
 			current, err := RestoreSalts(dir, tt.salts, tt.now)
-			if err != nil || current != (tt.current != nil) {
-				t.Fatalf("has a salt of this month: %v, %v", current, err)
-			}
+			require.NoError(t, err)
+			require.Equal(t, tt.current != nil, current, "whether there is a salt of this month")
+
 			entries, err := os.ReadDir(dir)
 			require.NoError(t, err)
 			var files []string
@@ -54,9 +68,7 @@ func TestRestoreOmitsSaltsOfPastMonths(t *testing.T) {
 			if got := s.Backup()[month]; tt.current != nil && !bytes.Equal(got, tt.current) {
 				t.Errorf("the node uses %x, want %x", got, tt.current)
 			}
-			if s.shared != (tt.existing != nil) {
-				t.Errorf("the salt is that of the cluster: %v", s.shared)
-			}
+			assert.Equal(t, tt.existing != nil, s.shared, "whether the salt counts as the cluster's salt")
 		})
 	}
 }

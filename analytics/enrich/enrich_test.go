@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
@@ -33,19 +34,26 @@ func TestEnrichAddsLocationAndNetwork(t *testing.T) {
 	n.networks = fakeDatabase{netip.MustParseAddr("198.51.100.7"), geo.Result{Country: "DE", City: "Bremen", Latitude: 53, Longitude: 8.8, ASN: 680, Organization: "DFN"}}
 	var e event.Event
 	n.Enrich(&e, source("::ffff:198.51.100.7"))
-	if e.Country != "DE" || e.City != "Bremen" || e.Latitude != 53 || e.ASN != 680 || e.NetworkType != geo.Other || e.Company != "" || e.NetworkSource != event.FromList {
-		t.Errorf("got %+v", e)
-	}
+	assert.Equal(t, "DE", e.Country, "Country")
+	assert.Equal(t, "Bremen", e.City, "City")
+	assert.Equal(t, 53.0, e.Latitude, "Latitude")
+	assert.EqualValues(t, 680, e.ASN, "ASN")
+	assert.Equal(t, geo.Other, e.NetworkType, "NetworkType")
+	assert.Empty(t, e.Company, "Company")
+	assert.Equal(t, event.FromList, e.NetworkSource, "NetworkSource")
+
 	e = event.Event{Country: "FR", NetworkType: geo.ISP, ASN: 7, NetworkOwner: "Net"}
 	n.Enrich(&e, source("203.0.113.9"))
-	if e.Country != "FR" || e.NetworkType != geo.ISP || e.ASN != 7 || e.NetworkOwner != "Net" {
-		t.Errorf("unknown address: %+v", e)
-	}
+	assert.Equal(t, "FR", e.Country, "unknown address: Country")
+	assert.Equal(t, geo.ISP, e.NetworkType, "unknown address: NetworkType")
+	assert.EqualValues(t, 7, e.ASN, "unknown address: ASN")
+	assert.Equal(t, "Net", e.NetworkOwner, "unknown address: NetworkOwner")
+
 	n.SetNetworks(slices.Values([]*catalog.Network{{CIDR: "2001:db8::/48"}, {CIDR: "203.0.113.0/24", Type: catalog.Business, Company: "ACME"}}))
 	e = event.Event{}
-	if n.Enrich(&e, source("203.0.113.9")); e.Company != "ACME" || e.NetworkOwner != "ACME" {
-		t.Errorf("an address that only the operator knows: %+v", e)
-	}
+	n.Enrich(&e, source("203.0.113.9"))
+	assert.Equal(t, "ACME", e.Company, "an address that only the operator knows: Company")
+	assert.Equal(t, "ACME", e.NetworkOwner, "an address that only the operator knows: NetworkOwner")
 }
 
 func TestPseudonymsChangeWithTheMonth(t *testing.T) {
@@ -57,9 +65,10 @@ func TestPseudonymsChangeWithTheMonth(t *testing.T) {
 			n.Enrich(&e, source("192.0.2.1"))
 			return [2][16]byte{e.SourceID, e.EndpointID}
 		}
-		if first, last, next := ids(0), ids(31*24*time.Hour-1), ids(1); first != last || next[0] == last[0] || next[1] == last[1] {
-			t.Errorf("%x at first, %x at the end of the month, then %x", first, last, next)
-		}
+		first, last, next := ids(0), ids(31*24*time.Hour-1), ids(1)
+		assert.Equal(t, first, last, "IDs at the start and the end of a month")
+		assert.NotEqual(t, last[0], next[0], "source ID in the next month")
+		assert.NotEqual(t, last[1], next[1], "endpoint ID in the next month")
 	})
 }
 
@@ -126,36 +135,71 @@ func TestSourceAndEndpointIDs(t *testing.T) {
 		a, b                     event.Source
 		sameSource, sameEndpoint bool
 	}{
-		"the same request twice":                       {source("192.0.2.1", "User-Agent", "curl/8"), source("192.0.2.1", "User-Agent", "curl/8"), true, true},
-		"another address":                              {source("192.0.2.1"), source("192.0.2.2"), false, false},
-		"another user agent":                           {source("192.0.2.1", "User-Agent", "curl/8"), source("192.0.2.1", "User-Agent", "pip/24"), false, true},
-		"another language":                             {source("192.0.2.1", "Accept-Language", "de"), source("192.0.2.1", "Accept-Language", "fr"), false, true},
-		"another browser hint":                         {source("192.0.2.1", "Sec-CH-UA-Platform", "Linux"), source("192.0.2.1", "Sec-CH-UA-Platform", "macOS"), false, true},
-		"another browser":                              {source("192.0.2.1", "Sec-CH-UA", "a"), source("192.0.2.1", "Sec-CH-UA", "b"), false, true},
-		"a phone":                                      {source("192.0.2.1", "Sec-CH-UA-Mobile", "?0"), source("192.0.2.1", "Sec-CH-UA-Mobile", "?1"), false, true},
-		"same text in another header":                  {source("192.0.2.1", "User-Agent", "a"), source("192.0.2.1", "Accept-Language", "a"), false, true},
-		"another Accept header":                        {source("192.0.2.1", "Accept", "a"), source("192.0.2.1", "Accept", "b"), true, true},
-		"same text, split differently between headers": {source("192.0.2.1", "User-Agent", "ab", "Accept-Language", "c"), source("192.0.2.1", "User-Agent", "a", "Accept-Language", "bc"), false, true},
-		"IPv4 written as IPv6":                         {source("192.0.2.1"), source("::ffff:192.0.2.1"), true, true},
-		"IPv6 in the same /64":                         {source("2001:db8::1"), source("2001:db8::2"), false, true},
-		"IPv6 in another /64":                          {source("2001:db8:0:1::1"), source("2001:db8:0:2::1"), false, false},
-		"IPv6 with another zone":                       {source("fe80::1%eth0"), source("fe80::1%eth1"), true, true},
+		"the same request twice": {
+			a: source("192.0.2.1", "User-Agent", "curl/8"), b: source("192.0.2.1", "User-Agent", "curl/8"),
+			sameSource: true, sameEndpoint: true,
+		},
+		"another address": {a: source("192.0.2.1"), b: source("192.0.2.2")},
+		"another user agent": {
+			a: source("192.0.2.1", "User-Agent", "curl/8"), b: source("192.0.2.1", "User-Agent", "pip/24"),
+			sameEndpoint: true,
+		},
+		"another language": {
+			a: source("192.0.2.1", "Accept-Language", "de"), b: source("192.0.2.1", "Accept-Language", "fr"),
+			sameEndpoint: true,
+		},
+		"another browser hint": {
+			a: source("192.0.2.1", "Sec-CH-UA-Platform", "Linux"), b: source("192.0.2.1", "Sec-CH-UA-Platform", "macOS"),
+			sameEndpoint: true,
+		},
+		"another browser": {
+			a: source("192.0.2.1", "Sec-CH-UA", "a"), b: source("192.0.2.1", "Sec-CH-UA", "b"),
+			sameEndpoint: true,
+		},
+		"a phone": {
+			a: source("192.0.2.1", "Sec-CH-UA-Mobile", "?0"), b: source("192.0.2.1", "Sec-CH-UA-Mobile", "?1"),
+			sameEndpoint: true,
+		},
+		"same text in another header": {
+			a: source("192.0.2.1", "User-Agent", "a"), b: source("192.0.2.1", "Accept-Language", "a"),
+			sameEndpoint: true,
+		},
+		"another Accept header": {
+			a: source("192.0.2.1", "Accept", "a"), b: source("192.0.2.1", "Accept", "b"),
+			sameSource: true, sameEndpoint: true,
+		},
+		"same text, split differently between headers": {
+			a:            source("192.0.2.1", "User-Agent", "ab", "Accept-Language", "c"),
+			b:            source("192.0.2.1", "User-Agent", "a", "Accept-Language", "bc"),
+			sameEndpoint: true,
+		},
+		"IPv4 written as IPv6": {
+			a: source("192.0.2.1"), b: source("::ffff:192.0.2.1"),
+			sameSource: true, sameEndpoint: true,
+		},
+		"IPv6 in the same /64": {a: source("2001:db8::1"), b: source("2001:db8::2"), sameEndpoint: true},
+		"IPv6 in another /64":  {a: source("2001:db8:0:1::1"), b: source("2001:db8:0:2::1")},
+		"IPv6 with another zone": {
+			a: source("fe80::1%eth0"), b: source("fe80::1%eth1"),
+			sameSource: true, sameEndpoint: true,
+		},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			sourceA, endpointA := ids(test.a)
 			sourceB, endpointB := ids(test.b)
-			if (sourceA == sourceB) != test.sameSource || (endpointA == endpointB) != test.sameEndpoint {
-				t.Errorf("source %x and %x, endpoint %x and %x", sourceA, sourceB, endpointA, endpointB)
-			}
-			if sourceA == endpointA || sourceA == [16]byte{} {
-				t.Errorf("source %x, endpoint %x", sourceA, endpointA)
-			}
+			assert.Equal(t, test.sameSource, sourceA == sourceB, "whether the source IDs %x and %x are equal", sourceA, sourceB)
+			assert.Equal(t, test.sameEndpoint, endpointA == endpointB, "whether the endpoint IDs %x and %x are equal", endpointA, endpointB)
+
+			assert.NotEqual(t, endpointA, sourceA, "source ID and endpoint ID must differ")
+			assert.NotZero(t, sourceA, "source ID")
 		})
 	}
-	if sourceID, endpoint := ids(source("")); sourceID != [16]byte{} || endpoint != [16]byte{} {
-		t.Error("IDs without an address")
-	}
+
+	sourceID, endpoint := ids(source(""))
+	assert.Zero(t, sourceID, "source ID without an address")
+	assert.Zero(t, endpoint, "endpoint ID without an address")
+
 	imported := &event.Event{UserAgent: "curl/8"}
 	n.Enrich(imported, event.Source{Addr: netip.MustParseAddr("192.0.2.1")})
 	if sourceID, _ := ids(source("192.0.2.1", "User-Agent", "curl/8")); imported.SourceID != sourceID {
@@ -193,13 +237,14 @@ func TestInstallationsKeepTheirIDAfterAnUpdate(t *testing.T) {
 // After an upgrade, a node keeps the salt until the end of the month.
 func TestEarlierSaltsCreateLongPseudonyms(t *testing.T) {
 	salt, until := NewSalt(), time.Now().Add(time.Hour)
-	if id := sum(newKey(salt, until)); [8]byte(id[:8]) == [8]byte{} || [8]byte(id[8:]) != [8]byte{} {
-		t.Errorf("ID with a new salt: %x", id)
-	}
+	id := sum(newKey(salt, until))
+	assert.NotZero(t, [8]byte(id[:8]), "first half of an ID with a new salt")
+	assert.Zero(t, [8]byte(id[8:]), "second half of an ID with a new salt")
+
 	salt[saltBytes-1]++
-	if id := sum(newKey(salt, until)); [8]byte(id[:8]) == [8]byte{} || [8]byte(id[8:]) == [8]byte{} {
-		t.Errorf("ID with an earlier salt: %x", id)
-	}
+	id = sum(newKey(salt, until))
+	assert.NotZero(t, [8]byte(id[:8]), "first half of an ID with an earlier salt")
+	assert.NotZero(t, [8]byte(id[8:]), "second half of an ID with an earlier salt")
 }
 
 func BenchmarkEnrich(b *testing.B) {
@@ -234,9 +279,8 @@ func TestInstallationsHaveOnePseudonymPerPackageAndMonth(t *testing.T) {
 	}
 
 	first := enriched("p1", "secret-one", "192.0.2.1", now)
-	if first.SourceID == [16]byte{} || first.EndpointID != first.SourceID {
-		t.Errorf("source %x and endpoint %x should be one pseudonym", first.SourceID, first.EndpointID)
-	}
+	assert.NotZero(t, first.SourceID, "SourceID")
+	assert.Equal(t, first.SourceID, first.EndpointID, "source and endpoint must be one pseudonym")
 
 	for name, test := range map[string]struct {
 		e    event.Event

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -28,13 +28,12 @@ func saltsAt(t *testing.T, dir string, now *time.Time) *Salts {
 	return s
 }
 
-// expectFiles compares the names of the salts in a directory, without those of the vault.
+// expectFiles checks the names of the salt files in dir. It ignores the vault.
 func expectFiles(t *testing.T, dir, want string) {
 	t.Helper()
 	paths, err := list(dir, saltPrefix)
-	if got := strings.ReplaceAll(strings.Join(paths, " "), dir+"/", ""); got != want || err != nil {
-		t.Errorf("files %q, %v, want %q", got, err, want)
-	}
+	assert.NoError(t, err)
+	assert.Equal(t, want, strings.ReplaceAll(strings.Join(paths, " "), dir+"/", ""), "salt files")
 }
 
 func TestSaltsAreDestroyedAfterTheMonth(t *testing.T) {
@@ -44,9 +43,9 @@ func TestSaltsAreDestroyedAfterTheMonth(t *testing.T) {
 	salt := bytes.Repeat([]byte{7}, saltBytes)
 	require.NoError(t, s.Keep("2026-11", salt))
 	files, err := filepath.Glob(filepath.Join(dir, "vault", "salt-2026-11*"))
-	if err != nil || len(files) != 1 {
-		t.Fatalf("files %v, %v", files, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, files, 1, "salt files in the vault")
+
 	path := files[0]
 	linked := filepath.Join(t.TempDir(), "seen") // to read the file's blocks after it is deleted
 	require.NoError(t, os.Link(path, linked))
@@ -59,9 +58,10 @@ func TestSaltsAreDestroyedAfterTheMonth(t *testing.T) {
 	now = time.Date(2026, 12, 1, 0, 9, 0, 0, time.UTC)
 	tidy()
 	// Nodes whose clock is slow still need it.
-	if salts, _, err := s.Known("2026-11"); err != nil || len(salts) != 1 || !bytes.Equal(salts[0], salt) {
-		t.Errorf("within the grace period: %x, %v", salts, err)
-	}
+	salts, _, err := s.Known("2026-11")
+	require.NoError(t, err, "within the grace period")
+	assert.Equal(t, [][]byte{salt}, salts, "salts within the grace period")
+
 	now = time.Date(2026, 12, 1, 0, 10, 0, 0, time.UTC)
 	if _, _, err := s.Known("2026-11"); !errors.Is(err, ErrMonth) {
 		t.Errorf("after the grace period: %v", err)
@@ -70,18 +70,16 @@ func TestSaltsAreDestroyedAfterTheMonth(t *testing.T) {
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file wasn't deleted: %v", err)
 	}
-	if text, err := os.ReadFile(linked); err != nil || strings.Contains(string(text), "salt") {
-		t.Errorf("the file wasn't overwritten: %q, %v", text, err)
-	}
+	text, err := os.ReadFile(linked)
+	require.NoError(t, err)
+	assert.NotContains(t, string(text), "salt", "the file wasn't overwritten")
+
 	for _, month := range []string{"2027-02", "2026-10", "x", "2026-13"} {
-		if err := s.Keep(month, salt); !errors.Is(err, ErrMonth) {
-			t.Errorf("%s: %v", month, err)
-		}
+		assert.ErrorIs(t, s.Keep(month, salt), ErrMonth, "keeping a salt for %s", month)
 	}
 	now = time.Date(2026, 12, 31, 0, 0, 0, 0, time.UTC)
-	if err := s.Keep("2027-01", salt); err != nil || s.Keep("2027-01", salt[1:]) == nil {
-		t.Errorf("a day ahead: %v, or a short salt is kept", err)
-	}
+	require.NoError(t, s.Keep("2027-01", salt), "keeping a salt a day ahead")
+	assert.Error(t, s.Keep("2027-01", salt[1:]), "keeping a short salt")
 }
 
 // The clock is wrong for a moment, in either direction.
@@ -112,9 +110,10 @@ func TestSaltsOfEarlierVersionsAreRead(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "vault", "salt-2026-11"), []byte(text), 0o600))
 	s, err := openSalts(dir, nil, nil, func() time.Time { return time.Date(2026, 11, 15, 12, 0, 0, 0, time.UTC) })
 	require.NoError(t, err)
-	if salts, _, err := s.Known("2026-11"); err != nil || len(salts) != 2 || !bytes.Equal(salts[0], bytes.Repeat([]byte{7}, saltBytes)) {
-		t.Errorf("salts %x, %v", salts, err)
-	}
+	salts, _, err := s.Known("2026-11")
+	require.NoError(t, err)
+	require.Len(t, salts, 2, "salts")
+	assert.Equal(t, bytes.Repeat([]byte{7}, saltBytes), salts[0], "first salt")
 }
 
 func TestNodesAdoptTheSaltOfTheCluster(t *testing.T) {
@@ -142,13 +141,18 @@ func TestNodesAdoptTheSaltOfTheCluster(t *testing.T) {
 			synctest.Wait()
 			for i, s := range []*Salts{s, restarted()} {
 				salts, certain, err := s.Known(month)
-				if uses := sum(s.key.Load()) == sum(newKey(cluster[month], time.Now())); err != nil || uses != shared || certain != shared || bytes.Equal(salts[0], cluster[month]) != shared {
-					t.Errorf("at %v, after %d restarts: uses the cluster's salt: %v, is certain: %v, %v", time.Now(), i, uses, certain, err)
+				uses := sum(s.key.Load()) == sum(newKey(cluster[month], time.Now()))
+				when := fmt.Sprintf("at %v, after %d restarts", time.Now(), i)
+				if assert.NoError(t, err, when) {
+					assert.Equal(t, shared, uses, "%s: uses the cluster's salt", when)
+					assert.Equal(t, shared, certain, "%s: is certain of the salt", when)
+					assert.Equal(t, shared, bytes.Equal(salts[0], cluster[month]), "%s: lists the cluster's salt first", when)
 				}
 			}
-			if got := s.Status(); got.Month != month || got.Local == shared {
-				t.Errorf("at %v: %+v", time.Now(), got)
-			}
+
+			got := s.Status()
+			assert.Equal(t, month, got.Month, "at %v: month in the status", time.Now())
+			assert.Equal(t, !shared, got.Local, "at %v: the status reports a local salt", time.Now())
 		}
 		after(time.Hour-time.Second, "2000-01", false)
 		after(time.Minute+time.Second, "2000-01", true)
@@ -187,9 +191,8 @@ func TestJoiningNodesGetTheSaltWithoutWarnings(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour+time.Second)
 		defer cancel()
 		_ = s.Serve(ctx)
-		if s.Status().Local || log.Len() > 0 {
-			t.Errorf("%+v, log: %s", s.Status(), &log)
-		}
+		assert.False(t, s.Status().Local, "the node still uses a local salt")
+		assert.Empty(t, log.String(), "log")
 	})
 }
 
@@ -201,9 +204,9 @@ func TestSaltsChangeEachMonth(t *testing.T) {
 	require.NoError(t, err)
 	file := filepath.Join(dir, "salt-2026-11")
 	info, err := os.Stat(file)
-	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Fatalf("%v, %v", info, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o600), info.Mode().Perm(), "permissions of the salt file")
+
 	november, err := os.ReadFile(file)
 	require.NoError(t, err)
 	// Keep the file open to read its content after it is deleted.
@@ -213,18 +216,18 @@ func TestSaltsChangeEachMonth(t *testing.T) {
 	before := sum(s.current(at))
 
 	again, err := openSalts(dir, nil, nil, now)
-	if err != nil || sum(again.current(at)) != before {
-		t.Errorf("the salt changed after a restart, %v", err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, before, sum(again.current(at)), "the salt changed after a restart")
+
 	at = at.Add(time.Second)
 	if sum(s.current(at)) == before {
 		t.Error("the salt is the same in the next month")
 	}
 	expectFiles(t, dir, "salt-2026-12")
 	left := make([]byte, len(november))
-	if _, err := held.ReadAt(left, 0); err != nil || bytes.Equal(left, november) {
-		t.Errorf("the old salt was not overwritten: %v", err)
-	}
+	_, err = held.ReadAt(left, 0)
+	require.NoError(t, err)
+	assert.NotEqual(t, november, left, "the old salt was not overwritten")
 }
 
 func TestSaltIsReplacedAfterTheClockIsCorrected(t *testing.T) {
@@ -241,9 +244,8 @@ func TestSaltIsReplacedAfterTheClockIsCorrected(t *testing.T) {
 	// Around midnight, a time just before the new month must not bring back the old salt.
 	turn := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 	december := sum(s.current(turn))
-	if december == november || sum(s.current(turn.Add(-time.Second))) != december {
-		t.Error("the salt changes back at the end of the month")
-	}
+	assert.NotEqual(t, november, december, "the salt didn't change with the month")
+	assert.Equal(t, december, sum(s.current(turn.Add(-time.Second))), "the salt changes back at the end of the month")
 }
 
 func TestDamagedSaltsAreReplaced(t *testing.T) {
@@ -255,9 +257,9 @@ func TestDamagedSaltsAreReplaced(t *testing.T) {
 		require.NoError(t, err)
 		expectFiles(t, dir, saltPrefix+name)
 		again, err := OpenSalts(dir, nil, nil)
-		if err != nil || len(s.salt) != saltBytes || sum(again.current(time.Now())) != sum(s.current(time.Now())) {
-			t.Errorf("the new salt isn't kept: %v", err)
-		}
+		require.NoError(t, err, "restart after replacing %q", text)
+		assert.Len(t, s.salt, saltBytes, "salt that replaces %q", text)
+		assert.Equal(t, sum(s.current(time.Now())), sum(again.current(time.Now())), "the salt that replaces %q isn't kept", text)
 	}
 }
 
@@ -276,9 +278,12 @@ func TestTheSaltOfTheClusterIsKnownFirstAndKept(t *testing.T) {
 	now = now.Add(time.Hour)
 	require.NoError(t, errors.Join(s.share(t.Context(), now), s.cleanUp(now)))
 	s.adopt("2026-11", candidate) // a late response
-	if salts, _, err := s.Known("2026-11"); err != nil || !slices.EqualFunc(salts, [][]byte{agreed, candidate}, bytes.Equal) || !s.Status().Since.Equal(now) {
-		t.Errorf("got the salts %x, %v, and %+v", salts, err, s.Status())
-	}
+
+	salts, _, err := s.Known("2026-11")
+	require.NoError(t, err)
+	assert.Equal(t, [][]byte{agreed, candidate}, salts, "the agreed salt, then the candidate")
+	assert.WithinDuration(t, now, s.Status().Since, 0, "Status.Since")
+
 	expectFiles(t, dir, "salt-2026-11")
 	if _, _, err := readSalt(old); err == nil {
 		t.Error("the local salt wasn't overwritten")
@@ -308,8 +313,8 @@ func TestSaltChangesEvenIfTheDiskFails(t *testing.T) {
 	require.NoError(t, os.Rename(moved, dir))
 	require.NoError(t, s.cleanUp(at))
 	again, err := openSalts(dir, nil, nil, func() time.Time { return at })
-	if err != nil || sum(again.current(at)) != december {
-		t.Errorf("the new salt wasn't written: %v", err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, december, sum(again.current(at)), "the new salt wasn't written")
+
 	expectFiles(t, dir, "salt-2026-12")
 }
