@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"net"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -30,15 +29,16 @@ func TestCoverageListsUnlabelledNetworksBySize(t *testing.T) {
 	require.NoError(t, err)
 
 	got, err := ReadCoverage(write(t, filepath.Join(t.TempDir(), "asn.mmdb"), data.Bytes()))
+	require.NoError(t, err)
+
 	want := []Autonomous{{64501, 768, "Example Inc."}, {64500, 256, "Example Inc."}, {64502, 0, "Example Inc."}}
-	if err != nil || !slices.Equal(got.Unlabelled, want) || got.Networks != 4 || got.Share() != 0.5 {
-		t.Errorf("got %+v with the share %v, %v", got, got.Share(), err)
-	}
+	assert.Equal(t, want, got.Unlabelled, "Unlabelled")
+	assert.Equal(t, 4, got.Networks, "Networks")
+	assert.Equal(t, 0.5, got.Share(), "Share")
 }
 
 func TestCoverageNeedsNetworkNumbers(t *testing.T) {
 	path := write(t, filepath.Join(t.TempDir(), "country.mmdb"), build(t, "test", time.Now(), object{"country_code": text("DE")}))
-	if _, err := ReadCoverage(path); err == nil || !strings.Contains(err.Error(), "no network numbers") {
-		t.Errorf("got %v", err)
-	}
+	_, err := ReadCoverage(path)
+	assert.ErrorContains(t, err, "no network numbers")
 }

@@ -2,9 +2,10 @@ package geo
 
 import (
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestFreeDatabasesReplaceNoOthers(t *testing.T) {
@@ -19,12 +20,16 @@ func TestFreeDatabasesReplaceNoOthers(t *testing.T) {
 		if !replaced {
 			want = want[1:]
 		}
-		if got, err := FreeOrigins(country, asn); !slices.Equal(got, want) || (err == nil) != replaced {
-			t.Errorf("with %q: got %v, %v", installed, got, err)
+		got, err := FreeOrigins(country, asn)
+		assert.Equal(t, want, got, "origins with %q installed", installed)
+		if replaced {
+			assert.NoError(t, err, "with %q installed", installed)
+		} else {
+			assert.Error(t, err, "with %q installed", installed)
 		}
 	}
 
-	if got, err := FreeOrigins("both.mmdb", "both.mmdb"); got != nil || err == nil {
-		t.Errorf("with one file for both: got %v, %v", got, err)
-	}
+	got, err := FreeOrigins("both.mmdb", "both.mmdb")
+	assert.Nil(t, got, "with one file for both")
+	assert.Error(t, err, "with one file for both")
 }

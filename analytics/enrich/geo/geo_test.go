@@ -17,6 +17,7 @@ import (
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -142,9 +143,7 @@ func TestLookupReadsKnownFormats(t *testing.T) {
 				}
 			}
 			for _, addr := range []netip.Addr{netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("::1"), {}} {
-				if got := d.Lookup(addr); got != (Result{}) {
-					t.Errorf("%s: got %+v", addr, got)
-				}
+				assert.Zero(t, d.Lookup(addr), "result for %s, which isn't in the database", addr)
 			}
 		})
 	}
@@ -170,9 +169,10 @@ func TestUnusableFilesAreReportedUntilReplaced(t *testing.T) {
 				t.Errorf("Lookup in an unusable file: %+v", got)
 			}
 			s := d.Status()
-			if len(s) != 1 || !strings.Contains(fmt.Sprint(s[0].Warning()), tt.want) || !strings.Contains(fmt.Sprint(s[0].Warning()), path) {
-				t.Errorf("got %+v", s)
-			}
+			require.Len(t, s, 1, "databases")
+			assert.Contains(t, fmt.Sprint(s[0].Warning()), tt.want, "Warning")
+			assert.Contains(t, fmt.Sprint(s[0].Warning()), path, "Warning")
+
 			write(t, path, good)
 			d.check()
 			if got := d.Lookup(inside); got.Country != "NL" {
@@ -188,14 +188,17 @@ func TestMissingFilesAreLoadedLater(t *testing.T) {
 		d := Open(Options{Country: path, ASN: path})
 		go d.Serve(t.Context())
 		time.Sleep(time.Minute)
-		if got := d.Lookup(inside); got != (Result{}) || len(d.Status()) != 0 || len(d.Credits()) != 0 || !slices.Equal(d.Missing(), []string{path}) {
-			t.Errorf("without a file: %+v, %+v, missing %q", got, d.Status(), d.Missing())
-		}
+		assert.Zero(t, d.Lookup(inside), "without a file: Lookup")
+		assert.Empty(t, d.Status(), "without a file: Status")
+		assert.Empty(t, d.Credits(), "without a file: Credits")
+		assert.Equal(t, []string{path}, d.Missing(), "without a file: Missing")
+
 		write(t, path, build(t, "x", time.Now(), dutch))
 		time.Sleep(4 * time.Second)
-		if got := d.Lookup(inside); got.Country != "NL" || len(d.Status()) != 1 || len(d.Missing()) != 0 {
-			t.Errorf("with a file: %+v, %+v", got, d.Status())
-		}
+		assert.Equal(t, "NL", d.Lookup(inside).Country, "with a file: Country")
+		assert.Len(t, d.Status(), 1, "with a file: Status")
+		assert.Empty(t, d.Missing(), "with a file: Missing")
+
 		for days, want := range map[int]bool{59: false, 60: true} {
 			if got := d.files[0].status(time.Now().AddDate(0, 0, days)); got.Stale != want {
 				t.Errorf("after %d days: %+v", days, got)
@@ -209,40 +212,43 @@ func TestChangedFilesAreReloadedUnlessBroken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "country.mmdb")
 	write(t, path, build(t, "GeoLite2-Country", old, object{"country": object{"iso_code": text("DE")}}))
 	d := Open(Options{Country: path})
-	if s := d.Status(); len(s) != 1 || !s[0].Stale || !strings.Contains(fmt.Sprint(s[0].Warning()), old.UTC().Format(time.DateOnly)) {
-		t.Errorf("status %+v", s)
-	}
-	if c := d.Credits(); len(c) != 1 || !strings.Contains(c[0].Text, "MaxMind") {
-		t.Errorf("credits %+v", c)
-	}
+	s := d.Status()
+	require.Len(t, s, 1, "databases")
+	assert.True(t, s[0].Stale, "a database that is 90 days old must be stale")
+	assert.Contains(t, fmt.Sprint(s[0].Warning()), old.UTC().Format(time.DateOnly), "warning")
+
+	c := d.Credits()
+	require.Len(t, c, 1, "credits")
+	assert.Contains(t, c[0].Text, "MaxMind", "credit")
+
 	write(t, path, []byte("broken"))
 	d.check()
-	if got := d.Lookup(inside); got.Country != "DE" || d.Status()[0].Error == "" {
-		t.Errorf("after a broken file: %+v, %+v", got, d.Status())
-	}
+	assert.Equal(t, "DE", d.Lookup(inside).Country, "after a broken file: Country")
+	assert.NotEmpty(t, d.Status()[0].Error, "after a broken file: error in the status")
+
 	if changed, _ := d.files[0].load(); changed {
 		t.Error("the same error is logged twice")
 	}
 	write(t, path, build(t, "GeoLite2-Country", time.Now(), object{"country": object{"iso_code": text("FR")}}))
 	d.check()
-	if got, s := d.Lookup(inside), d.Status()[0]; got.Country != "FR" || s.Warning() != nil {
-		t.Errorf("after a good file: %+v, %+v", got, s)
-	}
+	assert.Equal(t, "FR", d.Lookup(inside).Country, "after a good file: Country")
+	assert.NoError(t, d.Status()[0].Warning(), "after a good file")
+
 	// A copy over the file keeps its inode, and here its size.
 	same := build(t, "GeoLite2-Country", time.Now(), object{"country": object{"iso_code": text("FR")}})
 	require.NoError(t, errors.Join(os.WriteFile(path, same, 0o600), os.Chtimes(path, old, old)))
-	if changed, err := d.files[0].load(); !changed || err != nil {
-		t.Errorf("a file with another time isn't read: %v", err)
-	}
+	changed, err := d.files[0].load()
+	assert.True(t, changed, "a file with another time isn't read")
+	assert.NoError(t, err, "reading a file with another time")
+
 	require.NoError(t, errors.Join(os.Truncate(path, 9), os.Chtimes(path, old, old)))
 	if changed, _ := d.files[0].load(); !changed {
 		t.Error("a file with another size isn't read")
 	}
 	require.NoError(t, os.Remove(path))
 	d.check()
-	if got := d.Lookup(inside); got.Country != "FR" || d.Status()[0].Error == "" {
-		t.Errorf("after it was removed: %+v, %+v", got, d.Status())
-	}
+	assert.Equal(t, "FR", d.Lookup(inside).Country, "after the file was removed: Country")
+	assert.NotEmpty(t, d.Status()[0].Error, "after the file was removed: error in the status")
 }
 
 func TestTwoFilesAreCombined(t *testing.T) {

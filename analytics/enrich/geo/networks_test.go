@@ -4,6 +4,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestNetworkListIsValid(t *testing.T) {
@@ -16,9 +19,11 @@ func TestNetworkListIsValid(t *testing.T) {
 
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		asn, err := strconv.ParseUint(f[0], 10, 32)
-		if err != nil || asn <= last || len(f) < 2 || listTypes[f[1]] == "" {
-			t.Fatalf("%q must have a number above %d, a tab and a type", line, last)
-		}
+		require.NoError(t, err, "%q must begin with a number above %d", line, last)
+		require.Greater(t, asn, last, "%q must begin with a number above %d", line, last)
+		require.GreaterOrEqual(t, len(f), 2, "%q needs a tab and a type", line)
+		require.NotEmpty(t, listTypes[f[1]], "%q has an unknown type", line)
+
 		last = asn
 	}
 
@@ -35,26 +40,33 @@ func TestNetwork(t *testing.T) {
 		in                                Result
 		kind, company, domain, confidence string
 	}{
-		"unknown":                              {Result{}, "", "", "", ""},
-		"an unlisted network":                  {Result{ASN: 64500, Organization: "X University"}, "", "", "", ""},
-		"a listed cloud":                       {Result{ASN: 16509, Organization: "Amazon"}, Hosting, "", "", ""},
-		"a listed university":                  {Result{ASN: 3, Organization: "MIT", Domain: "mit.edu"}, Education, "MIT", "mit.edu", "medium"},
-		"a network shared by universities":     {Result{ASN: 680, Organization: "DFN"}, Other, "", "", ""},
-		"the same with a type in the database": {Result{ASN: 680, Organization: "DFN", UserType: "education"}, Other, "", "", ""},
-		"a university within it":               {Result{ASN: 680, Organization: "TU", Customer: true, UserType: "college"}, Education, "TU", "", "high"},
-		"a web gateway":                        {Result{ASN: 22616, Organization: "Zscaler", UserType: "business"}, Other, "", "", ""},
-		"a business in the database":           {Result{ASN: 1, Organization: "Acme", Domain: "acme.example", UserType: "business"}, Business, "Acme", "acme.example", "high"},
-		"a home connection":                    {Result{ASN: 1, Organization: "Acme", UserType: "residential"}, ISP, "", "", ""},
-		"the database contradicts the list":    {Result{ASN: 16509, Organization: "Acme", UserType: "business"}, Business, "Acme", "", "high"},
-		"an authority in the database":         {Result{Organization: "Navy", UserType: "military"}, Government, "Navy", "", "high"},
-		"a type without a meaning":             {Result{ASN: 16509, UserType: "traveler"}, "", "", "", ""},
+		"unknown":                              {in: Result{}},
+		"an unlisted network":                  {in: Result{ASN: 64500, Organization: "X University"}},
+		"a listed cloud":                       {in: Result{ASN: 16509, Organization: "Amazon"}, kind: Hosting},
+		"a listed university":                  {in: Result{ASN: 3, Organization: "MIT", Domain: "mit.edu"}, kind: Education, company: "MIT", domain: "mit.edu", confidence: "medium"},
+		"a network shared by universities":     {in: Result{ASN: 680, Organization: "DFN"}, kind: Other},
+		"the same with a type in the database": {in: Result{ASN: 680, Organization: "DFN", UserType: "education"}, kind: Other},
+		"a university within it":               {in: Result{ASN: 680, Organization: "TU", Customer: true, UserType: "college"}, kind: Education, company: "TU", confidence: "high"},
+		"a web gateway":                        {in: Result{ASN: 22616, Organization: "Zscaler", UserType: "business"}, kind: Other},
+		"a business in the database": {
+			in:         Result{ASN: 1, Organization: "Acme", Domain: "acme.example", UserType: "business"},
+			kind:       Business,
+			company:    "Acme",
+			domain:     "acme.example",
+			confidence: "high",
+		},
+		"a home connection":                 {in: Result{ASN: 1, Organization: "Acme", UserType: "residential"}, kind: ISP},
+		"the database contradicts the list": {in: Result{ASN: 16509, Organization: "Acme", UserType: "business"}, kind: Business, company: "Acme", confidence: "high"},
+		"an authority in the database":      {in: Result{Organization: "Navy", UserType: "military"}, kind: Government, company: "Navy", confidence: "high"},
+		"a type without a meaning":          {in: Result{ASN: 16509, UserType: "traveler"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			kind, company, domain, confidence := tt.in.Network()
-			if kind != tt.kind || company != tt.company || domain != tt.domain || confidence != tt.confidence {
-				t.Errorf("got %q %q %q %q", kind, company, domain, confidence)
-			}
+			assert.Equal(t, tt.kind, kind, "kind")
+			assert.Equal(t, tt.company, company, "company")
+			assert.Equal(t, tt.domain, domain, "domain")
+			assert.Equal(t, tt.confidence, confidence, "confidence")
 		})
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -125,18 +126,26 @@ func TestUpdateUnpacksArchives(t *testing.T) {
 			o := Origin{URL: site + path, File: filepath.Join(t.TempDir(), "geo", "country.mmdb")}
 			now := time.Date(2026, 11, 30, 23, 0, 0, 0, time.UTC) // November's file is missing, so October's is used
 			d, changed, err := o.Update(t.Context(), now)
-			if err != nil || !changed || !d.Built.Equal(built) || d.Type != "GeoLite2-Country" || d.Credit == nil {
-				t.Fatalf("%+v, %v, %v", d, changed, err)
-			}
-			if got, err := os.ReadFile(o.File); err != nil || !bytes.Equal(got, data) {
-				t.Errorf("the file has %d bytes, %v", len(got), err)
-			}
-			if info, err := os.Stat(o.File); err != nil || info.Mode() != 0o644 || !info.ModTime().Equal(built) {
-				t.Errorf("got the file %v, %v", info, err)
-			}
-			if _, changed, err = o.Update(t.Context(), now); err != nil || changed || web.since != built.UTC().Format(http.TimeFormat) {
-				t.Errorf("fetched again: %v, %v; If-Modified-Since: %s", changed, err, web.since)
-			}
+			require.NoError(t, err)
+			require.True(t, changed, "the first update must install the file")
+			require.WithinDuration(t, built, d.Built, 0, "Built")
+			require.Equal(t, "GeoLite2-Country", d.Type, "Type")
+			require.NotNil(t, d.Credit, "Credit")
+
+			got, err := os.ReadFile(o.File)
+			require.NoError(t, err)
+			assert.Equal(t, data, got, "installed file")
+
+			info, err := os.Stat(o.File)
+			require.NoError(t, err)
+			assert.Equal(t, os.FileMode(0o644), info.Mode(), "file mode")
+			assert.WithinDuration(t, built, info.ModTime(), 0, "ModTime")
+
+			_, changed, err = o.Update(t.Context(), now)
+			require.NoError(t, err, "second update")
+			assert.False(t, changed, "the second update fetched the file again")
+			assert.Equal(t, built.UTC().Format(http.TimeFormat), web.since, "If-Modified-Since")
+
 			if left, _ := filepath.Glob(o.File + partSuffix + "*"); len(left) != 0 {
 				t.Errorf("temporary files left: %v", left)
 			}
@@ -150,8 +159,10 @@ func TestUpdateReplacesFilesFromElsewhere(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "country.mmdb")
 	expectDownload := func(when, kind string) {
 		t.Helper()
-		if d, changed, err := (Origin{site + "/" + kind, file}).Update(t.Context(), time.Now()); err != nil || !changed || d.Type != kind {
-			t.Errorf("%s: %+v, changed %v, %v", when, d, changed, err)
+		d, changed, err := (Origin{site + "/" + kind, file}).Update(t.Context(), time.Now())
+		if assert.NoError(t, err, when) {
+			assert.True(t, changed, "%s: the file must be replaced", when)
+			assert.Equal(t, kind, d.Type, "%s: Type", when)
 		}
 	}
 
@@ -183,9 +194,10 @@ func TestUpdateRemovesWhatKilledDownloadsLeft(t *testing.T) {
 	}
 
 	_, _, err := o.Update(t.Context(), time.Now())
-	if left, _ := filepath.Glob(o.File + partSuffix + "*"); err != nil || !slices.Equal(left, []string{running}) {
-		t.Errorf("left %q, %v", left, err)
-	}
+	require.NoError(t, err)
+
+	left, _ := filepath.Glob(o.File + partSuffix + "*")
+	assert.Equal(t, []string{running}, left, "temporary files left")
 }
 
 func TestUpdateThroughARedirectToAPrivateBucket(t *testing.T) {
@@ -204,9 +216,9 @@ func TestUpdateThroughARedirectToAPrivateBucket(t *testing.T) {
 	}))
 
 	o := Origin{URL: site + "/" + Month + "?license_key=hidden-word", File: filepath.Join(t.TempDir(), "country.mmdb")}
-	if _, changed, err := o.Update(t.Context(), time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)); err != nil || !changed {
-		t.Errorf("changed %v, %v", changed, err)
-	}
+	_, changed, err := o.Update(t.Context(), time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC))
+	require.NoError(t, err)
+	assert.True(t, changed, "the file must be installed")
 }
 
 // trickle sends a response of one byte a minute, and then stalls.
@@ -235,9 +247,8 @@ func TestUpdateEndsIfTheDownloadStalls(t *testing.T) {
 		useTransport(t, &trickle{bytes: 10})
 		began := time.Now()
 		_, _, err := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}.Update(t.Context(), began)
-		if took := time.Since(began); !errors.Is(err, errStalled) || took != 10*time.Minute+stallTimeout {
-			t.Errorf("after %v: %v", took, err)
-		}
+		assert.ErrorIs(t, err, errStalled)
+		assert.Equal(t, 10*time.Minute+stallTimeout, time.Since(began), "time until the update gave up")
 	})
 }
 
@@ -260,9 +271,9 @@ func TestUpdateReplacesDamagedFiles(t *testing.T) {
 	serve(t, map[string][]byte{"/x": data}, made)
 	o := Origin{URL: site + "/x", File: filepath.Join(t.TempDir(), "country.mmdb")}
 	write(t, o.File, data[:len(data)/2])
-	if _, changed, err := o.Update(t.Context(), time.Now()); err != nil || !changed {
-		t.Errorf("changed %v, %v", changed, err)
-	}
+	_, changed, err := o.Update(t.Context(), time.Now())
+	require.NoError(t, err)
+	assert.True(t, changed, "the file must be replaced")
 }
 
 func TestFailedUpdatesKeepTheFileAndHideSecrets(t *testing.T) {
@@ -280,12 +291,14 @@ func TestFailedUpdatesKeepTheFileAndHideSecrets(t *testing.T) {
 			o := Origin{URL: strings.Replace(address, "https://", "https://user:hidden-word@", 1) + "?license_key=hidden-word", File: filepath.Join(t.TempDir(), "country.mmdb")}
 			require.NoError(t, os.WriteFile(o.File, good, 0o600))
 			_, changed, err := o.Update(t.Context(), time.Now())
-			if err == nil || changed || strings.Contains(err.Error(), "hidden-word") {
-				t.Errorf("changed %v, %v", changed, err)
-			}
-			if got, err := os.ReadFile(o.File); err != nil || !bytes.Equal(got, good) {
-				t.Errorf("the file in use has changed: %v", err)
-			}
+			require.Error(t, err)
+			assert.False(t, changed, "a failed update reports a change")
+			assert.NotContains(t, err.Error(), "hidden-word", "the error must hide the secret")
+
+			got, err := os.ReadFile(o.File)
+			require.NoError(t, err)
+			assert.Equal(t, good, got, "the file in use has changed")
+
 			if left, _ := filepath.Glob(o.File + ".*"); len(left) != 0 {
 				t.Errorf("temporary files left: %v", left)
 			}
@@ -296,12 +309,14 @@ func TestFailedUpdatesKeepTheFileAndHideSecrets(t *testing.T) {
 func TestCreditIsDerivedFromTheURL(t *testing.T) {
 	data, file := build(t, "country", time.Now(), dutch), filepath.Join(t.TempDir(), "country.mmdb")
 	serve(t, map[string][]byte{"/dbip-country.mmdb": data, "/own.mmdb": data}, time.Time{})
-	if d, _, err := (Origin{site + "/dbip-country.mmdb", file}).Update(t.Context(), time.Now()); err != nil || d.Credit == nil || d.Credit.URL != "https://db-ip.com/" {
-		t.Errorf("%+v, %v", d, err)
-	}
-	if d, _, err := (Origin{site + "/own.mmdb", file}).Update(t.Context(), time.Now()); err != nil || d.Credit != nil {
-		t.Errorf("from another provider: %+v, %v", d, err)
-	}
+	d, _, err := (Origin{site + "/dbip-country.mmdb", file}).Update(t.Context(), time.Now())
+	require.NoError(t, err)
+	require.NotNil(t, d.Credit, "Credit")
+	assert.Equal(t, "https://db-ip.com/", d.Credit.URL, "Credit.URL")
+
+	d, _, err = (Origin{site + "/own.mmdb", file}).Update(t.Context(), time.Now())
+	require.NoError(t, err, "from another provider")
+	assert.Nil(t, d.Credit, "from another provider: Credit")
 }
 
 func TestUpdaterChecksDailyAndHourlyAfterAFailure(t *testing.T) {
@@ -311,16 +326,18 @@ func TestUpdaterChecksDailyAndHourlyAfterAFailure(t *testing.T) {
 		u := NewUpdater(nil, d, Origin{File: path}, Origin{URL: site + "/x", File: path})
 		ctx, stop := context.WithCancel(t.Context())
 		go u.Serve(ctx)
-		if web.expect(t, 0, "GET /x"); !errors.Is(u.State().Err, ErrStatus) || u.State().File != "" {
-			t.Errorf("after a failure: %+v", u.State())
-		}
+		web.expect(t, 0, "GET /x")
+		assert.ErrorIs(t, u.State().Err, ErrStatus, "after a failure")
+		assert.Empty(t, u.State().File, "after a failure: file being downloaded")
+
 		u.Fetch()
 		web.expect(t, 0, "GET /x", "GET /x")
 		web.publish("/x", build(t, "x", time.Now(), dutch))
 		web.expect(t, time.Hour-time.Second)
-		if web.expect(t, time.Second, "GET /x"); d.Lookup(inside).Country != "NL" || u.State() != (Download{}) {
-			t.Errorf("after a success: %+v, %+v", d.Lookup(inside), u.State())
-		}
+		web.expect(t, time.Second, "GET /x")
+		assert.Equal(t, "NL", d.Lookup(inside).Country, "after a success: Lookup.Country")
+		assert.Zero(t, u.State(), "after a success: State")
+
 		web.expect(t, 24*time.Hour-time.Second)
 		web.expect(t, time.Second, "HEAD /x")
 
@@ -347,14 +364,16 @@ func TestFreeDatabasesAreOnlyFetchedOnRequest(t *testing.T) {
 		u.Fetch()
 		web.expect(t, 0, "GET "+country, "GET /free/dbip-country-lite-1999-12.mmdb.gz", "GET "+asn)
 		web.expect(t, 48*time.Hour)
-		if got := u.State(); got.File != "" || !strings.Contains(fmt.Sprint(got.Err), "country.mmdb") || !slices.Equal(d.Missing(), []string{from[0].File}) {
-			t.Errorf("after one of two failed: %+v, missing %q", got, d.Missing())
-		}
+		got := u.State()
+		assert.Empty(t, got.File, "after one of two failed: file being downloaded")
+		assert.Contains(t, fmt.Sprint(got.Err), "country.mmdb", "after one of two failed: Err")
+		assert.Equal(t, []string{from[0].File}, d.Missing(), "after one of two failed: Missing")
+
 		web.publish(country, build(t, "x", time.Now(), dutch))
 		u.Fetch()
-		if web.expect(t, 0, "GET "+country); d.Lookup(inside) != (Result{Country: "NL", ASN: 64500}) || u.State() != (Download{}) {
-			t.Errorf("%+v, %+v", d.Lookup(inside), u.State())
-		}
+		web.expect(t, 0, "GET "+country)
+		assert.Equal(t, Result{Country: "NL", ASN: 64500}, d.Lookup(inside), "after the second request: Lookup")
+		assert.Zero(t, u.State(), "after the second request: State")
 	})
 }
 
@@ -388,7 +407,8 @@ func TestProgressOfDownloads(t *testing.T) {
 	r.Read(make([]byte, 3))
 	u, running := NewUpdater(nil, nil, Origin{}, Origin{}), Download{File: "x", Received: 5, Total: 9}
 	u.set(running)
-	if u.Fetch(); !slices.Equal(got, []int64{2, 9, 5, 9}) || u.State() != running || len(u.asked) > 0 {
-		t.Errorf("got the progress %v, and %+v after another request", got, u.State())
-	}
+	u.Fetch()
+	assert.Equal(t, []int64{2, 9, 5, 9}, got, "progress, as pairs of received and total bytes")
+	assert.Equal(t, running, u.State(), "state after a request during a download")
+	assert.Empty(t, u.asked, "queued requests")
 }
