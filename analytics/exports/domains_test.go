@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -170,9 +171,7 @@ func TestEstimatesFillTheColumnsOfCSV(t *testing.T) {
 	row := parse(t, write(t, exporter(s, 0), Query{Kind: Companies, Format: CSV, Owner: "acme"}))[1]
 
 	got := row[slices.Index(companyColumns, "company_industry"):][:3]
-	if !slices.Equal(got, []string{"Manufacturing", "10000+", "US"}) {
-		t.Errorf("got %q", row)
-	}
+	assert.Equal(t, []string{"Manufacturing", "10000+", "US"}, got, "industry, size and country in %q", row)
 }
 
 func TestGroupWithAnotherRecordedDomainHasNoEstimates(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -55,17 +56,19 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 	partBefore := write(t, x, part)
 	companies := Query{Kind: Companies, Format: NDJSON, Owner: "acme"}
 	aggregatesBefore, companiesBefore := write(t, x, aggregates), write(t, x, companies)
-	if days, err := s.Expire(t.Context(), now); err != nil || days != 10 {
-		t.Fatalf("%d days expired, %v", days, err)
-	}
 
-	if got := write(t, x, part); got != partBefore || got == "" {
-		t.Errorf("two expired days: %s, want %s", got, partBefore)
-	}
+	days, err := s.Expire(t.Context(), now)
+	require.NoError(t, err)
+	require.Equal(t, 10, days, "expired days")
+
+	got := write(t, x, part)
+	assert.Equal(t, partBefore, got, "export of two expired days")
+	assert.NotEmpty(t, got, "export of two expired days")
+
 	before, after := strings.Split(aggregatesBefore, "\n"), strings.Split(write(t, x, aggregates), "\n")
-	if len(before) != len(after) || len(before) < 50 {
-		t.Fatalf("%d lines, want %d", len(after), len(before))
-	}
+	require.Len(t, after, len(before), "lines of aggregates after the expiry")
+	require.GreaterOrEqual(t, len(before), 50, "lines of aggregates before the expiry")
+
 	for i, text := range before[:len(before)-1] {
 		var was, is Aggregate
 		require.NoError(t, errors.Join(json.Unmarshal([]byte(text), &was), json.Unmarshal([]byte(after[i]), &is)))
@@ -94,9 +97,9 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 	var was, is company
 	require.NoError(t, errors.Join(json.Unmarshal([]byte(companiesBefore), &was), json.Unmarshal([]byte(write(t, x, companies)), &is)))
 	was.UniqueDownloads, was.UniqueViews, was.Sources, was.First = unknown, unknown, unknown, was.First.Truncate(24*time.Hour)
-	if is != was || is.Events != 40 {
-		t.Errorf("got %+v, want %+v", is, was)
-	}
+	assert.Equal(t, was, is, "company after the expiry")
+	assert.EqualValues(t, 40, is.Events, "events of the company")
+
 	companies.Format = CSV
 	if text := write(t, x, companies); !strings.Contains(text, "Widgets,widgets.com,,40,34,,6,,,") {
 		t.Errorf("as CSV: %s", text)
@@ -104,13 +107,16 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 
 	aggregates.Breakdowns = append(aggregates.Breakdowns, ByReferer)
 	var b bytes.Buffer
-	if _, err := x.Write(t.Context(), &b, aggregates); !errors.Is(err, ErrQuery) || !strings.Contains(err.Error(), "don't include by-referer; start on 2026-11-20") || b.Len() > 0 {
-		t.Errorf("referers of expired events: %v, %s", err, b.String())
-	}
+	_, err = x.Write(t.Context(), &b, aggregates)
+	assert.ErrorIs(t, err, ErrQuery, "referers of expired events")
+	assert.ErrorContains(t, err, "don't include by-referer; start on 2026-11-20", "referers of expired events")
+	assert.Empty(t, b.String(), "output of the refused export")
+
 	aggregates.Kept = true // omits breakdowns that have expired
-	if text := write(t, x, aggregates); !strings.Contains(text, "by-country") || strings.Contains(text, "by-referer") {
-		t.Errorf("breakdowns that haven't expired: %s", text)
-	}
+	text := write(t, x, aggregates)
+	assert.Contains(t, text, "by-country", "breakdowns that haven't expired")
+	assert.NotContains(t, text, "by-referer", "breakdowns that haven't expired")
+
 	aggregates.From, aggregates.Kept = day, false
 	write(t, x, aggregates)
 }

@@ -76,9 +76,7 @@ const eventHeader = "id,type,package,pixel,version,time,referer,user_agent,platf
 
 func TestCompanyHeader(t *testing.T) {
 	const companies = "company_name,company_domain,funnel_stage,total_events,total_downloads,total_unique_downloads,total_views,total_unique_views,unique_sources,first_seen,last_seen,company_linkedin_url,company_industry,company_size,company_country,company_state,interest_start_date,investigation_start_date,experimentation_start_date,ongoing_usage_start_date,inactive_start_date,scarf_url,package_totals,tracking_pixel_totals"
-	if got := strings.Join(companyColumns, ","); got != companies {
-		t.Errorf("got %s", got)
-	}
+	assert.Equal(t, companies, strings.Join(companyColumns, ","))
 }
 
 func TestEventColumns(t *testing.T) {
@@ -112,9 +110,11 @@ func TestEventColumns(t *testing.T) {
 	line, _, _ := strings.Cut(write(t, exporter(s, 0), Query{Kind: Events, Format: NDJSON, Owner: "acme", Scope: Packages}), "\n")
 	var object map[string]any
 	require.NoError(t, json.Unmarshal([]byte(line), &object))
-	if object["origin_latitude"] != 48.1 || object["dnt"] != false || object["pixel"] != nil || object["variables"].(map[string]any)["a"] != `x"y` || len(object) != len(eventColumns)+len(ownColumns) {
-		t.Errorf("object %v", object)
-	}
+	assert.Equal(t, 48.1, object["origin_latitude"], "origin_latitude")
+	assert.Equal(t, false, object["dnt"], "dnt")
+	assert.Nil(t, object["pixel"], "pixel")
+	assert.Equal(t, `x"y`, object["variables"].(map[string]any)["a"], "variable a")
+	assert.Len(t, object, len(eventColumns)+len(ownColumns), "fields of an event in NDJSON")
 }
 
 // An export sorts events in windows, and merges those in passes. With any size of windows, it must
@@ -172,8 +172,11 @@ func TestSortingKeepsValues(t *testing.T) {
 	dec := json.NewDecoder(strings.NewReader(write(t, exporter(s, 3), Query{Kind: Events, Format: NDJSON, Columns: []string{"version", "referer"}})))
 	for _, want := range values {
 		var got struct{ Version, Referer string }
-		if err := dec.Decode(&got); err != nil || got.Version != want || got.Referer != want {
-			t.Errorf("got %.40q, %v, want %.40q", got, err, want)
+		require.NoError(t, dec.Decode(&got), "row with %.40q", want)
+		for column, value := range map[string]string{"version": got.Version, "referer": got.Referer} {
+			if value != want { // some values are too long to print
+				t.Errorf("%s: got %.40q (%d bytes), want %.40q (%d bytes)", column, value, len(value), want, len(want))
+			}
 		}
 	}
 	if dec.More() {
@@ -189,9 +192,9 @@ func TestLargeExportsHaveFewPasses(t *testing.T) {
 	}
 	s := &countingSource{Store: open(t, events)}
 	result, err := New(Options{Store: s, Dir: s.ExportDir(), Rows: 1}).Write(t.Context(), io.Discard, Query{Kind: Events, Format: CSV})
-	if err != nil || result.Rows != 4000 || s.statements != 1+passShare {
-		t.Errorf("%d rows by %d statements, %v", result.Rows, s.statements, err)
-	}
+	require.NoError(t, err)
+	assert.EqualValues(t, 4000, result.Rows, "Rows")
+	assert.Equal(t, 1+passShare, s.statements, "statements")
 }
 
 type countingSource struct {
@@ -219,13 +222,13 @@ func TestParquet(t *testing.T) {
 	s := open(t, events)
 	var b bytes.Buffer
 	result, err := exporter(s, 0).Write(t.Context(), &b, Query{Kind: Events, Format: Parquet, Owner: "acme", PackageIDs: []string{"p'1"}, From: day, To: day.Add(24 * time.Hour)})
-	if err != nil || result.Rows != 24 {
-		t.Fatalf("%d rows, %v", result.Rows, err)
-	}
+	require.NoError(t, err)
+	require.EqualValues(t, 24, result.Rows, "Rows")
+
 	want := "[" + event.FormatID(events[0].ID) + " binary-download p'1 <nil> <nil> 2026-11-20 00:00:00 +0000 UTC <nil> "
-	if got := readParquet(t, b.String()); !strings.Contains(got, want) || strings.Count(got, "binary-download") != 24 {
-		t.Errorf("got %s, want 24 rows such as %s", got, want)
-	}
+	got := readParquet(t, b.String())
+	assert.Contains(t, got, want)
+	assert.Equal(t, 24, strings.Count(got, "binary-download"), "occurrences of binary-download")
 }
 
 func TestAggregatesCountLikeReports(t *testing.T) {
@@ -317,9 +320,8 @@ func TestEachBreakdownHasItsOwnValues(t *testing.T) {
 	}
 	for _, q := range []Query{{Rollups: []Rollup{"hourly"}}, {Breakdowns: []Breakdown{"by-color"}}, {Filters: []report.Filter{{Dimension: "color", Values: []string{"red"}}}}} {
 		q.Kind, q.Format = Aggregates, NDJSON
-		if _, err := x.Write(t.Context(), io.Discard, q); !errors.Is(err, ErrQuery) {
-			t.Errorf("%+v: %v", q, err)
-		}
+		_, err := x.Write(t.Context(), io.Discard, q)
+		assert.ErrorIs(t, err, ErrQuery, "%+v", q)
 	}
 }
 
@@ -370,12 +372,17 @@ func TestQueriesSelectEvents(t *testing.T) {
 
 func TestResponsesThatFailLaterAreAborted(t *testing.T) {
 	failure := errors.New("disk full")
-	for _, c := range []struct {
+	for name, c := range map[string]struct {
 		body   string
 		err    error
 		begun  int
-		result any
-	}{{"", nil, 1, nil}, {"rows", nil, 1, nil}, {"", failure, 0, failure}, {"rows", failure, 1, http.ErrAbortHandler}} {
+		result any // the returned error, or the value of the panic
+	}{
+		"an empty export":           {begun: 1},
+		"a complete export":         {body: "rows", begun: 1},
+		"a failure before any row":  {err: failure, result: failure},
+		"a failure after some rows": {body: "rows", err: failure, begun: 1, result: http.ErrAbortHandler},
+	} {
 		w, begun := httptest.NewRecorder(), 0
 		result := func() (result any) {
 			defer func() { result = cmp.Or(recover(), result) }()
@@ -386,9 +393,12 @@ func TestResponsesThatFailLaterAreAborted(t *testing.T) {
 				return c.err
 			})
 		}()
-		if result != c.result || begun != c.begun || w.Body.String() != c.body {
-			t.Errorf("%+v: %v, begun %d times, body %q", c, result, begun, w.Body)
+
+		if result != c.result { // net/http recognizes ErrAbortHandler by identity
+			t.Errorf("%s: got the error or panic %v, want %v", name, result, c.result)
 		}
+		assert.Equal(t, c.begun, begun, "%s: times that the response was begun", name)
+		assert.Equal(t, c.body, w.Body.String(), "%s: body", name)
 	}
 }
 
@@ -411,9 +421,7 @@ func TestCompanies(t *testing.T) {
 	add(6, "bots.com", "Bots", func(e *event.Event) { e.Bot = true })
 	s := open(t, events)
 	rows := parse(t, write(t, exporter(s, 0), Query{Kind: Companies, Format: CSV, Owner: "acme"}))
-	if len(rows) != 3 {
-		t.Fatalf("rows %q", rows)
-	}
+	require.Len(t, rows, 3, "header and two companies")
 	get := func(row int, name string) string { return rows[row][slices.Index(companyColumns, name)] }
 	for name, want := range map[string]string{
 		"company_name": "Widgets", "company_domain": "widgets.com", "total_events": "5", "total_downloads": "4", "total_views": "1",
@@ -423,12 +431,15 @@ func TestCompanies(t *testing.T) {
 			t.Errorf("%s = %q, want %q", name, got, want)
 		}
 	}
-	if totals, err := url.ParseQuery(get(1, "package_totals")); err != nil || totals.Get("name of p1") != "3" || totals.Get("a&b") != "1" {
-		t.Errorf("package_totals %q", get(1, "package_totals"))
-	}
-	if get(2, "company_name") != "No Domain" || get(2, "company_domain") != "" {
-		t.Errorf("row %q", rows[2])
-	}
+
+	totals, err := url.ParseQuery(get(1, "package_totals"))
+	require.NoError(t, err, "package_totals")
+	assert.Equal(t, "3", totals.Get("name of p1"), "downloads of p1 in %v", totals)
+	assert.Equal(t, "1", totals.Get("a&b"), "downloads of a&b in %v", totals)
+
+	assert.Equal(t, "No Domain", get(2, "company_name"), "name of the second company")
+	assert.Empty(t, get(2, "company_domain"), "domain of the second company")
+
 	events2 := parse(t, write(t, exporter(s, 0), Query{Kind: Events, Format: CSV, Owner: "acme", Company: "WIDGETS.com"}))
 	if len(events2) != 6 {
 		t.Errorf("%d events of the company", len(events2)-1)
@@ -436,9 +447,9 @@ func TestCompanies(t *testing.T) {
 	// A company has its latest name.
 	var out strings.Builder
 	result, err := exporter(s, 0).Write(t.Context(), &out, Query{Kind: Companies, Format: NDJSON, To: day.Add(3 * time.Hour)})
-	if err != nil || result.Rows != 1 || !strings.HasPrefix(out.String(), `{"company_name":"Widgets","company_domain":"Widgets.com","total_events":2,`) {
-		t.Errorf("as NDJSON: %s, %+v, %v", &out, result, err)
-	}
+	require.NoError(t, err, "as NDJSON")
+	assert.EqualValues(t, 1, result.Rows, "as NDJSON: Rows")
+	assert.Regexp(t, `^\{"company_name":"Widgets","company_domain":"Widgets\.com","total_events":2,`, out.String(), "as NDJSON")
 }
 
 func TestExportStopsWhenTheClientDisconnects(t *testing.T) {
@@ -450,13 +461,11 @@ func TestExportStopsWhenTheClientDisconnects(t *testing.T) {
 	e := exporter(s, 10)
 	ctx, cancel := context.WithCancel(t.Context())
 	_, err := e.Write(ctx, writerFunc(func(b []byte) (int, error) { cancel(); return len(b), nil }), Query{Kind: Events, Format: CSV})
-	if !errors.Is(err, context.Canceled) {
-		t.Errorf("error %v", err)
-	}
+	assert.ErrorIs(t, err, context.Canceled)
 	gone := errors.New("gone")
-	if _, err := e.Write(t.Context(), writerFunc(func([]byte) (int, error) { return 0, gone }), Query{Kind: Events, Format: NDJSON}); !errors.Is(err, gone) {
-		t.Errorf("error %v", err)
-	}
+	_, err = e.Write(t.Context(), writerFunc(func([]byte) (int, error) { return 0, gone }), Query{Kind: Events, Format: NDJSON})
+	assert.ErrorIs(t, err, gone)
+
 	if got := len(parse(t, write(t, e, Query{Kind: Events, Format: CSV}))); got != 2001 {
 		t.Errorf("next export has %d rows, want 2001", got)
 	}
@@ -497,9 +506,7 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 	if err := <-scheduled; err != nil {
 		t.Errorf("a scheduled export that waited: %v", err)
 	}
-	if rows := parse(t, write(t, e, all)); len(rows) != 2 {
-		t.Errorf("rows %q", rows)
-	}
+	assert.Len(t, parse(t, write(t, e, all)), 2, "rows")
 	_, err := e.Write(t.Context(), writerFunc(func(b []byte) (int, error) {
 		if _, err := e.Write(t.Context(), io.Discard, all); !errors.Is(err, ErrBusy) {
 			t.Errorf("with too many readers: %v", err)
@@ -511,9 +518,10 @@ func TestConcurrentExportsAreLimited(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Errorf("the slow reader: %v", err)
 	}
-	if left, err := os.ReadDir(s.ExportDir()); err != nil || len(left) > 0 {
-		t.Errorf("files left: %v, %v", left, err)
-	}
+	left, err := os.ReadDir(s.ExportDir())
+	require.NoError(t, err)
+	assert.Empty(t, left, "files left")
+
 	if _, err := New(Options{}).Write(t.Context(), io.Discard, Query{}); !errors.Is(err, ErrDisabled) {
 		t.Errorf("without a store: %v", err)
 	}
@@ -563,9 +571,9 @@ func TestLargeExportsUseLittleMemory(t *testing.T) {
 		return len(b), nil
 	}), Query{Kind: Events, Format: CSV, Owner: "acme"})
 	require.NoError(t, err)
-	if lines != n+1 || result.Rows != n {
-		t.Errorf("%d lines, %d rows", lines, result.Rows)
-	}
+	assert.Equal(t, n+1, lines, "lines")
+	assert.EqualValues(t, n, result.Rows, "Rows")
+
 	grown := (peakMemory(t) - before) >> 20 // about 10 with windows, 130 without
 	if grown > 64 {
 		t.Errorf("the process grew by %d MiB", grown)
@@ -623,10 +631,9 @@ func TestTablesAsParquet(t *testing.T) {
 	if want := "[2026-11-20 00:00:00 +0000 UTC it's 3][2026-11-21 00:00:00 +0000 UTC <nil> 4]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	for _, bad := range []*Table{nil, {}, {Columns: table.Columns, Rows: make([][]string, maxTableRows+1)}, {Columns: []TableColumn{{"a b", "DATE"}}}, {Columns: []TableColumn{{"a", "JSON"}}}} {
-		if _, err := e.Write(t.Context(), io.Discard, Query{Kind: Tables, Format: Parquet, Table: bad}); !errors.Is(err, ErrQuery) {
-			t.Errorf("%+v: %v", bad, err)
-		}
+	for i, bad := range []*Table{nil, {}, {Columns: table.Columns, Rows: make([][]string, maxTableRows+1)}, {Columns: []TableColumn{{"a b", "DATE"}}}, {Columns: []TableColumn{{"a", "JSON"}}}} {
+		_, err := e.Write(t.Context(), io.Discard, Query{Kind: Tables, Format: Parquet, Table: bad})
+		assert.ErrorIs(t, err, ErrQuery, "invalid table %d", i)
 	}
 }
 
@@ -660,9 +667,11 @@ func TestWindowsHaveALimitedNumberOfRows(t *testing.T) {
 	defer file.Close()
 	file.WriteAt([]byte("e\nd\nc\nb\na\n"), 0)
 	sorted, err := sortWindows(t.Context(), file, 2)
-	if text, _ := os.ReadFile(file.Name()); err != nil || len(sorted) != 3 || string(text) != "d\ne\nb\nc\na\n" {
-		t.Errorf("%d windows in %q, %v", len(sorted), text, err)
-	}
+	require.NoError(t, err)
+	assert.Len(t, sorted, 3, "windows")
+
+	text, _ := os.ReadFile(file.Name())
+	assert.Equal(t, "d\ne\nb\nc\na\n", string(text), "file with sorted windows")
 }
 
 func TestConfidenceIsANumber(t *testing.T) {
