@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/google/uuid"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -71,13 +73,15 @@ func (s *smallSpool) crash() {
 	s.dir = dir
 }
 
+// until waits for a condition, and shows the spool's status if it times out.
 func (s *smallSpool) until(what string, condition func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("not reached: %s; spool %+v", what, s.Status())
+	testwait.For(s.t, what, func() error {
+		if !condition() {
+			return fmt.Errorf("spool %+v", s.Status())
 		}
-	}
+		return nil
+	})
 }
 
 // append adds messages of about 1 kB with one event each. Like the recorder, it repeats failed ones.
@@ -191,17 +195,16 @@ func TestMessagesOfDamagedFilesAreCounted(t *testing.T) {
 					damage(s)
 					s.open(s.dir)
 					got := s.read()
-					if got.Destroyed != got.Lost || got.Events+got.Lost != int64(s.appended-readBefore) {
-						t.Errorf("of %d unread events, %d are stored, %d lost and %d destroyed", s.appended-readBefore, got.Events, got.Lost, got.Destroyed)
-					}
+					assert.Equal(t, got.Lost, got.Destroyed, "all lost events must count as destroyed")
+					assert.Equal(t, int64(s.appended-readBefore), got.Events+got.Lost, "each unread event must be stored (%d) or lost (%d)", got.Events, got.Lost)
 
 					s.append(1)
 					if got := s.read(); got.Events != 1 {
 						t.Errorf("%d events stored after the damage, want 1", got.Events)
 					}
-					if got := s.read(); got.Events != 0 || got.Lost != 0 {
-						t.Errorf("a restarted reader has found something again: %+v", got)
-					}
+					got = s.read()
+					assert.Zero(t, got.Events, "events that a restarted reader stores again")
+					assert.Zero(t, got.Lost, "losses that a restarted reader counts again")
 				})
 			}
 		}
@@ -220,9 +223,11 @@ func TestDamageOfStoredMessagesIsNoLoss(t *testing.T) {
 			damage(s)
 			s.open(s.dir)
 			s.append(1)
-			if got := s.read(); got.Events != 1 || got.Lost != 0 || !got.DestroyedAt.IsZero() {
-				t.Errorf("got %+v, want one event and no loss", got)
-			}
+
+			got := s.read()
+			assert.EqualValues(t, 1, got.Events, "stored events")
+			assert.Zero(t, got.Lost, "lost events")
+			assert.True(t, got.DestroyedAt.IsZero(), "damage is reported at %v", got.DestroyedAt)
 		})
 	}
 }
@@ -281,9 +286,9 @@ func TestLossIsCountedAfterSeveralRestarts(t *testing.T) {
 	}
 	s.append(1)
 
-	if got := s.read(); got.Lost == 0 || got.Events+got.Lost != 21 {
-		t.Errorf("of 21 events, %d are stored and %d lost", got.Events, got.Lost)
-	}
+	got := s.read()
+	assert.NotZero(t, got.Lost, "lost events")
+	assert.EqualValues(t, 21, got.Events+got.Lost, "each event must be stored (%d) or lost (%d)", got.Events, got.Lost)
 }
 
 func TestMessagesThatTheSpoolHasDeletedAreNotDestroyed(t *testing.T) {
@@ -297,13 +302,15 @@ func TestMessagesThatTheSpoolHasDeletedAreNotDestroyed(t *testing.T) {
 	s.crash()
 	s.open(s.dir)
 
-	if behind := s.read(); behind.Lost == 0 || behind.Destroyed != 0 || !behind.DestroyedAt.IsZero() {
-		t.Errorf("a reader that was behind: %+v", behind)
-	}
+	behind := s.read()
+	assert.NotZero(t, behind.Lost, "a reader that was behind: Lost")
+	assert.Zero(t, behind.Destroyed, "a reader that was behind: Destroyed")
+	assert.True(t, behind.DestroyedAt.IsZero(), "a reader that was behind reports damage at %v", behind.DestroyedAt)
+
 	clear(s.store.offsets)
-	if fresh := s.read(); fresh.Lost != 0 || fresh.Events == 0 {
-		t.Errorf("a new reader: %+v", fresh)
-	}
+	fresh := s.read()
+	assert.Zero(t, fresh.Lost, "a new reader: Lost")
+	assert.NotZero(t, fresh.Events, "a new reader: Events")
 }
 
 // The reader's connection outlives a start of the spool here, as it does with --nats-url, or if it connects while

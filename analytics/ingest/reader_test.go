@@ -91,12 +91,15 @@ func TestFailedWritesAreRepeated(t *testing.T) {
 		}}
 		r := New(Options{Store: s})
 		require.NoError(t, r.commit(t.Context(), batchOf(100)))
-		if !slices.Equal(s.stored, upTo(100)) || len(s.aside) > 0 {
-			t.Errorf("stored %v, set aside %v", s.stored, s.aside)
-		}
-		if st := r.Status(); st.Sequence != 100 || st.Events != 100 || st.Error != "" || len(r.stored) != 1 {
-			t.Errorf("status %+v, %d signals", st, len(r.stored))
-		}
+
+		assert.Equal(t, upTo(100), s.stored, "stored messages")
+		assert.Empty(t, s.aside, "messages set aside")
+
+		status := r.Status()
+		assert.EqualValues(t, 100, status.Sequence, "sequence in the status")
+		assert.EqualValues(t, 100, status.Events, "events in the status")
+		assert.Empty(t, status.Error, "error in the status")
+		assert.Len(t, r.stored, 1, "signals that messages were stored")
 	})
 }
 
@@ -104,8 +107,9 @@ func TestOnlyTheRejectedMessageIsSetAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeStore{fail: func(_ int, messages []store.Message) error {
 			for _, m := range messages {
-				if m.Unreadable != nil && (string(m.Unreadable) != "payload" || m.Reason != "no such value") {
-					t.Errorf("set aside %+v", m)
+				if m.Unreadable != nil {
+					assert.Equal(t, "payload", string(m.Unreadable), "content of message %d, which is set aside", m.Sequence)
+					assert.Equal(t, "no such value", m.Reason, "reason for setting message %d aside", m.Sequence)
 				}
 				if (m.Sequence == 37 || m.Sequence == 80) && m.Unreadable == nil {
 					return errors.New("no such value")
@@ -115,12 +119,13 @@ func TestOnlyTheRejectedMessageIsSetAside(t *testing.T) {
 		}}
 		r := New(Options{Store: s})
 		require.NoError(t, r.commit(t.Context(), batchOf(100)))
-		if !slices.Equal(s.stored, upTo(100)) || !slices.Equal(s.aside, []uint64{37, 80}) {
-			t.Errorf("stored %v, set aside %v", s.stored, s.aside)
-		}
-		if st := r.Status(); st.Unreadable != 2 || st.Events != 98 {
-			t.Errorf("status %+v", st)
-		}
+
+		assert.Equal(t, upTo(100), s.stored, "stored messages")
+		assert.Equal(t, []uint64{37, 80}, s.aside, "messages set aside")
+
+		status := r.Status()
+		assert.EqualValues(t, 2, status.Unreadable, "unreadable messages in the status")
+		assert.EqualValues(t, 98, status.Events, "events in the status")
 	})
 }
 
@@ -130,12 +135,11 @@ func TestFailingStoreSetsNothingAside(t *testing.T) {
 		r := New(Options{Store: s})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if err := r.commit(ctx, batchOf(10)); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v", err)
-		}
-		if len(s.stored) > 0 || s.writes < 1000 || r.Status().Error == "" {
-			t.Errorf("stored %v after %d writes, status %+v", s.stored, s.writes, r.Status())
-		}
+		assert.ErrorIs(t, r.commit(ctx, batchOf(10)), context.DeadlineExceeded)
+
+		assert.Empty(t, s.stored, "stored messages")
+		assert.GreaterOrEqual(t, s.writes, 1000, "attempts to write in an hour")
+		assert.NotEmpty(t, r.Status().Error, "error in the status")
 	})
 }
 
@@ -153,9 +157,10 @@ func TestWritesHoldTheLock(t *testing.T) {
 	p := newWriteRequest(t.Context())
 	p.add(store.Message{Node: "n", Sequence: 1})
 	g.write(t.Context(), []*writeRequest{p})
-	if o := <-p.answer; o.err != nil || !slices.Equal(s.stored, upTo(1)) {
-		t.Errorf("stored %v, %v", s.stored, o.err)
-	}
+
+	o := <-p.answer
+	require.NoError(t, o.err)
+	assert.Equal(t, upTo(1), s.stored, "stored messages")
 }
 
 func TestFeedDropsEventsForSlowSubscribers(t *testing.T) {
@@ -170,15 +175,16 @@ func TestFeedDropsEventsForSlowSubscribers(t *testing.T) {
 	f.send(rows(10 * feedLength))
 	quick, cancelQuick := f.Subscribe()
 	f.send(rows(1))
-	if got := <-quick; got.Path != "0" || !got.Counted {
-		t.Errorf("got %+v", got)
-	}
+	got := <-quick
+	assert.Equal(t, "0", got.Path, "path of a new subscriber's first event")
+	assert.True(t, got.Counted, "the event must be marked as counted")
+
 	cancelSlow()
 	cancelSlow()
 	New(Options{Feed: &f}).committed(batchOf(1), rows(feedLength+1))
-	if len(quick) != feedLength || (<-quick).Path != "1" {
-		t.Error("the remaining subscriber didn't get the newest events")
-	}
+	require.Len(t, quick, feedLength, "events queued for the remaining subscriber")
+	assert.Equal(t, "1", (<-quick).Path, "oldest queued event; the newest ones must be kept")
+
 	for len(quick) > 0 {
 		<-quick
 	}
@@ -216,9 +222,10 @@ func TestFailuresOfTheStoreSetNothingAside(t *testing.T) {
 				}
 				return nil
 			}}
-			if failed := New(Options{Store: s}).commit(t.Context(), batchOf(3)); failed != nil || !slices.Equal(s.stored, upTo(3)) || len(s.aside) > 0 {
-				t.Errorf("%#v: %v; stored %v, set aside %v", err, failed, s.stored, s.aside)
-			}
+			failed := New(Options{Store: s}).commit(t.Context(), batchOf(3))
+			require.NoError(t, failed, "the store fails with %#v", err)
+			assert.Equal(t, upTo(3), s.stored, "stored messages after %#v", err)
+			assert.Empty(t, s.aside, "messages set aside after %#v", err)
 		})
 	}
 }
@@ -247,9 +254,8 @@ func TestOneFailingStreamDoesNotStopTheOthers(t *testing.T) {
 
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if s.writes != writes || len(s.stored) != stored {
-				t.Errorf("%d writes stored %v, want %d and %d messages", s.writes, s.stored, writes, stored)
-			}
+			assert.Equal(t, writes, s.writes, "writes")
+			assert.Len(t, s.stored, stored, "stored messages")
 		}
 		write(t.Context(), 1, 2)
 		expect(groupWait, 1, 2)
@@ -286,9 +292,10 @@ func TestPausesBetweenConnectionsAreLimited(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		r.Wake()
-		if synctest.Wait(); attempts.Load() != before+5 || r.Status().Error != "connect: refused" {
-			t.Errorf("%d attempts, want four in a minute and one at once; %+v", attempts.Load()-before, r.Status())
-		}
+		synctest.Wait()
+
+		assert.EqualValues(t, 5, attempts.Load()-before, "attempts: four in a minute, and one when woken")
+		assert.Equal(t, "connect: refused", r.Status().Error, "error in the status")
 	})
 }
 
@@ -318,14 +325,16 @@ func TestEachReaderOfAGroupGetsItsOwnResult(t *testing.T) {
 	}
 	NewWriter(s, nil).write(t.Context(), group)
 	for i, n := range counts {
-		if o := <-group[i].answer; o.err != nil || len(o.rows) != n || len(group[i].answer) > 0 {
-			t.Errorf("reader %d: %d rows, %v, want %d", i, len(o.rows), o.err, n)
-		}
+		o := <-group[i].answer
+		require.NoError(t, o.err, "reader %d", i)
+		assert.Len(t, o.rows, n, "reader %d: rows", i)
+		assert.Empty(t, group[i].answer, "reader %d: further results", i)
 	}
 
 	defer func() {
-		if recover() == nil || len(group[2].answer) == 0 || !errors.Is((<-group[2].answer).err, errInterrupted) {
-			t.Error("a reader isn't told of a panic")
+		assert.NotNil(t, recover(), "the store's panic must reach the caller")
+		if assert.NotEmpty(t, group[2].answer, "result for a reader after the panic") {
+			assert.ErrorIs(t, (<-group[2].answer).err, errInterrupted)
 		}
 	}()
 	NewWriter(&fakeStore{fail: func(int, []store.Message) error { panic("test") }}, nil).write(t.Context(), group)
@@ -339,7 +348,6 @@ func TestGapsAreCountedOnceAndLeaveOutStoredMessages(t *testing.T) {
 		assert.NoError(t, r.reportGap([16]byte{}, 2, to))
 		r.countLost(5, 7) // each session finds it
 	}
-	if !slices.Equal(gaps, []Gap{{"n", "", 5, 7}}) || r.Status().Lost != 2 {
-		t.Errorf("gaps %v, %d lost", gaps, r.Status().Lost)
-	}
+	assert.Equal(t, []Gap{{Node: "n", From: 5, To: 7}}, gaps, "gaps")
+	assert.EqualValues(t, 2, r.Status().Lost, "lost messages")
 }

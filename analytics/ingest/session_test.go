@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/spool"
@@ -35,25 +36,25 @@ func TestReadingContinuesAfterTheLastStoredMessage(t *testing.T) {
 		stored   stored
 		want     startPosition
 	}{
-		"a new stream":                                    {segments(a, 1), 0, nil, startPosition{1, 0}},
-		"an old stream, nothing stored":                   {segments(a, 1, b, 10), 5, nil, startPosition{5, 0}},
-		"all stored":                                      {segments(a, 1), 1, stored{a: 9}, startPosition{10, 0}},
-		"all stored, then a restart":                      {segments(a, 1, b, 10), 1, stored{a: 9}, startPosition{10, 0}},
-		"part of an older incarnation stored":             {segments(a, 1, b, 10), 1, stored{a: 4}, startPosition{5, 0}},
-		"part of the last incarnation stored":             {segments(a, 1, b, 10), 1, stored{a: 9, b: 12}, startPosition{13, 0}},
-		"stored messages are lost in the stream":          {segments(a, 1, b, 7), 1, stored{a: 9}, startPosition{7, 0}},
-		"stored messages are lost, newer ones are stored": {segments(a, 1, b, 7), 1, stored{a: 9, b: 8}, startPosition{9, 0}},
-		"a new stream after a disk failure":               {segments(b, 1), 1, stored{a: 900}, startPosition{1, 0}},
-		"messages expired":                                {segments(a, 1), 8, stored{a: 4}, startPosition{8, 3}},
-		"messages expired with their incarnation":         {segments(b, 10), 12, stored{a: 4}, startPosition{12, 7}},
-		"only messages that were stored expired":          {segments(b, 10), 12, stored{a: 9, b: 11}, startPosition{12, 0}},
-		"all but one message stored":                      {segments(a, 1, b, 10), 1, stored{a: 8}, startPosition{9, 0}},
-		"several incarnations expired":                    {segments(c, 10), 12, stored{a: 4, b: 6}, startPosition{12, 5}},
-		"messages expired after a disk failure":           {segments(c, 10), 12, stored{a: 900, b: 6}, startPosition{12, 5}},
-		"messages without a segment":                      {segments(c, 10), 3, stored{a: 9}, startPosition{3, 0}},
-		"two restarts without a reader":                   {segments(a, 1, b, 10, c, 20), 1, stored{a: 9}, startPosition{10, 0}},
-		"the end of an older incarnation was skipped":     {segments(a, 1, b, 10), 1, stored{a: 4, b: 11}, startPosition{12, 0}},
-		"lost messages, nothing stored":                   {segments(c, 4), 4, stored{}, startPosition{4, 0}},
+		"a new stream":                                    {segments: segments(a, 1), want: startPosition{next: 1}},
+		"an old stream, nothing stored":                   {segments: segments(a, 1, b, 10), first: 5, want: startPosition{next: 5}},
+		"all stored":                                      {segments: segments(a, 1), first: 1, stored: stored{a: 9}, want: startPosition{next: 10}},
+		"all stored, then a restart":                      {segments: segments(a, 1, b, 10), first: 1, stored: stored{a: 9}, want: startPosition{next: 10}},
+		"part of an older incarnation stored":             {segments: segments(a, 1, b, 10), first: 1, stored: stored{a: 4}, want: startPosition{next: 5}},
+		"part of the last incarnation stored":             {segments: segments(a, 1, b, 10), first: 1, stored: stored{a: 9, b: 12}, want: startPosition{next: 13}},
+		"stored messages are lost in the stream":          {segments: segments(a, 1, b, 7), first: 1, stored: stored{a: 9}, want: startPosition{next: 7}},
+		"stored messages are lost, newer ones are stored": {segments: segments(a, 1, b, 7), first: 1, stored: stored{a: 9, b: 8}, want: startPosition{next: 9}},
+		"a new stream after a disk failure":               {segments: segments(b, 1), first: 1, stored: stored{a: 900}, want: startPosition{next: 1}},
+		"messages expired":                                {segments: segments(a, 1), first: 8, stored: stored{a: 4}, want: startPosition{next: 8, missing: 3}},
+		"messages expired with their incarnation":         {segments: segments(b, 10), first: 12, stored: stored{a: 4}, want: startPosition{next: 12, missing: 7}},
+		"only messages that were stored expired":          {segments: segments(b, 10), first: 12, stored: stored{a: 9, b: 11}, want: startPosition{next: 12}},
+		"all but one message stored":                      {segments: segments(a, 1, b, 10), first: 1, stored: stored{a: 8}, want: startPosition{next: 9}},
+		"several incarnations expired":                    {segments: segments(c, 10), first: 12, stored: stored{a: 4, b: 6}, want: startPosition{next: 12, missing: 5}},
+		"messages expired after a disk failure":           {segments: segments(c, 10), first: 12, stored: stored{a: 900, b: 6}, want: startPosition{next: 12, missing: 5}},
+		"messages without a segment":                      {segments: segments(c, 10), first: 3, stored: stored{a: 9}, want: startPosition{next: 3}},
+		"two restarts without a reader":                   {segments: segments(a, 1, b, 10, c, 20), first: 1, stored: stored{a: 9}, want: startPosition{next: 10}},
+		"the end of an older incarnation was skipped":     {segments: segments(a, 1, b, 10), first: 1, stored: stored{a: 4, b: 11}, want: startPosition{next: 12}},
+		"lost messages, nothing stored":                   {segments: segments(c, 4), first: 4, stored: stored{}, want: startPosition{next: 4}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -123,23 +124,33 @@ func TestReadersReportGapsAndPositions(t *testing.T) {
 	batch := event.AppendPacked(nil, event.AppendBatch(nil, []*event.Event{{Path: "/a"}}))
 	publish(3, batch, 1)
 	publish(1, []byte("damaged"))
-	if gaps, st := read(); !slices.Equal(gaps, []Gap{gap(1, 2)}) || st.Events != 2 || st.Unreadable != 1 || st.Lost != 1 || len(events) != 2 {
-		t.Errorf("gaps %v, status %+v, %d events in the feed", gaps, st, len(events))
-	}
+	gaps, st := read()
+	assert.Equal(t, []Gap{gap(1, 2)}, gaps, "gaps")
+	assert.EqualValues(t, 2, st.Events, "Events")
+	assert.EqualValues(t, 1, st.Unreadable, "Unreadable")
+	assert.EqualValues(t, 1, st.Lost, "Lost")
+	assert.Len(t, events, 2, "events in the feed")
+
 	publish(5, batch, 2, 3, 4, 5, 7, 8)
-	if gaps, st := read(); !slices.Equal(gaps, []Gap{gap(5, 6), gap(7, 9)}) || st.Events != 2 || st.Lost != 3 || st.Sequence != 9 || len(st.Segments) != 1 || st.Updated.IsZero() {
-		t.Errorf("after a restart: gaps %v, status %+v", gaps, st)
-	}
-	if !slices.Equal(s.stored, []uint64{2, 3, 4, 6, 9}) || !slices.Equal(s.aside, []uint64{4}) || stream.Pending() > 0 {
-		t.Errorf("stored %v, set aside %v, %d pending", s.stored, s.aside, stream.Pending())
-	}
+	gaps, st = read()
+	assert.Equal(t, []Gap{gap(5, 6), gap(7, 9)}, gaps, "after a restart: gaps")
+	assert.EqualValues(t, 2, st.Events, "after a restart: Events")
+	assert.EqualValues(t, 3, st.Lost, "after a restart: Lost")
+	assert.EqualValues(t, 9, st.Sequence, "after a restart: Sequence")
+	assert.Len(t, st.Segments, 1, "after a restart: Segments")
+	assert.False(t, st.Updated.IsZero(), "after a restart: the status has no time of update")
+
+	assert.Equal(t, []uint64{2, 3, 4, 6, 9}, s.stored, "stored messages")
+	assert.Equal(t, []uint64{4}, s.aside, "messages set aside")
+	assert.Zero(t, stream.Pending(), "messages pending in the spool")
+
 	// The position of another reader is reported with its retention, until the incarnation is outdated.
 	other := New(Options{Node: "n1", Reader: "other", Retention: keeping(time.Minute)})
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	if err := other.reportPosition(ended, conn, stream.Status().Incarnation); err != nil || !slices.Equal(stream.Longer("other"), []string{"r"}) {
-		t.Errorf("readers with a longer retention: %v, %v", stream.Longer("other"), err)
-	}
+	require.NoError(t, other.reportPosition(ended, conn, stream.Status().Incarnation))
+	assert.Equal(t, []string{"r"}, stream.Longer("other"), "readers with a longer retention")
+
 	if err := other.reportPosition(ended, conn, uuid.NewString()); !errors.Is(err, spool.ErrStale) {
 		t.Errorf("position in another incarnation: %v", err)
 	}
