@@ -1,8 +1,9 @@
 package judge
 
 import (
-	"reflect"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -16,10 +17,10 @@ func TestAFinalEventGetsOnlyTheErasures(t *testing.T) {
 		name, erased, version string
 		variables             []event.Variable
 	}{
-		{"the version was filled from it", "build", "", variablesOf("build", "7")},
-		{"the version was filled from another", "email", "", variablesOf("build", "7", "email", "kim@a.example")},
-		{"the filled version contains it", "email", "", variablesOf("build", "for-kim@a.example", "email", "kim@a.example")},
-		{"the recorded version has it", "email", "kim@a.example", variablesOf("email", "kim@a.example")},
+		{name: "the version was filled from it", erased: "build", variables: variablesOf("build", "7")},
+		{name: "the version was filled from another", erased: "email", variables: variablesOf("build", "7", "email", "kim@a.example")},
+		{name: "the filled version contains it", erased: "email", variables: variablesOf("build", "for-kim@a.example", "email", "kim@a.example")},
+		{name: "the recorded version has it", erased: "email", version: "kim@a.example", variables: variablesOf("email", "kim@a.example")},
 	} {
 		erasure := catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "p", Variable: tt.erased}}
 		got := event.Event{PackageID: "p", Client: "curl", ASN: 64500, Version: tt.version, Variables: tt.variables}
@@ -30,9 +31,8 @@ func TestAFinalEventGetsOnlyTheErasures(t *testing.T) {
 
 		// Meanwhile, the network has gone, and an exclusion has come.
 		recorded = rulesOf(t, exclusion, erasure).EraseFinal(&got, "acme", recorded)
-		if !reflect.DeepEqual(got, want) || recorded != wantRecorded {
-			t.Errorf("%s:\ngot  %+v, %s\nwant %+v, %s", tt.name, got, recorded, want, wantRecorded)
-		}
+		assert.Equal(t, want, got, tt.name)
+		assert.Equal(t, wantRecorded, recorded, "%s: recorded labels", tt.name)
 	}
 }
 
@@ -55,8 +55,7 @@ func TestAnErasureKeepsTheLabelsOfAFinalEvent(t *testing.T) {
 		if got := rules.EraseFinal(e, "acme", recorded); got != recorded {
 			t.Errorf("%s: recorded %s, want %s", name, got, recorded)
 		}
-		if judgedOf(e) != tt.counted || e.Variable("email") != "" {
-			t.Errorf("%s: got %+v with %v, want %+v without the address", name, judgedOf(e), e.Variables, tt.counted)
-		}
+		assert.Equal(t, tt.counted, judgedOf(e), "%s: labels", name)
+		assert.Empty(t, e.Variable("email"), "%s: erased variable", name)
 	}
 }

@@ -1,9 +1,12 @@
 package judge
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -40,9 +43,7 @@ func TestAShortErasedValueOfALoggedQueryLeavesTheReferrer(t *testing.T) {
 
 	e := event.Event{PackageID: "p", Referer: "https://a.example/?login=kim&tab=setup"}
 	rules.HideErased(&e, variablesOf("login", "kim", "tab", "setup"))
-	if e.Referer != "https://a.example/?tab=setup" {
-		t.Errorf("got %s", e.Referer)
-	}
+	assert.Equal(t, "https://a.example/?tab=setup", e.Referer, "Referer")
 }
 
 func TestAnErasureRemovesItsParameterFromURLs(t *testing.T) {
@@ -59,11 +60,13 @@ func TestAnErasureRemovesItsParameterFromURLs(t *testing.T) {
 		{"p", "px", "https://a.example/?barcode=8"},
 		{"", "other", address},
 	} {
-		e := event.Event{PackageID: tt.packageID, PixelID: tt.pixelID, Referer: address, Page: address, Variables: variablesOf("page", address)}
-		rules.Judge(&e, "acme", "")
-		if e.Referer != tt.want || e.Page != tt.want || e.Variable("page") != tt.want {
-			t.Errorf("%+v: got %s, %s and %v", tt, e.Referer, e.Page, e.Variables)
-		}
+		t.Run(fmt.Sprintf("package=%s,pixel=%s", tt.packageID, tt.pixelID), func(t *testing.T) {
+			e := event.Event{PackageID: tt.packageID, PixelID: tt.pixelID, Referer: address, Page: address, Variables: variablesOf("page", address)}
+			rules.Judge(&e, "acme", "")
+			assert.Equal(t, tt.want, e.Referer, "Referer")
+			assert.Equal(t, tt.want, e.Page, "Page")
+			assert.Equal(t, tt.want, e.Variable("page"), "variable page")
+		})
 	}
 }
 
@@ -77,9 +80,9 @@ func TestAnErasedParameterLeavesAPlaceholderIfItsPageIsExcluded(t *testing.T) {
 	e := event.Event{PackageID: "p", Referer: address, Page: address}
 	for range 2 {
 		rules.Judge(&e, "acme", "")
-		if e.Referer != want || e.Page != want || e.Exclusion != "" {
-			t.Errorf("got %s and %s, excluded by %q", e.Referer, e.Page, e.Exclusion)
-		}
+		assert.Equal(t, want, e.Referer, "Referer")
+		assert.Equal(t, want, e.Page, "Page")
+		assert.Empty(t, e.Exclusion, "Exclusion")
 	}
 }
 
@@ -100,13 +103,15 @@ func TestErasuresReachTheURLsOfAllVariables(t *testing.T) {
 		"a nested URL":       {"/a", variablesOf("url", "/b?next=%2F%3Femail%3Dkim"), variablesOf("url", "/b")},
 		"an exclusion":       {"/a", variablesOf("email", "kim", "url", "/excluded?email=kim"), variablesOf("url", "/excluded?email={email}")},
 	} {
-		e := event.Event{PackageID: "p", Page: tt.page, Variables: tt.sent}
-		for range 2 {
-			rules.Judge(&e, "acme", "")
-			if e.Page != "/a" || !reflect.DeepEqual(e.Variables, tt.want) || e.Exclusion != "" {
-				t.Errorf("%s: got %s and %v, excluded by %q", name, e.Page, e.Variables, e.Exclusion)
+		t.Run(name, func(t *testing.T) {
+			e := event.Event{PackageID: "p", Page: tt.page, Variables: tt.sent}
+			for range 2 {
+				rules.Judge(&e, "acme", "")
+				assert.Equal(t, "/a", e.Page, "Page")
+				assert.Equal(t, tt.want, e.Variables, "Variables")
+				assert.Empty(t, e.Exclusion, "Exclusion")
 			}
-		}
+		})
 	}
 }
 
@@ -115,9 +120,8 @@ func TestErasingThePageClearsAColumnWithFewerParameters(t *testing.T) {
 
 	e := event.Event{PackageID: "p", Page: "/a?tab=2", Variables: variablesOf("page", "/a?user=kim&tab=2")}
 	rules.Judge(&e, "acme", "")
-	if e.Page != "" || len(e.Variables) > 0 {
-		t.Errorf("got %s and %v", e.Page, e.Variables)
-	}
+	assert.Empty(t, e.Page, "Page")
+	assert.Empty(t, e.Variables, "Variables")
 }
 
 func TestAnErasureTellsItsOwnValueFromAnEqualOne(t *testing.T) {

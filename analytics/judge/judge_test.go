@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -74,9 +75,8 @@ func TestExclusions(t *testing.T) {
 		ours, theirs := download, download
 		rules.Judge(&ours, "acme", "")
 		rules.Judge(&theirs, "other", "")
-		if ours.Exclusion != test.want || theirs.Exclusion != "" {
-			t.Errorf("%s: got %q, and %q for another owner; want %q", name, ours.Exclusion, theirs.Exclusion, test.want)
-		}
+		assert.Equal(t, test.want, ours.Exclusion, "%s: exclusion of the owner's event", name)
+		assert.Empty(t, theirs.Exclusion, "%s: exclusion of another owner's event", name)
 	}
 }
 
@@ -87,17 +87,15 @@ func TestAddressesStayExcluded(t *testing.T) {
 		year           int
 		want           string
 	}{
-		{"acme", "192.0.2.200", 2026, event.ByCIDR},
-		{"acme", "192.0.3.1", 2026, ""},
-		{"acme", "192.0.2.200", 2027, ""},
-		{"other", "192.0.2.200", 2026, ""},
+		{owner: "acme", address: "192.0.2.200", year: 2026, want: event.ByCIDR},
+		{owner: "acme", address: "192.0.3.1", year: 2026, want: ""},
+		{owner: "acme", address: "192.0.2.200", year: 2027, want: ""},
+		{owner: "other", address: "192.0.2.200", year: 2026, want: ""},
 	} {
 		e := &event.Event{Owner: test.owner, Time: time.Date(test.year, 6, 1, 0, 0, 0, 0, time.UTC)}
 		rules.ExcludeAddress(e, netip.MustParseAddr(test.address))
 		rulesOf(t).Judge(e, test.owner, "")
-		if e.Exclusion != test.want {
-			t.Errorf("%+v: got %q", test, e.Exclusion)
-		}
+		assert.Equal(t, test.want, e.Exclusion, "exclusion of %s for %s in %d", test.address, test.owner, test.year)
 	}
 }
 
@@ -117,19 +115,19 @@ func TestNetworksFollowTheirASN(t *testing.T) {
 		recorded          judged
 		byList, withEntry judged
 	}{
-		"labelled by the list":               {cloud, event.FromList, listed, hosting, holder},
-		"labelled by a deleted entry":        {unlisted, event.FromCatalog, bought, none, none},
-		"labelled by a database":             {cloud, event.FromDatabase, bought, bought, bought},
-		"labelled by a range":                {cloud, event.FromRange, bought, bought, bought},
-		"labelled by an import":              {cloud, event.FromImport, bought, bought, bought},
-		"of an earlier release, no type":     {cloud, "", none, hosting, holder},
-		"of an earlier release, by the list": {unlisted, "", listed, none, none},
-		"of an earlier release, otherwise":   {cloud, "", bought, bought, holder},
+		"labelled by the list":               {asn: cloud, source: event.FromList, recorded: listed, byList: hosting, withEntry: holder},
+		"labelled by a deleted entry":        {asn: unlisted, source: event.FromCatalog, recorded: bought, byList: none, withEntry: none},
+		"labelled by a database":             {asn: cloud, source: event.FromDatabase, recorded: bought, byList: bought, withEntry: bought},
+		"labelled by a range":                {asn: cloud, source: event.FromRange, recorded: bought, byList: bought, withEntry: bought},
+		"labelled by an import":              {asn: cloud, source: event.FromImport, recorded: bought, byList: bought, withEntry: bought},
+		"of an earlier release, no type":     {asn: cloud, recorded: none, byList: hosting, withEntry: holder},
+		"of an earlier release, by the list": {asn: unlisted, recorded: listed, byList: none, withEntry: none},
+		"of an earlier release, otherwise":   {asn: cloud, recorded: bought, byList: bought, withEntry: holder},
 		"a sender that doesn't follow stays": {
-			cloud, "",
-			judged{Sender: event.Person},
-			judged{NetworkType: "hosting", Sender: event.Person},
-			judged{NetworkType: "business", Company: "Holder", Confidence: "high", Sender: event.Person},
+			asn: cloud, source: "",
+			recorded:  judged{Sender: event.Person},
+			byList:    judged{NetworkType: "hosting", Sender: event.Person},
+			withEntry: judged{NetworkType: "business", Company: "Holder", Confidence: "high", Sender: event.Person},
 		},
 	} {
 		e := &event.Event{ASN: test.asn, NetworkOwner: "Holder", NetworkSource: test.source, ClientClass: "client"}
@@ -149,9 +147,8 @@ func TestNetworksFollowTheirASN(t *testing.T) {
 func TestCorrectedEntryTakesItsDomainAlong(t *testing.T) {
 	e := &event.Event{ASN: 64500, NetworkOwner: "Holder", NetworkSource: event.FromCatalog, Company: "Wrong", CompanyDomain: "wrong.example"}
 	rulesOf(t, catalog.Op{Network: &catalog.Network{ID: "n", Number: 64500, Type: catalog.Business}}).Judge(e, "acme", "")
-	if e.Company != "Holder" || e.CompanyDomain != "" {
-		t.Errorf("got %q with the domain %q", e.Company, e.CompanyDomain)
-	}
+	assert.Equal(t, "Holder", e.Company, "Company")
+	assert.Empty(t, e.CompanyDomain, "CompanyDomain")
 }
 
 func TestOverridesFillOnlyEmptyVersionsOutsideOfPulls(t *testing.T) {
@@ -161,9 +158,8 @@ func TestOverridesFillOnlyEmptyVersionsOutsideOfPulls(t *testing.T) {
 		{event.ManifestFetch, "", ""},
 	} {
 		e := &event.Event{Type: test.kind, Version: test.version, Variables: variablesOf("build", "7")}
-		if rulesOf(t).Judge(e, "acme", ""); e.Version != test.want {
-			t.Errorf("%+v: got %q", test, e.Version)
-		}
+		rulesOf(t).Judge(e, "acme", "")
+		assert.Equal(t, test.want, e.Version, "version of a %s event that was recorded with %q", test.kind, test.version)
 	}
 }
 
@@ -227,9 +223,10 @@ func TestErasures(t *testing.T) {
 		ours, theirs := test.before, test.before
 		ours.PackageID, test.want.PackageID = "p", "p"
 
-		if recorded := rules.Judge(&ours, "acme", ""); recorded != "" || !reflect.DeepEqual(ours, test.want) {
-			t.Errorf("%s: got %+v, recorded %q", name, ours, recorded)
-		}
+		recorded := rules.Judge(&ours, "acme", "")
+		assert.Empty(t, recorded, "%s: recorded labels", name)
+		assert.Equal(t, test.want, ours, "%s: event after the erasure", name)
+
 		if rules.Erase(&theirs); !reflect.DeepEqual(theirs, test.before) {
 			t.Errorf("%s: another package's event became %+v", name, theirs)
 		}
