@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -138,9 +139,9 @@ func TestReplacedAssetsDontLowerTheTotal(t *testing.T) {
 	}
 	var assets []string
 	tr.mux.HandleFunc("/repos/acme/rocket/releases", func(rw http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Authorization") != "Bearer s3cret" || r.Header.Get("User-Agent") == "" {
-			t.Errorf("request with header %v", r.Header)
-		}
+		assert.Equal(t, "Bearer s3cret", r.Header.Get("Authorization"), "Authorization")
+		assert.NotEmpty(t, r.Header.Get("User-Agent"), "User-Agent")
+
 		if r.FormValue("page") == "" { // one release per page
 			rw.Header().Set("Link", `<https://`+r.Host+`/repos/acme/rocket/releases?per_page=100&page=2>; rel="next", <http://x/>; rel="last"`)
 			fmt.Fprint(rw, `[{"published_at":"2026-11-01T00:00:00Z","assets":[{"id":1,"download_count":1000,"created_at":"2026-11-01T00:00:00Z"}]}]`)
@@ -223,9 +224,9 @@ func TestHistories(t *testing.T) {
 	if _, known := h.Between(tr.now.Add(day), tr.now.Add(9*day)); known {
 		t.Error("days that may not be published yet are known")
 	}
-	if n, known := h.Between(tr.now.Add(-2*day), tr.now); n != 11 || !known {
-		t.Errorf("got %d downloads in two days, %v; want 11", n, known)
-	}
+	n, known := h.Between(tr.now.Add(-2*day), tr.now)
+	assert.EqualValues(t, 11, n, "downloads in the last two days")
+	assert.True(t, known, "the last two days must be known")
 }
 
 func TestRateLimitsAreRespected(t *testing.T) {
@@ -235,15 +236,15 @@ func TestRateLimitsAreRespected(t *testing.T) {
 		wait   time.Duration // until the next request
 		body   string
 	}{
-		"GitHub's rate limit":       {403, []string{"X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "1796085000"}, 30 * time.Minute, "{}"},
-		"Retry-After in seconds":    {429, []string{"Retry-After", "120"}, 2 * time.Minute, "{}"},
-		"Retry-After with a date":   {429, []string{"Retry-After", "Tue, 01 Dec 2026 00:05:00 GMT"}, 5 * time.Minute, "{}"},
-		"rate limit without a time": {429, nil, time.Hour, "<html>"},
-		"server error":              {502, nil, time.Hour, "<html>"},
-		"maintenance":               {503, []string{"Retry-After", "600"}, 10 * time.Minute, "{}"},
-		"invalid JSON":              {200, nil, time.Hour, "<html>"},
-		"missing repository":        {404, nil, 24 * time.Hour, `{"message":"Not Found"}`},
-		"last allowed request":      {200, []string{"X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "1796085000"}, 24 * time.Hour, "[]"},
+		"GitHub's rate limit":       {status: 403, header: []string{"X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "1796085000"}, wait: 30 * time.Minute, body: "{}"},
+		"Retry-After in seconds":    {status: 429, header: []string{"Retry-After", "120"}, wait: 2 * time.Minute, body: "{}"},
+		"Retry-After with a date":   {status: 429, header: []string{"Retry-After", "Tue, 01 Dec 2026 00:05:00 GMT"}, wait: 5 * time.Minute, body: "{}"},
+		"rate limit without a time": {status: 429, wait: time.Hour, body: "<html>"},
+		"server error":              {status: 502, wait: time.Hour, body: "<html>"},
+		"maintenance":               {status: 503, header: []string{"Retry-After", "600"}, wait: 10 * time.Minute, body: "{}"},
+		"invalid JSON":              {status: 200, wait: time.Hour, body: "<html>"},
+		"missing repository":        {status: 404, wait: 24 * time.Hour, body: `{"message":"Not Found"}`},
+		"last allowed request":      {status: 200, header: []string{"X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "1796085000"}, wait: 24 * time.Hour, body: "[]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tr := newTestReader(t, releasesOf("Acme/rocket"))
@@ -314,9 +315,10 @@ func TestSourcesOfPackages(t *testing.T) {
 		t.Errorf("private index: got %v", list)
 	}
 	official := &catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "ghcr.io", Repository: "rocket", FailoverRegistries: []string{"registry-1.docker.io"}}}
-	if list := Sources(official); len(list) != 1 || list[0].ID() != "dockerhub:library/rocket" {
-		t.Errorf("official image: got %v", list)
-	}
+	list := Sources(official)
+	require.Len(t, list, 1, "sources of an official image")
+	assert.Equal(t, "dockerhub:library/rocket", list[0].ID(), "source of an official image")
+
 	twice := releasesOf("acme/rocket")
 	twice.Website, twice.PublicCounts = "https://github.com/acme/rocket", []string{rocket.ID(), "newer:rocket"}
 	if list := Sources(twice); !slices.Equal(list, []Source{rocket}) {
@@ -382,9 +384,8 @@ func TestHomebrew(t *testing.T) {
 	tr.now = tr.now.Add(2 * day)
 	formula = `{"analytics":{"install":{"30d":{"rocket":600},"90d":{"rocket":700},"365d":{"rocket":800}}},"generated_date":"2026-12-02"}`
 	tr.round()
-	if recent, older := between("homebrew:rocket", "2026-11-02", "2026-12-02"), between("homebrew:rocket", "2025-11-30", "2026-11-02"); recent != 600 || older != 6720 {
-		t.Errorf("got %d in the last 30 days and %d before, want 600 and 6720", recent, older)
-	}
+	assert.EqualValues(t, 600, between("homebrew:rocket", "2026-11-02", "2026-12-02"), "installs in the last 30 days")
+	assert.EqualValues(t, 6720, between("homebrew:rocket", "2025-11-30", "2026-11-02"), "installs before the last 30 days")
 }
 
 func TestCrates(t *testing.T) {
@@ -396,16 +397,14 @@ func TestCrates(t *testing.T) {
 	tr.round()
 	tr.expect(Source{crates, "rocket"}, "500 2026-11-28 [7 0 3]")
 	tr.expect(Source{crates, "wrong"}, "0 0001-01-01 []Not found at crates.io. Check the name.")
-	if h, _ := tr.history("crates:rocket"); fmt.Sprint(h.Versions) != "map[1.0.0:400 1.1.0:100]" {
-		t.Errorf("versions %v", h.Versions)
-	}
+	h, _ := tr.history("crates:rocket")
+	assert.Equal(t, "map[1.0.0:400 1.1.0:100]", fmt.Sprint(h.Versions), "Versions")
 
 	tr.now, about = tr.now.Add(day), `{"crate":{"downloads":450},"versions":[{"num":"1.1.0","downloads":90}]}`
 	tr.round()
 	tr.expect(Source{crates, "rocket"}, "500 2026-11-28 [7 0 3 1]") // counts never fall
-	if h, _ := tr.history("crates:rocket"); h.Versions["1.1.0"] != 100 {
-		t.Errorf("versions %v", h.Versions)
-	}
+	h, _ = tr.history("crates:rocket")
+	assert.EqualValues(t, 100, h.Versions["1.1.0"], "downloads of 1.1.0 after the registry lowered them")
 }
 
 // TestCountsStayWhenARepositoryIsRenamed, under the former name, which redirects, and under the new one.
@@ -439,9 +438,8 @@ func TestCountsStayWhenARepositoryIsRenamed(t *testing.T) {
 	body = strings.Replace(body, "110,", "130,", 1)
 	tr.round()
 	tr.expect(Source{gitHub, "acme/skates"}, "130 2026-12-01 [10 20]")
-	if h, _ := tr.history("github:acme/skates"); h.Versions["v1"] != 130 {
-		t.Errorf("versions %v", h.Versions)
-	}
+	h, _ := tr.history("github:acme/skates")
+	assert.EqualValues(t, 130, h.Versions["v1"], "downloads of v1 after the renaming")
 
 	other := *tr.store.View().Package("p0")
 	other.Routes = releasesOf("acme/other").Routes
@@ -477,9 +475,8 @@ func TestProblemsAreShown(t *testing.T) {
 		tr.now = tr.now.Add(day)
 		tr.round()
 		c := tr.Of(tr.store.View().Package("p0"))[0]
-		if c.Problem != tt.problem || c.Waits.IsZero() != (tt.status != http.StatusForbidden) {
-			t.Errorf("%d %s: got problem %q, want %q; waits until %v", tt.status, tt.body, c.Problem, tt.problem, c.Waits)
-		}
+		assert.Equal(t, tt.problem, c.Problem, "%d %s: Problem", tt.status, tt.body)
+		assert.Equal(t, tt.status == http.StatusForbidden, !c.Waits.IsZero(), "%d %s: whether the reader pauses (until %v)", tt.status, tt.body, c.Waits)
 	}
 	status = http.StatusForbidden
 	tr.now = tr.now.Add(day)
@@ -529,9 +526,11 @@ func TestAddAndRemoveSources(t *testing.T) {
 	add("npm: rocket", nil)
 	add("npm: rocket", ErrListed)
 	expect("[github:acme/rocket crates:rocket npm:rocket] [npm:rocket] []")
-	if !Remove(p, "npm:rocket") || !Remove(p, "crates:rocket") || Remove(p, "crates:rocket") {
-		t.Error("Remove doesn't say whether the source was shown")
-	}
+
+	assert.True(t, Remove(p, "npm:rocket"), "Remove must report that the added source was shown")
+	assert.True(t, Remove(p, "crates:rocket"), "Remove must report that the detected source was shown")
+	assert.False(t, Remove(p, "crates:rocket"), "Remove must report that a removed source wasn't shown")
+
 	expect("[github:acme/rocket] [] [crates:rocket]")
 	add("https://crates.io/crates/rocket", nil)
 	expect("[github:acme/rocket crates:rocket] [] []")
@@ -555,9 +554,10 @@ func TestPublicRepositoriesAreReadWithoutARefusedToken(t *testing.T) {
 	})
 	tr.round()
 	got := tr.Of(tr.store.View().Package("p0"))
-	if len(got) != 2 || got[0].Total != 7 || got[0].Problem != "" || got[1].Problem != "GitHub refuses the request: Tokens of this kind are refused here." {
-		t.Errorf("got %+v", got)
-	}
+	require.Len(t, got, 2, "counters")
+	assert.EqualValues(t, 7, got[0].Total, "downloads of the public repository")
+	assert.Empty(t, got[0].Problem, "problem of the public repository")
+	assert.Equal(t, "GitHub refuses the request: Tokens of this kind are refused here.", got[1].Problem, "problem of the other repository")
 }
 
 func TestLargeRepositoriesAreReadInSmallerPages(t *testing.T) {
@@ -582,9 +582,9 @@ func TestLargeRepositoriesAreReadInSmallerPages(t *testing.T) {
 		fmt.Fprint(rw, "["+strings.Join(list, ",")+"]")
 	})
 	tr.round()
-	if c := tr.Of(tr.store.View().Package("p0"))[0]; c.Total != releases || c.Problem != "" {
-		t.Errorf("got %d downloads, want %d; problem %q; requests %q", c.Total, releases, c.Problem, tr.requests)
-	}
+	c := tr.Of(tr.store.View().Package("p0"))[0]
+	assert.EqualValues(t, releases, c.Total, "downloads after the requests %q", tr.requests)
+	assert.Empty(t, c.Problem, "problem")
 }
 
 // endlessReleases serves pages of one release each, and calls refuse from page last+1 on.
@@ -641,9 +641,9 @@ func TestSecondaryRateLimitIsNoRefusedToken(t *testing.T) {
 	tr.endlessReleases(0, func(rw http.ResponseWriter, _ *http.Request) {
 		http.Error(rw, `{"message":"You have exceeded a secondary rate limit."}`, http.StatusForbidden)
 	})
-	if got := tr.round(); len(got) != 1 || !tr.after[gitHub.Key].After(tr.now) {
-		t.Errorf("got requests %q and a pause until %v, want one request and a pause", got, tr.after[gitHub.Key])
-	}
+
+	assert.Len(t, tr.round(), 1, "requests")
+	assert.Greater(t, tr.after[gitHub.Key], tr.now, "end of the pause")
 }
 
 func TestDockerHubIsReadWithoutItsDeprecatedPath(t *testing.T) {
@@ -671,9 +671,9 @@ func TestRunPacesItsRequestsAndFollowsTheCatalog(t *testing.T) {
 		tr.apply(catalog.Op{Package: &p})
 		time.Sleep(day + time.Hour)
 		stop()
-		if err, want := <-ended, []float64{10, 12, 12, 60, 86410, 86460}; !errors.Is(err, context.Canceled) || !slices.Equal(got, want) {
-			t.Errorf("got requests after %v seconds, want %v; %v", got, want, err)
-		}
+
+		assert.ErrorIs(t, <-ended, context.Canceled)
+		assert.Equal(t, []float64{10, 12, 12, 60, 86410, 86460}, got, "times of the requests, in seconds")
 	})
 }
 
@@ -689,9 +689,13 @@ func TestCountersThatAreOffOrHiddenAreOnlyShown(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		tr.Run(ctx, 1)
-		if got := tr.Of(&p); len(got) != 1 || !got[0].Hidden || got[0].Total != 5 || got[0].Page() != "https://github.com/acme/rocket" || len(tr.requests) > 0 {
-			t.Errorf("got %+v and the requests %q", got, tr.requests)
-		}
+
+		got := tr.Of(&p)
+		require.Len(t, got, 1, "counters")
+		assert.True(t, got[0].Hidden, "the counter must be hidden")
+		assert.EqualValues(t, 5, got[0].Total, "downloads")
+		assert.Equal(t, "https://github.com/acme/rocket", got[0].Page(), "page of the counter")
+		assert.Empty(t, tr.requests, "requests")
 	})
 }
 
@@ -701,9 +705,8 @@ func TestAnswersWithoutACountAreErrors(t *testing.T) {
 	tr.answer("/", new("{}"))
 	tr.round()
 	for _, c := range tr.Of(tr.store.View().Package("p0")) {
-		if !strings.Contains(c.Problem, "sent an error") || !c.Read.IsZero() {
-			t.Errorf("%s: %+v", c.ID(), c.History)
-		}
+		assert.Contains(t, c.Problem, "sent an error", "problem of %s", c.ID())
+		assert.True(t, c.Read.IsZero(), "%s counts as read at %v", c.ID(), c.Read)
 	}
 }
 
@@ -729,9 +732,12 @@ func TestAssetsCountOnceForTheirVersion(t *testing.T) {
 	}}
 	h := &History{Read: read, Total: 30, Parts: map[int64]int64{1: 10, 2: 20}}
 	err := countGitHub(t.Context(), c, "acme/rocket", h, read.Add(day))
-	if got, want := fmt.Sprint(h.Total, h.Days, h.Parts, h.Versions), "332 [302] map[1:12 2:20 3:100 4:200] map[v1:32 v2:300]"; got != want || err != nil {
-		t.Errorf("got %s, %v; want %s", got, err, want)
-	}
+	require.NoError(t, err)
+
+	assert.EqualValues(t, 332, h.Total, "total")
+	assert.Equal(t, []int64{302}, h.Days, "downloads by day")
+	assert.Equal(t, map[int64]int64{1: 12, 2: 20, 3: 100, 4: 200}, h.Parts, "downloads by asset")
+	assert.Equal(t, map[string]int64{"v1": 32, "v2": 300}, h.Versions, "downloads by version")
 }
 
 func TestHistoriesAddUpAndAreLimited(t *testing.T) {
@@ -743,13 +749,15 @@ func TestHistoriesAddUpAndAreLimited(t *testing.T) {
 	h.set(start.Add(3*day), -5)
 	h.set(start.AddDate(60, 0, 0), 1)
 	h.set(start.AddDate(-60, 0, 0), 1)
-	if n, _ := h.Between(start, start.Add(4*day)); n != 11 || !slices.Equal(h.Days, []int64{7, 4, -1, 0}) {
-		t.Errorf("got %d downloads in the days %v, want 11 in [7 4 -1 0]", n, h.Days)
-	}
+
+	n, _ := h.Between(start, start.Add(4*day))
+	assert.EqualValues(t, 11, n, "downloads in four days")
+	assert.Equal(t, []int64{7, 4, -1, 0}, h.Days, "downloads by day")
+
 	for i := range maxVersions + 1 {
 		h.version(strconv.Itoa(i), 1)
 	}
-	if h.version("0", 2); len(h.Versions) != maxVersions || h.Versions["0"] != 2 {
-		t.Errorf("got %d versions and %d downloads of the first, want %d and 2", len(h.Versions), h.Versions["0"], maxVersions)
-	}
+	h.version("0", 2)
+	assert.Equal(t, maxVersions, len(h.Versions), "number of versions")
+	assert.EqualValues(t, 2, h.Versions["0"], "downloads of the first version")
 }
