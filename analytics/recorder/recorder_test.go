@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -142,12 +141,12 @@ func TestRecordedEventsAreAppendedTogetherAfterADelay(t *testing.T) {
 			t.Fatalf("batches of %v, want one of 3", got)
 		}
 		e := spool.batches[0][0]
-		if e.Node != "n1" || e.Region != "eu" || e.Time.IsZero() || e.ID[6]>>4 != 7 {
-			t.Errorf("missing node, region, time or id: %+v", e)
-		}
-		if got := r.Stats(); got != (Stats{Recorded: 3}) {
-			t.Errorf("stats %+v", got)
-		}
+		assert.Equal(t, "n1", e.Node, "Node")
+		assert.Equal(t, "eu", e.Region, "Region")
+		assert.False(t, e.Time.IsZero(), "the event has no time")
+		assert.EqualValues(t, 7, e.ID[6]>>4, "UUID version of the ID")
+
+		assert.Equal(t, Stats{Recorded: 3}, r.Stats(), "Stats")
 	})
 }
 
@@ -206,9 +205,9 @@ func TestStoreCallsShareMessagesOnAFastSpool(t *testing.T) {
 			time.Sleep(50 * time.Microsecond)
 		}
 		callers.Wait()
-		if n := len(spool.sizes()); spool.paths()["x"] != 200 || n > 15 {
-			t.Errorf("%d events in %d messages", spool.paths()["x"], n)
-		}
+
+		assert.Equal(t, 200, spool.paths()["x"], "stored events")
+		assert.LessOrEqual(t, len(spool.sizes()), 15, "messages")
 	})
 }
 
@@ -224,18 +223,20 @@ func TestStoreSplitsLargeBatches(t *testing.T) {
 		if got := len(spool.paths()); got != 1000 {
 			t.Errorf("%d events stored, batches of %v", got, spool.sizes())
 		}
-		if e := spool.batches[3][0]; e.Time.IsZero() || e.ID == [16]byte{} || r.Stats() != (Stats{Recorded: 1000}) {
-			t.Errorf("event %+v, stats %+v", e, r.Stats())
-		}
+		e := spool.batches[3][0]
+		assert.False(t, e.Time.IsZero(), "the event has no time")
+		assert.NotZero(t, e.ID, "ID")
+		assert.Equal(t, Stats{Recorded: 1000}, r.Stats(), "Stats")
+
 		// Servers limit the size of messages.
 		huge, before := eventAt(strings.Repeat("x", event.MaxString)), len(spool.sizes())
 		huge.Page, huge.Referer, huge.UserAgent = huge.Path, huge.Path, huge.Path
-		if err := r.Store(t.Context(), slices.Repeat([]*event.Event{huge}, 200)); err != nil || len(spool.paths()) != 1001 {
-			t.Error(err)
-		}
-		if size := spool.sizes()[before] * len(event.AppendEvent(nil, huge)); size > 1<<20 || slices.Max(spool.sizes()) != 256 {
-			t.Errorf("a batch of %d bytes; batches of %v", size, spool.sizes())
-		}
+		require.NoError(t, r.Store(t.Context(), slices.Repeat([]*event.Event{huge}, 200)))
+		assert.Equal(t, 1001, len(spool.paths()), "number of stored paths")
+
+		size := spool.sizes()[before] * len(event.AppendEvent(nil, huge))
+		assert.LessOrEqual(t, size, 1<<20, "bytes in a batch of huge events")
+		assert.Equal(t, 256, slices.Max(spool.sizes()), "events in the largest batch of %v", spool.sizes())
 	})
 }
 
@@ -246,14 +247,16 @@ func TestFullQueueDropsRecordsWhileStoreWaits(t *testing.T) {
 		r := started(t, Options{Spool: spool, MaxBytes: 1000, AppendTimeout: time.Hour})
 		record(r, 100)
 		got := r.Stats()
-		if got.Dropped == 0 || got.Waiting == 0 || got.Dropped+int64(got.Waiting) != 100 || !r.LastDrop().Equal(time.Now()) {
-			t.Fatalf("stats %+v", got)
-		}
+		require.NotZero(t, got.Dropped, "Dropped")
+		require.NotZero(t, got.Waiting, "Waiting")
+		require.EqualValues(t, 100, got.Dropped+int64(got.Waiting), "each event must be dropped or waiting: %+v", got)
+		require.WithinDuration(t, time.Now(), r.LastDrop(), 0, "LastDrop")
+
 		begun := time.Now()
 		err := r.Store(t.Context(), []*event.Event{eventAt("late")})
-		if !errors.Is(err, event.ErrUnavailable) || time.Since(begun) != 10*time.Second {
-			t.Errorf("after %v: %v", time.Since(begun), err)
-		}
+		assert.ErrorIs(t, err, event.ErrUnavailable)
+		assert.Equal(t, 10*time.Second, time.Since(begun), "time that Store waited")
+
 		result := make(chan error)
 		go func() { result <- r.Store(t.Context(), []*event.Event{eventAt("patient")}) }()
 		synctest.Wait()
@@ -269,13 +272,12 @@ func TestEventsOfCallersThatGaveUpAreNotKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{}
 		r := New(Options{Spool: spool})
-		if err := r.Store(t.Context(), []*event.Event{eventAt("late")}); !errors.Is(err, event.ErrUnavailable) || r.Stats().Waiting != 0 {
-			t.Errorf("%v, stats %+v", err, r.Stats())
-		}
+		assert.ErrorIs(t, r.Store(t.Context(), []*event.Event{eventAt("late")}), event.ErrUnavailable)
+		assert.Zero(t, r.Stats().Waiting, "waiting events")
+
 		record(r, 1)
-		if err := r.Flush(t.Context()); err != nil || !slices.Equal(spool.sizes(), []int{1}) {
-			t.Errorf("%v, stored %v", err, spool.paths())
-		}
+		require.NoError(t, r.Flush(t.Context()))
+		assert.Equal(t, []int{1}, spool.sizes(), "batch sizes; stored %v", spool.paths())
 	})
 }
 
@@ -290,9 +292,8 @@ func TestRetriesKeepTheBatchID(t *testing.T) {
 		}}
 		r := started(t, Options{Spool: spool})
 		assert.NoError(t, r.Store(t.Context(), []*event.Event{eventAt("x")}))
-		if spool.attempts != 2 || spool.paths()["x"] != 1 {
-			t.Errorf("%d attempts, stored %v", spool.attempts, spool.paths())
-		}
+		assert.Equal(t, 2, spool.attempts, "attempts")
+		assert.Equal(t, 1, spool.paths()["x"], "stored copies of the event")
 	})
 }
 
@@ -308,32 +309,33 @@ func TestUnwritableSpoolFailsStoreAndKeepsRecords(t *testing.T) {
 		}
 		r := started(t, Options{Spool: spool})
 		record(r, 3)
-		if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); !errors.Is(err, event.ErrUnavailable) || !errors.Is(err, broken) {
-			t.Errorf("waiting caller: %v", err)
-		}
+		err := r.Store(t.Context(), []*event.Event{eventAt("caller")})
+		assert.ErrorIs(t, err, event.ErrUnavailable, "waiting caller")
+		assert.ErrorIs(t, err, broken, "waiting caller")
+
 		begun := time.Now()
-		if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); !errors.Is(err, event.ErrUnavailable) || time.Since(begun) != 0 {
-			t.Errorf("next caller: %v after %v", err, time.Since(begun))
-		}
+		err = r.Store(t.Context(), []*event.Event{eventAt("caller")})
+		assert.ErrorIs(t, err, event.ErrUnavailable, "next caller")
+		assert.Zero(t, time.Since(begun), "time that the next caller waited")
+
 		time.Sleep(time.Minute)
 		spool.setUnwritable(nil)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		if got := spool.paths(); len(got) != 3 || got["caller"] != 0 {
-			t.Errorf("stored after the spool recovered: %v", got)
-		}
-		if got := r.Stats(); got != (Stats{Recorded: 3}) {
-			t.Errorf("stats %+v", got)
-		}
+		got := spool.paths()
+		require.Len(t, got, 3, "events stored after the spool recovered")
+		assert.Zero(t, got["caller"], "stored events of the refused callers")
+
+		assert.Equal(t, Stats{Recorded: 3}, r.Stats(), "Stats")
 	})
 }
 
 func TestCallersGetAnErrorAfterThreeAttempts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		spool := &fakeSpool{before: func(int) error { return errors.New("no answer") }}
-		if err := started(t, Options{Spool: spool}).Store(t.Context(), []*event.Event{eventAt("x")}); !errors.Is(err, event.ErrUnavailable) || spool.attempts != 3 {
-			t.Errorf("%v after %d attempts", err, spool.attempts)
-		}
+		err := started(t, Options{Spool: spool}).Store(t.Context(), []*event.Event{eventAt("x")})
+		assert.ErrorIs(t, err, event.ErrUnavailable)
+		assert.Equal(t, 3, spool.attempts, "attempts")
 	})
 }
 
@@ -344,14 +346,15 @@ func TestRefusalsLastUntilAllHaveEnded(t *testing.T) {
 		r := started(t, Options{Spool: spool})
 		for _, resume := range []func(){r.Refuse(), r.Refuse()} {
 			r.Record(eventAt("recorded"))
-			if err := r.Store(t.Context(), []*event.Event{eventAt("refused")}); !errors.Is(err, event.ErrUnavailable) || r.Flush(t.Context()) != nil {
-				t.Errorf("got %v, or Flush failed", err)
-			}
+			err := r.Store(t.Context(), []*event.Event{eventAt("refused")})
+			assert.ErrorIs(t, err, event.ErrUnavailable, "Store during a refusal")
+			assert.NoError(t, r.Flush(t.Context()), "Flush during a refusal")
+
 			resume()
 		}
-		if err := r.Store(t.Context(), []*event.Event{eventAt("stored")}); err != nil || fmt.Sprint(spool.paths()) != "map[recorded:2 stored:1]" {
-			t.Errorf("%v, stored %v", err, spool.paths())
-		}
+
+		require.NoError(t, r.Store(t.Context(), []*event.Event{eventAt("stored")}), "Store after the refusals")
+		assert.Equal(t, map[string]int{"recorded": 2, "stored": 1}, spool.paths(), "stored events")
 	})
 }
 
@@ -360,9 +363,12 @@ func TestImportsKeepTheirFieldsAndGetIDsOfNow(t *testing.T) {
 	e := &event.Event{Time: time.Unix(1e9, 0), Node: "imported", Region: "us"}
 	before := event.NewID(time.Now().Add(-time.Second))
 	New(Options{Node: "n1", Region: "eu"}).Record(e)
-	if e.Time.Unix() != 1e9 || e.Node != "imported" || e.Region != "us" || bytes.Compare(e.ID[:], before[:]) < 0 {
-		t.Errorf("got %+v", e)
-	}
+
+	assert.Equal(t, int64(1e9), e.Time.Unix(), "Time")
+	assert.Equal(t, "imported", e.Node, "Node")
+	assert.Equal(t, "us", e.Region, "Region")
+	assert.GreaterOrEqual(t, bytes.Compare(e.ID[:], before[:]), 0, "the ID %x sorts before %x, which is a second old", e.ID, before)
+
 	id := e.ID
 	if New(Options{}).Record(e); e.ID != id {
 		t.Error("the event got another ID")
@@ -373,9 +379,9 @@ func TestEventsHaveOnlyFieldsThatAllMembersKnow(t *testing.T) {
 	e := &event.Event{ID: [16]byte{1}, Time: time.Now(), Sender: event.Person, NetworkOwner: "DFN", Uncounted: event.Head}
 	whole, want := *e, *e
 	want.Restrict(1)
-	if New(Options{Format: func() int { return 1 }}).Record(e); !reflect.DeepEqual(*e, want) || reflect.DeepEqual(*e, whole) {
-		t.Errorf("got %+v, want %+v", e, want)
-	}
+	New(Options{Format: func() int { return 1 }}).Record(e)
+	assert.Equal(t, want, *e, "event in format 1")
+	assert.NotEqual(t, whole, *e, "format 1 must drop some fields")
 }
 
 func TestPanicsInServeLoseNoEvents(t *testing.T) {
@@ -393,9 +399,9 @@ func TestPanicsInServeLoseNoEvents(t *testing.T) {
 				record(r, 10)
 				assert.NoError(t, r.Store(t.Context(), []*event.Event{eventAt("caller")}))
 				got := spool.paths()
-				if len(got) != 11 || got["caller"] != 1 || got["0"] != 1 {
-					t.Errorf("stored %v", got)
-				}
+				require.Len(t, got, 11, "stored events")
+				assert.Equal(t, 1, got["caller"], "stored copies of the caller's event")
+				assert.Equal(t, 1, got["0"], "stored copies of the first recorded event")
 			})
 		})
 	}
@@ -412,13 +418,10 @@ func TestBatchIsDroppedAfterRepeatedPanics(t *testing.T) {
 		r := started(t, Options{Spool: spool})
 		r.stats.Dropped = 5 // earlier
 		record(r, 2)
-		if err := r.Store(t.Context(), []*event.Event{eventAt("caller")}); !errors.Is(err, event.ErrUnavailable) {
-			t.Errorf("got %v", err)
-		}
+		assert.ErrorIs(t, r.Store(t.Context(), []*event.Event{eventAt("caller")}), event.ErrUnavailable)
 		assert.NoError(t, r.Store(t.Context(), []*event.Event{eventAt("next")}))
-		if got := r.Stats(); got != (Stats{Recorded: 1, Dropped: 7}) || r.LastDrop().IsZero() {
-			t.Errorf("stats %+v", got)
-		}
+		assert.Equal(t, Stats{Recorded: 1, Dropped: 7}, r.Stats(), "Stats")
+		assert.False(t, r.LastDrop().IsZero(), "the time of the drop is missing")
 	})
 }
 
@@ -462,9 +465,7 @@ func TestFlushStoresAllEvents(t *testing.T) {
 				if err := r.Store(t.Context(), []*event.Event{eventAt("x")}); !errors.Is(err, event.ErrUnavailable) {
 					t.Errorf("Store after Close: %v", err)
 				}
-				if got := r.Stats(); got != (Stats{Recorded: 600, Dropped: 1}) {
-					t.Errorf("stats %+v", got)
-				}
+				assert.Equal(t, Stats{Recorded: 600, Dropped: 1}, r.Stats(), "Stats")
 			})
 		})
 	}
@@ -480,9 +481,8 @@ func TestFlushSurvivesPanics(t *testing.T) {
 		}}
 		r := New(Options{Spool: spool})
 		record(r, 3)
-		if err := r.Flush(t.Context()); err != nil || len(spool.paths()) != 3 {
-			t.Errorf("%v, stored %v", err, spool.paths())
-		}
+		require.NoError(t, r.Flush(t.Context()))
+		assert.Len(t, spool.paths(), 3, "stored events")
 	})
 }
 
@@ -493,9 +493,7 @@ func TestFlushStopsWithItsContext(t *testing.T) {
 		record(r, 1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := r.Flush(ctx); err == nil {
-			t.Error("no error")
-		}
+		assert.Error(t, r.Flush(ctx))
 		if got := r.Stats().Waiting; got != 1 {
 			t.Errorf("%d events waiting, want 1", got)
 		}
@@ -565,9 +563,8 @@ func TestAcknowledgedEventsAreStoredOnce(t *testing.T) {
 				}
 			}
 			for name, n := range stored {
-				if n != 1 || !attempted[name] {
-					rt.Errorf("%s stored %d times", name, n)
-				}
+				assert.Equal(rt, 1, n, "stored copies of %s", name)
+				assert.True(rt, attempted[name], "%s is stored, but was never sent", name)
 			}
 			if got := r.Stats(); got.Waiting != 0 && len(failures) == 0 {
 				rt.Errorf("stats %+v", got)
@@ -620,9 +617,11 @@ func TestQueueIsStoredAndShrinksAfterAnOutage(t *testing.T) {
 		for range 3000 {
 			r.Record(large)
 		}
-		if err := r.Flush(t.Context()); err != nil || spool.paths()[large.Path] != 3000 || r.queue.Cap() > 2*queueBytes || spool.attempts != len(spool.batches)+1 {
-			t.Errorf("%v; batches of %v after %d attempts, queue of %d bytes", err, spool.sizes(), spool.attempts, r.queue.Cap())
-		}
+		require.NoError(t, r.Flush(t.Context()))
+
+		assert.Equal(t, 3000, spool.paths()[large.Path], "stored events")
+		assert.LessOrEqual(t, r.queue.Cap(), 2*queueBytes, "capacity of the queue in bytes")
+		assert.Equal(t, len(spool.batches)+1, spool.attempts, "attempts: one for each batch, and the failed one")
 	})
 }
 
@@ -635,8 +634,8 @@ func TestCallersWaitUntilTheirDeadlineOrTheFailureOfAnEarlierBatch(t *testing.T)
 		time.Sleep(time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if err := r.Store(ctx, []*event.Event{eventAt("x")}); !errors.Is(err, broken) || r.Stats() != (Stats{Waiting: 1}) {
-			t.Errorf("%v, stats %+v", err, r.Stats())
-		}
+		err := r.Store(ctx, []*event.Event{eventAt("x")})
+		assert.ErrorIs(t, err, broken)
+		assert.Equal(t, Stats{Waiting: 1}, r.Stats(), "Stats")
 	})
 }
