@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -13,19 +16,24 @@ func TestParseTime(t *testing.T) {
 		end        bool
 		want       string // empty: an error
 	}{
-		{"", "2026-11-10", false, "2026-11-10T00:00:00Z"},
-		{"Europe/Berlin", "2026-11-30", true, "2026-12-01T00:00:00+01:00"},
-		{"Europe/Berlin", "2026-11-10 12:30:00", true, "2026-11-10T12:30:00+01:00"},
-		{"America/Santiago", "2026-09-06", false, "2026-09-06T01:00:00-03:00"}, // the day has no midnight
-		{"", "10 November", false, ""},
-		{"Local", "2026-11-10", false, ""},
-		{"Mars/Olympus", "2026-11-10", false, ""},
+		{text: "2026-11-10", want: "2026-11-10T00:00:00Z"},
+		{zone: "Europe/Berlin", text: "2026-11-30", end: true, want: "2026-12-01T00:00:00+01:00"},
+		{zone: "Europe/Berlin", text: "2026-11-10 12:30:00", end: true, want: "2026-11-10T12:30:00+01:00"},
+		{zone: "America/Santiago", text: "2026-09-06", want: "2026-09-06T01:00:00-03:00"}, // the day has no midnight
+		{text: "10 November", want: ""},
+		{zone: "Local", text: "2026-11-10", want: ""},
+		{zone: "Mars/Olympus", text: "2026-11-10", want: ""},
 	} {
 		zone, known := report.ParseZone(c.zone)
 		at, err := report.ParseTime(c.text, time.DateTime, zone, c.end)
-		if ok := known && err == nil; ok != (c.want != "") || ok && at.Format(time.RFC3339) != c.want {
-			t.Errorf("%+v: %v, %v, %v", c, at, known, err)
+		if c.want == "" {
+			assert.False(t, known && err == nil, "%q in the zone %q must be refused, but is read as %v", c.text, c.zone, at)
+			continue
 		}
+
+		assert.True(t, known, "the zone %q must be known", c.zone)
+		require.NoError(t, err, "%q in the zone %q", c.text, c.zone)
+		assert.Equal(t, c.want, at.Format(time.RFC3339), "%q in the zone %q, as the end of a period: %t", c.text, c.zone, c.end)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -61,13 +63,13 @@ func TestChangesMatchTheListsOfBothPeriods(t *testing.T) {
 					moved[row.Key] = true
 				}
 			}
-			if !got.Compared || len(moved) == 0 || len(got.Moved) != len(moved) {
-				t.Errorf("%d values moved, want %d: %+v", len(got.Moved), len(moved), got)
-			}
+			assert.True(t, got.Compared, "the periods must be compared")
+			assert.NotEmpty(t, moved, "the test needs values that differ between the periods")
+			assert.Len(t, got.Moved, len(moved), "moved values; want %v", moved)
+
 			for _, row := range slices.Concat(got.Rows, got.Moved) {
-				if row.Count != count(now, row.Key) || row.Before != count(before, row.Key) {
-					t.Errorf("%+v, want %d and %d", row, count(now, row.Key), count(before, row.Key))
-				}
+				assert.Equal(t, count(now, row.Key), row.Count, "count of %q", row.Key)
+				assert.Equal(t, count(before, row.Key), row.Before, "earlier count of %q", row.Key)
 			}
 		})
 	}

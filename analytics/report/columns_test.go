@@ -1,8 +1,10 @@
 package report
 
 import (
-	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -14,9 +16,9 @@ func TestDimensionsAreTextColumnsOfSingleEvents(t *testing.T) {
 		}
 
 		c := event.ColumnNamed(name)
-		if c == nil || c.Text == nil || !slices.Contains(EventColumns(), name) {
-			t.Errorf("dimension %s: %s must be a text column in event.Columns that pages show", d, name)
-		}
+		require.NotNil(t, c, "dimension %s: %s must be in event.Columns", d, name)
+		assert.NotNil(t, c.Text, "dimension %s: %s must be a text column", d, name)
+		assert.Contains(t, EventColumns(), name, "dimension %s: pages must show its column", d)
 	}
 }
 

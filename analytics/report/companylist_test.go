@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -37,26 +40,41 @@ func TestCompanyList(t *testing.T) {
 	writeEvents(t, s, 1, events)
 	r, week := report.New(s), report.Query{Owner: "acme", From: november(9), To: november(16)}
 
+	type counts = report.CompanyCounts
+	all := counts{All: 7, New: 1, Growing: 2, Quiet: 1}
 	for _, from := range []string{"rows", "daily totals"} {
 		for _, tt := range []struct {
 			list    report.CompanyList
 			filters []report.Filter
-			want    string
+			counts  counts
+			rows    string // each with its name, count, previous count and stage
 		}{
-			{want: "{7 1 2 0 1} Big 110/100, Doubled 80/40 growing, Back 10/0 growing, Tiny 4/1, Émile 2/0 new, Left 0/50 quiet, Paused 0/5"},
-			{list: report.CompanyList{Stage: report.NewStage}, want: "{7 1 2 0 1} Émile 2/0 new"},
-			{list: report.CompanyList{Stage: report.Growing}, want: "{7 1 2 0 1} Doubled 80/40 growing, Back 10/0 growing"},
-			{list: report.CompanyList{Stage: report.Quiet}, want: "{7 1 2 0 1} Left 0/50 quiet"},
-			{list: report.CompanyList{Sort: "-change", Limit: 1}, want: "{7 1 2 0 1} Left 0/50 quiet"},
-			{list: report.CompanyList{Sort: "name", Offset: 2, Limit: 2}, want: "{7 1 2 0 1} Doubled 80/40 growing, Émile 2/0 new"},
-			{list: report.CompanyList{Offset: 7}, want: "{7 1 2 0 1} "},
-			{list: report.CompanyList{Search: "EMIL"}, want: "{1 1 0 0 0} Émile 2/0 new"},
-			{list: report.CompanyList{Search: "twice."}, want: "{1 0 1 0 0} Doubled 80/40 growing"},
-			{list: report.CompanyList{Search: "%"}, want: "{0 0 0 0 0} "},
-			{list: report.CompanyList{Stage: report.Growing, Scale: 2}, want: "{7 1 1 1 1} Back 10/0 growing"},
-			{list: report.CompanyList{Stage: report.Declining, Scale: 2.6}, want: "{7 1 1 1 1} Big 110/100 declining"},                        // Doubled has lost 23%
-			{list: report.CompanyList{Stage: report.Declining, Scale: 8}, want: "{7 1 1 2 1} Big 110/100 declining, Doubled 80/40 declining"}, // Tiny has lost 4
-			{filters: only(report.ByCountry, "DE"), want: "{1 0 1 0 0} Doubled 80/40 growing"},
+			{counts: all, rows: "Big 110/100, Doubled 80/40 growing, Back 10/0 growing, Tiny 4/1, Émile 2/0 new, Left 0/50 quiet, Paused 0/5"},
+			{list: report.CompanyList{Stage: report.NewStage}, counts: all, rows: "Émile 2/0 new"},
+			{list: report.CompanyList{Stage: report.Growing}, counts: all, rows: "Doubled 80/40 growing, Back 10/0 growing"},
+			{list: report.CompanyList{Stage: report.Quiet}, counts: all, rows: "Left 0/50 quiet"},
+			{list: report.CompanyList{Sort: "-change", Limit: 1}, counts: all, rows: "Left 0/50 quiet"},
+			{list: report.CompanyList{Sort: "name", Offset: 2, Limit: 2}, counts: all, rows: "Doubled 80/40 growing, Émile 2/0 new"},
+			{list: report.CompanyList{Offset: 7}, counts: all},
+			{list: report.CompanyList{Search: "EMIL"}, counts: counts{All: 1, New: 1}, rows: "Émile 2/0 new"},
+			{list: report.CompanyList{Search: "twice."}, counts: counts{All: 1, Growing: 1}, rows: "Doubled 80/40 growing"},
+			{list: report.CompanyList{Search: "%"}},
+			{
+				list:   report.CompanyList{Stage: report.Growing, Scale: 2},
+				counts: counts{All: 7, New: 1, Growing: 1, Declining: 1, Quiet: 1},
+				rows:   "Back 10/0 growing",
+			},
+			{
+				list:   report.CompanyList{Stage: report.Declining, Scale: 2.6},
+				counts: counts{All: 7, New: 1, Growing: 1, Declining: 1, Quiet: 1},
+				rows:   "Big 110/100 declining", // Doubled has lost only 23%
+			},
+			{
+				list:   report.CompanyList{Stage: report.Declining, Scale: 8},
+				counts: counts{All: 7, New: 1, Growing: 1, Declining: 2, Quiet: 1},
+				rows:   "Big 110/100 declining, Doubled 80/40 declining", // Tiny has lost only 4 downloads
+			},
+			{filters: only(report.ByCountry, "DE"), counts: counts{All: 1, Growing: 1}, rows: "Doubled 80/40 growing"},
 		} {
 			q, list := week, tt.list
 			q.Filters, list.Earlier = tt.filters, report.Span{From: november(2), To: november(9)}
@@ -64,14 +82,16 @@ func TestCompanyList(t *testing.T) {
 				list.Limit = 10
 			}
 
+			request := fmt.Sprintf("%+v with the filters %v, from %s", tt.list, tt.filters, from)
 			found, err := r.Companies(t.Context(), q, list)
+			require.NoError(t, err, request)
+			assert.Equal(t, tt.counts, found.Counts, request)
+
 			var rows []string
 			for _, c := range found.Results {
 				rows = append(rows, strings.TrimSpace(fmt.Sprintf("%s %d/%d %s", c.Name, c.Count, c.Previous, c.Stage)))
 			}
-			if got := fmt.Sprint(found.Counts, " ", strings.Join(rows, ", ")); err != nil || got != tt.want {
-				t.Errorf("%+v from %s: %v\n got %s\nwant %s", tt.list, from, err, got, tt.want)
-			}
+			assert.Equal(t, tt.rows, strings.Join(rows, ", "), request)
 		}
 		rollUp(t, s, november(20))
 	}
@@ -92,18 +112,20 @@ func TestACompanyNeedsFiveDownloadsToGoQuiet(t *testing.T) {
 	week := report.Query{Owner: "acme", From: november(9), To: november(16)}
 	list := report.CompanyList{Earlier: report.Span{From: november(2), To: november(9)}, Stage: report.Quiet, Limit: 10}
 	found, err := reader(t, events...).Companies(t.Context(), week, list)
-	if err != nil || found.Counts != (report.CompanyCounts{All: 2, Quiet: 1}) || found.Results[0].Name != "Five" {
-		t.Errorf("got %+v, %v", found, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, report.CompanyCounts{All: 2, Quiet: 1}, found.Counts, "Counts")
+	assert.Equal(t, "Five", found.Results[0].Name, "quiet company")
 }
 
 func TestNoCompanyIsNewWhenCountingHasJustBegun(t *testing.T) {
 	r := reader(t, served(event.BinaryDownload, func(e *event.Event) { e.Company, e.NetworkType = "Initech", "business" }))
 
 	found, err := r.Companies(t.Context(), report.Query{Owner: "acme", From: november(9), To: november(16)}, report.CompanyList{Limit: 1})
-	if err != nil || found.HasPast || found.Compared || found.Counts != (report.CompanyCounts{All: 1}) || found.Results[0].Previous != report.Unknown {
-		t.Errorf("got %+v, %v", found, err)
-	}
+	require.NoError(t, err)
+	assert.False(t, found.HasPast, "HasPast, although nothing was counted earlier")
+	assert.False(t, found.Compared, "Compared, although there is no earlier period")
+	assert.Equal(t, report.CompanyCounts{All: 1}, found.Counts, "Counts")
+	assert.EqualValues(t, report.Unknown, found.Results[0].Previous, "previous count")
 }
 
 func TestCompanyListIsTheSameFromRowsAndTotals(t *testing.T) {
@@ -146,9 +168,9 @@ func TestACompanyGrowsAsSoonAsItReachesBothLimits(t *testing.T) {
 	week := report.Query{Owner: "acme", From: november(9), To: november(16)}
 	list := report.CompanyList{Earlier: report.Span{From: november(2), To: november(9)}, Stage: report.Growing, Limit: 10}
 	found, err := reader(t, events...).Companies(t.Context(), week, list)
-	if err != nil || len(found.Results) != 1 || found.Results[0].Name != "Both" {
-		t.Errorf("got %+v, %v, want only Both", found.Results, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, found.Results, 1, "growing companies")
+	assert.Equal(t, "Both", found.Results[0].Name, "growing company")
 }
 
 func TestEachFigureOfACompanyHasItsOwnPeriod(t *testing.T) {
@@ -164,11 +186,11 @@ func TestEachFigureOfACompanyHasItsOwnPeriod(t *testing.T) {
 		Days:    report.Span{From: november(9), To: november(11)},
 		Limit:   1,
 	})
-	if err != nil || len(found.Results) != 1 {
-		t.Fatalf("got %+v, %v", found, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, found.Results, 1, "companies")
 
-	if c := found.Results[0]; c.Packages != 2 || c.Unique != 7 || c.SourcesPerDay != 2 {
-		t.Errorf("got %+v, want 2 packages, 7 sources, and 2 of them per day", c)
-	}
+	c := found.Results[0]
+	assert.EqualValues(t, 2, c.Packages, "Packages")
+	assert.EqualValues(t, 7, c.Unique, "unique sources")
+	assert.Equal(t, 2.0, c.SourcesPerDay, "SourcesPerDay")
 }

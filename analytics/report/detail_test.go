@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -25,17 +25,16 @@ func TestStack(t *testing.T) {
 	q := report.Query{Owner: "acme", From: noon.Truncate(24 * time.Hour), To: noon.AddDate(0, 0, 3).Truncate(24 * time.Hour)}
 	got, err := r.Stack(t.Context(), q, report.Day, report.ByVersion, 2)
 	want := []report.ValueSeries{{Key: "1.0", Counts: []int64{2, 0, 1}}, {Key: "2.0", Counts: []int64{0, 1, 1}}}
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v, want %+v", got, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, got)
+
 	for name, bad := range map[string]report.Query{
 		"unique sources": {From: q.From, To: q.To, Measure: report.UniqueSources},
 		"no end":         {From: q.From},
 		"no start":       {To: q.To},
 	} {
-		if _, err := r.Stack(t.Context(), bad, report.Day, report.ByVersion, 2); !errors.Is(err, report.ErrQuery) {
-			t.Errorf("%s: %v", name, err)
-		}
+		_, err := r.Stack(t.Context(), bad, report.Day, report.ByVersion, 2)
+		assert.ErrorIs(t, err, report.ErrQuery, name)
 	}
 }
 
@@ -65,9 +64,10 @@ func TestStoredChangeIsExplained(t *testing.T) {
 	for _, from := range []string{"rows", "daily totals"} {
 		q := report.Query{Owner: "acme", From: today.AddDate(0, 0, -28), To: today}
 		c := trend.Comparison{Verdict: trend.Comparable, Earlier: trend.Previous(q.Period()), Scale: 1}
-		if got, err := r.Explain(t.Context(), q, c, explain.PeriodName{}); err != nil || got.String() != want {
-			t.Errorf("from %s: %q, %v, want %q", from, got, err, want)
-		}
+		got, err := r.Explain(t.Context(), q, c, explain.PeriodName{})
+		require.NoError(t, err, "from %s", from)
+		assert.Equal(t, want, got.String(), "from %s", from)
+
 		rollUp(t, s, noon)
 	}
 }
@@ -87,9 +87,8 @@ func TestTopByMajorAndMinorVersion(t *testing.T) {
 		for _, row := range rows {
 			got[row.Key] = row.Count
 		}
-		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("by %s: %v, %v, want %v", by, got, err, want)
-		}
+		require.NoError(t, err, "by %s", by)
+		assert.Equal(t, want, got, "by %s", by)
 	}
 }
 
@@ -117,20 +116,20 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 				t.Errorf("%v after %v, want newest first", e.Time, before.Time)
 			}
 			before = report.Cursor{Time: e.Time, ID: e.ID}
-			if e.Values[1] != `{"a":"b"}` || e.Values[2] != "" {
-				t.Errorf("values %q", e.Values)
-			}
+			assert.Equal(t, `{"a":"b"}`, e.Values[1], "variables of version %s", e.Values[0])
+			assert.Empty(t, e.Values[2], "company of version %s", e.Values[0])
+
 			seen = append(seen, e.Values[0])
 		}
 	}
 	slices.Sort(seen)
-	if len(seen) != len(events) || len(slices.Compact(seen)) != len(events) {
-		t.Errorf("%d of %d events: %q", len(seen), len(events), seen)
-	}
+	assert.Len(t, seen, len(events), "events on all pages")
+	assert.Len(t, slices.Compact(seen), len(events), "distinct events on all pages")
+
 	for to, want := range map[time.Time]int{noon.Add(-7 * time.Hour): 15, noon.Add(time.Hour): 19} { // the earlier of end and cursor applies
-		if list, err := r.Events(t.Context(), report.Query{To: to}, nil, report.Cursor{Time: noon}, 99); err != nil || len(list) != want {
-			t.Errorf("until %v: %d events, %v; want %d", to, len(list), err, want)
-		}
+		list, err := r.Events(t.Context(), report.Query{To: to}, nil, report.Cursor{Time: noon}, 99)
+		require.NoError(t, err, "until %v", to)
+		assert.Len(t, list, want, "events until %v", to)
 	}
 	if _, err := r.Events(t.Context(), report.Query{}, []string{"origin_id"}, before, 5); !errors.Is(err, report.ErrQuery) {
 		t.Errorf("unavailable column: %v", err)
@@ -140,9 +139,10 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 func TestEventsReturnAllColumns(t *testing.T) {
 	e := served(event.BinaryDownload, func(e *event.Event) { e.Uncounted = event.Failed })
 	list, err := reader(t, e).Events(t.Context(), report.Query{}, report.EventColumns(), report.Cursor{}, 5)
-	if err != nil || len(list) != 1 || list[0].Counted {
-		t.Fatalf("%+v, %v", list, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, list, 1, "events")
+	require.False(t, list[0].Counted, "a failed download is marked as counted")
+
 	known := slices.DeleteFunc(list[0].Values, func(v string) bool { return v == "" })
 	compareResults(t, "values", known, []string{"2026-11-10 12:00:00.000000", e.Type, "acme", "rocket", "p1", "false", "false", "failed", "200", event.FormatID(e.ID)})
 }
@@ -165,11 +165,34 @@ func TestPairs(t *testing.T) {
 		limit   int
 		want    []report.Pair
 	}{
-		{[2]report.Dimension{report.ByCompany, report.ByVersion}, nil, 5, []report.Pair{pair("A", "1", 2, 9, 11), pair("A", "2", 1, 10, 10)}},
-		{[2]report.Dimension{report.ByCompany, report.ByVersion}, only(report.ByPackage, "p2"), 5, []report.Pair{pair("A", "2", 1, 10, 10)}},
-		{[2]report.Dimension{report.ByPackage, report.ByCompany}, nil, 2, []report.Pair{pair("p1", "A", 2, 9, 11), pair("p1", "B", 1, 10, 10)}},
-		{[2]report.Dimension{report.ByPackage, report.ByCompany}, except(report.ByPackage, "p1"), 5, []report.Pair{pair("p2", "A", 1, 10, 10)}},
-		{[2]report.Dimension{report.ByPackage, report.ByCompany}, only(report.ByVersion, "1"), 5, []report.Pair{pair("p1", "A", 2, 9, 11)}},
+		{
+			by:    [2]report.Dimension{report.ByCompany, report.ByVersion},
+			limit: 5,
+			want:  []report.Pair{pair("A", "1", 2, 9, 11), pair("A", "2", 1, 10, 10)},
+		},
+		{
+			by:      [2]report.Dimension{report.ByCompany, report.ByVersion},
+			filters: only(report.ByPackage, "p2"),
+			limit:   5,
+			want:    []report.Pair{pair("A", "2", 1, 10, 10)},
+		},
+		{
+			by:    [2]report.Dimension{report.ByPackage, report.ByCompany},
+			limit: 2,
+			want:  []report.Pair{pair("p1", "A", 2, 9, 11), pair("p1", "B", 1, 10, 10)},
+		},
+		{
+			by:      [2]report.Dimension{report.ByPackage, report.ByCompany},
+			filters: except(report.ByPackage, "p1"),
+			limit:   5,
+			want:    []report.Pair{pair("p2", "A", 1, 10, 10)},
+		},
+		{
+			by:      [2]report.Dimension{report.ByPackage, report.ByCompany},
+			filters: only(report.ByVersion, "1"),
+			limit:   5,
+			want:    []report.Pair{pair("p1", "A", 2, 9, 11)},
+		},
 	} {
 		got, err := report.New(s).Pairs(t.Context(), report.Query{Filters: c.filters}, c.by, c.limit)
 		compareResults(t, fmt.Sprint(c.by, c.filters), got, c.want, err)
@@ -188,7 +211,6 @@ func TestTopByVariableName(t *testing.T) {
 	r := reader(t, with("a"), with("a", "b"), with())
 	got, err := r.Top(t.Context(), report.Query{}, report.ByVariable, 5)
 	want := []report.Row{{Key: "a", Label: "a", Count: 2, Unique: 1}, {Key: "b", Label: "b", Count: 1, Unique: 1}}
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, got)
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
@@ -44,24 +47,28 @@ func TestSearchFindsTheEstimatesThatAreShown(t *testing.T) {
 		for _, tt := range []struct {
 			owner, search string
 			offset        int
-			want          string
+			all, new      int64 // counts of matching companies
+			names         []string
 		}{
-			{"acme", "WEGMANS.c", 0, "1, 1 new: [Wegmans Food Markets]"},
-			{"acme", "retail", 0, "2, 1 new: [1-800 Contacts]"},
-			{"acme", "Wholesale", 1, "2, 1 new: [Wegmans Food Markets]"},
-			{"acme", "manufact", 0, "1, 1 new: [3M]"},
-			{"acme", "ING", 0, "0, 0 new: []"},
-			{"nova", "retail", 0, "0, 0 new: []"},
-			{"nova", "wegmans.com", 0, "0, 0 new: []"},
-			{"nova", "namesake", 0, "1, 0 new: [Wegmans Food Markets]"},
+			{owner: "acme", search: "WEGMANS.c", all: 1, new: 1, names: []string{"Wegmans Food Markets"}},
+			{owner: "acme", search: "retail", all: 2, new: 1, names: []string{"1-800 Contacts"}},
+			{owner: "acme", search: "Wholesale", offset: 1, all: 2, new: 1, names: []string{"Wegmans Food Markets"}},
+			{owner: "acme", search: "manufact", all: 1, new: 1, names: []string{"3M"}},
+			{owner: "acme", search: "ING"},
+			{owner: "nova", search: "retail"},
+			{owner: "nova", search: "wegmans.com"},
+			{owner: "nova", search: "namesake", all: 1, names: []string{"Wegmans Food Markets"}},
 		} {
-			q := report.Query{Owner: tt.owner, From: november(9), To: november(16)}
-			found, err := report.New(s).Companies(t.Context(), q, report.CompanyList{Search: tt.search, Offset: tt.offset, Limit: 1})
+			t.Run(fmt.Sprintf("%s searches %s in %s", tt.owner, tt.search, from), func(t *testing.T) {
+				q := report.Query{Owner: tt.owner, From: november(9), To: november(16)}
+				found, err := report.New(s).Companies(t.Context(), q, report.CompanyList{Search: tt.search, Offset: tt.offset, Limit: 1})
+				require.NoError(t, err)
 
-			names := slicesx.Map(found.Results, func(c report.Company) string { return c.Name })
-			if got := fmt.Sprintf("%d, %d new: %s", found.Counts.All, found.Counts.New, names); err != nil || got != tt.want {
-				t.Errorf("%+v from %s: got %s, %v", tt, from, got, err)
-			}
+				names := slicesx.Map(found.Results, func(c report.Company) string { return c.Name })
+				assert.ElementsMatch(t, tt.names, names, "listed companies")
+				assert.Equal(t, tt.all, found.Counts.All, "matching companies")
+				assert.Equal(t, tt.new, found.Counts.New, "matching companies that are new")
+			})
 		}
 		rollUp(t, s, november(20))
 	}
@@ -93,9 +100,9 @@ func TestDomainsOfOtherPackagesAreOnlyForThoseWhoSeeTheOwner(t *testing.T) {
 			"no chosen owner": {report.Query{Filters: only("moon")}, true, ""},
 		} {
 			found, err := report.New(s).Companies(t.Context(), tt.q, report.CompanyList{Limit: 1, SeesOwner: tt.seesOwner})
-			if err != nil || len(found.Results) != 1 || found.Results[0].Domain != tt.want {
-				t.Errorf("%s, from %s: got %+v, %v, want domain %q", name, from, found.Results, err, tt.want)
-			}
+			require.NoError(t, err, "%s, from %s", name, from)
+			require.Len(t, found.Results, 1, "%s, from %s: companies", name, from)
+			assert.Equal(t, tt.want, found.Results[0].Domain, "%s, from %s: domain", name, from)
 		}
 		rollUp(t, s, november(20))
 	}
@@ -109,17 +116,16 @@ func TestGroupWithAnotherRecordedDomainHasNoEstimates(t *testing.T) {
 		q := report.Query{Owner: "acme"}
 
 		found, err := r.Companies(t.Context(), q, report.CompanyList{Limit: 1})
-		if err != nil || len(found.Results) != 1 {
-			t.Fatal(found, err)
-		}
-		if domain, e := found.Results[0].Estimate(); domain != "adp.com" || e.Industry != industry {
-			t.Errorf("with %q: got %s, %+v", recorded, domain, e)
-		}
+		require.NoError(t, err)
+		require.Len(t, found.Results, 1, "with %q: companies", recorded)
+
+		domain, e := found.Results[0].Estimate()
+		assert.Equal(t, "adp.com", domain, "with %q: domain", recorded)
+		assert.Equal(t, industry, e.Industry, "with %q: Industry", recorded)
 
 		found, err = r.Companies(t.Context(), q, report.CompanyList{Search: "services", Limit: 1})
-		if err != nil || (found.Counts.All == 0) != (industry == "") {
-			t.Errorf("search with %q: got %+v, %v", recorded, found, err)
-		}
+		require.NoError(t, err, "search with %q", recorded)
+		assert.Equal(t, industry != "", found.Counts.All != 0, "with %q: whether a search for the industry finds the company", recorded)
 	}
 }
 

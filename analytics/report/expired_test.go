@@ -6,9 +6,11 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
@@ -86,9 +88,11 @@ func compareExpired(t *testing.T, inFiles bool, steps int) {
 		before = append(before, result)
 	}
 	for step := range steps {
-		if days, err := s.Expire(t.Context(), now.AddDate(0, 0, step*4/steps)); err != nil || days != 4/steps { // of the 8th to the 11th
-			t.Fatalf("%d days expired, %v", days, err)
-		}
+		// The days from the 8th to the 11th expire, in equal steps.
+		days, err := s.Expire(t.Context(), now.AddDate(0, 0, step*4/steps))
+		require.NoError(t, err)
+		require.Equal(t, 4/steps, days, "days expired in step %d", step)
+
 		unexpired := 0
 		for i, req := range requests {
 			after, err := req.get()
@@ -148,36 +152,48 @@ func TestWhatDailyTotalsCanAnswer(t *testing.T) {
 	}
 	writeEvents(t, s, 1, []*event.Event{at(6), at(12), at(30)})
 	rollUp(t, s, now)
-	if days, err := s.Expire(t.Context(), now); days != 1 || err != nil {
-		t.Fatal(days, err)
-	}
+	days, err := s.Expire(t.Context(), now)
+	require.NoError(t, err)
+	require.Equal(t, 1, days, "expired days")
+
 	r, german := report.New(s), only(report.ByCountry, "DE")
 	from := func(d time.Duration) time.Time { return november(10).Add(d) }
+	const unknown = report.Unknown
 	for name, c := range map[string]struct {
-		q    report.Query
-		want string // downloads, sources and companies; empty: expired
+		q                             report.Query
+		downloads, sources, companies int64
+		expired                       bool
 	}{
-		"whole days":                   {report.Query{}, "3 3 1"},
-		"with one dimension":           {report.Query{Filters: german}, "3 -1 -1"},
-		"with a company":               {report.Query{Filters: only(report.ByCompany, "acme")}, "3 -1 1"},
-		"with two dimensions":          {report.Query{Filters: append(only(report.ByCompany, "ACME"), german...)}, ""},
-		"with one that has no rollups": {report.Query{Filters: only(report.ByCity, "Ulm")}, ""},
-		"of an owner without events":   {report.Query{Owner: "nobody", Filters: only(report.ByCity, "Ulm")}, "0 0 0"},
-		"from before the day's events": {report.Query{From: from(5 * time.Hour), Filters: german}, "3 -1 -1"},
-		"from after them":              {report.Query{From: from(13 * time.Hour), Filters: only(report.ByCity, "Ulm")}, "1 1 1"},
-		"with a sender":                {report.Query{Filters: only(report.BySender, "")}, "3 -1 1"},
-		"until whole hours":            {report.Query{To: from(12 * time.Hour)}, "1 -1 -1"},
-		"until before the day":         {report.Query{To: from(0), Filters: only(report.ByCity, "Ulm")}, "0 0 0"},
-		"whole hours":                  {report.Query{From: from(12 * time.Hour)}, "2 -1 -1"},
-		"whole hours with a dimension": {report.Query{From: from(12 * time.Hour), Filters: german}, ""},
-		"part of an hour":              {report.Query{From: from(12*time.Hour + time.Second)}, ""},
+		"whole days":                   {q: report.Query{}, downloads: 3, sources: 3, companies: 1},
+		"with one dimension":           {q: report.Query{Filters: german}, downloads: 3, sources: unknown, companies: unknown},
+		"with a company":               {q: report.Query{Filters: only(report.ByCompany, "acme")}, downloads: 3, sources: unknown, companies: 1},
+		"with two dimensions":          {q: report.Query{Filters: append(only(report.ByCompany, "ACME"), german...)}, expired: true},
+		"with one that has no rollups": {q: report.Query{Filters: only(report.ByCity, "Ulm")}, expired: true},
+		"of an owner without events":   {q: report.Query{Owner: "nobody", Filters: only(report.ByCity, "Ulm")}},
+		"from before the day's events": {q: report.Query{From: from(5 * time.Hour), Filters: german}, downloads: 3, sources: unknown, companies: unknown},
+		"from after the day's events":  {q: report.Query{From: from(13 * time.Hour), Filters: only(report.ByCity, "Ulm")}, downloads: 1, sources: 1, companies: 1},
+		"with a sender":                {q: report.Query{Filters: only(report.BySender, "")}, downloads: 3, sources: unknown, companies: 1},
+		"until whole hours":            {q: report.Query{To: from(12 * time.Hour)}, downloads: 1, sources: unknown, companies: unknown},
+		"until before the day":         {q: report.Query{To: from(0), Filters: only(report.ByCity, "Ulm")}},
+		"whole hours":                  {q: report.Query{From: from(12 * time.Hour)}, downloads: 2, sources: unknown, companies: unknown},
+		"whole hours with a dimension": {q: report.Query{From: from(12 * time.Hour), Filters: german}, expired: true},
+		"part of an hour":              {q: report.Query{From: from(12*time.Hour + time.Second)}, expired: true},
 	} {
-		got, err := r.Totals(t.Context(), c.q)
-		if c.want == "" && (!errors.Is(err, report.ErrExpired) || !strings.Contains(err.Error(), "start the period on 2026-11-11")) ||
-			c.want != "" && (err != nil || fmt.Sprint(got.Downloads, got.UniqueSources, got.Companies) != c.want) {
-			t.Errorf("%s: %+v, %v, want %q", name, got, err, c.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			got, err := r.Totals(t.Context(), c.q)
+			if c.expired {
+				assert.ErrorIs(t, err, report.ErrExpired)
+				assert.ErrorContains(t, err, "start the period on 2026-11-11")
+				return
+			}
+
+			require.NoError(t, err)
+			assert.Equal(t, c.downloads, got.Downloads, "downloads")
+			assert.Equal(t, c.sources, got.UniqueSources, "unique sources")
+			assert.Equal(t, c.companies, got.Companies, "companies")
+		})
 	}
+
 	for step, want := range map[report.Bucket]string{report.Day: "[1]", report.Hour: "[0 1 0]"} {
 		points, err := r.Series(t.Context(), report.Query{From: from(11 * time.Hour), To: from(14 * time.Hour)}, step)
 		var counts []int64
@@ -186,14 +202,20 @@ func TestWhatDailyTotalsCanAnswer(t *testing.T) {
 		}
 		compareResults(t, "expired hours by "+string(step), fmt.Sprint(counts), want, err)
 	}
+
 	gone := report.Query{From: november(10), To: november(11)}
-	_, err := r.Latest(t.Context(), gone, 5)
-	if _, err2 := r.Events(t.Context(), gone, nil, report.Cursor{}, 5); !errors.Is(err, report.ErrExpired) || !errors.Is(err2, report.ErrExpired) {
-		t.Errorf("single events: %v, %v", err, err2)
-	}
+	_, err = r.Latest(t.Context(), gone, 5)
+	assert.ErrorIs(t, err, report.ErrExpired, "Latest of an expired day")
+	_, err = r.Events(t.Context(), gone, nil, report.Cursor{}, 5)
+	assert.ErrorIs(t, err, report.ErrExpired, "Events of an expired day")
+
 	lists, err := r.Changes(t.Context(), report.Query{From: november(11)}, gone.From, gone.To, []report.Dimension{report.ByCountry, report.ByCity}, 5)
+	require.NoError(t, err)
+
 	country, city := lists[report.ByCountry], lists[report.ByCity]
-	if err != nil || !country.Compared || country.Rows[0].Before != 2 || city.Compared || city.Rows[0].Before != report.Unknown || len(city.Moved) > 0 {
-		t.Errorf("changes: %+v, %v", lists, err)
-	}
+	assert.True(t, country.Compared, "countries have daily totals, so they must be compared")
+	assert.EqualValues(t, 2, country.Rows[0].Before, "earlier count of the country")
+	assert.False(t, city.Compared, "cities have no daily totals, so they can't be compared")
+	assert.EqualValues(t, report.Unknown, city.Rows[0].Before, "earlier count of the city")
+	assert.Empty(t, city.Moved, "moved cities")
 }

@@ -1,9 +1,11 @@
 package report_test
 
 import (
-	"reflect"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
@@ -34,12 +36,12 @@ func TestFailuresBeginAfterTheLastDownload(t *testing.T) {
 		{PackageID: "down", Origin: "registry.example", Status: 502, Requests: 3, Pulls: 3, Since: now.Add(-3 * time.Hour), Last: now.Add(-time.Hour)},
 		{PackageID: "copied", Origin: "registry.example", Status: 502, Requests: 1, Pulls: 1, Since: now.Add(-3 * time.Minute), Last: now.Add(-3 * time.Minute)},
 	}
-	if err != nil || len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
-		t.Errorf("got %+v, %v, want %+v", got, err, want)
-	}
-	if got, err := r.Failures(t.Context(), report.Query{Owner: "other", From: now.Add(-24 * time.Hour)}, 10); err != nil || len(got) != 0 {
-		t.Errorf("another owner: %+v, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, got)
+
+	got, err = r.Failures(t.Context(), report.Query{Owner: "other", From: now.Add(-24 * time.Hour)}, 10)
+	require.NoError(t, err, "another owner")
+	assert.Empty(t, got, "another owner")
 }
 
 func TestFailedLayersAreListedUntilTheyAreServed(t *testing.T) {
@@ -99,14 +101,14 @@ func TestMissingFilesAreListedUntilFoundAgain(t *testing.T) {
 			Since: now.Add(-2 * time.Hour), Last: now.Add(-2 * time.Hour),
 		},
 	}
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v, want %+v", got, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, got)
+
 	got, err = r.Failures(t.Context(), q, 1)
 	compareResults(t, "the first", got, want[:1], err)
-	if totals, err := r.Totals(t.Context(), q); err != nil || totals.Downloads != 5 {
-		t.Errorf("got %d downloads, %v, want 5", totals.Downloads, err)
-	}
+	totals, err := r.Totals(t.Context(), q)
+	require.NoError(t, err)
+	assert.EqualValues(t, 5, totals.Downloads, "Downloads")
 }
 
 func TestRedirectsExcludeFilesOfASingleClient(t *testing.T) {
@@ -132,9 +134,9 @@ func TestRedirectsExcludeFilesOfASingleClient(t *testing.T) {
 		{PackageID: "p1", Domain: "get.acme.org", Path: "/1.2", Variables: []string{"version"}, UserAgent: "curl/8.9.1"},
 		{PackageID: "p1", Domain: "get.acme.org", Path: "/install.sh", UserAgent: "curl/8.9.1"},
 	}
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v, want %+v", got, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, got)
+
 	got, err = r.Redirects(t.Context(), report.Query{From: noon}, 1)
 	compareResults(t, "the first", got, want[:1], err)
 }
@@ -152,7 +154,7 @@ func TestAFileFailsUntilItsOwnPathWorks(t *testing.T) {
 		request("recovered", "/get.sh", event.Failed, 2*time.Minute), request("recovered", "/get.sh", "", time.Minute))
 
 	got, err := r.Failures(t.Context(), report.Query{Owner: "acme", From: now.Add(-time.Hour)}, 10)
-	if err != nil || len(got) != 1 || got[0].PackageID != "down" {
-		t.Errorf("got %+v, %v", got, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, got, 1, "failures")
+	assert.Equal(t, "down", got[0].PackageID, "failing package")
 }

@@ -2,9 +2,11 @@ package report_test
 
 import (
 	"encoding/binary"
-	"reflect"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
@@ -44,26 +46,38 @@ func TestInstallationsCountOnceADay(t *testing.T) {
 		{Version: "1.1", Count: 70, Counts: []int64{90, 90, 90, 100, 100, 70, 70}},
 		{Version: "1.2", Count: 30, Counts: []int64{0, 0, 0, 0, 0, 30, 30}},
 	}
-	if err != nil || got.Count != 100 || !reflect.DeepEqual(got.Versions, want) || len(got.Points) != 7 || got.Points[6].Count != 100 {
-		t.Errorf("got %+v, %v, want %+v", got, err, want)
-	}
-	if weeks, err := r.Installations(t.Context(), q, report.Week); err != nil || len(weeks.Points) != 2 || weeks.Points[1].Count != 100 {
-		t.Errorf("by week: %+v, %v", weeks, err)
-	}
+	require.NoError(t, err)
+	assert.EqualValues(t, 100, got.Count, "installations")
+	assert.Equal(t, want, got.Versions, "Versions")
+	require.Len(t, got.Points, 7, "days")
+	assert.EqualValues(t, 100, got.Points[6].Count, "installations on the last day")
+
+	weeks, err := r.Installations(t.Context(), q, report.Week)
+	require.NoError(t, err, "by week")
+	require.Len(t, weeks.Points, 2, "weeks")
+	assert.EqualValues(t, 100, weeks.Points[1].Count, "installations in the second week")
+
 	old := q
 	old.Filters = only(report.ByVersion, "1.1")
-	if left, err := r.Installations(t.Context(), old, report.Day); err != nil || left.Count != 70 || left.Points[3].Count != 100 {
-		t.Errorf("with the old version: %+v, %v", left, err)
-	}
+	left, err := r.Installations(t.Context(), old, report.Day)
+	require.NoError(t, err, "with the old version")
+	assert.EqualValues(t, 70, left.Count, "installations with the old version")
+	assert.EqualValues(t, 100, left.Points[3].Count, "installations with the old version on the fourth day")
+
 	old.Filters = except(report.ByVersion, "1.1")
-	if updated, err := r.Installations(t.Context(), old, ""); err != nil || updated.Count != 30 || len(updated.Points) != 0 {
-		t.Errorf("without the old version: %+v, %v", updated, err)
-	}
+	updated, err := r.Installations(t.Context(), old, "")
+	require.NoError(t, err, "without the old version")
+	assert.EqualValues(t, 30, updated.Count, "installations without the old version")
+	assert.Empty(t, updated.Points, "points, although no step was given")
+
 	old.Filters = only(report.ByCountry, "DE")
-	if german, err := r.Installations(t.Context(), old, ""); err != nil || german.Count != 50 {
-		t.Errorf("in one country: %+v, %v", german, err)
-	}
-	if totals, err := r.Totals(t.Context(), q); err != nil || totals.Downloads != 1 || totals.UniqueSources != 1 || totals.Companies != 0 {
-		t.Errorf("update checks change the totals: %+v, %v", totals, err)
-	}
+	german, err := r.Installations(t.Context(), old, "")
+	require.NoError(t, err, "in one country")
+	assert.EqualValues(t, 50, german.Count, "installations in one country")
+
+	totals, err := r.Totals(t.Context(), q)
+	require.NoError(t, err)
+	assert.EqualValues(t, 1, totals.Downloads, "downloads must leave out update checks")
+	assert.EqualValues(t, 1, totals.UniqueSources, "unique sources must leave out update checks")
+	assert.Zero(t, totals.Companies, "companies must leave out update checks")
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/duckdb/duckdb-go/v2"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
@@ -25,8 +26,7 @@ func TestReportsTellWhenTheStoreRunsOutOfMemory(t *testing.T) {
 	for fault, want := range map[duckdb.ErrorType]bool{duckdb.ErrorTypeOutOfMemory: true, duckdb.ErrorTypeIO: false} {
 		cause := &duckdb.Error{Type: fault, Msg: "test"}
 		_, err := report.New(failingStore{s, cause}).Totals(t.Context(), report.Query{})
-		if !errors.Is(err, cause) || errors.Is(err, report.ErrMemory) != want {
-			t.Errorf("error type %d: got %v, want the cause, and ErrMemory: %t", fault, err, want)
-		}
+		assert.ErrorIs(t, err, cause, "error type %d", fault)
+		assert.Equal(t, want, errors.Is(err, report.ErrMemory), "error type %d: whether %q is ErrMemory", fault, err)
 	}
 }

@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -27,9 +30,8 @@ func updateCatalog(t *testing.T, s *store.Store, changes ...catalog.Op) {
 		{{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "p3"}}},
 		changes,
 	} {
-		if result, _ := c.Apply(catalog.NewCommand(rollNow, catalog.Actor{Kind: "local"}, ops...)); len(result.Errors) > 0 {
-			t.Fatal(result.Errors[0])
-		}
+		result, _ := c.Apply(catalog.NewCommand(rollNow, catalog.Actor{Kind: "local"}, ops...))
+		require.Empty(t, result.Errors, "errors of the catalog")
 	}
 	s.Identify(c.View(), nil)
 }
@@ -63,9 +65,10 @@ func TestReportsHaveTodaysOwnersAndNames(t *testing.T) {
 			[]string{latest[0].Owner, latest[0].Pixel, latest[1].Package, top[0].Label, parts[0].Label, events[1].Values[0], events[1].Values[1]},
 			[]string{owner, want[0], want[1], want[1], want[1], owner, want[1]})
 	}
-	if totals, err := r.Totals(t.Context(), report.Query{PixelID: "x1"}); err != nil || totals != (report.Totals{Views: 1, UniqueSources: 1, UniqueEndpoints: 1}) {
-		t.Errorf("one pixel: %+v, %v", totals, err)
-	}
+	totals, err := r.Totals(t.Context(), report.Query{PixelID: "x1"})
+	require.NoError(t, err, "one pixel")
+	assert.Equal(t, report.Totals{Views: 1, UniqueSources: 1, UniqueEndpoints: 1}, totals, "one pixel: totals")
+
 	if name := s.Names(t.Context()).Pixel("x1", "docs"); name != "manual" {
 		t.Errorf("the pixel is called %s", name)
 	}

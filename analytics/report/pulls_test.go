@@ -1,10 +1,10 @@
 package report_test
 
 import (
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -30,9 +30,9 @@ func TestPulledHasWhatClientsAskedFor(t *testing.T) {
 	q := report.Query{Owner: "acme", From: noon.Add(-12*time.Hour).AddDate(0, 0, -90), Filters: []report.Filter{{Dimension: report.ByPackage, Values: []string{"p1"}}}}
 	got, err := report.New(s).Pulled(t.Context(), q, 10)
 	want := []report.Pulled{{Reference: "1", Pulls: 2, Failed: 1}, {Reference: "sha256:pinned", Pulls: 1}, {Reference: "checked"}, {Reference: "old", Pulls: 1}}
-	if err != nil || !slices.Equal(got["p1"], want) {
-		t.Errorf("got %+v, %v, want %+v", got, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, got["p1"], "pulled references")
+
 	for _, limit := range []int{2, 3} {
 		got, err := report.New(s).Pulled(t.Context(), q, limit)
 		compareResults(t, "the first references", got["p1"], want[:limit], err)

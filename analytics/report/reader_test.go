@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"sort"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -50,14 +50,14 @@ func TestTotalsByEventType(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			q := report.Query{Owner: "acme", Filters: only(report.ByPage, name), From: noon.Add(-24 * time.Hour), To: noon.Add(24 * time.Hour)}
 			got, err := r.Totals(t.Context(), q)
-			if err != nil || got != test.want {
-				t.Errorf("got %+v, %v, want %+v", got, err, test.want)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, test.want, got)
 		})
 	}
-	if got, err := r.Totals(t.Context(), report.Query{Bots: true, Filters: only(report.ByPage, "a crawler")}); err != nil || got.Downloads != 1 {
-		t.Errorf("with bots: %+v, %v", got, err)
-	}
+
+	got, err := r.Totals(t.Context(), report.Query{Bots: true, Filters: only(report.ByPage, "a crawler")})
+	require.NoError(t, err, "with bots")
+	assert.EqualValues(t, 1, got.Downloads, "with bots: Downloads")
 }
 
 func TestTopRanksAndFilters(t *testing.T) {
@@ -85,37 +85,67 @@ func TestTopRanksAndFilters(t *testing.T) {
 		by    report.Dimension
 		query report.Query
 		limit int
-		want  string
+		want  string // the rows, each as {key label count unique}
 	}{
-		"by version":              {report.ByVersion, report.Query{PackageID: "p1"}, 10, "[{1.0 1.0 2 1} {  1 1} {2.0 2.0 1 1}]"},
-		"limit of one":            {report.ByVersion, report.Query{PackageID: "p1"}, 1, "[{1.0 1.0 2 1}]"},
-		"by package, latest name": {report.ByPackage, report.Query{}, 10, "[{p1 rocket 4 1} {p2 new name 2 2}]"},
-		"by a variable":           {"variable:plan", report.Query{PackageID: "p1"}, 10, "[{paid paid 2 1} {  1 1} {free free 1 1}]"},
-		"views":                   {report.ByType, report.Query{Measure: report.Views}, 10, "[{pixel-fetch pixel-fetch 1 1}]"},
-		"by unique sources":       {report.ByPackage, report.Query{Measure: report.UniqueSources}, 10, "[{p2 new name 2 2} {  1 1} {p1 rocket 1 1}]"},
-		"one value":               {report.ByPlatform, report.Query{Filters: only(report.ByVersion, "1.0")}, 10, "[{linux linux 2 1}]"},
-		"several values":          {report.ByPlatform, report.Query{Filters: only(report.ByVersion, "1.0", "2.0")}, 10, "[{linux linux 2 1} {macos macos 1 1}]"},
-		"unknown":                 {report.ByPlatform, report.Query{Filters: only(report.ByVersion, "")}, 10, "[{windows windows 1 1}]"},
-		"all but one":             {report.ByPlatform, report.Query{PackageID: "p1", Filters: except(report.ByVersion, "1.0")}, 10, "[{macos macos 1 1} {windows windows 1 1}]"},
-		"all but unknown":         {report.ByPlatform, report.Query{PackageID: "p1", Filters: except(report.ByVersion, "")}, 10, "[{linux linux 2 1} {macos macos 1 1}]"},
-		"upper and lower case":    {report.ByVersion, report.Query{Filters: only(report.ByPlatform, "macOS", "Windows")}, 10, "[{  1 1} {2.0 2.0 1 1}]"},
-		"excluded, in capitals":   {report.ByVersion, report.Query{PackageID: "p1", Filters: except(report.ByPlatform, "LINUX")}, 10, "[{  1 1} {2.0 2.0 1 1}]"},
-		"capitals in a variable":  {report.ByVersion, report.Query{Filters: only("variable:plan", "Free")}, 10, "[]"},
-		"a variable's value":      {report.ByVersion, report.Query{Filters: only("variable:plan", "free")}, 10, "[{1.0 1.0 1 1}]"},
-		"nothing to keep":         {report.ByVersion, report.Query{PackageID: "p1", Filters: []report.Filter{{Dimension: report.ByVersion}}}, 1, "[{1.0 1.0 2 1}]"},
-		"two filters":             {report.ByVersion, report.Query{Filters: only(report.ByPlatform, "linux")}.Where(only("variable:plan", "paid")[0]), 10, "[{1.0 1.0 1 1}]"},
-		"SQL injection":           {report.ByVersion, report.Query{Filters: only(report.ByVersion, "' OR true --")}, 10, "[]"},
+		"by version":              {by: report.ByVersion, query: report.Query{PackageID: "p1"}, limit: 10, want: "[{1.0 1.0 2 1} {  1 1} {2.0 2.0 1 1}]"},
+		"limit of one":            {by: report.ByVersion, query: report.Query{PackageID: "p1"}, limit: 1, want: "[{1.0 1.0 2 1}]"},
+		"by package, latest name": {by: report.ByPackage, query: report.Query{}, limit: 10, want: "[{p1 rocket 4 1} {p2 new name 2 2}]"},
+		"by a variable":           {by: "variable:plan", query: report.Query{PackageID: "p1"}, limit: 10, want: "[{paid paid 2 1} {  1 1} {free free 1 1}]"},
+		"views":                   {by: report.ByType, query: report.Query{Measure: report.Views}, limit: 10, want: "[{pixel-fetch pixel-fetch 1 1}]"},
+		"by unique sources":       {by: report.ByPackage, query: report.Query{Measure: report.UniqueSources}, limit: 10, want: "[{p2 new name 2 2} {  1 1} {p1 rocket 1 1}]"},
+		"one value":               {by: report.ByPlatform, query: report.Query{Filters: only(report.ByVersion, "1.0")}, limit: 10, want: "[{linux linux 2 1}]"},
+		"several values": {
+			by:    report.ByPlatform,
+			query: report.Query{Filters: only(report.ByVersion, "1.0", "2.0")},
+			limit: 10,
+			want:  "[{linux linux 2 1} {macos macos 1 1}]",
+		},
+		"unknown": {by: report.ByPlatform, query: report.Query{Filters: only(report.ByVersion, "")}, limit: 10, want: "[{windows windows 1 1}]"},
+		"all but one": {
+			by:    report.ByPlatform,
+			query: report.Query{PackageID: "p1", Filters: except(report.ByVersion, "1.0")},
+			limit: 10,
+			want:  "[{macos macos 1 1} {windows windows 1 1}]",
+		},
+		"all but unknown": {
+			by:    report.ByPlatform,
+			query: report.Query{PackageID: "p1", Filters: except(report.ByVersion, "")},
+			limit: 10,
+			want:  "[{linux linux 2 1} {macos macos 1 1}]",
+		},
+		"upper and lower case": {by: report.ByVersion, query: report.Query{Filters: only(report.ByPlatform, "macOS", "Windows")}, limit: 10, want: "[{  1 1} {2.0 2.0 1 1}]"},
+		"excluded, in capitals": {
+			by:    report.ByVersion,
+			query: report.Query{PackageID: "p1", Filters: except(report.ByPlatform, "LINUX")},
+			limit: 10,
+			want:  "[{  1 1} {2.0 2.0 1 1}]",
+		},
+		"capitals in a variable": {by: report.ByVersion, query: report.Query{Filters: only("variable:plan", "Free")}, limit: 10, want: "[]"},
+		"a variable's value":     {by: report.ByVersion, query: report.Query{Filters: only("variable:plan", "free")}, limit: 10, want: "[{1.0 1.0 1 1}]"},
+		"nothing to keep": {
+			by:    report.ByVersion,
+			query: report.Query{PackageID: "p1", Filters: []report.Filter{{Dimension: report.ByVersion}}},
+			limit: 1,
+			want:  "[{1.0 1.0 2 1}]",
+		},
+		"two filters": {
+			by:    report.ByVersion,
+			query: report.Query{Filters: only(report.ByPlatform, "linux")}.Where(only("variable:plan", "paid")[0]),
+			limit: 10,
+			want:  "[{1.0 1.0 1 1}]",
+		},
+		"SQL injection": {by: report.ByVersion, query: report.Query{Filters: only(report.ByVersion, "' OR true --")}, limit: 10, want: "[]"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			rows, err := r.Top(t.Context(), test.query, test.by, test.limit)
+			require.NoError(t, err)
+
 			var got []string
 			for _, row := range rows {
 				got = append(got, fmt.Sprintf("{%s %s %d %d}", row.Key, row.Label, row.Count, row.Unique))
 			}
-			if err != nil || fmt.Sprint(got) != test.want {
-				t.Errorf("got %v, %v, want %s", got, err, test.want)
-			}
+			assert.Equal(t, test.want, fmt.Sprint(got), "rows, each as {key label count unique}")
 		})
 	}
 }
@@ -141,22 +171,22 @@ func TestInvalidQueriesAreErrors(t *testing.T) {
 		"breakdown":        fails(r.Breakdown(t.Context(), year, "nope", 1)),
 		"coverage":         fails(r.Coverage(t.Context(), report.Query{Measure: report.UniqueSources})),
 	} {
-		if !errors.Is(err, report.ErrQuery) {
-			t.Errorf("%s: %v", name, err)
-		}
+		assert.ErrorIs(t, err, report.ErrQuery, name)
 	}
 	if _, _, err := report.Where(only("nope", "x")); !errors.Is(err, report.ErrQuery) {
 		t.Errorf("filter of an export: %v", err)
 	}
-	if got, err := r.Series(t.Context(), hours(20_000), report.Hour); err != nil || len(got) != 20_000 {
-		t.Errorf("the longest series: %d points, %v", len(got), err)
-	}
-	if got, err := r.Series(t.Context(), report.Query{}, report.Day); err != nil || len(got) != 0 {
-		t.Errorf("series without events: %v, %v", got, err)
-	}
-	if _, err := report.New(nil).Latest(t.Context(), report.Query{}, 1); !errors.Is(err, report.ErrDisabled) {
-		t.Error(err)
-	}
+
+	got, err := r.Series(t.Context(), hours(20_000), report.Hour)
+	require.NoError(t, err, "the longest series")
+	assert.Equal(t, 20_000, len(got), "points of the longest series")
+
+	got, err = r.Series(t.Context(), report.Query{}, report.Day)
+	require.NoError(t, err, "series without events")
+	assert.Empty(t, got, "series without events")
+
+	_, err = report.New(nil).Latest(t.Context(), report.Query{}, 1)
+	assert.ErrorIs(t, err, report.ErrDisabled)
 }
 
 // DuckDB computes the buckets. They must match the calendar of the time zone in Go's time package.
@@ -183,6 +213,8 @@ func TestSeriesUseTheCalendarOfTheTimeZone(t *testing.T) {
 		if err != nil {
 			t.Skipf("no time zone data: %v", err)
 		}
+		offsetInWholeHours := name != "Asia/Kolkata" && name != "Australia/Lord_Howe"
+
 		for _, step := range []report.Bucket{report.Hour, report.Day, report.Week, report.Month} {
 			t.Run(name+" by "+string(step), func(t *testing.T) {
 				q := report.Query{From: from, To: to, Zone: zone}
@@ -201,10 +233,19 @@ func TestSeriesUseTheCalendarOfTheTimeZone(t *testing.T) {
 					if want := before(end) - before(p.Time); p.Count != want {
 						t.Errorf("%v: %d events, want %d", p.Time, p.Count, want)
 					}
+
 					local := p.Time.In(zone)
-					if local.Minute() != 0 && step == report.Hour && name != "Asia/Kolkata" && name != "Australia/Lord_Howe" || step != report.Hour && (local.Hour() > 1) ||
-						step == report.Week && local.Weekday() != time.Monday || step == report.Month && local.Day() != 1 {
-						t.Errorf("a bucket begins at %v", local)
+					if step == report.Hour && offsetInWholeHours {
+						assert.Zero(t, local.Minute(), "minute of the bucket that begins at %v", local)
+					}
+					if step != report.Hour { // daylight saving time can skip midnight
+						assert.LessOrEqual(t, local.Hour(), 1, "hour of the bucket that begins at %v", local)
+					}
+					if step == report.Week {
+						assert.Equal(t, time.Monday, local.Weekday(), "weekday of the bucket that begins at %v", local)
+					}
+					if step == report.Month {
+						assert.Equal(t, 1, local.Day(), "day of the bucket that begins at %v", local)
 					}
 				}
 				if sum != int64(len(events)) {
@@ -219,17 +260,19 @@ func TestSeriesWithoutAPeriodBeginWithTheFirstEvent(t *testing.T) {
 	old := time.Now().AddDate(0, 0, -3)
 	r := reader(t, served(event.BinaryDownload, func(e *event.Event) { e.Time = old }), served(event.BinaryDownload, func(e *event.Event) { e.Time = time.Now().Add(-time.Minute) }))
 	got, err := r.Series(t.Context(), report.Query{}, report.Day)
-	if err != nil || len(got) < 3 || len(got) > 5 || got[0].Count != 1 || got[1].Count != 0 {
-		t.Errorf("got %v, %v", got, err)
-	}
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, len(got), 3, "days in the series")
+	require.LessOrEqual(t, len(got), 5, "days in the series")
+	assert.EqualValues(t, 1, got[0].Count, "downloads on the first day")
+	assert.Zero(t, got[1].Count, "downloads on the second day")
+
 	got, err = r.Series(t.Context(), report.Query{Measure: report.UniqueSources}, report.Month)
+	require.NoError(t, err)
 	var sum int64
 	for _, p := range got {
 		sum += p.Count
 	}
-	if err != nil || sum != 2 {
-		t.Errorf("unique sources: %v, %v", got, err)
-	}
+	assert.EqualValues(t, 2, sum, "sum of the unique sources in %v", got)
 }
 
 func TestLatestReturnsNewestFirst(t *testing.T) {
@@ -247,9 +290,8 @@ func TestLatestReturnsNewestFirst(t *testing.T) {
 		for _, l := range got {
 			paths += l.Path
 		}
-		if err != nil || paths != want {
-			t.Errorf("limit %d: %s, %v, want %s", limit, paths, err, want)
-		}
+		require.NoError(t, err, "limit %d", limit)
+		assert.Equal(t, want, paths, "limit %d: paths", limit)
 	}
 	e := events[1]
 	got, err := r.Latest(t.Context(), report.Query{From: e.Time.Add(-time.Second), To: e.Time.Add(time.Second)}, 5)
@@ -257,9 +299,10 @@ func TestLatestReturnsNewestFirst(t *testing.T) {
 		ID: event.FormatID(e.ID), Time: e.Time.UTC().Truncate(time.Microsecond), Type: e.Type, Owner: "acme", PackageID: "p1", Package: "rocket", Pixel: "readme",
 		Version: "1.0", Platform: "linux", Client: "curl", Country: "DE", Domain: "get.test", Path: "1", Status: 200,
 	}}, err)
-	if got, err := r.Latest(t.Context(), report.Query{}, 1); err != nil || !got[0].Counted {
-		t.Errorf("%+v, %v", got, err)
-	}
+
+	got, err = r.Latest(t.Context(), report.Query{}, 1)
+	require.NoError(t, err)
+	assert.True(t, got[0].Counted, "the newest event must be marked as counted: %+v", got[0])
 }
 
 func TestBreakdownAndCoverage(t *testing.T) {
@@ -288,13 +331,13 @@ func TestBreakdownAndCoverage(t *testing.T) {
 		{Downloads: 4, Unique: 1, Packages: 1, First: day, Last: day},
 		{Key: "ACME", Label: "ACME", Domain: "acme.test", Downloads: 2, Views: 1, Unique: 1, Packages: 2, First: day.AddDate(0, 0, -1), Last: day},
 	}
-	if err != nil || !reflect.DeepEqual(parts, want) {
-		t.Errorf("got %+v, %v\nwant %+v", parts, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, parts, "parts")
+
 	coverage, err := r.Coverage(t.Context(), q)
-	if want := (report.Coverage{Company: 3, Hosting: 1, ISP: 1, Unknown: 2}); err != nil || coverage != want {
-		t.Errorf("got %+v, %v, want %+v", coverage, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, report.Coverage{Company: 3, Hosting: 1, ISP: 1, Unknown: 2}, coverage)
+
 	q.Measure = report.UniqueSources
 	if _, err := r.Breakdown(t.Context(), q, report.ByCompany, 2); !errors.Is(err, report.ErrQuery) {
 		t.Errorf("by unique sources: %v", err)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -33,28 +34,37 @@ func TestMergeUniques(t *testing.T) {
 		"a large day, then a small one": {[][2]int{{0, 50_000}, {49_000, 51_000}}, 51_000, false},
 		"a small day, then a large one": {[][2]int{{0, 10}, {0, 50_000}}, 50_000, false},
 	} {
-		m := NewMerged()
-		for _, d := range c.days {
-			day := new(DayUniques)
-			for i := d[0]; i < d[1]; i++ {
-				day.Add(idOf(i))
-				day.Add(idOf(i))
+		t.Run(name, func(t *testing.T) {
+			m := NewMerged()
+			for _, d := range c.days {
+				day := new(DayUniques)
+				for i := d[0]; i < d[1]; i++ {
+					day.Add(idOf(i))
+					day.Add(idOf(i))
+				}
+				n, exact := day.Count()
+				assert.Equal(t, int64(d[1]-d[0]), n, "uniques of the day with the IDs %v", d)
+				assert.True(t, exact, "the count of the day with the IDs %v must be exact", d)
+
+				b, err := day.Encode()
+				require.NoError(t, err)
+				require.NoError(t, m.Merge(b))
 			}
-			if n, exact := day.Count(); n != int64(d[1]-d[0]) || !exact {
-				t.Errorf("%s: %d uniques in a day, exact %v", name, n, exact)
+
+			stored, err := m.Encode() // as a month
+			require.NoError(t, err, "encoding the merged days")
+			m = NewMerged()
+			require.NoError(t, m.Merge(stored), "reading the merged days")
+
+			n, exact := m.Count()
+			assert.Equal(t, c.exact, exact, "whether the merged count is exact")
+			if exact {
+				assert.Equal(t, c.want, n, "merged count")
+			} else {
+				assert.GreaterOrEqual(t, n, c.want*98/100, "estimate of %d", c.want)
+				assert.LessOrEqual(t, n, c.want*102/100, "estimate of %d", c.want)
 			}
-			b, err := day.Encode()
-			require.NoError(t, err)
-			require.NoError(t, m.Merge(b))
-		}
-		stored, err := m.Encode() // as a month
-		if m = NewMerged(); err != nil || m.Merge(stored) != nil {
-			t.Fatalf("%s: the merged days can't be stored and read: %v", name, err)
-		}
-		n, exact := m.Count()
-		if exact != c.exact || exact && n != c.want || n < c.want*98/100 || n > c.want*102/100 {
-			t.Errorf("%s: %d, %v; want %d, %v", name, n, exact, c.want, c.exact)
-		}
+		})
 	}
 }
 
@@ -67,12 +77,12 @@ func TestMergeRecognizesIDsOfEarlierVersions(t *testing.T) {
 	day := new(DayUniques)
 	day.Add(id)
 	b, err := day.Encode()
-	if err == nil {
-		err = m.Merge(b)
-	}
-	if n, exact := m.Count(); n != 1 || !exact || err != nil {
-		t.Errorf("%d, %v, %v", n, exact, err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, m.Merge(b))
+
+	n, exact := m.Count()
+	assert.EqualValues(t, 1, n, "uniques after adding one ID in several formats")
+	assert.True(t, exact, "the count must be exact")
 }
 
 func TestUnionCountsASharedIDOnce(t *testing.T) {

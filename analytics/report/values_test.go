@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -92,15 +93,17 @@ func TestNumbersEqualTheirDefinition(t *testing.T) {
 			numbers, values, sum = append(numbers, x), append(values, strconv.FormatFloat(x, 'f', -1, 64)), sum+x
 		}
 		slices.Sort(numbers)
-		isQuantile := func(got, q float64) bool {
+		quantile := func(q float64) float64 {
 			whole, fraction := math.Modf(q * float64(len(numbers)-1))
-			return math.Abs(numbers[int(whole)]*(1-fraction)+numbers[int(whole)+1]*fraction-got) < 1e-6
+			return numbers[int(whole)]*(1-fraction) + numbers[int(whole)+1]*fraction
 		}
 
 		n := valuesOf(t, "seconds", values...).Numbers
-		if n.Sum != sum || n.Min != numbers[0] || n.Max != slices.Max(numbers) || !isQuantile(n.Median, 0.5) || !isQuantile(n.P95, 0.95) {
-			t.Errorf("got %+v for %v", n, numbers)
-		}
+		assert.Equal(t, sum, n.Sum, "sum of %v", numbers)
+		assert.Equal(t, numbers[0], n.Min, "Min")
+		assert.Equal(t, slices.Max(numbers), n.Max, "Max")
+		assert.InDelta(t, quantile(0.5), n.Median, 1e-6, "median of %v", numbers)
+		assert.InDelta(t, quantile(0.95), n.P95, 1e-6, "95th percentile of %v", numbers)
 
 		left := int64(len(numbers))
 		for _, r := range n.Distribution {
@@ -110,9 +113,8 @@ func TestNumbersEqualTheirDefinition(t *testing.T) {
 			}
 			left -= r.Count
 		}
-		if left != 0 || len(n.Distribution) > 10 {
-			t.Errorf("%d numbers are in none of the %d ranges", left, len(n.Distribution))
-		}
+		assert.Zero(t, left, "numbers that are in no range")
+		assert.LessOrEqual(t, len(n.Distribution), 10, "number of ranges")
 	}
 }
 
@@ -127,7 +129,7 @@ func TestInstallationsAndTheirLastValues(t *testing.T) {
 	)
 	q := report.Query{From: noon, To: nextMonth.Add(time.Hour)}
 
-	// The versions are those of the last month, although the first has more installations.
+	// The versions come from the last month, although the first month has more installations.
 	late, err := r.Installations(t.Context(), q, "")
 	compareResults(t, "two months", fmt.Sprint(late.Count, late.Versions, late.End.Days), "3 [{1.2 1 []}] 10", err)
 	nodes, err := r.Values(t.Context(), q, "variable:nodes", report.PerInstallation, 10)
@@ -168,12 +170,12 @@ func TestSharesCompareWithTheQueryWithoutTheirFilter(t *testing.T) {
 		q     report.Query
 		of    report.Dimension
 		limit int
-		want  string
+		want  string // the rows, each as version=count/total
 	}{
-		{failed, "variable:status", 10, " 1.2=3/10 1.1=4/100 1.3=0/5"},
-		{failed, report.AllFilters, 2, " 1.2=3/10 1.1=4/100"},
-		{inCI, "variable:status", 10, " 1.1=4/10 1.2=1/4 1.3=0/5"},
-		{inCI, report.AllFilters, 10, " 1.2=1/10 1.1=4/100 1.3=0/5"},
+		{q: failed, of: "variable:status", limit: 10, want: " 1.2=3/10 1.1=4/100 1.3=0/5"},
+		{q: failed, of: report.AllFilters, limit: 2, want: " 1.2=3/10 1.1=4/100"},
+		{q: inCI, of: "variable:status", limit: 10, want: " 1.1=4/10 1.2=1/4 1.3=0/5"},
+		{q: inCI, of: report.AllFilters, limit: 10, want: " 1.2=1/10 1.1=4/100 1.3=0/5"},
 	} {
 		rows, err := report.TopWithShares(t.Context(), r, test.q, report.ByVersion, test.of, test.limit)
 		values, valuesErr := report.ValuesWithShares(t.Context(), r, test.q, report.ByVersion, report.PerEvent, test.of, test.limit)

@@ -1,8 +1,10 @@
 package report_test
 
 import (
-	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
@@ -19,7 +21,6 @@ func TestVersionsAreThoseOfAllTheOwnersRequests(t *testing.T) {
 	rollUp(t, s, november(20))
 
 	got, err := report.New(s).Versions(t.Context(), report.Query{Owner: "acme", From: november(9), To: november(16)})
-	if err != nil || !slices.Equal(got, []string{"1.0", "1.1"}) {
-		t.Errorf("got %q, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, []string{"1.0", "1.1"}, got)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -49,9 +50,8 @@ func TestSQLViewsMatchTheRows(t *testing.T) {
 		t.Helper()
 		for _, v := range s.Names(t.Context()).SQLViews() {
 			got, expected := lines("FROM "+v.Name), lines(want[v.Name])
-			if len(got) == 0 || !slices.Equal(got, expected) {
-				t.Errorf("%s, %s: %d rows, want %d\n%s\n%s", v.Name, when, len(got), len(expected), strings.Join(got[:min(3, len(got))], "\n"), strings.Join(expected[:min(3, len(expected))], "\n"))
-			}
+			assert.NotEmpty(t, got, "rows of the view %s, %s", v.Name, when)
+			assert.Equal(t, expected, got, "rows of the view %s, %s", v.Name, when)
 		}
 	}
 	check("without rollups")
@@ -79,9 +79,9 @@ func TestSQLViewsMatchTheRows(t *testing.T) {
 		totals, err := report.New(s).Totals(t.Context(), report.Query{Owner: owner})
 		require.NoError(t, err)
 		got := lines("SELECT count(*) FROM downloads WHERE owner = '" + owner + "'")
-		if want := fmt.Sprintf("{'count_star()': %d}", totals.Downloads); got[0] != want || (totals.Downloads == 0) != (owner == "acme") {
-			t.Errorf("%s: %s in SQL, %s in reports", owner, got[0], want)
-		}
+		want := fmt.Sprintf("{'count_star()': %d}", totals.Downloads)
+		assert.Equal(t, want, got[0], "downloads of %s: SQL must agree with reports", owner)
+		assert.Equal(t, owner == "acme", totals.Downloads == 0, "only acme should have no downloads; %s has %d", owner, totals.Downloads)
 	}
 	if got := lines("SELECT DISTINCT owner, package_id, package, pixel FROM events"); !slices.Equal(got, []string{
 		"{'owner': apex, 'package_id': NULL, 'package': NULL, 'pixel': manual}",
