@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
@@ -41,27 +44,26 @@ var dated = []withdraw.Release{released("3.0.0-rc.1", 2), released("2.4.1", 9), 
 func TestSpread(t *testing.T) {
 	q := report.Query{From: report.DaysAfter(now, -90), To: report.DaysAfter(now, 0)}
 
-	for _, tt := range []struct {
+	for name, tt := range map[string]struct {
 		counts takeover
 		listed []withdraw.Release
 		want   string
 	}{
-		{takeover{64, 66}, dated, "In its first 4 weeks, 2.4 has spread as fast as 2.3 did."},
-		{takeover{30, 66}, dated, "In its first 4 weeks, 2.4 has spread faster than 2.3 did."},
-		{takeover{76, 66}, dated, "In its first 4 weeks, 2.4 has spread more slowly than 2.3 did."},
-		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0"}, {Version: "2.3.0"}}, "In its first 4 weeks, 2.4 has spread faster than 2.3 did."},
-		{takeover{30, 66}, []withdraw.Release{{Version: "2.2.0"}}, ""},
-		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), {Version: "2.2.0"}}, ""},     // 2.2 has no date
-		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.2.0", 500)}, ""}, // and here no counts
-		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.3.0", 50)}, ""},  // 2.3 had less time
-		{takeover{30, 66}, []withdraw.Release{released("2.4.0", 0), released("2.3.0", 100)}, ""},  // too few downloads to compare
-		{takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, ""},
-		{takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, ""},
+		"equally fast":                      {takeover{64, 66}, dated, "In its first 4 weeks, 2.4 has spread as fast as 2.3 did."},
+		"faster":                            {takeover{30, 66}, dated, "In its first 4 weeks, 2.4 has spread faster than 2.3 did."},
+		"slower":                            {takeover{76, 66}, dated, "In its first 4 weeks, 2.4 has spread more slowly than 2.3 did."},
+		"releases without dates":            {takeover{30, 66}, []withdraw.Release{{Version: "2.4.0"}, {Version: "2.3.0"}}, "In its first 4 weeks, 2.4 has spread faster than 2.3 did."},
+		"a single release":                  {takeover{30, 66}, []withdraw.Release{{Version: "2.2.0"}}, ""},
+		"the earlier release has no date":   {takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), {Version: "2.2.0"}}, ""},
+		"the earlier release has no counts": {takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.2.0", 500)}, ""},
+		"the earlier release had less time": {takeover{30, 66}, []withdraw.Release{released("2.4.0", 28), released("2.3.0", 50)}, ""},
+		"too few downloads to compare":      {takeover{30, 66}, []withdraw.Release{released("2.4.0", 0), released("2.3.0", 100)}, ""},
+		"a prerelease":                      {takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, ""},
+		"no version number":                 {takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, ""},
 	} {
 		got, err := Spread(t.Context(), tt.counts, &catalog.Package{Type: catalog.File}, q, tt.listed, now)
-		if got != tt.want || err != nil {
-			t.Errorf("got %q, %v, want %q", got, err, tt.want)
-		}
+		require.NoError(t, err, name)
+		assert.Equal(t, tt.want, got, name)
 	}
 }
 

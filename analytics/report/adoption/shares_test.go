@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -36,12 +37,12 @@ func TestSharesCoverSevenDays(t *testing.T) {
 		share, dates string
 		isCurrent    bool
 	}{
-		{"four weeks", patched, 2, 30, "75%", "23–29 Mar", true},
-		{"a short period", patched, 29, 30, "75%", "23–29 Mar", true},
-		{"a period with today", patched, 2, 31, "75%", "23–29 Mar", true},
-		{"a past period", patched, 2, 26, "33%", "19–25 Mar", false},
-		{"a week without downloads", patched, 2, 20, "–", "13–19 Mar", false},
-		{"a project's first day", oneADay{30: "2.0.1"}, 2, 31, "100%", "24–30 Mar", true},
+		{name: "four weeks", downloads: patched, from: 2, to: 30, share: "75%", dates: "23–29 Mar", isCurrent: true},
+		{name: "a short period", downloads: patched, from: 29, to: 30, share: "75%", dates: "23–29 Mar", isCurrent: true},
+		{name: "a period with today", downloads: patched, from: 2, to: 31, share: "75%", dates: "23–29 Mar", isCurrent: true},
+		{name: "a past period", downloads: patched, from: 2, to: 26, share: "33%", dates: "19–25 Mar"},
+		{name: "a week without downloads", downloads: patched, from: 2, to: 20, share: "–", dates: "13–19 Mar"},
+		{name: "a project's first day", downloads: oneADay{30: "2.0.1"}, from: 2, to: 31, share: "100%", dates: "24–30 Mar", isCurrent: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			q := report.Query{From: march(tt.from), To: march(tt.to)}
@@ -49,9 +50,9 @@ func TestSharesCoverSevenDays(t *testing.T) {
 			require.NoError(t, err)
 
 			share := s.Percent(withdraw.NewRows(&catalog.Package{Type: catalog.File}, nil), "2.0.1")
-			if share != tt.share || s.Dates != tt.dates || s.IsCurrent != tt.isCurrent {
-				t.Errorf("got %s of %+v, want %s in %s, current: %t", share, s, tt.share, tt.dates, tt.isCurrent)
-			}
+			assert.Equal(t, tt.share, share, "share")
+			assert.Equal(t, tt.dates, s.Dates, "Dates")
+			assert.Equal(t, tt.isCurrent, s.IsCurrent, "IsCurrent")
 		})
 	}
 }
