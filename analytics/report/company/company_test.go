@@ -4,6 +4,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // shownNames has recorded names and what is shown for them. An empty text is the recorded name.
@@ -104,9 +107,9 @@ func TestOnlyGroupsHaveADomain(t *testing.T) {
 }
 
 func TestMixedCaseIsBetter(t *testing.T) {
-	if !Better("Example", "EXAMPLE") || Better("EXAMPLE", "Example") || Better("Example", "Example") {
-		t.Error("Example must be better than EXAMPLE, and not than itself")
-	}
+	assert.True(t, Better("Example", "EXAMPLE"), "mixed case must be better than capitals")
+	assert.False(t, Better("EXAMPLE", "Example"), "capitals must not be better than mixed case")
+	assert.False(t, Better("Example", "Example"), "a name must not be better than itself")
 }
 
 func TestGroupsFile(t *testing.T) {
@@ -117,9 +120,8 @@ func TestGroupsFile(t *testing.T) {
 			continue
 		}
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		if len(fields) < 2 || !domain.MatchString(fields[1]) {
-			t.Fatalf("%q needs a name, a tab and a domain", line)
-		}
+		require.GreaterOrEqual(t, len(fields), 2, "%q needs a name, a tab and a domain", line)
+		require.Regexp(t, domain, fields[1], "%q needs a name, a tab and a domain", line)
 
 		name := fields[0]
 		if strings.ToLower(name) <= previous {
@@ -131,9 +133,8 @@ func TestGroupsFile(t *testing.T) {
 			if beginning, ok := strings.CutSuffix(spelling, " *"); ok {
 				spelling = beginning + " Example Ltd"
 			}
-			if Name(spelling) != name || Domain(spelling) != fields[1] {
-				t.Errorf("%q is shown as %q, not as %q", spelling, Name(spelling), name)
-			}
+			assert.Equal(t, name, Name(spelling), "shown name of %q", spelling)
+			assert.Equal(t, fields[1], Domain(spelling), "domain of %q", spelling)
 		}
 	}
 }
@@ -145,9 +146,9 @@ func FuzzShownNameKeepsItsKey(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, recorded string) {
 		name := Name(recorded)
-		if Key(name) != Key(recorded) || Name(name) != name {
-			t.Errorf("%q is shown as %q, and that as %q", recorded, name, Name(name))
-		}
+		assert.Equal(t, Key(recorded), Key(name), "key of %q, which is shown as %q", recorded, name)
+		assert.Equal(t, name, Name(name), "%q is shown as %q, which must be shown unchanged", recorded, name)
+
 		if name == "" && strings.TrimSpace(recorded) != "" {
 			t.Errorf("nothing is left of %q", recorded)
 		}
