@@ -20,12 +20,17 @@ func TestDowntimeAboveTwoPercentIsMentioned(t *testing.T) {
 		now     int
 		want    string
 	}{
-		{"exactly 2%", []report.Span{hours(1, 5)}, 300, noSingleCause},
-		{"outages add up", []report.Span{hours(1, 5), hours(8, 9)}, 300, "The gateway was down for 5 hours in this period."},
-		{"after the period", []report.Span{hours(199, 280)}, 300, noSingleCause},
-		{"a period that isn't over", []report.Span{hours(1, 2)}, 10, "The gateway was down for 60 minutes in this period."},
-		{"the earlier period", []report.Span{hours(-150, 1)}, 300, "The gateway was down for 6 days in the one before."},
-		{"both", []report.Span{hours(-10, 80)}, 300, "The gateway was down for 80 hours in this period, and for 10 hours in the one before."},
+		{name: "exactly 2%", outages: []report.Span{hours(1, 5)}, now: 300, want: noSingleCause},
+		{name: "outages add up", outages: []report.Span{hours(1, 5), hours(8, 9)}, now: 300, want: "The gateway was down for 5 hours in this period."},
+		{name: "after the period", outages: []report.Span{hours(199, 280)}, now: 300, want: noSingleCause},
+		{name: "a period that isn't over", outages: []report.Span{hours(1, 2)}, now: 10, want: "The gateway was down for 60 minutes in this period."},
+		{name: "the earlier period", outages: []report.Span{hours(-150, 1)}, now: 300, want: "The gateway was down for 6 days in the one before."},
+		{
+			name:    "both",
+			outages: []report.Span{hours(-10, 80)},
+			now:     300,
+			want:    "The gateway was down for 80 hours in this period, and for 10 hours in the one before.",
+		},
 	} {
 		outages := Outages(func() []report.Span { return tt.outages })
 		got := fell.WithDowntime(outages.Describe(hours(0, 200), c, "the one before", hour(tt.now))).String()

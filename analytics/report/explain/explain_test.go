@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/trend"
@@ -118,7 +121,7 @@ func TestExplain(t *testing.T) {
 		"no downloads":           {one, []effect{during(0, length, 0)}, ""},
 		"unknown networks":       {one, []effect{during(56, length, 0, "")}, "Downloads fell by #%. No single cause. Downloads by people fell by #%."},
 		"people go against it":   {one, []effect{during(56, length, .5, auto), during(56, length, 1.03, people)}, "Downloads fell by #% because of automation. Downloads by people rose by 3%."},
-		"people go along":        {one, []effect{during(56, length, 3, auto), during(56, length, 1.03, people)}, "Downloads rose by #%, most of it automation. Downloads by people rose by 3%."},
+		"people rise too":        {one, []effect{during(56, length, 3, auto), during(56, length, 1.03, people)}, "Downloads rose by #%, most of it automation. Downloads by people rose by 3%."},
 		"mostly automation":      {one, []effect{during(56, length, .5, auto), during(56, length, .9, people)}, "Downloads fell by #%, most of it automation. Downloads by people fell by 10%."},
 		"a day before a release": {one, []effect{during(release-1, length, .28, auto)}, "Automation fell by #% when 2.4.0 came out on 24 Nov." + same},
 		"two days before":        {one, []effect{during(release-2, length, .28, auto)}, "Downloads fell by #%, all of it automation." + same},
@@ -140,9 +143,10 @@ func TestTheReleaseJustBeforeAStepIsNamed(t *testing.T) {
 	for _, days := range []int{1, -2, -1, 0} { // each is likelier than those before
 		in.Releases = append([]explain.Release{{Version: fmt.Sprint(days), Time: first.AddDate(0, 0, release+days)}}, in.Releases...)
 		for range 2 {
-			if got := explain.Explain(in); got.Release == nil || got.Release.Version != fmt.Sprint(days) {
-				t.Errorf("of %v: %s", in.Releases, got)
-			}
+			got := explain.Explain(in)
+			require.NotNil(t, got.Release, "release named in %q, out of %v", got, in.Releases)
+			assert.Equal(t, fmt.Sprint(days), got.Release.Version, "release named in %q, out of %v", got, in.Releases)
+
 			slices.Reverse(in.Releases)
 		}
 	}
@@ -191,9 +195,8 @@ func TestChanceHasNoPercentageAndNoCause(t *testing.T) {
 
 func TestTheStartOfCountingHidesNoRelease(t *testing.T) {
 	in := input(world("lark"), func() float64 { return 0 }, during(0, 28, 0), during(release, length, 1.5))
-	if got := explain.Explain(in); got.Release == nil {
-		t.Errorf("got %s", got)
-	}
+	got := explain.Explain(in)
+	assert.NotNil(t, got.Release, "release named in %q", got)
 }
 
 func TestCombinedValuesAreNoCause(t *testing.T) {
@@ -201,23 +204,28 @@ func TestCombinedValuesAreNoCause(t *testing.T) {
 	for i := range in.Series {
 		in.Series[i].Key = strings.Replace(in.Series[i].Key, "US", report.Others, 1)
 	}
-	if got := explain.Explain(in); got.Key != "" {
-		t.Errorf("got %s", got)
-	}
+	got := explain.Explain(in)
+	assert.Empty(t, got.Key, "cause named in %q", got)
 }
 
 func TestNoiseIsNoCauseAndHidesNone(t *testing.T) {
 	sources := world("lark")
 	slices.SortFunc(sources, func(a, b source) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 	for seed := range uint64(50) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		noise := func() float64 { return .3 * random.NormFloat64() }
-		if r := explain.Explain(input(sources, noise, during(56, length, .95))); r.Sender != "" || r.Key != "" || r.Release != nil {
-			t.Errorf("seed %d, no cause: %s", seed, r)
-		}
-		if r := explain.Explain(input(sources, noise, during(release, length, .28, explain.Automation))); r.Sender != explain.Automation || r.Key != "" || r.Release == nil {
-			t.Errorf("seed %d, a release breaks CI: %s", seed, r)
-		}
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			noise := func() float64 { return .3 * random.NormFloat64() }
+
+			r := explain.Explain(input(sources, noise, during(56, length, .95)))
+			assert.Empty(t, r.Sender, "sender named for mere noise: %s", r)
+			assert.Empty(t, r.Key, "value named for mere noise: %s", r)
+			assert.Nil(t, r.Release, "release named for mere noise: %s", r)
+
+			r = explain.Explain(input(sources, noise, during(release, length, .28, explain.Automation)))
+			assert.Equal(t, explain.Automation, r.Sender, "sender named when a release breaks CI: %s", r)
+			assert.Empty(t, r.Key, "value named when a release breaks CI: %s", r)
+			assert.NotNil(t, r.Release, "release named when it breaks CI: %s", r)
+		})
 	}
 }
 
@@ -227,16 +235,20 @@ func TestAround(t *testing.T) {
 		inWeeks       bool
 		before, after report.Span // zero: none
 	}{
-		{100, true, span(42, 63), span(70, 91)},
-		{80, true, span(56, 63), span(70, 77)},
-		{75, true, span(57, 64), span(65, 72)},
-		{100, false, span(57, 64), span(65, 72)},
+		{known: 100, inWeeks: true, before: span(42, 63), after: span(70, 91)},
+		{known: 80, inWeeks: true, before: span(56, 63), after: span(70, 77)},
+		{known: 75, inWeeks: true, before: span(57, 64), after: span(65, 72)},
+		{known: 100, before: span(57, 64), after: span(65, 72)},
 		{known: 71},
 	} {
-		before, after, ok := explain.Around(first.AddDate(0, 0, release), span(0, c.known), c.inWeeks)
-		if ok == c.before.From.IsZero() || ok && (before != c.before || after != c.after) {
-			t.Errorf("%d days, in weeks %t: %v, %v, %t", c.known, c.inWeeks, before, after, ok)
-		}
+		t.Run(fmt.Sprintf("known=%d,inWeeks=%t", c.known, c.inWeeks), func(t *testing.T) {
+			before, after, ok := explain.Around(first.AddDate(0, 0, release), span(0, c.known), c.inWeeks)
+			require.Equal(t, !c.before.From.IsZero(), ok, "whether there are enough days")
+			if ok {
+				assert.Equal(t, c.before, before, "span before the release")
+				assert.Equal(t, c.after, after, "span after the release")
+			}
+		})
 	}
 	if _, _, ok := explain.Around(first.AddDate(0, 0, release), span(release-6, 100), true); ok {
 		t.Error("six days before a release are enough")
@@ -249,9 +261,9 @@ func TestTotal(t *testing.T) {
 		{1100, 1000}: "1,100 views, compared with 1,000 in the previous period.", {0, 3}: "No views, compared with 3 in the previous period.",
 		{1, 1000}: "Views fell by 99%.", {9990, 1000}: "Views rose by 899%.", {10000, 1000}: "Views rose 10-fold.",
 	} {
-		if got := explain.Total("views", explain.PeriodName{}, counts[0], counts[1], 1); got.String() != want || got.Steady != strings.Contains(want, "steady") {
-			t.Errorf("%v: got %+v, want %s", counts, got, want)
-		}
+		got := explain.Total("views", explain.PeriodName{}, counts[0], counts[1], 1)
+		assert.Equal(t, want, got.String(), "counts %v", counts)
+		assert.Equal(t, strings.Contains(want, "steady"), got.Steady, "counts %v: Steady", counts)
 	}
 }
 
@@ -307,9 +319,9 @@ func TestReaderNamesReleases(t *testing.T) {
 			Listed: func(context.Context, string) []explain.Release { return c.listed },
 		}
 		q := report.Query{From: one.Period.From, To: one.Period.To, Filters: []report.Filter{{Dimension: report.ByArch}}}
-		if got, err := r.Explain(t.Context(), q, trend.Comparison{Verdict: trend.Comparable, Earlier: one.Before, Scale: 1}, explain.PeriodName{Name: "October"}); err != nil || !strings.Contains(got.String(), c.want) {
-			t.Errorf("%s:\n got %s, %v\nwant %s", name, got, err, c.want)
-		}
+		got, err := r.Explain(t.Context(), q, trend.Comparison{Verdict: trend.Comparable, Earlier: one.Before, Scale: 1}, explain.PeriodName{Name: "October"})
+		require.NoError(t, err, name)
+		assert.Contains(t, got.String(), c.want, name)
 	}
 }
 

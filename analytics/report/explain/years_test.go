@@ -44,26 +44,96 @@ func TestYearsWithAKnownCause(t *testing.T) {
 		release int // day of rocket 2.4.0; 0: none
 		want    string
 	}{
-		{"nothing at all", nil, 0, "Downloads are steady."},
-		{"a release changes nothing", nil, 9, "Downloads are steady."},
-		{"a company leaves", []story{from(0, 0, in("Acme"))}, 0, fell + "automation. Automated downloads from Acme stopped." + steadyPeople},
-		{"a company leaves a week before a release", []story{from(6, 0, in("Acme"))}, 14, fell + "automation. Automated downloads from Acme fell by N%." + steadyPeople},
-		{"a company arrives", []story{between(-400, 3, 0, in("Acme"))}, 0, rose + "automation. Automated downloads from Acme rose from 0 to N." + steadyPeople},
-		{"one CI gets a cache", []story{from(2, 0.2, in("GitHub"))}, 0, fell + "automation. Automated downloads from GitHub fell by N%." + steadyPeople},
-		{"all CI gets a cache", []story{from(0, 0.6, machines)}, 0, fell + "automation." + steadyPeople},
-		{"a release breaks CI", []story{from(10, 0.25, func(f flow) bool { return machines(f) && f.pkg == "rocket" })}, 10, fell + "automation. Automated downloads of rocket fell by N% when N came out on N Dec." + steadyPeople},
-		{"another package falls at a release", []story{from(10, 0.1, func(f flow) bool { return machines(f) && f.pkg == "skylark" })}, 10, fell + "automation. Automated downloads of skylark fell by N%." + steadyPeople},
-		{"a release makes a package known", []story{from(8, 3, func(f flow) bool { return humans(f) && f.pkg == "rocket" })}, 8, rose + "by people. Downloads of rocket by people rose by N% when N came out on N Dec."},
-		{"a holiday in one country", []story{between(7, 21, 0.1, func(f flow) bool { return f.country == "China" })}, 0, fell + "by people. Downloads by people in China fell by N%."},
-		{"a holiday everywhere", []story{between(18, 28, 0.5, all)}, 0, none + " Downloads by people fell by N%."},
-		{"a holiday of people, at a release", []story{between(10, 19, 0.3, humans)}, 10, fell + "by people."},
-		{"a mirror takes over a country", []story{from(0, 0.05, func(f flow) bool { return f.country == "Germany" })}, 0, fell + "in Germany. Downloads in Germany fell by N%. Downloads by people fell by N%."},
-		{"a mirror takes over a client", []story{from(4, 0.15, func(f flow) bool { return f.client == "pip" })}, 0, fell + "with pip. Downloads with pip fell by N%. Downloads by people fell by N%."},
-		{"a package is given up", []story{from(0, 0.1, func(f flow) bool { return f.pkg == "tools" })}, 0, fell + "tools. Downloads of tools fell by N%. Downloads by people fell by N%."},
-		{"a loop in one company's script", []story{between(12, 15, 40, in("Globex"))}, 0, rose + "automation. Automated downloads from Globex rose by N%." + steadyPeople},
-		{"CI moves to another cloud", []story{from(0, 0.6, in("GitHub")), from(0, 2, in("Amazon"))}, 0, "Downloads are steady."},
-		{"three companies change a little", []story{from(0, 0.85, in("GitHub")), from(0, 0.65, in("Acme")), from(0, 0.6, in("Amazon"))}, 0, fell + "automation." + steadyPeople},
-		{"everything grows", []story{func(_ flow, day int) float64 { return math.Pow(1.004, float64(day)) }}, 12, none + " Downloads by people rose by N%."},
+		{name: "nothing at all", want: "Downloads are steady."},
+		{name: "a release changes nothing", release: 9, want: "Downloads are steady."},
+		{
+			name:    "a company leaves",
+			stories: []story{from(0, 0, in("Acme"))},
+			want:    fell + "automation. Automated downloads from Acme stopped." + steadyPeople,
+		},
+		{
+			name:    "a company leaves a week before a release",
+			stories: []story{from(6, 0, in("Acme"))},
+			release: 14,
+			want:    fell + "automation. Automated downloads from Acme fell by N%." + steadyPeople,
+		},
+		{
+			name:    "a company arrives",
+			stories: []story{between(-400, 3, 0, in("Acme"))},
+			want:    rose + "automation. Automated downloads from Acme rose from 0 to N." + steadyPeople,
+		},
+		{
+			name:    "one CI gets a cache",
+			stories: []story{from(2, 0.2, in("GitHub"))},
+			want:    fell + "automation. Automated downloads from GitHub fell by N%." + steadyPeople,
+		},
+		{name: "all CI gets a cache", stories: []story{from(0, 0.6, machines)}, want: fell + "automation." + steadyPeople},
+		{
+			name:    "a release breaks CI",
+			stories: []story{from(10, 0.25, func(f flow) bool { return machines(f) && f.pkg == "rocket" })},
+			release: 10,
+			want:    fell + "automation. Automated downloads of rocket fell by N% when N came out on N Dec." + steadyPeople,
+		},
+		{
+			name:    "another package falls at a release",
+			stories: []story{from(10, 0.1, func(f flow) bool { return machines(f) && f.pkg == "skylark" })},
+			release: 10,
+			want:    fell + "automation. Automated downloads of skylark fell by N%." + steadyPeople,
+		},
+		{
+			name:    "a release makes a package known",
+			stories: []story{from(8, 3, func(f flow) bool { return humans(f) && f.pkg == "rocket" })},
+			release: 8,
+			want:    rose + "by people. Downloads of rocket by people rose by N% when N came out on N Dec.",
+		},
+		{
+			name:    "a holiday in one country",
+			stories: []story{between(7, 21, 0.1, func(f flow) bool { return f.country == "China" })},
+			want:    fell + "by people. Downloads by people in China fell by N%.",
+		},
+		{name: "a holiday everywhere", stories: []story{between(18, 28, 0.5, all)}, want: none + " Downloads by people fell by N%."},
+		{
+			name:    "a holiday of people, at a release",
+			stories: []story{between(10, 19, 0.3, humans)},
+			release: 10,
+			want:    fell + "by people.",
+		},
+		{
+			name:    "a mirror takes over a country",
+			stories: []story{from(0, 0.05, func(f flow) bool { return f.country == "Germany" })},
+			want:    fell + "in Germany. Downloads in Germany fell by N%. Downloads by people fell by N%.",
+		},
+		{
+			name:    "a mirror takes over a client",
+			stories: []story{from(4, 0.15, func(f flow) bool { return f.client == "pip" })},
+			want:    fell + "with pip. Downloads with pip fell by N%. Downloads by people fell by N%.",
+		},
+		{
+			name:    "a package is given up",
+			stories: []story{from(0, 0.1, func(f flow) bool { return f.pkg == "tools" })},
+			want:    fell + "tools. Downloads of tools fell by N%. Downloads by people fell by N%.",
+		},
+		{
+			name:    "a loop in one company's script",
+			stories: []story{between(12, 15, 40, in("Globex"))},
+			want:    rose + "automation. Automated downloads from Globex rose by N%." + steadyPeople,
+		},
+		{
+			name:    "CI moves to another cloud",
+			stories: []story{from(0, 0.6, in("GitHub")), from(0, 2, in("Amazon"))},
+			want:    "Downloads are steady.",
+		},
+		{
+			name:    "three companies change a little",
+			stories: []story{from(0, 0.85, in("GitHub")), from(0, 0.65, in("Acme")), from(0, 0.6, in("Amazon"))},
+			want:    fell + "automation." + steadyPeople,
+		},
+		{
+			name:    "everything grows",
+			stories: []story{func(_ flow, day int) float64 { return math.Pow(1.004, float64(day)) }},
+			release: 12,
+			want:    none + " Downloads by people rose by N%.",
+		},
 	} {
 		t.Run(year.name, func(t *testing.T) {
 			got := explain.Explain(madeUpYear(year.stories, year.release)).String()
