@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -87,8 +88,11 @@ func TestPackagesInFilters(t *testing.T) {
 	} {
 		packages := &Packages{View: store.View(), Owner: c.owner, Visible: func(p *catalog.Package) bool { return p.ID != "p-hidden" }}
 		got, err := packages.filterID(c.text)
-		if got != c.want || (err != nil) != (c.want == "") {
-			t.Errorf("%s of %q: got %q, %v, want %q", c.text, c.owner, got, err, c.want)
+		assert.Equal(t, c.want, got, "%s of %q", c.text, c.owner)
+		if c.want == "" {
+			assert.Error(t, err, "%s of %q", c.text, c.owner)
+		} else {
+			assert.NoError(t, err, "%s of %q", c.text, c.owner)
 		}
 	}
 }
@@ -103,8 +107,7 @@ func FuzzTranslatingTwiceChangesNothing(f *testing.F) {
 			return
 		}
 		again, err := Reader{}.Exclusion(stored)
-		if mistakes := ExclusionMistakes(stored); again != stored || len(mistakes) > 0 {
-			t.Errorf("%q became %q, then %q, %v, with the mistakes %v", query, stored, again, err, mistakes)
-		}
+		assert.Equal(t, stored, again, "second translation of %q (error: %v)", query, err)
+		assert.Empty(t, ExclusionMistakes(stored), "mistakes in %q, the translation of %q", stored, query)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -32,9 +33,10 @@ func TestRangesSelectRecordedVersions(t *testing.T) {
 		filters, err := Reader{}.Terms([]string{term})
 		require.NoError(t, err)
 		ranges, err := ReadRanges(t.Context(), recorded, report.Query{Filters: filters})
-		if got := strings.Join(ranges.Apply(filters)[0].Values[1:], " "); err != nil || got != want {
-			t.Errorf("%s: got %q, %v; want %q", term, got, err, want)
-		}
+		require.NoError(t, err, term)
+
+		got := strings.Join(ranges.Apply(filters)[0].Values[1:], " ")
+		assert.Equal(t, want, got, term)
 	}
 }
 
@@ -50,9 +52,11 @@ func TestRangesAreNotStored(t *testing.T) {
 	for query, isRange := range map[string]bool{"version=%3C1.6": true, "version!=1.*": true, "version=1.x": false, "version=%3Cscript": false} {
 		_, exclusionErr := Reader{}.Exclusion(query)
 		_, _, segmentErr := Reader{}.Segment(query, false)
-		if (exclusionErr != nil) != isRange || (segmentErr != nil) != isRange || (len(SegmentMistakes(query)) > 0) != isRange {
-			t.Errorf("%s: got %v, %v and %v", query, exclusionErr, segmentErr, SegmentMistakes(query))
-		}
+		assert.Equal(t, isRange, exclusionErr != nil, "whether %s is refused as an exclusion (error: %v)", query, exclusionErr)
+		assert.Equal(t, isRange, segmentErr != nil, "whether %s is refused as a segment (error: %v)", query, segmentErr)
+
+		mistakes := SegmentMistakes(query)
+		assert.Equal(t, isRange, len(mistakes) > 0, "whether the segment %s has mistakes: %v", query, mistakes)
 	}
 }
 
