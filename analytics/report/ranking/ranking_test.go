@@ -3,13 +3,13 @@ package ranking
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -63,25 +63,36 @@ func reader(t *testing.T) Reader {
 func TestRows(t *testing.T) {
 	r, packages := reader(t), slices.Values([]*catalog.Package{cli, signups, shared, unused})
 	rows, compared, err := r.Count(t.Context(), packages)
-	if err = errors.Join(err, r.Describe(t.Context(), slices.Collect(maps.Values(rows)))); err != nil || !compared {
-		t.Fatal(compared, err)
+	require.NoError(t, err)
+	require.True(t, compared, "the periods must be compared")
+	require.NoError(t, r.Describe(t.Context(), slices.Collect(maps.Values(rows))))
+
+	type shown struct {
+		count, before, people     int64
+		counts                    []int64
+		change, version, released string
 	}
-	got := map[string]string{}
+	got := map[string]shown{}
 	for id, row := range rows {
-		got[id] = fmt.Sprintf("%d after %d (%s), %d by people, %v, %q since %s", row.Count, row.Before, row.Change, row.People, row.Counts, row.Version, row.Released.Format(time.DateOnly))
+		got[id] = shown{
+			count: row.Count, before: row.Before, people: row.People, counts: row.Counts,
+			change: row.Change.String(), version: row.Version, released: row.Released.Format(time.DateOnly),
+		}
 	}
-	if want := map[string]string{
-		"cli":     `5 after 3 (was 3), 1 by people, [0 0 0 0 0 0 5], "1.10" since 2026-11-15`,
-		"signups": `2 after 0 (was 0), 2 by people, [0 0 0 0 0 0 2], "1.0" since 0001-01-01`,
-	}; !maps.Equal(got, want) { // orbit began in the earlier week, so it isn't compared
-		t.Errorf("got  %q\nwant %q", got, want)
-	}
+	// orbit began in the earlier week, so it isn't compared.
+	assert.Equal(t, map[string]shown{
+		"cli":     {count: 5, before: 3, people: 1, counts: []int64{0, 0, 0, 0, 0, 0, 5}, change: "was 3", version: "1.10", released: "2026-11-15"},
+		"signups": {count: 2, before: 0, people: 2, counts: []int64{0, 0, 0, 0, 0, 0, 2}, change: "was 0", version: "1.0", released: "0001-01-01"},
+	}, got)
 
 	broken := errors.New("broken")
 	for _, want := range []error{nil, broken} {
 		r.Compare = func(context.Context, report.Query) (trend.Comparison, error) { return trend.Comparison{}, want }
-		if rows, compared, err := r.Count(t.Context(), packages); !errors.Is(err, want) || compared || err == nil && len(rows) != 2 {
-			t.Errorf("without an earlier period (%v): %d rows, compared: %v, %v", want, len(rows), compared, err)
+		rows, compared, err := r.Count(t.Context(), packages)
+		assert.ErrorIs(t, err, want, "Count must return the error of Compare")
+		assert.False(t, compared, "compared without an earlier period (error of Compare: %v)", want)
+		if err == nil {
+			assert.Len(t, rows, 2, "rows without an earlier period")
 		}
 	}
 }
@@ -91,9 +102,8 @@ func TestTrendLinesHaveOnlyWholeWeeks(t *testing.T) {
 	r.Query, r.Step = r.Query.During(trend.LastDays(now, 35)), report.Week // from a Wednesday to a Tuesday
 
 	row := &Row{Package: cli}
-	if err := r.Describe(t.Context(), []*Row{row}); err != nil || !slices.Equal(row.Counts, []int64{2, 0, 3, 0}) {
-		t.Errorf("got %v, %v", row.Counts, err)
-	}
+	require.NoError(t, r.Describe(t.Context(), []*Row{row}))
+	assert.Equal(t, []int64{2, 0, 3, 0}, row.Counts, "counts by week")
 }
 
 // monthly has the counts of owners by month.
@@ -140,9 +150,7 @@ func TestSort(t *testing.T) {
 
 func TestMatcher(t *testing.T) {
 	for search, want := range map[string]bool{"": true, "ROCK": true, "acm rock": true, "me/ro": true, "file": true, "rocket orbit": false, "fil": false} {
-		if got := Matcher(search)(cli); got != want {
-			t.Errorf("%q: %v", search, got)
-		}
+		assert.Equal(t, want, Matcher(search)(cli), "whether %q finds the file package acme/Rocket", search)
 	}
 	if !Matcher("docker IMAGE")(shared) {
 		t.Error("a package isn't found by the code and the name of its type")
