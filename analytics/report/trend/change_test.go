@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
@@ -23,9 +25,7 @@ func TestChangesInWords(t *testing.T) {
 
 func TestChanceNamesWhatAShorterMonthCounted(t *testing.T) {
 	c := trend.Comparison{Verdict: trend.Comparable, Scale: 31.0 / 28}
-	if got := c.Change(340, 280).String(); got != "was 280" {
-		t.Errorf("got %q", got)
-	}
+	assert.Equal(t, "was 280", c.Change(340, 280).String())
 }
 
 func TestMeansAreJudgedByTheirSums(t *testing.T) {
