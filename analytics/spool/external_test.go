@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -39,7 +38,7 @@ func startServers(t *testing.T, n int) (servers []*server.Server, urls string) {
 		require.NoError(t, err)
 		s.Start()
 		t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
-		if !s.ReadyForConnections(patience) {
+		if !s.ReadyForConnections(testwait.Timeout) {
 			t.Fatal("server not ready")
 		}
 		servers = append(servers, s)
@@ -71,12 +70,12 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 	s := open(t, Options{Dir: dir, Node: "n1", URL: url, MaxBytes: 1 << 30}) // the server reserves the space
 	serve(t, s)
 	other := open(t, Options{Node: "n2", URL: url, MaxBytes: 1 << 30})
-	if err := open(t, Options{Node: "n3", URL: url, MaxBytes: 1 << 30, Replicas: 3}).Writable(); err == nil || !strings.Contains(err.Error(), "replicas") {
-		t.Errorf("three replicas on one server: %v", err)
-	}
-	if err := open(t, Options{Node: "n4", URL: url, MaxBytes: 1 << 60}).Writable(); err == nil || !strings.Contains(err.Error(), "lower --spool-max-bytes") {
-		t.Errorf("more space than the server has: %v", err)
-	}
+	err := open(t, Options{Node: "n3", URL: url, MaxBytes: 1 << 30, Replicas: 3}).Writable()
+	assert.ErrorContains(t, err, "replicas", "three replicas on one server")
+
+	err = open(t, Options{Node: "n4", URL: url, MaxBytes: 1 << 60}).Writable()
+	assert.ErrorContains(t, err, "lower --spool-max-bytes", "more space than the server has")
+
 	first := s.Status().Incarnation
 	mustPublish(t, s, "a")
 	mustPublish(t, s, "b")
@@ -87,10 +86,12 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 	conn, err := other.Connect("ingest n2")
 	require.NoError(t, err)
 	defer conn.Close()
-	assert.NoError(t, ReportPosition(conn, "n1", "n2", Position{Incarnation: first, Sequence: 2}, patience))
-	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Stored != 2 || st.Pending != 0 {
-		t.Errorf("status %+v", st)
-	}
+	assert.NoError(t, ReportPosition(conn, "n1", "n2", Position{Incarnation: first, Sequence: 2}, testwait.Timeout))
+	st := s.Status()
+	require.Len(t, st.Readers, 1, "Readers")
+	assert.EqualValues(t, 2, st.Readers[0].Stored, "position of the reader")
+	assert.Zero(t, st.Pending, "Pending")
+
 	s.Close(t.Context())
 	s = open(t, Options{Dir: dir, Node: "n1", URL: url})
 	if got := mustPublish(t, s, "c"); got != 3 {
@@ -100,12 +101,12 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 	if got := segments(t, s); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("segments %v, want %v", got, want)
 	}
-	if err := ReportPosition(conn, "n1", "n2", Position{Incarnation: first, Sequence: 3}, patience); !errors.Is(err, ErrStale) {
+	if err := ReportPosition(conn, "n1", "n2", Position{Incarnation: first, Sequence: 3}, testwait.Timeout); !errors.Is(err, ErrStale) {
 		t.Errorf("position in the previous incarnation: %v", err)
 	}
-	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Stored != 2 {
-		t.Errorf("readers after a restart: %+v", st.Readers)
-	}
+	st = s.Status()
+	require.Len(t, st.Readers, 1, "readers after a restart")
+	assert.EqualValues(t, 2, st.Readers[0].Stored, "position of the reader after a restart")
 }
 
 func TestUnreadMessagesSurviveTemporaryUseOfExternalServers(t *testing.T) {
@@ -145,9 +146,10 @@ func TestPublishingContinuesWhenAnExternalServerFails(t *testing.T) {
 	}
 	testwait.Until(t, "the stream accepts batches", func() bool { return put() && len(acked) >= 20 })
 	info, err := mustStream(t, s).Info(context.Background())
-	if err != nil || info.Config.Replicas != 3 || info.Cluster == nil {
-		t.Fatalf("stream %+v, %v", info, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, 3, info.Config.Replicas, "replicas of the stream")
+	require.NotNil(t, info.Cluster, "cluster of the stream")
+
 	for _, server := range servers {
 		if server.Name() == info.Cluster.Leader {
 			server.Shutdown()
@@ -183,9 +185,9 @@ func TestCredentialsFromWindowsAreRead(t *testing.T) {
 		if err := credentials(path)(&o); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if jwt, err := o.UserJWT(); err != nil || jwt != "eyJ0.eyJ1.c2ln" {
-			t.Errorf("%s: %q, %v", name, jwt, err)
-		}
+		jwt, err := o.UserJWT()
+		require.NoError(t, err, name)
+		assert.Equal(t, "eyJ0.eyJ1.c2ln", jwt, "%s: jwt", name)
 	}
 }
 
@@ -210,9 +212,7 @@ func TestOldServersAreRefused(t *testing.T) {
 		}
 	}()
 	s := open(t, Options{Node: "n1", URL: "nats://" + listener.Addr().String()})
-	if err := s.Writable(); err == nil || !strings.Contains(err.Error(), "has version 2.9.25; it needs 2.10 or later") {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorContains(t, s.Writable(), "has version 2.9.25; it needs 2.10 or later")
 	for version, want := range map[string]bool{"2.10.0": true, "2.15.2-RC.1": true, "3.0.0": true, "2.2.6": false, "1.4.1": false, "": false} {
 		if supported(version) != want {
 			t.Errorf("supported(%q) = %t", version, !want)

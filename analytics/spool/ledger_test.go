@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -22,9 +23,12 @@ func TestEveryWrongBitOfTheLedgerIsNoticed(t *testing.T) {
 	l, err := createLedger(path, "stream", want, 2)
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(l.record(12345), l.close()))
-	if got, acknowledged, err := readLedger(path, "stream"); err != nil || acknowledged != 12345 || !reflect.DeepEqual(got, want) {
-		t.Fatalf("got %+v, %d, %v", got, acknowledged, err)
-	}
+
+	got, acknowledged, err := readLedger(path, "stream")
+	require.NoError(t, err)
+	require.EqualValues(t, 12345, acknowledged, "acknowledged sequence")
+	require.Equal(t, want, got, "history in the intact ledger")
+
 	if _, _, err := readLedger(path, "of another node"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("ledger of another stream: %v", err)
 	}
@@ -87,14 +91,14 @@ func TestStreamThatGoesBackGetsANewIncarnation(t *testing.T) {
 			testwait.Until(t, "restarted", func() bool { return s.Writable() == nil && s.Status().Incarnation != before })
 			sequence := mustPublish(t, s, "b")
 			msg, err := mustStream(t, s).GetMsg(t.Context(), sequence)
-			if err != nil || IncarnationOf(msg.Header) == before {
-				t.Errorf("message %d is not in the new incarnation: %v", sequence, err)
-			}
+			require.NoError(t, err, "message %d", sequence)
+			assert.NotEqual(t, before, IncarnationOf(msg.Header), "message %d is not in the new incarnation", sequence)
 
 			h, err := ReadHistory(mustStream(t, s).CachedInfo().Config.Metadata, 1)
-			if err != nil || len(h.Cuts) != 1 || h.Cuts[0].Incarnation != before || h.Cuts[0].To != 6 {
-				t.Errorf("cuts %v, %v", h.Cuts, err)
-			}
+			require.NoError(t, err)
+			require.Len(t, h.Cuts, 1, "Cuts")
+			assert.Equal(t, before, h.Cuts[0].Incarnation, "incarnation of the cut")
+			assert.EqualValues(t, 6, h.Cuts[0].To, "end of the cut")
 		})
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"math/big"
-	"strings"
 	"testing"
 	"time"
 
@@ -81,7 +80,7 @@ func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
 	}})
 	mustPublish(t, s, "a")
 	dial := func(certificates ...tls.Certificate) (*nats.Conn, error) {
-		return nats.Connect("tls://"+s.Addr(), nats.TLSHandshakeFirst(), nats.NoReconnect(), nats.Timeout(patience),
+		return nats.Connect("tls://"+s.Addr(), nats.TLSHandshakeFirst(), nats.NoReconnect(), nats.Timeout(testwait.Timeout),
 			nats.Secure(&tls.Config{RootCAs: config.ClientCAs, ServerName: "spool", Certificates: certificates, MinVersion: tls.VersionTLS13}),
 			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 	}
@@ -95,19 +94,20 @@ func TestReadersMayOnlyReadAndReportTheirPosition(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	s.Disconnect("r2") // another node
-	if reply, err := conn.Request("$JS.API.STREAM.MSG.GET."+s.stream, []byte(`{"seq":1}`), patience); err != nil || !strings.Contains(string(reply.Data), `"data":"AAAA`) {
-		t.Errorf("reading a message: %v", err)
-	}
-	assert.NoError(t, ReportPosition(conn, "n1", "r1", Position{Incarnation: s.Status().Incarnation, Sequence: 1}, patience))
+	reply, err := conn.Request("$JS.API.STREAM.MSG.GET."+s.stream, []byte(`{"seq":1}`), testwait.Timeout)
+	require.NoError(t, err, "reading a message")
+	assert.Contains(t, string(reply.Data), `"data":"AAAA`, "reply with the message")
+
+	assert.NoError(t, ReportPosition(conn, "n1", "r1", Position{Incarnation: s.Status().Incarnation, Sequence: 1}, testwait.Timeout))
 	for _, subject := range []string{PositionSubject("n1", "r2"), s.subject, "$JS.API.STREAM.DELETE." + s.stream, "$JS.API.STREAM.PURGE." + s.stream} {
-		if _, err := conn.Request(subject, nil, patience); !errors.Is(err, nats.ErrNoResponders) {
-			t.Errorf("%s: %v", subject, err)
-		}
+		_, err := conn.Request(subject, nil, testwait.Timeout)
+		assert.ErrorIs(t, err, nats.ErrNoResponders, "a reader's request to %s", subject)
 	}
 	tryReplySubjects(t, s, conn)
-	if st := s.Status(); len(st.Readers) != 1 || st.Readers[0].Node != "r1" {
-		t.Errorf("status %+v", st)
-	}
+	st := s.Status()
+	require.Len(t, st.Readers, 1, "Readers")
+	assert.Equal(t, "r1", st.Readers[0].Node, "reader")
+
 	s.Disconnect("r1")
 	testwait.Until(t, "the connection is closed", conn.IsClosed)
 }
@@ -119,7 +119,7 @@ func tryReplySubjects(t *testing.T, s *Spool, conn *nats.Conn) {
 	next := "$JS.API.CONSUMER.MSG.NEXT." + s.stream + ".c"
 	ask := func(subject, request string) {
 		t.Helper()
-		_, err := conn.Request(subject, []byte(request), patience)
+		_, err := conn.Request(subject, []byte(request), testwait.Timeout)
 		require.NoError(t, err)
 	}
 	ask("$JS.API.CONSUMER.CREATE."+s.stream+".c", `{"stream_name":"`+s.stream+`","config":{"name":"c","deliver_policy":"new","ack_policy":"none"}}`)
@@ -130,8 +130,8 @@ func tryReplySubjects(t *testing.T, s *Spool, conn *nats.Conn) {
 	for _, subject := range []string{"$JS.API.STREAM.PURGE." + s.stream, PositionSubject("n1", "r2")} {
 		ask("$JS.API.CONSUMER.CREATE."+s.stream, `{"stream_name":"`+s.stream+`","config":{"deliver_subject":"`+subject+`","deliver_policy":"all","ack_policy":"none","headers_only":true}}`)
 	}
-	ask(next, `{"no_wait":true}`) // it takes the same way as the replies
-	if state := mustStream(t, s).CachedInfo().State; state.FirstSeq != 1 || state.LastSeq != 1 {
-		t.Errorf("the stream was changed: %+v", state)
-	}
+	ask(next, `{"no_wait":true}`) // its answer takes the same path as the replies
+	state := mustStream(t, s).CachedInfo().State
+	assert.EqualValues(t, 1, state.FirstSeq, "the stream was changed: FirstSeq")
+	assert.EqualValues(t, 1, state.LastSeq, "the stream was changed: LastSeq")
 }

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestTheRetentionInForceIsKnownAlsoWhileTheSpoolIsClosed(t *testing.T) {
@@ -24,7 +26,7 @@ func TestTheRetentionInForceIsKnownAlsoWhileTheSpoolIsClosed(t *testing.T) {
 	s := open(t, Options{})
 	for id, p := range reports {
 		p.Incarnation = s.Status().Incarnation
-		require.NoError(t, ReportPosition(s.running.Load().conn, "n1", id, p, patience))
+		require.NoError(t, ReportPosition(s.running.Load().conn, "n1", id, p, testwait.Timeout))
 	}
 	if got := s.Retentions(); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -53,8 +55,8 @@ func TestTheLaterReportOfARetentionCountsAfterAChangeOfServers(t *testing.T) {
 	require.NoError(t, err)
 
 	for _, id := range []string{"embedded", "external"} {
-		if got := SavedRetention(dir, id); got == nil || *got != later.Retention {
-			t.Errorf("%s: got %v, want %v", id, got, later.Retention)
-		}
+		got := SavedRetention(dir, id)
+		require.NotNil(t, got, "saved retention of the reader %q", id)
+		assert.Equal(t, later.Retention, *got, "saved retention of the reader %q", id)
 	}
 }

@@ -1,7 +1,6 @@
 package spool
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -22,9 +22,10 @@ func TestReadersAreKeptAfterARestart(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		mustPublish(t, s, id)
 	}
-	if st := s.Status(); st.Messages != 3 || st.Pending != 3 {
-		t.Errorf("%d messages, %d pending", st.Messages, st.Pending)
-	}
+	st := s.Status()
+	assert.EqualValues(t, 3, st.Messages, "Messages")
+	assert.EqualValues(t, 3, st.Pending, "Pending")
+
 	s.AddReader("away")
 	s.AddReader("new")
 	s.AddReader("gone")
@@ -33,14 +34,18 @@ func TestReadersAreKeptAfterARestart(t *testing.T) {
 	s.RemoveReader("gone")
 	s.SetPosition("gone", 3)
 	s.Close(t.Context())
+
 	s = open(t, Options{Dir: dir})
-	st := s.Status()
-	if len(st.Readers) != 2 || st.Readers[0].Node != "away" || st.Readers[0].Behind != 1 || st.Readers[1].Behind != 3 || !st.Readers[1].Reported.IsZero() {
-		t.Errorf("readers %+v", st.Readers)
-	}
-	if st.Pending != 3 || st.Unshipped != 1 {
-		t.Errorf("pending %d, unshipped %d", st.Pending, st.Unshipped)
-	}
+	st = s.Status()
+	require.Len(t, st.Readers, 2, "readers after a restart")
+	assert.Equal(t, "away", st.Readers[0].Node, "first reader")
+	assert.EqualValues(t, 1, st.Readers[0].Behind, "messages that the absent reader lacks")
+	assert.EqualValues(t, 3, st.Readers[1].Behind, "messages that the new reader lacks")
+	assert.True(t, st.Readers[1].Reported.IsZero(), "the new reader never reported, but has the time %v", st.Readers[1].Reported)
+
+	assert.EqualValues(t, 3, st.Pending, "pending messages after a restart")
+	assert.EqualValues(t, 1, st.Unshipped, "unshipped messages after a restart")
+
 	s.AddReader("gone")
 	s.SetPosition("gone", 3)
 	if got := s.Unshipped(); got != 0 {
@@ -75,17 +80,22 @@ func TestFullStreamDropsMessagesThatOneReaderHas(t *testing.T) {
 	s.AddReader("near")
 	s.AddReader("away")
 	n := fill(t, s)
-	if st := s.Status(); st.First > 1 || st.Unshipped != n { // 0 before the first check of the stream
-		t.Fatalf("removed messages that no reader has: %+v", st)
-	}
+
+	// First is 0 until the spool has checked the stream once.
+	st := s.Status()
+	require.LessOrEqual(t, st.First, uint64(1), "removed messages that no reader has: First")
+	require.Equal(t, n, st.Unshipped, "removed messages that no reader has: Unshipped")
+
 	testwait.Until(t, "the oldest message is known", func() bool { return time.Since(s.Status().Oldest) < time.Hour })
 	s.SetPosition("near", n)
 	// A check that began before the stream was full may also report it as writable.
 	testwait.Until(t, "writable again, with the oldest messages removed", func() bool { return s.Writable() == nil && s.Status().First > 1 })
-	st := s.Status()
-	if st.Readers[0].Node != "away" || st.Readers[0].Dropped != st.First-1 || st.Readers[1].Dropped != 0 || st.First > n {
-		t.Errorf("status %+v", st)
-	}
+	st = s.Status()
+	assert.Equal(t, "away", st.Readers[0].Node, "first reader")
+	assert.Equal(t, st.First-1, st.Readers[0].Dropped, "messages dropped for the absent reader")
+	assert.Zero(t, st.Readers[1].Dropped, "messages dropped for the reader that has all")
+	assert.LessOrEqual(t, st.First, n, "first message; only the oldest may be removed")
+
 	if !st.Oldest.IsZero() {
 		t.Errorf("oldest unshipped %v, want none", st.Oldest)
 	}
@@ -102,9 +112,9 @@ func TestDroppedMessagesAreCountedAfterARestart(t *testing.T) {
 		require.NoError(t, s.remove(t.Context(), s.running.Load(), stream, mustStream(t, s).CachedInfo().State, upTo))
 	}
 	s.Close(t.Context())
-	if readers := open(t, s.opts).Status().Readers; len(readers) != 1 || readers[0].Dropped != 2 {
-		t.Errorf("readers %+v, want one with 2 dropped messages", readers)
-	}
+	readers := open(t, s.opts).Status().Readers
+	require.Len(t, readers, 1, "readers")
+	assert.EqualValues(t, 2, readers[0].Dropped, "dropped messages after a restart")
 }
 
 func TestOldMessagesAreRemovedAfterAllReadersStoredThem(t *testing.T) {
@@ -127,24 +137,31 @@ func TestOldMessagesAreRemovedAfterAllReadersStoredThem(t *testing.T) {
 		{time.Now().Add(time.Hour), 4, 4},
 		{time.Now().Add(-time.Hour), 4, 0},
 	} {
-		if got, err := olderThan(t.Context(), stream, info.State, test.before, test.upTo); err != nil || got != test.want {
-			t.Errorf("older than %v up to %d: %d, %v; want %d", test.before, test.upTo, got, err, test.want)
-		}
+		got, err := olderThan(t.Context(), stream, info.State, test.before, test.upTo)
+		require.NoError(t, err, "older than %v up to %d", test.before, test.upTo)
+		assert.Equal(t, test.want, got, "older than %v up to %d", test.before, test.upTo)
 	}
+
 	s.SetPosition("fast", 4)
 	for _, c := range []struct {
+		name          string
 		age           time.Duration
 		doubt         error
 		stored, first uint64
-	}{{71 * time.Hour, nil, 2, 1}, {73 * time.Hour, errors.New("the clock may be wrong"), 2, 1}, {73 * time.Hour, nil, 0, 1}, {73 * time.Hour, nil, 2, 3}} {
+	}{
+		{name: "younger than the minimum age", age: 71 * time.Hour, stored: 2, first: 1},
+		{name: "the clock is in doubt", age: 73 * time.Hour, doubt: errors.New("the clock may be wrong"), stored: 2, first: 1},
+		{name: "a reader has stored nothing", age: 73 * time.Hour, stored: 0, first: 1},
+		{name: "old and stored", age: 73 * time.Hour, stored: 2, first: 3},
+	} {
 		s.opts.Clock = func(now time.Time) (time.Time, error) { return now.Add(c.age), c.doubt }
 		s.SetPosition("slow", c.stored)
-		if _, err := s.retain(t.Context(), s.running.Load(), stream, info.State, s.opts.MaxBytes); err != nil {
-			t.Fatal(err)
-		}
-		if info, err = stream.Info(t.Context()); err != nil || info.State.FirstSeq != c.first {
-			t.Errorf("%+v: first %d, %v", c, info.State.FirstSeq, err)
-		}
+		_, err := s.retain(t.Context(), s.running.Load(), stream, info.State, s.opts.MaxBytes)
+		require.NoError(t, err, c.name)
+
+		info, err = stream.Info(t.Context())
+		require.NoError(t, err, c.name)
+		assert.Equal(t, c.first, info.State.FirstSeq, "%s: first remaining message", c.name)
 	}
 }
 
@@ -153,28 +170,34 @@ func TestMessagesAreRemovedOnlyAsFarAsNecessary(t *testing.T) {
 		limit                      float64 // relative to the size of ten messages
 		slow, fast, first, dropped uint64
 	}{
-		{1.3, 10, 10, 1, 0},
-		{1.2, 10, 10, 4, 0},
-		{1.2, 1, 10, 2, 0},
-		{1.2, 0, 10, 1, 0}, // not full yet
-		{1.05, 0, 10, 3, 2},
-		{0.95, 0, 10, 4, 3},
-		{0.95, 0, 1, 2, 1},
-		{0.95, 0, 0, 1, 0},
+		{limit: 1.3, slow: 10, fast: 10, first: 1},
+		{limit: 1.2, slow: 10, fast: 10, first: 4},
+		{limit: 1.2, slow: 1, fast: 10, first: 2},
+		{limit: 1.2, slow: 0, fast: 10, first: 1}, // not full yet
+		{limit: 1.05, slow: 0, fast: 10, first: 3, dropped: 2},
+		{limit: 0.95, slow: 0, fast: 10, first: 4, dropped: 3},
+		{limit: 0.95, slow: 0, fast: 1, first: 2, dropped: 1},
+		{limit: 0.95, slow: 0, fast: 0, first: 1},
 	} {
-		s := open(t, Options{})
-		for i := range 10 {
-			mustPublish(t, s, fmt.Sprint(i))
-		}
-		s.SetPosition("fast", c.fast)
-		s.SetPosition("slow", c.slow)
-		stream := mustStream(t, s)
-		state := stream.CachedInfo().State
-		removed, err := s.retain(t.Context(), s.running.Load(), stream, state, int64(c.limit*float64(state.Bytes)))
-		first, readers := mustStream(t, s).CachedInfo().State.FirstSeq, s.Status().Readers
-		if err != nil || removed != (c.first > 1) || first != c.first || readers[0].Dropped != 0 || readers[1].Dropped != c.dropped {
-			t.Errorf("%+v: removed %v, %v, first %d, readers %+v", c, removed, err, first, readers)
-		}
+		t.Run(fmt.Sprintf("limit=%v,slow=%d,fast=%d", c.limit, c.slow, c.fast), func(t *testing.T) {
+			s := open(t, Options{})
+			for i := range 10 {
+				mustPublish(t, s, fmt.Sprint(i))
+			}
+			s.SetPosition("fast", c.fast)
+			s.SetPosition("slow", c.slow)
+
+			stream := mustStream(t, s)
+			state := stream.CachedInfo().State
+			removed, err := s.retain(t.Context(), s.running.Load(), stream, state, int64(c.limit*float64(state.Bytes)))
+			require.NoError(t, err)
+
+			first, readers := mustStream(t, s).CachedInfo().State.FirstSeq, s.Status().Readers
+			assert.Equal(t, c.first > 1, removed, "whether messages were removed")
+			assert.Equal(t, c.first, first, "first remaining message")
+			assert.Zero(t, readers[0].Dropped, "messages dropped for the fast reader")
+			assert.Equal(t, c.dropped, readers[1].Dropped, "messages dropped for the slow reader")
+		})
 	}
 }
 
@@ -193,9 +216,9 @@ func TestEachChangeOfReadersIsSaved(t *testing.T) {
 		change()
 		s.saveReaders()
 		want, _ := json.Marshal(s.readers)
-		if got, err := os.ReadFile(s.readersPath()); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("change %d: saved %s, %v, want %s", i, got, err, want)
-		}
+		got, err := os.ReadFile(s.readersPath())
+		require.NoError(t, err, "change %d", i)
+		assert.Equal(t, string(want), string(got), "saved readers after change %d", i)
 	}
 }
 
@@ -203,7 +226,7 @@ func TestReadersAreComparedByTheirRetention(t *testing.T) {
 	s := open(t, Options{})
 	s.RemoveReader("removed")
 	for id, retention := range map[string]time.Duration{"old": 0, "a": 1, "b": 2, "c": 2, "d": Forever, "removed": Forever} {
-		require.NoError(t, ReportPosition(s.running.Load().conn, "n1", id, Position{Incarnation: s.Status().Incarnation, Sequence: 0, Retention: retention}, patience))
+		require.NoError(t, ReportPosition(s.running.Load().conn, "n1", id, Position{Incarnation: s.Status().Incarnation, Sequence: 0, Retention: retention}, testwait.Timeout))
 	}
 	s.Close(t.Context())
 	s = open(t, s.opts)
@@ -222,12 +245,19 @@ func TestStatusHasTheOldestMessageThatNoReaderHas(t *testing.T) {
 	s.AddReader("away")
 	stream := mustStream(t, s)
 	for stored := range uint64(3) {
-		s.SetPosition("near", stored)
-		s.observe(t.Context(), stream, stream.CachedInfo().State)
-		next, err := stream.GetMsg(t.Context(), stored+1)
-		if st := s.Status(); err != nil || !st.Oldest.Equal(next.Time) || st.Messages != 3 || st.Last != 3 || st.Bytes == 0 || st.Readers[1].Reported.IsZero() {
-			t.Errorf("%d stored: %+v, %v", stored, st, err)
-		}
+		t.Run(fmt.Sprint(stored, " stored"), func(t *testing.T) {
+			s.SetPosition("near", stored)
+			s.observe(t.Context(), stream, stream.CachedInfo().State)
+			next, err := stream.GetMsg(t.Context(), stored+1)
+			require.NoError(t, err)
+
+			st := s.Status()
+			assert.WithinDuration(t, next.Time, st.Oldest, 0, "Oldest")
+			assert.EqualValues(t, 3, st.Messages, "Messages")
+			assert.EqualValues(t, 3, st.Last, "Last")
+			assert.NotZero(t, st.Bytes, "Bytes")
+			assert.False(t, st.Readers[1].Reported.IsZero(), "the time of the reader's report is missing")
+		})
 	}
 }
 
@@ -239,7 +269,7 @@ func TestOldMessagesAreFoundAlthoughSomeAreMissing(t *testing.T) {
 	require.NoError(t, mustStream(t, s).DeleteMsg(t.Context(), 3))
 
 	stream := mustStream(t, s)
-	if got, err := olderThan(t.Context(), stream, stream.CachedInfo().State, time.Now().Add(time.Hour), 5); err != nil || got != 5 {
-		t.Errorf("got %d, %v, want 5", got, err)
-	}
+	got, err := olderThan(t.Context(), stream, stream.CachedInfo().State, time.Now().Add(time.Hour), 5)
+	require.NoError(t, err)
+	assert.EqualValues(t, 5, got, "last old message")
 }

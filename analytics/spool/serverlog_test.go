@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestServerLogOmitsAddressesAndRepetitions(t *testing.T) {
@@ -23,15 +25,17 @@ func TestServerLogOmitsAddressesAndRepetitions(t *testing.T) {
 		}
 		l.Errorf("Address %q can not be resolved properly", "::")
 		l.Errorf("JetStream failed: %v", "[2001:db8::9]:99 is gone")
-		if got := out.String(); strings.Count(got, "\n") != 2 || strings.Contains(got, "203.0") || strings.Contains(got, "2001:") ||
-			!strings.Contains(got, "level=WARN") || !strings.Contains(got, "level=ERROR") {
-			t.Error(got)
-		}
+
+		got := out.String()
+		assert.Equal(t, 2, strings.Count(got, "\n"), "lines in the log:\n%s", got)
+		assert.NotContains(t, got, "203.0")
+		assert.NotContains(t, got, "2001:")
+		assert.Contains(t, got, "level=WARN")
+		assert.Contains(t, got, "level=ERROR")
+
 		time.Sleep(quietInterval)
 		out.Reset()
 		logHandshakeError("10")
-		if got := out.String(); !strings.Contains(got, "omitted=2") {
-			t.Error(got)
-		}
+		assert.Contains(t, out.String(), "omitted=2")
 	})
 }

@@ -19,15 +19,13 @@ import (
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
-
-// patience is a limit that only a hang reaches.
-const patience = 2 * time.Minute
 
 func open(t *testing.T, o Options) *Spool {
 	t.Helper()
@@ -58,7 +56,7 @@ func serve(t *testing.T, s *Spool) {
 
 func publish(t *testing.T, s *Spool, id string, size int) (uint64, error) {
 	t.Helper()
-	return publishWithin(patience, s, id, size)
+	return publishWithin(testwait.Timeout, s, id, size)
 }
 
 // publishWithin publishes with a timeout, for tests in which the server may not answer.
@@ -108,9 +106,8 @@ func TestEachStartBeginsANewIncarnation(t *testing.T) {
 		t.Errorf("segments %v, want %v", got, want)
 	}
 	msg, err := mustStream(t, s).GetMsg(t.Context(), 3)
-	if err != nil || IncarnationOf(msg.Header) != s.Status().Incarnation {
-		t.Errorf("message carries %q, %v", IncarnationOf(msg.Header), err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, s.Status().Incarnation, IncarnationOf(msg.Header), "incarnation in the message's header")
 }
 
 func mustStream(t *testing.T, s *Spool) jetstream.Stream {
@@ -137,9 +134,10 @@ func TestRepeatedBatchIsFoundAfterTheDuplicateWindow(t *testing.T) {
 		id   string
 		want uint64
 	}{{"x", 1}, {"y", 4}} {
-		if _, err := s.Append(ended, c.id, nil); err == nil { // the spool can't tell this from a lost response
-			t.Fatal("no error")
-		}
+		// To the spool, a canceled call looks like a lost response.
+		_, err := s.Append(ended, c.id, nil)
+		require.Error(t, err, "appending %s with a canceled context", c.id)
+
 		if got := mustPublish(t, s, c.id); got != c.want {
 			t.Errorf("batch %s has sequence %d, want %d", c.id, got, c.want)
 		}
@@ -186,9 +184,9 @@ func TestFullStreamRefusesMessagesUntilTheyAreRead(t *testing.T) {
 	s.SetPosition("far", n)
 	testwait.Until(t, "writable again", func() bool { return s.Writable() == nil })
 	mustPublish(t, s, "next")
-	if st := s.Status(); st.First >= n || st.Pending != 1 {
-		t.Errorf("status after reading all messages: %+v", st)
-	}
+	st := s.Status()
+	assert.Less(t, st.First, n, "status after reading all messages: First")
+	assert.EqualValues(t, 1, st.Pending, "status after reading all messages: Pending")
 }
 
 func TestLowerLimitKeepsUnreadMessages(t *testing.T) {
@@ -229,14 +227,14 @@ func TestFilesAreKeptWhileThePortIsInUse(t *testing.T) {
 	for range maxFailures {
 		s.restart(t.Context())
 	}
-	if !s.Unopened() || !errors.Is(s.Writable(), ErrBroken) || s.Status().Error == "" {
-		t.Errorf("unopened: %v, writable: %v", s.Unopened(), s.Writable())
-	}
+	assert.True(t, s.Unopened(), "the spool must stay unopened while its port is in use")
+	assert.ErrorIs(t, s.Writable(), ErrBroken, "while the port is in use")
+	assert.NotEmpty(t, s.Status().Error, "error in the status while the port is in use")
+
 	require.NoError(t, l.Close())
 	s.restart(t.Context())
-	if got := mustPublish(t, s, "b"); got != 2 || s.Unopened() {
-		t.Errorf("sequence %d, want 2", got)
-	}
+	assert.EqualValues(t, 2, mustPublish(t, s, "b"), "next sequence once the port is free")
+	assert.False(t, s.Unopened(), "the spool must open once the port is free")
 }
 
 func TestServerRestartsAfterJetStreamStops(t *testing.T) {
@@ -296,9 +294,9 @@ func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
 				before := s.Status().Incarnation
 				s.Close(t.Context())
 				found, err := filepath.Glob(filepath.Join(dir, "nats/jetstream/*/streams/*/", file))
-				if err != nil || len(found) != 1 {
-					t.Fatalf("%v, %v", found, err)
-				}
+				require.NoError(t, err)
+				require.Len(t, found, 1, "files that match %s", file)
+
 				require.NoError(t, damage(found[0]))
 
 				s = open(t, Options{Dir: dir})
@@ -306,9 +304,8 @@ func TestPublishingWorksAfterFilesAreDamaged(t *testing.T) {
 				testwait.Until(t, "writable", func() bool { return s.Writable() == nil })
 				sequence := mustPublish(t, s, "next")
 				last := segments(t, s)[len(segments(t, s))-1]
-				if last.Incarnation == before || last.First > sequence {
-					t.Errorf("sequence %d in %v, before %s", sequence, last, before)
-				}
+				assert.NotEqual(t, before, last.Incarnation, "damage must begin a new incarnation")
+				assert.LessOrEqual(t, last.First, sequence, "the next message must be in the new incarnation")
 			})
 		}
 	}
@@ -337,7 +334,7 @@ func TestFullDiskRefusesMessagesUntilItHasSpace(t *testing.T) {
 			dir := smallDisk(t, "12m")
 			s := open(t, Options{Dir: filepath.Join(dir, "spool"), MinFree: minFree})
 			serve(t, s)
-			acked, limit := map[uint64]string{}, patience
+			acked, limit := map[uint64]string{}, testwait.Timeout
 			if minFree == 1 {
 				limit = time.Second // the server doesn't answer after a failed write
 			}
@@ -367,9 +364,8 @@ func TestFullDiskRefusesMessagesUntilItHasSpace(t *testing.T) {
 			})
 			for sequence, id := range acked {
 				msg, err := mustStream(t, s).GetMsg(t.Context(), sequence)
-				if err != nil || msg.Header.Get(jetstream.MsgIDHeader) != id {
-					t.Errorf("acknowledged message %d is lost: %v", sequence, err)
-				}
+				require.NoError(t, err, "acknowledged message %d is lost", sequence)
+				assert.Equal(t, id, msg.Header.Get(jetstream.MsgIDHeader), "ID of the acknowledged message %d", sequence)
 			}
 		})
 	}
@@ -399,15 +395,16 @@ func TestNearlyFullDiskRemovesOnlyStoredMessages(t *testing.T) {
 	s.Close(t.Context())
 	s = open(t, o)
 	serve(t, s)
-	if state := mustStream(t, s).CachedInfo().State; state.Msgs != last || !errors.Is(s.Writable(), ErrFull) {
-		t.Fatalf("after a restart: %d messages of %d, %v", state.Msgs, last, s.Writable())
-	}
+	state := mustStream(t, s).CachedInfo().State
+	require.Equal(t, last, state.Msgs, "messages after a restart")
+	require.ErrorIs(t, s.Writable(), ErrFull, "after a restart")
+
 	s.SetPosition("r", last)
 	testwait.Until(t, "writable again", func() bool { return s.Writable() == nil })
 	mustPublish(t, s, "next")
-	if first := mustStream(t, s).CachedInfo().State.FirstSeq; first == 1 || first > last {
-		t.Errorf("the first of %d messages is %d, want some to be removed", last, first)
-	}
+	first := mustStream(t, s).CachedInfo().State.FirstSeq
+	assert.NotEqual(t, uint64(1), first, "first message; some must be removed")
+	assert.LessOrEqual(t, first, last, "first message; some must be kept")
 }
 
 // smallDisk mounts a file system of the given size.
@@ -432,16 +429,54 @@ func TestAdvanceSegments(t *testing.T) {
 		first, last uint64
 		want        []Segment
 	}{
-		"a new stream":                    {nil, 0, 0, []Segment{{Incarnation: c, First: 1}}},
-		"messages since the last start":   {[]Segment{{Incarnation: a, First: 1}}, 1, 9, []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}}},
-		"no message since the last start": {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 1, 9, []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}}},
-		"the newest messages are lost":    {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 1, 7, []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 8}}},
-		"all files are lost":              {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 0, 0, []Segment{{Incarnation: c, First: 1}}},
-		"the oldest messages are removed": {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 12, 20, []Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}}},
-		"an incarnation is removed":       {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 10, 20, []Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}}},
-		"one of its messages is left":     {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 9, 20, []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}, {Incarnation: c, First: 21}}},
-		"all messages are removed":        {[]Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}}, 21, 20, []Segment{{Incarnation: c, First: 21}}},
-		"only the metadata is lost":       {nil, 5, 20, []Segment{{Incarnation: c, First: 21}}},
+		"a new stream": {want: []Segment{{Incarnation: c, First: 1}}},
+		"messages since the last start": {
+			segments: []Segment{{Incarnation: a, First: 1}},
+			first:    1,
+			last:     9,
+			want:     []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}},
+		},
+		"no message since the last start": {
+			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			first:    1,
+			last:     9,
+			want:     []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}},
+		},
+		"the newest messages are lost": {
+			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			first:    1,
+			last:     7,
+			want:     []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 8}},
+		},
+		"all files are lost": {
+			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			want:     []Segment{{Incarnation: c, First: 1}},
+		},
+		"the oldest messages are removed": {
+			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			first:    12,
+			last:     20,
+			want:     []Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
+		},
+		"an incarnation is removed": {
+			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			first:    10,
+			last:     20,
+			want:     []Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
+		},
+		"one of its messages is left": {
+			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			first:    9,
+			last:     20,
+			want:     []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
+		},
+		"all messages are removed": {
+			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			first:    21,
+			last:     20,
+			want:     []Segment{{Incarnation: c, First: 21}},
+		},
+		"only the metadata is lost": {first: 5, last: 20, want: []Segment{{Incarnation: c, First: 21}}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -450,15 +485,13 @@ func TestAdvanceSegments(t *testing.T) {
 				t.Errorf("got %v, want %v", got, test.want)
 			}
 			again, err := Segments(map[string]string{segmentsKey: formatSegments(got)})
-			if err != nil || fmt.Sprint(again) != fmt.Sprint(got) {
-				t.Errorf("read back %v, %v", again, err)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, fmt.Sprint(got), fmt.Sprint(again), "segments after writing and reading")
 		})
 	}
 	for _, bad := range []string{"", "x", a, a + ":0", a + ":x", a + ":5," + b + ":5", "x:1"} {
-		if got, err := Segments(map[string]string{segmentsKey: bad}); err == nil {
-			t.Errorf("%q: got %v", bad, got)
-		}
+		got, err := Segments(map[string]string{segmentsKey: bad})
+		assert.Error(t, err, "%q is read as %v", bad, got)
 	}
 	if got := advance(slices.Repeat([]Segment{{Incarnation: a, First: 5}}, maxSegments), jetstream.StreamState{LastSeq: 9}, c); len(got) != maxSegments {
 		t.Errorf("%d segments, want %d", len(got), maxSegments)
@@ -467,14 +500,13 @@ func TestAdvanceSegments(t *testing.T) {
 
 func TestParseSync(t *testing.T) {
 	for text, want := range map[string]Sync{"": {}, "always": {}, "1s": {Interval: time.Second}} {
-		if got, err := ParseSync(text); err != nil || got != want {
-			t.Errorf("%q: got %+v, %v", text, got, err)
-		}
+		got, err := ParseSync(text)
+		require.NoError(t, err, "%q", text)
+		assert.Equal(t, want, got, "%q", text)
 	}
 	for _, text := range []string{"never", "10", "1ms", "-5s"} {
-		if got, err := ParseSync(text); err == nil {
-			t.Errorf("%q: got %+v", text, got)
-		}
+		got, err := ParseSync(text)
+		assert.Error(t, err, "%q is read as %+v", text, got)
 	}
 }
 
@@ -482,12 +514,13 @@ func TestOptionsReachTheServer(t *testing.T) {
 	for want, always := range map[Sync]bool{{}: true, {Interval: time.Second}: false} {
 		s := open(t, Options{Sync: want, MaxBytes: 5 << 20})
 		server, stream := s.running.Load().server.JetStreamConfig(), mustStream(t, s).CachedInfo().Config
-		if server.SyncAlways != always || !always && server.SyncInterval != want.Interval {
-			t.Errorf("server %+v, want %+v", server, want)
+		assert.Equal(t, always, server.SyncAlways, "SyncAlways with %+v", want)
+		if !always {
+			assert.Equal(t, want.Interval, server.SyncInterval, "SyncInterval")
 		}
-		if stream.MaxBytes != 5<<20 || stream.Discard != jetstream.DiscardNew {
-			t.Errorf("stream %+v", stream)
-		}
+
+		assert.EqualValues(t, 5<<20, stream.MaxBytes, "MaxBytes")
+		assert.Equal(t, jetstream.DiscardNew, stream.Discard, "Discard")
 	}
 }
 

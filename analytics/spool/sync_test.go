@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -113,9 +114,9 @@ func TestNamesOfNewFilesAreSyncedBeforeTheAcknowledgement(t *testing.T) {
 	}
 
 	refusal = errors.New("input/output error")
-	if _, err := publish(t, s, "refused", 10_000); !errors.Is(err, refusal) || !errors.Is(s.Writable(), ErrBroken) {
-		t.Errorf("got %v, writable: %v", err, s.Writable())
-	}
+	_, err := publish(t, s, "refused", 10_000)
+	assert.ErrorIs(t, err, refusal, "publishing while syncs fail")
+	assert.ErrorIs(t, s.Writable(), ErrBroken, "state after a failed sync")
 }
 
 func TestMessageInADeletedFileIsNotAcknowledged(t *testing.T) {

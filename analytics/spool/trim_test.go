@@ -21,9 +21,9 @@ func TestDeletedMessagesLeaveTheirFile(t *testing.T) {
 	value := func(n uint64) []byte { return fmt.Appendf(nil, "<phone %d>", n) }
 	appendValues := func(from, to uint64) {
 		for n := from; n <= to; n++ {
-			if got, err := s.Append(t.Context(), fmt.Sprint(n), value(n)); got != n || err != nil {
-				t.Errorf("message %d: sequence %d, %v", n, got, err)
-			}
+			got, err := s.Append(t.Context(), fmt.Sprint(n), value(n))
+			assert.NoError(t, err, "appending message %d", n)
+			assert.Equal(t, n, got, "sequence")
 		}
 	}
 	onDisk := func(n uint64) bool {
@@ -50,19 +50,19 @@ func TestDeletedMessagesLeaveTheirFile(t *testing.T) {
 		maintainAfter(7*24*time.Hour - 2*ageInterval)
 		appending.Wait()
 		last += 30
-		if onDisk(read) || !onDisk(read+1) {
-			t.Errorf("after seven days, the file doesn't begin with message %d", read+1)
-		}
+		assert.False(t, onDisk(read), "after seven days, the deleted message %d is still in the file", read)
+		assert.True(t, onDisk(read+1), "after seven days, the unread message %d is missing from the file", read+1)
 
 		for _, when := range []string{"afterwards", "after a crash"} {
 			stream := mustStream(t, s)
-			if state := stream.CachedInfo().State; state.FirstSeq != read+1 || state.Msgs != last-read {
-				t.Errorf("%s: %+v", when, state)
-			}
+			state := stream.CachedInfo().State
+			assert.Equal(t, read+1, state.FirstSeq, "%s: FirstSeq", when)
+			assert.Equal(t, last-read, state.Msgs, "%s: Msgs", when)
+
 			for n := read + 1; n <= last; n++ {
-				if msg, err := stream.GetMsg(t.Context(), n); err != nil || !bytes.Equal(msg.Data, value(n)) {
-					t.Fatalf("%s: message %d: %v", when, n, err)
-				}
+				msg, err := stream.GetMsg(t.Context(), n)
+				require.NoError(t, err, "%s: message %d", when, n)
+				require.Equal(t, value(n), msg.Data, "%s: message %d", when, n)
 			}
 
 			s.Close(t.Context())
@@ -79,16 +79,15 @@ func TestReadersFindTheServerAtItsAddressAfterATrim(t *testing.T) {
 
 	for _, outcome := range []error{nil, errors.New("disk full")} {
 		err := s.whileStopped(t.Context(), s.running.Load(), func() error { return outcome })
-		if !errors.Is(err, outcome) || s.Addr() != address {
-			t.Fatalf("got %v at %q, want %v at %q", err, s.Addr(), outcome, address)
-		}
+		require.ErrorIs(t, err, outcome)
+		require.Equal(t, address, s.Addr(), "address after a trim that returned %v", outcome)
 	}
 
 	run := s.running.Load()
 	s.Close(t.Context())
-	if err := s.whileStopped(t.Context(), run, func() error { return errors.New("trimmed") }); err != nil || s.Addr() != "" {
-		t.Errorf("a closed spool: got %v at %q", err, s.Addr())
-	}
+	err := s.whileStopped(t.Context(), run, func() error { return errors.New("trimmed") })
+	require.NoError(t, err, "a closed spool")
+	assert.Empty(t, s.Addr(), "a closed spool: Addr")
 }
 
 // recordsOf returns a file with an empty record for each sequence, whose time is its index in seconds.
@@ -116,9 +115,9 @@ func TestOnlyAnIntactHeadOfDeletedMessagesIsCut(t *testing.T) {
 		"a later one comes before":   {file: recordsOf(1, 4, 3)},
 		"a record is zeroed":         {file: append(make([]byte, timedHead), recordsOf(2, 3)...)},
 	} {
-		if size, oldest := deletedHead(c.file, first); size != c.records*timedHead || !oldest.Equal(c.oldest) {
-			t.Errorf("%s: got %d bytes from %v, want %d records from %v", name, size, oldest, c.records, c.oldest)
-		}
+		size, oldest := deletedHead(c.file, first)
+		assert.Equal(t, c.records*timedHead, size, "%s: bytes to cut, for %d records", name, c.records)
+		assert.WithinDuration(t, c.oldest, oldest, 0, "%s: time of the oldest deleted message", name)
 	}
 }
 
@@ -128,10 +127,11 @@ func TestATrimRemovesTheCopyThatACrashHasLeft(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), recordsOf(1, 2), 0o600))
 	}
 
-	err := trimFile(filepath.Join(dir, "1.blk"), 2)
-	if left, _ := os.ReadDir(dir); err != nil || len(left) != 2 || left[0].Name() != "1.blk" {
-		t.Errorf("got %v, %v; want only the two files of the stream", left, err)
-	}
+	require.NoError(t, trimFile(filepath.Join(dir, "1.blk"), 2))
+
+	left, _ := os.ReadDir(dir)
+	require.Len(t, left, 2, "only the two files of the stream may be left")
+	assert.Equal(t, "1.blk", left[0].Name(), "first file")
 }
 
 func FuzzDeletedHead(f *testing.F) {
