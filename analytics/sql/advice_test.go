@@ -1,10 +1,11 @@
 package sql_test
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/sql"
 )
@@ -32,9 +33,8 @@ func TestRefusalsNameTheRemedy(t *testing.T) {
 	} {
 		for _, query := range queries {
 			err := f.Check(t.Context(), query)
-			if !errors.As(err, new(*sql.Refused)) || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: %v, want a refusal with %q", query, err, want)
-			}
+			assert.ErrorAs(t, err, new(*sql.Refused), query)
+			assert.ErrorContains(t, err, want, query)
 		}
 	}
 }
@@ -44,7 +44,5 @@ func TestTheSuggestedPivotRuns(t *testing.T) {
 	f.write(t, 1)
 
 	_, suggested, _ := strings.Cut(fmt.Sprint(f.Check(t.Context(), `PIVOT events ON arch`)), "such as: ")
-	if got := f.text(t, suggested, sql.CSV); got != "version,linux,macos,windows\n0,0,0,0\n" {
-		t.Errorf("%s: %q", suggested, got)
-	}
+	assert.Equal(t, "version,linux,macos,windows\n0,0,0,0\n", f.text(t, suggested, sql.CSV), suggested)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -83,9 +84,8 @@ func TestExamplesAnswerTheirQuestions(t *testing.T) {
 	for _, f.scope = range []sql.Scope{sql.All, {Owner: "acme"}} {
 		for _, e := range examples {
 			got, want := f.rows(t, e.Query), dates.Replace(answers[e.Name])
-			if got != want || want == "" {
-				t.Errorf("%s, %+v: got %q, want %q", e.Name, f.scope, got, want)
-			}
+			assert.Equal(t, want, got, "%s, %+v", e.Name, f.scope)
+			assert.NotEmpty(t, want, "the test needs an answer for the example %q", e.Name)
 		}
 	}
 }

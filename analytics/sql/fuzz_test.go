@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -58,8 +59,9 @@ func FuzzStatements(f *testing.F) {
 			}
 			var refused *sql.Refused
 			var failed *sql.Failed
-			if err != nil && !errors.As(err, &refused) && !errors.As(err, &failed) && !errors.Is(err, sql.ErrDeadline) {
-				t.Errorf("%q: unexpected error: %v", query, err)
+			isExpected := errors.As(err, &refused) || errors.As(err, &failed) || errors.Is(err, sql.ErrDeadline)
+			if err != nil && !isExpected {
+				t.Errorf("%q: got the error %v, want none, Refused, Failed or ErrDeadline", query, err)
 			}
 			if refused != nil {
 				break
@@ -73,8 +75,8 @@ func FuzzStatements(f *testing.F) {
 			t.Errorf("%q shows a member rows of others: %s %v", query, out.String(), err)
 		}
 		fx.write(t, 1)
-		if left, err := os.ReadDir(fx.store.ExportDir()); err != nil || len(left) > 0 {
-			t.Errorf("%q left files %v, %v", query, left, err)
-		}
+		left, err := os.ReadDir(fx.store.ExportDir())
+		require.NoError(t, err)
+		assert.Empty(t, left, "files that %q left", query)
 	})
 }

@@ -55,9 +55,10 @@ func TestTotalsHaveTheCurrentPackageName(t *testing.T) {
 		rolled, err = s.Roll(t.Context(), later)
 		require.NoError(t, err)
 	}
-	if days, err := s.Expire(t.Context(), later); err != nil || days == 0 {
-		t.Fatal(days, err)
-	}
+	days, err := s.Expire(t.Context(), later)
+	require.NoError(t, err)
+	require.NotZero(t, days, "expired days")
+
 	expect("expired", acme, "kite,1 sail,1 ,1")
 
 	apply(pkg("p1", "acme", "glider"))

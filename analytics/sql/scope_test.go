@@ -7,13 +7,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/imagetags"
@@ -60,9 +60,10 @@ func openTwoOwners(t testing.TB, o sql.Options) *fixture {
 			break
 		}
 	}
-	if moved, err := f.store.MoveMonth(t.Context(), time.Now().AddDate(2, 0, 0)); err != nil || !moved {
-		t.Fatal(moved, err)
-	}
+	moved, err := f.store.MoveMonth(t.Context(), time.Now().AddDate(2, 0, 0))
+	require.NoError(t, err)
+	require.True(t, moved, "no month was moved to files")
+
 	return f
 }
 
@@ -120,7 +121,7 @@ func (f *fixture) checkBypasses(t *testing.T, statements []string) {
 			t.Errorf("%s shows rows of others: %.500s", query, text)
 		}
 		if err != nil && !errors.As(err, new(*sql.Refused)) && !errors.As(err, new(*sql.Failed)) {
-			t.Errorf("%s: %v", query, err)
+			t.Errorf("%s: got the error %v, want none, Refused or Failed", query, err)
 		}
 	}
 }
@@ -159,9 +160,7 @@ func TestConditionsIgnoreRowsOfOthers(t *testing.T) {
 			`coalesce(nullif(%s LIKE '%%zeppelin%%', true)::VARCHAR, 'x')::BOOLEAN = false`,
 		} {
 			query := "SELECT count(*) > 0 AS some FROM " + view + " WHERE " + fmt.Sprintf(condition, column)
-			if got := f.text(t, query, sql.CSV); got != "some\ntrue\n" {
-				t.Errorf("%s: %s", query, got)
-			}
+			assert.Equal(t, "some\ntrue\n", f.text(t, query, sql.CSV), query)
 		}
 	}
 }
@@ -173,14 +172,14 @@ func TestMembersDoNotSeeFileErrors(t *testing.T) {
 		require.NoError(t, os.Remove(filepath.Join(f.store.MonthFilesDir(), filepath.FromSlash(file.Path))))
 	}
 	_, err := f.Write(t.Context(), io.Discard, `SELECT count(path) FROM events`, sql.JSON)
-	if !errors.As(err, new(*sql.Failed)) || strings.Contains(err.Error(), f.dir) {
-		t.Errorf("error for an operator: %v", err)
-	}
+	require.ErrorAs(t, err, new(*sql.Failed), "error for an operator")
+	assert.NotContains(t, err.Error(), f.dir, "error for an operator")
+
 	f.scope = sql.Scope{Owner: "acme"}
 	_, err = f.Write(t.Context(), io.Discard, `SELECT count(path) FROM events`, sql.JSON)
-	if err == nil || errors.As(err, new(*sql.Failed)) || errors.As(err, new(*sql.Refused)) {
-		t.Errorf("error for a member: %v", err)
-	}
+	assert.Error(t, err, "error for a member")
+	assert.NotErrorAs(t, err, new(*sql.Failed), "error for a member")
+	assert.NotErrorAs(t, err, new(*sql.Refused), "error for a member")
 }
 
 // Rows must have the same owner in SQL and in reports, also after a rename or transfer.
@@ -189,9 +188,8 @@ func TestSQLAndReportsHaveTheSameOwners(t *testing.T) {
 	c := catalog.NewStore()
 	apply := func(ops ...catalog.Op) {
 		t.Helper()
-		if result, _ := c.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...)); len(result.Errors) > 0 {
-			t.Fatal(result.Errors)
-		}
+		result, _ := c.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
+		require.Empty(t, result.Errors, "errors of the catalog")
 	}
 	org := func(id, name string) catalog.Op {
 		return catalog.Op{Organization: &catalog.Organization{ID: id, Name: name}}
@@ -209,9 +207,9 @@ func TestSQLAndReportsHaveTheSameOwners(t *testing.T) {
 			require.NoError(t, err)
 			query := `SELECT count(*), count(*) FILTER (owner = '` + owner + `'), (SELECT count(*) FROM downloads),
 				(SELECT coalesce(sum(downloads), 0) FROM daily), (SELECT coalesce(sum(downloads), 0) FROM packages) FROM events`
-			if got := f.text(t, query, sql.CSV); !strings.HasSuffix(got, fmt.Sprintf("\n%d,%[1]d,%[1]d,%[1]d,%[1]d\n", n)) || totals.Downloads != n {
-				t.Errorf("%s, %s: %s, %d in reports, want %d", when, owner, got, totals.Downloads, n)
-			}
+			got := f.text(t, query, sql.CSV)
+			assert.Regexp(t, regexp.QuoteMeta(fmt.Sprintf("\n%d,%[1]d,%[1]d,%[1]d,%[1]d\n", n))+"$", got, "%s, %s: counts in SQL", when, owner)
+			assert.Equal(t, n, totals.Downloads, "%s, %s: downloads in reports", when, owner)
 		}
 	}
 	compare("before changes", map[string]int64{"acme": 30, "orbit": 15})
@@ -265,22 +263,21 @@ func TestWhoMayReadWhichRows(t *testing.T) {
 		owner  string
 		want   sql.Scope // zero: refused
 	}{
-		{"operator, all owners", as("olga"), "", sql.All},
-		{"local command, all owners", access.Local, "", sql.All},
-		{"operator, one owner", as("olga"), "acme", sql.Scope{Owner: "acme"}},
-		{"operator, unknown owner", as("olga"), "nobody", sql.Scope{}},
-		{"member, all owners", as("max"), "", sql.Scope{}},
-		{"member, the organization", as("max"), "acme", sql.Scope{Owner: "acme"}},
-		{"member, another member", as("max"), "kim", sql.Scope{}},
-		{"user, own packages", as("kim"), "kim", sql.Scope{Owner: "kim"}},
-		{"guest, shared package", as("gus"), "kim", sql.Scope{Owner: "kim", Packages: []string{"shared"}}},
-		{"guest, the host's organization", as("gus"), "acme", sql.Scope{}},
-		{"anonymous, all owners", access.Identity{}, "", sql.Scope{}},
-		{"anonymous, one owner", access.Identity{}, "acme", sql.Scope{}},
+		{name: "operator, all owners", caller: as("olga"), want: sql.All},
+		{name: "local command, all owners", caller: access.Local, want: sql.All},
+		{name: "operator, one owner", caller: as("olga"), owner: "acme", want: sql.Scope{Owner: "acme"}},
+		{name: "operator, unknown owner", caller: as("olga"), owner: "nobody", want: sql.Scope{}},
+		{name: "member, all owners", caller: as("max"), want: sql.Scope{}},
+		{name: "member, the organization", caller: as("max"), owner: "acme", want: sql.Scope{Owner: "acme"}},
+		{name: "member, another member", caller: as("max"), owner: "kim", want: sql.Scope{}},
+		{name: "user, own packages", caller: as("kim"), owner: "kim", want: sql.Scope{Owner: "kim"}},
+		{name: "guest, shared package", caller: as("gus"), owner: "kim", want: sql.Scope{Owner: "kim", Packages: []string{"shared"}}},
+		{name: "guest, the host's organization", caller: as("gus"), owner: "acme", want: sql.Scope{}},
+		{name: "anonymous, all owners", caller: access.Identity{}, want: sql.Scope{}},
+		{name: "anonymous, one owner", caller: access.Identity{}, owner: "acme", want: sql.Scope{}},
 	} {
 		got, ok := sql.ScopeOf(view, c.caller, c.owner)
-		if !reflect.DeepEqual(got, c.want) || ok != (c.want.All || c.want.Owner != "") {
-			t.Errorf("%s: %+v, %t, want %+v", c.name, got, ok, c.want)
-		}
+		assert.Equal(t, c.want, got, c.name)
+		assert.Equal(t, c.want.All || c.want.Owner != "", ok, "%s: whether access is granted", c.name)
 	}
 }

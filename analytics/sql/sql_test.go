@@ -73,9 +73,10 @@ func (f *fixture) write(t testing.TB, n int) {
 // moveToFiles moves all events to files and returns the path of one.
 func (f *fixture) moveToFiles(t testing.TB) string {
 	t.Helper()
-	if moved, err := f.store.MoveMonth(t.Context(), time.Now().AddDate(2, 0, 0)); err != nil || !moved {
-		t.Fatal(moved, err)
-	}
+	moved, err := f.store.MoveMonth(t.Context(), time.Now().AddDate(2, 0, 0))
+	require.NoError(t, err)
+	require.True(t, moved, "no month was moved to files")
+
 	return filepath.Join(f.store.MonthFilesDir(), filepath.FromSlash(f.store.MonthFiles()[0].Path))
 }
 
@@ -325,9 +326,10 @@ func TestHostileStatementsAreRefused(t *testing.T) {
 			var out bytes.Buffer
 			_, err := f.Write(t.Context(), &out, query, sql.JSON)
 			var refused *sql.Refused
-			if !errors.As(err, &refused) || refused.Reason == "" || out.Len() > 0 {
-				t.Errorf("%+v, %.200q: %v, %d bytes written", f.scope, query, err, out.Len())
+			if assert.ErrorAs(t, err, &refused, "%+v, %.200q", f.scope, query) {
+				assert.NotEmpty(t, refused.Reason, "%+v, %.200q: reason", f.scope, query)
 			}
+			assert.Zero(t, out.Len(), "%+v, %.200q: bytes written", f.scope, query)
 		}
 		if err := f.Check(t.Context(), statements[0]); !errors.As(err, new(*sql.Refused)) {
 			t.Errorf("Check: %v", err)
@@ -361,9 +363,9 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 		"SELECT DEFAULT":                                 "default expressions are not allowed",
 		"WITH x AS (SELECT 1) FROM main.x":               `"main.x" is not available`,
 	} {
-		if _, err := f.Page(t.Context(), query, 1); !errors.As(err, new(*sql.Refused)) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%.20s: %.200v, want %q", query, err, want)
-		}
+		_, err := f.Page(t.Context(), query, 1)
+		assert.ErrorAs(t, err, new(*sql.Refused), "%.20s", query)
+		assert.ErrorContains(t, err, want, "%.20s", query)
 	}
 	assert.NoError(t, f.Check(t.Context(), nested("abs(", 255)+strings.Repeat(", abs(1)", 300)))
 	f.text(t, "SELECT 1"+strings.Repeat(" ", sql.MaxQuery-8), sql.CSV)
@@ -437,14 +439,14 @@ func TestErrorsAreDescribedAndCounted(t *testing.T) {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
+
 	families, err := registry.Gather()
+	require.NoError(t, err)
 	counts := map[string]float64{}
 	for _, m := range families[len(families)-1].GetMetric() {
 		counts[m.GetLabel()[0].GetValue()] = m.GetCounter().GetValue()
 	}
-	if got := fmt.Sprint(counts); got != "map[done:1 failed:2 refused:3]" || err != nil {
-		t.Errorf("statements by result: %s, %v", got, err)
-	}
+	assert.Equal(t, map[string]float64{"done": 1, "failed": 2, "refused": 3}, counts, "statements by result")
 }
 
 func TestFormats(t *testing.T) {
@@ -471,25 +473,34 @@ func TestFormats(t *testing.T) {
 	if got := f.text(t, `SELECT ' a' AS a, 'b ' AS b, 'c' || chr(10) AS c, 'inf'::DOUBLE AS d, 'NaN'::DOUBLE AS e, 'f,' AS f, chr(13) AS g`, sql.CSV); got != "a,b,c,d,e,f,g\n\" a\",\"b \",\"c\n\",+Inf,NaN,\"f,\",\"\r\"\n" {
 		t.Errorf("values that need quotes: %q", got)
 	}
+
 	// Columns are as wide as in the first rows.
-	if got := f.text(t, `SELECT range * range AS n FROM range(1001)`, sql.Table); strings.Count(got, "\n") != 1004 || !strings.HasSuffix(got, "\n998001\n1000000\n(1001 rows)\n") {
-		t.Errorf("a long table ends with %q", got[len(got)-50:])
-	}
+	got := f.text(t, `SELECT range * range AS n FROM range(1001)`, sql.Table)
+	require.Equal(t, 1004, strings.Count(got, "\n"), "lines of a long table")
+	const end = "\n998001\n1000000\n(1001 rows)\n"
+	assert.Equal(t, end, got[len(got)-len(end):], "end of a long table")
+
 	if got := f.text(t, `SELECT 1 WHERE false`, sql.JSON); got != "[]\n" {
 		t.Errorf("empty result: %q, want []", got)
 	}
+
 	parquet := f.text(t, query+"; ", sql.Parquet)
-	if !strings.HasPrefix(parquet, "PAR1") || !strings.HasSuffix(parquet, "PAR1") {
-		t.Errorf("not a Parquet file: %d bytes", len(parquet))
-	}
+	const magic = "PAR1"
+	require.GreaterOrEqual(t, len(parquet), len(magic), "size of the Parquet file")
+	assert.Equal(t, magic, parquet[:len(magic)], "start of the Parquet file")
+	assert.Equal(t, magic, parquet[len(parquet)-len(magic):], "end of the Parquet file")
+
 	left, err := os.ReadDir(f.store.ExportDir())
-	if err != nil || len(left) > 0 {
-		t.Errorf("temporary files left: %v, %v", left, err)
-	}
+	require.NoError(t, err)
+	assert.Empty(t, left, "temporary files left")
+
 	p, err := f.Page(t.Context(), query, 1)
-	if err != nil || len(p.Rows) != 1 || !p.Truncated || *p.Rows[0][1] != "rocket" || p.Rows[0][2] != nil || p.Columns[0].Type != "TIMESTAMP" {
-		t.Errorf("page %+v, %v", p, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, p.Rows, 1, "rows of the page")
+	assert.True(t, p.Truncated, "the page must be marked as truncated")
+	assert.Equal(t, "rocket", *p.Rows[0][1], "text on the page")
+	assert.Nil(t, p.Rows[0][2], "NULL on the page")
+	assert.Equal(t, "TIMESTAMP", p.Columns[0].Type, "type of the first column")
 }
 
 func TestValuesKeepTheirTypes(t *testing.T) {
@@ -547,35 +558,38 @@ func TestStatementsStopAtTheirLimits(t *testing.T) {
 		`WITH RECURSIVE r AS (SELECT 1 AS n UNION ALL SELECT n FROM r WHERE hash(n) <> 0) SELECT count(*) FROM r`,
 		`SELECT max(md5(a.range::VARCHAR)) FROM range(10000000000) a`,
 	} {
-		if _, err := f.with(sql.Options{Timeout: 100 * time.Millisecond}).Write(t.Context(), io.Discard, query, sql.JSON); !errors.Is(err, sql.ErrDeadline) {
-			t.Errorf("%s: %v", query, err)
-		}
+		_, err := f.with(sql.Options{Timeout: 100 * time.Millisecond}).Write(t.Context(), io.Discard, query, sql.JSON)
+		assert.ErrorIs(t, err, sql.ErrDeadline, query)
 		f.write(t, 1)
 	}
+
 	for _, c := range []struct {
 		query  string
 		format sql.Format
 		held   int64
 		want   sql.Result
 	}{
-		{`FROM range(100)`, sql.CSV, 0, sql.Result{Rows: 100}},
-		{`FROM range(101)`, sql.CSV, 0, sql.Result{Rows: 100, Truncated: true}},
-		{`FROM range(100)`, sql.CSV, 30, sql.Result{Rows: 100}},
-		{`FROM range(101)`, sql.CSV, 30, sql.Result{Rows: 100, Truncated: true}},
-		{`FROM range(31)`, sql.CSV, 30, sql.Result{Rows: 31}},
-		{`FROM range(100)`, sql.Parquet, 0, sql.Result{Rows: 100}},
-		{`FROM events`, sql.Parquet, 0, sql.Result{Rows: 101, Truncated: true}},
+		{query: `FROM range(100)`, format: sql.CSV, want: sql.Result{Rows: 100}},
+		{query: `FROM range(101)`, format: sql.CSV, want: sql.Result{Rows: 100, Truncated: true}},
+		{query: `FROM range(100)`, format: sql.CSV, held: 30, want: sql.Result{Rows: 100}},
+		{query: `FROM range(101)`, format: sql.CSV, held: 30, want: sql.Result{Rows: 100, Truncated: true}},
+		{query: `FROM range(31)`, format: sql.CSV, held: 30, want: sql.Result{Rows: 31}},
+		{query: `FROM range(100)`, format: sql.Parquet, want: sql.Result{Rows: 100}},
+		{query: `FROM events`, format: sql.Parquet, want: sql.Result{Rows: 101, Truncated: true}},
 		// The first rows of a huge result are returned without computing the rest.
-		{`SELECT * FROM range(1000000000000), events; -- oh`, sql.CSV, 0, sql.Result{Rows: 100, Truncated: true}},
+		{query: `SELECT * FROM range(1000000000000), events; -- oh`, format: sql.CSV, want: sql.Result{Rows: 100, Truncated: true}},
 	} {
 		got, err := f.with(sql.Options{MaxRows: 100, Held: c.held}).Write(t.Context(), io.Discard, c.query, c.format)
-		if got.Elapsed = 0; err != nil || got != c.want {
-			t.Errorf("%+v: %+v, %v", c, got, err)
-		}
+		got.Elapsed = 0
+		require.NoError(t, err, "%s as %v, with Held %d", c.query, c.format, c.held)
+		assert.Equal(t, c.want, got, "%s as %v, with Held %d", c.query, c.format, c.held)
 	}
-	if p, err := f.Page(t.Context(), `FROM range(1000000000000)`, 10); err != nil || !p.Truncated || len(p.Rows) != 10 {
-		t.Errorf("a page: %v", err)
-	}
+
+	p, err := f.Page(t.Context(), `FROM range(1000000000000)`, 10)
+	require.NoError(t, err, "a page")
+	assert.True(t, p.Truncated, "the page must be marked as truncated")
+	assert.Len(t, p.Rows, 10, "a page: Rows")
+
 	if _, err := f.Write(canceled(t), io.Discard, `SELECT 1`, sql.JSON); !errors.Is(err, context.Canceled) {
 		t.Errorf("canceled: %v", err)
 	}
@@ -616,9 +630,9 @@ func TestLargeResultsHaveTheSameFormat(t *testing.T) {
 func TestStatementsAreLimitedInMemory(t *testing.T) {
 	f := open(t, sql.Options{})
 	_, err := f.Write(t.Context(), io.Discard, `SELECT length(string_agg('`+strings.Repeat("x", 1000)+`', ',')) FROM range(1000000)`, sql.CSV)
-	if failed := new(*sql.Failed); !errors.As(err, failed) || err.Error() != report.ErrMemory.Error() {
-		t.Errorf("%v", err)
-	}
+	assert.ErrorAs(t, err, new(*sql.Failed))
+	assert.EqualError(t, err, report.ErrMemory.Error())
+
 	f.write(t, 1)
 }
 
@@ -658,8 +672,12 @@ func TestParseFormat(t *testing.T) {
 		"": "text/plain; charset=utf-8", "csv": "text/csv; charset=utf-8; header=present", "json": "application/json",
 		"ndjson": "application/x-ndjson", "parquet": "application/vnd.apache.parquet", "xml": "",
 	} {
-		if got, err := sql.ParseFormat(name); got.ContentType() != want || errors.Is(err, sql.ErrFormat) != (want == "") {
-			t.Errorf("%q: %q, %v", name, got, err)
+		got, err := sql.ParseFormat(name)
+		assert.Equal(t, want, got.ContentType(), "%q: ContentType", name)
+		if want == "" {
+			assert.ErrorIs(t, err, sql.ErrFormat, "%q", name)
+		} else {
+			assert.NoError(t, err, "%q", name)
 		}
 	}
 }
@@ -677,12 +695,22 @@ func TestSchemaMatchesTheViews(t *testing.T) {
 	var names []string
 	for _, v := range f.Schema() {
 		names = append(names, v.Name)
+		var documented []string
+		for _, c := range v.Columns {
+			documented = append(documented, c.Name+" "+c.Type)
+			assert.NotEmpty(t, c.Doc, "description of %s.%s", v.Name, c.Name)
+		}
+
 		for _, f.scope = range []sql.Scope{sql.All, {Owner: "acme"}} {
 			f.text(t, v.Example, sql.JSON)
 			p, err := f.Page(t.Context(), "DESCRIBE "+v.Name, 1000)
-			if err != nil || !slices.EqualFunc(p.Rows, v.Columns, func(row []*string, c sql.Column) bool { return *row[0] == c.Name && *row[1] == c.Type && c.Doc != "" }) {
-				t.Errorf("%s has other columns for %+v, %v", v.Name, f.scope, err)
+			require.NoError(t, err, "%s %+v", v.Name, f.scope)
+
+			var actual []string
+			for _, row := range p.Rows {
+				actual = append(actual, *row[0]+" "+*row[1])
 			}
+			assert.Equal(t, documented, actual, "columns of %s for %+v", v.Name, f.scope)
 		}
 	}
 	if want := []string{"events", "downloads", "daily", "companies", "packages", "digests"}; !slices.Equal(names, want) {
