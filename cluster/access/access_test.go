@@ -3,11 +3,11 @@ package access
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -41,9 +41,9 @@ func TestSignInLinkWorksOnce(t *testing.T) {
 	session, _, err := c.Redeem(t.Context(), link, "browser")
 	require.NoError(t, err)
 	user, ok := c.Authenticate(session)
-	if !ok || !user.Operator {
-		t.Fatalf("got user %v, want an operator", user)
-	}
+	require.True(t, ok, "the link opens a valid session")
+	require.True(t, user.Operator, "the user is an operator")
+
 	if _, _, err := c.Redeem(t.Context(), link, "browser"); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("used link: got %v, want %v", err, ErrUnknownSecret)
 	}
@@ -132,12 +132,12 @@ func TestTokenHasOnlyItsScopes(t *testing.T) {
 	secret, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
 	require.NoError(t, err)
 	id, ok := c.Token(secret)
-	if !ok || !id.May(catalog.ScopeRead) || id.May(catalog.ScopeWrite) {
-		t.Errorf("got identity %+v, %v; want read only", id, ok)
-	}
-	if !Local.May(catalog.ScopeCluster) || (Identity{}).May(catalog.ScopeRead) {
-		t.Error("the local socket must have all scopes, and an anonymous request none")
-	}
+	require.True(t, ok, "the token is valid")
+	assert.True(t, id.May(catalog.ScopeRead), "the token may read")
+	assert.False(t, id.May(catalog.ScopeWrite), "the token may write")
+
+	assert.True(t, Local.May(catalog.ScopeCluster), "the local socket may manage the cluster")
+	assert.False(t, (Identity{}).May(catalog.ScopeRead), "an anonymous request may read")
 }
 
 func TestNoSignInLinkForDisabledUser(t *testing.T) {
@@ -145,9 +145,10 @@ func TestNoSignInLinkForDisabledUser(t *testing.T) {
 	c := tc.node()
 	tc.user(c, "kim")
 	require.NoError(t, tc.disable(c, "kim", true))
-	if _, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim"); !errors.Is(err, ErrDisabled) || !strings.Contains(err.Error(), "tallygate user enable kim") {
-		t.Errorf("disabled user: got %v, want %v with the remedy", err, ErrDisabled)
-	}
+	_, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
+	assert.ErrorIs(t, err, ErrDisabled, "disabled user")
+	assert.ErrorContains(t, err, "tallygate user enable kim", "remedy for a disabled user")
+
 	require.NoError(t, tc.disable(c, "kim", false))
 	if _, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim"); err != nil {
 		t.Errorf("after enabling the user: %v", err)
@@ -180,21 +181,23 @@ func TestTokenUseIsRecordedRarely(t *testing.T) {
 		audited := store.View().AuditCount()
 		time.Sleep(useDelay / 2) // so that requests and writes never happen at the same moment
 		for range 3 * 60 {       // a request per minute for three hours
-			if id, ok := c.Token(secret); !ok || id.Token == nil {
-				t.Fatal("the token isn't valid")
-			}
+			id, ok := c.Token(secret)
+			require.True(t, ok, "the token is valid")
+			require.NotNil(t, id.Token, "token of the identity")
+
 			time.Sleep(time.Minute)
 		}
 		synctest.Wait()
-		if writes := store.View().Version() - before; writes < 2 || writes > 3 {
-			t.Errorf("the catalog changed %d times in three hours, want 2 or 3", writes)
-		}
+		writes := store.View().Version() - before
+		assert.GreaterOrEqual(t, writes, uint64(2), "changes of the catalog in three hours")
+		assert.LessOrEqual(t, writes, uint64(3), "changes of the catalog in three hours")
+
 		if age := time.Since(token().LastUsedAt); age > catalog.UseInterval+2*useDelay {
 			t.Errorf("the recorded use is %s old", age)
 		}
-		if token().Version != created || store.View().AuditCount() != audited {
-			t.Error("recording a use changed the token's version or the audit log")
-		}
+		assert.Equal(t, created, token().Version, "version of the token after its uses were recorded")
+		assert.Equal(t, audited, store.View().AuditCount(), "audit entries after the uses were recorded")
+
 		if err := c.propose(t.Context(), c.Command(catalog.Actor{Kind: "user"}, catalog.Op{Used: &catalog.TokenUse{Tokens: []string{token().ID}, At: time.Now()}})); err == nil {
 			t.Error("a user may record the use of a token")
 		}

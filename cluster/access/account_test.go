@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -27,9 +26,8 @@ func TestAbortedPasswordChecksAreNoFailures(t *testing.T) {
 	aborted, abort := context.WithCancel(t.Context())
 	abort()
 	for i := range 50 {
-		if _, err := c.ChangePassword(aborted, home, session, testPassword, "another long password"); !errors.Is(err, context.Canceled) {
-			t.Fatalf("attempt %d: %v", i, err)
-		}
+		_, err := c.ChangePassword(aborted, home, session, testPassword, "another long password")
+		require.ErrorIs(t, err, context.Canceled, "attempt %d", i)
 	}
 }
 
@@ -40,13 +38,16 @@ func TestChangePasswordEndsOtherSessions(t *testing.T) {
 	here, there := tc.signIn(c, "kim").Secret, tc.signIn(c, "kim").Secret
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
 	require.NoError(t, err)
+
 	var field *FieldError
-	if _, err := c.ChangePassword(t.Context(), home, here, "wrong", "another long password"); !errors.As(err, &field) || field.Field != "current" {
-		t.Fatalf("wrong current password: %v", err)
-	}
-	if _, err := c.ChangePassword(t.Context(), home, here, testPassword, "short"); !errors.As(err, &field) || field.Field != "password" {
-		t.Fatalf("short new password: %v", err)
-	}
+	_, err = c.ChangePassword(t.Context(), home, here, "wrong", "another long password")
+	require.ErrorAs(t, err, &field, "wrong current password")
+	require.Equal(t, "current", field.Field, "rejected field for a wrong current password")
+
+	_, err = c.ChangePassword(t.Context(), home, here, testPassword, "short")
+	require.ErrorAs(t, err, &field, "short new password")
+	require.Equal(t, "password", field.Field, "rejected field for a short new password")
+
 	opened, err := c.ChangePassword(t.Context(), home, here, testPassword, "another long password")
 	require.NoError(t, err)
 	for name, secret := range map[string]string{"the other session": there, "the session's old secret": here} {
@@ -92,14 +93,18 @@ func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
 	kim, lou := tc.signIn(c, "kim").Secret, tc.signIn(c, "lou").Secret
 	_, err := c.NewOwnToken(t.Context(), home, lou, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
 	require.NoError(t, err)
+
 	theirs, err := c.Account(lou)
-	if err != nil || len(theirs.Sessions) != 1 || len(theirs.Tokens) != 1 {
-		t.Fatalf("lou: got account %+v, %v; want one session and one token", theirs, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, theirs.Sessions, 1, "lou's sessions")
+	require.Len(t, theirs.Tokens, 1, "lou's tokens")
+
 	own, err := c.Account(kim)
-	if err != nil || len(own.Sessions) != 1 || len(own.Tokens) != 0 || own.Email != "kim@example.org" {
-		t.Fatalf("kim: got account %+v, %v; want one session and no token", own, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, own.Sessions, 1, "kim's sessions")
+	require.Empty(t, own.Tokens, "kim's tokens")
+	require.Equal(t, "kim@example.org", own.Email, "kim's address")
+
 	if err := c.EndSession(t.Context(), kim, theirs.Sessions[0].ID); !errors.Is(err, ErrUnknown) {
 		t.Errorf("kim ends lou's session: got %v, want %v", err, ErrUnknown)
 	}
@@ -118,9 +123,9 @@ func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
 	require.NoError(t, c.EndSession(t.Context(), kim, "")) // there are no others
 	other = tc.signIn(c, "kim").Secret
 	require.NoError(t, c.EndSession(t.Context(), other, own.Session.ID))
-	if c.May(kim, catalog.ScopeRead) || !c.May(other, catalog.ScopeRead) {
-		t.Error("ending a session by its ID must end that one and no other")
-	}
+	assert.False(t, c.May(kim, catalog.ScopeRead), "the session that was ended by its ID is valid")
+	assert.True(t, c.May(other, catalog.ScopeRead), "the session that ended another one is valid")
+
 	if _, err := c.NewOwnToken(t.Context(), home, kim, "", "ci", own.Scopes, time.Time{}); !errors.Is(err, ErrNoSession) {
 		t.Errorf("ended session: got %v, want %v", err, ErrNoSession)
 	}
@@ -143,8 +148,9 @@ func TestNewOwnTokenRejectsInvalidFields(t *testing.T) {
 		},
 	} {
 		var wrong *FieldError
-		if _, err := make(); !errors.As(err, &wrong) || wrong.Field != field {
-			t.Errorf("%s: %v", field, err)
+		_, err := make()
+		if assert.ErrorAs(t, err, &wrong, "invalid %s", field) {
+			assert.Equal(t, field, wrong.Field, "rejected field")
 		}
 	}
 	if _, err := c.NewOwnToken(t.Context(), home, session, "", strings.Repeat("x", 300), []catalog.Scope{catalog.ScopeRead}, time.Time{}); err == nil {
@@ -210,12 +216,16 @@ func TestReset(t *testing.T) {
 	first, _ := c.Token(token)
 	_, err = c.NewToken(t.Context(), first.Actor(""), "kim", "made by ci", first.Token.Scopes, time.Time{})
 	require.NoError(t, err)
-	if _, expires, err := c.Reset(t.Context(), nodeActor, "kim"); err != nil || !expires.Equal(tc.clock.at.Add(LinkLifetime)) {
-		t.Fatal(expires, err)
-	}
-	if login := tc.store.View().Login(user.ID); login.Password != "" || login.Factor != nil || login.Email == "" {
-		t.Errorf("got %+v, want only the e-mail address", login)
-	}
+
+	_, expires, err := c.Reset(t.Context(), nodeActor, "kim")
+	require.NoError(t, err)
+	require.WithinDuration(t, tc.clock.at.Add(LinkLifetime), expires, 0, "expiry of the link")
+
+	login := tc.store.View().Login(user.ID)
+	assert.Empty(t, login.Password, "password after the reset")
+	assert.Nil(t, login.Factor, "second factor after the reset")
+	assert.NotEmpty(t, login.Email, "e-mail address after the reset")
+
 	if _, ok := c.Session(session); ok {
 		t.Error("the session is still valid")
 	}
@@ -248,31 +258,35 @@ func TestJoinCreatesUserAndMembershipAtomically(t *testing.T) {
 	tc.user(c, "kim")
 	secret := invite(tc, c, catalog.RoleAdmin)
 	invitation, err := c.Invitation(secret)
-	if err != nil || invitation.Role != catalog.RoleAdmin {
-		t.Fatalf("got invitation %+v, %v; want one for an admin", invitation, err)
-	}
+	require.NoError(t, err)
+	require.Equal(t, catalog.RoleAdmin, invitation.Role, "role in the invitation")
+
 	users := tc.store.View().Count(catalog.KindUser)
 	for _, test := range []struct{ name, password, field string }{
 		{"kim", testPassword, "name"}, {"lou", "short", "password"}, {"Not A Name", testPassword, "name"}, {"", testPassword, "name"},
 	} {
 		var wrong *FieldError
-		if _, err := c.Join(t.Context(), home, secret, test.name, test.password); !errors.As(err, &wrong) || wrong.Field != test.field {
-			t.Errorf("%v: %v", test, err)
+		_, err := c.Join(t.Context(), home, secret, test.name, test.password)
+		if assert.ErrorAs(t, err, &wrong, "%+v", test) {
+			assert.Equal(t, test.field, wrong.Field, "rejected field for %+v", test)
 		}
 	}
 	if n := tc.store.View().Count(catalog.KindUser); n != users {
 		t.Errorf("rejected invitations created %d users", n-users)
 	}
+
 	opened, err := c.Join(t.Context(), home, secret, " Lou ", testPassword)
 	require.NoError(t, err)
-	if view := tc.store.View(); c.device(view, view.UserByName("lou"), opened.Device) == "" || view.UserByName("lou").Operator {
-		t.Error("the browser must be known, and the user no operator")
-	}
+	view := tc.store.View()
+	assert.NotEmpty(t, c.device(view, view.UserByName("lou"), opened.Device), "the browser must be known after joining")
+	assert.False(t, view.UserByName("lou").Operator, "the new user is an operator")
+
 	tc.signIn(c, "lou")
 	id, ok := c.Session(opened.Secret)
-	if !ok || id.User.Name != "lou" || tc.store.View().Role(id.User.ID, invitation.Organization) != catalog.RoleAdmin {
-		t.Errorf("got %+v, want a session of lou, an admin", id)
-	}
+	require.True(t, ok, "joining opens a valid session")
+	assert.Equal(t, "lou", id.User.Name, "user of the session")
+	assert.Equal(t, catalog.RoleAdmin, tc.store.View().Role(id.User.ID, invitation.Organization), "lou's role in the organization")
+
 	if _, err := c.Join(t.Context(), home, secret, "max", testPassword); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("used invitation: got %v, want %v", err, ErrUnknownSecret)
 	}
@@ -344,9 +358,7 @@ func TestUserWithoutAPasswordMustHaveJustSignedIn(t *testing.T) {
 		_, password := c.ChangePassword(t.Context(), home, old, "", testPassword)
 		_, confirmation := c.ConfirmFactor(t.Context(), old, "123456")
 		for what, err := range map[string]error{"password": password, "confirmation": confirmation, "factor": c.BeginFactor(t.Context(), home, old, "")} {
-			if err == nil || !strings.Contains(err.Error(), "15 minutes") {
-				t.Errorf("%s, %s: got %v, want a request to sign in again", method, what, err)
-			}
+			assert.ErrorContains(t, err, "15 minutes", "%s, %s: want a request to sign in again", method, what)
 		}
 		if _, err := c.ChangePassword(t.Context(), home, signIn(), "", testPassword); err != nil {
 			t.Errorf("%s: %v", method, err)
@@ -360,12 +372,14 @@ func TestAnUnlockedScreenCreatesNoToken(t *testing.T) {
 	tc.user(c, "kim")
 	session, read := tc.signIn(c, "kim").Secret, []catalog.Scope{catalog.ScopeRead}
 	tc.clock.at = tc.clock.at.Add(freshSignIn + time.Second)
+
 	var field *FieldError
-	if _, err := c.NewOwnToken(t.Context(), home, session, "", "ci", read, time.Time{}); !errors.As(err, &field) || field.Field != "current" {
-		t.Errorf("without the password: got %v, want an error about it", err)
-	}
-	_, err := c.NewOwnToken(t.Context(), home, session, testPassword, "ci", read, time.Time{})
-	assert.NoError(t, err)
+	_, err := c.NewOwnToken(t.Context(), home, session, "", "ci", read, time.Time{})
+	require.ErrorAs(t, err, &field, "without the password")
+	assert.Equal(t, "current", field.Field, "rejected field without the password")
+
+	_, err = c.NewOwnToken(t.Context(), home, session, testPassword, "ci", read, time.Time{})
+	assert.NoError(t, err, "with the password")
 }
 
 func TestInvitationIsUsedOnce(t *testing.T) {
@@ -417,9 +431,11 @@ func TestAccount(t *testing.T) {
 		require.NoError(t, err)
 		id, _ := c.Session(session)
 		token := tc.store.View().TokenByHash(Hash(secret))
-		if token.Name != name || len(token.Scopes) != 2 || !token.ExpiresAt.Equal(expires) || id.Session.UserAgent != "browser" {
-			t.Errorf("got %+v and %+v", token, id.Session)
-		}
+		assert.Equal(t, name, token.Name, "name of the token")
+		assert.Len(t, token.Scopes, 2, "scopes of the token")
+		assert.WithinDuration(t, expires, token.ExpiresAt, 0, "expiry of the token")
+		assert.Equal(t, "browser", id.Session.UserAgent, "user agent of the session")
+
 		want.Session, want.Sessions, want.Tokens = id.Session, slices.Insert(want.Sessions, 0, id.Session), slices.Insert(want.Tokens, 0, token)
 	}
 	if a, _ := c.Account(session); !a.JustSignedIn {
@@ -431,9 +447,10 @@ func TestAccount(t *testing.T) {
 		t.Errorf("got %d sessions, want 3 without the expired and the pending one", len(a.Sessions))
 	}
 	tc.clock.at = tc.clock.at.Add(freshLink)
-	if got, err := c.Account(session); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
-	}
+	got, err := c.Account(session)
+	require.NoError(t, err)
+	assert.Equal(t, want, got)
+
 	mustRejectField(t, c.RemoveFactor(t.Context(), home, session, "", ""), "current", "not your current password")
 }
 
@@ -458,7 +475,8 @@ func TestApprovingNeedsThePassword(t *testing.T) {
 	require.NoError(t, approve(session, testPassword))
 
 	require.NoError(t, c.BeginFactor(t.Context(), home, session, testPassword))
-	if a, err := c.Account(byToken); err != nil || !a.ByToken || a.Enrol != nil {
-		t.Errorf("got %+v, %v; a token must not see the secret of the second factor", a, err)
-	}
+	a, err := c.Account(byToken)
+	require.NoError(t, err)
+	assert.True(t, a.ByToken, "ByToken")
+	assert.Nil(t, a.Enrol, "a token must not see the secret of the second factor")
 }

@@ -94,9 +94,9 @@ var home = visitFrom("192.0.2.7")
 func (tc *testCluster) signIn(c *Control, name string) Opened {
 	tc.t.Helper()
 	opened, err := c.SignIn(tc.t.Context(), home, name, testPassword)
-	if err != nil || opened.Pending {
-		tc.t.Fatalf("sign in as %s: %v, pending %v", name, err, opened.Pending)
-	}
+	require.NoError(tc.t, err, "sign in as %s", name)
+	require.False(tc.t, opened.Pending, "the sign-in of %s waits for a second factor", name)
+
 	return opened
 }
 
@@ -105,9 +105,9 @@ func (tc *testCluster) factor(c *Control, session string) (secret []byte, recove
 	tc.t.Helper()
 	require.NoError(tc.t, c.BeginFactor(tc.t.Context(), home, session, testPassword))
 	a, err := c.Account(session)
-	if err != nil || a.Enrol == nil {
-		tc.t.Fatalf("account %+v: %v", a, err)
-	}
+	require.NoError(tc.t, err)
+	require.NotNil(tc.t, a.Enrol, "second factor to set up, in the account %+v", a)
+
 	secret, err = codeBase32.DecodeString(a.Enrol.Secret)
 	require.NoError(tc.t, err)
 	recovery, err = c.ConfirmFactor(tc.t.Context(), session, codeOf(secret, stepAt(tc.clock.at)))
@@ -119,9 +119,9 @@ func (tc *testCluster) factor(c *Control, session string) (secret []byte, recove
 func (tc *testCluster) pending(c *Control, name string) string {
 	tc.t.Helper()
 	opened, err := c.SignIn(tc.t.Context(), home, name, testPassword)
-	if err != nil || !opened.Pending {
-		tc.t.Fatalf("sign in as %s: %v, pending %v", name, err, opened.Pending)
-	}
+	require.NoError(tc.t, err, "sign in as %s", name)
+	require.True(tc.t, opened.Pending, "the sign-in of %s waits for a second factor", name)
+
 	return opened.Secret
 }
 

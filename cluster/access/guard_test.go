@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -19,7 +20,7 @@ func TestDelayIncreasesWithFailedAttempts(t *testing.T) {
 	for i := range 40 {
 		_, err := c.SignIn(t.Context(), attacker, "kim", "wrong password")
 		if i < pairPace.free && !errors.Is(err, ErrRefused) {
-			t.Fatalf("attempt %d: %v", i, err)
+			t.Fatalf("attempt %d: got %v, want %v", i, err, ErrRefused)
 		}
 		if errors.Is(err, ErrRefused) {
 			continue
@@ -77,11 +78,12 @@ func TestOneFreeAttemptPerSourceUnderPressure(t *testing.T) {
 	for i := range pressure {
 		c.SignIn(t.Context(), visitFrom(fmt.Sprintf("203.0.113.%d", i)), "kim", "wrong password")
 	}
+
 	attacker := visitFrom("198.51.100.1")
-	if _, err := c.SignIn(t.Context(), attacker, "kim", "wrong password"); !errors.Is(err, ErrRefused) {
-		t.Fatal(err)
-	}
 	_, err := c.SignIn(t.Context(), attacker, "kim", "wrong password")
+	require.ErrorIs(t, err, ErrRefused, "first attempt from another address")
+
+	_, err = c.SignIn(t.Context(), attacker, "kim", "wrong password")
 	mustWait(t, err)
 }
 
@@ -95,9 +97,10 @@ func TestKnownBrowserIsBoundToItsUser(t *testing.T) {
 	if c.device(view, view.UserByName("kim"), device) == "" {
 		t.Error("kim's browser isn't recognized for kim")
 	}
-	if c.device(view, view.UserByName("lou"), device) != "" || c.device(view, nil, device) != "" || c.device(view, view.UserByName("kim"), device+"x") != "" {
-		t.Error("kim's browser is recognized for another user, or with a wrong secret")
-	}
+	assert.Empty(t, c.device(view, view.UserByName("lou"), device), "kim's browser must not be recognized for lou")
+	assert.Empty(t, c.device(view, nil, device), "kim's browser must not be recognized for an unknown user")
+	assert.Empty(t, c.device(view, view.UserByName("kim"), device+"x"), "kim's browser must not be recognized with a wrong secret")
+
 	tc.clock.at = tc.clock.at.Add(DeviceLifetime)
 	if c.device(view, view.UserByName("kim"), device) != "" {
 		t.Error("the browser is recognized after DeviceLifetime")
@@ -123,9 +126,8 @@ func TestCodesAreLimitedByAccountExceptRecoveryCodes(t *testing.T) {
 	pending := tc.pending(c, "kim")
 	for i := range codePace.free {
 		v := visitFrom(fmt.Sprintf("203.0.113.%d", i))
-		if _, err := c.SecondFactor(t.Context(), v, pending, "000000"); !errors.Is(err, ErrRefused) {
-			t.Fatalf("attempt %d: %v", i, err)
-		}
+		_, err := c.SecondFactor(t.Context(), v, pending, "000000")
+		require.ErrorIs(t, err, ErrRefused, "attempt %d", i)
 	}
 	_, err := c.SecondFactor(t.Context(), visitFrom("198.51.100.1"), pending, "000000")
 	mustWait(t, err)
@@ -157,10 +159,9 @@ func TestFailedAttemptsExpire(t *testing.T) {
 		c.SignIn(t.Context(), attacker, "kim", "wrong password")
 	}
 	tc.clock.at = tc.clock.at.Add(forgotten)
-	for range pairPace.free {
-		if _, err := c.SignIn(t.Context(), attacker, "kim", "wrong password"); !errors.Is(err, ErrRefused) {
-			t.Fatal(err)
-		}
+	for i := range pairPace.free {
+		_, err := c.SignIn(t.Context(), attacker, "kim", "wrong password")
+		require.ErrorIs(t, err, ErrRefused, "attempt %d after the failures expired", i)
 	}
 }
 
@@ -269,27 +270,44 @@ func TestBusyAddressLosesItsFailedAttempts(t *testing.T) {
 func TestDelaysDoubleUpToTheMaximum(t *testing.T) {
 	clock := newTestCluster(t).clock
 	g := newGuard(clock.now)
-	for want, attempt := range map[string]func(account string) (*try, error){
-		"5 [1s 2s 4s 8s 16s 32s 1m4s 2m8s 4m16s 5m0s]":  func(a string) (*try, error) { return g.password(a, home.Source, "") },
-		"10 [1s 2s 4s 8s 16s 32s 1m0s 1m0s 1m0s 1m0s]":  func(a string) (*try, error) { return g.password(a, home.Source, "known") },
-		"10 [1s 2s 4s 8s 16s 32s 1m4s 2m8s 4m16s 5m0s]": func(a string) (*try, error) { return g.code(a, "known") },
-		"5 [1s 2s 4s 8s 16s 32s 1m0s 1m0s 1m0s 1m0s]":   func(a string) (*try, error) { return g.recovery(a, home.Source) },
+	for name, tt := range map[string]struct {
+		attempt func(account string) (*try, error)
+		free    int
+		waits   string
+	}{
+		"password": {
+			attempt: func(a string) (*try, error) { return g.password(a, home.Source, "") },
+			free:    5, waits: "[1s 2s 4s 8s 16s 32s 1m4s 2m8s 4m16s 5m0s]",
+		},
+		"password in a known browser": {
+			attempt: func(a string) (*try, error) { return g.password(a, home.Source, "known") },
+			free:    10, waits: "[1s 2s 4s 8s 16s 32s 1m0s 1m0s 1m0s 1m0s]",
+		},
+		"code in a known browser": {
+			attempt: func(a string) (*try, error) { return g.code(a, "known") },
+			free:    10, waits: "[1s 2s 4s 8s 16s 32s 1m4s 2m8s 4m16s 5m0s]",
+		},
+		"recovery code": {
+			attempt: func(a string) (*try, error) { return g.recovery(a, home.Source) },
+			free:    5, waits: "[1s 2s 4s 8s 16s 32s 1m0s 1m0s 1m0s 1m0s]",
+		},
 	} {
 		var waits []time.Duration
 		admitted := 0
 		for len(waits) < 10 && admitted < 100 {
-			if _, err := attempt("kim"); err != nil {
+			if _, err := tt.attempt("kim"); err != nil {
 				waits = append(waits, mustWait(t, err))
-				_, err = attempt(fmt.Sprint("lou", len(waits)))
-				require.NoError(t, err)
+				_, err = tt.attempt(fmt.Sprint("lou", len(waits)))
+				require.NoError(t, err, "%s: attempt for another account", name)
 				clock.at = clock.at.Add(waits[len(waits)-1])
 			} else {
 				admitted++
 			}
 		}
-		if got := fmt.Sprint(admitted-9, waits); got != want { // the free attempts, without those between the waits
-			t.Errorf("got %s, want %s", got, want)
-		}
+
+		const betweenWaits = 9 // one attempt is admitted after each wait but the last
+		assert.Equal(t, tt.free, admitted-betweenWaits, "%s: free attempts", name)
+		assert.Equal(t, tt.waits, fmt.Sprint(waits), "%s: waits", name)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -47,9 +48,8 @@ func (n *invitedNewcomer) apply(ops ...catalog.Op) {
 func (n *invitedNewcomer) wantSessionOf(name string, opened Opened) {
 	n.t.Helper()
 	id, ok := n.control.Session(opened.Secret)
-	if !ok || id.User.Name != name {
-		n.t.Errorf("got a session of %+v, want one of %s", id.User, name)
-	}
+	require.True(n.t, ok, "the session of %s is valid", name)
+	assert.Equal(n.t, name, id.User.Name, "user of the session")
 }
 
 func TestNewcomerJoinsInOneCommand(t *testing.T) {
@@ -68,9 +68,7 @@ func TestNewcomerJoinsInOneCommand(t *testing.T) {
 	if got := view.Role(user.ID, "acme0"); got != catalog.RoleAdmin {
 		t.Errorf("got the role %q, want admin", got)
 	}
-	if got := view.Login(user.ID).Email; got != "kim@example.org" {
-		t.Errorf("got the address %q, want that of the provider", got)
-	}
+	assert.Equal(t, "kim@example.org", view.Login(user.ID).Email, "e-mail address from the provider")
 	if view.LoginByIdentity(n.provider.Server.URL, "1") == nil {
 		t.Error("the subject isn't linked")
 	}

@@ -2,7 +2,6 @@ package access
 
 import (
 	"encoding/json"
-	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -63,8 +62,8 @@ func (p identityProvider) signIn(c *Control, name string) (Opened, error) {
 func mustRefuse(t *testing.T, err error, message string) {
 	t.Helper()
 	var refused *RefusedError
-	if !errors.As(err, &refused) || !strings.Contains(refused.Message, message) {
-		t.Errorf("got %v, want %q", err, message)
+	if assert.ErrorAs(t, err, &refused, "want a refusal with %q", message) {
+		assert.Contains(t, refused.Message, message, "message of the refusal")
 	}
 }
 
@@ -77,21 +76,24 @@ func TestVerifiedEmailLinksTheSubject(t *testing.T) {
 		opened, err := p.signIn(c, "kim")
 		require.NoError(t, err)
 		id, ok := c.Session(opened.Secret)
-		if !ok || id.User.ID != user.ID || id.Session.Method != catalog.SignInByProvider {
-			t.Errorf("got %+v, want a session of kim by the provider", id)
-		}
-		if got := tc.store.View().Login(user.ID).Identity; got == nil || got.Issuer != p.Server.URL || got.Subject != "1" {
-			t.Errorf("linked to %+v", got)
-		}
+		require.True(t, ok, "the session is valid")
+		assert.Equal(t, user.ID, id.User.ID, "the session must be kim's")
+		assert.Equal(t, catalog.SignInByProvider, id.Session.Method, "sign-in method")
+
+		got := tc.store.View().Login(user.ID).Identity
+		require.NotNil(t, got, "linked identity")
+		assert.Equal(t, p.Server.URL, got.Issuer, "Issuer")
+		assert.Equal(t, "1", got.Subject, "Subject")
 
 		// Now the subject identifies the user, even if its e-mail address is another user's.
 		p.Users["1"].Email, p.Users["1"].EmailVerified = "other@example.org", false
 		tc.user(c, "other")
 		again, err := p.signIn(c, "kim")
 		require.NoError(t, err)
-		if id, _ := c.Session(again.Secret); id.User == nil || id.User.ID != user.ID {
-			t.Errorf("got %+v, want a session of kim", id)
-		}
+		id, _ = c.Session(again.Secret)
+		require.NotNil(t, id.User, "user of the session after the address changed")
+		assert.Equal(t, user.ID, id.User.ID, "the session must be kim's after the address changed")
+
 		// Another subject with the same address is rejected.
 		_, err = p.signIn(c, "kim2")
 		mustRefuse(t, err, "linked to another account")
@@ -121,9 +123,9 @@ func TestRejectedProviderSignIns(t *testing.T) {
 	mustRefuse(t, tokenRejected("token", &oidc.TokenExpiredError{}), "clocks")
 	for text, want := range map[string]looseBoolean{`"true"`: true, `"false"`: false, "false": false} {
 		var got looseBoolean
-		if err := json.Unmarshal([]byte(text), &got); err != nil || got != want {
-			t.Errorf("email_verified %s: got %t, %v", text, got, err)
-		}
+		err := json.Unmarshal([]byte(text), &got)
+		require.NoError(t, err, "email_verified %s", text)
+		assert.Equal(t, want, got, "email_verified %s", text)
 	}
 }
 
@@ -133,15 +135,15 @@ func TestProviderSignInRequiresSecondFactor(t *testing.T) {
 	tc.user(c, "kim")
 	secret, _ := tc.factor(c, tc.signIn(c, "kim").Secret)
 	opened, err := p.signIn(c, "kim")
-	if err != nil || !opened.Pending {
-		t.Fatalf("pending %v, %v", opened.Pending, err)
-	}
+	require.NoError(t, err)
+	require.True(t, opened.Pending, "the sign-in waits for a second factor")
+
 	tc.clock.at = tc.clock.at.Add(time.Minute)
 	opened, err = c.SecondFactor(t.Context(), home, opened.Secret, tc.code(secret))
 	require.NoError(t, err)
-	if id, ok := c.Session(opened.Secret); !ok || id.Session.Method != catalog.SignInByProvider {
-		t.Errorf("got %+v, want a session by the provider", id)
-	}
+	id, ok := c.Session(opened.Secret)
+	require.True(t, ok, "the session is valid after the second factor")
+	assert.Equal(t, catalog.SignInByProvider, id.Session.Method, "sign-in method")
 }
 
 // Each case changes a valid response, or the state that the browser kept.
@@ -212,9 +214,9 @@ func TestProviderResponseIsValidOnce(t *testing.T) {
 	tc.user(c, "kim")
 	target, kept, err := c.BeginProvider(t.Context(), "/")
 	require.NoError(t, err)
-	if !strings.Contains(target, "code_challenge_method=S256") || !strings.Contains(target, "nonce=") {
-		t.Errorf("got %s, want a nonce and a code challenge", target)
-	}
+	assert.Contains(t, target, "code_challenge_method=S256")
+	assert.Contains(t, target, "nonce=")
+
 	answer := p.SignIn(target, "kim")
 	_, _, err = c.FinishProvider(t.Context(), home, kept, answer)
 	require.NoError(t, err)
@@ -239,10 +241,11 @@ func TestProviderIsDiscoveredAgainAfterAFailure(t *testing.T) {
 		t.Fatal("no error while the provider is unavailable")
 	}
 	unavailable = false
-	if _, _, err := c.BeginProvider(t.Context(), "/"); err != nil || c.ProviderProblem() != "" {
-		t.Errorf("got %v, problem %q", err, c.ProviderProblem())
-	}
-	_, err := p.signIn(c, "kim")
+	_, _, err := c.BeginProvider(t.Context(), "/")
+	require.NoError(t, err, "once the provider is available")
+	assert.Empty(t, c.ProviderProblem(), "problem once the provider is available")
+
+	_, err = p.signIn(c, "kim")
 	require.NoError(t, err)
 }
 
@@ -274,37 +277,53 @@ func TestProviderErrorsNameTheCauseAndTheRemedy(t *testing.T) {
 		remedy   string
 	}{
 		"expired secret at Entra ID": {
-			token, 401, `{"error":"invalid_client","error_description":"AADSTS7000222: The provided client secret keys for app 'b7' are expired. Sent: a secret of two, for 192.0.2.7","error_codes":[7000222]}`,
-			"client secret, which may have expired", "AADSTS7000222: The provided client secret keys for app 'b7' are expired. Sent: [secret], for [address]", "--oidc-client-secret-file",
+			path: token, status: 401,
+			body:     `{"error":"invalid_client","error_description":"AADSTS7000222: The provided client secret keys for app 'b7' are expired. Sent: a secret of two, for 192.0.2.7","error_codes":[7000222]}`,
+			page:     "client secret, which may have expired",
+			operator: "AADSTS7000222: The provided client secret keys for app 'b7' are expired. Sent: [secret], for [address]",
+			remedy:   "--oidc-client-secret-file",
 		},
 		"wrong secret at Keycloak": {
-			token, 401, `{"error":"unauthorized_client","error_description":"Invalid client or Invalid client credentials"}`,
-			"client secret, which may have expired", "Invalid client or Invalid client credentials", "--oidc-client-secret-file",
+			path: token, status: 401, body: `{"error":"unauthorized_client","error_description":"Invalid client or Invalid client credentials"}`,
+			page: "client secret, which may have expired", operator: "Invalid client or Invalid client credentials", remedy: "--oidc-client-secret-file",
 		},
 		"wrong redirect URL at Google": {
-			token, 400, `{"error":"redirect_uri_mismatch","error_description":"Bad Request"}`,
-			"rejects the gateway’s request", "redirect_uri_mismatch", "application's settings",
+			path: token, status: 400, body: `{"error":"redirect_uri_mismatch","error_description":"Bad Request"}`,
+			page: "rejects the gateway’s request", operator: "redirect_uri_mismatch", remedy: "application's settings",
 		},
-		"wrong secret with status 400":  {token, 400, `{"error":"invalid_client"}`, "client secret", "invalid_client", ""},
-		"unknown error with status 401": {token, 401, `{"error":"access_denied"}`, "client secret", "access_denied", ""},
-		"gateway timeout":               {token, 504, "upstream timed out", "returned an error", "504 Gateway Timeout for a token: upstream timed out", ""},
+		"wrong secret with status 400": {
+			path: token, status: 400, body: `{"error":"invalid_client"}`,
+			page: "client secret", operator: "invalid_client",
+		},
+		"unknown error with status 401": {
+			path: token, status: 401, body: `{"error":"access_denied"}`,
+			page: "client secret", operator: "access_denied",
+		},
+		"gateway timeout": {
+			path: token, status: 504, body: "upstream timed out",
+			page: "returned an error", operator: "504 Gateway Timeout for a token: upstream timed out",
+		},
 		"provider without OpenID Connect": {
-			token, 200, `{"access_token":"a","token_type":"Bearer"}`,
-			"isn’t valid", "sent no ID token", "scope openid",
+			path: token, status: 200, body: `{"access_token":"a","token_type":"Bearer"}`,
+			page: "isn’t valid", operator: "sent no ID token", remedy: "scope openid",
 		},
 		"authentik without a signing key": {
-			token, 200, `{"access_token":"a","token_type":"Bearer","id_token":"` + base64of([]byte(`{"alg":"HS256","typ":"JWT"}`)) + `.e30.eA"}`,
-			"isn’t valid", "signs tokens with HS256", "choose a signing key",
+			path: token, status: 200,
+			body: `{"access_token":"a","token_type":"Bearer","id_token":"` + base64of([]byte(`{"alg":"HS256","typ":"JWT"}`)) + `.e30.eA"}`,
+			page: "isn’t valid", operator: "signs tokens with HS256", remedy: "choose a signing key",
 		},
 		"URL for all tenants of Entra ID": {
-			discovery, 200, `{"issuer":"https://login.microsoftonline.com/{tenantid}/v2.0"}`,
-			"one organization", "is for all tenants", "ID of your tenant",
+			path: discovery, status: 200, body: `{"issuer":"https://login.microsoftonline.com/{tenantid}/v2.0"}`,
+			page: "one organization", operator: "is for all tenants", remedy: "ID of your tenant",
 		},
 		"URL of another version of Entra ID": {
-			discovery, 200, `{"issuer":"https://sts.windows.net/72f9/"}`,
-			"another URL", "calls itself https://sts.windows.net/72f9/", "set --oidc-issuer",
+			path: discovery, status: 200, body: `{"issuer":"https://sts.windows.net/72f9/"}`,
+			page: "another URL", operator: "calls itself https://sts.windows.net/72f9/", remedy: "set --oidc-issuer",
 		},
-		"wrong path": {discovery, 404, `{"error":"Realm does not exist"}`, "isn’t available", "Realm does not exist", "check --oidc-issuer"},
+		"wrong path": {
+			path: discovery, status: 404, body: `{"error":"Realm does not exist"}`,
+			page: "isn’t available", operator: "Realm does not exist", remedy: "check --oidc-issuer",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc := newTestCluster(t)
@@ -321,12 +340,13 @@ func TestProviderErrorsNameTheCauseAndTheRemedy(t *testing.T) {
 				_, _, err = c.FinishProvider(t.Context(), home, kept, p.SignIn(target, "kim"))
 			}
 			mustRefuse(t, err, test.page)
-			if got := c.ProviderProblem(); !strings.Contains(got, test.operator) || !strings.Contains(got, test.remedy) {
-				t.Errorf("operators see %q, want %q and %q", got, test.operator, test.remedy)
-			}
-			if !strings.Contains(log.String(), strings.Fields(test.operator)[0]) || strings.Contains(log.String(), providertest.ClientSecret) {
-				t.Errorf("log: %s", log.String())
-			}
+
+			got := c.ProviderProblem()
+			assert.Contains(t, got, test.operator, "cause that operators see")
+			assert.Contains(t, got, test.remedy, "remedy that operators see")
+
+			assert.Contains(t, log.String(), strings.Fields(test.operator)[0], "log")
+			assert.NotContains(t, log.String(), providertest.ClientSecret, "log")
 		})
 	}
 }
@@ -342,9 +362,7 @@ func TestSecondAttemptDoesNotHideTheProvidersError(t *testing.T) {
 	}))
 	defer server.Close()
 	_, err := new(Provider).exchange(t.Context(), oauth2.Config{Endpoint: oauth2.Endpoint{TokenURL: server.URL}}, "code", "verifier")
-	if err == nil || !strings.Contains(err.Error(), "AADSTS9002327") {
-		t.Errorf("got error %v, want the first one", err)
-	}
+	assert.ErrorContains(t, err, "AADSTS9002327", "want the error of the first attempt")
 }
 
 func TestProblemOfTheProviderEndsWithTheNextSignIn(t *testing.T) {
@@ -353,13 +371,14 @@ func TestProblemOfTheProviderEndsWithTheNextSignIn(t *testing.T) {
 	tc.user(c, "kim")
 	handler := p.Server.Config.Handler
 	p.respond("/oauth/token", http.StatusUnauthorized, `{"error":"invalid_client"}`)
-	if _, err := p.signIn(c, "kim"); err == nil || c.ProviderProblem() == "" {
-		t.Fatalf("got %v, problem %q", err, c.ProviderProblem())
-	}
+	_, err := p.signIn(c, "kim")
+	require.Error(t, err, "sign-in while the provider rejects the client")
+	require.NotEmpty(t, c.ProviderProblem(), "problem after the failed sign-in")
+
 	p.Server.Config.Handler = handler
-	if _, err := p.signIn(c, "kim"); err != nil || c.ProviderProblem() != "" {
-		t.Errorf("got %v, problem %q", err, c.ProviderProblem())
-	}
+	_, err = p.signIn(c, "kim")
+	require.NoError(t, err)
+	assert.Empty(t, c.ProviderProblem(), "problem after a successful sign-in")
 }
 
 func TestUnverifiedAddressesRequireTrust(t *testing.T) {
@@ -370,9 +389,9 @@ func TestUnverifiedAddressesRequireTrust(t *testing.T) {
 	mustRefuse(t, err, "--oidc-trust-email")
 	opened, err := p.signIn(trusting, "lou")
 	require.NoError(t, err)
-	if id, _ := trusting.Session(opened.Secret); id.User == nil || id.User.ID != lou.ID {
-		t.Errorf("got %+v, want a session of lou", id)
-	}
+	id, _ := trusting.Session(opened.Secret)
+	require.NotNil(t, id.User, "user of the session")
+	assert.Equal(t, lou.ID, id.User.ID, "the session must be lou's")
 }
 
 // Entra ID sends no address for users without a mailbox. Their user name has the same form.
@@ -419,9 +438,10 @@ func TestSettingTheAddressAgainLinksAnotherAccount(t *testing.T) {
 	require.NoError(t, c.ChangeLogin(t.Context(), catalog.Actor{Kind: "local", Operator: true}, "kim", LoginChange{Email: &address}))
 	opened, err := p.signIn(c, "kim2")
 	require.NoError(t, err)
-	if id, _ := c.Session(opened.Secret); id.User == nil || id.User.ID != kim.ID {
-		t.Errorf("got %+v, want a session of kim", id)
-	}
+	id, _ := c.Session(opened.Secret)
+	require.NotNil(t, id.User, "user of the session")
+	assert.Equal(t, kim.ID, id.User.ID, "the session must be kim's")
+
 	if n := len(slices.Collect(tc.store.View().SessionsOf(kim.ID))); n != 2 {
 		t.Errorf("kim has %d sessions, want the one from before, too", n)
 	}
@@ -432,9 +452,15 @@ func TestUserInfoCompletesTheToken(t *testing.T) {
 		status          int
 		body, page, log string
 	}{
-		"verified":        {200, `{"sub":"2","email":"Lou@example.org","email_verified":true}`, "", ""},
-		"another subject": {200, `{"sub":"1","email":"lou@example.org","email_verified":true}`, "can’t read your profile", "another user"},
-		"refused":         {403, `{"error":"insufficient_scope"}`, "can’t read your profile", "insufficient_scope"},
+		"verified": {status: 200, body: `{"sub":"2","email":"Lou@example.org","email_verified":true}`},
+		"another subject": {
+			status: 200, body: `{"sub":"1","email":"lou@example.org","email_verified":true}`,
+			page: "can’t read your profile", log: "another user",
+		},
+		"refused": {
+			status: 403, body: `{"error":"insufficient_scope"}`,
+			page: "can’t read your profile", log: "insufficient_scope",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc, p := newTestCluster(t), newIdentityProvider(t)
@@ -447,12 +473,10 @@ func TestUserInfoCompletesTheToken(t *testing.T) {
 			p.respond("/userinfo", test.status, test.body)
 			if _, err := p.signIn(c, "lou"); test.page != "" {
 				mustRefuse(t, err, test.page)
-			} else if err != nil {
-				t.Error(err)
+			} else {
+				assert.NoError(t, err)
 			}
-			if !strings.Contains(log.String(), test.log) {
-				t.Errorf("log: %s", log.String())
-			}
+			assert.Contains(t, log.String(), test.log, "log")
 		})
 	}
 }
@@ -465,9 +489,9 @@ func TestUserInfoVerifiesOnlyTheAddressInTheToken(t *testing.T) {
 	require.NoError(t, err)
 	for email, want := range map[string]looseBoolean{"lou@example.org": true, "kim@example.org": false} {
 		who := claims{Subject: "2", Email: looseText(email)}
-		if err := who.addUserInfo(ctx, provider, &oauth2.Token{AccessToken: "t0ken"}); err != nil || who.EmailVerified != want {
-			t.Errorf("%s: got %+v, %v", email, who, err)
-		}
+		err := who.addUserInfo(ctx, provider, &oauth2.Token{AccessToken: "t0ken"})
+		require.NoError(t, err, email)
+		assert.Equal(t, want, who.EmailVerified, "%s is verified", email)
 	}
 }
 
@@ -502,9 +526,7 @@ func TestSpellingsOfAnIssuer(t *testing.T) {
 	for issuer, want := range map[string]bool{
 		"HTTPS://ID.example.org:443/us/": true, "https://id.example.org/US": false, "https://id.example.org:8443/us": false, "http://id.example.org/us": false,
 	} {
-		if sameIssuer(issuer, "https://id.example.org/us") != want {
-			t.Errorf("%s: want %v", issuer, want)
-		}
+		assert.Equal(t, want, sameIssuer(issuer, "https://id.example.org/us"), "%s is the issuer https://id.example.org/us", issuer)
 	}
 }
 

@@ -19,13 +19,15 @@ func TestSignInByNameOrEmail(t *testing.T) {
 	c := tc.node()
 	user := tc.user(c, "kim")
 	for _, name := range []string{"kim", " Kim ", "kim@example.org", "KIM@example.org"} {
-		opened, err := c.SignIn(t.Context(), home, name, testPassword)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		if id, ok := c.Session(opened.Secret); !ok || id.User.ID != user.ID || id.Session.Method != catalog.SignInByPassword {
-			t.Errorf("%s: got %+v, want a session of kim by password", name, id)
-		}
+		t.Run(name, func(t *testing.T) {
+			opened, err := c.SignIn(t.Context(), home, name, testPassword)
+			require.NoError(t, err)
+
+			id, ok := c.Session(opened.Secret)
+			require.True(t, ok, "the session is valid")
+			assert.Equal(t, user.ID, id.User.ID, "the session must be kim's")
+			assert.Equal(t, catalog.SignInByPassword, id.Session.Method, "sign-in method")
+		})
 	}
 }
 
@@ -82,18 +84,21 @@ func TestPasswordsAreNormalized(t *testing.T) {
 	require.NoError(t, err)
 	withBOM, err := h.hash(t.Context(), false, "\uFEFFcorrect horse battery")
 	require.NoError(t, err)
-	if ok, stale, err := h.verify(t.Context(), false, withBOM, "correct horse battery"); !ok || !stale || err != nil {
-		t.Errorf("password stored with a byte order mark: matches %v, stale %v, %v", ok, stale, err)
-	}
-	if ok, _, err := h.verify(t.Context(), false, stored, "cafe\u0301 au lait, monsieur"); !ok || err != nil {
-		t.Errorf("the decomposed form doesn't match the composed one: %v", err)
-	}
+
+	ok, stale, err := h.verify(t.Context(), false, withBOM, "correct horse battery")
+	require.NoError(t, err)
+	assert.True(t, ok, "a password that was stored with a byte order mark matches without it")
+	assert.True(t, stale, "the hash of a password with a byte order mark is stale")
+
+	ok, _, err = h.verify(t.Context(), false, stored, "cafe\u0301 au lait, monsieur")
+	require.NoError(t, err)
+	assert.True(t, ok, "the decomposed form matches the composed one")
 }
 
 func TestHashCostMeetsOWASPMinimum(t *testing.T) {
-	if presentCost.memory < 19<<10 || presentCost.passes < 2 {
-		t.Errorf("%+v is below OWASP's minimum of 19 MiB and 2 passes", presentCost)
-	}
+	assert.GreaterOrEqual(t, presentCost.memory, uint32(19<<10), "memory in KiB")
+	assert.GreaterOrEqual(t, presentCost.passes, uint32(2), "passes")
+
 	_, err := parseHash(newHasher(presentCost).dummy.String())
 	assert.NoError(t, err)
 }
@@ -106,12 +111,14 @@ func TestCheckPassword(t *testing.T) {
 		"KimKimKimKim12": false, "elevenchärs": false, "twelve chars": true, "abcdabcdabcd": false, "abcdeabcdeab": true,
 	} {
 		err := checkPassword("kim", password)
-		if (err == nil) != ok {
-			t.Errorf("%.30q: got %v, accepted should be %v", password, err, ok)
+		if ok {
+			assert.NoError(t, err, "password %.30q", password)
+			continue
 		}
+
 		var field *FieldError
-		if err != nil && (!errors.As(err, &field) || field.Field != "password") {
-			t.Errorf("%.30q: got %v, want a FieldError for the password", password, err)
+		if assert.ErrorAs(t, err, &field, "password %.30q", password) {
+			assert.Equal(t, "password", field.Field, "rejected field for %.30q", password)
 		}
 	}
 }
@@ -133,9 +140,10 @@ func TestConcurrentHashesAreLimited(t *testing.T) {
 		}
 		// Known browsers have a slot of their own.
 		called := false
-		if err := h.in(context.Background(), true, func() { called = true }); err != nil || !called {
-			t.Errorf("known browser with a full queue: %v", err)
-		}
+		err := h.in(context.Background(), true, func() { called = true })
+		assert.NoError(t, err, "known browser with a full queue")
+		assert.True(t, called, "a known browser's password is hashed despite a full queue")
+
 		time.Sleep(hashWait)
 		synctest.Wait()
 		if n := len(ended); n != hashWaiters-hashSlots {
@@ -166,13 +174,16 @@ func FuzzParseHash(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if h.memory > maxCost.memory || h.passes > maxCost.passes || h.threads > maxCost.threads || h.passes == 0 || h.threads == 0 || len(h.sum) < 16 {
-			t.Fatalf("%q was accepted with the cost %+v", s, h.cost)
-		}
+		require.LessOrEqual(t, h.memory, maxCost.memory, "memory of the accepted hash %q", s)
+		require.LessOrEqual(t, h.passes, maxCost.passes, "passes of the accepted hash %q", s)
+		require.LessOrEqual(t, h.threads, maxCost.threads, "threads of the accepted hash %q", s)
+		require.NotZero(t, h.passes, "passes of the accepted hash %q", s)
+		require.NotZero(t, h.threads, "threads of the accepted hash %q", s)
+		require.GreaterOrEqual(t, len(h.sum), 16, "bytes in the sum of the accepted hash %q", s)
+
 		again, err := parseHash(h.String())
-		if err != nil || again.String() != h.String() {
-			t.Fatalf("%q became %q: %v", s, h.String(), err)
-		}
+		require.NoError(t, err, "%q was formatted as %q", s, h.String())
+		require.Equal(t, h.String(), again.String(), "%q after a second round trip", s)
 	})
 }
 
@@ -202,9 +213,9 @@ func TestApprovingWithoutAPasswordNeedsARecentSignIn(t *testing.T) {
 	if _, refused := errors.AsType[*FieldError](err); !refused {
 		t.Errorf("later: %v, want a refusal", err)
 	}
-	if p = c.catalog.View().Package("p"); p.Withdrawal("1") != nil || p.Withdrawal("2") == nil {
-		t.Errorf("withdrawn: %+v", p.Withdrawn)
-	}
+	p = c.catalog.View().Package("p")
+	assert.Nil(t, p.Withdrawal("1"), "withdrawal of version 1, which was approved")
+	assert.NotNil(t, p.Withdrawal("2"), "withdrawal of version 2, whose approval was refused")
 }
 
 func TestSignInLinkReplacesLostCredentials(t *testing.T) {
@@ -228,7 +239,7 @@ func TestSignInLinkReplacesLostCredentials(t *testing.T) {
 	if _, err := c.ChangePassword(t.Context(), home, opened.Secret, "", "yet another long password"); err == nil {
 		t.Error("the password can be changed without the current one after freshLink")
 	}
-	if id, ok := c.Session(opened.Secret); !ok || id.Session.Method != catalog.SignInByLink {
-		t.Errorf("got %+v, want a session by link", id)
-	}
+	id, ok := c.Session(opened.Secret)
+	require.True(t, ok, "the session is valid")
+	assert.Equal(t, catalog.SignInByLink, id.Session.Method, "sign-in method")
 }

@@ -114,9 +114,10 @@ func TestSignInsRace(t *testing.T) {
 	require.NoError(t, late.SignOut(t.Context(), session))
 
 	slow.before = func() { require.NoError(t, tc.disable(c, "kim", true)) }
-	if err := late.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("")}); err == nil || !tc.store.View().IsDisabled(kim.ID) {
-		t.Errorf("got %v; a concurrent change must not enable the user again", err)
-	}
+	err = late.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("")})
+	assert.Error(t, err, "change of a login that is disabled concurrently")
+	assert.True(t, tc.store.View().IsDisabled(kim.ID), "the user stays disabled after a concurrent change")
+
 	if stillSufficient(&catalog.Login{Identity: &catalog.Identity{}}, &catalog.Login{}) {
 		t.Error("an identity that was unlinked during the sign-in is accepted")
 	}

@@ -3,7 +3,6 @@ package access
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,8 +20,10 @@ func (tc *testCluster) put(c *Control, ops ...catalog.Op) {
 // mustRejectField fails the test unless err is a [*FieldError] for a field, whose message contains a text.
 func mustRejectField(t *testing.T, err error, field, message string) {
 	t.Helper()
-	if e, ok := errors.AsType[*FieldError](err); !ok || e.Field != field || !strings.Contains(e.Message, message) {
-		t.Errorf("got %v, want %q …%s…", err, field, message)
+	var rejected *FieldError
+	if assert.ErrorAs(t, err, &rejected, "want the field %q rejected with %q", field, message) {
+		assert.Equal(t, field, rejected.Field, "field of the error %q", err)
+		assert.Contains(t, rejected.Message, message, "message of the error")
 	}
 }
 
@@ -44,9 +45,11 @@ func TestInvitationToOnePackage(t *testing.T) {
 		secrets = append(secrets, secret)
 	}
 	p := tc.store.View().Package("tool")
-	if got, err := c.Invitation(secrets[0]); err != nil || got != (Invited{"acme", p, catalog.RoleAdmin, "kim@example.org"}) {
-		t.Errorf("got %+v, %v", got, err)
-	}
+	got, err := c.Invitation(secrets[0])
+	require.NoError(t, err)
+	assert.Equal(t, Invited{Organization: "acme", Package: p, Role: catalog.RoleAdmin, Email: "kim@example.org"}, got)
+	assert.Same(t, p, got.Package, "package of the invitation")
+
 	require.NoError(t, c.Accept(t.Context(), session, secrets[0]))
 	if _, err := c.Invitation(secrets[0]); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("used invitation: got %v, want %v", err, ErrUnknownSecret)
@@ -59,15 +62,16 @@ func TestInvitationToOnePackage(t *testing.T) {
 		role, forPackage catalog.Role
 		givesAway        bool
 	}{
-		"invited user": {Identity{User: kim}, "", catalog.RoleAdmin, false},
-		"owner":        {Identity{User: owner}, catalog.RoleOwner, catalog.RoleOwner, true},
-		"socket":       {Local, catalog.RoleOwner, catalog.RoleOwner, true},
-		"anonymous":    {Identity{}, "", "", false},
+		"invited user": {id: Identity{User: kim}, forPackage: catalog.RoleAdmin},
+		"owner":        {id: Identity{User: owner}, role: catalog.RoleOwner, forPackage: catalog.RoleOwner, givesAway: true},
+		"socket":       {id: Local, role: catalog.RoleOwner, forPackage: catalog.RoleOwner, givesAway: true},
+		"anonymous":    {id: Identity{}},
 	} {
-		role, forPackage, givesAway := tt.id.Role(view, "acme"), tt.id.PackageRole(view, p), tt.id.MayGiveAway(view, p)
-		if role != tt.role || forPackage != tt.forPackage || givesAway != tt.givesAway {
-			t.Errorf("%s: got %q, %q, %t; want %+v", name, role, forPackage, givesAway, tt)
-		}
+		t.Run(name, func(t *testing.T) {
+			assert.Equal(t, tt.role, tt.id.Role(view, "acme"), "role in the organization")
+			assert.Equal(t, tt.forPackage, tt.id.PackageRole(view, p), "role for the package")
+			assert.Equal(t, tt.givesAway, tt.id.MayGiveAway(view, p), "may give the package away")
+		})
 	}
 }
 
@@ -129,21 +133,26 @@ func TestSessionIsAliveUntilItEnds(t *testing.T) {
 		},
 		"disabled": func(tc *testCluster, c *Control, _ string) error { return tc.disable(c, "kim", true) },
 	} {
-		tc := newTestCluster(t)
-		c := tc.node()
-		kim := tc.user(c, "kim")
-		secret := tc.signIn(c, "kim").Secret
-		id, _ := c.Session(secret)
-		if want := (catalog.Actor{Kind: "user", ID: kim.ID, Name: "kim", RequestID: "r", SessionID: id.Session.ID}); id.Actor("r") != want {
-			t.Errorf("got actor %+v, want %+v", id.Actor("r"), want)
-		}
-		if user, ok := c.Alive(id.Session.ID); !ok || user != kim || !c.May(secret, catalog.ScopeWrite) {
-			t.Errorf("%s: got %v, %t before the end", name, user, ok)
-		}
-		require.NoError(t, end(tc, c, secret))
-		if _, ok := c.Alive(id.Session.ID); ok || c.May(secret, catalog.ScopeRead) {
-			t.Errorf("%s: the session is still valid", name)
-		}
+		t.Run(name, func(t *testing.T) {
+			tc := newTestCluster(t)
+			c := tc.node()
+			kim := tc.user(c, "kim")
+			secret := tc.signIn(c, "kim").Secret
+			id, _ := c.Session(secret)
+			if want := (catalog.Actor{Kind: "user", ID: kim.ID, Name: "kim", RequestID: "r", SessionID: id.Session.ID}); id.Actor("r") != want {
+				t.Errorf("got actor %+v, want %+v", id.Actor("r"), want)
+			}
+
+			user, ok := c.Alive(id.Session.ID)
+			require.True(t, ok, "the session is alive before its end")
+			assert.Same(t, kim, user, "user of the session")
+			assert.True(t, c.May(secret, catalog.ScopeWrite), "the session may write before its end")
+
+			require.NoError(t, end(tc, c, secret))
+			_, ok = c.Alive(id.Session.ID)
+			assert.False(t, ok, "the session is alive after its end")
+			assert.False(t, c.May(secret, catalog.ScopeRead), "the session may read after its end")
+		})
 	}
 }
 
@@ -199,9 +208,10 @@ func TestUserWithoutAPasswordRemovesTheSecondFactorWithACode(t *testing.T) {
 	tc.clock.at = tc.clock.at.Add(freshLink)
 	mustRejectField(t, c.RemoveFactor(t.Context(), home, session, "", "wrong"), "code", "is incorrect")
 	require.NoError(t, c.RemoveFactor(t.Context(), home, session, "", tc.code(secret)))
-	if a, err := c.Account(session); err != nil || a.Factor || !slices.Contains(a.Scopes, catalog.ScopeCluster) {
-		t.Errorf("got %+v, %v; want an operator without a second factor", a, err)
-	}
+	a, err := c.Account(session)
+	require.NoError(t, err)
+	assert.False(t, a.Factor, "the account still has a second factor")
+	assert.Contains(t, a.Scopes, catalog.ScopeCluster, "scopes of the operator")
 }
 
 func TestConcurrentChangesOfAnAccount(t *testing.T) {

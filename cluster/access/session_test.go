@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -23,9 +24,10 @@ func TestSessionSecretRotates(t *testing.T) {
 	}
 	tc.clock.at = tc.clock.at.Add(RotateAfter)
 	next, ok := c.Rotate(t.Context(), first)
-	if !ok || next.Secret == first || !next.Expires.Equal(tc.clock.at.Add(SessionLifetime-RotateAfter)) {
-		t.Fatalf("got %+v, %t; want another secret with the same expiry", next, ok)
-	}
+	require.True(t, ok, "the secret changes after RotateAfter")
+	require.NotEqual(t, first, next.Secret, "new secret")
+	require.WithinDuration(t, tc.clock.at.Add(SessionLifetime-RotateAfter), next.Expires, 0, "the expiry must stay the same")
+
 	for _, secret := range []string{first, next.Secret} {
 		if _, ok := c.Session(secret); !ok {
 			t.Error("the old and the new secret must both be valid right after the change")
@@ -165,9 +167,10 @@ func TestSessionByTokenIsLimitedToItsScopes(t *testing.T) {
 	session, _, err := c.RedeemToken(t.Context(), token, "")
 	require.NoError(t, err)
 	id, ok := c.Session(session)
-	if !ok || !id.May(catalog.ScopeRead) || id.May(catalog.ScopeWrite) {
-		t.Errorf("got %+v, want a session that may only read", id)
-	}
+	require.True(t, ok, "the session is valid")
+	assert.True(t, id.May(catalog.ScopeRead), "the session may read")
+	assert.False(t, id.May(catalog.ScopeWrite), "the session may write")
+
 	if _, err := c.ChangePassword(t.Context(), home, session, "", "a long enough one"); !errors.Is(err, ErrByToken) {
 		t.Errorf("ChangePassword: got %v, want %v", err, ErrByToken)
 	}
@@ -237,9 +240,9 @@ func TestUserAgentIsSanitized(t *testing.T) {
 	opened, err := c.SignIn(t.Context(), v, "kim", testPassword)
 	require.NoError(t, err)
 	id, _ := c.Session(opened.Secret)
-	if agent := id.Session.UserAgent; !strings.HasPrefix(agent, "ab[31m") || len(agent) > 210 {
-		t.Errorf("got user agent %q", agent)
-	}
+	agent := id.Session.UserAgent
+	assert.Regexp(t, `^ab\[31m`, agent, "user agent")
+	assert.LessOrEqual(t, len(agent), 210, "bytes in the user agent %q", agent)
 }
 
 // lateCatalog confirms changes only after the caller has stopped waiting.
@@ -271,9 +274,11 @@ func TestLostCookieIsSentAgain(t *testing.T) {
 					t.Fatalf("signed out %s after the response was lost", pause)
 				}
 				again, ok := next.Rotate(t.Context(), old)
-				if !ok || !late && again != lost {
-					t.Fatalf("after %s, the browser gets %q, %v; want the lost secret", pause, again.Secret, ok)
+				require.True(t, ok, "after %s, the browser gets a secret", pause)
+				if !late && again != lost {
+					t.Fatalf("after %s, the browser gets %+v; want the lost %+v", pause, again, lost)
 				}
+
 				if _, ok := next.Session(again.Secret); !ok {
 					t.Errorf("after %s, the secret that was sent again isn't valid", pause)
 				}
@@ -307,9 +312,10 @@ func TestUnfinishedSignInsEndNoSession(t *testing.T) {
 	var last Opened
 	for range maxSessions + 5 {
 		var err error
-		if last, err = c.SignIn(t.Context(), home, "lou", testPassword); err != nil || !last.Pending {
-			t.Fatalf("sign in: %v, pending %v", err, last.Pending)
-		}
+		last, err = c.SignIn(t.Context(), home, "lou", testPassword)
+		require.NoError(t, err, "sign in")
+		require.True(t, last.Pending, "the sign-in waits for a second factor")
+
 		tc.clock.at = tc.clock.at.Add(time.Second)
 	}
 	for i, secret := range real {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -32,29 +33,30 @@ func TestMatchCode(t *testing.T) {
 		used uint64
 		ok   bool
 	}{
-		{"now", 0, 0, true},
-		{"one period behind", -codePeriod, 0, true},
-		{"one period ahead", codePeriod, 0, true},
-		{"two periods behind", -2 * codePeriod, 0, false},
-		{"two periods ahead", 2 * codePeriod, 0, false},
-		{"used", 0, stepAt(now), false},
-		{"older than the last used code", -codePeriod, stepAt(now), false},
-		{"newer than the last used code", codePeriod, stepAt(now), true},
+		{name: "now", ok: true},
+		{name: "one period behind", off: -codePeriod, ok: true},
+		{name: "one period ahead", off: codePeriod, ok: true},
+		{name: "two periods behind", off: -2 * codePeriod, ok: false},
+		{name: "two periods ahead", off: 2 * codePeriod, ok: false},
+		{name: "used", used: stepAt(now), ok: false},
+		{name: "older than the last used code", off: -codePeriod, used: stepAt(now), ok: false},
+		{name: "newer than the last used code", off: codePeriod, used: stepAt(now), ok: true},
 	} {
-		if _, ok := matchCode(secret, codeOf(secret, stepAt(now.Add(test.off))), now, test.used); ok != test.ok {
-			t.Errorf("%s: got %v, want %v", test.name, ok, test.ok)
-		}
+		_, ok := matchCode(secret, codeOf(secret, stepAt(now.Add(test.off))), now, test.used)
+		assert.Equal(t, test.ok, ok, "%s: the code is accepted", test.name)
 	}
 }
 
 func TestCodeURI(t *testing.T) {
 	u, err := url.Parse(codeURI("Tallygate", "kim", []byte("12345678901234567890")))
-	if err != nil || u.Scheme != "otpauth" || u.Host != "totp" || u.Path != "/Tallygate:kim" {
-		t.Fatalf("got URI %v, %v", u, err)
-	}
-	if q := u.Query(); q.Get("secret") != "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ" || q.Get("issuer") != "Tallygate" {
-		t.Errorf("got query %v", q)
-	}
+	require.NoError(t, err)
+	require.Equal(t, "otpauth", u.Scheme, "Scheme")
+	require.Equal(t, "totp", u.Host, "Host")
+	require.Equal(t, "/Tallygate:kim", u.Path, "Path")
+
+	q := u.Query()
+	assert.Equal(t, "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ", q.Get("secret"), "secret")
+	assert.Equal(t, "Tallygate", q.Get("issuer"), "issuer")
 }
 
 func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
@@ -76,9 +78,10 @@ func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
 	if _, ok := c.Session(pending); ok {
 		t.Fatal("the session is valid without the second factor")
 	}
-	if user, ok := c.Pending(pending); !ok || user.Name != "kim" {
-		t.Errorf("got pending user %v, want kim", user)
-	}
+	user, ok := c.Pending(pending)
+	require.True(t, ok, "the session waits for a second factor")
+	assert.Equal(t, "kim", user.Name, "user of the pending session")
+
 	if _, ok := c.Pending(first.Secret); ok {
 		t.Error("a complete session is pending")
 	}
@@ -99,12 +102,14 @@ func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
 	if opened.Secret == pending {
 		t.Error("the session has the secret of the pending one")
 	}
-	if id, ok := c.Session(opened.Secret); !ok || id.User.Name != "kim" || id.Session.Method != catalog.SignInByPassword {
-		t.Errorf("got %+v, want a session of kim by password", id)
-	}
-	if opened.Device == "" || !opened.DeviceExpires.Equal(tc.clock.at.Add(DeviceLifetime)) {
-		t.Errorf("got %+v, want a known browser", opened)
-	}
+	id, ok := c.Session(opened.Secret)
+	require.True(t, ok, "the session is valid after the second factor")
+	assert.Equal(t, "kim", id.User.Name, "user of the session")
+	assert.Equal(t, catalog.SignInByPassword, id.Session.Method, "sign-in method")
+
+	assert.NotEmpty(t, opened.Device, "the browser must be known after the second factor")
+	assert.WithinDuration(t, tc.clock.at.Add(DeviceLifetime), opened.DeviceExpires, 0, "expiry of the known browser")
+
 	want := Opened{Pending: true, Expires: tc.clock.at.Add(PendingLifetime)} // the password alone makes no browser known
 	got, _ := c.SignIn(t.Context(), home, "kim", testPassword)
 	if want.Secret = got.Secret; got != want {
@@ -217,10 +222,12 @@ func TestRemoveFactorRequiresPassword(t *testing.T) {
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
 	tc.factor(c, session)
+
 	var field *FieldError
-	if err := c.RemoveFactor(t.Context(), home, session, "wrong", ""); !errors.As(err, &field) || field.Field != "current" {
-		t.Fatalf("wrong password: %v", err)
-	}
+	err := c.RemoveFactor(t.Context(), home, session, "wrong", "")
+	require.ErrorAs(t, err, &field, "wrong password")
+	require.Equal(t, "current", field.Field, "rejected field for a wrong password")
+
 	require.NoError(t, c.RemoveFactor(t.Context(), home, session, testPassword, ""))
 	tc.signIn(c, "kim")
 }
@@ -231,8 +238,8 @@ func FuzzCodes(f *testing.F) {
 	f.Add("\u0661\u0662\u0663\u0664\u0665\u0666")
 	f.Fuzz(func(t *testing.T, typed string) {
 		code, isCode := plainCode(typed)
-		if isCode && (len(code) != 6 || strings.Trim(code, "0123456789") != "") {
-			t.Fatalf("%q is accepted as the code %q", typed, code)
+		if isCode {
+			require.Regexp(t, `^[0-9]{6}$`, code, "code accepted for %q", typed)
 		}
 	})
 }

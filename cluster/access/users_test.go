@@ -3,10 +3,10 @@ package access
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -47,9 +47,11 @@ func TestDisabledUserIsResetWithoutALink(t *testing.T) {
 	c := tc.node()
 	user := tc.user(c, "kim")
 	require.NoError(t, tc.disable(c, "kim", true))
-	if link, _, err := c.Reset(t.Context(), nodeActor, "kim"); link != "" || !errors.Is(err, ErrDisabled) {
-		t.Errorf("got %q, %v; want %v", link, err, ErrDisabled)
-	}
+
+	link, _, err := c.Reset(t.Context(), nodeActor, "kim")
+	assert.Empty(t, link, "link")
+	assert.ErrorIs(t, err, ErrDisabled)
+
 	if tc.store.View().Login(user.ID).Password != "" {
 		t.Error("the password wasn't removed")
 	}
@@ -71,9 +73,9 @@ func TestLastOperatorStays(t *testing.T) {
 		t.Errorf("the last operator: got %v, want a refusal", err)
 	}
 	view, demotion := tc.store.View(), catalog.Op{User: &catalog.User{ID: kim.User.ID, Name: "kim"}}
-	if !LocksOut(view, kim.Actor(""), demotion) || !LocksOut(view, kim.Actor(""), remove(catalog.KindUser, kim.User.ID)) {
-		t.Error("the last operator may give up the role")
-	}
+	assert.True(t, LocksOut(view, kim.Actor(""), demotion), "demoting the last operator locks everyone out")
+	assert.True(t, LocksOut(view, kim.Actor(""), remove(catalog.KindUser, kim.User.ID)), "deleting the last operator locks everyone out")
+
 	successor := catalog.Op{User: &catalog.User{ID: catalog.NewID(), Name: "max", Operator: true}}
 	if !LocksOut(view, kim.Actor(""), demotion, successor) {
 		t.Error("the last operator may hand over the role to a user who can't sign in")
@@ -105,9 +107,8 @@ func TestTokenEndsWithItsCreatorUnlessThatManagesTheCluster(t *testing.T) {
 		}
 	}
 	creator := &catalog.Token{UserID: "kim", Scopes: []catalog.Scope{catalog.ScopeCluster}}
-	if !EndsWith(&catalog.Token{UserID: "kim"}, creator, false) || EndsWith(&catalog.Token{UserID: "lou"}, creator, false) {
-		t.Error("a former operator's token must end with its creator, and another user's must not")
-	}
+	assert.True(t, EndsWith(&catalog.Token{UserID: "kim"}, creator, false), "a former operator's token ends with its creator")
+	assert.False(t, EndsWith(&catalog.Token{UserID: "lou"}, creator, false), "another user's token ends with its creator")
 }
 
 func TestResetKeepsAStolenProviderAccountOut(t *testing.T) {
@@ -148,15 +149,13 @@ func TestRecoveryCodesAreShownIfTheCleanupFails(t *testing.T) {
 	require.NoError(t, err)
 	slow.before = func() { tc.signIn(c, "kim") }
 	recovery, err := tc.node(func(o *Options) { o.Catalog = withoutCleanup{slow} }).ConfirmFactor(t.Context(), session, tc.code(secret))
-	if err != nil || len(recovery) == 0 {
-		t.Errorf("got %d recovery codes, %v", len(recovery), err)
-	}
+	require.NoError(t, err)
+	assert.NotEmpty(t, recovery, "recovery codes")
+
 	// An operator must learn that a session is left.
 	slow.before = func() { tc.pending(c, "kim") }
 	err = tc.node(func(o *Options) { o.Catalog = withoutCleanup{slow} }).ChangeLogin(t.Context(), Local.Actor(""), "kim", LoginChange{Password: new(testPassword)})
-	if err == nil || !strings.Contains(err.Error(), "still valid") {
-		t.Errorf("got %v, want an error about the session", err)
-	}
+	assert.ErrorContains(t, err, "still valid", "want an error about the remaining session")
 }
 
 func TestOperatorChangesALogin(t *testing.T) {
@@ -174,14 +173,18 @@ func TestOperatorChangesALogin(t *testing.T) {
 	}
 	link()
 	require.NoError(t, c.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Email: new("new@example.org")}))
-	if a, err := c.Account(session); err != nil || a.Email != "new@example.org" || a.Provider != "" || !a.HasPassword {
-		t.Errorf("got %+v, %v; want the new address without the identity", a, err)
-	}
+	a, err := c.Account(session)
+	require.NoError(t, err)
+	assert.Equal(t, "new@example.org", a.Email, "changed address")
+	assert.Empty(t, a.Provider, "linked provider after the address changed")
+	assert.True(t, a.HasPassword, "the password is kept when the address changes")
+
 	link()
 	_, _, err = c.Reset(t.Context(), nodeActor, "kim") // on a node without the provider
-	if login := tc.store.View().Login(kim.ID); err != nil || login.Email != "" || login.Identity != nil {
-		t.Errorf("after a reset: got %+v, %v", login, err)
-	}
+	require.NoError(t, err)
+	login := tc.store.View().Login(kim.ID)
+	assert.Empty(t, login.Email, "address after a reset")
+	assert.Nil(t, login.Identity, "linked identity after a reset")
 }
 
 func TestInvitationsEndWithTheRightsOfTheirSender(t *testing.T) {

@@ -87,9 +87,9 @@ func (p *Provider) SignIn(target, name string) url.Values {
 		require.NoError(p.T, err)
 		answer.Body.Close()
 		to, err := url.Parse(answer.Header.Get("Location"))
-		if err != nil || answer.StatusCode != http.StatusFound {
-			p.T.Fatalf("%s: %s to %v, %v", address, answer.Status, to, err)
-		}
+		require.NoError(p.T, err, "redirect of %s", address)
+		require.Equal(p.T, http.StatusFound, answer.StatusCode, "status of %s, with the location %q", address, to)
+
 		return to
 	}
 
