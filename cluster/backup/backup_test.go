@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io"
 	"reflect"
-	"strings"
 	"testing"
 	"testing/iotest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/backup"
@@ -21,16 +21,19 @@ import (
 func TestRestoreIntoANewCluster(t *testing.T) {
 	o := newOldCluster(t)
 	file := o.file(t, passphrase)
-	if bytes.Contains(file, []byte("password")) || bytes.Contains(file, []byte(passphrase)) {
-		t.Error("the file contains a secret in plain text")
-	}
+	assert.False(t, bytes.Contains(file, []byte("password")), "the file contains a password in plain text")
+	assert.False(t, bytes.Contains(file, []byte(passphrase)), "the file contains its passphrase in plain text")
+
 	b, err := backup.Read(iotest.OneByteReader(bytes.NewReader(file)), passphrase)
 	require.NoError(t, err)
 	was := o.store.View()
-	if b.ClusterID != o.Key.ClusterID || b.Version != was.Version() || !b.Created.Equal(now) || b.Build != "v1.2.3" ||
-		!b.Sealed || !b.Readable() || b.Count(catalog.KindPackage) != 10 {
-		t.Errorf("got header %+v", b.Header)
-	}
+	assert.Equal(t, o.Key.ClusterID, b.ClusterID, "ClusterID")
+	assert.Equal(t, was.Version(), b.Version, "Version")
+	assert.WithinDuration(t, now, b.Created, 0, "Created")
+	assert.Equal(t, "v1.2.3", b.Build, "Build")
+	assert.True(t, b.Sealed, "the backup is sealed")
+	assert.True(t, b.Readable(), "the secrets are readable")
+	assert.Equal(t, 10, b.Count(catalog.KindPackage), "packages in the backup")
 
 	next := keystest.New(t)
 	ring := next.Ring(t, "first", true)
@@ -52,9 +55,8 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 		}
 	}
 	for _, k := range []catalog.Kind{catalog.KindUser, catalog.KindOrganization, catalog.KindToken, catalog.KindPackage, catalog.KindDataKey, catalog.KindSecret, catalog.KindCredential} {
-		if v.Count(k) != was.Count(k) || v.Count(k) == 0 {
-			t.Errorf("%d objects of kind %s were restored, want %d", v.Count(k), k, was.Count(k))
-		}
+		assert.Equal(t, was.Count(k), v.Count(k), "restored objects of kind %s", k)
+		assert.NotZero(t, v.Count(k), "restored objects of kind %s", k)
 	}
 	if p, q := v.Package("p7"), was.Package("p7"); !reflect.DeepEqual(p, q) {
 		t.Errorf("got package %+v, want %+v", p, q)
@@ -64,17 +66,19 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 			t.Errorf("got a data key with %+v, want %+v", got, dk.Meta)
 		}
 	}
-	if v.TokenByHash(hash("token")) == nil || v.Version() != was.Version() || v.Digest() == was.Digest() {
-		t.Errorf("got version %d and digest %x, want the same version and another digest", v.Version(), v.Digest())
-	}
+	assert.NotNil(t, v.TokenByHash(hash("token")), "restored token")
+	assert.Equal(t, was.Version(), v.Version(), "version of the restored catalog")
+	assert.NotEqual(t, was.Digest(), v.Digest(), "digest of the restored catalog")
+
 	for name, want := range map[string]string{"acme/certificates/a": "certificate", "credential/c": "password"} {
 		sealed := v.CredentialFor("acme", "registry.example.com").Sealed
 		if s := v.SecretByName(name); s != nil {
 			sealed = s.Sealed
 		}
-		if plain, err := sealer.Open(v, name, sealed); err != nil || string(plain) != want {
-			t.Errorf("%s: got %q, %v", name, plain, err)
-		}
+		plain, err := sealer.Open(v, name, sealed)
+		require.NoError(t, err, "restored secret %s", name)
+		assert.Equal(t, want, string(plain), "restored secret %s", name)
+
 		if _, err := o.sealer.Open(v, name, sealed); !errors.Is(err, keys.ErrSealed) {
 			t.Errorf("%s: the old cluster can still decrypt it: %v", name, err)
 		}
@@ -86,9 +90,9 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 	apply(t, store, now, catalog.Op{Session: &catalog.Session{ID: "s", UserID: "u", Hash: hash("another"), ExpiresAt: now.Add(time.Hour)}})
 
 	again, err := b.Restore(sealer)
-	if err != nil || again.View.Digest() == restored.View.Digest() {
-		t.Errorf("a second restore has the same digest: %v", err)
-	}
+	require.NoError(t, err, "second restore")
+	assert.NotEqual(t, restored.View.Digest(), again.View.Digest(), "digests of two restores")
+
 	if !reflect.DeepEqual(o.store.View(), was) {
 		t.Error("Restore changed the catalog of the old cluster")
 	}
@@ -136,9 +140,12 @@ func TestBackupNeedsAPassphraseUnlessWaived(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var b bytes.Buffer
 			_, err := backup.Write(&b, o.store.View(), o.sealer, x.opts)
-			if (x.want == nil) != (err == nil) || x.want != nil && !errors.Is(x.want, errAny) && !errors.Is(err, x.want) {
-				t.Errorf("got %v, want %v", err, x.want)
+			if errors.Is(x.want, errAny) {
+				assert.Error(t, err)
+			} else {
+				assert.ErrorIs(t, err, x.want)
 			}
+
 			if err != nil && b.Len() > 0 {
 				t.Errorf("wrote %d bytes despite the error", b.Len())
 			}
@@ -159,14 +166,17 @@ func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 	file := o.file(t, "")
 	sealer := keys.NewSealer(keystest.New(t).Ring(t, "first", true))
 	b, err := backup.Read(bytes.NewReader(file), "")
-	if err != nil || b.Sealed || b.Readable() {
-		t.Fatalf("%+v, %v", b, err)
-	}
+	require.NoError(t, err)
+	require.False(t, b.Sealed, "a backup without a passphrase is sealed")
+	require.False(t, b.Readable(), "the secrets are readable without a key")
+
 	r, err := b.Restore(sealer)
 	require.NoError(t, err)
-	if r.View.Count(catalog.KindSecret) != 0 || r.View.Count(catalog.KindCredential) != 0 || r.View.Count(catalog.KindDataKey) != 0 || r.View.Count(catalog.KindPackage) != 10 {
-		t.Error("objects that can't be decrypted were restored, or others are missing")
-	}
+	assert.Zero(t, r.View.Count(catalog.KindSecret), "secrets restored without a key")
+	assert.Zero(t, r.View.Count(catalog.KindCredential), "credentials restored without a key")
+	assert.Zero(t, r.View.Count(catalog.KindDataKey), "data keys restored without a key")
+	assert.Equal(t, 10, r.View.Count(catalog.KindPackage), "packages restored without a key")
+
 	want := []string{
 		"secret acme/certificates/a could not be decrypted and was not restored; set it again",
 		"credential of acme for puller at registry.example.com could not be decrypted and was not restored; set it again",
@@ -176,28 +186,31 @@ func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 	if !reflect.DeepEqual(r.Lost, want) {
 		t.Errorf("got %q, want %q", r.Lost, want)
 	}
-	if l := r.View.Login("u"); l == nil || l.Factor == nil {
-		t.Error("ada can sign in without a second factor")
-	}
 
-	if err := b.Unlock(keystest.New(t).Key); !errors.Is(err, keys.ErrOtherCluster) || b.Readable() {
-		t.Errorf("another cluster's key: %v", err)
-	}
+	l := r.View.Login("u")
+	require.NotNil(t, l, "ada's login")
+	assert.NotNil(t, l.Factor, "ada must still need a second factor")
+
+	err = b.Unlock(keystest.New(t).Key)
+	assert.ErrorIs(t, err, keys.ErrOtherCluster, "another cluster's key")
+	assert.False(t, b.Readable(), "the secrets are readable with another cluster's key")
+
 	otherKey := *o.Key
 	otherKey.Generations = keystest.New(t).Key.Generations
-	if err := b.Unlock(&otherKey); !errors.Is(err, keys.ErrSealed) || b.Readable() {
-		t.Errorf("another key: %v", err)
-	}
-	if err := b.Unlock(o.Key); err != nil || !b.Readable() {
-		t.Fatal(err)
-	}
+	err = b.Unlock(&otherKey)
+	assert.ErrorIs(t, err, keys.ErrSealed, "another key")
+	assert.False(t, b.Readable(), "the secrets are readable with another key")
+
+	require.NoError(t, b.Unlock(o.Key))
+	require.True(t, b.Readable(), "the secrets are readable with the cluster's key")
+
 	r, err = b.Restore(sealer)
-	if err != nil || len(r.Lost) > 0 {
-		t.Fatalf("secrets not restored: %v, %v", r.Lost, err)
-	}
-	if plain, err := sealer.Open(r.View, "credential/c", r.View.Credential("c").Sealed); err != nil || string(plain) != "password" {
-		t.Errorf("got password %q, %v", plain, err)
-	}
+	require.NoError(t, err)
+	require.Empty(t, r.Lost, "lost secrets with the cluster's key")
+
+	plain, err := sealer.Open(r.View, "credential/c", r.View.Credential("c").Sealed)
+	require.NoError(t, err)
+	assert.Equal(t, "password", string(plain), "restored credential")
 }
 
 // If this fails for a new kind, add it to sealedFields.
@@ -252,9 +265,8 @@ func TestBackupFailsIfADataKeyIsDamaged(t *testing.T) {
 	o := newOldCluster(t)
 	apply(t, o.store, then, catalog.Op{DataKey: &catalog.DataKey{ID: "z", KeyGeneration: 1, Wrapped: []byte("damaged")}})
 	_, err := backup.Write(io.Discard, o.store.View(), o.sealer, backup.Options{Passphrase: passphrase})
-	if !errors.Is(err, keys.ErrSealed) || !strings.Contains(err.Error(), "data key z") {
-		t.Error(err)
-	}
+	assert.ErrorIs(t, err, keys.ErrSealed)
+	assert.ErrorContains(t, err, "data key z")
 }
 
 func TestBackupDuringAKeyRotation(t *testing.T) {
@@ -266,9 +278,10 @@ func TestBackupDuringAKeyRotation(t *testing.T) {
 	require.NoError(t, o.ring.SetKey(use))
 	b, err := backup.Read(bytes.NewReader(o.file(t, passphrase)), passphrase)
 	require.NoError(t, err)
-	if r, err := b.Restore(keys.NewSealer(keystest.New(t).Ring(t, "first", true))); err != nil || len(r.Lost) > 0 {
-		t.Errorf("secrets not restored: %v, %v", r.Lost, err)
-	}
+
+	r, err := b.Restore(keys.NewSealer(keystest.New(t).Ring(t, "first", true)))
+	require.NoError(t, err)
+	assert.Empty(t, r.Lost, "lost secrets")
 }
 
 // failing is a writer that fails after left bytes.
@@ -288,15 +301,14 @@ func TestReadAndWriteReturnFileErrors(t *testing.T) {
 	file := o.file(t, "")
 	size := len(file)
 	for _, left := range []int{0, 10, 500, size / 2, size - 40, size - 1} {
-		if _, err := backup.Write(&failing{left: left}, o.store.View(), o.sealer, backup.Options{NoPassphrase: true, Now: now, Build: "v1.2.3"}); !errors.Is(err, errDisk) {
-			t.Errorf("after %d bytes of %d: %v", left, size, err)
-		}
+		_, err := backup.Write(&failing{left: left}, o.store.View(), o.sealer, backup.Options{NoPassphrase: true, Now: now, Build: "v1.2.3"})
+		assert.ErrorIs(t, err, errDisk, "write that fails after %d bytes of %d", left, size)
 	}
 	for _, n := range []int{0, 5, 20, len(file) / 2, len(file) - 10, len(file)} {
 		r := io.MultiReader(bytes.NewReader(file[:n]), iotest.ErrReader(errDisk))
-		if b, err := backup.Read(r, ""); !errors.Is(err, errDisk) || b != nil {
-			t.Errorf("after %d bytes of %d: %v", n, len(file), err)
-		}
+		b, err := backup.Read(r, "")
+		assert.ErrorIs(t, err, errDisk, "read that fails after %d bytes of %d", n, len(file))
+		assert.Nil(t, b, "backup from a read that fails after %d bytes of %d", n, len(file))
 	}
 }
 
@@ -304,7 +316,9 @@ func TestCatalogOfSeveralPiecesIsRead(t *testing.T) {
 	o := newOldClusterOf(t, 500)
 	file := o.file(t, "")
 	b, err := backup.Read(bytes.NewReader(file), "")
-	if err != nil || len(file) < 256<<10 || b.View().Digest() != o.store.View().Digest() || !backup.Is(file) || backup.Is(file[1:]) {
-		t.Errorf("a backup of %d bytes: %v", len(file), err)
-	}
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, len(file), 256<<10, "bytes in the backup")
+	assert.Equal(t, o.store.View().Digest(), b.View().Digest(), "digest of the catalog")
+	assert.True(t, backup.Is(file), "the file is recognized as a backup")
+	assert.False(t, backup.Is(file[1:]), "the file is recognized without its first byte")
 }

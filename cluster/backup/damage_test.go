@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"runtime"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -61,8 +62,9 @@ func TestModifiedBackupIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, err := backup.Read(bytes.NewReader(x.file), x.passphrase)
-			if !errors.Is(err, x.want) || err != nil && !strings.Contains(err.Error(), x.text) {
-				t.Errorf("got %v, want %v with %q", err, x.want, x.text)
+			assert.ErrorIs(t, err, x.want)
+			if err != nil {
+				assert.ErrorContains(t, err, x.text)
 			}
 			if (b == nil) != (err != nil) {
 				t.Error("Read must return either a backup or an error")
@@ -75,9 +77,9 @@ func TestTruncationAndBitFlipsAreDetected(t *testing.T) {
 	file := newOldCluster(t).file(t, "")
 	step := max(len(file)/200, 1)
 	for at := 0; at < len(file); at += step {
-		if _, err := backup.Read(bytes.NewReader(file[:at]), ""); !errors.Is(err, backup.ErrDamaged) {
-			t.Errorf("truncated to %d of %d bytes: %v", at, len(file), err)
-		}
+		_, err := backup.Read(bytes.NewReader(file[:at]), "")
+		assert.ErrorIs(t, err, backup.ErrDamaged, "truncated to %d of %d bytes", at, len(file))
+
 		flipped := bytes.Clone(file)
 		flipped[at] ^= 1 << (at % 8)
 		if _, err := backup.Read(bytes.NewReader(flipped), ""); err == nil {
@@ -99,9 +101,7 @@ func TestWrongLengthsUseLittleMemory(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		_, err := backup.Read(bytes.NewReader(append(bytes.Clone(file), tail...)), "")
 		runtime.ReadMemStats(&after)
-		if !errors.Is(err, backup.ErrDamaged) {
-			t.Errorf("%s: %v", name, err)
-		}
+		assert.ErrorIs(t, err, backup.ErrDamaged, name)
 		if took := after.TotalAlloc - before.TotalAlloc; took > 8<<20 {
 			t.Errorf("%s: allocated %d bytes, want at most 8 MiB", name, took)
 		}
@@ -126,9 +126,9 @@ func FuzzRead(f *testing.F) {
 			if err != nil {
 				continue
 			}
-			if r, err := b.Restore(sealer); err != nil || r.View.Version() != b.Version {
-				t.Errorf("restore of %+v: %v", b.Header, err)
-			}
+			r, err := b.Restore(sealer)
+			require.NoError(t, err, "restore of %+v", b.Header)
+			assert.Equal(t, b.Version, r.View.Version(), "catalog version after the restore of %+v", b.Header)
 		}
 	})
 }

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"testing/iotest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/backup"
@@ -42,12 +42,15 @@ func readFull(file []byte, passphrase string) (string, error) {
 func TestFullBackupsAreReadAsTheyWereWritten(t *testing.T) {
 	for _, secret := range []string{passphrase, ""} {
 		file, database := fullBackup(t, secret, 600_000)
-		if !backup.IsFull(bufio.NewReader(bytes.NewReader(file))) || !backup.Is(file) {
-			t.Errorf("passphrase %q: the file isn't recognized", secret)
+		assert.True(t, backup.IsFull(bufio.NewReader(bytes.NewReader(file))), "passphrase %q: the file is recognized as a full backup", secret)
+		assert.True(t, backup.Is(file), "passphrase %q: the file is recognized as a backup", secret)
+
+		got, err := readFull(file, secret)
+		require.NoError(t, err, "passphrase %q", secret)
+		if want := "ada@example.org3 events" + string(database); got != want {
+			t.Errorf("passphrase %q: the content differs: got %d bytes (%.40q…), want %d (%.40q…)", secret, len(got), got, len(want), want)
 		}
-		if got, err := readFull(file, secret); err != nil || got != "ada@example.org3 events"+string(database) {
-			t.Errorf("passphrase %q: got %d bytes, %v", secret, len(got), err)
-		}
+
 		if readable := bytes.Contains(file, database[1000:1100]); readable != (secret == "") {
 			t.Errorf("passphrase %q: the database is readable: %t", secret, readable)
 		}
@@ -75,9 +78,9 @@ func TestFullBackupsNeedTheirPassphrase(t *testing.T) {
 func TestDamagedFullBackupsAreRefused(t *testing.T) {
 	refused := func(what string, file []byte, secret string) {
 		t.Helper()
-		if _, err := readFull(file, secret); !errors.Is(err, backup.ErrDamaged) || !strings.Contains(err.Error(), "copy") {
-			t.Errorf("%s, passphrase %q: got %v", what, secret, err)
-		}
+		_, err := readFull(file, secret)
+		assert.ErrorIs(t, err, backup.ErrDamaged, "%s, passphrase %q", what, secret)
+		assert.ErrorContains(t, err, "copy", "%s, passphrase %q", what, secret)
 	}
 
 	small, _ := fullBackup(t, "", 100)
@@ -104,11 +107,10 @@ func TestFailedFullBackupsAreIncomplete(t *testing.T) {
 		var file bytes.Buffer
 		failure := errors.New("the analytics node has stopped")
 		database := io.MultiReader(bytes.NewReader(make([]byte, 1<<20)), iotest.ErrReader(failure))
-		if err := backup.WriteFull(&file, secret, backup.Full{Database: database}); !errors.Is(err, failure) {
-			t.Fatalf("got %v", err)
-		}
-		if _, err := readFull(file.Bytes(), secret); !errors.Is(err, backup.ErrDamaged) {
-			t.Errorf("passphrase %q: got %v", secret, err)
-		}
+		err := backup.WriteFull(&file, secret, backup.Full{Database: database})
+		require.ErrorIs(t, err, failure, "write with the passphrase %q", secret)
+
+		_, err = readFull(file.Bytes(), secret)
+		assert.ErrorIs(t, err, backup.ErrDamaged, "read with the passphrase %q", secret)
 	}
 }
