@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -14,16 +15,17 @@ func TestWriteFileLeavesAPrivateFileOrNothing(t *testing.T) {
 	path, blocked := filepath.Join(dir, "file"), filepath.Join(dir, "directory")
 	require.NoError(t, errors.Join(os.WriteFile(path, []byte("older"), 0o644), WriteFile(path, []byte("new")), os.Mkdir(blocked, 0o700)))
 	b, _ := os.ReadFile(path)
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 || string(b) != "new" {
-		t.Errorf("got %q, %v, %v", b, info, err)
-	}
-	if WriteFile(blocked, nil) == nil {
-		t.Error("replaced a directory")
-	}
-	err := errors.Join(Remove(path), Remove(path))
-	if left, _ := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("got %v, and the entries %v; want only the directory", err, left)
-	}
+	info, err := os.Stat(path)
+	require.NoError(t, err)
+	assert.Equal(t, "-rw-------", info.Mode().Perm().String(), "permissions")
+	assert.Equal(t, "new", string(b), "content")
+
+	assert.Error(t, WriteFile(blocked, nil), "replacing a directory")
+
+	require.NoError(t, Remove(path))
+	require.NoError(t, Remove(path), "removing a missing file")
+	left, _ := os.ReadDir(dir)
+	assert.Len(t, left, 1, "only the directory must be left")
 }
 
 func TestLockIsExclusiveUntilItIsClosed(t *testing.T) {
@@ -41,13 +43,15 @@ func TestLockIsExclusiveUntilItIsClosed(t *testing.T) {
 func TestOnlyAMissingJSONFileIsNoError(t *testing.T) {
 	dir, got := t.TempDir(), 1
 	path := filepath.Join(dir, "file")
-	if err := ReadJSON(path, &got); err != nil || got != 1 {
-		t.Errorf("missing file: got %d, %v", got, err)
-	}
-	if err := errors.Join(WriteJSON(path, 2), ReadJSON(path, &got)); err != nil || got != 2 {
-		t.Errorf("got %d, %v; want 2", got, err)
-	}
-	if WriteJSON(path, func() {}) == nil || ReadJSON(path, new(string)) == nil || ReadJSON(dir, &got) == nil || Remove(dir) == nil {
-		t.Error("an error is lost")
-	}
+	require.NoError(t, ReadJSON(path, &got), "missing file")
+	assert.Equal(t, 1, got, "value after reading a missing file")
+
+	require.NoError(t, WriteJSON(path, 2))
+	require.NoError(t, ReadJSON(path, &got))
+	assert.Equal(t, 2, got, "value read back")
+
+	assert.Error(t, WriteJSON(path, func() {}), "writing a function")
+	assert.Error(t, ReadJSON(path, new(string)), "reading a number into a string")
+	assert.Error(t, ReadJSON(dir, &got), "reading a directory")
+	assert.Error(t, Remove(dir), "removing a directory that isn't empty")
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -23,8 +24,7 @@ func TestRootGivesAwayOnlyTheDirectoriesThatItCreates(t *testing.T) {
 
 	for dir, want := range map[string]uint32{created: nodeUser, filepath.Dir(created): nodeUser, elsewhere: 0} {
 		var got syscall.Stat_t
-		if err := syscall.Stat(dir, &got); err != nil || got.Uid != want {
-			t.Errorf("%s belongs to user %d, want %d; %v", dir, got.Uid, want, err)
-		}
+		require.NoError(t, syscall.Stat(dir, &got), dir)
+		assert.Equal(t, want, got.Uid, "owner of %s", dir)
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestLinesAboveTheLimitAreCounted(t *testing.T) {
@@ -20,8 +23,10 @@ func TestLinesAboveTheLimitAreCounted(t *testing.T) {
 				if ok {
 					passed++
 				}
-				if i == 0 && held != want || i > 0 && held != 0 {
-					t.Errorf("round %d, line %d: %d lines were omitted before it", round, i, held)
+				if i == 0 {
+					assert.Equal(t, want, held, "round %d: lines omitted before the first line", round)
+				} else {
+					assert.Zero(t, held, "round %d: lines omitted before line %d", round, i)
 				}
 			}
 			if passed != 3 {
@@ -45,9 +50,9 @@ func TestNumberOfKindsIsBounded(t *testing.T) {
 			t.Errorf("%d kinds are remembered, want %d", len(l.kinds), MaxKinds)
 		}
 		time.Sleep(Interval)
-		if _, ok := l.allow("new"); !ok || len(l.kinds) != 1 {
-			t.Errorf("after the interval, a new kind passed: %v; %d kinds are remembered", ok, len(l.kinds))
-		}
+		_, ok := l.allow("new")
+		assert.True(t, ok, "a new kind passes after the interval")
+		assert.Equal(t, 1, len(l.kinds), "kinds remembered after the interval")
 	})
 }
 
@@ -63,8 +68,11 @@ func TestOmittedLinesAreLogged(t *testing.T) {
 		}
 		l.Log(slog.LevelDebug, "other kind", "a hidden line doesn't count")
 		l.Warn("other kind", "another line")
-		if n := strings.Count(out.String(), "\n"); n != 4 || strings.Count(out.String(), `level=WARN msg="a line" i=0`) != 3 || strings.Count(out.String(), "omitted") != 2 || strings.Count(out.String(), "omitted=999") != 2 {
-			t.Errorf("got %d lines, want 4:\n%s", n, &out)
-		}
+
+		log := out.String()
+		require.Equal(t, 4, strings.Count(log, "\n"), "lines in the log:\n%.2000s", log)
+		assert.Equal(t, 3, strings.Count(log, `level=WARN msg="a line" i=0`), "first lines of an interval in the log:\n%s", log)
+		assert.Equal(t, 2, strings.Count(log, "omitted"), "reports of omitted lines in the log:\n%s", log)
+		assert.Equal(t, 2, strings.Count(log, "omitted=999"), "reports of 999 omitted lines in the log:\n%s", log)
 	})
 }

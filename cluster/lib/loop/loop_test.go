@@ -2,12 +2,14 @@ package loop
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestLoopsKeepTheirPaceAndEndWithTheContext(t *testing.T) {
@@ -38,12 +40,11 @@ func TestUntilEndsWithItsConditionOrTheContext(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		calls := 0
-		if err := Until(ctx, time.Second, func() bool { calls++; return calls == 3 }); err != nil || calls != 3 {
-			t.Errorf("got %v after %d calls", err, calls)
-		}
-		if err := Until(ctx, time.Second, func() bool { return false }); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v", err)
-		}
+		err := Until(ctx, time.Second, func() bool { calls++; return calls == 3 })
+		require.NoError(t, err)
+		assert.Equal(t, 3, calls, "calls of the condition")
+
+		assert.ErrorIs(t, Until(ctx, time.Second, func() bool { return false }), context.DeadlineExceeded, "a condition that stays false")
 	})
 }
 
@@ -51,7 +52,5 @@ func TestWakeKeepsOneSignal(t *testing.T) {
 	c := make(chan struct{}, 1)
 	Wake(c)
 	Wake(c)
-	if len(c) != 1 {
-		t.Errorf("%d signals", len(c))
-	}
+	assert.Len(t, c, 1, "pending signals")
 }

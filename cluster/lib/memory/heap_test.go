@@ -1,10 +1,12 @@
 package memory
 
 import (
+	"fmt"
 	"runtime"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestPercentOf(t *testing.T) {
@@ -18,10 +20,11 @@ func TestPercentOf(t *testing.T) {
 func TestAfterEachCollection(t *testing.T) {
 	var runs atomic.Int64
 	afterEachCollection(func() { runs.Add(1) })
-	for deadline := time.Now().Add(30 * time.Second); runs.Load() < 3; {
-		if time.Now().After(deadline) {
-			t.Fatalf("the function ran %d times in 30 seconds, want 3", runs.Load())
-		}
+	testwait.For(t, "three runs of the function", func() error {
 		runtime.GC()
-	}
+		if n := runs.Load(); n < 3 {
+			return fmt.Errorf("it ran %d times", n)
+		}
+		return nil
+	})
 }

@@ -1,6 +1,10 @@
 package memory
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestAnalyticsGetAQuarterWithinLimits(t *testing.T) {
 	for total, want := range map[int64]int64{0: 1e9, 128 << 20: 64 << 20, 512 << 20: 128 << 20, 1 << 30: 256 << 20, 64 << 30: 1e9} {
@@ -22,16 +26,14 @@ func TestOnlySmallMachinesLimitTheirGarbage(t *testing.T) {
 		{768 << 20, 80 << 20, 100},
 		{0, 80 << 20, 100},
 	} {
-		if got := divide(tt.total).percentOf(tt.live); got != tt.percent {
-			t.Errorf("%+v: got GOGC %d", tt, got)
-		}
+		assert.Equal(t, tt.percent, divide(tt.total).percentOf(tt.live), "GOGC with %d live bytes of %d", tt.live, tt.total)
 	}
 }
 
 func TestHeapAndAnalyticsLeaveAQuarterOfTheMachine(t *testing.T) {
 	for _, total := range []int64{256 << 20, 512 << 20, 64 << 30} {
-		if s := divide(total); s.Heap == 0 || total-s.Heap-s.Analytics < total/4 {
-			t.Errorf("got %+v", s)
-		}
+		s := divide(total)
+		assert.NotZero(t, s.Heap, "heap's share of %d bytes", total)
+		assert.GreaterOrEqual(t, total-s.Heap-s.Analytics, total/4, "bytes left of %d by the shares %+v", total, s)
 	}
 }

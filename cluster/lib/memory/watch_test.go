@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestALackIsShownForAnHour(t *testing.T) {
@@ -16,17 +18,19 @@ func TestALackIsShownForAnHour(t *testing.T) {
 		faults uint
 		lacks  bool
 	}{
-		{"a cold start", 0, 80 << 20, 900, false},
-		{"an import", time.Minute, 360 << 20, 1800, false},
-		{"other programs take the rest", time.Minute, 200 << 20, 9000, true},
-		{"soon afterwards", 59 * time.Minute, 200 << 20, 9000, true},
-		{"an hour later", 2 * time.Minute, 200 << 20, 9000, false},
-		{"a container near its limit", time.Minute, 480 << 20, 9000, true},
+		{name: "a cold start", used: 80 << 20, faults: 900},
+		{name: "an import", after: time.Minute, used: 360 << 20, faults: 1800},
+		{name: "other programs take the rest", after: time.Minute, used: 200 << 20, faults: 9000, lacks: true},
+		{name: "soon afterwards", after: 59 * time.Minute, used: 200 << 20, faults: 9000, lacks: true},
+		{name: "an hour later", after: 2 * time.Minute, used: 200 << 20, faults: 9000},
+		{name: "a container near its limit", after: time.Minute, used: 480 << 20, faults: 9000, lacks: true},
 	} {
 		now = now.Add(step.after)
 		w.judge(now, step.used, step.faults)
-		if err := w.Lack(now); (err != nil) != step.lacks {
-			t.Errorf("%s: got %v", step.name, err)
+		if err := w.Lack(now); step.lacks {
+			assert.Error(t, err, "%s: want a lack of memory", step.name)
+		} else {
+			assert.NoError(t, err, step.name)
 		}
 	}
 }

@@ -2,11 +2,12 @@ package metric
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestFailedRegistrationLeavesTheRegistryAsItWas(t *testing.T) {
@@ -24,12 +25,11 @@ func TestFailedRegistrationLeavesTheRegistryAsItWas(t *testing.T) {
 	second.Counters("calls_total", "Calls.", "result")
 	err := second.Register(registry)
 	second.Unregister()
-	if got := registered(); err == nil || !slices.Equal(got, []string{"tallygate_part_calls_total 2"}) {
-		t.Errorf("got %v and the metrics %q", err, got)
-	}
-	if first.Unregister(); len(registered()) > 0 {
-		t.Errorf("%q remain", registered())
-	}
+	assert.Error(t, err, "registering a name twice")
+	assert.Equal(t, []string{"tallygate_part_calls_total 2"}, registered(), "metrics after the failed registration")
+
+	first.Unregister()
+	assert.Empty(t, registered(), "metrics after unregistering both sets")
 }
 
 func TestEachKindIsRegisteredWithItsValues(t *testing.T) {
@@ -53,7 +53,6 @@ func TestEachKindIsRegisteredWithItsValues(t *testing.T) {
 		got = append(got, fmt.Sprintln(f.GetName()[len("tallygate_part_"):], f.GetHelp(), f.GetType(), len(f.GetMetric()), value))
 	}
 	want := "a A. COUNTER 1 1\nb B. COUNTER 1 2\nc C. GAUGE 1 1\nd D. GAUGE 1 0\ne E. GAUGE 2 0\nf F. HISTOGRAM 1 54\ng G. HISTOGRAM 1 24\n"
-	if err != nil || strings.Join(got, "") != want {
-		t.Errorf("got %q, %v", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, strings.Join(got, ""), "name, help, type, number of series and value of each metric")
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestMessageAndItsParts(t *testing.T) {
@@ -21,9 +23,10 @@ func TestMessageAndItsParts(t *testing.T) {
 			if got := tt.err.Error(); got != tt.message {
 				t.Errorf("got the message %q, want %q", got, tt.message)
 			}
-			if cause, remedy := Split(tt.err); cause != full.Error() || remedy != tt.remedy {
-				t.Errorf("got the cause %q and the remedy %q, want %q and %q", cause, remedy, full, tt.remedy)
-			}
+			cause, remedy := Split(tt.err)
+			assert.Equal(t, full.Error(), cause, "cause")
+			assert.Equal(t, tt.remedy, remedy, "remedy")
+
 			if !errors.Is(tt.err, full) {
 				t.Error("the error doesn't wrap its cause")
 			}

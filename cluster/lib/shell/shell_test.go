@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func FuzzQuote(f *testing.F) {
@@ -19,8 +21,7 @@ func FuzzQuote(f *testing.F) {
 			t.Skip("arguments can't contain NUL")
 		}
 		out, err := exec.CommandContext(t.Context(), shell, "-c", "printf %s "+Quote(s)).Output()
-		if err != nil || string(out) != s {
-			t.Fatalf("the shell reads %q as %q: %v", Quote(s), out, err)
-		}
+		require.NoError(t, err, "the shell reads %q", Quote(s))
+		require.Equal(t, s, string(out), "the shell reads %q", Quote(s))
 	})
 }

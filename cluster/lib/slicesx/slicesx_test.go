@@ -10,7 +10,7 @@ func TestEmptyListsAndMissingItems(t *testing.T) {
 		t.Error("Map returned nil, which is null in JSON")
 	}
 	if got := Join([]int{1, 2}, ", ", strconv.Itoa); got != "1, 2" {
-		t.Errorf("Join: got %q", got)
+		t.Errorf("Join: got %q, want %q", got, "1, 2")
 	}
 	for above, want := range map[int]int{1: 2, 3: 0} {
 		if got := Find([]int{1, 2, 3}, func(n int) bool { return n > above }); got != want {

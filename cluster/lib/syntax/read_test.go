@@ -3,10 +3,11 @@ package syntax
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 	"pgregory.net/rapid"
 )
@@ -76,9 +77,8 @@ func TestEveryTopLevelValueIsAnEntry(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, problems := entries(t, "f.yaml", c.data)
-			if !reflect.DeepEqual(got, c.want) || len(problems) > 0 {
-				t.Errorf("got  %q\nwant %q\nproblems %q", got, c.want, problems)
-			}
+			assert.Equal(t, c.want, got, "entries")
+			assert.Empty(t, problems, "problems")
 		})
 	}
 }
@@ -99,10 +99,9 @@ func TestReadContinuesAfterSyntaxErrors(t *testing.T) {
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	for i, prefix := range []string{"f.yaml:3:", "f.yaml:4:", "f.yaml:7:"} {
-		if i >= len(problems) || !strings.HasPrefix(problems[i], prefix) {
-			t.Errorf("problem %d doesn't start with %s: %q", i, prefix, problems)
-		}
+	require.GreaterOrEqual(t, len(problems), 3, "problems: %q", problems)
+	for i, position := range []string{`^f\.yaml:3:`, `^f\.yaml:4:`, `^f\.yaml:7:`} {
+		assert.Regexp(t, position, problems[i], "position of problem %d in %q", i, problems)
 	}
 }
 
@@ -117,9 +116,7 @@ func TestErrorsHavePositions(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, problems := entries(t, c.file, c.data)
-			if len(problems) != 1 || problems[0] != c.want {
-				t.Errorf("got  %q\nwant %q", problems, c.want)
-			}
+			assert.Equal(t, []string{c.want}, problems, "problems")
 		})
 	}
 }
@@ -172,9 +169,8 @@ func FuzzRead(f *testing.F) {
 			}
 		})
 		for _, p := range r.Finish() {
-			if p.Message == "" || p.File == "" {
-				t.Fatalf("problem without a message or file: %+v", p)
-			}
+			require.NotEmpty(t, p.Message, "message of the problem %+v", p)
+			require.NotEmpty(t, p.File, "file of the problem %+v", p)
 		}
 	})
 }
@@ -191,8 +187,10 @@ func TestErrorsNameInvisibleCharacters(t *testing.T) {
 		"a: \"prix\u00A0: 3\u00A0€\"\nb: [\n":       "f.yaml:2:1: this is not YAML: did not find expected node content; inside { } or [ ], quote values that contain braces, brackets, commas or colons",
 	} {
 		_, problems := entries(t, "f.yaml", data)
-		if want == "" && len(problems) > 0 || want != "" && !slices.Contains(problems, want) {
-			t.Errorf("%q: got %q, want %q", data, problems, want)
+		if want == "" {
+			assert.Empty(t, problems, "problems of %q", data)
+		} else {
+			assert.Contains(t, problems, want, "problems of %q", data)
 		}
 	}
 }
@@ -229,7 +227,6 @@ func TestValuesOfAMapping(t *testing.T) {
 
 func TestLongListKeepsIndexesAndLines(t *testing.T) {
 	got, _ := entries(t, "f.yaml", "a:\n  - x\n  - "+strings.Repeat("y", pieceBytes)+"\n  - z\n")
-	if len(got) != 3 || got[2] != "0 a[2] z@4:5" {
-		t.Errorf("got %.20q", got)
-	}
+	require.Equal(t, 3, len(got), "entries, shortened: %.20q", got)
+	assert.Equal(t, "0 a[2] z@4:5", got[2], "entry after the long one")
 }

@@ -1,11 +1,11 @@
 package text
 
 import (
-	"errors"
 	"io"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
@@ -39,15 +39,15 @@ func TestReaderDecodesAllEncodings(t *testing.T) {
 		name, charset, letters string
 		encoding               encoding.Encoding
 	}{
-		{"UTF-8", "", "aü\u0308e\u0301ß漢😀\" ,", encoding.Nop},
-		{"UTF-8 with a byte order mark", "windows-1252", "aü\u0308e\u0301ß漢😀\" ,", unicode.UTF8BOM},
-		{"UTF-16 LE", "", "aü\u0308e\u0301ß漢😀\" ,", unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)},
-		{"UTF-16 BE", "", "aü\u0308e\u0301ß漢😀\" ,", unicode.UTF16(unicode.BigEndian, unicode.UseBOM)},
-		{"UTF-16 LE without a byte order mark", "", "aü漢😀\" ,", unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
-		{"UTF-32", "", "aü漢😀\" ,", utf32.UTF32(utf32.LittleEndian, utf32.UseBOM)},
-		{"windows-1252", "windows-1252", "aüß€\" ,", charmap.Windows1252},
-		{"windows-1251", "Windows-1251", "aЖя\" ,", charmap.Windows1251},
-		{"Shift JIS", "shift_jis", "a漢字\" ,", japanese.ShiftJIS},
+		{name: "UTF-8", letters: "aü\u0308e\u0301ß漢😀\" ,", encoding: encoding.Nop},
+		{name: "UTF-8 with a byte order mark", charset: "windows-1252", letters: "aü\u0308e\u0301ß漢😀\" ,", encoding: unicode.UTF8BOM},
+		{name: "UTF-16 LE", letters: "aü\u0308e\u0301ß漢😀\" ,", encoding: unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)},
+		{name: "UTF-16 BE", letters: "aü\u0308e\u0301ß漢😀\" ,", encoding: unicode.UTF16(unicode.BigEndian, unicode.UseBOM)},
+		{name: "UTF-16 LE without a byte order mark", letters: "aü漢😀\" ,", encoding: unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
+		{name: "UTF-32", letters: "aü漢😀\" ,", encoding: utf32.UTF32(utf32.LittleEndian, utf32.UseBOM)},
+		{name: "windows-1252", charset: "windows-1252", letters: "aüß€\" ,", encoding: charmap.Windows1252},
+		{name: "windows-1251", charset: "Windows-1251", letters: "aЖя\" ,", encoding: charmap.Windows1251},
+		{name: "Shift JIS", charset: "shift_jis", letters: "a漢字\" ,", encoding: japanese.ShiftJIS},
 	} {
 		t.Run(e.name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
@@ -61,9 +61,8 @@ func TestReaderDecodesAllEncodings(t *testing.T) {
 				r, err := NewReader(&chunks{text: written, sizes: sizes}, e.charset)
 				require.NoError(t, err)
 				got, err := io.ReadAll(r)
-				if want := norm.NFC.String(strings.Join(lines, "\n")); err != nil || string(got) != want {
-					t.Fatalf("read %q, %v; want %q", got, err, want)
-				}
+				require.NoError(t, err)
+				require.Equal(t, norm.NFC.String(strings.Join(lines, "\n")), string(got), "decoded text")
 			})
 		})
 	}
@@ -81,9 +80,9 @@ func TestByteOrderMarksAreRemoved(t *testing.T) {
 		"":                                       "",
 		"a":                                      "a",
 	} {
-		if got, err := Decode([]byte(in), ""); err != nil || string(got) != want {
-			t.Errorf("%q: got %q, %v; want %q", in, got, err, want)
-		}
+		got, err := Decode([]byte(in), "")
+		require.NoError(t, err, "%q", in)
+		assert.Equal(t, want, string(got), "%q", in)
 	}
 }
 
@@ -99,18 +98,21 @@ func TestDecodeReportsThePositionOfAnError(t *testing.T) {
 		{"UTF-16 after UTF-8", "", "a\n\xFF\xFEb\x00", 2, 1},
 		{"UTF-16 without a byte order mark after UTF-8", "", "ab\nc\x00d\x00", 2, 2},
 	} {
-		_, err := Decode([]byte(c.text), c.charset)
-		var wrong *Error
-		if !errors.As(err, &wrong) || wrong.Line != c.line || wrong.Column != c.column {
-			t.Errorf("%s: got %v; want an error at line %d, column %d", c.name, err, c.line, c.column)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			_, err := Decode([]byte(c.text), c.charset)
+			var wrong *Error
+			require.ErrorAs(t, err, &wrong)
+			assert.Equal(t, c.line, wrong.Line, "line of the error")
+			assert.Equal(t, c.column, wrong.Column, "column of the error")
+		})
 	}
-	if text, err := Decode([]byte("lost: \uFFFD"), ""); err != nil || string(text) != "lost: \uFFFD" {
-		t.Errorf("replacement character in the text: %q, %v", text, err)
-	}
-	if _, err := Decode(nil, "windows-9999"); err == nil || !strings.Contains(err.Error(), "windows-9999") {
-		t.Errorf("unknown charset: %v", err)
-	}
+
+	text, err := Decode([]byte("lost: \uFFFD"), "")
+	require.NoError(t, err, "replacement character in the text")
+	assert.Equal(t, "lost: \uFFFD", string(text), "replacement character in the text")
+
+	_, err = Decode(nil, "windows-9999")
+	assert.ErrorContains(t, err, "windows-9999", "unknown charset")
 }
 
 func TestSecretRemovesOnlyMarksAndLineEnds(t *testing.T) {
@@ -154,25 +156,21 @@ func TestIsAddress(t *testing.T) {
 		"kim":                       false,
 		"":                          false,
 	} {
-		if got := IsAddress(address); got != want {
-			t.Errorf("IsAddress(%q) = %t", address, got)
-		}
+		assert.Equal(t, want, IsAddress(address), "IsAddress(%q)", address)
 	}
 }
 
 func TestQuotesAround(t *testing.T) {
 	for value, want := range map[string]bool{"“a”": true, "„a“": true, "«a»": true, `"a"`: false, "“a": false, "éa”": false, "“aé": false, "a”": false, "“": false, "": false} {
-		if got := QuotesAround(value); got != want {
-			t.Errorf("%s: got %t", value, got)
-		}
+		assert.Equal(t, want, QuotesAround(value), "QuotesAround(%q)", value)
 	}
 }
 
 func TestSkipMark(t *testing.T) {
 	for _, in := range []string{"{}", "\xEF\xBB\xBF{}", "\xFF\xFE{\x00}\x00"} {
-		if got, err := io.ReadAll(SkipMark(strings.NewReader(in))); err != nil || string(got) != "{}" {
-			t.Errorf("%q: got %q, %v", in, got, err)
-		}
+		got, err := io.ReadAll(SkipMark(strings.NewReader(in)))
+		require.NoError(t, err, "%q", in)
+		assert.Equal(t, "{}", string(got), "%q", in)
 	}
 }
 
