@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -64,9 +64,8 @@ func TestOmittedSecretsAreKeptOnlyForTheSameHost(t *testing.T) {
 		"the user is removed": {Mail{Server: mailbox.Server}, Mail{Server: mailbox.Server}},
 	} {
 		got, err := m.check(m.View(), c.typed)
-		if got.value != c.want || errors.As(err, new(*FieldError)) != (c.want == nil) {
-			t.Errorf("%s: got %+v and %v, want %+v", name, got.value, err, c.want)
-		}
+		assert.Equal(t, c.want, got.value, "%s: checked setting", name)
+		assert.Equal(t, c.want == nil, errors.As(err, new(*FieldError)), "%s: a field is rejected; the error is %v", name, err)
 	}
 }
 
@@ -74,37 +73,41 @@ func TestNothingIsResumedUntilTheArchiveWorksOnThisNode(t *testing.T) {
 	failure := errors.New("access denied")
 	m, propose := newManager(t, "lost", func() error { return failure })
 
-	if _, _, err := m.Resume(t.Context(), propose); !errors.Is(err, failure) || !slices.Equal(Paused(m.View(), m.Sealer), Kinds) {
-		t.Fatalf("got %v, and %v are paused", err, Paused(m.View(), m.Sealer))
-	}
+	_, _, err := m.Resume(t.Context(), propose)
+	require.ErrorIs(t, err, failure)
+	require.Equal(t, Kinds, Paused(m.View(), m.Sealer), "paused settings while the archive fails")
 
 	failure = nil
 	resumed, _, err := m.Resume(t.Context(), propose)
-	if err != nil || !slices.Equal(resumed, Kinds) || len(Paused(m.View(), m.Sealer)) > 0 {
-		t.Fatalf("got %v and %v, and %v are paused", resumed, err, Paused(m.View(), m.Sealer))
-	}
-	if got, _ := Load[Archive](m.View(), m.Sealer); got.Value.Node != "this" {
-		t.Errorf("the writer is %q", got.Value.Node)
-	}
+	require.NoError(t, err)
+	require.Equal(t, Kinds, resumed, "resumed settings")
+	require.Empty(t, Paused(m.View(), m.Sealer), "paused settings once the archive works")
+
+	got, err := Load[Archive](m.View(), m.Sealer)
+	require.NoError(t, err)
+	assert.Equal(t, "this", got.Value.Node, "writer of the archive")
 }
 
 func TestASettingThatIsRemovedDuringItsTestStaysRemoved(t *testing.T) {
 	m, propose := newManager(t, "here", nil)
 	m.Archive = service[Archive]{func() error { return m.Remove(propose, KindArchive) }}
 
-	if _, err := m.Set(t.Context(), propose, Archive{}, ""); err == nil || KindArchive.Secret(m.View()) != nil {
-		t.Errorf("it was saved, with the error %v", err)
-	}
+	_, err := m.Set(t.Context(), propose, Archive{}, "")
+	assert.Error(t, err, "saving the removed setting")
+	assert.Nil(t, KindArchive.Secret(m.View()), "stored archive setting")
 }
 
 func TestOnlyTheDepartureOfTheWriterNeedsANextStep(t *testing.T) {
 	for _, c := range []struct {
-		savedIn, node string
-		want          bool
-	}{{"here", "writer", true}, {"here", "other", false}, {"lost", "writer", false}} {
+		name, savedIn, node string
+		want                bool
+	}{
+		{name: "the writer leaves", savedIn: "here", node: "writer", want: true},
+		{name: "another node leaves", savedIn: "here", node: "other", want: false},
+		{name: "the writer of a paused archive leaves", savedIn: "lost", node: "writer", want: false},
+	} {
 		m, _ := newManager(t, c.savedIn, nil)
-		if got := m.AfterDeparture(c.node); (len(got) > 0) != c.want {
-			t.Errorf("%+v: got %q", c, got)
-		}
+		got := m.AfterDeparture(c.node)
+		assert.Equal(t, c.want, len(got) > 0, "%s: a next step is needed; got %q", c.name, got)
 	}
 }

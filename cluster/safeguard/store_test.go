@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -32,9 +33,10 @@ func TestASettingIsPausedInAnotherClusterUntilItIsSavedThere(t *testing.T) {
 	original, restored := newCatalog(t, "original"), newCatalog(t, "restored")
 	monitor := Heartbeat{URL: "https://monitor.test/ping"}
 
-	if got, err := Load[Heartbeat](original.View(), unsealed{}); got != nil || got.InUse() || err != nil {
-		t.Fatalf("an empty catalog: got %+v and %v, want nothing", got, err)
-	}
+	got, err := Load[Heartbeat](original.View(), unsealed{})
+	require.NoError(t, err)
+	require.Nil(t, got, "setting in an empty catalog")
+	require.False(t, got.InUse(), "a missing setting is in use")
 
 	for _, step := range []struct {
 		name    string
@@ -49,9 +51,10 @@ func TestASettingIsPausedInAnotherClusterUntilItIsSavedThere(t *testing.T) {
 		require.NoError(t, apply(restored, op))
 
 		got, err := Load[Heartbeat](restored.View(), unsealed{})
-		if err != nil || got.Value != monitor || got.InUse() == step.paused {
-			t.Errorf("%s: got %+v and %v, want %+v, paused: %t", step.name, got, err, monitor, step.paused)
-		}
+		require.NoError(t, err, step.name)
+		assert.Equal(t, monitor, got.Value, "%s: loaded setting", step.name)
+		assert.Equal(t, !step.paused, got.InUse(), "%s: the setting is in use", step.name)
+
 		if apply(restored, op) == nil {
 			t.Errorf("%s: a change that was planned on an older catalog was accepted", step.name)
 		}
