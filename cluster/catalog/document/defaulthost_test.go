@@ -25,7 +25,5 @@ func TestFilesListTheDefaultHost(t *testing.T) {
 
 func TestDomainsAfterTheDefaultHostKeepTheirPosition(t *testing.T) {
 	_, problems := newTestCatalog(t).plan(listing("default_host, 'no domain'"))
-	if len(problems) != 1 || !strings.Contains(problems[0], "domains[1]") {
-		t.Errorf("got %q, want a problem of the second name", problems)
-	}
+	assertOneProblem(t, problems, "domains[1]", "an invalid second domain")
 }

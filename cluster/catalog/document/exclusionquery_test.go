@@ -2,7 +2,6 @@ package document
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,9 +48,7 @@ func TestEntriesOfExistingExclusionsAreNotReadAgain(t *testing.T) {
 
 		w.opts.ReadFilters = refuseFilters
 		_, problems := w.plan(file("acme", entry))
-		if len(problems) != 1 || !strings.Contains(problems[0], "exclusions[0].query: no such value") {
-			t.Errorf("%s is new: got %q, want the error of its query", entry, problems)
-		}
+		assertOneProblem(t, problems, "exclusions[0].query: no such value", "the new exclusion "+entry)
 	}
 }
 

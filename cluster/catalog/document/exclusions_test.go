@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -142,9 +143,9 @@ func TestAFileCreatesADeletedOwnerAgainWithItsCountsAndExclusions(t *testing.T) 
 
 	w.apply(file + "exclusions: [{import: march}]")
 	checkLines(t, w.exclusions(), "acme import=march", "acme query=version=junk")
-	if view := w.store.View(); view.Package(id) == nil || len(view.InheritedExclusions()) > 0 {
-		t.Errorf("the package is %v, and %v are inherited", view.Package(id), view.InheritedExclusions())
-	}
+	view := w.store.View()
+	assert.NotNil(t, view.Package(id), "recreated package under its old ID")
+	assert.Empty(t, view.InheritedExclusions(), "inherited exclusions")
 }
 
 func TestExportsNameTheErasuresOfTheirOwners(t *testing.T) {

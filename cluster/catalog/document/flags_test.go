@@ -24,8 +24,6 @@ func TestFlagsFollowTheirDeclaration(t *testing.T) {
 		}
 
 		_, problems := newTestCatalog(t).plan(fmt.Sprintf(file, "npm", on))
-		if len(problems) != 1 || !strings.Contains(problems[0], "can't have "+flag.Key) {
-			t.Errorf("%s of an npm package: got %q, want it refused", flag.Key, problems)
-		}
+		assertOneProblem(t, problems, "can't have "+flag.Key, flag.Key+" of an npm package")
 	}
 }

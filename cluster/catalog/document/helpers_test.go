@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -92,6 +94,12 @@ func (w *testCatalog) applyUnchanged(file string) {
 	if diff := w.apply(file); !strings.HasPrefix(diff, "no changes") {
 		w.t.Fatalf("unexpected changes:\n%s\nby\n%s", diff, file)
 	}
+}
+
+// assertOneProblem checks that problems has exactly one entry, which contains want. input names the planned file in a failure.
+func assertOneProblem(t *testing.T, problems []string, want, input string) bool {
+	t.Helper()
+	return assert.Len(t, problems, 1, "%s: want one problem with %q", input, want) && assert.Contains(t, problems[0], want, input)
 }
 
 // checkLines compares lists of lines.

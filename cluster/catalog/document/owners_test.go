@@ -2,10 +2,10 @@ package document
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -35,9 +35,13 @@ func checkProblems(t *testing.T, w *testCatalog, files map[string]string) {
 	t.Helper()
 	for file, want := range files {
 		plan, problems := w.plan(file)
-		if want == "" && plan == nil || want != "" && (plan != nil || len(problems) != 1 || !strings.Contains(problems[0], want)) {
-			t.Errorf("%s: got %q, want %q", file, problems, want)
+		if want == "" {
+			assert.NotNil(t, plan, "plan of the valid file %s; problems: %q", file, problems)
+			continue
 		}
+
+		assert.Nil(t, plan, "plan of the invalid file %s", file)
+		assertOneProblem(t, problems, want, file)
 	}
 }
 
@@ -66,21 +70,21 @@ func TestFilesOfUsersReachOnlyTheirOwners(t *testing.T) {
 
 	w.opts.Owner = "acme"
 	doc := &Document{Pixels: []*Pixel{{Pixel: catalog.Pixel{Name: "x", PackageID: "package-b"}}}} // as in a manifest
-	if _, problems := doc.Plan(w.store.View(), w.opts); len(problems) != 1 || !strings.Contains(problems[0].Message, id) {
-		t.Errorf("a pixel of another owner's package: %v", problems)
-	}
+	_, problems := doc.Plan(w.store.View(), w.opts)
+	require.Len(t, problems, 1, "problems with a pixel of another owner's package")
+	assert.Contains(t, problems[0].Message, id, "problems with a pixel of another owner's package")
 }
 
 func TestExportOfAnOwnerHasNothingOfOthers(t *testing.T) {
 	w := newTestCatalog(t)
 	w.apply(twoOwners)
 	var file strings.Builder
-	if err := Export(w.store.View(), &file, "acme"); err != nil || regexp.MustCompile("beta|kim|64500").MatchString(file.String()) {
-		t.Fatalf("got %v and\n%s", err, &file)
-	}
-	if diff := w.apply(file.String()); diff != "no changes, 5 unchanged\n" || w.store.View().Claim("acme", "acme.org").HSTS != -1 {
-		t.Errorf("got %s for\n%s", diff, &file)
-	}
+	require.NoError(t, Export(w.store.View(), &file, "acme"))
+	require.NotRegexp(t, "beta|kim|64500", file.String(), "export of acme")
+
+	diff := w.apply(file.String())
+	assert.Equal(t, "no changes, 5 unchanged\n", diff, "diff after applying the export:\n%s", &file)
+	assert.EqualValues(t, -1, w.store.View().Claim("acme", "acme.org").HSTS, "HSTS of acme.org after applying the export:\n%s", &file)
 }
 
 func TestEntriesThatContradictEachOtherOrTheCatalog(t *testing.T) {
@@ -129,9 +133,9 @@ func TestPlanFailsIfTheCatalogChangedMeanwhile(t *testing.T) {
 		plan, _ := w.plan(file)
 		w.opts.Prune = false
 		w.apply("organizations: [{name: acme, website: other.org}]\npackages: [{owner: acme, name: a, type: npm, website: other.org}]")
-		if result, _ := w.store.Apply(plan.Commands(0, w.newID)[0]); len(result.Errors) != 1 || result.Errors[0].Code != catalog.CodeVersionMismatch {
-			t.Errorf("%s: got %v", file, result.Err())
-		}
+		result, _ := w.store.Apply(plan.Commands(0, w.newID)[0])
+		require.Len(t, result.Errors, 1, "errors of the outdated plan for %s", file)
+		assert.Equal(t, catalog.CodeVersionMismatch, result.Errors[0].Code, "outdated plan for %s: %v", file, result.Err())
 	}
 }
 
@@ -147,9 +151,11 @@ func TestSoftIDsYieldToNames(t *testing.T) {
 		Packages:      []*Package{soft("package-a", "new"), soft("other", "a")},
 	}
 	plan, problems := doc.Plan(w.store.View(), w.opts)
-	if len(problems) > 0 || len(plan.Changes) != 1 || plan.Changes[0].Action != Create || plan.Changes[0].Name != "acme/npm/new" || plan.Unchanged != 1 {
-		t.Errorf("got %+v, %v", plan, problems)
-	}
+	require.Empty(t, problems, "problems")
+	require.Len(t, plan.Changes, 1, "planned changes")
+	assert.Equal(t, Create, plan.Changes[0].Action, "planned action")
+	assert.Equal(t, "acme/npm/new", plan.Changes[0].Name, "name of the created package")
+	assert.Equal(t, 1, plan.Unchanged, "unchanged objects")
 }
 
 func TestDiffShowsAChangedOrderAndIsSafeForTerminals(t *testing.T) {

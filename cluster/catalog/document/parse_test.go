@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -156,9 +159,9 @@ packages:
 pixels:
   - {name: x, package: gone}
 `)
-	if len(problems) != 2 || !strings.HasPrefix(problems[0], "catalog.yaml:3:") || !strings.HasPrefix(problems[1], "catalog.yaml:6:21: packages[1].type: ") {
-		t.Errorf("got problems\n%s\nwant only those of lines 3 and 6", strings.Join(problems, "\n"))
-	}
+	require.Len(t, problems, 2, "want problems in lines 3 and 6 only")
+	assert.Regexp(t, `^catalog\.yaml:3:`, problems[0], "first problem")
+	assert.Regexp(t, `^catalog\.yaml:6:21: packages\[1\]\.type: `, problems[1], "second problem")
 }
 
 func TestErrorsOfCheckHavePositions(t *testing.T) {
@@ -173,10 +176,9 @@ packages:
 collections:
   - {pattern: "*", backend_domain: ghcr.io, public_domain: gateway.example}
 `)
-	if len(problems) != 2 || !strings.HasPrefix(problems[0], "catalog.yaml:4:50: packages[0].domains[1]: ") ||
-		!strings.HasPrefix(problems[1], "catalog.yaml:6:60: collections[0].public_domain: ") {
-		t.Errorf("got problems\n%s", strings.Join(problems, "\n"))
-	}
+	require.Len(t, problems, 2, "problems")
+	assert.Regexp(t, `^catalog\.yaml:4:50: packages\[0\]\.domains\[1\]: `, problems[0], "first problem")
+	assert.Regexp(t, `^catalog\.yaml:6:60: collections\[0\]\.public_domain: `, problems[1], "second problem")
 }
 
 func FuzzParse(f *testing.F) {
@@ -187,12 +189,13 @@ func FuzzParse(f *testing.F) {
 		w := newTestCatalog(t)
 		doc, problems := Parse("f", data)
 		plan, more := doc.Plan(w.store.View(), w.opts)
-		if len(more) < len(problems) || (plan == nil) == (len(more) == 0) {
-			t.Fatalf("Parse found %d problems, Plan %d, and returned plan %v", len(problems), len(more), plan)
-		}
-		if plan == nil {
+		require.GreaterOrEqual(t, len(more), len(problems), "Plan must repeat the problems of Parse: got %v after %v", more, problems)
+		if len(more) > 0 {
+			require.Nil(t, plan, "plan despite the problems %v", more)
 			return
 		}
+		require.NotNil(t, plan, "plan of a file without problems")
+
 		// Every valid plan can be applied, and then a second plan has no changes.
 		for _, cmd := range plan.Commands(0, w.newID) {
 			if result, _ := w.store.Apply(cmd); result.Err() != nil {
@@ -200,9 +203,9 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 		again, more := doc.Plan(w.store.View(), w.opts)
-		if len(more) > 0 || !again.Empty() {
-			t.Fatalf("the second plan has problems %v and %d changes", more, len(again.Changes))
-		}
+		require.Empty(t, more, "problems of the second plan")
+		require.True(t, again.Empty(), "the second plan is empty; changes: %+v", again.Changes)
+
 		w.applyUnchanged(w.export())
 	})
 }
@@ -212,9 +215,7 @@ func TestImageAcceptsCommandsAndReferences(t *testing.T) {
 		"  - {name: a, type: docker, image: 'docker pull ghcr.io/acme/rocket:1.2'}\n" +
 		"  - {name: b, type: docker, image: alpine, public_name: acme/base}\n" +
 		"  - {name: c, type: docker, image: 'localhost:5000/x'}\n")
-	if err != "" {
-		t.Fatal(err)
-	}
+	require.Empty(t, err, "problems")
 	for i, want := range []string{"ghcr.io acme/rocket acme/rocket", "docker.io alpine acme/base", "localhost:5000 x x"} {
 		img := doc.Packages[i].Image
 		if got := img.Registry + " " + img.Repository + " " + img.PublicName(); got != want {
@@ -232,9 +233,8 @@ func TestImageAcceptsCommandsAndReferences(t *testing.T) {
 			t.Errorf("%s: got %q, want an error with %q", entry, err, want)
 		}
 	}
-	if _, err := parseText("owner: acme\npackages:\n  - {name: a, type: python, image: a/b}\n"); !strings.Contains(err, "docker") {
-		t.Errorf("image in a python package: got %q", err)
-	}
+	_, err = parseText("owner: acme\npackages:\n  - {name: a, type: python, image: a/b}\n")
+	assert.Contains(t, err, "docker", "problem with an image in a Python package")
 }
 
 // parseText parses a file and returns its problems as text.
@@ -257,18 +257,20 @@ networks:
   - {asn: AS64500, network_type: isp}
   - {asn: "64501", network_type: isp}
 `)
-	if problems != "" {
-		t.Fatal(problems)
-	}
-	if o := doc.Organizations[0]; o.Name != "1.10" || o.Description != "2026-11-01" || o.Website != "“Rocket” by acme" {
-		t.Errorf("organization: %+v", o)
-	}
-	if p := doc.Packages[0]; p.Name != "1.10" || !p.Image.AlwaysProxy || p.ShortDescription != "0x1F" {
-		t.Errorf("package: %+v", p)
-	}
-	if doc.Networks[0].Number != 64500 || doc.Networks[1].Number != 64501 {
-		t.Errorf("networks: %+v", doc.Networks)
-	}
+	require.Empty(t, problems, "problems")
+
+	o := doc.Organizations[0]
+	assert.Equal(t, "1.10", o.Name, "organization: Name")
+	assert.Equal(t, "2026-11-01", o.Description, "organization: Description")
+	assert.Equal(t, "“Rocket” by acme", o.Website, "organization: Website")
+
+	p := doc.Packages[0]
+	assert.Equal(t, "1.10", p.Name, "package: Name")
+	assert.True(t, p.Image.AlwaysProxy, "package: Image.AlwaysProxy")
+	assert.Equal(t, "0x1F", p.ShortDescription, "package: ShortDescription")
+
+	assert.EqualValues(t, 64500, doc.Networks[0].Number, "number with the prefix AS")
+	assert.EqualValues(t, 64501, doc.Networks[1].Number, "quoted number")
 }
 
 func TestInvalidValuesAreRefused(t *testing.T) {
@@ -283,8 +285,11 @@ func TestInvalidValuesAreRefused(t *testing.T) {
 		`{"rules": [{"type": "file-v1"}, {"type": "file-v1"}]}`:               "apply it with --format manifest",
 		"packages: [{name: a, type: docker, image: x, always_proxy: “true”}]": "expected true or false",
 	} {
-		if _, problems := parseText(file); !strings.Contains(problems, want) || (want == "") != (problems == "") {
-			t.Errorf("%s: got %q, want %q", file, problems, want)
+		_, problems := parseText(file)
+		if want == "" {
+			assert.Empty(t, problems, "problems of %s", file)
+		} else {
+			assert.Contains(t, problems, want, "problems of %s", file)
 		}
 	}
 }

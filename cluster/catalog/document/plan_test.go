@@ -20,35 +20,42 @@ func TestApplyFileWithAllKeys(t *testing.T) {
 	w := newTestCatalog(t)
 	w.apply(fullFile)
 	w.applyUnchanged(fullFile)
+
 	v := w.store.View()
 	k := v.Package("rocket-1")
-	if k == nil || k.Image.Repository != "acme/rocket-skates" || k.Domains[0].Name != "get.acme.org" || len(k.Image.FailoverRegistries) != 1 {
-		t.Errorf("got package %+v", k)
-	}
+	require.NotNil(t, k, "package rocket-1")
+	assert.Equal(t, "acme/rocket-skates", k.Image.Repository, "Image.Repository")
+	assert.Equal(t, "get.acme.org", k.Domains[0].Name, "Domains[0].Name")
+	assert.Len(t, k.Image.FailoverRegistries, 1, "Image.FailoverRegistries")
+
 	if img := v.PackageByName("acme", catalog.Docker, "plain").Image; img.Repository != "acme/plain" {
 		t.Errorf("the default repository is %q, want acme/plain", img.Repository)
 	}
 	if img := v.PackageByName("acme", catalog.Docker, "other/plain").Image; img.Repository != "other/plain" {
 		t.Errorf("the repository of a name with a slash is %q, want other/plain", img.Repository)
 	}
-	if e := v.PackageByName("acme", catalog.Event, "telemetry").Events; len(e.TokenHashes) != 2 || e.TokenHashes[1] != HashToken("secret") {
-		t.Errorf("got tokens %v", e.TokenHashes)
-	}
-	if e := v.PackageByName("acme", catalog.Event, "closed").Events; e == nil || !e.Restricted || len(e.TokenHashes) != 0 {
-		t.Errorf("package without tokens: got %+v, want it restricted", e)
-	}
+	e := v.PackageByName("acme", catalog.Event, "telemetry").Events
+	require.Len(t, e.TokenHashes, 2, "token hashes of the event package")
+	assert.Equal(t, HashToken("secret"), e.TokenHashes[1], "hash of the token given in plain text")
+
+	e = v.PackageByName("acme", catalog.Event, "closed").Events
+	require.NotNil(t, e, "event settings of a package with an empty token list")
+	assert.True(t, e.Restricted, "a package with an empty token list is restricted")
+	assert.Empty(t, e.TokenHashes, "token hashes of a package with an empty token list")
+
 	if e := v.PackageByName("acme", catalog.Event, "open").Events; e != nil {
 		t.Errorf("package without access_tokens: got %+v, want nil", e)
 	}
-	if d := v.ServingDomain("dl.acme.org"); d == nil || d.State != catalog.Asserted {
-		t.Errorf("domain of a package: got %+v, want it asserted", d)
-	}
-	if d := v.Claim("acme", "later.acme.org"); d.State != catalog.Pending || d.Code == "" {
-		t.Errorf("pending domain: got %+v", d)
-	}
-	if p := v.Pixel("px-1"); p.PackageID != "rocket-1" {
-		t.Errorf("got pixel %+v", p)
-	}
+
+	d := v.ServingDomain("dl.acme.org")
+	require.NotNil(t, d, "serving domain dl.acme.org, which a package names")
+	assert.Equal(t, catalog.Asserted, d.State, "state of a domain that a package names")
+
+	d = v.Claim("acme", "later.acme.org")
+	assert.Equal(t, catalog.Pending, d.State, "state of later.acme.org")
+	assert.NotEmpty(t, d.Code, "verification code of the pending domain")
+
+	assert.Equal(t, "rocket-1", v.Pixel("px-1").PackageID, "package of the pixel")
 }
 
 func TestExportRoundTrip(t *testing.T) {
@@ -60,9 +67,7 @@ func TestExportRoundTrip(t *testing.T) {
 	other.newID = counter("other")
 	other.opts.NewID = other.newID
 	other.apply(first)
-	if second := other.export(); second != first {
-		t.Errorf("first\n%s\nsecond\n%s", first, second)
-	}
+	assert.Equal(t, first, other.export(), "export of a catalog made from the first export")
 	if strings.Contains(first, "secret") {
 		t.Error("the export contains a token")
 	}
@@ -112,10 +117,12 @@ packages:
       - {incoming_path: /b, outgoing_url: https://o.example/b2, redirect_status: 308}
 `)
 	after := w.store.View().PackageByName("acme", catalog.File, "cli")
-	if after.ID != before.ID || after.Domains[0] != before.Domains[1] || after.Routes[1].ID != before.Routes[1].ID ||
-		after.Routes[0].ID == before.Routes[0].ID || !after.CreatedAt.Equal(before.CreatedAt) {
-		t.Errorf("before %+v\nafter  %+v", before, after)
-	}
+	assert.Equal(t, before.ID, after.ID, "ID of the package")
+	assert.Equal(t, before.Domains[1], after.Domains[0], "the domain that stayed")
+	assert.Equal(t, before.Routes[1].ID, after.Routes[1].ID, "ID of the route whose path stayed")
+	assert.NotEqual(t, before.Routes[0].ID, after.Routes[0].ID, "ID of the route with a new path")
+	assert.WithinDuration(t, before.CreatedAt, after.CreatedAt, 0, "creation time of the package")
+
 	checkLines(t, strings.Split(diff, "\n"),
 		"~ organization acme",
 		"+   description: Rockets",
@@ -137,9 +144,9 @@ func TestDiffShowsHSTS(t *testing.T) {
 	w := newTestCatalog(t)
 	w.apply(`{organizations: [{name: acme}], domains: [{owner: acme, name: get.acme.org}]}`)
 	diff := w.apply(`{domains: [{owner: acme, name: get.acme.org, hsts: 4320h}]}`)
-	if !strings.Contains(diff, "hsts: 4320h0m0s") || strings.Contains(diff, "order") {
-		t.Error(diff)
-	}
+	assert.Contains(t, diff, "hsts: 4320h0m0s")
+	assert.NotContains(t, diff, "order")
+
 	w.applyUnchanged(`{domains: [{owner: acme, name: get.acme.org, hsts: 4320h, state: pending}]}`)
 	w.apply(`{packages: [{owner: acme, name: a, id: a, type: npm, domains: [get.acme.org]}], organizations: [{name: beta}]}`)
 	if hsts := w.store.View().Claim("acme", "get.acme.org").HSTS; hsts != 4320*3600 {
@@ -169,9 +176,10 @@ func TestReadyDomainStaysReadyUnlessAFileAssertsIt(t *testing.T) {
 	}
 
 	w.apply(`{packages: [{owner: beta, name: a, id: a, type: npm, domains: [get.acme.org]}]}`)
-	if d := w.store.View().Claim("beta", "get.acme.org"); d.State != catalog.Ready || d.Code != ready.Code || d.ClaimedAs != "acme" {
-		t.Errorf("after a transfer: got %+v, want a ready domain with the same TXT record", d)
-	}
+	d := w.store.View().Claim("beta", "get.acme.org")
+	assert.Equal(t, catalog.Ready, d.State, "state after a transfer")
+	assert.Equal(t, ready.Code, d.Code, "code of the TXT record after a transfer")
+	assert.Equal(t, "acme", d.ClaimedAs, "owner in the TXT record after a transfer")
 
 	w.apply(`{domains: [{owner: beta, name: get.acme.org, state: asserted}]}`)
 	if d := w.store.View().Claim("beta", "get.acme.org"); d.State != catalog.Asserted {
@@ -184,9 +192,8 @@ func TestPackagesAreRenamedByID(t *testing.T) {
 	w.apply(`{organizations: [{name: acme}], packages: [{owner: acme, name: a, type: npm, id: p1}]}`)
 	w.apply(`{packages: [{owner: acme, name: b, type: npm, id: p1}]}`)
 	v := w.store.View()
-	if v.Package("p1").Name != "b" || v.Count(catalog.KindPackage) != 1 {
-		t.Errorf("got %+v, want one package named b", v.Package("p1"))
-	}
+	assert.Equal(t, "b", v.Package("p1").Name, "name of the renamed package")
+	assert.Equal(t, 1, v.Count(catalog.KindPackage), "packages")
 }
 
 func TestNamesMoveToOtherObjectsInOneFile(t *testing.T) {
@@ -211,9 +218,8 @@ packages:
 pixels: [{owner: acme, name: p, package: a}, {owner: beep, name: p, package: a}, {owner: beep, name: q, domains: [a.example]}]
 `)
 	v := w.store.View()
-	if v.ServingDomain("a.example").Owner != "beep" || v.PackageByName("acme", catalog.NPM, "c") != nil {
-		t.Errorf("got diff\n%s", diff)
-	}
+	assert.Equal(t, "beep", v.ServingDomain("a.example").Owner, "owner of a.example after:\n%s", diff)
+	assert.Nil(t, v.PackageByName("acme", catalog.NPM, "c"), "pruned package c after:\n%s", diff)
 }
 
 func TestObjectsSwapNamesInOneFile(t *testing.T) {
@@ -243,28 +249,31 @@ collections: [{owner: acme, pattern: a/*, id: c1, backend_domain: r.example}, {o
 			w := newTestCatalog(t)
 			w.apply(before)
 			after := strings.NewReplacer(change...).Replace(strings.ReplaceAll(before, "package: file/a", "package_id: f1"))
-			if diff := w.apply(after); strings.Contains(diff, "+ p") || !strings.Contains(diff, "0 to create, "+strconv.Itoa(len(change)/2)+" to update, 0 to delete") {
-				t.Error(diff)
-			}
+			diff := w.apply(after)
+			assert.NotContains(t, diff, "+ p")
+			assert.Contains(t, diff, "0 to create, "+strconv.Itoa(len(change)/2)+" to update, 0 to delete")
+
 			w.applyUnchanged(after)
-			if v := w.store.View(); v.Pixel("x1").PackageID != "f1" || v.Package("f1").Domains[0].Name != "a.example" {
-				t.Errorf("got pixel %+v and package %+v", v.Pixel("x1"), v.Package("f1"))
-			}
+			v := w.store.View()
+			assert.Equal(t, "f1", v.Pixel("x1").PackageID, "package of the pixel x1")
+			assert.Equal(t, "a.example", v.Package("f1").Domains[0].Name, "domain of the package f1")
 		})
 	}
+
 	w := newTestCatalog(t)
 	w.apply(before)
 	w.apply(`packages: [{owner: acme, name: c, type: file, routes: []}, {owner: acme, name: d, type: file, id: f3, routes: []}]`)
-	if v := w.store.View(); v.Package("f3").Name != "d" || v.PackageByName("acme", catalog.File, "c") == nil {
-		t.Error("a new package didn't get the name that the file frees")
-	}
+	v := w.store.View()
+	assert.Equal(t, "d", v.Package("f3").Name, "name of the renamed package")
+	assert.NotNil(t, v.PackageByName("acme", catalog.File, "c"), "new package with the name that the file frees")
+
 	_, problems := w.plan(`packages: [{owner: acme, name: b, type: file, id: f1, routes: []}]`)
 	checkLines(t, problems, `catalog.yaml:1:32: packages[0].name: "acme" already has a file package with this name: package "f2"`)
 	w.opts.Prune = true
 	w.apply(`packages: [{owner: acme, name: b, type: file, id: f1, routes: []}]`)
-	if v := w.store.View(); v.Package("f1").Name != "b" || v.Package("f2") != nil {
-		t.Error("another package didn't get the name of a pruned one")
-	}
+	v = w.store.View()
+	assert.Equal(t, "b", v.Package("f1").Name, "package that takes the name of a pruned one")
+	assert.Nil(t, v.Package("f2"), "pruned package")
 }
 
 func TestOneImageIsServedOnTwoHosts(t *testing.T) {
@@ -336,15 +345,17 @@ func TestNewDomainsOfUsersArePending(t *testing.T) {
 		t.Errorf("the existing domain is %s, want asserted", s)
 	}
 	_, problems := w.plan(`{domains: [{owner: acme, name: c.example, state: asserted}]}`)
-	if len(problems) != 1 || !strings.Contains(problems[0], "catalog.yaml:1:50: domains[0].state: ") {
-		t.Errorf("got problems %q", problems)
-	}
+	assertOneProblem(t, problems, "catalog.yaml:1:50: domains[0].state: ", "a domain that a user asserts")
+
 	for _, actor := range []catalog.Actor{{Kind: "user", ID: "wile", Operator: true}, {Kind: "local"}, {Kind: "node"}} {
-		w.opts.Actor = actor
-		plan, problems := w.plan(`{domains: [{owner: acme, name: b.example}]}`)
-		if plan == nil || plan.Empty() || plan.Ops[0].Domain.State != catalog.Asserted || plan.Commands(0, w.newID)[0].Actor != actor {
-			t.Errorf("%+v doesn't assert the pending domain: %q", actor, problems)
-		}
+		t.Run(actor.Kind, func(t *testing.T) {
+			w.opts.Actor = actor
+			plan, problems := w.plan(`{domains: [{owner: acme, name: b.example}]}`)
+			require.NotNil(t, plan, "plan of an operator; problems: %q", problems)
+			require.False(t, plan.Empty(), "an operator's plan for the pending domain is empty")
+			assert.Equal(t, catalog.Asserted, plan.Ops[0].Domain.State, "planned state of the pending domain")
+			assert.Equal(t, actor, plan.Commands(0, w.newID)[0].Actor, "actor of the command")
+		})
 	}
 }
 
@@ -356,13 +367,13 @@ func TestCommandsStayWithinTheSizeLimit(t *testing.T) {
 	}
 	w := newTestCatalog(t)
 	plan, problems := w.plan(b.String())
-	if len(problems) > 0 {
-		t.Fatal(problems)
-	}
+	require.Empty(t, problems, "problems")
+
 	cmds := plan.Commands(10, w.newID)
-	if len(cmds) != 3 || len(cmds[0].Ops) != 10 || cmds[0].Ops[0].Organization == nil {
-		t.Errorf("got %d commands, the first with %d operations; want 3 and 10", len(cmds), len(cmds[0].Ops))
-	}
+	require.Equal(t, 3, len(cmds), "commands")
+	require.Equal(t, 10, len(cmds[0].Ops), "operations in the first command")
+	assert.NotNil(t, cmds[0].Ops[0].Organization, "organization in the first operation")
+
 	for _, cmd := range cmds {
 		result, _ := w.store.Apply(cmd)
 		assert.NoError(t, result.Err())
@@ -391,27 +402,29 @@ func TestTransferByFile(t *testing.T) {
 	moved := strings.ReplaceAll(w.export(), "owner: acme", "owner: beta")
 	w.opts.Prune = true
 	plan, problems := w.plan(moved)
-	if len(problems) > 0 {
-		t.Fatal(strings.Join(problems, "\n"))
-	}
+	require.Empty(t, problems, "problems")
 	for _, cmd := range plan.Commands(10, w.newID) {
 		result, _ := w.store.Apply(cmd)
 		require.NoError(t, result.Err())
 		for k := range w.store.View().Packages() { // all packages must be served after each command
-			if k.Type == catalog.File && (len(k.Routes) != 1 || w.store.View().ServingDomain(k.Domains[0].Name).Owner != k.Owner) {
-				t.Fatalf("not served: %+v", k)
+			if k.Type == catalog.File {
+				require.Len(t, k.Routes, 1, "routes of %s between commands", k.Name)
+				require.Equal(t, k.Owner, w.store.View().ServingDomain(k.Domains[0].Name).Owner, "owner of the domain of %s between commands", k.Name)
 			}
 		}
 	}
+
 	after := w.store.View()
 	for d := range before.Domains() {
-		if now := after.Domain(d.ID); now == nil || now.Owner != "beta" || now.State != d.State || now.HSTS != d.HSTS {
-			t.Errorf("domain %+v is now %+v", d, now)
-		}
+		now := after.Domain(d.ID)
+		require.NotNil(t, now, "domain %s after the transfer", d.Name)
+		assert.Equal(t, "beta", now.Owner, "owner of %s after the transfer", d.Name)
+		assert.Equal(t, d.State, now.State, "state of %s after the transfer", d.Name)
+		assert.Equal(t, d.HSTS, now.HSTS, "HSTS of %s after the transfer", d.Name)
 	}
-	if n := after.Count(catalog.KindPackage); n != 41 || after.PackageByName("beta", catalog.File, "p7").ID != before.PackageByName("acme", catalog.File, "p7").ID {
-		t.Errorf("got %d packages, want 41 with the same IDs", n)
-	}
+	assert.Equal(t, 41, after.Count(catalog.KindPackage), "packages after the transfer")
+	assert.Equal(t, before.PackageByName("acme", catalog.File, "p7").ID, after.PackageByName("beta", catalog.File, "p7").ID, "ID of a moved package")
+
 	w.applyUnchanged(moved)
 }
 
@@ -435,9 +448,10 @@ func TestNotesAreKeptIfTheFileHasNone(t *testing.T) {
 	if w.apply(strings.Replace(with, "name: acme, notes", "name: acme, website: acme.org, notes", 1)); note().ID != first.ID {
 		t.Error("the note has another ID")
 	}
-	if diff := w.apply(strings.ReplaceAll(with, ", shared: true", "")); !strings.Contains(diff, "+   notes: 2026-11-30 b\n-   notes: 2026-11-30 b (shared)\n") && !strings.Contains(diff, "-   notes: 2026-11-30 b (shared)") {
-		t.Errorf("got\n%s", diff)
-	}
+
+	diff := w.apply(strings.ReplaceAll(with, ", shared: true", ""))
+	assert.Contains(t, diff, "-   notes: 2026-11-30 b (shared)", "diff for a note that is no longer shared")
+
 	w.apply("organizations: [{name: acme, notes: []}]\npackages: [{owner: acme, name: rocket, type: npm, notes: []}]\n")
 	if file := w.export(); strings.Contains(file, "notes") {
 		t.Errorf("the notes were not deleted:\n%s", file)
@@ -482,18 +496,20 @@ packages:
 	before := w.store.View().PackageByName("acme", catalog.File, "cli").Routes
 	w.apply(fmt.Sprintf(file, "^/old/(?<v>[0-9.]+)$"))
 	after := w.store.View().PackageByName("acme", catalog.File, "cli").Routes
-	if after[0].IncomingPath == before[0].IncomingPath || after[0].ID != before[0].ID || !after[0].CreatedAt.Equal(before[0].CreatedAt) {
-		t.Errorf("before %+v\nafter  %+v", before[0], after[0])
-	}
+	assert.NotEqual(t, before[0].IncomingPath, after[0].IncomingPath, "path of the edited route")
+	assert.Equal(t, before[0].ID, after[0].ID, "ID of the edited route")
+	assert.WithinDuration(t, before[0].CreatedAt, after[0].CreatedAt, 0, "creation time of the edited route")
+
 	if after[2].Kind != catalog.CatchAllRoute {
 		t.Errorf("/docs/* has the kind %q, want a catch-all", after[2].Kind)
 	}
 	w.opts.Now = now.Add(time.Hour)
 	w.apply(strings.NewReplacer("/docs/*", "/manual/*", "'%s'", "'^/new/(?<v>.*)$', domain: a.example", "routes:", "domains: [a.example]\n    routes:").Replace(file))
 	for i, r := range w.store.View().PackageByName("acme", catalog.File, "cli").Routes {
-		if kept := i == 1; (r.ID == before[i].ID) != kept || r.CreatedAt.Equal(now) != kept || r.CreatedAt.IsZero() {
-			t.Errorf("routes of another domain or kind must be new: before %+v\nafter  %+v", before[i], r)
-		}
+		kept := i == 1 // the other routes have another domain or kind, so they are new
+		assert.Equal(t, kept, r.ID == before[i].ID, "route %d keeps its ID:\nbefore %+v\nafter  %+v", i, before[i], r)
+		assert.Equal(t, kept, r.CreatedAt.Equal(now), "route %d keeps its creation time %v; got %v", i, now, r.CreatedAt)
+		assert.False(t, r.CreatedAt.IsZero(), "route %d lacks a creation time", i)
 	}
 }
 
@@ -585,8 +601,8 @@ func TestRecreatedObjectsGetTheirIDsAgain(t *testing.T) {
 func TestExportKeepsEveryText(t *testing.T) {
 	for _, text := range []string{" a\nb", "\ta\nb", "\na", "a\n\n", "a\n", "a\r\nb", "a\n \nb", "e\u0301\nb", "a\u00a0\nb", `"\`, "null", "1.10", "a #b", "a: b"} {
 		doc, _ := Parse("catalog.yaml", []byte("organizations:\n  - name: acme\n    description: "+scalar(text, "    ")+"\n"))
-		if len(doc.Problems) > 0 || doc.Organizations[0].Description != text {
-			t.Errorf("%q: got %+v, %v", text, doc.Organizations, doc.Problems)
+		if assert.Empty(t, doc.Problems, "problems with the exported text %q", text) {
+			assert.Equal(t, text, doc.Organizations[0].Description, "text after exporting and parsing it")
 		}
 	}
 }

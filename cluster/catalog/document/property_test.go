@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -145,9 +146,7 @@ func TestApplyingAnExportChangesNothing(t *testing.T) {
 		w.applyUnchanged(first)
 		other := newTestCatalog(t)
 		other.apply(first)
-		if second := other.export(); second != first {
-			t.Fatalf("first\n%s\nsecond\n%s", first, second)
-		}
+		require.Equal(t, first, other.export(), "export of a catalog made from the first export")
 	})
 }
 
@@ -168,16 +167,12 @@ func TestAnyCatalogCanBeAppliedToAnother(t *testing.T) {
 			}
 		}
 		doc, problems := Parse("f", []byte(strings.Join(file, "\n")))
-		if len(problems) > 0 {
-			t.Fatalf("%v", problems)
-		}
+		require.Empty(t, problems, "problems")
 		plan, problems := doc.Plan(w.store.View(), w.opts)
 		for _, p := range problems {
 			// Allowed are names still used by pending domains, or by images of a collection,
 			// which pruning keeps.
-			if !strings.Contains(p.Message, "who must remove it first") && !strings.Contains(p.Message, "already serves") {
-				t.Fatalf("%v", problems)
-			}
+			require.Regexp(t, "who must remove it first|already serves", p.Message, "unexpected problem among %v", problems)
 		}
 		if len(problems) > 0 {
 			t.Skip("names are still in use")
@@ -187,12 +182,13 @@ func TestAnyCatalogCanBeAppliedToAnother(t *testing.T) {
 				t.Fatalf("the catalog refused a planned command: %v", result.Err())
 			}
 		}
-		if again, problems := doc.Plan(w.store.View(), w.opts); len(problems) > 0 || !again.Empty() {
+
+		again, problems := doc.Plan(w.store.View(), w.opts)
+		require.Empty(t, problems, "problems of the second plan")
+		if !again.Empty() {
 			var diff bytes.Buffer
-			if again != nil {
-				again.WriteDiff(&diff, false)
-			}
-			t.Fatalf("%v\n%s", problems, diff.String())
+			again.WriteDiff(&diff, false)
+			t.Fatalf("the second plan has changes:\n%s", &diff)
 		}
 	})
 }

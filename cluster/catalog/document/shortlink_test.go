@@ -1,8 +1,9 @@
 package document
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func fileWithRoute(keys string) string {
@@ -16,9 +17,7 @@ func TestKeysOfMovedDomainsSurviveAnExport(t *testing.T) {
 
 	exported := w.export()
 	for _, want := range []string{"first_match: true", `version: "1.40"`, "always_proxy: true", "a.ps1"} {
-		if !strings.Contains(exported, want) {
-			t.Errorf("no %s in\n%s", want, exported)
-		}
+		assert.Contains(t, exported, want)
 	}
 	w.applyUnchanged(exported)
 }
@@ -41,8 +40,8 @@ func TestErrorsOfShortLinks(t *testing.T) {
 		`incoming_path: /a, outgoing_url: "https://o.test", platform_urls: {windows: "https://o.test/{b}"}`: "platform_urls: uses {b}",
 	} {
 		_, problems := newTestCatalog(t).plan(fileWithRoute(keys))
-		if len(problems) != 1 || !strings.HasPrefix(problems[0], "catalog.yaml:4:") || !strings.Contains(problems[0], want) {
-			t.Errorf("%s: got %q, want %q", keys, problems, want)
+		if assertOneProblem(t, problems, want, keys) {
+			assert.Regexp(t, `^catalog\.yaml:4:`, problems[0], "position of the problem with %s", keys)
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -38,9 +40,9 @@ func TestUpdateChecksCanHaveTheKeysOfTheirPackage(t *testing.T) {
 	const check, keys = "incoming_path: /check, kind: check, latest_version: '1.2'", "installation_id: id, variables: [nodes]"
 	w := newTestCatalog(t)
 
-	if diff := w.apply(packageWith("type: file, routes: [{" + check + ", " + keys + "}]")); !strings.Contains(diff, "+   installation_id: id") {
-		t.Errorf("got\n%s", diff)
-	}
+	diff := w.apply(packageWith("type: file, routes: [{" + check + ", " + keys + "}]"))
+	assert.Contains(t, diff, "+   installation_id: id")
+
 	w.applyUnchanged(packageWith("type: file, routes: [{" + check + "}], " + keys))
 	w.applyUnchanged(packageWith("type: file, " + check + ", " + keys))
 
@@ -69,9 +71,8 @@ func TestMistakesInTelemetrySettingsAreExplained(t *testing.T) {
 		"type: event, routes: [{incoming_path: /a, variables: [a]}]": "move it to the package",
 		"type: file, installation_id: b, routes: [" + check + "]":    "another value for installation_id",
 	} {
-		if _, problems := w.plan(packageWith(keys)); len(problems) != 1 || !strings.Contains(problems[0], want) {
-			t.Errorf("%s: got %q, want %s", keys, problems, want)
-		}
+		_, problems := w.plan(packageWith(keys))
+		assertOneProblem(t, problems, want, keys)
 	}
 }
 
@@ -80,8 +81,8 @@ func TestVariablesOfExclusionsCannotBeDropped(t *testing.T) {
 	w := newTestCatalog(t)
 	w.apply(packageWith(events) + "exclusions: [{owner: acme, query: 'variable:env!=production'}]")
 
-	if _, problems := w.plan(packageWith(events + "variables: [nodes]")); len(problems) != 1 || !strings.Contains(problems[0], `must have "env", because exclusion`) {
-		t.Errorf("got %q", problems)
-	}
+	_, problems := w.plan(packageWith(events + "variables: [nodes]"))
+	assertOneProblem(t, problems, `must have "env", because exclusion`, "variables without env")
+
 	w.apply(packageWith(events + "variables: [nodes, env]"))
 }
