@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -213,12 +214,14 @@ func TestRulesOfOnePackageStayTogether(t *testing.T) {
 		{"type": "catch-all-v1", "domain": "b.example", "package-id": "p"}
 	]}`)
 	p := v.Package("p")
-	if len(p.Domains) != 2 || len(p.Routes) != 3 || p.Routes[0].Domain != "" || p.Routes[1].Domain != "b.example" || p.Routes[2].Domain != "b.example" {
-		t.Errorf("got package %+v", p)
-	}
-	if p.Owner != DefaultOwner || v.Organization(DefaultOwner) == nil {
-		t.Errorf("got owner %q", p.Owner)
-	}
+	assert.Len(t, p.Domains, 2, "domains of the package")
+	require.Len(t, p.Routes, 3, "routes of the package")
+	assert.Empty(t, p.Routes[0].Domain, "domain of the route /x, which both domains have")
+	assert.Equal(t, "b.example", p.Routes[1].Domain, "domain of the route /y")
+	assert.Equal(t, "b.example", p.Routes[2].Domain, "domain of the catch-all route")
+
+	assert.Equal(t, DefaultOwner, p.Owner, "owner of the package")
+	assert.NotNil(t, v.Organization(DefaultOwner), "organization of the default owner")
 }
 
 func TestIncompatibleRulesGetSeparatePackages(t *testing.T) {
@@ -232,9 +235,9 @@ func TestIncompatibleRulesGetSeparatePackages(t *testing.T) {
 	for id, name := range map[string]string{
 		"p": "a/one", "p:docker": "a/two", "p:file": "a.example/x", "p:event": "a.example/open", "p:event 2": "a.example/shut",
 	} {
-		if k := v.Package(id); k == nil || k.Name != name {
-			t.Errorf("package %q: got %+v, want name %q", id, k, name)
-		}
+		k := v.Package(id)
+		require.NotNil(t, k, "package %q", id)
+		assert.Equal(t, name, k.Name, "name of the package %q", id)
 	}
 	if k := v.Package("p:event"); k.Events != nil {
 		t.Errorf("the unrestricted package has %+v", k.Events)
@@ -252,9 +255,9 @@ func TestNamesAreMadeUnique(t *testing.T) {
 		{"type": "catch-all-v1", "domain": "a.example", "package-id": "4", "package-name": "a.example/x"}
 	]}`)
 	for id, name := range map[string]string{"1": "a.example/x (1)", "2": "a.example/x (2)", "3": "a.example/x", "4": "a.example/x (4)"} {
-		if k := v.Package(id); k == nil || k.Name != name {
-			t.Errorf("package %q: got %+v, want name %q", id, k, name)
-		}
+		k := v.Package(id)
+		require.NotNil(t, k, "package %q", id)
+		assert.Equal(t, name, k.Name, "name of the package %q", id)
 	}
 }
 
@@ -352,30 +355,31 @@ func FuzzParse(f *testing.F) {
 		newID := func() string { n++; return fmt.Sprintf("id-%d", n) }
 		opts := document.PlanOptions{NewID: newID, Now: now, Actor: catalog.Actor{Kind: "local"}}
 		plan, more := doc.Plan(store.View(), opts)
-		if len(more) < len(problems) || (plan == nil) == (len(more) == 0) {
-			t.Fatalf("Parse found %d problems, Plan %d", len(problems), len(more))
-		}
-		if plan == nil {
+		require.GreaterOrEqual(t, len(more), len(problems), "Plan must repeat the problems of Parse: got %v after %v", more, problems)
+		if len(more) > 0 {
+			require.Nil(t, plan, "plan despite the problems %v", more)
 			return
 		}
+		require.NotNil(t, plan, "plan of a manifest without problems")
+
 		for _, cmd := range plan.Commands(0, newID) {
 			if result, _ := store.Apply(cmd); result.Err() != nil {
 				t.Fatalf("the catalog refused a planned command: %v", result.Err())
 			}
 		}
 		doc, _ = Parse("f", data, Options{})
-		if again, more := doc.Plan(store.View(), opts); len(more) > 0 || !again.Empty() {
-			t.Fatalf("the second import has problems %v and plan %+v", more, again)
-		}
+		again, more := doc.Plan(store.View(), opts)
+		require.Empty(t, more, "problems of the second import")
+		require.True(t, again.Empty(), "the second import is empty; changes: %+v", again.Changes)
 	})
 }
 
 // testdata contains files with all keys of the released versions.
 func TestFilesOfReleasedVersionsAreRead(t *testing.T) {
 	files, err := filepath.Glob("testdata/*/*")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no files: %v", err)
-	}
+	require.NoError(t, err)
+	require.NotEmpty(t, files, "files in testdata")
+
 	for _, file := range files {
 		t.Run(file, func(t *testing.T) {
 			data, err := os.ReadFile(file)
@@ -384,9 +388,8 @@ func TestFilesOfReleasedVersionsAreRead(t *testing.T) {
 				mustImport(t, string(data))
 				return
 			}
-			if _, problems := document.Parse(file, data); len(problems) > 0 {
-				t.Error(problems)
-			}
+			_, problems := document.Parse(file, data)
+			assert.Empty(t, problems, "problems")
 		})
 	}
 }
@@ -407,19 +410,24 @@ func TestRulesOnSeveralDomains(t *testing.T) {
 		` + python + `"domain": "b.example", "backend-simple-index-url": "http://i.example/simple"}]}`
 	v := mustImport(t, rules)
 	routes, index := v.Package("f").Routes, v.Package("py").Index
-	for what, ok := range map[string]bool{
-		"plain HTTP":  v.Package("d").Image.PlainHTTP && !v.Package("d:docker").Image.PlainHTTP && v.Collection("r").PlainHTTP && index.PlainHTTP,
-		"proxy":       !v.Package("d").Image.AlwaysProxy,
-		"targets":     len(routes) == 2 && routes[0].Domain == "a.example" && *routes[0].OutgoingURL == "http://a.example.org/*",
-		"tokens":      v.Package("t").Events == nil && v.Package("t:event 2") != nil,
-		"Python file": len(index.Files) == 1 && index.Files[0].Domain == "",
-	} {
-		if !ok {
-			t.Errorf("wrong %s", what)
-		}
-	}
+
+	assert.True(t, v.Package("d").Image.PlainHTTP, "the image of an http:// registry uses plain HTTP")
+	assert.False(t, v.Package("d:docker").Image.PlainHTTP, "the image of an https:// registry uses plain HTTP")
+	assert.True(t, v.Collection("r").PlainHTTP, "the collection uses plain HTTP")
+	assert.True(t, index.PlainHTTP, "the package index uses plain HTTP")
+	assert.False(t, v.Package("d").Image.AlwaysProxy, "the image is always proxied")
+
+	require.Len(t, routes, 2, "catch-all routes")
+	assert.Equal(t, "a.example", routes[0].Domain, "domain of the first catch-all route")
+	assert.Equal(t, "http://a.example.org/*", *routes[0].OutgoingURL, "target of the first catch-all route")
+
+	assert.Nil(t, v.Package("t").Events, "event settings of the rule without tokens")
+	assert.NotNil(t, v.Package("t:event 2"), "separate package for the rule with other tokens")
+
+	require.Len(t, index.Files, 1, "Python files")
+	assert.Empty(t, index.Files[0].Domain, "domain of a Python file that both domains have")
+
 	_, problems := apply(t, catalog.NewStore(), strings.Replace(rules, "i.example", "other.example", 1), Options{})
-	if len(problems) != 1 || !strings.Contains(problems[0], "use the same index") {
-		t.Errorf("two indexes: got %q", problems)
-	}
+	require.Len(t, problems, 1, "problems of a package with two indexes")
+	assert.Contains(t, problems[0], "use the same index", "problems of a package with two indexes")
 }
