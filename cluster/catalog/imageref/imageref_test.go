@@ -1,9 +1,11 @@
 package imageref
 
 import (
-	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const digest = "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -49,8 +51,9 @@ func TestParse(t *testing.T) {
 		"https://quay.io/repository/acme/rocket?tab=tags":                       {"quay.io", "acme/rocket", "", ""},
 		"https://github.com/Acme/rocket-src/pkgs/container/rocket":              {"ghcr.io", "acme/rocket", "", ""},
 	} {
-		if got, err := Parse(text); err != nil || got != want {
-			t.Errorf("%q: got %+v, %v; want %+v", text, got, err, want)
+		got, err := Parse(text)
+		if assert.NoError(t, err, "Parse(%q)", text) {
+			assert.Equal(t, want, got, "Parse(%q)", text)
 		}
 	}
 }
@@ -83,9 +86,9 @@ func TestParseErrors(t *testing.T) {
 		strings.Repeat("a", 4096):       "too long",
 		"a\x00b":                        "",
 	} {
-		if got, err := Parse(text); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %+v, %v; want an error with %q", text, got, err, want)
-		}
+		got, err := Parse(text)
+		assert.ErrorIs(t, err, ErrInvalid, "Parse(%.100q) = %+v", text, got)
+		assert.ErrorContains(t, err, want, "Parse(%.100q) = %+v", text, got)
 	}
 }
 
@@ -99,8 +102,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		again, err := Parse(image.Registry + "/" + image.Repository)
-		if err != nil || again.Registry != image.Registry || again.Repository != image.Repository {
-			t.Errorf("%q is parsed as %+v, and that as %+v, %v", text, image, again, err)
-		}
+		require.NoError(t, err, "second parse of %+v, from %q", image, text)
+		assert.Equal(t, image.Registry, again.Registry, "registry of %q after a second parse", text)
+		assert.Equal(t, image.Repository, again.Repository, "repository of %q after a second parse", text)
 	})
 }

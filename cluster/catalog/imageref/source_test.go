@@ -1,9 +1,10 @@
 package imageref
 
 import (
-	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestSource(t *testing.T) {
@@ -37,8 +38,11 @@ func TestSource(t *testing.T) {
 		strings.Repeat("github.com/a/", 1000):  "",
 	} {
 		got, err := Source(text)
-		if got != want || (err == nil) != (want != "") || err != nil && !errors.Is(err, ErrSource) {
-			t.Errorf("%.60q: got %q, %v; want %q", text, got, err, want)
+		assert.Equal(t, want, got, "Source(%.60q)", text)
+		if want == "" {
+			assert.ErrorIs(t, err, ErrSource, "Source(%.60q)", text)
+		} else {
+			assert.NoError(t, err, "Source(%.60q)", text)
 		}
 	}
 }
