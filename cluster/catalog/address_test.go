@@ -1,8 +1,9 @@
 package catalog
 
 import (
-	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestAddressReplacesOnlyTheLocalBaseDomain(t *testing.T) {
@@ -11,17 +12,16 @@ func TestAddressReplacesOnlyTheLocalBaseDomain(t *testing.T) {
 		mustApply(t, s, Op{Address: &Address{ID: AddressObject, Name: name, Former: []string{"ignored.example"}}})
 	}
 	a := restored(t, s).View().Address()
-	if got := a.FormerBases(LocalBase); a.Base(LocalBase) != "three.example" || !slices.Equal(got, []string{"one.example", "two.example", LocalBase}) {
-		t.Errorf("got base domain %s, and formerly %v", a.Base(LocalBase), got)
-	}
-	if a.Base("flag.example") != "flag.example" || a.FormerBases("flag.example") != nil {
-		t.Error("the address overrides --base-domain")
-	}
+	assert.Equal(t, "three.example", a.Base(LocalBase), "base domain")
+	assert.Equal(t, []string{"one.example", "two.example", LocalBase}, a.FormerBases(LocalBase), "former base domains")
+
+	assert.Equal(t, "flag.example", a.Base("flag.example"), "base domain with --base-domain")
+	assert.Nil(t, a.FormerBases("flag.example"), "former base domains with --base-domain")
 
 	user := Actor{Kind: "user", ID: "u"}
-	if r := applyAs(t, s, user, Op{Address: &Address{ID: AddressObject, Name: "mine.example"}}); !slices.Equal(codes(r.Errors), []Code{CodeOperatorOnly}) {
-		t.Errorf("set by a user: %v", r.Err())
-	}
+	r := applyAs(t, s, user, Op{Address: &Address{ID: AddressObject, Name: "mine.example"}})
+	assert.Equal(t, []Code{CodeOperatorOnly}, codes(r.Errors), "address set by a user: %v", r.Err())
+
 	for _, tt := range []struct {
 		actor    Actor
 		name     string
@@ -29,9 +29,8 @@ func TestAddressReplacesOnlyTheLocalBaseDomain(t *testing.T) {
 	}{{operator(), "three.example", false}, {user, "three.example", true}, {operator(), "static.three.example", true}} {
 		cmd := command("y", Op{Domain: &Domain{ID: "d", Owner: "acme", Name: tt.name}})
 		cmd.Actor = tt.actor
-		if errs := CheckReserved(s.View(), cmd, LocalBase); len(errs) > 0 != tt.reserved {
-			t.Errorf("%s claims %s: %v", tt.actor.Kind, tt.name, errs)
-		}
+		errs := CheckReserved(s.View(), cmd, LocalBase)
+		assert.Equal(t, tt.reserved, len(errs) > 0, "%s is refused as reserved for %+v; errors: %v", tt.name, tt.actor, errs)
 	}
 }
 
@@ -41,9 +40,7 @@ func TestAddressKeepsItsLatestFormerNames(t *testing.T) {
 		mustApply(t, s, Op{Address: &Address{ID: AddressObject, Name: string(name) + ".example"}})
 	}
 	for host, want := range map[string]bool{"j.example": true, "i.example": true, "b.example": true, "a.example": false, "": false} {
-		if got := s.View().Address().Has(host); got != want {
-			t.Errorf("has %q: got %t", host, got)
-		}
+		assert.Equal(t, want, s.View().Address().Has(host), "the address has the host %q", host)
 	}
 	checkCases(t, s, operator(), []refusalCase{
 		{"another ID", Op{Address: &Address{ID: "x"}}, CodeOperationInvalid, "id"},
@@ -57,25 +54,29 @@ func TestAddressKeepsItsLatestFormerNames(t *testing.T) {
 func TestAddressIsTheDefaultDomainOfOneOwner(t *testing.T) {
 	s := withSamples(t)
 	mustApply(t, s, Op{Address: &Address{ID: AddressObject, Name: "a.example"}})
-	defaults := func() [4]string {
+	type domains struct{ acme, acmeByOperator, other, otherByOperator string }
+	defaults := func() domains {
 		v := s.View()
-		return [4]string{v.DefaultDomain("acme", false), v.DefaultDomain("acme", true), v.DefaultDomain("other", false), v.DefaultDomain("other", true)}
+		return domains{
+			acme: v.DefaultDomain("acme", false), acmeByOperator: v.DefaultDomain("acme", true),
+			other: v.DefaultDomain("other", false), otherByOperator: v.DefaultDomain("other", true),
+		}
 	}
 	reserved := func(op Op) bool {
 		return len(CheckReserved(s.View(), NewCommand(testTime, asUser("robot"), op), LocalBase)) > 0
 	}
-	if got := defaults(); got != [4]string{"", "a.example", "", "a.example"} || !reserved(put(pkg("acme", "x", "a.example"))) {
-		t.Errorf("without an owner, it is not only for operators: %q", got)
-	}
+
+	assert.Equal(t, domains{acmeByOperator: "a.example", otherByOperator: "a.example"}, defaults(), "default domains while the address has no owner")
+	assert.True(t, reserved(put(pkg("acme", "x", "a.example"))), "an address without an owner is reserved for operators")
+
 	mustApply(t, s, claim("acme", "a.example", Asserted))
-	if got := defaults(); got != [4]string{"a.example", "a.example", "", ""} || reserved(put(pkg("acme", "x", "a.example"))) || !reserved(claim("other", "a.example", Pending)) {
-		t.Errorf("it is not only for acme: %q", got)
-	}
+	assert.Equal(t, domains{acme: "a.example", acmeByOperator: "a.example"}, defaults(), "default domains once acme owns the address")
+	assert.False(t, reserved(put(pkg("acme", "x", "a.example"))), "acme's address is refused for acme's package")
+	assert.True(t, reserved(claim("other", "a.example", Pending)), "acme's address is refused for another owner")
 }
 
 // An operator may set a base domain under which objects exist already.
 func TestObjectsKeepDomainsThatBecameReserved(t *testing.T) {
-	if errs := CheckReserved(withEveryKind(t).View(), command("x", everyKind()...), "acme.dev"); len(errs) > 0 {
-		t.Error(describe(errs))
-	}
+	errs := CheckReserved(withEveryKind(t).View(), command("x", everyKind()...), "acme.dev")
+	assert.Empty(t, errs, "errors for existing objects under the base domain")
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -27,26 +28,36 @@ func TestAuditTrailRecordsActorAndChange(t *testing.T) {
 	mustApply(t, s, remove(KindPackage, changed.ID))
 
 	entries := trail(s.View())
-	if len(entries) != 6 || s.View().AuditCount() != 6 {
-		t.Fatalf("%d entries, want 6", len(entries))
-	}
+	require.Len(t, entries, 6, "audit entries")
+	require.Equal(t, 6, s.View().AuditCount(), "count of audit entries")
+
 	created, edited, deleted := entries[3], entries[4], entries[5]
-	if created.Actor != cmd.Actor || created.Number != 4 || created.Version != 2 || !created.Time.Equal(testTime) || created.Kind != KindPackage ||
-		created.ID != changed.ID || created.Label != "acme/rocket" || created.Owner != "acme" || created.Before != "" || created.After != `{"name":"rocket","owner":"acme","type":"file"}` {
-		t.Errorf("created: %+v", created)
-	}
-	if edited.Before != `{}` || !strings.HasPrefix(edited.After, `{"domains":[{`) || !strings.HasSuffix(edited.After, `"short_description":"fast"}`) {
-		t.Errorf("changed: %s → %s", edited.Before, edited.After)
-	}
-	if deleted.After != "" || !strings.Contains(deleted.Before, `"fast"`) || deleted.Label != "acme/rocket" {
-		t.Errorf("deleted: %+v", deleted)
-	}
-	if refused, _ := s.Apply(command("refused", put(pkg("unknown", "x")))); refused.Err() == nil || s.View().AuditCount() != 6 {
-		t.Error("a refused command has an entry")
-	}
-	if again, _ := s.Apply(cmd); again.Err() != nil || s.View().AuditCount() != 6 {
-		t.Error("a repeated command has another entry")
-	}
+	assert.Equal(t, cmd.Actor, created.Actor, "created: Actor")
+	assert.EqualValues(t, 4, created.Number, "created: Number")
+	assert.EqualValues(t, 2, created.Version, "created: Version")
+	assert.WithinDuration(t, testTime, created.Time, 0, "created: Time")
+	assert.Equal(t, KindPackage, created.Kind, "created: Kind")
+	assert.Equal(t, changed.ID, created.ID, "created: ID")
+	assert.Equal(t, "acme/rocket", created.Label, "created: Label")
+	assert.Equal(t, "acme", created.Owner, "created: Owner")
+	assert.Empty(t, created.Before, "created: Before")
+	assert.Equal(t, `{"name":"rocket","owner":"acme","type":"file"}`, created.After, "created: After")
+
+	assert.Equal(t, `{}`, edited.Before, "changed: Before")
+	assert.Regexp(t, `^\{"domains":\[\{`, edited.After, "changed: After")
+	assert.Regexp(t, `"short_description":"fast"\}$`, edited.After, "changed: After")
+
+	assert.Empty(t, deleted.After, "deleted: After")
+	assert.Contains(t, deleted.Before, `"fast"`, "deleted: Before")
+	assert.Equal(t, "acme/rocket", deleted.Label, "deleted: Label")
+
+	refused, _ := s.Apply(command("refused", put(pkg("unknown", "x"))))
+	assert.Error(t, refused.Err(), "package of an unknown owner")
+	assert.Equal(t, 6, s.View().AuditCount(), "audit entries after a refused command")
+
+	again, _ := s.Apply(cmd)
+	require.NoError(t, again.Err())
+	assert.Equal(t, 6, s.View().AuditCount(), "audit entries after a repeated command")
 }
 
 func TestFieldsOfAgreesWithEncodingJSON(t *testing.T) {
@@ -89,18 +100,16 @@ func TestAuditTrailHasNoSecrets(t *testing.T) {
 	for _, e := range entries {
 		text := e.Before + e.After
 		for _, s := range []string{secret, other, "YWJhYmFi" /* base64 of abababab */} {
-			if strings.Contains(text, s) {
-				t.Errorf("%s %s: %s", e.Kind, e.ID, text)
-			}
+			assert.NotContains(t, text, s, "secret in the audit entry of %s %s", e.Kind, e.ID)
 		}
 	}
+
 	changed := entries[len(entries)-2:]
-	if got := fmt.Sprint(changed[0].Secrets, changed[1].Secrets); got != "[events.token_hashes] [hash]" {
-		t.Errorf("changed secrets: %s", got)
-	}
-	if s.View().Token("t").Hash != other || s.View().Package("e").Events.TokenHashes[0] != other {
-		t.Error("the secrets were removed from the objects")
-	}
+	assert.Equal(t, []string{"events.token_hashes"}, changed[0].Secrets, "changed secrets of the package")
+	assert.Equal(t, []string{"hash"}, changed[1].Secrets, "changed secrets of the token")
+
+	assert.Equal(t, other, s.View().Token("t").Hash, "the stored token must keep its secret")
+	assert.Equal(t, other, s.View().Package("e").Events.TokenHashes[0], "the stored package must keep its secret")
 }
 
 // Checks the fields of all kinds, so that a new secret is not forgotten.
@@ -145,9 +154,10 @@ func TestAuditTrailIsBounded(t *testing.T) {
 		}
 		trail = trail.append(batch)
 	}
-	if trail.count > MaxAuditEntries || trail.bytes > MaxAuditBytes || trail.first+uint64(trail.count) != 150_004 {
-		t.Fatalf("the trail has %d entries of %d bytes, starting at %d", trail.count, trail.bytes, trail.first)
-	}
+	require.LessOrEqual(t, trail.count, MaxAuditEntries, "entries in the trail")
+	require.LessOrEqual(t, trail.bytes, MaxAuditBytes, "bytes in the trail")
+	require.EqualValues(t, 150_004, trail.first+uint64(trail.count), "next number of a trail with %d entries from %d", trail.count, trail.first)
+
 	v := &View{audit: trail}
 	number := trail.first
 	for e := range v.AuditAfter(0) {
@@ -211,9 +221,9 @@ func TestAuditTrailsAreImmutable(t *testing.T) {
 	base = base.append([]*AuditEntry{{ID: "0"}, {ID: "1"}})
 	a := base.append([]*AuditEntry{{ID: "a"}})
 	b := base.append([]*AuditEntry{{ID: "b"}})
-	if base.count != 2 || a.at(2).ID != "a" || b.at(2).ID != "b" {
-		t.Errorf("the base has %d entries, and the others end with %s and %s", base.count, a.at(2).ID, b.at(2).ID)
-	}
+	assert.Equal(t, 2, base.count, "entries in the base trail")
+	assert.Equal(t, "a", a.at(2).ID, "last entry of the first derived trail")
+	assert.Equal(t, "b", b.at(2).ID, "last entry of the second derived trail")
 }
 
 // storeWithFormat returns a catalog with the organization acme, whose members read up to a format.
@@ -237,9 +247,11 @@ func TestLongAuditEntriesAreShortened(t *testing.T) {
 		for i := range 1000 {
 			p.Routes = append(p.Routes, Route{ID: fmt.Sprint(i), IncomingPath: fmt.Sprintf("/%d/%s", i, strings.Repeat("x", 100))})
 		}
-		if e := apply(put(p)); !regexp.MustCompile(want).MatchString(e.After) || len(e.After) > MaxAuditValueBytes {
-			t.Errorf("format %d: got %.200s, want %s", format, e.After, want)
+		e := apply(put(p))
+		if assert.LessOrEqual(t, len(e.After), MaxAuditValueBytes, "format %d: bytes in the audited value", format) {
+			assert.Regexp(t, want, e.After, "format %d: audited value", format)
 		}
+
 		apply(Op{Delete: &Ref{Kind: KindPackage, ID: p.ID}})
 		if format == 5 && s.View().IDs().Package(pkg("acme", "rocket")) != p.ID {
 			t.Error("a large package that is created again doesn't get its ID")
@@ -289,9 +301,9 @@ func TestListsInsideObjectsAreReduced(t *testing.T) {
 		After:  `{"index":{"project":"p","failover_indexes":["a","b"],"files":[{"url":"]\""},{"url":"c"}]}}`,
 	}
 	want := strings.NewReplacer(`{"url":"]\""},`, "")
-	if before, after := e.Changed(); before != want.Replace(e.Before) || after != want.Replace(e.After) {
-		t.Errorf("got %s and %s", before, after)
-	}
+	before, after := e.Changed()
+	assert.Equal(t, want.Replace(e.Before), before, "reduced value before the change")
+	assert.Equal(t, want.Replace(e.After), after, "reduced value after the change")
 }
 
 // Otherwise, the renewals of a thousand public counts would displace all other entries in 100 days.
@@ -341,8 +353,8 @@ func TestAutomaticChangesHaveNoAuditEntry(t *testing.T) {
 	before := s.View()
 	mustApply(t, s, Op{Session: before.Session("session-1")}, Op{DomainCheck: &DomainCheck{ID: "domain-1", Misses: 1}},
 		Op{Used: &TokenUse{Tokens: []string{"token-1"}, At: testTime}})
-	if added := trail(s.View())[before.AuditCount():]; len(added) > 0 {
-		t.Errorf("got %+v", added[0])
+	for _, e := range trail(s.View())[before.AuditCount():] {
+		t.Errorf("an automatic change has the audit entry %+v", e)
 	}
 }
 
@@ -371,9 +383,11 @@ func TestAuditQueries(t *testing.T) {
 			t.Errorf("%+v: got entries %s, want %s", q, got, want)
 		}
 	}
-	if all := trail(s.View()); all[2].Action() != "create" || all[3].Action() != "update" || all[4].Action() != "delete" {
-		t.Error("the entries of the package aren't create, update and delete")
-	}
+
+	all := trail(s.View())
+	assert.Equal(t, "create", all[2].Action(), "action of the package's first entry")
+	assert.Equal(t, "update", all[3].Action(), "action of the package's second entry")
+	assert.Equal(t, "delete", all[4].Action(), "action of the package's third entry")
 }
 
 func TestAuditTrailHasALimitOfEntriesAndOfBytes(t *testing.T) {
@@ -383,30 +397,28 @@ func TestAuditTrailHasALimitOfEntriesAndOfBytes(t *testing.T) {
 		for range want + 1 {
 			entries = append(entries, new(e))
 		}
-		if got := (auditTrail{}).append(entries); got.count != want || got.at(0).Number != 2 {
-			t.Errorf("entries of %d bytes: %d are kept, want the last %d", size, got.count, want)
-		}
+		got := (auditTrail{}).append(entries)
+		assert.Equal(t, want, got.count, "kept entries of %d bytes", size)
+		assert.EqualValues(t, 2, got.at(0).Number, "number of the oldest kept entry of %d bytes", size)
 	}
 }
 
 func TestChangesOfListsAreRecognized(t *testing.T) {
 	v := withEveryKind(t).View()
 	two := []Route{{}, {}}
-	for i, tt := range []struct {
+	for name, tt := range map[string]struct {
 		op   Op
 		want bool
 	}{
-		{put(pkg("acme", "rocket")), true}, // had three routes
-		{remove(KindPackage, "package-acme-rocket"), true},
-		{put(&Package{ID: "package-events", Routes: two}), true},
-		{put(&Package{ID: "package-python", Index: &PythonProject{Files: []PythonFile{{}, {}}}}), true},
-		{put(v.Package("package-events")), false},
-		{put(v.Package("package-python")), false},
-		{put(&Package{ID: "new", Routes: two}), false},
-		{org("acme"), false},
+		"a package loses its three routes": {put(pkg("acme", "rocket")), true},
+		"a package with routes is deleted": {remove(KindPackage, "package-acme-rocket"), true},
+		"a package gets two routes":        {put(&Package{ID: "package-events", Routes: two}), true},
+		"a Python package gets two files":  {put(&Package{ID: "package-python", Index: &PythonProject{Files: []PythonFile{{}, {}}}}), true},
+		"an unchanged event package":       {put(v.Package("package-events")), false},
+		"an unchanged Python package":      {put(v.Package("package-python")), false},
+		"a new package":                    {put(&Package{ID: "new", Routes: two}), false},
+		"an organization":                  {org("acme"), false},
 	} {
-		if got := v.ChangesLists(command("x", tt.op)); got != tt.want {
-			t.Errorf("case %d: got %t", i, got)
-		}
+		assert.Equal(t, tt.want, v.ChangesLists(command("x", tt.op)), "%s: the command changes lists", name)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -25,20 +26,25 @@ func TestNodesKeepTheirIdentity(t *testing.T) {
 		put    *Node
 		code   Code // empty if accepted
 	}{
-		"first node":                                       {byNode, nil, node("a", "one"), ""},
-		"node added by a user":                             {Actor{Kind: "user", ID: "u"}, nil, node("a", "one"), CodeOperatorOnly},
-		"a member becomes a voter":                         {byNode, []*Node{node("a", "one")}, node("a", "one", voter), ""},
-		"a node that left can't be a voter":                {byNode, nil, node("a", "one", voter, state(NodeLeft)), CodeNodeState},
-		"name of another member":                           {byNode, []*Node{node("a", "one")}, node("b", "one"), CodeNodeIdentity},
-		"name of a node that left":                         {byNode, []*Node{node("a", "one", state(NodeLeft))}, node("b", "one"), ""},
-		"a node that left rejoins":                         {byNode, []*Node{node("a", "one", state(NodeLeft))}, node("a", "one"), ""},
-		"a removed node rejoins":                           {byNode, []*Node{node("a", "one", state(NodeRemoved))}, node("a", "one"), CodeNodeState},
-		"a removed node rejoins with another name":         {byNode, []*Node{node("a", "one", state(NodeRemoved))}, node("a", "two"), CodeNodeState},
-		"another key for the same ID":                      {byNode, []*Node{node("a", "one")}, node("a", "one", func(n *Node) { n.PublicKey = bytes.Repeat([]byte{2}, 32) }), CodeNodeIdentity},
-		"invalid key":                                      {byNode, nil, node("a", "one", func(n *Node) { n.PublicKey = []byte("short") }), CodeFieldIsMissing},
-		"unknown state":                                    {byNode, nil, node("a", "one", state("gone")), CodeNodeState},
-		"a member changes its region and name":             {byNode, []*Node{node("a", "one")}, node("a", "two", func(n *Node) { n.Region = "us" }), ""},
-		"a node that left rejoins, but its name is in use": {byNode, []*Node{node("a", "one", state(NodeLeft)), node("b", "one")}, node("a", "one"), CodeNodeIdentity},
+		"first node":                               {actor: byNode, put: node("a", "one")},
+		"node added by a user":                     {actor: Actor{Kind: "user", ID: "u"}, put: node("a", "one"), code: CodeOperatorOnly},
+		"a member becomes a voter":                 {actor: byNode, before: []*Node{node("a", "one")}, put: node("a", "one", voter)},
+		"a node that left can't be a voter":        {actor: byNode, put: node("a", "one", voter, state(NodeLeft)), code: CodeNodeState},
+		"name of another member":                   {actor: byNode, before: []*Node{node("a", "one")}, put: node("b", "one"), code: CodeNodeIdentity},
+		"name of a node that left":                 {actor: byNode, before: []*Node{node("a", "one", state(NodeLeft))}, put: node("b", "one")},
+		"a node that left rejoins":                 {actor: byNode, before: []*Node{node("a", "one", state(NodeLeft))}, put: node("a", "one")},
+		"a removed node rejoins":                   {actor: byNode, before: []*Node{node("a", "one", state(NodeRemoved))}, put: node("a", "one"), code: CodeNodeState},
+		"a removed node rejoins with another name": {actor: byNode, before: []*Node{node("a", "one", state(NodeRemoved))}, put: node("a", "two"), code: CodeNodeState},
+		"another key for the same ID": {
+			actor:  byNode,
+			before: []*Node{node("a", "one")},
+			put:    node("a", "one", func(n *Node) { n.PublicKey = bytes.Repeat([]byte{2}, 32) }),
+			code:   CodeNodeIdentity,
+		},
+		"invalid key":                          {actor: byNode, put: node("a", "one", func(n *Node) { n.PublicKey = []byte("short") }), code: CodeFieldIsMissing},
+		"unknown state":                        {actor: byNode, put: node("a", "one", state("gone")), code: CodeNodeState},
+		"a member changes its region and name": {actor: byNode, before: []*Node{node("a", "one")}, put: node("a", "two", func(n *Node) { n.Region = "us" })},
+		"a node that left rejoins, but its name is in use": {actor: byNode, before: []*Node{node("a", "one", state(NodeLeft)), node("b", "one")}, put: node("a", "one"), code: CodeNodeIdentity},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := NewStore()
@@ -46,16 +52,16 @@ func TestNodesKeepTheirIdentity(t *testing.T) {
 				mustApply(t, s, Op{Node: n})
 			}
 			r := applyAs(t, s, c.actor, Op{Node: c.put})
-			if c.code == "" {
-				require.NoError(t, r.Err())
-				if got := s.View().NodeByID(c.put.ID); got == nil || got.Name != c.put.Name || got.Region != c.put.Region {
-					t.Errorf("got %+v, want %+v", got, c.put)
-				}
+			if c.code != accepted {
+				assertFirstCode(t, c.code, r.Errors)
 				return
 			}
-			if len(r.Errors) == 0 || r.Errors[0].Code != c.code {
-				t.Errorf("got %v, want %s", r.Errors, c.code)
-			}
+
+			require.NoError(t, r.Err())
+			got := s.View().NodeByID(c.put.ID)
+			require.NotNil(t, got, "stored node")
+			assert.Equal(t, c.put.Name, got.Name, "name of the node")
+			assert.Equal(t, c.put.Region, got.Region, "region of the node")
 		})
 	}
 }
@@ -90,9 +96,11 @@ func TestSecretsAreListedByPrefix(t *testing.T) {
 	if got := idsOf(s.View().Secrets("a/")); got != "1 2" {
 		t.Errorf("found %s, want 1 and 2", got)
 	}
-	if got := restored(t, s).View().SecretByName("b/1"); got == nil || string(got.Sealed) != "three" {
-		t.Errorf("after a restore: %+v", got)
-	}
+
+	got := restored(t, s).View().SecretByName("b/1")
+	require.NotNil(t, got, "secret b/1 after a restore")
+	assert.Equal(t, "three", string(got.Sealed), "value of the secret after a restore")
+
 	checkCases(t, s, Actor{Kind: "node"}, []refusalCase{
 		{"no name", secret("x", "", "x"), CodeFieldIsEmpty, "name"},
 		{"no value", secret("x", "x", ""), CodeFieldIsMissing, "sealed"},

@@ -1,8 +1,10 @@
 package catalog
 
 import (
-	"bytes"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func credential(id, owner, registry string, change ...func(*Credential)) *Credential {
@@ -100,15 +102,16 @@ func TestCredentialsAreForOneOwnerAndRegistry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := withCredentials(t, RoleAdmin)
 			r := applyAs(t, s, c.actor, Op{Credential: c.put})
-			if c.code == "" {
-				if got := s.View().CredentialFor(c.put.Owner, c.put.Registry); r.Err() != nil || got == nil || got.ID != c.put.ID || !bytes.Equal(got.Sealed, c.put.Sealed) {
-					t.Errorf("got %+v, %v; want %+v", got, r.Err(), c.put)
-				}
+			if c.code != accepted {
+				assertFirstCode(t, c.code, r.Errors)
 				return
 			}
-			if len(r.Errors) == 0 || r.Errors[0].Code != c.code {
-				t.Errorf("got %v, want %s", r.Errors, c.code)
-			}
+
+			require.NoError(t, r.Err())
+			got := s.View().CredentialFor(c.put.Owner, c.put.Registry)
+			require.NotNil(t, got, "credential of %q for %s", c.put.Owner, c.put.Registry)
+			assert.Equal(t, c.put.ID, got.ID, "ID of the credential")
+			assert.Equal(t, string(c.put.Sealed), string(got.Sealed), "sealed password")
 		})
 	}
 }
@@ -118,11 +121,14 @@ func TestCredentialsFollowTheirOwner(t *testing.T) {
 	mustApply(t, s, org("acme"), Op{Credential: credential("a", "acme", "quay.io")}, Op{Credential: credential("o", "", "quay.io")})
 	refuse(t, s, []Code{CodeOwnerInUse}, remove(KindOrganization, "org-acme"))
 	mustApply(t, s, Op{Organization: &Organization{ID: "org-acme", Name: "globex"}})
+
 	v := restored(t, s).View()
-	if got := v.CredentialFor("globex", "quay.io"); got == nil || got != v.Credential("a") || string(got.Sealed) != "sealed a" || got.SealedName() != "credential/a" {
-		t.Errorf("after a rename and a restore: %+v", got)
-	}
-	if all, operators := idsOf(v.Credentials()), idsOf(v.CredentialsOf("")); all != "o a" || operators != "o" {
-		t.Errorf("got credentials %s, of the operator %s", all, operators)
-	}
+	got := v.CredentialFor("globex", "quay.io")
+	require.NotNil(t, got, "credential of the renamed owner after a restore")
+	assert.Same(t, v.Credential("a"), got, "credential of the renamed owner after a restore")
+	assert.Equal(t, "sealed a", string(got.Sealed), "sealed password after a rename and a restore")
+	assert.Equal(t, "credential/a", got.SealedName(), "sealed name after a rename and a restore")
+
+	assert.Equal(t, "o a", idsOf(v.Credentials()), "IDs of all credentials")
+	assert.Equal(t, "o", idsOf(v.CredentialsOf("")), "IDs of the operator's credentials")
 }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // Databases share memory with the one they were made from. A database must not change when others
@@ -21,14 +23,18 @@ func TestDatabasesAreImmutable(t *testing.T) {
 		w, n := s.db.walk(KindOrganization, byName, "", ""), 0
 		for obj, last := w.next(), ""; obj != nil; obj, last = w.next(), obj.(*Organization).Name {
 			o := obj.(*Organization)
-			if n++; s.names[o.ID] != o.Name || o.Name <= last {
-				t.Errorf("%s is %q, want %q, sorted after %q", o.ID, o.Name, s.names[o.ID], last)
+			n++
+			if o.Name != s.names[o.ID] {
+				t.Errorf("%s is named %q, want %q", o.ID, o.Name, s.names[o.ID])
+				return
+			}
+			if o.Name <= last {
+				t.Errorf("%q is listed after %q, want ascending names", o.Name, last)
 				return
 			}
 		}
-		if n != len(s.names) || s.db.tables[number][0].Len() != n {
-			t.Errorf("%d objects, want %d", n, len(s.names))
-		}
+		assert.Equal(t, len(s.names), n, "objects listed by name")
+		assert.Equal(t, n, s.db.tables[number][0].Len(), "objects in the table's first index")
 	}
 	states := []state{{newDatabase(), map[string]string{}}}
 	seed := rand.Uint64()
@@ -74,7 +80,7 @@ func TestListCanBeChangedWhileItIsRead(t *testing.T) {
 		seen = append(seen, o.Name)
 		db.replace(number, o, &Organization{ID: o.ID, Name: "a9" + o.Name})
 	}
-	if len(seen) != 500 || !slices.IsSorted(seen) || seen[499] != "a499" {
-		t.Errorf("listed %d objects up to %s, want 500 up to a499", len(seen), seen[len(seen)-1])
-	}
+	require.Len(t, seen, 500, "listed names")
+	assert.IsNonDecreasing(t, seen, "listed names")
+	assert.Equal(t, "a499", seen[499], "last listed name")
 }

@@ -1,6 +1,8 @@
 package catalog
 
-import "testing"
+import (
+	"testing"
+)
 
 // withOwnDomain returns a store in which acme has a domain, and a package that could be served there.
 func withOwnDomain(t *testing.T) (*Store, *Package) {
@@ -45,9 +47,7 @@ func TestAdminsOfOnePackageCannotListItsDefaultHost(t *testing.T) {
 
 	p.ListsDefaultHost = true
 	r := applyAs(t, s, Actor{Kind: "user", ID: "u"}, Op{Package: p})
-	if len(r.Errors) == 0 || r.Errors[0].Code != CodeForbidden {
-		t.Errorf("got %v, want it forbidden", r.Err())
-	}
+	assertFirstCode(t, CodeForbidden, r.Errors)
 }
 
 func TestWordForTheDefaultHostIsNoDomain(t *testing.T) {

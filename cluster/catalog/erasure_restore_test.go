@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -33,19 +34,19 @@ func TestRestoredCatalogKeepsLaterErasures(t *testing.T) {
 	require.NoError(t, restored.Restore(&snapshot))
 
 	view = restored.View()
-	if missing := s.View().ErasuresMissingIn(view); len(missing) > 0 || view.Erasure("e3") == nil || view.Package("new") != nil {
-		t.Errorf("%d erasures are missing, or the new package is there", len(missing))
-	}
-	if len(dropped) != 2 || view.Exclusion("by-host") != nil || view.Exclusion("by-client") == nil {
-		t.Errorf("dropped %+v", dropped)
-	}
+	assert.Empty(t, s.View().ErasuresMissingIn(view), "erasures missing after the restore")
+	assert.NotNil(t, view.Erasure("e3"), "erasure e3 after the restore")
+	assert.Nil(t, view.Package("new"), "package that was created after the backup")
+
+	assert.Len(t, dropped, 2, "dropped exclusions")
+	assert.Nil(t, view.Exclusion("by-host"), "the exclusion by-host must be dropped")
+	assert.NotNil(t, view.Exclusion("by-client"), "the exclusion by-client must be kept")
 }
 
 func TestAnyExclusionOfItsOwnerMayMatchTheEventsOfAPixel(t *testing.T) {
 	x := &Exclusion{Owner: "acme", PackageID: "former", Query: "variable:env=test"}
 	e := &Erasure{PixelID: "px", Variable: "env"}
 
-	if !e.breaks(x, &erasedObject{owner: "acme"}) || e.breaks(x, &erasedObject{owner: "other"}) {
-		t.Error("want a conflict with exactly the exclusions of the pixel's owner")
-	}
+	assert.True(t, e.breaks(x, &erasedObject{owner: "acme"}), "the erasure conflicts with an exclusion of the pixel's owner")
+	assert.False(t, e.breaks(x, &erasedObject{owner: "other"}), "the erasure conflicts with an exclusion of another owner")
 }

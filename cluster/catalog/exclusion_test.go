@@ -1,6 +1,10 @@
 package catalog
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestMistakesInExclusions(t *testing.T) {
 	exclusion := func(x Exclusion) Op {
@@ -35,9 +39,9 @@ func TestExclusionsFollowTheirOwnerAndPackage(t *testing.T) {
 	})
 
 	mustApply(t, s, Op{Package: edited(p, func(p *Package) { p.Owner = "other" })}, Op{Organization: &Organization{ID: "a", Name: "renamed"}})
-	if spam, office := s.View().Exclusion("spam"), s.View().Exclusion("office"); spam.Owner != "other" || office.Owner != "renamed" {
-		t.Errorf("the owners are %s and %s", spam.Owner, office.Owner)
-	}
+	spam, office := s.View().Exclusion("spam"), s.View().Exclusion("office")
+	assert.Equal(t, "other", spam.Owner, "the exclusion spam must move with its package")
+	assert.Equal(t, "renamed", office.Owner, "the exclusion office must stay with its renamed owner")
 
 	mustApply(t, s, Op{Delete: &Ref{Kind: KindOrganization, ID: "a"}})
 	if s.View().Exclusion("office") != nil {

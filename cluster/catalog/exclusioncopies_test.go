@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 var (
@@ -26,9 +29,9 @@ func deleting(kind Kind, id string) Op { return Op{Delete: &Ref{Kind: kind, ID: 
 func applyCompleted(t *testing.T, s *Store, ops ...Op) {
 	t.Helper()
 	ops, _, errs := Transfers(s.View(), ops)
-	if format := s.View().FormatFor(operator(), ops); len(errs) > 0 || format > CorrectionsFormat {
-		t.Fatalf("format %d, errors %v", format, errs)
-	}
+	require.Empty(t, errs, "errors of the transfer")
+	require.LessOrEqual(t, s.View().FormatFor(operator(), ops), CorrectionsFormat, "format that the transfer needs")
+
 	mustApply(t, s, ops...)
 }
 
@@ -74,9 +77,8 @@ func TestTransfersAreRefusedIfTheCopiesDoNotFit(t *testing.T) {
 	for i := range MaxExclusions {
 		mustApply(t, s, Op{Exclusion: &Exclusion{ID: fmt.Sprint(i), Owner: "meadow", Query: fmt.Sprint("version=", i)}})
 	}
-	if _, _, errs := Transfers(s.View(), []Op{kiteOf("meadow")}); len(errs) != 1 || errs[0].Code != CodeTooMany {
-		t.Errorf("got %v", errs)
-	}
+	_, _, errs := Transfers(s.View(), []Op{kiteOf("meadow")})
+	assert.Equal(t, []Code{CodeTooMany}, codes(errs), "transfer to an owner at the limit of exclusions: %v", errs)
 
 	mustApply(t, s, deleting(KindExclusion, "0"))
 	applyCompleted(t, s, kiteOf("meadow"))

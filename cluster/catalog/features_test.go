@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // featureExamples has operations for each of [features], by its name, and their format. A released format must not change.
@@ -80,9 +82,7 @@ func TestFormatOfEachFeature(t *testing.T) {
 	if got := FormatOf(everything()); got != 1 {
 		t.Errorf("operations without features have format %d, want 1", got)
 	}
-	if len(features) != len(featureExamples) {
-		t.Errorf("%d features, but examples for %d", len(features), len(featureExamples))
-	}
+	assert.Equal(t, len(features), len(featureExamples), "want one entry of featureExamples for each feature")
 
 	for _, f := range features {
 		example := featureExamples[f.name]

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -35,16 +36,15 @@ func FuzzDecodeCommand(f *testing.F) {
 			t.Fatalf("the encoding can't be decoded: %v", err)
 		}
 		twice, err := EncodeCommand(again)
-		if err != nil || !bytes.Equal(once, twice) {
-			t.Fatalf("the encoding isn't canonical: %v", err)
-		}
+		require.NoError(t, err, "second encoding")
+		require.Equal(t, once, twice, "the encoding must be canonical")
+
 		// Two replicas have the same result.
 		a, b2 := NewStore(), NewStore()
 		ra, _ := a.Apply(cmd)
 		rb, _ := b2.Apply(again)
-		if a.View().Digest() != b2.View().Digest() || len(ra.Errors) != len(rb.Errors) {
-			t.Fatalf("replicas differ: %v and %v", ra.Errors, rb.Errors)
-		}
+		require.Equal(t, b2.View().Digest(), a.View().Digest(), "digests of two replicas, with the errors %v and %v", rb.Errors, ra.Errors)
+		require.Len(t, ra.Errors, len(rb.Errors), "want as many errors as the other replica: %v", rb.Errors)
 	})
 }
 
@@ -97,9 +97,9 @@ func TestCanonicalDomainRefusesPunctuation(t *testing.T) {
 		"i❤.example":       "xn--i-7iq.example",
 		"xn--get-2o0a.org": "xn--get-2o0a.org", // was accepted by earlier releases
 	} {
-		if got, err := CanonicalDomain(name); got != want || (err == nil) != (want != "") {
-			t.Errorf("%s: got %q, %v; want %q", name, got, err, want)
-		}
+		got, err := CanonicalDomain(name)
+		assert.Equal(t, want, got, "canonical form of %q", name)
+		assert.Equal(t, want != "", err == nil, "%q is accepted; the error is %v", name, err)
 	}
 }
 
@@ -112,9 +112,9 @@ func FuzzCanonicalDomain(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := CanonicalDomain(name); err != nil || again != name {
-			t.Fatalf("%q has the canonical form %q, but that has %q, %v", s, name, again, err)
-		}
+		again, err := CanonicalDomain(name)
+		require.NoError(t, err, "%q, the canonical form of %q", name, s)
+		require.Equal(t, name, again, "the canonical form of %q must be stable", s)
 	})
 }
 
@@ -146,8 +146,9 @@ func FuzzNormalizePythonProject(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		n := NormalizePythonProject(s)
-		if isPythonProject(s) && (!isPythonProject(n) || NormalizePythonProject(n) != n) {
-			t.Fatalf("%q was normalized to %q, which isn't normalized", s, n)
+		if isPythonProject(s) {
+			require.True(t, isPythonProject(n), "%q, the normal form of %q, is a project name", n, s)
+			require.Equal(t, n, NormalizePythonProject(n), "the normal form of %q must be stable", s)
 		}
 	})
 }

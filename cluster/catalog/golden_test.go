@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"flag"
 	"os"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -53,11 +52,14 @@ func TestStoredLogGivesTheSameResults(t *testing.T) {
 			got.Version, got.Errors = r.Version, codes(r.Errors)
 		}
 		require.NoError(t, write.Encode(got))
-		if !*update && (got.Version != want.Version || got.State != want.State || !slices.Equal(got.Errors, want.Errors)) {
-			cmd, _ := json.Marshal(want.Command)
-			t.Fatalf("%s\ngot version %d, errors %v, state %q; want version %d, errors %v, state %q",
-				cmd, got.Version, got.Errors, got.State, want.Version, want.Errors, want.State)
+		if *update {
+			continue
 		}
+
+		cmd, _ := json.Marshal(want.Command)
+		require.Equal(t, want.Errors, got.Errors, "errors of the command %s", cmd)
+		require.Equal(t, want.Version, got.Version, "version after the command %s", cmd)
+		require.Equal(t, want.State, got.State, "hash of the state at version %d", want.Version)
 	}
 	if *update {
 		require.NoError(t, os.WriteFile(path, now.Bytes(), 0o600))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -38,9 +39,9 @@ func withPackages(tb testing.TB, n int) *Store {
 	var ops []Op
 	apply := func() {
 		cmd := command(fmt.Sprintf("fill-%d", s.View().Version()), ops...)
-		if r, _ := s.Apply(recoded(tb, cmd)); len(r.Errors) > 0 {
-			tb.Fatal(r.Err())
-		}
+		r, _ := s.Apply(recoded(tb, cmd))
+		require.NoError(tb, r.Err())
+
 		ops = ops[:0]
 	}
 	for i := range owners {
@@ -88,6 +89,16 @@ func applyAs(t *testing.T, s *Store, actor Actor, ops ...Op) Result {
 	cmd.Actor = actor
 	r, _ := s.Apply(recoded(t, cmd))
 	return r
+}
+
+// assertFirstCode checks that the first error has the code want, or that errs is empty if want is [accepted].
+func assertFirstCode(t *testing.T, want Code, errs []*Error) {
+	t.Helper()
+	if want == accepted {
+		assert.Empty(t, errs, "want the command accepted")
+	} else if assert.NotEmpty(t, errs, "want the command refused with %s", want) {
+		assert.Equal(t, want, errs[0].Code, "code of the first error in:\n%s", describe(errs))
+	}
 }
 
 // edited returns a changed copy of an object. The copy is shallow.

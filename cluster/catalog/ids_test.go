@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -41,9 +42,10 @@ func TestRecreatedObjectsGetTheirOldID(t *testing.T) {
 	expect("after the organization was renamed", "apex", "skates", "first")
 	rename("org-2", "acme")
 	expect("after another organization took its former name", "acme", "skates", "")
-	if owner, name := s.View().IDs().Deleted("first"); owner != "apex" || name != "skates" {
-		t.Errorf("the deleted package belongs to %s/%s", owner, name)
-	}
+	owner, name := s.View().IDs().Deleted("first")
+	assert.Equal(t, "apex", owner, "owner of the deleted package")
+	assert.Equal(t, "skates", name, "name of the deleted package")
+
 	put("second", "apex", "skates", NPM)
 	remove(KindPackage, "second")
 	expect("name of two deleted packages", "apex", "skates", "second")
@@ -54,9 +56,9 @@ func TestRecreatedObjectsGetTheirOldID(t *testing.T) {
 		t.Errorf("the pixel gets ID %q, want x", got)
 	}
 	rename("org-acme", "zenith")
-	if owner, name := s.View().IDs().Deleted("x"); owner != "zenith" || name != "docs" {
-		t.Errorf("the deleted pixel belongs to %s/%s", owner, name)
-	}
+	owner, name = s.View().IDs().Deleted("x")
+	assert.Equal(t, "zenith", owner, "owner of the deleted pixel")
+	assert.Equal(t, "docs", name, "name of the deleted pixel")
 }
 
 func TestOrganizationKeepsDeletedPackagesOfItsUser(t *testing.T) {
@@ -84,9 +86,10 @@ func TestOrganizationKeepsDeletedPackagesOfItsUser(t *testing.T) {
 func TestImageHasAnIDBeforeItsPackageExists(t *testing.T) {
 	s := withMembers(t)
 	id := s.View().IDs().Image("acme", "acme/rocket")
-	if again := s.View().IDs().Image("acme", "acme/rocket"); id == "" || again != id || s.View().IDs().Image("acme", "acme/other") == id {
-		t.Fatalf("got IDs %q and %q, want the same one, and another for another image", id, again)
-	}
+	require.NotEmpty(t, id, "ID of the image")
+	require.Equal(t, id, s.View().IDs().Image("acme", "acme/rocket"), "ID of the same image, requested again")
+	require.NotEqual(t, id, s.View().IDs().Image("acme", "acme/other"), "ID of another image")
+
 	image := func(id, name, public string) *Package {
 		return &Package{ID: id, Owner: "acme", Name: name, Type: Docker, Image: &Image{Registry: "quay.io", Repository: "acme/rocket", Name: public}}
 	}
@@ -99,13 +102,12 @@ func TestImageHasAnIDBeforeItsPackageExists(t *testing.T) {
 	}
 	mustApply(t, s, Op{Package: image(id, "rocket", "")})
 	mustApply(t, s, Op{Package: image(id, "rocket", "acme/renamed")})
-	if next := s.View().IDs().Image("acme", "acme/rocket"); next == id || next == "" {
-		t.Errorf("after the package was renamed, the image still has its ID %q", next)
-	}
+	next := s.View().IDs().Image("acme", "acme/rocket")
+	assert.NotEqual(t, id, next, "ID of the image after its package was renamed")
+	assert.NotEmpty(t, next, "ID of the image after its package was renamed")
+
 	mustApply(t, s, Op{Package: image("own", "acme/rocket", "")})
-	if got := s.View().IDs().Image("acme", "acme/rocket"); got != "own" {
-		t.Errorf("the image has ID %q, want that of its package", got)
-	}
+	assert.Equal(t, "own", s.View().IDs().Image("acme", "acme/rocket"), "the image must have its package's ID")
 	if mustApply(t, s, remove(KindPackage, "own")); s.View().IDs().Image("acme", "acme/rocket") != "own" {
 		t.Error("the image doesn't keep the ID of its deleted package")
 	}
@@ -123,28 +125,33 @@ func TestFormerNamesAreReserved(t *testing.T) {
 		op     Op
 		code   Code // empty if accepted
 	}{
-		"a stranger after a rename":              {[]Op{renamed}, asUser("other"), again, CodeEntityAlreadyExists},
-		"a stranger after a deletion":            {leave, asUser("other"), again, CodeEntityAlreadyExists},
-		"a new user":                             {leave, Actor{Kind: "user", ID: "u"}, Op{User: &User{ID: "u", Name: "acme"}}, CodeEntityAlreadyExists},
-		"a member":                               {leave, asUser("member"), again, CodeEntityAlreadyExists},
-		"a user who converts to an organization": {leave, asUser("other"), Op{Convert: &Conversion{UserID: "user-other", NewName: "acme", OrganizationID: "x", MembershipID: "x"}}, CodeEntityAlreadyExists},
-		"a former owner":                         {leave, asUser("owner"), again, ""},
-		"the same organization":                  {[]Op{renamed}, asUser("owner"), Op{Organization: &Organization{ID: "org-acme", Name: "acme"}}, ""},
-		"an operator":                            {leave, operator(), again, ""},
-		"an owner before the last one":           {append(leave, again, Op{Organization: &Organization{ID: "org-2", Name: "next"}}), asUser("owner"), Op{Organization: &Organization{ID: "org-3", Name: "acme"}}, CodeEntityAlreadyExists},
+		"a stranger after a rename":   {before: []Op{renamed}, actor: asUser("other"), op: again, code: CodeEntityAlreadyExists},
+		"a stranger after a deletion": {before: leave, actor: asUser("other"), op: again, code: CodeEntityAlreadyExists},
+		"a new user":                  {before: leave, actor: Actor{Kind: "user", ID: "u"}, op: Op{User: &User{ID: "u", Name: "acme"}}, code: CodeEntityAlreadyExists},
+		"a member":                    {before: leave, actor: asUser("member"), op: again, code: CodeEntityAlreadyExists},
+		"a user who converts to an organization": {
+			before: leave,
+			actor:  asUser("other"),
+			op:     Op{Convert: &Conversion{UserID: "user-other", NewName: "acme", OrganizationID: "x", MembershipID: "x"}},
+			code:   CodeEntityAlreadyExists,
+		},
+		"a former owner":        {before: leave, actor: asUser("owner"), op: again},
+		"the same organization": {before: []Op{renamed}, actor: asUser("owner"), op: Op{Organization: &Organization{ID: "org-acme", Name: "acme"}}},
+		"an operator":           {before: leave, actor: operator(), op: again},
+		"an owner before the last one": {
+			before: append(leave, again, Op{Organization: &Organization{ID: "org-2", Name: "next"}}),
+			actor:  asUser("owner"),
+			op:     Op{Organization: &Organization{ID: "org-3", Name: "acme"}},
+			code:   CodeEntityAlreadyExists,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := withMembers(t)
 			mustApply(t, s, tt.before...)
 			r := applyAs(t, s, tt.actor, tt.op)
-			if tt.code == "" {
-				if r.Err() != nil || s.View().FormerName("acme") != nil {
-					t.Errorf("got %v; former name %+v", r.Err(), s.View().FormerName("acme"))
-				}
-				return
-			}
-			if len(r.Errors) == 0 || r.Errors[0].Code != tt.code {
-				t.Errorf("got %v, want %s", r.Errors, tt.code)
+			assertFirstCode(t, tt.code, r.Errors)
+			if tt.code == accepted {
+				assert.Nil(t, s.View().FormerName("acme"), "reservation of a name that was taken again")
 			}
 		})
 	}
@@ -182,9 +189,9 @@ func TestReservedNamesAreLimited(t *testing.T) {
 					require.NoError(t, r.Err())
 				}
 			}
-			if kept := s.View().Count(KindFormerName); len(refused) == 0 || refused[0].Code != CodeTooMany || kept > MaxFormerNames+1 {
-				t.Fatalf("%d former names are reserved, errors %v", kept, refused)
-			}
+			assertFirstCode(t, CodeTooMany, refused)
+			require.LessOrEqual(t, s.View().Count(KindFormerName), MaxFormerNames+1, "reserved former names")
+
 			if r := apply(tt.actor, tt.take("name-0")); r.Err() != nil {
 				t.Errorf("taking a reserved name again: %v", r.Err())
 			}
@@ -200,46 +207,43 @@ func TestNamesOfIncludesFormerNames(t *testing.T) {
 	rename := func(name string) { mustApply(t, s, Op{Organization: &Organization{ID: "org-acme", Name: name}}) }
 	rename("apex")
 	rename("zenith")
-	if names := s.View().NamesOf("zenith"); !slices.Equal(names, []string{"zenith", "acme", "apex"}) {
-		t.Errorf("names of zenith: %v", names)
-	}
+	assert.Equal(t, []string{"zenith", "acme", "apex"}, s.View().NamesOf("zenith"), "names after two renames")
+
 	rename("acme")
 	mustApply(t, s, Op{Organization: &Organization{ID: "org-2", Name: "apex"}})
-	if names := s.View().NamesOf("acme"); !slices.Equal(names, []string{"acme", "zenith"}) {
-		t.Errorf("names of acme: %v", names)
-	}
+	assert.Equal(t, []string{"acme", "zenith"}, s.View().NamesOf("acme"), "names after another organization took apex")
+
 	// The former names of a converted user belong to the organization.
 	mustApply(t, s, Op{User: &User{ID: "user-new", Name: "newer"}})
 	mustApply(t, s, Op{Convert: &Conversion{UserID: "user-new", NewName: "kim", OrganizationID: "o", MembershipID: "o"}})
-	if names := s.View().NamesOf("newer"); !slices.Equal(names, []string{"newer", "new"}) {
-		t.Errorf("names of newer: %v", names)
-	}
-	if names := s.View().NamesOf("kim"); len(names) != 1 {
-		t.Errorf("names of kim: %v", names)
-	}
+	assert.Equal(t, []string{"newer", "new"}, s.View().NamesOf("newer"), "names of the organization after a conversion")
+	assert.Len(t, s.View().NamesOf("kim"), 1, "names of the user after a conversion")
 }
 
 func TestAuditLogFollowsARenamedOwner(t *testing.T) {
 	s := withMembers(t)
 	before := len(slices.Collect(s.View().Audit(AuditQuery{Owner: "acme"})))
+	require.NotZero(t, before, "audit entries of the owner before the rename")
+
 	mustApply(t, s, Op{Organization: &Organization{ID: "org-acme", Name: "apex"}})
-	if n := len(slices.Collect(s.View().Audit(AuditQuery{Owner: "apex"}))); n != before+1 || before == 0 {
-		t.Errorf("%d entries after the rename, %d before", n, before)
-	}
+	after := len(slices.Collect(s.View().Audit(AuditQuery{Owner: "apex"})))
+	assert.Equal(t, before+1, after, "audit entries of the owner after the rename")
 }
 
 // Events without a package belong to the owner who had the name at their time.
 func TestEventsBeforeANameWasTakenBelongToOthers(t *testing.T) {
 	s := withMembers(t)
 	mustApply(t, s, remove(KindOrganization, "org-acme"))
-	if ids := s.View().IDs(); ids.Unknown("acme") != "acme" || !ids.Since("acme").IsZero() {
-		t.Errorf("before anyone took the name: %q since %v", ids.Unknown("acme"), ids.Since("acme"))
-	}
+	ids := s.View().IDs()
+	assert.Equal(t, "acme", ids.Unknown("acme"), "owner shown for unknown packages while the name is free")
+	assert.True(t, ids.Since("acme").IsZero(), "a name that wasn't taken again has no start time; got %v", ids.Since("acme"))
+
 	taken := testTime.Add(time.Hour)
 	s.Apply(NewCommand(taken, operator(), user("acme")))
-	if ids := s.View().IDs(); ids.Unknown("acme") != "acme (deleted)" || !ids.Since("acme").Equal(taken) || ids.Unknown("owner") != "owner" {
-		t.Errorf("after others took the name: %q since %v", ids.Unknown("acme"), ids.Since("acme"))
-	}
+	ids = s.View().IDs()
+	assert.Equal(t, "acme (deleted)", ids.Unknown("acme"), "owner shown for unknown packages after a user took the name")
+	assert.WithinDuration(t, taken, ids.Since("acme"), 0, "time when the name was taken")
+	assert.Equal(t, "owner", ids.Unknown("owner"), "owner shown for a name that never changed hands")
 }
 
 func TestFormerNamesLeadToTheirOwner(t *testing.T) {
@@ -256,10 +260,10 @@ func TestConversionIsFoundAfterwards(t *testing.T) {
 	s := withMembers(t)
 	mustApply(t, s, Op{Convert: &Conversion{UserID: "user-owner", NewName: "kim", OrganizationID: "o", MembershipID: "o"}})
 	v := s.View()
-	if got := v.ConvertedTo("user-owner", testTime); got == nil || got.ID != "o" {
-		t.Errorf("got %+v", got)
-	}
-	if v.ConvertedTo("user-owner", testTime.Add(1)) != nil || v.ConvertedTo("user-admin", testTime) != nil {
-		t.Error("found an earlier conversion, or an organization that was simply created")
-	}
+	got := v.ConvertedTo("user-owner", testTime)
+	require.NotNil(t, got, "organization that the user was converted to")
+	assert.Equal(t, "o", got.ID, "ID of the organization")
+
+	assert.Nil(t, v.ConvertedTo("user-owner", testTime.Add(1)), "a conversion before the given time must not be found")
+	assert.Nil(t, v.ConvertedTo("user-admin", testTime), "a user who wasn't converted must have no conversion")
 }

@@ -1,8 +1,9 @@
 package catalog
 
 import (
-	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestInstallNamesCannotBeTakenOver(t *testing.T) {
@@ -33,8 +34,9 @@ func TestInstallNamesCannotBeTakenOver(t *testing.T) {
 		cmd := command(tc.name, tc.op)
 		cmd.Actor = Actor{Kind: "user", ID: "user-robot"}
 		r, _ := s.Apply(cmd)
-		if !slices.Equal(codes(r.Errors), tc.want) || tc.want != nil && r.Errors[0].Field != "name" {
-			t.Errorf("%s: %s", tc.name, describe(r.Errors))
+		assert.Equal(t, tc.want, codes(r.Errors), "%s: %s", tc.name, describe(r.Errors))
+		if len(r.Errors) > 0 {
+			assert.Equal(t, "name", r.Errors[0].Field, "%s: refused field", tc.name)
 		}
 	}
 	// Existing packages with the same name remain separate, also after a restart.

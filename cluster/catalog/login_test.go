@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -36,20 +37,26 @@ func TestSnapshotContainsLoginsAndSessions(t *testing.T) {
 	s := withLogins(t)
 	restored := restored(t, s)
 	for name, v := range map[string]*View{"applied": s.View(), "restored": restored.View()} {
-		l := v.Login("u1")
-		if l == nil || l.Email != "kim@example.org" || !l.Factor.Confirmed || l.Factor.Step != 7 || l.Identity.Subject != "1" {
-			t.Fatalf("%s: %+v", name, l)
-		}
-		if v.LoginByEmail("kim@example.org") != l || v.LoginByIdentity("https://id", "1") != l || v.LoginByIdentity("https://id", "2") != nil || v.LoginByIdentity("", "") != nil {
-			t.Errorf("%s: the login isn't found by its address or identity", name)
-		}
-		session := v.Session("s1")
-		if session == nil || v.SessionByHash(hashA) != session || v.SessionByHash(hashB) != session || session.MadeBy != "t1" {
-			t.Errorf("%s: the session isn't found by both its hashes", name)
-		}
-		if !v.Session("s2").Pending {
-			t.Errorf("%s: the pending session is no longer pending", name)
-		}
+		t.Run(name, func(t *testing.T) {
+			l := v.Login("u1")
+			require.NotNil(t, l, "login")
+			require.Equal(t, "kim@example.org", l.Email, "e-mail address")
+			require.True(t, l.Factor.Confirmed, "the second factor is confirmed")
+			require.EqualValues(t, 7, l.Factor.Step, "step of the last used code")
+			require.Equal(t, "1", l.Identity.Subject, "subject of the identity")
+
+			assert.Same(t, l, v.LoginByEmail("kim@example.org"), "login by its address")
+			assert.Same(t, l, v.LoginByIdentity("https://id", "1"), "login by its identity")
+			assert.Nil(t, v.LoginByIdentity("https://id", "2"), "login by another subject")
+			assert.Nil(t, v.LoginByIdentity("", ""), "login by an empty identity")
+
+			session := v.Session("s1")
+			require.NotNil(t, session, "session")
+			assert.Same(t, session, v.SessionByHash(hashA), "session by its current hash")
+			assert.Same(t, session, v.SessionByHash(hashB), "session by its previous hash")
+			assert.Equal(t, "t1", session.MadeBy, "token that opened the session")
+			assert.True(t, v.Session("s2").Pending, "the second session is still pending")
+		})
 	}
 }
 
@@ -59,9 +66,9 @@ func TestSessionIsFoundByItsLastTwoHashes(t *testing.T) {
 	next.Hash, next.Previous = strings.Repeat("e", 64), hashA
 	mustApply(t, s, Op{Session: &next, IfVersion: ptr(next.Version)})
 	v := s.View()
-	if v.SessionByHash(hashB) != nil || v.SessionByHash(hashA) == nil || v.SessionByHash(next.Hash) == nil {
-		t.Error("the session must be found by its current and previous hash only")
-	}
+	assert.Nil(t, v.SessionByHash(hashB), "session by its hash from two rotations ago")
+	assert.NotNil(t, v.SessionByHash(hashA), "session by its previous hash")
+	assert.NotNil(t, v.SessionByHash(next.Hash), "session by its current hash")
 }
 
 func TestMistakesInLogins(t *testing.T) {
@@ -119,16 +126,18 @@ func TestUsersCanChangeTheirPasswordAndFactor(t *testing.T) {
 	l.Password, l.Factor = "$argon2id$another", nil
 	r := applyAs(t, s, Actor{Kind: "user", ID: "u1", Name: "kim"}, Op{Login: &l, IfVersion: ptr(l.Version)})
 	require.NoError(t, r.Err())
-	if got := s.View().Login("u1"); got.Password != l.Password || got.Factor != nil || got.Email == "" || got.Identity == nil {
-		t.Errorf("got %+v", got)
-	}
+
+	got := s.View().Login("u1")
+	assert.Equal(t, l.Password, got.Password, "changed password hash")
+	assert.Nil(t, got.Factor, "removed second factor")
+	assert.NotEmpty(t, got.Email, "the address must be kept")
+	assert.NotNil(t, got.Identity, "the identity must be kept")
 }
 
 func TestSessionIsConfirmedByAChangeAfterItsRotation(t *testing.T) {
 	s := withLogins(t)
 	rotated := s.View().Session("s1")
 	s.Apply(NewCommand(testTime.Add(time.Second), operator(), Op{Session: rotated}))
-	if rotated.Confirmed() || !s.View().Session("s1").Confirmed() {
-		t.Error("the session was confirmed at once, or isn't confirmed afterwards")
-	}
+	assert.False(t, rotated.Confirmed(), "the session is confirmed right after its rotation")
+	assert.True(t, s.View().Session("s1").Confirmed(), "the session is confirmed after a later change")
 }

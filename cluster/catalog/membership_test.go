@@ -93,12 +93,7 @@ func TestRolesDecideWhoMayChangeMembers(t *testing.T) {
 				mustApply(t, s, remove(KindPackage, "package-acme-x"))
 			}
 			r := applyAs(t, s, tt.actor, tt.ops...)
-			switch {
-			case tt.code == "" && r.Err() != nil:
-				t.Fatal(r.Err())
-			case tt.code != "" && (len(r.Errors) == 0 || r.Errors[0].Code != tt.code):
-				t.Fatalf("got %v, want %s", r.Errors, tt.code)
-			}
+			assertFirstCode(t, tt.code, r.Errors)
 		})
 	}
 }
@@ -125,17 +120,18 @@ func TestInvitationIsValidOnce(t *testing.T) {
 	s := withMembers(t)
 	mustApply(t, s, invitationNamed("inv-member", RoleMember))
 	mustApply(t, s, accept("new", RoleMember))
-	if v := s.View(); v.Invitation("inv-member") != nil || v.Role("user-new", "acme") != RoleMember || v.Membership("m-new").InvitationID != "" {
-		t.Error("the invitation still exists, or the user isn't a member")
-	}
+	v := s.View()
+	assert.Nil(t, v.Invitation("inv-member"), "accepted invitation")
+	assert.Equal(t, RoleMember, v.Role("user-new", "acme"), "role of the invited user")
+	assert.Empty(t, v.Membership("m-new").InvitationID, "invitation ID in the stored membership")
+
 	refuse(t, s, []Code{CodeInvitationInvalid}, accept("other", RoleMember))
 
 	mustApply(t, s, invitationNamed("inv-member", RoleMember))
 	late := command("late", accept("other", RoleMember))
 	late.Time = testTime.Add(time.Hour)
-	if r, _ := s.Apply(late); len(r.Errors) != 1 || r.Errors[0].Code != CodeInvitationInvalid {
-		t.Errorf("after the invitation expired: %v", r.Errors)
-	}
+	r, _ := s.Apply(late)
+	assert.Equal(t, []Code{CodeInvitationInvalid}, codes(r.Errors), "accepting an expired invitation: %v", r.Err())
 }
 
 func permission(name string, r Role) Op {
@@ -186,18 +182,23 @@ func TestConvertUserToOrganization(t *testing.T) {
 		t.Error("bob converted ann")
 	}
 	taken := Op{Convert: &Conversion{UserID: "user-ann", NewName: "bob", OrganizationID: "o", MembershipID: "m"}}
-	if r := try(asUser("ann"), taken); len(r.Errors) != 1 || r.Errors[0].Code != CodeEntityAlreadyExists {
-		t.Errorf("name in use: got %v", r.Errors)
-	}
-	r := try(asUser("ann"), convert)
+	r := try(asUser("ann"), taken)
+	assert.Equal(t, []Code{CodeEntityAlreadyExists}, codes(r.Errors), "conversion to a name in use: %v", r.Err())
+
+	r = try(asUser("ann"), convert)
 	require.NoError(t, r.Err())
+
 	v := s.View()
 	p := v.PackageByName("ann", File, "tool")
-	if p == nil || p.ID != "package-ann-tool" || v.Organization("ann") == nil || v.UserByName("ann-smith").ID != "user-ann" || v.UserByName("ann") != nil {
-		t.Error("the package, the organization or the user has the wrong name")
-	}
-	if v.Role("user-ann", "ann") != RoleOwner || v.Count(KindPermission) != 0 || v.ServingDomain("get.ann.dev").Owner != "ann" {
-		t.Error("the user isn't the owner, or permissions remain")
-	}
+	require.NotNil(t, p, "package ann/tool after the conversion")
+	assert.Equal(t, "package-ann-tool", p.ID, "ID of the package")
+	assert.NotNil(t, v.Organization("ann"), "organization with the user's old name")
+	assert.Equal(t, "user-ann", v.UserByName("ann-smith").ID, "user with the new name")
+	assert.Nil(t, v.UserByName("ann"), "user with the old name")
+
+	assert.Equal(t, RoleOwner, v.Role("user-ann", "ann"), "role of the user in the organization")
+	assert.Zero(t, v.Count(KindPermission), "permissions after the conversion")
+	assert.Equal(t, "ann", v.ServingDomain("get.ann.dev").Owner, "owner of the domain")
+
 	mustApply(t, s, put(pkg("ann", "more", "get.ann.dev")))
 }

@@ -5,8 +5,10 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestMirrorsMatchTheirClients(t *testing.T) {
@@ -24,9 +26,11 @@ func TestMirrorsMatchTheirClients(t *testing.T) {
 	} {
 		got, err := CanonicalClients(in)
 		m := Mirror{For: []string{"NO", got}, Origin: "https://mirror.example/"}
-		if err != nil || got != want.canonical || serves(m, beijing) != want.serves || serves(m, Place{}) {
-			t.Errorf("%s: got %q, %v; serves the client: %v, clients without a place: %v", in, got, err, serves(m, beijing), serves(m, Place{}))
-		}
+		require.NoError(t, err, in)
+		assert.Equal(t, want.canonical, got, "canonical form of %q", in)
+		assert.Equal(t, want.serves, serves(m, beijing), "a mirror for %q serves the client %+v", in, beijing)
+		assert.False(t, serves(m, Place{}), "a mirror for %q serves clients without a place", in)
+
 		if again := ParseMirror(m.String()); !reflect.DeepEqual(again, m) {
 			t.Errorf("%q is parsed as %+v", m.String(), again)
 		}
@@ -35,9 +39,8 @@ func TestMirrorsMatchTheirClients(t *testing.T) {
 		"UK": "use GB", "EU": "use europe", "China": "use CN", "hong kong": "use HK", "64500": "use AS64500",
 		"XX": "is not a country, region or network", "AS0": "is not", "10.0.0.0/99": "is not", "": "is not", "AS4294967296": "is not", "*": "is not",
 	} {
-		if got, err := CanonicalClients(in); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %q, %v; want an error with %q", in, got, err, want)
-		}
+		got, err := CanonicalClients(in)
+		assert.ErrorContains(t, err, want, "CanonicalClients(%q) = %q", in, got)
 	}
 }
 
@@ -58,9 +61,13 @@ func TestParseMirror(t *testing.T) {
 		"AS 64500 NO, asn 64501: https://m.example/": {"AS64500", "NO", "AS64501"}, "AS 192.0.2.0/24 https://m.example/": {"AS", "192.0.2.0/24"},
 		"https://m.example/": {},
 	} {
-		if m := ParseMirror(line); !slices.Equal(m.For, want) || m.Origin != "https://m.example/" {
-			t.Errorf("%q is parsed as %q", line, m)
+		m := ParseMirror(line)
+		if len(want) == 0 {
+			assert.Empty(t, m.For, "clients in %q", line)
+		} else {
+			assert.Equal(t, want, m.For, "clients in %q", line)
 		}
+		assert.Equal(t, "https://m.example/", m.Origin, "origin in %q", line)
 	}
 }
 
@@ -95,14 +102,13 @@ func TestPlaceOfAClient(t *testing.T) {
 	addr := netip.MustParseAddr("192.0.2.7")
 	locate := func(a netip.Addr) Place { return Place{Addr: a, Country: "NO"} }
 	for client, want := range map[string]*Place{"": nil, "192.0.2.7": {Addr: addr, Country: "NO"}, "cn": {Country: "CN"}, "as 64500": {ASN: 64500}} {
-		if got, err := PlaceOf(client, locate); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%q: got %+v, %v; want %+v", client, got, err, want)
-		}
+		got, err := PlaceOf(client, locate)
+		require.NoError(t, err, "place of %q", client)
+		assert.Equal(t, want, got, "place of %q", client)
 	}
 	for client, want := range map[string]string{"China": "use CN", "USA": "use US", "asia": "is not a client"} {
-		if _, err := PlaceOf(client, nil); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %v, want %q", client, err, want)
-		}
+		_, err := PlaceOf(client, nil)
+		assert.ErrorContains(t, err, want, "place of %q", client)
 	}
 }
 

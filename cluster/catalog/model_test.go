@@ -259,30 +259,35 @@ func (m model) agree(t *rapid.T, v *View) {
 	}
 	for id, d := range m.domains {
 		got := v.Domain(id)
-		if got == nil || got.Owner != d.Owner || got.State != d.State || v.Claim(d.Owner, d.Name) != got || d.State.Serves() && v.ServingDomain(d.Name) != got {
-			t.Fatalf("got domain %+v, want %+v", got, d)
+		require.NotNil(t, got, "domain %s", id)
+		require.Equal(t, d.Owner, got.Owner, "owner of the domain %s", id)
+		require.Equal(t, d.State, got.State, "state of the domain %s", id)
+		require.Same(t, got, v.Claim(d.Owner, d.Name), "claim of %s by %s", d.Name, d.Owner)
+		if d.State.Serves() {
+			require.Same(t, got, v.ServingDomain(d.Name), "serving domain %s", d.Name)
 		}
 	}
 	for id, p := range m.packages {
 		got := v.Package(id)
-		if got == nil || got.Owner != p.owner || v.PackageByName(p.owner, File, p.name) != got || len(got.Domains) != len(p.domains) {
-			t.Fatalf("package %s: want %+v, got %+v", id, p, got)
-		}
+		require.NotNil(t, got, "package %s", id)
+		require.Equal(t, p.owner, got.Owner, "owner of the package %s", id)
+		require.Same(t, got, v.PackageByName(p.owner, File, p.name), "package named %s/%s", p.owner, p.name)
+		require.Len(t, got.Domains, len(p.domains), "domains of the package %s; the model has %v", id, p.domains)
 	}
 	for id, p := range m.pixels {
 		got := v.Pixel(id)
-		if got == nil || got.Owner != p.Owner || got.PackageID != p.PackageID || v.PixelByName(p.Owner, p.Name) != got {
-			t.Fatalf("pixel: want %+v, got %+v", p, got)
-		}
+		require.NotNil(t, got, "pixel %s", id)
+		require.Equal(t, p.Owner, got.Owner, "owner of the pixel %s", id)
+		require.Equal(t, p.PackageID, got.PackageID, "package of the pixel %s", id)
+		require.Same(t, got, v.PixelByName(p.Owner, p.Name), "pixel named %s/%s", p.Owner, p.Name)
 	}
 	for kind, want := range map[Kind]int{KindDomain: len(m.domains), KindPackage: len(m.packages), KindPixel: len(m.pixels)} {
 		n := 0
 		for range v.objects(kind) {
 			n++
 		}
-		if n != want || v.Count(kind) != want {
-			t.Fatalf("listed %d objects of kind %s, counted %d, want %d", n, kind, v.Count(kind), want)
-		}
+		require.Equal(t, want, n, "listed objects of kind %s", kind)
+		require.Equal(t, want, v.Count(kind), "counted objects of kind %s", kind)
 	}
 	if n := length(v.Organizations()) + length(v.Users()); n != len(m.owners) {
 		t.Fatalf("%d owners, want %d", n, len(m.owners))
@@ -308,9 +313,9 @@ func TestStoreAgreesWithModel(t *testing.T) {
 			before := s.View()
 			early := Validate(before, cmd)
 			r, changes := s.Apply(cmd)
-			if (r.Err() == nil) != valid || (len(early) == 0) != valid {
-				t.Fatalf("command %d %+v: valid in the model: %v, Apply: %v, Validate: %v", i, cmd.Ops, valid, r.Err(), early)
-			}
+			require.Equal(t, valid, r.Err() == nil, "Apply accepts command %d %+v; errors: %v", i, cmd.Ops, r.Errors)
+			require.Equal(t, valid, len(early) == 0, "Validate accepts command %d %+v; errors: %v", i, cmd.Ops, early)
+
 			if !valid {
 				if s.View() != before {
 					t.Fatal("a refused command changed the state")
@@ -346,8 +351,7 @@ func TestStoreAgreesWithModel(t *testing.T) {
 		var a, b bytes.Buffer
 		require.NoError(t, s.WriteSnapshot(&a))
 		require.NoError(t, replica.WriteSnapshot(&b))
-		if s.View().Digest() != replica.View().Digest() || !bytes.Equal(a.Bytes(), b.Bytes()) {
-			t.Fatal("the replica differs")
-		}
+		require.Equal(t, s.View().Digest(), replica.View().Digest(), "digest of the replica")
+		require.Equal(t, a.Bytes(), b.Bytes(), "snapshot of the replica")
 	})
 }

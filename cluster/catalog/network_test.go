@@ -1,6 +1,11 @@
 package catalog
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
 
 func TestNetworksAreFoundByTheirCanonicalName(t *testing.T) {
 	s := NewStore()
@@ -10,16 +15,17 @@ func TestNetworksAreFoundByTheirCanonicalName(t *testing.T) {
 		Op{Network: &Network{ID: "c", CIDR: "::ffff:192.0.2.7", Type: Hosting}},
 		Op{Network: &Network{ID: "d", CIDR: "2001:DB8::1/32", Type: Education}})
 	for name, id := range map[string]string{"AS64500": "a", "198.51.100.0/24": "b", "192.0.2.7/32": "c", "2001:db8::/32": "d"} {
-		if n := restored(t, s).View().NetworkByName(name); n == nil || n.ID != id {
-			t.Errorf("%s: got %+v, want %s", name, n, id)
-		}
+		n := restored(t, s).View().NetworkByName(name)
+		require.NotNil(t, n, "network %s after a restore", name)
+		assert.Equal(t, id, n.ID, "ID of the network %s", name)
 	}
 	if n := s.View().Network("b"); n.Domain != "acme.org" {
 		t.Errorf("got domain %q, want acme.org", n.Domain)
 	}
-	if e := lastAuditEntry(s.View()); e.Kind != KindNetwork || e.Label != "2001:db8::/32" {
-		t.Errorf("last audit entry: %+v", e)
-	}
+
+	e := lastAuditEntry(s.View())
+	assert.Equal(t, KindNetwork, e.Kind, "kind of the last audit entry")
+	assert.Equal(t, "2001:db8::/32", e.Label, "label of the last audit entry")
 }
 
 func lastAuditEntry(v *View) (e *AuditEntry) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -105,13 +106,12 @@ func TestKeptWithdrawalsCountTowardsTheLimit(t *testing.T) {
 	for i := range MaxWithdrawals {
 		p.Withdrawn = append(p.Withdrawn, Withdrawal{Version: fmt.Sprint("2.", i), Reason: "Broken"})
 	}
-	if r := applyAs(t, s, operator(), Op{Package: p}); len(r.Errors) != 1 || r.Errors[0].Code != CodeTooMany {
-		t.Fatalf("got %v, want too many withdrawals", r.Err())
-	}
+	r := applyAs(t, s, operator(), Op{Package: p})
+	require.Equal(t, []Code{CodeTooMany}, codes(r.Errors), "a full list in addition to a kept withdrawal: %v", r.Err())
 
 	p.Withdrawn = p.Withdrawn[1:]
 	mustApply(t, s, Op{Package: p})
-	if got := s.View().Package("first"); got.Withdrawal("1.0") == nil || got.Withdrawal("2.1") == nil {
-		t.Error("want both the kept and the new withdrawals")
-	}
+	got := s.View().Package("first")
+	assert.NotNil(t, got.Withdrawal("1.0"), "kept withdrawal of 1.0")
+	assert.NotNil(t, got.Withdrawal("2.1"), "new withdrawal of 2.1")
 }

@@ -13,33 +13,32 @@ func TestAdminsOfAPackageExcludeOnlyItsImports(t *testing.T) {
 	for name, tt := range map[string]struct {
 		user      string
 		exclusion Exclusion
-		allowed   bool
+		code      Code
 	}{
-		"the owner excludes a version":               {"founder", Exclusion{Query: "version=1"}, true},
-		"its admin undoes an import":                 {"maintainer", undo, true},
-		"its admin undoes an import for all":         {"maintainer", Exclusion{Import: "march"}, false},
-		"its admin excludes a version":               {"maintainer", Exclusion{Query: "version=1", PackageID: "tool"}, false},
-		"a guest who may only view undoes an import": {"guest", undo, false},
+		"the owner excludes a version":               {"founder", Exclusion{Query: "version=1"}, accepted},
+		"its admin undoes an import":                 {"maintainer", undo, accepted},
+		"its admin undoes an import for all":         {"maintainer", Exclusion{Import: "march"}, CodeForbidden},
+		"its admin excludes a version":               {"maintainer", Exclusion{Query: "version=1", PackageID: "tool"}, CodeForbidden},
+		"a guest who may only view undoes an import": {"guest", undo, CodeForbidden},
 	} {
-		store := NewStore()
-		result, _ := store.Apply(NewCommand(time.Now(), Actor{Kind: "node", Operator: true},
-			Op{User: &User{ID: "founder", Name: "founder"}},
-			Op{User: &User{ID: "maintainer", Name: "maintainer"}},
-			Op{User: &User{ID: "guest", Name: "guest"}},
-			Op{Package: &Package{ID: "tool", Owner: "founder", Name: "tool", Type: File}},
-			Op{Permission: &Permission{ID: "p1", PackageID: "tool", UserID: "maintainer", Level: RoleAdmin}},
-			Op{Permission: &Permission{ID: "p2", PackageID: "tool", UserID: "guest", Level: RoleMember}}))
-		require.NoError(t, result.Err())
+		t.Run(name, func(t *testing.T) {
+			store := NewStore()
+			result, _ := store.Apply(NewCommand(time.Now(), Actor{Kind: "node", Operator: true},
+				Op{User: &User{ID: "founder", Name: "founder"}},
+				Op{User: &User{ID: "maintainer", Name: "maintainer"}},
+				Op{User: &User{ID: "guest", Name: "guest"}},
+				Op{Package: &Package{ID: "tool", Owner: "founder", Name: "tool", Type: File}},
+				Op{Permission: &Permission{ID: "p1", PackageID: "tool", UserID: "maintainer", Level: RoleAdmin}},
+				Op{Permission: &Permission{ID: "p2", PackageID: "tool", UserID: "guest", Level: RoleMember}}))
+			require.NoError(t, result.Err())
 
-		x := tt.exclusion
-		x.ID, x.Owner = "x", "founder"
-		cmd := NewCommand(time.Now(), Actor{Kind: "user", ID: tt.user}, Op{Exclusion: &x})
-		cmd.Format = store.View().FormatFor(cmd.Actor, cmd.Ops)
-		result, _ = store.Apply(cmd)
+			x := tt.exclusion
+			x.ID, x.Owner = "x", "founder"
+			cmd := NewCommand(time.Now(), Actor{Kind: "user", ID: tt.user}, Op{Exclusion: &x})
+			cmd.Format = store.View().FormatFor(cmd.Actor, cmd.Ops)
+			result, _ = store.Apply(cmd)
 
-		forbidden := len(result.Errors) > 0 && result.Errors[0].Code == CodeForbidden
-		if tt.allowed && result.Err() != nil || !tt.allowed && !forbidden {
-			t.Errorf("%s: got %v, want allowed: %t", name, result.Err(), tt.allowed)
-		}
+			assertFirstCode(t, tt.code, result.Errors)
+		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // withSamples returns a store with the objects that the tables below refer to.
@@ -49,11 +50,13 @@ func checkCases(t *testing.T, s *Store, actor Actor, table []refusalCase) {
 		cmd := command("x", tc.op)
 		cmd.Actor = actor
 		r, _ := StoreAt(s.View()).Apply(cmd)
-		if tc.code == accepted && len(r.Errors) == 0 {
+		if tc.code == accepted {
+			assert.Empty(t, r.Errors, "%s: want it accepted", tc.name)
 			continue
 		}
-		if len(r.Errors) != 1 || r.Errors[0].Code != tc.code || r.Errors[0].Field != tc.field {
-			t.Errorf("%s: got %v\nwant %q in %q", tc.name, describe(r.Errors), tc.code, tc.field)
+
+		if assert.Equal(t, []Code{tc.code}, codes(r.Errors), "%s: codes of the errors\n%s", tc.name, describe(r.Errors)) {
+			assert.Equal(t, tc.field, r.Errors[0].Field, "%s: field of the error %q", tc.name, r.Errors[0])
 		}
 	}
 }
@@ -140,19 +143,17 @@ func TestSettingsReservedForOperators(t *testing.T) {
 	proxied.Collection.AlwaysProxy = true
 	r := by("by a user", set, proxied, claim("acme", "get.acme.dev", Asserted))
 	assert.NoError(t, r.Err())
-	if r := by("another registry", relay("{a,b}*/**", "quay.io")); !slices.Equal(codes(r.Errors), []Code{CodeOperatorOnly}) {
-		t.Errorf("all images of another registry: %v", r.Errors)
-	} else if !strings.Contains(r.Errors[0].Message, "start the pattern with a name, such as acme/*") {
-		t.Errorf("the message doesn't say which patterns are allowed: %s", r.Errors[0].Message)
-	}
+
+	r = by("another registry", relay("{a,b}*/**", "quay.io"))
+	require.Equal(t, []Code{CodeOperatorOnly}, codes(r.Errors), "all images of another registry: %v", r.Err())
+	assert.Contains(t, r.Errors[0].Message, "start the pattern with a name, such as acme/*", "remedy")
+
 	// Patterns that start with a name are allowed.
 	for i, pattern := range []string{"acme*/**", "{acme, initech}-*/*", "ab{c, d}*", "{a, b}/**", "acme/*"} {
 		op := relay(pattern, "quay.io")
 		op.Collection.ID = fmt.Sprint("own-", i)
 		op.Collection.Domain = "get.acme.dev"
-		if r := by(pattern, op); r.Err() != nil {
-			t.Errorf("%s: %v", pattern, r.Err())
-		}
+		assert.NoError(t, by(pattern, op).Err(), "pattern %s", pattern)
 	}
 }
 
@@ -186,9 +187,9 @@ func TestUnverifiedDomainsAreLimited(t *testing.T) {
 	refused := -1
 	for i := range 2 * MaxUnprovedDomains {
 		if r := add(i, user); len(r.Errors) > 0 {
-			if refused = i; r.Errors[0].Code != CodeTooMany || !strings.Contains(r.Errors[0].Message, "100 unverified domains") {
-				t.Error(r.Errors[0])
-			}
+			refused = i
+			assertFirstCode(t, CodeTooMany, r.Errors)
+			assert.Contains(t, r.Errors[0].Message, "100 unverified domains", "refusal of domain %d", i)
 			break
 		}
 	}
@@ -575,9 +576,9 @@ func TestNamesUnderTheBaseDomainAreReserved(t *testing.T) {
 		remove(KindDomain, "x"))
 	got := CheckReserved(NewStore().View(), cmd, "gateway.localhost")
 	want := []Code{CodeDomainIsReserved, CodeDomainIsReserved, CodePublicDomainIsReserved, CodePublicDomainIsReserved, CodePublicDomainIsReserved}
-	if !slices.Equal(codes(got), want) || got[2].Field != "domains[1].name" || got[2].Op != 3 {
-		t.Errorf("got errors:\n%s", describe(got))
-	}
+	require.Equal(t, want, codes(got), "codes of the errors\n%s", describe(got))
+	assert.Equal(t, "domains[1].name", got[2].Field, "field of the package's error")
+	assert.Equal(t, 3, got[2].Op, "operation of the package's error")
 }
 
 func TestMistakesBesideExistingObjects(t *testing.T) {
@@ -712,23 +713,20 @@ func TestLimitsAreExact(t *testing.T) {
 	} {
 		for _, n := range []int{tt.limit, tt.limit + 1} {
 			errs := ValidateOps(s.View(), operator(), testTime, []Op{tt.op(n)})
-			if refused := slices.ContainsFunc(errs, func(e *Error) bool { return e.Field == tt.field }); refused != (n > tt.limit) {
-				t.Errorf("%s of size %d: refused=%t", tt.field, n, refused)
-			}
+			refused := slices.ContainsFunc(errs, func(e *Error) bool { return e.Field == tt.field })
+			assert.Equal(t, n > tt.limit, refused, "%s of size %d is refused; the limit is %d", tt.field, n, tt.limit)
 		}
 	}
 }
 
 func TestFormsOfHostsAndTemplates(t *testing.T) {
 	for host, ok := range map[string]bool{"[::1]": true, "[::1]:5000": true, "a.dev:x": false, "[192.0.2.1]": false, "[fe80::1%eth0]": false, "[::1:5000": false} {
-		if err := checkHostPort(host); (err == nil) != ok {
-			t.Errorf("%s: got %v", host, err)
-		}
+		err := checkHostPort(host)
+		assert.Equal(t, ok, err == nil, "the host %s is valid; the error is %v", host, err)
 	}
 	for literal, ok := range map[string]bool{"%2f%A9": true, "%g0": false, "%0G": false, "%2": false} {
-		if (checkLiteral(literal) == nil) != ok || isVariableName("a_"+literal) != ok {
-			t.Errorf("%s: want valid=%t", literal, ok)
-		}
+		assert.Equal(t, ok, checkLiteral(literal) == nil, "the literal %s is valid", literal)
+		assert.Equal(t, ok, isVariableName("a_"+literal), "the variable name a_%s is valid", literal)
 	}
 	for modifier, ok := range map[string]bool{":9999": true, ":10000": false, ":": false, ":1x": false, "*1": false} {
 		if isModifier(modifier) != ok {

@@ -53,9 +53,9 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 	uses := commandsWith(present)
 
 	releases, err := filepath.Glob("testdata/releases/*.txt")
-	if err != nil || len(releases) == 0 {
-		t.Fatalf("no releases: %v", err)
-	}
+	require.NoError(t, err)
+	require.NotEmpty(t, releases, "files in testdata/releases")
+
 	for _, path := range releases {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
 			stored, err := os.ReadFile(path)

@@ -2,11 +2,11 @@ package catalog
 
 import (
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -39,44 +39,49 @@ func TestMistakesAboutReleases(t *testing.T) {
 func TestOnlyAPersonUndoesAWithdrawal(t *testing.T) {
 	s := withMembers(t)
 	rocket := func() *Package { return s.View().Package("package-acme-rocket") }
-	as := func(kind, name string, op Op) string {
+	as := func(kind, name string, op Op) []Code {
 		cmd := command(NewID(), op)
 		cmd.Actor = Actor{Kind: kind, ID: "user-" + name, Name: name, Operator: kind == "node"}
 		r, _ := s.Apply(cmd)
-		return fmt.Sprint(codes(r.Errors))
+		return codes(r.Errors)
 	}
 	mustApply(t, s, withdrawing(Withdrawal{Version: "1.4.2", Reason: "Stolen token", By: "someone else"}))
 	copied := *rocket()
 
 	mustApply(t, s, put(pkg("acme", "rocket"))) // as an older catalog file would
 	mustApply(t, s, withdrawing(Withdrawal{Version: "1.4.2", Reason: "x", UndoneAt: testTime}))
-	if w := rocket().Withdrawal("v1.4.2"); !reflect.DeepEqual(w, &Withdrawal{Version: "1.4.2", Reason: "Stolen token", At: testTime}) {
-		t.Fatalf("after storing the package: got %+v", w)
-	}
+	want := &Withdrawal{Version: "1.4.2", Reason: "Stolen token", At: testTime}
+	require.Equal(t, want, rocket().Withdrawal("v1.4.2"), "withdrawal after storing the package again")
 
 	undo := Op{Approve: &Approval{PackageID: rocket().ID, Version: "1.4.2"}}
-	forbidden := fmt.Sprint([]Code{CodeForbidden})
-	if member, node := as("user", "member", undo), as("node", "", undo); member != forbidden || node != forbidden {
-		t.Errorf("got %s for a member and %s for a node, want %s", member, node, forbidden)
-	}
-	if got := as("user", "admin", undo); got != "[]" || rocket().Withdrawal("1.4.2") != nil || rocket().Withdrawn[0].UndoneBy != "admin" {
-		t.Fatalf("an admin got %s, and the package has %+v", got, rocket().Withdrawn)
-	}
+	assert.Equal(t, []Code{CodeForbidden}, as("user", "member", undo), "a member undoes the withdrawal")
+	assert.Equal(t, []Code{CodeForbidden}, as("node", "", undo), "a node undoes the withdrawal")
+
+	require.Empty(t, as("user", "admin", undo), "errors when an admin undoes the withdrawal")
+	require.Nil(t, rocket().Withdrawal("1.4.2"), "withdrawal after an admin undid it")
+	require.Equal(t, "admin", rocket().Withdrawn[0].UndoneBy, "user who undid the withdrawal")
+
 	if mustApply(t, s, put(&copied)); rocket().Withdrawal("1.4.2") != nil {
 		t.Error("a copy from before it was undone withdraws the version again")
 	}
-	if mustApply(t, s, withdrawing(Withdrawal{Version: "v1.4.2", Reason: "Again"})); len(rocket().Withdrawn) != 1 || rocket().Withdrawal("1.4.2") == nil {
-		t.Errorf("withdrawn again: got %+v", rocket().Withdrawn)
-	}
+
+	mustApply(t, s, withdrawing(Withdrawal{Version: "v1.4.2", Reason: "Again"}))
+	assert.Len(t, rocket().Withdrawn, 1, "withdrawals after withdrawing the version again")
+	assert.NotNil(t, rocket().Withdrawal("1.4.2"), "withdrawal in force after withdrawing the version again")
 }
 
 func TestOnlyAPersonDeletesAPackageWithWithdrawals(t *testing.T) {
 	const id = "package-acme-rocket"
 	token := Actor{Kind: "token", ID: "t"}
-	for _, tt := range []struct {
+	for name, tt := range map[string]struct {
 		actor           Actor
 		undone, deleted bool
-	}{{token, false, false}, {token, true, true}, {Actor{Kind: "user", ID: "user-admin"}, false, true}, {Actor{Kind: "local"}, false, true}} {
+	}{
+		"a token": {actor: token, deleted: false},
+		"a token, after the withdrawal is undone": {actor: token, undone: true, deleted: true},
+		"an admin":         {actor: Actor{Kind: "user", ID: "user-admin"}, deleted: true},
+		"the local socket": {actor: Actor{Kind: "local"}, deleted: true},
+	} {
 		s := withMembers(t)
 		mustApply(t, s, withdrawing(Withdrawal{Version: "1.4.2", Reason: "x"}),
 			Op{Token: &Token{ID: "t", UserID: "user-admin", Name: "ci", Hash: strings.Repeat("ab", 32), Scopes: []Scope{ScopeWrite}}})
@@ -86,8 +91,9 @@ func TestOnlyAPersonDeletesAPackageWithWithdrawals(t *testing.T) {
 		cmd := command(NewID(), remove(KindPackage, id))
 		cmd.Actor = tt.actor
 		r, _ := s.Apply(cmd)
-		if (s.View().Package(id) == nil) != tt.deleted || !tt.deleted && !strings.Contains(fmt.Sprint(r.Errors), "only a person can delete it") {
-			t.Errorf("%+v: got %v", tt, r.Errors)
+		assert.Equal(t, tt.deleted, s.View().Package(id) == nil, "%s: the package is deleted; errors: %v", name, r.Errors)
+		if !tt.deleted {
+			assert.ErrorContains(t, r.Err(), "only a person can delete it", name)
 		}
 	}
 }
@@ -97,9 +103,8 @@ func TestDigestsOfAWithdrawalAreOnlyAdded(t *testing.T) {
 	for _, digests := range []map[string]string{{"1": "sha256:a"}, {"1": "sha256:b", "1-slim": "sha256:c"}, nil} {
 		mustApply(t, s, withdrawing(Withdrawal{Version: "1", Reason: "x", Digests: digests}))
 	}
-	if got := fmt.Sprint(s.View().Package("package-acme-rocket").Withdrawal("1").Digests); got != "map[1:sha256:a 1-slim:sha256:c]" {
-		t.Errorf("got %s", got)
-	}
+	got := s.View().Package("package-acme-rocket").Withdrawal("1").Digests
+	assert.Equal(t, map[string]string{"1": "sha256:a", "1-slim": "sha256:c"}, got, "digests of the withdrawal")
 }
 
 func TestOnlyAnApprovalConfirmsAFile(t *testing.T) {
@@ -111,9 +116,8 @@ func TestOnlyAnApprovalConfirmsAFile(t *testing.T) {
 		t.Error("storing a package confirms a file")
 	}
 	mustApply(t, s, Op{Approve: &Approval{PackageID: rocket().ID, Version: "1", File: "x", SHA256: digest}}, put(pkg("acme", "rocket")))
-	if !rocket().Confirms("v1", "x", digest) || rocket().Confirms("1", "x", strings.Repeat("b", 64)) {
-		t.Errorf("got %+v", rocket().Confirmed)
-	}
+	assert.True(t, rocket().Confirms("v1", "x", digest), "the approved digest is confirmed by %+v", rocket().Confirmed)
+	assert.False(t, rocket().Confirms("1", "x", strings.Repeat("b", 64)), "another digest is confirmed by %+v", rocket().Confirmed)
 }
 
 func TestMainInstallerNeverChangesByItself(t *testing.T) {
@@ -134,42 +138,42 @@ func TestMainInstallerNeverChangesByItself(t *testing.T) {
 	}
 	expect("with one", "rocket", org("acme"), installer("rocket", nil))
 	expect("with a second one", "rocket", installer("anvil", nil), installer("rocket", nil))
-	if r, _ := s.Apply(command("both", installer("anvil", new(true)))); len(r.Errors) != 1 || r.Errors[0].Field != "installer.main" {
-		t.Errorf("two main installers: got %v", r.Errors)
-	}
+	r, _ := s.Apply(command("both", installer("anvil", new(true))))
+	require.Len(t, r.Errors, 1, "errors for two main installers")
+	assert.Equal(t, "installer.main", r.Errors[0].Field, "refused field for two main installers")
+
 	expect("without the first", "", remove(KindPackage, "package-acme-rocket"), installer("anvil", nil))
 	expect("chosen", "anvil", installer("anvil", new(true)))
-	if s.View().Installer("acme", "", "anvil") == nil || s.View().Installer("acme", "get.acme.org", "anvil") != nil {
-		t.Error("an installer must be found by its name, on its own hosts only")
-	}
+	assert.NotNil(t, s.View().Installer("acme", "", "anvil"), "installer by its name on the default host")
+	assert.Nil(t, s.View().Installer("acme", "get.acme.org", "anvil"), "installer on a host that its package doesn't have")
 }
 
 func TestAptKeysAreSetByAdminsAndFollowTheirOwner(t *testing.T) {
 	s := withMembers(t)
-	as := func(kind, name, owner string) string {
+	as := func(kind, name, owner string) []Code {
 		cmd := command(NewID(), Op{AptKeys: &RepositoryKeys{Owner: owner, Name: "apt/keys/" + owner, Sealed: []byte(name)}, IfVersion: new(uint64)})
 		cmd.Actor = Actor{Kind: kind, ID: "user-" + name, Name: name, Operator: kind == "node"}
 		r, _ := s.Apply(cmd)
-		return fmt.Sprint(codes(r.Errors))
+		return codes(r.Errors)
 	}
-	forbidden := fmt.Sprint([]Code{CodeForbidden})
-	for _, tt := range [][4]string{
-		{"user", "member", "acme", forbidden},
-		{"node", "eu1", "acme", forbidden},
-		{"user", "admin", "member", forbidden},
-		{"user", "admin", "acme", "[]"},
-		{"user", "admin", "acme", fmt.Sprint([]Code{CodeVersionMismatch})},
-		{"user", "member", "member", "[]"},
-	} {
-		if got := as(tt[0], tt[1], tt[2]); got != tt[3] {
-			t.Errorf("%v: got %s", tt, got)
-		}
-	}
+
+	forbidden := []Code{CodeForbidden}
+	assert.Equal(t, forbidden, as("user", "member", "acme"), "a member sets the organization's keys")
+	assert.Equal(t, forbidden, as("node", "eu1", "acme"), "a node sets the organization's keys")
+	assert.Equal(t, forbidden, as("user", "admin", "member"), "an admin sets a member's keys")
+	assert.Empty(t, as("user", "admin", "acme"), "an admin sets the organization's keys")
+	assert.Equal(t, []Code{CodeVersionMismatch}, as("user", "admin", "acme"), "an admin creates the keys a second time")
+	assert.Empty(t, as("user", "member", "member"), "a user sets their own keys")
+
 	mustApply(t, s, Op{Convert: &Conversion{UserID: "user-member", NewName: "kim", OrganizationID: "new", MembershipID: "m"}})
 	v := s.View()
-	if k := v.RepositoryKeys(Apt, "member"); k == nil || string(k.Sealed) != "member" || v.OwnerOf(k) != "member" || v.RepositoryKeys(Apt, "kim") != nil || string(v.RepositoryKeys(Apt, "acme").Sealed) != "admin" {
-		t.Errorf("after a conversion, the organization has %+v, and the user %+v", k, v.RepositoryKeys(Apt, "kim"))
-	}
+	k := v.RepositoryKeys(Apt, "member")
+	require.NotNil(t, k, "keys of the organization after the conversion")
+	assert.Equal(t, "member", string(k.Sealed), "keys of the organization after the conversion")
+	assert.Equal(t, "member", v.OwnerOf(k), "owner of the keys after the conversion")
+	assert.Nil(t, v.RepositoryKeys(Apt, "kim"), "keys of the user after the conversion")
+	assert.Equal(t, "admin", string(v.RepositoryKeys(Apt, "acme").Sealed), "keys of another organization after the conversion")
+
 	if mustApply(t, s, Op{Delete: &Ref{Kind: KindOrganization, ID: "new"}}); s.View().SecretByName("apt/keys/member") != nil {
 		t.Error("the keys of a deleted owner are kept")
 	}
@@ -183,13 +187,15 @@ func TestWithdrawalAndAdvisoryKeepTheirHistory(t *testing.T) {
 		s.Apply(NewCommand(testTime.Add(time.Duration(i)*time.Hour), asUser([]string{"admin", "owner"}[i]), op))
 	}
 	p := s.View().Package("package-acme-rocket")
-	if want := []Withdrawal{{Version: "2", Reason: "Stolen token", Previous: "1", At: testTime, By: "admin"}}; !reflect.DeepEqual(p.Withdrawn, want) || p.Advisories[0].Published != testTime {
-		t.Errorf("got %+v and %+v", p.Withdrawn, p.Advisories)
-	}
+	want := []Withdrawal{{Version: "2", Reason: "Stolen token", Previous: "1", At: testTime, By: "admin"}}
+	assert.Equal(t, want, p.Withdrawn, "withdrawals after the second change")
+	assert.Equal(t, testTime, p.Advisories[0].Published, "publication time of the advisory")
+
 	mustApply(t, s, Op{Approve: &Approval{PackageID: p.ID, Version: "2"}})
-	if now := s.View().Package(p.ID); !p.HasWithdrawals() || now.HasWithdrawals() || now.Version != s.View().Version() {
-		t.Errorf("undoing changed the earlier view, or not the package's version: %+v", now)
-	}
+	now := s.View().Package(p.ID)
+	assert.True(t, p.HasWithdrawals(), "the earlier view has a withdrawal after it was undone")
+	assert.False(t, now.HasWithdrawals(), "the current view has a withdrawal after it was undone")
+	assert.Equal(t, s.View().Version(), now.Version, "version of the package after the withdrawal was undone")
 }
 
 func TestOldestConfirmationsAreForgotten(t *testing.T) {
@@ -199,9 +205,10 @@ func TestOldestConfirmationsAreForgotten(t *testing.T) {
 		ops = append(ops, Op{Approve: &Approval{PackageID: "package-acme-rocket", Version: fmt.Sprint(i), File: "x", SHA256: hashA}})
 	}
 	mustApply(t, s, ops...)
-	if p := s.View().Package("package-acme-rocket"); p.Confirms("0", "x", hashA) || !p.Confirms("1", "x", hashA) || p.Confirms("1", "y", hashA) {
-		t.Errorf("%d files are confirmed, the first is %+v", len(p.Confirmed), p.Confirmed[0])
-	}
+	p := s.View().Package("package-acme-rocket")
+	assert.False(t, p.Confirms("0", "x", hashA), "the oldest of 501 files is confirmed; %d are kept", len(p.Confirmed))
+	assert.True(t, p.Confirms("1", "x", hashA), "the second oldest of 501 files is confirmed; %d are kept", len(p.Confirmed))
+	assert.False(t, p.Confirms("1", "y", hashA), "a file that was never approved is confirmed")
 }
 
 // A form that was opened before the withdrawal was undone sends it again.
@@ -211,16 +218,19 @@ func TestOldCopyOfAnUndoneWithdrawalChangesNothing(t *testing.T) {
 	mustApply(t, s, put(p))
 	old := s.View().Package("p")
 	mustApply(t, s, Op{Approve: &Approval{PackageID: "p", Version: "1"}})
-	for _, tt := range []struct {
+	for name, tt := range map[string]struct {
 		version   string
 		at        time.Time
 		withdrawn bool
-	}{{"1", old.Withdrawn[0].At, false}, {"1", old.Withdrawn[0].At.Add(time.Hour), true}, {"2", old.Withdrawn[0].At, true}} {
+	}{
+		"the old copy":       {version: "1", at: old.Withdrawn[0].At, withdrawn: false},
+		"a later withdrawal": {version: "1", at: old.Withdrawn[0].At.Add(time.Hour), withdrawn: true},
+		"another version":    {version: "2", at: old.Withdrawn[0].At, withdrawn: true},
+	} {
 		next := StoreAt(s.View())
 		mustApply(t, next, put(edited(old, func(p *Package) { p.Withdrawn = []Withdrawal{{Version: tt.version, Reason: "Broken", At: tt.at}} })))
-		if got := next.View().Package("p").Withdrawal(tt.version) != nil; got != tt.withdrawn {
-			t.Errorf("%+v: withdrawn: %t", tt, got)
-		}
+		got := next.View().Package("p").Withdrawal(tt.version)
+		assert.Equal(t, tt.withdrawn, got != nil, "%s: version %s is withdrawn", name, tt.version)
 	}
 }
 
@@ -239,9 +249,7 @@ func TestWithdrawingAgainKeepsAuthorAndReason(t *testing.T) {
 	require.NoError(t, withdraw(t, s, "admin", Withdrawal{Version: "v2", Reason: "False alarm", Previous: "1.1"}).Err())
 
 	want := []Withdrawal{{Version: "2", Reason: "Stolen token", Previous: "1.1", At: testTime, By: "owner"}}
-	if got := s.View().Package("package-acme-rocket").Withdrawn; !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v", got)
-	}
+	assert.Equal(t, want, s.View().Package("package-acme-rocket").Withdrawn, "withdrawals")
 }
 
 func TestUndoneWithdrawalsDontFillTheLimit(t *testing.T) {
@@ -265,7 +273,6 @@ func TestUndoneWithdrawalsDontFillTheLimit(t *testing.T) {
 
 	// The package can still be changed by a command that names no withdrawal.
 	result, _ := s.Apply(NewCommand(testTime, operator(), withdrawing()))
-	if p := s.View().Package("package-acme-rocket"); result.Err() != nil || len(p.Withdrawn) != MaxWithdrawals+1 {
-		t.Errorf("got %v, and %d withdrawals", result.Err(), len(p.Withdrawn))
-	}
+	require.NoError(t, result.Err())
+	assert.Equal(t, MaxWithdrawals+1, len(s.View().Package("package-acme-rocket").Withdrawn), "withdrawals, including undone ones")
 }

@@ -1,11 +1,11 @@
 package catalog
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -62,15 +62,16 @@ func TestApplyChecksCurrentRights(t *testing.T) {
 		"a user creates a token of another user":               {asUser("ann"), Op{Token: &Token{ID: "t", UserID: "user-bob", Name: "t", Hash: strings.Repeat("b", 64)}}, false},
 	} {
 		codes := try(c.actor, c.op)
-		if refused := len(codes) > 0 && codes[0] == CodeForbidden; refused == c.ok || c.ok && len(codes) > 0 {
-			t.Errorf("%s: got errors %v, want ok=%v", name, codes, c.ok)
+		if c.ok {
+			assert.Empty(t, codes, "%s: want it accepted", name)
+		} else if assert.NotEmpty(t, codes, "%s: want it forbidden", name) {
+			assert.Equal(t, CodeForbidden, codes[0], "%s: first of the errors %v", name, codes)
 		}
 	}
+
 	mustApply(t, s, remove(KindToken, "ci"), Op{Membership: &Membership{ID: "bob", OrganizationID: "org-acme", UserID: "user-bob", Role: RoleMember}})
 	for name, actor := range map[string]Actor{"revoked token": ci, "former admin": asUser("bob")} {
-		if codes := try(actor, put(site)); len(codes) != 1 || codes[0] != CodeForbidden {
-			t.Errorf("%s: got errors %v, want %s", name, codes, CodeForbidden)
-		}
+		assert.Equal(t, []Code{CodeForbidden}, try(actor, put(site)), "a %s changes a package", name)
 	}
 }
 
@@ -92,9 +93,9 @@ func TestDisabledAndSignedOutUsersAreRefused(t *testing.T) {
 			t.Errorf("%+v is refused", a)
 		}
 	}
-	if allowed(asUser("bob"), org("new")) || allowed(Actor{Kind: "user", ID: "user-ann", Operator: true}, org("new")) {
-		t.Error("a disabled user, or one who claims to be an operator, created an organization")
-	}
+	assert.False(t, allowed(asUser("bob"), org("new")), "a disabled user may create an organization")
+	assert.False(t, allowed(Actor{Kind: "user", ID: "user-ann", Operator: true}, org("new")), "a user who claims to be an operator may create an organization")
+
 	mustApply(t, s, remove(KindToken, "t"), remove(KindSession, "s"))
 	for _, a := range []Actor{root, token} {
 		if allowed(a, org("new")) {
@@ -142,9 +143,9 @@ func TestRevokingATokenRevokesTokensItCreated(t *testing.T) {
 	mustApply(t, s, newToken("t2", "t", "1"), newToken("t3", "t2", "2"), newToken("other", "", "3"))
 	refuse(t, s, []Code{CodeNotFound}, Op{Token: &Token{ID: "x", UserID: "user-owner", Name: "x", MadeBy: "t", Hash: strings.Repeat("4", 64)}})
 	mustApply(t, s, remove(KindToken, "t"))
-	if v := s.View(); v.Count(KindToken) != 1 || v.Token("other") == nil {
-		t.Errorf("%d tokens remain, want only the other one", v.Count(KindToken))
-	}
+	v := s.View()
+	assert.Equal(t, 1, v.Count(KindToken), "remaining tokens")
+	assert.NotNil(t, v.Token("other"), "the unrelated token must remain")
 }
 
 func TestAccessToOnePackageOfAnOrganization(t *testing.T) {
@@ -192,13 +193,17 @@ func TestAccessToOnePackageOfAnOrganization(t *testing.T) {
 		{"member", put(rocket), CodeForbidden}, // the permission ended with the membership
 	} {
 		r, _ := s.Apply(recoded(t, NewCommand(time.Now(), asUser(step.by), step.op)))
-		if got := append(codes(r.Errors), ""); got[0] != step.want || step.op.Package != nil && len(got) > 2 {
-			t.Fatalf("step %d: got %v, want %q", i, r.Err(), step.want)
+		got := append(codes(r.Errors), "")
+		require.Equal(t, step.want, got[0], "step %d, by %s: code of the first error in %v", i, step.by, r.Errors)
+		if step.op.Package != nil {
+			require.LessOrEqual(t, len(r.Errors), 1, "step %d, by %s: number of errors in %v", i, step.by, r.Errors)
 		}
 	}
-	if v := s.View(); !v.MaySee(v.User("user-other"), rocket) || v.Role("user-other", "acme") != "" || v.Invitation("i") != nil {
-		t.Error("the invitation didn't give access to the package alone, once")
-	}
+
+	v := s.View()
+	assert.True(t, v.MaySee(v.User("user-other"), rocket), "the invited user may see the package")
+	assert.Empty(t, v.Role("user-other", "acme"), "role of the invited user in the organization")
+	assert.Nil(t, v.Invitation("i"), "accepted invitation")
 }
 
 func TestOnlyOperatorsChangeWhatTheClusterKeeps(t *testing.T) {
@@ -234,9 +239,8 @@ func TestMembersChangeNothingOfTheirOrganization(t *testing.T) {
 		{Pixel: &Pixel{ID: "pixel-1", Owner: "robot", Name: "taken"}},
 	} {
 		ref, _ := op.Target()
-		if got := codes(applyAs(t, StoreAt(s.View()), asUser("robot"), op).Errors); !slices.Equal(got, []Code{CodeForbidden}) {
-			t.Errorf("%v, by a member: got %v", ref, got)
-		}
+		r := applyAs(t, StoreAt(s.View()), asUser("robot"), op)
+		assert.Equal(t, []Code{CodeForbidden}, codes(r.Errors), "%v, by a member", ref)
 	}
 	mustApply(t, s, member("robot", RoleAdmin), member("robot2", RoleAdmin))
 	checkCases(t, s, asUser("robot"), []refusalCase{
@@ -279,9 +283,8 @@ func TestInvitationToAPackageGivesWhatItOffers(t *testing.T) {
 		{"for another user", take("other", rocket, RoleMember), CodeForbidden, "invitation_id"},
 	})
 	checkCases(t, s, asUser("robot2"), []refusalCase{{"with more access already", take("robot2", rocket, RoleMember), CodeDuplicate, "user_id"}})
-	if errs := Validate(s.View(), NewCommand(testTime.Add(time.Hour), asUser("new"), take("new", rocket, RoleMember))); len(errs) != 1 || errs[0].Code != CodeInvitationInvalid {
-		t.Errorf("after it expired: %v", errs)
-	}
+	errs := Validate(s.View(), NewCommand(testTime.Add(time.Hour), asUser("new"), take("new", rocket, RoleMember)))
+	assert.Equal(t, []Code{CodeInvitationInvalid}, codes(errs), "accepting an expired invitation: %v", errs)
 
 	mustApply(t, s, Op{User: &User{ID: "root", Name: "root", Operator: true}}, Op{Login: &Login{ID: "user-robot", Disabled: true}})
 	for by, want := range map[string]bool{"": true, "user-ann": true, "root": true, "user-robot": false, "user-new": false, "deleted": false} {
@@ -301,9 +304,8 @@ func TestHigherRoleOfOrganizationAndPackageCounts(t *testing.T) {
 		Op{Permission: s.View().NewPermission("x", rocket, "user-robot", RoleMember)})
 	v := s.View()
 	for name, want := range map[string]Role{"ann": RoleOwner, "robot": RoleAdmin, "robot2": RoleAdmin, "new": ""} {
-		if got := v.PackageRole("user-"+name, rocket); got != want || v.MaySee(v.User("user-"+name), rocket) != (want != "") {
-			t.Errorf("%s has role %q, want %q", name, got, want)
-		}
+		assert.Equal(t, want, v.PackageRole("user-"+name, rocket), "role of %s for the package", name)
+		assert.Equal(t, want != "", v.MaySee(v.User("user-"+name), rocket), "%s may see the package", name)
 	}
 	if !v.MaySee(&User{ID: "root", Operator: true}, rocket) {
 		t.Error("an operator can't see the package")

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"errors"
-	"reflect"
 	"strconv"
 	"testing"
 	"testing/iotest"
@@ -44,22 +43,24 @@ func TestSnapshotRestoresEverything(t *testing.T) {
 	mustApply(t, s, everyKind()...)
 	mustApply(t, s, Op{Secret: &Secret{ID: "large", Name: "large", Sealed: make([]byte, MaxSecretBytes)}}) // larger than the reader's buffer
 	other := restored(t, s)
-	if a, b := s.View(), other.View(); a.Version() != b.Version() || a.Digest() != b.Digest() || a.counts != b.counts {
-		t.Errorf("version %d digest %x, restored version %d digest %x", a.Version(), a.Digest(), b.Version(), b.Digest())
-	}
-	if !bytes.Equal(snapshotOf(t, s), snapshotOf(t, other)) || !reflect.DeepEqual(trail(s.View()), trail(other.View())) {
-		t.Error("the snapshot or the audit trail of the restored state differs")
-	}
+
+	want, got := s.View(), other.View()
+	assert.Equal(t, want.Version(), got.Version(), "restored version")
+	assert.Equal(t, want.Digest(), got.Digest(), "restored digest")
+	assert.Equal(t, want.counts, got.counts, "restored counts of objects")
+	assert.Equal(t, trail(want), trail(got), "restored audit trail")
+	assert.True(t, bytes.Equal(snapshotOf(t, s), snapshotOf(t, other)), "the restored state has the same snapshot")
+
 	r, changes := other.Apply(command("command-1", everything()...))
-	if r.Version != 1 || r.Err() != nil || changes != nil {
-		t.Errorf("a command from before the snapshot was applied again: %+v", r)
-	}
+	require.NoError(t, r.Err(), "repeated command from before the snapshot")
+	assert.EqualValues(t, 1, r.Version, "version of a repeated command from before the snapshot")
+	assert.Nil(t, changes, "changes of a repeated command from before the snapshot")
+
 	// Further commands have the same result.
 	mustApply(t, s, remove(KindPackage, "package-acme-rocket"))
 	mustApply(t, other, remove(KindPackage, "package-acme-rocket"))
-	if s.View().Digest() != other.View().Digest() || !bytes.Equal(snapshotOf(t, s), snapshotOf(t, other)) {
-		t.Error("the restored state differs after the next command")
-	}
+	assert.Equal(t, s.View().Digest(), other.View().Digest(), "digest of the restored state after the next command")
+	assert.True(t, bytes.Equal(snapshotOf(t, s), snapshotOf(t, other)), "the restored state has the same snapshot after the next command")
 }
 
 func TestSnapshotOfAnEmptyCatalog(t *testing.T) {
@@ -79,7 +80,7 @@ func TestDamagedSnapshotChangesNothing(t *testing.T) {
 		t.Helper()
 		err := s.Restore(bytes.NewReader(b))
 		if !errors.Is(err, ErrSnapshotDamaged) && !errors.Is(err, ErrSnapshotFormat) {
-			t.Fatalf("%s at byte %d: %v", what, at, err)
+			t.Fatalf("%s at byte %d: got %v, want ErrSnapshotDamaged or ErrSnapshotFormat", what, at, err)
 		}
 		if s.View() != before {
 			t.Fatalf("%s at byte %d: the state changed", what, at)
@@ -109,9 +110,9 @@ func TestNewerSnapshotIsNotReportedAsDamaged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			body := change(bytes.Clone(whole[:len(whole)-sha256.Size]))
 			sum := sha256.Sum256(body)
-			if err := NewStore().Restore(bytes.NewReader(append(body, sum[:]...))); !errors.Is(err, ErrSnapshotFormat) || errors.Is(err, ErrSnapshotDamaged) {
-				t.Error(err)
-			}
+			err := NewStore().Restore(bytes.NewReader(append(body, sum[:]...)))
+			assert.ErrorIs(t, err, ErrSnapshotFormat)
+			assert.NotErrorIs(t, err, ErrSnapshotDamaged)
 		})
 	}
 }
@@ -120,12 +121,11 @@ func TestSnapshotReturnsStreamErrors(t *testing.T) {
 	broken := errors.New("broken disk")
 	s := NewStore()
 	mustApply(t, s, everything()...)
-	if err := NewStore().Restore(iotest.ErrReader(broken)); !errors.Is(err, broken) || errors.Is(err, ErrSnapshotDamaged) {
-		t.Error(err)
-	}
-	if err := s.WriteSnapshot(failingWriter{broken}); !errors.Is(err, broken) {
-		t.Error(err)
-	}
+	err := NewStore().Restore(iotest.ErrReader(broken))
+	assert.ErrorIs(t, err, broken, "restore from a failing reader")
+	assert.NotErrorIs(t, err, ErrSnapshotDamaged, "restore from a failing reader")
+
+	assert.ErrorIs(t, s.WriteSnapshot(failingWriter{broken}), broken, "snapshot to a failing writer")
 	assert.NoError(t, NewStore().Restore(iotest.OneByteReader(bytes.NewReader(snapshotOf(t, s)))))
 }
 
@@ -139,12 +139,16 @@ func TestRenumberedStateKnowsEarlierCommands(t *testing.T) {
 		mustApply(t, s, org("acme-"+strconv.Itoa(i)))
 	}
 	next := restored(t, StoreAt(s.View().Renumbered()))
-	if v := next.View(); v.Version() != renumberedBy+300 || v.Digest() != s.View().Digest() || v.Count(KindOrganization) != 300 {
-		t.Errorf("got version %d, want %d, and the same objects", v.Version(), renumberedBy+300)
-	}
-	if r, changes := next.Apply(command("command-7", org("acme-6"))); r.Err() != nil || changes != nil || r.Version != renumberedBy+7 {
-		t.Errorf("a command from before was applied again: %+v, %v", r, changes)
-	}
+	v := next.View()
+	assert.EqualValues(t, renumberedBy+300, v.Version(), "version after renumbering")
+	assert.Equal(t, s.View().Digest(), v.Digest(), "digest after renumbering")
+	assert.Equal(t, 300, v.Count(KindOrganization), "organizations after renumbering")
+
+	r, changes := next.Apply(command("command-7", org("acme-6")))
+	require.NoError(t, r.Err(), "repeated command from before the renumbering")
+	assert.Nil(t, changes, "changes of a repeated command from before the renumbering")
+	assert.EqualValues(t, renumberedBy+7, r.Version, "version of a repeated command from before the renumbering")
+
 	mustApply(t, next, org("later"))
 	if v := next.View().Version(); v != renumberedBy+301 {
 		t.Errorf("the next version is %d, want %d", v, renumberedBy+301)
@@ -167,23 +171,28 @@ func TestBranchKeepsOtherObjects(t *testing.T) {
 		}
 		return obj
 	})
-	if branch.Count(KindNode) != 0 || branch.NodeByName("one") != nil || branch.Count(KindPackage) != 100 || branch.Count(KindOrganization) != v.Count(KindOrganization) {
-		t.Errorf("the branch has %d nodes and %d packages, want 0 and 100", branch.Count(KindNode), branch.Count(KindPackage))
-	}
-	if got := branch.DataKey("k"); string(got.Wrapped) != "new" || got.Version != v.Version() || !got.CreatedAt.Equal(testTime) {
-		t.Errorf("got data key %+v", got)
-	}
-	if v.Count(KindNode) != 2 || string(v.DataKey("k").Wrapped) != "old" {
-		t.Error("Branch changed the view itself")
-	}
-	if _, ok := branch.Applied("nodes"); !ok || branch.Version() != v.Version() {
-		t.Error("the branch has another version, or doesn't know earlier commands")
-	}
+	assert.Zero(t, branch.Count(KindNode), "nodes in the branch")
+	assert.Nil(t, branch.NodeByName("one"), "omitted node, looked up by name")
+	assert.Equal(t, 100, branch.Count(KindPackage), "packages in the branch")
+	assert.Equal(t, v.Count(KindOrganization), branch.Count(KindOrganization), "organizations in the branch")
+
+	got := branch.DataKey("k")
+	assert.Equal(t, "new", string(got.Wrapped), "replaced data key")
+	assert.Equal(t, v.Version(), got.Version, "version of the replaced data key")
+	assert.WithinDuration(t, testTime, got.CreatedAt, 0, "creation time of the replaced data key")
+
+	assert.Equal(t, 2, v.Count(KindNode), "nodes in the original view")
+	assert.Equal(t, "old", string(v.DataKey("k").Wrapped), "data key in the original view")
+
+	_, ok := branch.Applied("nodes")
+	assert.True(t, ok, "the branch remembers earlier commands")
+	assert.Equal(t, v.Version(), branch.Version(), "version of the branch")
+
 	same := v.Branch([]byte("new"), func(obj any) any { return obj })
 	other := v.Branch([]byte("other"), func(obj any) any { return obj })
-	if same.Digest() == v.Digest() || same.Digest() == other.Digest() || same.Digest() != branch.Digest() {
-		t.Error("the digest must depend on the seed only")
-	}
+	assert.NotEqual(t, v.Digest(), same.Digest(), "digests of the original and of an unedited branch")
+	assert.NotEqual(t, other.Digest(), same.Digest(), "digests of branches with different seeds")
+	assert.Equal(t, branch.Digest(), same.Digest(), "digests of branches with the same seed")
 
 	// A branch can be saved, restored and changed like any other state.
 	var b bytes.Buffer
@@ -193,9 +202,9 @@ func TestBranchKeepsOtherObjects(t *testing.T) {
 	if restored.View().Digest() != branch.Digest() {
 		t.Error("the restored branch has another digest")
 	}
-	if r, _ := restored.Apply(command("next", Op{Node: node("c", "one")})); r.Err() != nil || r.Version != v.Version()+1 {
-		t.Errorf("next command: %+v", r)
-	}
+	r, _ = restored.Apply(command("next", Op{Node: node("c", "one")}))
+	require.NoError(t, r.Err(), "next command")
+	assert.Equal(t, v.Version()+1, r.Version, "version of the next command")
 }
 
 func TestBranchCannotChangeTheKindOfAnObject(t *testing.T) {

@@ -2,9 +2,7 @@ package catalog
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -57,9 +55,10 @@ func refuse(t *testing.T, s *Store, want []Code, ops ...Op) []*Error {
 	if got := codes(r.Errors); !slices.Equal(got, want) {
 		t.Fatalf("codes %v, want %v:\n%v", got, want, r.Err())
 	}
-	if changes != nil || s.View() != before || r.Version != before.Version() {
-		t.Fatal("a refused command changed the state")
-	}
+	require.Nil(t, changes, "changes of a refused command")
+	require.Same(t, before, s.View(), "a refused command must keep the view")
+	require.Equal(t, before.Version(), r.Version, "version in the result of a refused command")
+
 	return r.Errors
 }
 
@@ -83,9 +82,10 @@ func TestApplySetsVersionsAndTimes(t *testing.T) {
 	}))
 	changed.Time = testTime.Add(2 * time.Hour)
 	r, _ := s.Apply(changed)
-	if r.Err() != nil || r.Version != 3 || s.View().Version() != 3 {
-		t.Fatalf("got %+v, want version 3", r)
-	}
+	require.NoError(t, r.Err())
+	require.EqualValues(t, 3, r.Version, "version in the result")
+	require.EqualValues(t, 3, s.View().Version(), "version of the catalog")
+
 	got := s.View().PackageByName("acme", File, "rocket").Meta
 	want := Meta{CreatedAt: testTime.Add(time.Hour), UpdatedAt: testTime.Add(2 * time.Hour), Version: 3}
 	if got != want {
@@ -124,15 +124,15 @@ func TestApplyIgnoresARepeatedCommand(t *testing.T) {
 	s := NewStore()
 	cmd := command("once", org("acme"))
 	first, changes := s.Apply(cmd)
-	if len(changes) != 1 {
-		t.Fatal(changes)
-	}
+	require.Len(t, changes, 1, "changes of the first application")
+
 	mustApply(t, s, org("other"))
 	before := s.View()
 	second, changes := s.Apply(cmd)
-	if !reflect.DeepEqual(first, second) || changes != nil || s.View() != before {
-		t.Errorf("first %+v, second %+v with changes %v", first, second, changes)
-	}
+	assert.Equal(t, first, second, "result of the repeated command")
+	assert.Nil(t, changes, "changes of the repeated command")
+	assert.Same(t, before, s.View(), "a repeated command must keep the view")
+
 	if errs := Validate(s.View(), cmd); errs != nil {
 		t.Errorf("Validate of an applied command: %v", errs)
 	}
@@ -145,9 +145,9 @@ func TestRefusedCommandCanBeRetried(t *testing.T) {
 		t.Fatal("accepted a package without its owner")
 	}
 	mustApply(t, s, org("acme"))
-	if r, _ := s.Apply(cmd); r.Err() != nil || r.Version != 2 {
-		t.Errorf("got %+v, want version 2", r)
-	}
+	r, _ := s.Apply(cmd)
+	require.NoError(t, r.Err())
+	assert.EqualValues(t, 2, r.Version, "version of the retried command")
 }
 
 func TestOnlyRecentCommandIDsAreRemembered(t *testing.T) {
@@ -159,9 +159,10 @@ func TestOnlyRecentCommandIDsAreRemembered(t *testing.T) {
 	if _, ok := s.View().Applied("command-1"); ok {
 		t.Error("the oldest ID is still remembered")
 	}
-	if v, ok := s.View().Applied("command-2"); !ok || v != 2 {
-		t.Error("an ID was forgotten too early")
-	}
+	version, ok := s.View().Applied("command-2")
+	assert.True(t, ok, "the second oldest ID is remembered")
+	assert.EqualValues(t, 2, version, "version of the second oldest command")
+
 	n := 0
 	for range s.View().remembered.at(s.View().Version()) {
 		n++
@@ -173,9 +174,9 @@ func TestOnlyRecentCommandIDsAreRemembered(t *testing.T) {
 		mustApply(t, s, org("acme"))
 	}
 	v := s.View()
-	if _, ok := v.Applied(fmt.Sprint("command-", v.Version()-RememberedCommands+1)); !ok || len(v.remembered.chunks) > RememberedCommands/rememberedPerChunk {
-		t.Errorf("later, %d chunks are kept; the oldest ID is remembered: %t", len(v.remembered.chunks), ok)
-	}
+	_, ok = v.Applied(fmt.Sprint("command-", v.Version()-RememberedCommands+1))
+	assert.True(t, ok, "after more commands, the oldest ID within the limit is remembered")
+	assert.LessOrEqual(t, len(v.remembered.chunks), RememberedCommands/rememberedPerChunk, "chunks of remembered IDs")
 }
 
 func TestReplayGivesTheSameStateAndDigest(t *testing.T) {
@@ -187,9 +188,9 @@ func TestReplayGivesTheSameStateAndDigest(t *testing.T) {
 			replica.Apply(cmd)
 		}
 	}
-	if s.View().Digest() != second.View().Digest() || s.View().Version() != second.View().Version() {
-		t.Error("replicas differ")
-	}
+	assert.Equal(t, second.View().Digest(), s.View().Digest(), "digests of two replicas")
+	assert.Equal(t, second.View().Version(), s.View().Version(), "versions of two replicas")
+
 	if !bytes.Equal(snapshotOf(t, s), snapshotOf(t, second)) {
 		t.Error("snapshots differ")
 	}
@@ -288,39 +289,55 @@ func TestObjectsAreFoundByTheirKeys(t *testing.T) {
 	mustApply(t, s, everything()...)
 	for name, v := range map[string]*View{"applied": s.View(), "restored": restored(t, s).View()} {
 		t.Run(name, func(t *testing.T) {
-			for what, found := range map[string]bool{
-				"organization by name":   v.Organization("acme").BillingEmail == "billing@acme.dev",
-				"organization by id":     v.OrganizationByID("org-acme") != nil,
-				"user by id":             v.User("user-robot").Operator,
-				"user by name":           v.UserByName("robot2") != nil,
-				"owner":                  v.HasOwner("acme") && v.HasOwner("robot") && !v.HasOwner("unknown"),
-				"package by id":          v.Package("package-acme-rocket").Routes[0].RedirectStatus == 308,
-				"package by name":        v.PackageByName("acme", Docker, "acme/app") != nil,
-				"domain by id":           v.Domain("domain-1") != nil,
-				"claim":                  v.Claim("acme", "get.acme.dev") != nil,
-				"serving domain":         v.ServingDomain("get.acme.dev") != nil && v.ServingDomain("acme.dev") == nil,
-				"pixel":                  v.Pixel("pixel-1") != nil && v.PixelByName("acme", "docs") != nil,
-				"collection":             v.Collection("col-1") != nil,
-				"token":                  v.TokenByHash(v.Token("token-1").Hash).Name == "ci",
-				"session":                v.SessionByHash(v.Session("session-1").Hash).UserAgent == "curl/8",
-				"link":                   v.SignInLinkByHash(v.SignInLink("link-1").Hash) != nil,
-				"any kind":               v.Object(KindPixel, "pixel-1").(*Pixel).Name == "docs" && v.Object(KindPixel, "x") == nil && v.Object("x", "y") == nil,
-				"all organizations":      length(v.Organizations()) == 1,
-				"all users":              length(v.Users()) == 2,
-				"all packages":           length(v.Packages()) == 4 && v.Count(KindPackage) == 4 && v.Count("x") == 0,
-				"an owner's packages":    length(v.PackagesOf("acme")) == 3 && length(v.PackagesOf("acm")) == 0,
-				"all domains":            length(v.Domains()) == 1 && length(v.DomainsOf("acme")) == 1,
-				"all pixels":             length(v.Pixels()) == 1 && length(v.PixelsOf("acme")) == 1,
-				"a package's pixels":     length(v.PixelsOfPackage("package-acme-rocket")) == 1,
-				"all collections":        length(v.Collections()) == 1 && length(v.CollectionsOf("acme")) == 1,
-				"a user's tokens":        length(v.Tokens()) == 1 && length(v.TokensOf("user-robot")) == 1,
-				"a user's sessions":      length(v.Sessions()) == 1 && length(v.SessionsOf("user-robot")) == 1,
-				"a user's sign-in links": length(v.SignInLinksOf("user-robot2")) == 1,
-			} {
-				if !found {
-					t.Errorf("%s was not found", what)
-				}
-			}
+			assert.Equal(t, "billing@acme.dev", v.Organization("acme").BillingEmail, "organization by name")
+			assert.NotNil(t, v.OrganizationByID("org-acme"), "organization by ID")
+			assert.True(t, v.User("user-robot").Operator, "the user found by ID is an operator")
+			assert.NotNil(t, v.UserByName("robot2"), "user by name")
+			assert.True(t, v.HasOwner("acme"), "an organization is an owner")
+			assert.True(t, v.HasOwner("robot"), "a user is an owner")
+			assert.False(t, v.HasOwner("unknown"), "an unknown name is an owner")
+			assert.Equal(t, 1, length(v.Organizations()), "all organizations")
+			assert.Equal(t, 2, length(v.Users()), "all users")
+
+			assert.EqualValues(t, 308, v.Package("package-acme-rocket").Routes[0].RedirectStatus, "redirect status of the package found by ID")
+			assert.NotNil(t, v.PackageByName("acme", Docker, "acme/app"), "package by name")
+			assert.Equal(t, 4, length(v.Packages()), "all packages")
+			assert.Equal(t, 4, v.Count(KindPackage), "count of packages")
+			assert.Equal(t, 3, length(v.PackagesOf("acme")), "an owner's packages")
+			assert.Zero(t, length(v.PackagesOf("acm")), "packages for a prefix of an owner's name")
+
+			assert.NotNil(t, v.Domain("domain-1"), "domain by ID")
+			assert.NotNil(t, v.Claim("acme", "get.acme.dev"), "domain by owner and name")
+			assert.NotNil(t, v.ServingDomain("get.acme.dev"), "serving domain")
+			assert.Nil(t, v.ServingDomain("acme.dev"), "parent of a serving domain")
+			assert.Equal(t, 1, length(v.Domains()), "all domains")
+			assert.Equal(t, 1, length(v.DomainsOf("acme")), "an owner's domains")
+
+			assert.NotNil(t, v.Pixel("pixel-1"), "pixel by ID")
+			assert.NotNil(t, v.PixelByName("acme", "docs"), "pixel by name")
+			assert.Equal(t, 1, length(v.Pixels()), "all pixels")
+			assert.Equal(t, 1, length(v.PixelsOf("acme")), "an owner's pixels")
+			assert.Equal(t, 1, length(v.PixelsOfPackage("package-acme-rocket")), "a package's pixels")
+
+			assert.NotNil(t, v.Collection("col-1"), "collection by ID")
+			assert.Equal(t, 1, length(v.Collections()), "all collections")
+			assert.Equal(t, 1, length(v.CollectionsOf("acme")), "an owner's collections")
+
+			assert.Equal(t, "ci", v.TokenByHash(v.Token("token-1").Hash).Name, "token by hash")
+			assert.Equal(t, 1, length(v.Tokens()), "all tokens")
+			assert.Equal(t, 1, length(v.TokensOf("user-robot")), "a user's tokens")
+
+			assert.Equal(t, "curl/8", v.SessionByHash(v.Session("session-1").Hash).UserAgent, "session by hash")
+			assert.Equal(t, 1, length(v.Sessions()), "all sessions")
+			assert.Equal(t, 1, length(v.SessionsOf("user-robot")), "a user's sessions")
+
+			assert.NotNil(t, v.SignInLinkByHash(v.SignInLink("link-1").Hash), "sign-in link by hash")
+			assert.Equal(t, 1, length(v.SignInLinksOf("user-robot2")), "a user's sign-in links")
+
+			assert.Equal(t, "docs", v.Object(KindPixel, "pixel-1").(*Pixel).Name, "object by kind and ID")
+			assert.True(t, v.Object(KindPixel, "x") == nil, "the object for an unknown ID is an untyped nil")
+			assert.True(t, v.Object("x", "y") == nil, "the object for an unknown kind is an untyped nil")
+			assert.Zero(t, v.Count("x"), "count of an unknown kind")
 		})
 	}
 }
@@ -330,24 +347,39 @@ func TestEmptyKeysFindNothing(t *testing.T) {
 	s := NewStore()
 	mustApply(t, s, everything()...)
 	v := s.View()
-	_, applied := v.Applied("")
-	for what, found := range map[string]bool{
-		"organization": v.Organization("") != nil || v.OrganizationByID("") != nil,
-		"user":         v.User("") != nil || v.UserByName("") != nil,
-		"owner":        v.HasOwner(""),
-		"package":      v.Package("") != nil || v.PackageByName("", "", "") != nil || length(v.PackagesOf("")) > 0,
-		"domain":       v.Domain("") != nil || v.Claim("", "") != nil || v.ServingDomain("") != nil,
-		"pixel":        v.Pixel("") != nil || v.PixelByName("", "") != nil || length(v.PixelsOfPackage("")) > 0,
-		"collection":   v.Collection("") != nil,
-		"token":        v.Token("") != nil || v.TokenByHash("") != nil || length(v.TokensOf("")) > 0,
-		"session":      v.Session("") != nil || v.SessionByHash("") != nil || length(v.SessionsOf("")) > 0,
-		"link":         v.SignInLink("") != nil || v.SignInLinkByHash("") != nil || length(v.SignInLinksOf("")) > 0,
-		"command":      applied,
+
+	for lookup, found := range map[string]any{
+		"Organization":     v.Organization(""),
+		"OrganizationByID": v.OrganizationByID(""),
+		"User":             v.User(""),
+		"UserByName":       v.UserByName(""),
+		"Package":          v.Package(""),
+		"PackageByName":    v.PackageByName("", "", ""),
+		"Domain":           v.Domain(""),
+		"Claim":            v.Claim("", ""),
+		"ServingDomain":    v.ServingDomain(""),
+		"Pixel":            v.Pixel(""),
+		"PixelByName":      v.PixelByName("", ""),
+		"Collection":       v.Collection(""),
+		"Token":            v.Token(""),
+		"TokenByHash":      v.TokenByHash(""),
+		"Session":          v.Session(""),
+		"SessionByHash":    v.SessionByHash(""),
+		"SignInLink":       v.SignInLink(""),
+		"SignInLinkByHash": v.SignInLinkByHash(""),
 	} {
-		if found {
-			t.Errorf("an empty key returned a %s", what)
-		}
+		assert.Nil(t, found, "%s with an empty key", lookup)
 	}
+
+	assert.Zero(t, length(v.PackagesOf("")), "packages of an empty owner name")
+	assert.Zero(t, length(v.PixelsOfPackage("")), "pixels of an empty package ID")
+	assert.Zero(t, length(v.TokensOf("")), "tokens of an empty user ID")
+	assert.Zero(t, length(v.SessionsOf("")), "sessions of an empty user ID")
+	assert.Zero(t, length(v.SignInLinksOf("")), "sign-in links of an empty user ID")
+
+	assert.False(t, v.HasOwner(""), "an owner has the empty name")
+	_, applied := v.Applied("")
+	assert.False(t, applied, "a command with an empty ID was applied")
 }
 
 func length[T any](seq func(func(T) bool)) int {
@@ -363,9 +395,9 @@ func TestViewsAreImmutable(t *testing.T) {
 	mustApply(t, s, org("acme"), put(pkg("acme", "rocket")))
 	old := s.View()
 	mustApply(t, s, remove(KindPackage, "package-acme-rocket"), put(pkg("acme", "other")))
-	if old.PackageByName("acme", File, "rocket") == nil || old.PackageByName("acme", File, "other") != nil || old.Count(KindPackage) != 1 {
-		t.Error("the old view has changed")
-	}
+	assert.NotNil(t, old.PackageByName("acme", File, "rocket"), "the old view must keep a package that was deleted later")
+	assert.Nil(t, old.PackageByName("acme", File, "other"), "the old view must not get a package that was created later")
+	assert.Equal(t, 1, old.Count(KindPackage), "packages in the old view")
 }
 
 func TestApplyChecksIfVersion(t *testing.T) {
@@ -398,16 +430,22 @@ func TestChangesListEachObjectOnce(t *testing.T) {
 	if len(changes) != 2 {
 		t.Fatalf("got %d changes, want 2: %+v", len(changes), changes)
 	}
-	if ch := changes[0]; ch.Before != any(old) || ch.After.(*Package).Name != "oldest" {
-		t.Errorf("change of a package: %+v", ch)
-	}
-	if ch := changes[1]; ch.Before != nil || ch.After.(*Package).Name != "new" || ch.Kind != KindPackage || ch.ID != "package-acme-new" {
-		t.Errorf("new package: %+v", ch)
-	}
+
+	ch := changes[0]
+	assert.Same(t, old, ch.Before, "changed package: Before")
+	assert.Equal(t, "oldest", ch.After.(*Package).Name, "changed package: Name")
+
+	ch = changes[1]
+	assert.True(t, ch.Before == nil, "new package: Before is an untyped nil; got %#v", ch.Before)
+	assert.Equal(t, "new", ch.After.(*Package).Name, "new package: Name")
+	assert.Equal(t, KindPackage, ch.Kind, "new package: Kind")
+	assert.Equal(t, "package-acme-new", ch.ID, "new package: ID")
+
 	changes = mustApply(t, s, remove(KindPackage, "package-acme-new"))
-	if len(changes) != 1 || changes[0].After != nil || changes[0].Before == nil {
-		t.Errorf("deleted package: %+v", changes)
-	}
+	require.Len(t, changes, 1, "deleted package: changes")
+	assert.True(t, changes[0].After == nil, "deleted package: After is an untyped nil; got %#v", changes[0].After)
+	assert.NotNil(t, changes[0].Before, "deleted package: Before")
+
 	if n := s.View().Count(KindPackage); n != 1 {
 		t.Errorf("counted %d packages, want 1", n)
 	}
@@ -424,10 +462,13 @@ func TestObjectsFollowARenamedOwner(t *testing.T) {
 	if length(v.PackagesOf("acme"))+length(v.DomainsOf("acme"))+length(v.PixelsOf("acme"))+length(v.CollectionsOf("acme"))+length(v.CredentialsOf("acme")) != 0 {
 		t.Error("some objects still have the old owner name")
 	}
+
 	p := v.PackageByName("apex", File, "rocket")
-	if p == nil || p.Version != 2 || v.Claim("apex", "get.acme.dev") == nil || v.PixelByName("apex", "docs").PackageID != p.ID {
-		t.Error("some objects don't have the new owner name")
-	}
+	require.NotNil(t, p, "package under the new owner name")
+	assert.EqualValues(t, 2, p.Version, "version of the package")
+	assert.NotNil(t, v.Claim("apex", "get.acme.dev"), "domain under the new owner name")
+	assert.Equal(t, p.ID, v.PixelByName("apex", "docs").PackageID, "package of the pixel under the new owner name")
+
 	errs := refuse(t, s, []Code{CodeDomainStillInUse}, remove(KindDomain, "domain-1"))
 	if want := `domain get.acme.dev: package "rocket" (and 2 more) still uses this domain; detach it there first`; errs[0].Error() != want {
 		t.Errorf("got %q, want %q", errs[0], want)
@@ -442,9 +483,10 @@ func TestPixelOutlivesItsPackage(t *testing.T) {
 	s := NewStore()
 	mustApply(t, s, everything()...)
 	mustApply(t, s, remove(KindPackage, "package-acme-rocket"))
-	if px := s.View().Pixel("pixel-1"); px == nil || px.PackageID != "" || px.Version != 2 {
-		t.Errorf("got %+v, want a pixel without a package", px)
-	}
+	px := s.View().Pixel("pixel-1")
+	require.NotNil(t, px, "pixel after its package was deleted")
+	assert.Empty(t, px.PackageID, "package of the pixel")
+	assert.EqualValues(t, 2, px.Version, "version of the pixel")
 }
 
 func TestUnusedDomainCanBeDeleted(t *testing.T) {
@@ -469,9 +511,9 @@ func TestOnlyOneClaimOfADomainIsServed(t *testing.T) {
 	refuse(t, s, []Code{CodeDomainInUse}, claim("acme", "get.dev", Verified))
 	mustApply(t, s, claim("other", "get.dev", Lost), claim("acme", "get.dev", Verified))
 	mustApply(t, s, claim("acme", "get.dev", Failing)) // serves during the grace period
-	if d := s.View().ServingDomain("get.dev"); d == nil || d.Owner != "acme" {
-		t.Errorf("got %+v, want the domain of acme", d)
-	}
+	d := s.View().ServingDomain("get.dev")
+	require.NotNil(t, d, "serving domain during the grace period")
+	assert.Equal(t, "acme", d.Owner, "owner of the serving domain")
 }
 
 func TestOperationsSeeEarlierOnesOfTheirCommand(t *testing.T) {
@@ -509,12 +551,11 @@ func TestInvalidCommandsAreRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := NewStore()
 			r, changes := s.Apply(tc.cmd)
-			if got := codes(r.Errors); !slices.Equal(got, tc.want) || changes != nil || s.View().Version() != 0 {
-				t.Errorf("got %v, want %v", got, tc.want)
-			}
-			if got := codes(Validate(s.View(), tc.cmd)); !slices.Equal(got, tc.want) {
-				t.Errorf("Validate: got %v, want %v", got, tc.want)
-			}
+			assert.Equal(t, tc.want, codes(r.Errors), "errors of Apply")
+			assert.Nil(t, changes, "changes")
+			assert.Zero(t, s.View().Version(), "version of the catalog")
+
+			assert.Equal(t, tc.want, codes(Validate(s.View(), tc.cmd)), "errors of Validate")
 		})
 	}
 }
@@ -535,13 +576,12 @@ func TestResultErr(t *testing.T) {
 		{Code: CodeNotFound, Kind: KindPackage, Object: "acme/rocket", Field: "routes[0].id", Message: "one"},
 		{Code: CodeNameIsEmpty, Message: "two"},
 	}}.Err()
-	if err.Error() != "package acme/rocket: routes[0].id: one\ntwo" {
-		t.Errorf("got %q", err)
-	}
+	assert.EqualError(t, err, "package acme/rocket: routes[0].id: one\ntwo")
+
 	var e *Error
-	if !errors.As(err, &e) || e.Code != CodeNotFound {
-		t.Error("errors.As didn't find an *Error")
-	}
+	require.ErrorAs(t, err, &e)
+	assert.Equal(t, CodeNotFound, e.Code, "code of the unwrapped error")
+
 	if (Result{Version: 1}).Err() != nil {
 		t.Error("a result without errors returned an error")
 	}

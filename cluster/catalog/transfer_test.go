@@ -1,11 +1,10 @@
 package catalog
 
 import (
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -84,19 +83,28 @@ func TestDomainsMoveWithTheirPackages(t *testing.T) {
 	w := newTransferTest(t)
 	before := *w.store.View().Package("file")
 	require.NoError(t, w.apply(kim, w.moved("file"), w.moved("python"), w.moved("image"), w.moved("all"), w.moved("home")))
+
 	v := w.store.View()
 	for _, id := range []string{"get", "cr", "px"} {
-		if d := v.Domain(id); d.Owner != "beta" || !d.State.Serves() || d.ClaimedAs != "acme" {
-			t.Errorf("got %+v, want a domain of beta", d)
-		}
+		d := v.Domain(id)
+		assert.Equal(t, "beta", d.Owner, "owner of the domain %s", id)
+		assert.True(t, d.State.Serves(), "the domain %s serves; its state is %s", id, d.State)
+		assert.Equal(t, "acme", d.ClaimedAs, "owner in the TXT record of the domain %s", id)
 	}
+
 	after := *v.Package("file")
-	if after.Owner != "beta" || !after.CreatedAt.Equal(before.CreatedAt) || !slices.Equal(after.Domains, before.Domains) || !slices.Equal([]string{after.Routes[0].ID, after.Routes[0].Domain}, []string{"r", "get.acme.test"}) {
-		t.Errorf("got %+v", after)
-	}
-	if p := v.Package("image"); p.Image.PublicName() != "acme/app" || !p.Image.PlainHTTP || v.Package("python").Index.Project != "skates" || v.Collection("all").Pattern != "acme/*" {
-		t.Errorf("moved objects have changed; the image is %+v", p.Image)
-	}
+	assert.Equal(t, "beta", after.Owner, "owner of the moved package")
+	assert.WithinDuration(t, before.CreatedAt, after.CreatedAt, 0, "creation time of the moved package")
+	assert.Equal(t, before.Domains, after.Domains, "domains of the moved package")
+	assert.Equal(t, "r", after.Routes[0].ID, "ID of the moved route")
+	assert.Equal(t, "get.acme.test", after.Routes[0].Domain, "domain of the moved route")
+
+	p := v.Package("image")
+	assert.Equal(t, "acme/app", p.Image.PublicName(), "public name of the moved image")
+	assert.True(t, p.Image.PlainHTTP, "the moved image still uses plain HTTP")
+	assert.Equal(t, "skates", v.Package("python").Index.Project, "project of the moved Python package")
+	assert.Equal(t, "acme/*", v.Collection("all").Pattern, "pattern of the moved collection")
+
 	for _, ch := range w.changes {
 		if p, ok := ch.After.(*Package); ok && p.Owner != "beta" {
 			t.Errorf("the changes include an intermediate step: %+v", p)
@@ -107,9 +115,10 @@ func TestDomainsMoveWithTheirPackages(t *testing.T) {
 func TestDomainInUseByOtherPackagesIsNotMoved(t *testing.T) {
 	for id, want := range map[string]string{"file": "also serves package acme/skates", "all": "also serves package acme/acme/app"} {
 		w := newTransferTest(t)
-		if err := w.apply(kim, w.moved(id)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "leave the domain out") {
-			t.Errorf("%s: %v", id, err)
-		}
+		err := w.apply(kim, w.moved(id))
+		assert.ErrorContains(t, err, want, "moving %q alone", id)
+		assert.ErrorContains(t, err, "leave the domain out", "moving %q alone", id)
+
 		// The suggested remedy works.
 		without := w.moved(id)
 		if without.Package != nil {
@@ -126,9 +135,9 @@ func TestDomainInUseByOtherPackagesIsNotMoved(t *testing.T) {
 func TestMovingADomainNeedsRightsForBothOwners(t *testing.T) {
 	w := newTransferTest(t)
 	require.NoError(t, w.apply(operator(), Op{Delete: &Ref{Kind: KindMembership, ID: "1"}}))
-	if err := w.apply(kim, w.moved("home")); err == nil || w.store.View().Domain("px").Owner != "acme" {
-		t.Errorf("moved by an admin of the new owner only: %v", err)
-	}
+	err := w.apply(kim, w.moved("home"))
+	assert.Error(t, err, "transfer by an admin of the new owner only")
+	assert.Equal(t, "acme", w.store.View().Domain("px").Owner, "owner of the domain after the refused transfer")
 }
 
 func TestObjectsCanSwapTheirNames(t *testing.T) {
@@ -144,12 +153,14 @@ func TestObjectsCanSwapTheirNames(t *testing.T) {
 	mustApply(t, w.store, named("x", "y")...)
 	ops, from, errs := Transfers(w.store.View(), named("y", "x"))
 	r, _ := w.store.Apply(NewCommand(testTime.Add(time.Hour), kim, ops...))
-	if len(errs) > 0 || r.Err() != nil || !slices.Equal(from, []int{1, 3, 0, 1, 2, 3}) {
-		t.Fatalf("got %v, %v, and operations from %d", errs, r.Err(), from)
-	}
-	if v := w.store.View(); v.Package("b").Name != "x" || v.Pixel("b").Name != "x" || !v.Package("b").Routes[0].CreatedAt.Equal(testTime) {
-		t.Errorf("got %+v and %+v", v.Package("b"), v.Pixel("b"))
-	}
+	require.Empty(t, errs, "errors of the transfers")
+	require.NoError(t, r.Err())
+	require.Equal(t, []int{1, 3, 0, 1, 2, 3}, from, "index of the original operation for each completed one")
+
+	v := w.store.View()
+	assert.Equal(t, "x", v.Package("b").Name, "name of the package b after the swap")
+	assert.Equal(t, "x", v.Pixel("b").Name, "name of the pixel b after the swap")
+	assert.WithinDuration(t, testTime, v.Package("b").Routes[0].CreatedAt, 0, "creation time of a route after the swap")
 }
 
 func TestTransferIsRefused(t *testing.T) {
@@ -171,9 +182,7 @@ func TestTransferIsRefused(t *testing.T) {
 			ops = append(ops, w.moved(id))
 		}
 		mustApply(t, w.store, tt.meanwhile)
-		if err := w.apply(kim, ops...); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want %q", err, want)
-		}
+		assert.ErrorContains(t, w.apply(kim, ops...), want)
 	}
 }
 
@@ -183,9 +192,8 @@ func TestDomainKeepsTheNameThatItWasClaimedWith(t *testing.T) {
 	for _, name := range []string{"apex", "zenith"} {
 		mustApply(t, w.store, Op{Organization: &Organization{ID: "acme", Name: name}})
 	}
-	if err := w.apply(kim, w.moved("home")); err != nil || w.store.View().Domain("px").ClaimedAs != "acme" {
-		t.Errorf("got %+v, %v", w.store.View().Domain("px"), err)
-	}
+	require.NoError(t, w.apply(kim, w.moved("home")))
+	assert.Equal(t, "acme", w.store.View().Domain("px").ClaimedAs, "owner in the TXT record after two renames and a transfer")
 }
 
 func TestTransferTakesOnlyDomainsThatWereUsed(t *testing.T) {
@@ -193,7 +201,7 @@ func TestTransferTakesOnlyDomainsThatWereUsed(t *testing.T) {
 	op := w.moved("home")
 	op.Pixel.Domains = []string{"cr.acme.test"} // which beta has claimed, too
 	require.NoError(t, w.apply(kim, op))
-	if v := w.store.View(); v.Domain("cr").Owner != "acme" || v.Domain("px").Owner != "acme" {
-		t.Errorf("got %+v and %+v, want domains of acme", v.Domain("cr"), v.Domain("px"))
-	}
+	v := w.store.View()
+	assert.Equal(t, "acme", v.Domain("cr").Owner, "owner of the domain that the pixel starts to use")
+	assert.Equal(t, "acme", v.Domain("px").Owner, "owner of the domain that the pixel stops using")
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // everyKind returns [everything], and objects of the other kinds. ann owns acme.
@@ -132,19 +135,21 @@ func TestTryAndPreviewLeaveTheViewAlone(t *testing.T) {
 	v := s.View()
 	ops := []Op{putWith(pkg("acme", "rocket"), func(p *Package) { p.Apt = true })} // would raise the format
 	tried, changes, errs := v.Try(NewCommand(testTime, operator(), ops...))
-	if len(errs) > 0 || len(changes) != 1 || tried.Package("package-acme-rocket") == nil || tried.Version() != v.Version()+1 {
-		t.Errorf("Try: got %v, %v", changes, errs)
-	}
+	require.Empty(t, errs, "errors of Try")
+	assert.Len(t, changes, 1, "changes of Try")
+	assert.NotNil(t, tried.Package("package-acme-rocket"), "package in the view that Try returns")
+	assert.Equal(t, v.Version()+1, tried.Version(), "version of the view that Try returns")
+
 	ops = append(ops, put(pkg("unknown", "x")))
-	if next, changes := v.Preview(operator(), testTime, ops); len(changes) != 2 || next.Package("package-acme-rocket") == nil {
-		t.Errorf("Preview: got %v", changes)
-	}
-	if got := codes(ValidateOps(v, asUser("ann"), testTime, ops[:1])); !slices.Equal(got, []Code{CodeForbidden}) {
-		t.Errorf("ValidateOps: got %v", got)
-	}
-	if v.Package("package-acme-rocket") != nil || v.CheckFormat(1) != nil || v.CheckFormat(2) == nil {
-		t.Error("the view has changed")
-	}
+	next, changes := v.Preview(operator(), testTime, ops)
+	assert.Len(t, changes, 2, "changes of Preview")
+	assert.NotNil(t, next.Package("package-acme-rocket"), "package in the view that Preview returns")
+
+	assert.Equal(t, []Code{CodeForbidden}, codes(ValidateOps(v, asUser("ann"), testTime, ops[:1])), "errors of ValidateOps")
+
+	assert.Nil(t, v.Package("package-acme-rocket"), "package in the original view")
+	assert.Nil(t, v.CheckFormat(1), "the original view must accept format 1")
+	assert.NotNil(t, v.CheckFormat(2), "the original view must still refuse format 2")
 }
 
 func TestMergedChangesLeadFromTheFirstStateToTheLast(t *testing.T) {
@@ -164,34 +169,40 @@ func TestLastUseOfATokenOnlyAdvances(t *testing.T) {
 	s := withEveryKind(t)
 	used := func(at time.Time) Op { return Op{Used: &TokenUse{Tokens: []string{"revoked", "token-1"}, At: at}} }
 	mustApply(t, s, used(testTime), used(testTime.Add(-time.Hour)))
-	if got := s.View().Token("token-1"); got.LastUsedAt != testTime || got.Version != 1 {
-		t.Errorf("got %+v, want the later time and the same version", got)
-	}
+	got := s.View().Token("token-1")
+	assert.Equal(t, testTime, got.LastUsedAt, "last use after an earlier use was reported")
+	assert.EqualValues(t, 1, got.Version, "version of the token after its uses")
+
 	forged := edited(s.View().Token("token-1"), func(k *Token) { k.LastUsedAt = testTime.Add(time.Hour) })
 	mustApply(t, s, Op{Token: forged}, Op{Token: edited(forged, func(k *Token) { k.ID, k.Hash = "new", hashA })})
-	if v := s.View(); v.Token("token-1").LastUsedAt != testTime || !v.Token("new").LastUsedAt.IsZero() {
-		t.Error("storing a token sets its last use")
-	}
+	v := s.View()
+	assert.Equal(t, testTime, v.Token("token-1").LastUsedAt, "last use after storing the token with another time")
+	assert.True(t, v.Token("new").LastUsedAt.IsZero(), "a new token has no last use; got %v", v.Token("new").LastUsedAt)
 }
 
 func TestSpellingsOfNamesAndTimes(t *testing.T) {
-	canonical := func(s string) string {
-		s, _ = CanonicalTime(s)
-		return s
-	}
-	for _, tt := range [][2]string{
-		{canonical("2026-11-30T10:05:00.1234567+01:00"), "2026-11-30T09:05:00.123456Z"},
-		{canonical("2026-11-30 09:05:00"), "2026-11-30T09:05:00Z"},
-		{canonical("2026-11-30"), "2026-11-30T00:00:00Z"},
-		{NormalizePythonProject("Rocket._-Skates.x"), "rocket-skates-x"},
-		{fmt.Sprint(OverridesOf(map[string]string{" { os } ": "platform", "{v": "version"})), "map[os:platform {v:version]"},
-		{BareVersion("v0.1") + " " + BareVersion("V9") + " " + BareVersion("vista") + " " + BareVersion("v"), "0.1 9 vista v"},
-		{fmt.Sprintf("%q", []RouteKind{RouteKind("").For("/a/*"), RouteKind("").For("/{a}/*"), RouteKind("").For("/a"), RegexpRoute.For("/a/*")}), `["catch-all" "" "" "regexp"]`},
+	for in, want := range map[string]string{
+		"2026-11-30T10:05:00.1234567+01:00": "2026-11-30T09:05:00.123456Z",
+		"2026-11-30 09:05:00":               "2026-11-30T09:05:00Z",
+		"2026-11-30":                        "2026-11-30T00:00:00Z",
 	} {
-		if tt[0] != tt[1] {
-			t.Errorf("got %s, want %s", tt[0], tt[1])
-		}
+		got, _ := CanonicalTime(in)
+		assert.Equal(t, want, got, "CanonicalTime(%q)", in)
 	}
+
+	assert.Equal(t, "rocket-skates-x", NormalizePythonProject("Rocket._-Skates.x"), "normalized Python project")
+
+	overrides := OverridesOf(map[string]string{" { os } ": "platform", "{v": "version"})
+	assert.Equal(t, "map[os:platform {v:version]", fmt.Sprint(overrides), "overrides of variables")
+
+	for in, want := range map[string]string{"v0.1": "0.1", "V9": "9", "vista": "vista", "v": "v"} {
+		assert.Equal(t, want, BareVersion(in), "BareVersion(%q)", in)
+	}
+
+	for path, want := range map[string]RouteKind{"/a/*": "catch-all", "/{a}/*": "", "/a": ""} {
+		assert.Equal(t, want, RouteKind("").For(path), "default kind of the route %s", path)
+	}
+	assert.Equal(t, RouteKind("regexp"), RegexpRoute.For("/a/*"), "a stated kind must be kept")
 }
 
 // Nodes check the rights of a request by its targets.

@@ -96,7 +96,7 @@ func TestSubjects(t *testing.T) {
 	} {
 		for name, about := range subjects {
 			if got := about(tt.entry); got != (name == tt.about) {
-				t.Errorf("%+v is about the %s: %t", tt.entry, name, got)
+				t.Errorf("%+v is about the %s: got %t, want %t", tt.entry, name, got, name == tt.about)
 			}
 		}
 	}
