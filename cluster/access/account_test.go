@@ -20,7 +20,7 @@ func TestAbortedPasswordChecksAreNoFailures(t *testing.T) {
 	c := tc.node()
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
-	for range cap(c.passwords.known) { // all are busy
+	for range cap(c.passwords.known) { // occupy all hashing slots for known browsers
 		c.passwords.known <- struct{}{}
 	}
 	aborted, abort := context.WithCancel(t.Context())

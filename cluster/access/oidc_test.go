@@ -249,7 +249,7 @@ func TestProviderIsDiscoveredAgainAfterAFailure(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// respond has the provider's endpoint return a response instead of its own.
+// respond makes the provider's endpoint at path return the given status and body.
 func (p identityProvider) respond(path string, status int, body string) {
 	handler := p.Server.Config.Handler
 	p.Server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -227,7 +227,7 @@ func TestConcurrentChangesOfAnAccount(t *testing.T) {
 		t.Errorf("another session after the change: got %v, want %v", err, ErrNoSession)
 	}
 
-	// A session that ends by itself must not keep the operator from changing the password.
+	// The operator can change the password even if the user signs out of a session during the change.
 	slow.before = func() { _ = c.SignOut(t.Context(), other) }
 	const next = "another long password"
 	require.NoError(t, late.ChangeLogin(t.Context(), nodeActor, "kim", LoginChange{Password: new(next)}))

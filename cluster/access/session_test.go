@@ -372,7 +372,7 @@ func TestWrongClockEndsNoSession(t *testing.T) {
 	}
 }
 
-// A thief can't calculate later secrets, nor continue when the user does.
+// A stolen cookie doesn't reveal later secrets. If the thief sends it after the user has used the next secret, the session ends.
 func TestStolenOldCookieEndsTheSession(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
@@ -459,7 +459,7 @@ func TestConfirmationsAreOfTheLatestSecret(t *testing.T) {
 	for i, tt := range []struct {
 		name  string
 		after *catalog.Session
-		want  int64 // the row of the confirmation, or the stored time
+		want  int64 // in Unix seconds: the index of the row that confirmed the secret, or else the stored time
 	}{
 		{"rotated", session("a", 100), 100},
 		{"confirmed", session("a", 99), 1},

@@ -110,7 +110,7 @@ func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
 	assert.NotEmpty(t, opened.Device, "the browser must be known after the second factor")
 	assert.WithinDuration(t, tc.clock.at.Add(DeviceLifetime), opened.DeviceExpires, 0, "expiry of the known browser")
 
-	want := Opened{Pending: true, Expires: tc.clock.at.Add(PendingLifetime)} // the password alone makes no browser known
+	want := Opened{Pending: true, Expires: tc.clock.at.Add(PendingLifetime)} // the browser becomes known only after the second factor
 	got, _ := c.SignIn(t.Context(), home, "kim", testPassword)
 	if want.Secret = got.Secret; got != want {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -21,7 +21,7 @@ func TestMistakesInNotes(t *testing.T) {
 	})
 }
 
-// Nodes of earlier releases can't decode them.
+// Nodes of earlier releases can't decode commands with the new fields.
 func TestNewFieldsNeedANewerFormat(t *testing.T) {
 	notes := []Note{{ID: "n", Date: "2026-11-30", Text: "x"}}
 	checks := putWith(pkg("acme", "rocket"), func(p *Package) {

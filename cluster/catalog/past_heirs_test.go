@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A package of acme is deleted, then acme, whose owner and admin are user-owner and user-admin. Then
-// somebody gets the name.
+// Each case deletes a package of acme, then deletes acme, and then may give the name to a new owner.
+// Before the deletion, user-owner owns acme, and user-admin is its admin.
 func TestCountsOfADeletedOwnerContinueForTheSamePeople(t *testing.T) {
 	again := Op{Organization: &Organization{ID: "org-2", Name: "acme"}}
 	owned := func(userID string) Op {

@@ -54,7 +54,7 @@ func randomOwnerOp(r *rand.Rand, v *View) Op {
 	return ops[r.IntN(len(ops))]
 }
 
-// describePast returns all that decides about counts and access.
+// describePast returns, as text, the deleted packages, exclusions and name histories that determine counts and access.
 func describePast(v *View) string {
 	var b strings.Builder
 	ids := v.IDs()
@@ -70,7 +70,8 @@ func describePast(v *View) string {
 	return b.String()
 }
 
-// One catalog stays with the audit log. The other migrates at some point, and then loses its log after each command.
+// Two catalogs apply the same commands. One reads the past from its audit log. The other migrates to records at a random step,
+// and then loses its audit log after each command. Both must describe the same past.
 func TestRecordsSayWhatACompleteAuditLogWould(t *testing.T) {
 	const steps = 200
 	for seed := range uint64(40) {

@@ -28,7 +28,7 @@ var release = flag.String("release", "", "store the fields and values of this co
 // fieldOfPast matches the fields of the records that Apply writes from [PastFormat] on.
 var fieldOfPast = regexp.MustCompile(`^(Deletion|FormerOwner|leftExclusion|nameClaim|ownerAt)\.`)
 
-// fieldOfKept matches those that it writes from [KeptFormat] on.
+// fieldOfKept matches the fields that Apply writes from [KeptFormat] on.
 var fieldOfKept = regexp.MustCompile(`^(Deletion\.kept$|Kept\.)`)
 
 // Members of a released version stop at a command with a field or a value that they don't know. So
@@ -209,7 +209,7 @@ func commandsWith(items []string) map[string][]commandUse {
 			}
 			use(of.Name()+"."+name, func(v reflect.Value) {
 				if f.Type.Kind() == reflect.Pointer || f.Type.Kind() == reflect.Slice {
-					return // an empty value of it is there, too
+					return // inner has allocated the pointer or slice, so the field is already set
 				}
 				notZero(v)
 			})

@@ -75,7 +75,7 @@ func TestApplyChecksCurrentRights(t *testing.T) {
 	}
 }
 
-// The node that receives the request may not know it yet.
+// The node that receives a request may not know yet that its user was disabled or has signed out.
 func TestDisabledAndSignedOutUsersAreRefused(t *testing.T) {
 	s := NewStore()
 	mustApply(t, s, org("acme"), user("ann"), user("bob"), Op{User: &User{ID: "user-root", Name: "root", Operator: true}},

@@ -63,7 +63,7 @@ func TestDependentObjectsEndWithTheirCause(t *testing.T) {
 	for name, tt := range map[string]struct {
 		before []Op
 		op     Op
-		ended  string // sorted IDs, without that of op
+		ended  string // sorted IDs of the other objects that op deletes
 	}{
 		"a token is revoked":                     {nil, remove(KindToken, "token-1"), "session-2 token-2"},
 		"a token is renamed":                     {nil, Op{Token: v.Token("token-1")}, ""},
@@ -81,7 +81,7 @@ func TestDependentObjectsEndWithTheirCause(t *testing.T) {
 		"a member leaves":                        {[]Op{member("robot2", RoleMember)}, remove(KindMembership, "m-robot2"), "permission"},
 		"a member is promoted":                   {[]Op{member("robot2", RoleMember)}, member("robot2", RoleAdmin), ""},
 		"a member with other permissions leaves": {nil, remove(KindMembership, "m-robot"), ""},
-		"a domain is deleted":                    {nil, remove(KindDomain, "unused"), "unused"}, // its check
+		"a domain is deleted":                    {nil, remove(KindDomain, "unused"), "unused"}, // the domain's DNS check has the same ID
 		"a domain is renamed":                    {nil, Op{Domain: &Domain{ID: "unused", Name: "new.dev", Owner: "ann", State: Pending}}, "unused"},
 		"a domain is verified":                   {nil, Op{Domain: &Domain{ID: "unused", Name: "ann.dev", Owner: "ann", State: Verified}}, ""},
 	} {

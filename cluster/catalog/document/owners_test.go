@@ -30,7 +30,7 @@ domains:
   - {owner: beta, name: beta.org}
 `
 
-// checkProblems plans each file, which must have one problem with the text, or none if that is empty.
+// checkProblems plans each key of files. The plan must have one problem that contains the key's value, or none if the value is empty.
 func checkProblems(t *testing.T, w *testCatalog, files map[string]string) {
 	t.Helper()
 	for file, want := range files {

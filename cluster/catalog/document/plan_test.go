@@ -585,7 +585,7 @@ packages:
 	}
 }
 
-// Their counts are stored by ID.
+// Counts are stored by ID, so a recreated object needs its old ID to keep them.
 func TestRecreatedObjectsGetTheirIDsAgain(t *testing.T) {
 	w := newTestCatalog(t)
 	const file = "{owner: acme, organizations: [{name: acme}], packages: [{name: a, type: npm}], pixels: [{name: a}]}"

@@ -170,8 +170,7 @@ func TestAnyCatalogCanBeAppliedToAnother(t *testing.T) {
 		require.Empty(t, problems, "problems")
 		plan, problems := doc.Plan(w.store.View(), w.opts)
 		for _, p := range problems {
-			// Allowed are names still used by pending domains, or by images of a collection,
-			// which pruning keeps.
+			// Pruning keeps pending domains and the images of a collection, so their names may still be in use.
 			require.Regexp(t, "who must remove it first|already serves", p.Message, "unexpected problem among %v", problems)
 		}
 		if len(problems) > 0 {
