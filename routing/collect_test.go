@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing"
@@ -76,9 +77,8 @@ func TestStoreTimeout(t *testing.T) {
 		g.recorder.stuck = true
 		start := time.Now()
 		res := send(t, g, "POST", "/collect/app", "{}", ownHost)
-		if res.StatusCode != http.StatusServiceUnavailable || time.Since(start) != 3*time.Second {
-			t.Errorf("got status %d after %s, want 503 after 3s", res.StatusCode, time.Since(start))
-		}
+		assert.Equal(t, http.StatusServiceUnavailable, res.StatusCode, "status")
+		assert.Equal(t, 3*time.Second, time.Since(start), "time until the response")
 	})
 }
 
@@ -93,13 +93,14 @@ func TestResponseHasIDsOfStoredEvents(t *testing.T) {
 	require.NoError(t, json.NewDecoder(res.Body).Decode(&body))
 
 	events := g.recorder.take()
-	if body.Stored != 3 || len(body.IDs) != 3 || g.recorder.stored != 3 || len(events) != 3 {
-		t.Fatalf("got response %+v and %d stored events, want 3", body, g.recorder.stored)
-	}
+	require.Equal(t, 3, body.Stored, "count in the response")
+	require.Len(t, body.IDs, 3, "IDs in the response")
+	require.Equal(t, 3, g.recorder.stored, "stored events")
+	require.Len(t, events, 3, "recorded events")
+
 	for i, e := range events {
-		if event.FormatID(e.ID) != body.IDs[i] || e.Variables[1].Value != string(rune('0'+i)) {
-			t.Errorf("event %d has id %s, but the response has %s", i, event.FormatID(e.ID), body.IDs[i])
-		}
+		assert.Equal(t, body.IDs[i], event.FormatID(e.ID), "event %d: ID", i)
+		assert.Equal(t, string(rune('0'+i)), e.Variables[1].Value, "event %d: value of its variable", i)
 	}
 }
 
@@ -110,9 +111,8 @@ func TestGzipBody(t *testing.T) {
 	_ = z.Close()
 	g := newTestGateway(t)
 	res := send(t, g, "POST", "/collect/app", b.String(), ownHost, "Content-Encoding: gzip")
-	if res.StatusCode != 200 || len(g.recorder.take()) != 2 {
-		t.Errorf("got status %d, want 200 and two events", res.StatusCode)
-	}
+	assert.Equal(t, 200, res.StatusCode, "status")
+	assert.Len(t, g.recorder.take(), 2, "recorded events")
 }
 
 // collectFrom sends a request from peer that has one event. It returns the event and its source.
@@ -129,9 +129,9 @@ func collectFrom(t *testing.T, peer, method, target, body string, headers ...str
 	w := httptest.NewRecorder()
 	g.ServeHTTP(w, r)
 
-	if w.Code != 200 || len(g.enricher.sources) != 1 {
-		t.Fatalf("got status %d and %d lookups, want 200 and 1", w.Code, len(g.enricher.sources))
-	}
+	require.Equal(t, 200, w.Code, "status of the response %s", w.Body)
+	require.Len(t, g.enricher.sources, 1, "lookups of the client")
+
 	return g.enricher.sources[0], g.recorder.take()[0]
 }
 
@@ -164,12 +164,13 @@ func TestClientAddressOfEvents(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			src, e := collectFrom(t, tt.peer, "POST", tt.target, body, tt.headers...)
-			if src.Addr != netip.MustParseAddr(tt.addr) || (src.Header.Get("X-A") == "b") != tt.header {
-				t.Errorf("got source %v, want address %s", src, tt.addr)
-			}
-			if text, err := json.Marshal(e); err != nil || bytes.Contains(text, []byte("198.51.100.7")) || bytes.Contains(text, []byte("203.0.113.9")) {
-				t.Errorf("event has a client address: %s %v", text, err)
-			}
+			assert.Equal(t, netip.MustParseAddr(tt.addr), src.Addr, "client address")
+			assert.Equal(t, tt.header, src.Header.Get("X-A") == "b", "whether $headers replaced the request's headers: %v", src.Header)
+
+			text, err := json.Marshal(e)
+			require.NoError(t, err)
+			assert.NotContains(t, string(text), "198.51.100.7", "the event must have no client address")
+			assert.NotContains(t, string(text), "203.0.113.9", "the event must have no client address")
 		})
 	}
 }
@@ -228,9 +229,10 @@ func TestClientAddressHeader(t *testing.T) {
 			if src.Addr != netip.MustParseAddr(tt.addr) {
 				t.Errorf("got address %v, want %s", src.Addr, tt.addr)
 			}
-			if text, err := json.Marshal(e); err != nil || bytes.Contains(text, []byte("198.51.100")) {
-				t.Errorf("event has a client address: %s %v", text, err)
-			}
+
+			text, err := json.Marshal(e)
+			require.NoError(t, err)
+			assert.NotContains(t, string(text), "198.51.100", "the event must have no client address")
 		})
 	}
 }
@@ -240,9 +242,9 @@ func TestEventRateLimit(t *testing.T) {
 	g := newTestGateway(t, func(o *routing.Options) { o.RateLimiter = collect.NewRateLimiter(1, collect.DefaultLimits().Objects) })
 	full := strings.Repeat(`{"a":1}`, 500)
 	for i, want := range []int{200, 200, 429} {
-		if res := send(t, g, "POST", "/collect/app", full, ownHost); res.StatusCode != want || (want == 429) != (res.Header.Get("Retry-After") == "1") {
-			t.Errorf("body %d: got status %d, want %d", i, res.StatusCode, want)
-		}
+		res := send(t, g, "POST", "/collect/app", full, ownHost)
+		assert.Equal(t, want, res.StatusCode, "body %d: status", i)
+		assert.Equal(t, want == 429, res.Header.Get("Retry-After") == "1", "body %d: whether Retry-After is 1: %v", i, res.Header)
 	}
 	if res := send(t, g, "GET", "/collect/app", "", ownHost); res.StatusCode != 429 {
 		t.Errorf("one more event, without a body: got status %d, want 429", res.StatusCode)
@@ -254,9 +256,8 @@ func TestEventRateLimit(t *testing.T) {
 	g = newTestGateway(t, func(o *routing.Options) { o.RateLimiter = collect.NewRateLimiter(1, collect.DefaultLimits().Objects) })
 	send(t, g, "POST", "/collect/app", full+"{}", ownHost)
 	second := send(t, g, "POST", "/collect/app", full, ownHost)
-	if second.StatusCode != 429 || len(g.recorder.take()) != 501 {
-		t.Error("a body that exceeds the rest of the limit was stored")
-	}
+	assert.Equal(t, 429, second.StatusCode, "status of a body that exceeds the rest of the limit")
+	assert.Len(t, g.recorder.take(), 501, "only the events of the first body are stored")
 
 	for range 3 {
 		if res := send(t, g, "POST", "/closed", full, ownHost, "Authorization: Bearer "+validToken); res.StatusCode != 200 {

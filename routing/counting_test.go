@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
@@ -91,15 +93,18 @@ func TestBrowserWithoutItsHeadersIsAnUnknownClient(t *testing.T) {
 	g := newTestGateway(t, withRoutes(t, leading("/*", "https://old.example/*")), oneMachine(new(time.Now())), behindProxy)
 	const overHTTPS, overHTTP = "X-Forwarded-Proto: https", "X-Forwarded-Proto: http"
 
-	for _, tt := range []struct{ name, path, scheme, header, want string }{
-		{"a browser", "/a.zip", overHTTPS, "Sec-Fetch-Mode: navigate", "Firefox person"},
-		{"a crawler", "/b.zip", overHTTPS, "Accept: */*", " "},
-		{"a browser over HTTP, where it lacks the header", "/c.zip", overHTTP, "Accept: */*", "Firefox person"},
+	for _, tt := range []struct{ name, path, scheme, header, client, sender string }{
+		{name: "a browser", path: "/a.zip", scheme: overHTTPS, header: "Sec-Fetch-Mode: navigate", client: "Firefox", sender: "person"},
+		{name: "a crawler", path: "/b.zip", scheme: overHTTPS, header: "Accept: */*"},
+		{
+			name: "a browser over HTTP, where it lacks the header", path: "/c.zip",
+			scheme: overHTTP, header: "Accept: */*", client: "Firefox", sender: "person",
+		},
 	} {
 		e := g.eventOf(t, tt.path, byFirefox, tt.scheme, tt.header)
-		if got := e.Client + " " + e.Sender; got != tt.want || !e.Countable {
-			t.Errorf("%s: got %q, counted: %t; want %q", tt.name, got, e.Countable, tt.want)
-		}
+		assert.Equal(t, tt.client, e.Client, "%s: client", tt.name)
+		assert.Equal(t, tt.sender, e.Sender, "%s: sender", tt.name)
+		assert.True(t, e.Countable, "%s: the download must count, but is uncounted as %q", tt.name, e.Uncounted)
 	}
 
 	// A download manager takes over, with the browser's name but without its headers.
@@ -112,9 +117,10 @@ func TestHomebrewOnLinuxCounts(t *testing.T) {
 	g := newTestGateway(t, withRoutes(t, leading("/*", "https://old.example/*")), oneMachine(new(time.Now())))
 
 	g.ask(t, http.MethodHead, "/rocket-1.2.tgz", "User-Agent: Linuxbrew/4.2.0 (Linux; x86_64 Ubuntu 22.04.3 LTS) curl/7.81.0")
-	if e := g.recorder.take()[0]; !e.Countable || e.Client != "Homebrew" {
-		t.Errorf("got the client %q, counted: %t", e.Client, e.Countable)
-	}
+
+	e := g.recorder.take()[0]
+	assert.True(t, e.Countable, "the download must count, but is uncounted as %q", e.Uncounted)
+	assert.Equal(t, "Homebrew", e.Client, "Client")
 }
 
 func TestCredentialsInAQueryOnlyReachTheOrigin(t *testing.T) {
@@ -124,13 +130,13 @@ func TestCredentialsInAQueryOnlyReachTheOrigin(t *testing.T) {
 	))
 
 	const query = "?Private-Token=s3cret&key=blue&page=https://app.example/reset?token%3Ds3cret"
-	if got := g.get(t, "/dl/a.zip"+query); got != "302 https://files.example/a.zip"+query {
-		t.Errorf("got %s", got)
-	}
+	assert.Equal(t, "302 https://files.example/a.zip"+query, g.get(t, "/dl/a.zip"+query), "redirect")
+
 	e := g.recorder.take()[0]
-	if e.Variable("Private-Token") != "" || e.Variable("key") != "blue" || e.Page != "https://app.example/reset" || e.Variable("page") != e.Page {
-		t.Errorf("got the page %q and %v", e.Page, e.Variables)
-	}
+	assert.Empty(t, e.Variable("Private-Token"), "variable Private-Token")
+	assert.Equal(t, "blue", e.Variable("key"), "variable key")
+	assert.Equal(t, "https://app.example/reset", e.Page, "page")
+	assert.Equal(t, e.Page, e.Variable("page"), "variable page")
 
 	if e := g.eventOf(t, "/own?token=abc"); e.Variable("token") != "abc" {
 		t.Errorf("a route's own variable is missing in %v", e.Variables)

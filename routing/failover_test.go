@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 )
@@ -32,9 +35,10 @@ func TestFailover(t *testing.T) {
 			if want := "https://" + tt.origin + "/x.zip?q=1"; res.Header.Get("Location") != want {
 				t.Errorf("got location %s, want %s", res.Header.Get("Location"), want)
 			}
-			if events := g.recorder.take(); len(events) != 1 || events[0].OriginHost != tt.origin {
-				t.Errorf("got events %s, want one with origin host %s", describeAll(events), tt.origin)
-			}
+
+			events := g.recorder.take()
+			require.Len(t, events, 1, "events: %s", describeAll(events))
+			assert.Equal(t, tt.origin, events[0].OriginHost, "origin host of the event")
 		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
@@ -61,9 +63,9 @@ func TestPanicLogHasNoClientAddress(t *testing.T) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	})
 	send(t, g, http.MethodGet, "/files/1/skates-linux.tar.gz", "", ownHost) // from 203.0.113.9
-	if text := log.String(); !strings.Contains(text, "faultyEnricher.Enrich") || strings.Contains(text, "cb007109") {
-		t.Errorf("got log %s, want the function without its arguments", text)
-	}
+
+	assert.Contains(t, log.String(), "faultyEnricher.Enrich", "the log must name the function")
+	assert.NotContains(t, log.String(), "cb007109", "the log must omit arguments, such as the client's address in hex")
 }
 
 // The container handler serves logins, but only on hosts with images that allow private pulls.

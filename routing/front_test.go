@@ -39,6 +39,6 @@ func TestFrontPage(t *testing.T) {
 		}
 	}
 	if n := len(w.recorder.events); n != 1 {
-		t.Errorf("got %d events, want only that of the catch-all", n)
+		t.Errorf("got %d events, want only the catch-all's event", n)
 	}
 }

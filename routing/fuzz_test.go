@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // FuzzGateway sends requests parsed by net/http to the gateway. They must not cause a panic, a
@@ -47,9 +49,7 @@ func FuzzGateway(f *testing.F) {
 		g.enricher.sources = nil
 		g.enricher.mu.Unlock()
 
-		if w.Code >= 500 {
-			t.Errorf("got status %d", w.Code)
-		}
+		assert.Less(t, w.Code, 500, "status")
 		for name, values := range w.Header() {
 			for _, v := range values {
 				if strings.ContainsAny(v, "\r\n\x00") {
@@ -70,9 +70,9 @@ func FuzzGateway(f *testing.F) {
 
 			host, _, _ := strings.Cut(strings.TrimPrefix(loc, "https://"), "/")
 			host, _, _ = strings.Cut(host, "?")
-			if !strings.HasPrefix(loc, "https://") || !strings.HasSuffix(strings.TrimSuffix(host, ":8443"), ".example") || strings.Contains(host, "@") {
-				t.Errorf("got location %q with the wrong host", loc)
-			}
+			assert.Regexp(t, `^https://`, loc, "location")
+			assert.Regexp(t, `\.example$`, strings.TrimSuffix(host, ":8443"), "host of the location %q", loc)
+			assert.NotContains(t, host, "@", "host of the location %q", loc)
 		}
 
 		if ct := w.Header().Get("Content-Type"); strings.Contains(ct, "html") {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -355,8 +356,9 @@ func (g *testGateway) expect(t *testing.T, exchanges []exchange) {
 
 		recorded := g.recorder.take()
 		if strings.Contains(x.want, "was withdrawn") && x.events == "" {
-			if len(recorded) != 1 || recorded[0].Uncounted != event.Withdrawn || recorded[0].Countable {
-				t.Errorf("%s: got the events %q, want one refusal", request, describeAll(recorded))
+			if assert.Len(t, recorded, 1, "%s: want one refusal among the events %q", request, describeAll(recorded)) {
+				assert.Equal(t, event.Withdrawn, recorded[0].Uncounted, "%s: reason for not counting", request)
+				assert.False(t, recorded[0].Countable, "%s: a refusal must not count", request)
 			}
 			continue
 		}

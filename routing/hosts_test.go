@@ -8,6 +8,9 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/source"
@@ -17,18 +20,15 @@ import (
 func TestUnavailableBeforeCatalogIsLoaded(t *testing.T) {
 	g := newTestGateway(t, func(o *routing.Options) { o.Table = func() *table.Table { return nil } })
 	res := send(t, g, "GET", "/plain", "", ownHost)
-	if res.StatusCode != 503 || res.Header.Get("Retry-After") == "" {
-		t.Errorf("got status %d, want 503 with Retry-After", res.StatusCode)
-	}
+	assert.Equal(t, 503, res.StatusCode, "status")
+	assert.NotEmpty(t, res.Header.Get("Retry-After"), "Retry-After")
 }
 
 func TestBaseDomainPages(t *testing.T) {
 	g := newTestGateway(t, func(o *routing.Options) {
 		o.Base = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = w.Write([]byte("page " + r.URL.Path)) })
 	})
-	if got := read(t, send(t, g, "GET", "/badge", "", "Host: "+base)); got != "page /badge" {
-		t.Errorf("got %q", got)
-	}
+	assert.Equal(t, "page /badge", read(t, send(t, g, "GET", "/badge", "", "Host: "+base)), "page at the base domain")
 
 	// Some load balancers can't set the host. They send an address or none.
 	for _, host := range []string{"192.0.2.1", "192.0.2.1:8080", "[2001:db8::1]:8080", ""} {
@@ -46,9 +46,8 @@ func TestBaseDomainPages(t *testing.T) {
 	}
 
 	res := send(t, g, "POST", "/package-event/install/npm-1", "{}", "Host: "+base)
-	if res.StatusCode != 200 || len(g.recorder.take()) != 1 {
-		t.Errorf("install event: got status %d, want 200 and an event", res.StatusCode)
-	}
+	assert.Equal(t, 200, res.StatusCode, "install event: status")
+	assert.Len(t, g.recorder.take(), 1, "install event: recorded events")
 }
 
 func TestFormerBaseDomainsAreServed(t *testing.T) {
@@ -57,9 +56,9 @@ func TestFormerBaseDomainsAreServed(t *testing.T) {
 	for _, test := range []struct{ host, path string }{{"acme.gateway.", "/plain"}, {"acme.docker.", "/v2/"}, {"static.", "/a.png?x-pxid=px-1"}, {"", "/package-event/install"}} {
 		now := send(t, g, "GET", test.path, "", "Host: "+test.host+base)
 		before := send(t, g, "GET", test.path, "", "Host: "+test.host+former)
-		if before.StatusCode == 404 || before.StatusCode != now.StatusCode || before.Header.Get("Location") != now.Header.Get("Location") {
-			t.Errorf("%s%s: got %s, but %s on the current base domain", test.host+former, test.path, before.Status, now.Status)
-		}
+		assert.NotEqual(t, 404, before.StatusCode, "%s%s: status", test.host+former, test.path)
+		assert.Equal(t, now.StatusCode, before.StatusCode, "%s%s: status, compared with the current base domain", test.host+former, test.path)
+		assert.Equal(t, now.Header.Get("Location"), before.Header.Get("Location"), "%s%s: location, compared with the current base domain", test.host+former, test.path)
 	}
 	if res := send(t, g, "GET", "/plain", "", "Host: get."+former); res.StatusCode != 404 {
 		t.Errorf("unknown host on a former base domain: got %s, want 404", res.Status)
@@ -95,9 +94,9 @@ func TestTrustedProxySetsHostAndClient(t *testing.T) {
 	w := httptest.NewRecorder()
 	g.ServeHTTP(w, r)
 
-	if w.Code != 302 || g.enricher.sources[0].Addr != netip.MustParseAddr("198.51.100.1") || g.recorder.take()[0].Domain != "acme.gateway."+base {
-		t.Errorf("got status %d and sources %v", w.Code, g.enricher.sources)
-	}
+	require.Equal(t, 302, w.Code, "status")
+	assert.Equal(t, netip.MustParseAddr("198.51.100.1"), g.enricher.sources[0].Addr, "client address")
+	assert.Equal(t, "acme.gateway."+base, g.recorder.take()[0].Domain, "domain of the event")
 }
 
 func TestProxyThatHidesClientsIsReported(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
@@ -180,9 +182,8 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 	})
 
 	script := g.get(t, "/install.sh")
-	if !strings.Contains(script, "'rkt'") || !strings.Contains(script, "'http://go.acme.com/install.sh'") {
-		t.Errorf("the script lacks its program or its address:\n%s", script)
-	}
+	assert.Contains(t, script, "'rkt'", "the script must name its program")
+	assert.Contains(t, script, "'http://go.acme.com/install.sh'", "the script must name its address")
 
 	secure := httptest.NewRecorder()
 	g.ServeHTTP(secure, httptest.NewRequest("GET", "https://go.acme.com:8443/apt/acme.sources", nil))

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -50,9 +53,8 @@ func TestLatestRedirectsToNewestVersion(t *testing.T) {
 			}
 
 			events := g.recorder.take()
-			if len(events) != 1 || events[0].Version != tt.version {
-				t.Errorf("%s: got the events %q, want one with the version %q", tt.name, describeAll(events), tt.version)
-			}
+			require.Len(t, events, 1, "%s: events: %s", tt.name, describeAll(events))
+			assert.Equal(t, tt.version, events[0].Version, "%s: version of the event", tt.name)
 		}
 
 		// While the host is down and no version is known, clients are asked to retry.
@@ -91,9 +93,8 @@ func TestLatestInANameIsTheVersionWithoutThePrefixOfItsTag(t *testing.T) {
 			}
 
 			events := g.recorder.take()
-			if len(events) != 1 || events[0].Version != tt.version {
-				t.Errorf("GET %s: got the events %q, want one with the version %q", tt.path, describeAll(events), tt.version)
-			}
+			require.Len(t, events, 1, "GET %s: events: %s", tt.path, describeAll(events))
+			assert.Equal(t, tt.version, events[0].Version, "GET %s: version of the event", tt.path)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing"
@@ -60,9 +61,10 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("metric %s: got %v, want %v", name, got[name], v)
 		}
 	}
-	if top := misses.Top(9); len(top) != 3 || top[0] != (unmatched.Row{Host: "acme.gateway." + base, Path: "/nope", Count: 1, Last: now}) {
-		t.Errorf("got %v, want the three tracked requests that got 404", top)
-	}
+
+	top := misses.Top(9)
+	require.Len(t, top, 3, "tracked requests that got 404")
+	assert.Equal(t, unmatched.Row{Host: "acme.gateway." + base, Path: "/nope", Count: 1, Last: now}, top[0], "first unmatched request")
 }
 
 // gather returns the values of all metrics by name, kind and code.
@@ -108,9 +110,8 @@ func TestAbortedResponseIsCounted(t *testing.T) {
 			t.Errorf("recovered %v, want http.ErrAbortHandler", r)
 		}
 		got := gather(t, g.registry)
-		if got["requests_total image 2xx"] != 1 || got["in_flight_requests"] != 0 {
-			t.Errorf("got metrics %v, want one request and none in flight", got)
-		}
+		assert.Equal(t, 1.0, got["requests_total image 2xx"], "requests_total image 2xx")
+		assert.Zero(t, got["in_flight_requests"], "in_flight_requests")
 	}()
 	send(t, g, "GET", "/v2/", "", "Host: acme.docker."+base)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing"
@@ -38,8 +39,6 @@ func TestRequiredOptions(t *testing.T) {
 
 		name := reflect.TypeFor[routing.Options]().Field(i).Name
 		_, err := routing.New(opts)
-		if want := "routing: missing options: " + name; err == nil || err.Error() != want {
-			t.Errorf("without %s: got error %v, want %s", name, err, want)
-		}
+		assert.EqualError(t, err, "routing: missing options: "+name, "without %s", name)
 	}
 }

@@ -60,7 +60,7 @@ func TestUntrackedRequestsAreServedAndNotRecorded(t *testing.T) {
 					t.Errorf("got body %q, want %q as for tracked requests", a, b)
 				}
 				if !reflect.DeepEqual(got, want) {
-					t.Errorf("got headers %v, want those of tracked requests: %v", got, want)
+					t.Errorf("got headers %v, want the same headers as for tracked requests: %v", got, want)
 				}
 
 				if events := g.recorder.take(); len(events) != 0 {

@@ -3,10 +3,12 @@ package routing_test
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
@@ -19,18 +21,19 @@ func TestLongAndInvalidTextIsTruncated(t *testing.T) {
 	send(t, g, "GET", "/moved/"+strings.Repeat("a", 9000)+"?x="+strings.Repeat("b", 9000)+strings.Repeat("&y=1", 500), "", ownHost,
 		"User-Agent: \xff"+strings.Repeat("u", 9000), "Referer: "+strings.Repeat("r", 9000))
 	e := g.recorder.take()[0]
-	if len(e.Path) > 2048 || len(e.UserAgent) > 1024 || len(e.Referer) > 2048 || len(e.Variables) > 128 {
-		t.Errorf("got path of %d bytes, user agent of %d, referer of %d, and %d variables", len(e.Path), len(e.UserAgent), len(e.Referer), len(e.Variables))
-	}
+	assert.LessOrEqual(t, len(e.Path), 2048, "length of Path")
+	assert.LessOrEqual(t, len(e.UserAgent), 1024, "length of UserAgent")
+	assert.LessOrEqual(t, len(e.Referer), 2048, "length of Referer")
+	assert.LessOrEqual(t, len(e.Variables), 128, "number of variables")
+
 	if !strings.HasPrefix(e.UserAgent, "\uFFFDu") {
 		t.Errorf("got user agent %.8q, want the invalid byte replaced", e.UserAgent)
 	}
 
 	long := strings.Repeat("u", 2000)
 	_, e = collectFrom(t, "203.0.113.9:1", "POST", "/collect/app", fmt.Sprintf(`{"$user_agent":%q,"$domain":"?%s"}`, long, long))
-	if len(e.UserAgent) != 1024 || len(e.Domain) != 253 {
-		t.Errorf("from a body: got a user agent of %d bytes and a domain of %d", len(e.UserAgent), len(e.Domain))
-	}
+	assert.Len(t, e.UserAgent, 1024, "from a body: UserAgent")
+	assert.Len(t, e.Domain, 253, "from a body: Domain")
 }
 
 // Redirects, pixels and pulls must not wait until events are stored.
@@ -65,9 +68,9 @@ func TestConcurrentRequestsDoNotMix(t *testing.T) {
 	seen := map[string]bool{}
 	for _, e := range g.recorder.take() {
 		want := []event.Variable{{Name: "platform", Value: "linux"}, {Name: "v", Value: e.Version}, {Name: "version", Value: e.Version}}
-		if !slices.Equal(e.Variables, want) || e.Path != "/files/"+e.Version+"/skates-linux.tar.gz" {
-			t.Errorf("got event %s with path %s", describe(e), e.Path)
-		}
+		assert.Equal(t, want, e.Variables, "event of version %s", e.Version)
+		assert.Equal(t, "/files/"+e.Version+"/skates-linux.tar.gz", e.Path, "event of version %s", e.Version)
+
 		seen[e.Version] = true
 	}
 	if len(seen) != 800 {
@@ -89,29 +92,53 @@ func TestNoteKeepsItsRequest(t *testing.T) {
 	send(t, g, "GET", "/plain", "", ownHost)
 	g.recorder.take()
 	record(&table.Rule{Package: &catalog.Package{Name: "p"}}, func(*event.Event) {})
-	if events := g.recorder.take(); len(events) != 1 || events[0].Path != "/v2/first" {
-		t.Errorf("got events %s, want one with path /v2/first", describeAll(events))
-	}
+
+	events := g.recorder.take()
+	require.Len(t, events, 1, "events: %s", describeAll(events))
+	assert.Equal(t, "/v2/first", events[0].Path, "path of the event")
 }
 
 // Reports find events by these columns, which [describe] leaves out.
 func TestEventsNameTheirPackageAndClient(t *testing.T) {
-	for _, tt := range []struct{ method, target, body, want string }{
-		{"GET", "/ping/1", "", "file-1 file  acme.gateway." + base},
-		{"GET", "http://px.acme.com/a.png?x-pxid=px-1&x-pxid=other", "", "file-1 file px-1 px.acme.com"},
-		{"POST", "/collect/app", `{"$domain":"Shop.Example:80"}`, "ev-1 event  shop.example"},
-		{"POST", "/package-event/install/npm%2D1", "{}", "npm-1 npm  acme.gateway." + base},
+	for name, tt := range map[string]struct {
+		method, target, body                    string
+		packageID, packageType, pixelID, domain string
+	}{
+		"a route": {
+			method: "GET", target: "/ping/1",
+			packageID: "file-1", packageType: "file", domain: "acme.gateway." + base,
+		},
+		"a pixel": {
+			method: "GET", target: "http://px.acme.com/a.png?x-pxid=px-1&x-pxid=other",
+			packageID: "file-1", packageType: "file", pixelID: "px-1", domain: "px.acme.com",
+		},
+		"a collected event": {
+			method: "POST", target: "/collect/app", body: `{"$domain":"Shop.Example:80"}`,
+			packageID: "ev-1", packageType: "event", domain: "shop.example",
+		},
+		"an install event": {
+			method: "POST", target: "/package-event/install/npm%2D1", body: "{}",
+			packageID: "npm-1", packageType: "npm", domain: "acme.gateway." + base,
+		},
 	} {
-		g := newTestGateway(t)
-		send(t, g, tt.method, tt.target, tt.body, ownHost, "User-Agent: curl/8.5")
-		e, src := g.recorder.take()[0], g.enricher.sources[0]
-		if got := strings.Join([]string{e.PackageID, e.PackageType, e.PixelID, e.Domain}, " "); got != tt.want {
-			t.Errorf("%s: got %q, want %q", tt.target, got, tt.want)
-		}
-		if e.ClientVersion != "8.5" || e.ClientClass != "client" || src.Addr.String() != "203.0.113.9" || src.Header.Get("User-Agent") != e.UserAgent {
-			t.Errorf("%s: got %+v from %v", tt.target, e, src)
-		}
+		t.Run(name, func(t *testing.T) {
+			g := newTestGateway(t)
+			send(t, g, tt.method, tt.target, tt.body, ownHost, "User-Agent: curl/8.5")
+
+			e := g.recorder.take()[0]
+			assert.Equal(t, tt.packageID, e.PackageID, "PackageID")
+			assert.Equal(t, tt.packageType, e.PackageType, "PackageType")
+			assert.Equal(t, tt.pixelID, e.PixelID, "PixelID")
+			assert.Equal(t, tt.domain, e.Domain, "Domain")
+			assert.Equal(t, "8.5", e.ClientVersion, "ClientVersion")
+			assert.Equal(t, "client", e.ClientClass, "ClientClass")
+
+			src := g.enricher.sources[0]
+			assert.Equal(t, "203.0.113.9", src.Addr.String(), "address given to the enricher")
+			assert.Equal(t, e.UserAgent, src.Header.Get("User-Agent"), "user agent given to the enricher")
+		})
 	}
+
 	g := newTestGateway(t)
 	send(t, g, "GET", "/plain", "", ownHost, "User-Agent: pip/24")
 	if g.recorder.take()[0].Sender != event.Automation {

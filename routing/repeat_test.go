@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
@@ -119,9 +121,8 @@ func TestOneUpdateIsOneDownload(t *testing.T) {
 			}
 		}
 		slices.Sort(got)
-		if strings.Join(got, " ") != want || len(kept) != len(strings.Fields(files)) {
-			t.Errorf("%s: %d events, of which %q count; want %q", files, len(kept), got, want)
-		}
+		assert.Equal(t, want, strings.Join(got, " "), "%s: counted versions", files)
+		assert.Len(t, kept, len(strings.Fields(files)), "%s: kept events", files)
 	}
 }
 
@@ -151,8 +152,8 @@ func TestUpdatesOfOthersAreNotFolded(t *testing.T) {
 		}
 
 		first, again := events[0], events[1]
-		if again.ID == first.ID || again.Uncounted != event.Range || !slices.Equal(again.Variables, first.Variables) {
-			t.Errorf("%s: %+v was replaced by %+v", name, first, again)
-		}
+		assert.NotEqual(t, first.ID, again.ID, "%s: ID of the replacement", name)
+		assert.Equal(t, event.Range, again.Uncounted, "%s: reason for not counting the replacement", name)
+		assert.Equal(t, first.Variables, again.Variables, "%s: variables of the replacement", name)
 	}
 }

@@ -2,13 +2,13 @@ package routing_test
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -89,9 +89,7 @@ func replay(t *testing.T, r *routing.Replayer, lines string) (events []*event.Ev
 		at := time.Date(2026, 11, 2, 10, 0, 0, 0, time.UTC).Add(after).Format("02/Jan/2006:15:04:05 -0700")
 
 		request, err := parser.Parse(fmt.Sprintf(`%s 198.51.100.4 - - [%s] "%s /%s HTTP/1.1" %s %s "-" "%s"`, host, at, f[1], path, f[3], f[4], f[5]), false)
-		if err != nil {
-			t.Fatal(line, err)
-		}
+		require.NoError(t, err, line)
 
 		result := r.Replay(request)
 		for _, retracted := range result.Retracted {
@@ -248,9 +246,12 @@ func TestLoggedEventsKeepNoAddressAndNoSecret(t *testing.T) {
 			t.Errorf("the event has %s: %s", unwanted, got)
 		}
 	}
-	if e := events[0]; e.Variable("utm_source") != "blog" || e.Domain != "get.acme.test" || e.Platform != "linux" || e.Status != 200 {
-		t.Errorf("got %s", got)
-	}
+
+	e := events[0]
+	assert.Equal(t, "blog", e.Variable("utm_source"), "variable utm_source")
+	assert.Equal(t, "get.acme.test", e.Domain, "Domain")
+	assert.Equal(t, "linux", e.Platform, "Platform")
+	assert.Equal(t, 200, e.Status, "Status")
 }
 
 func TestIDsOfLinesDoNotDependOnRoutes(t *testing.T) {
@@ -261,16 +262,13 @@ func TestIDsOfLinesDoNotDependOnRoutes(t *testing.T) {
 		events, _ := replay(t, r, "0 GET /files/a.zip 200 9 curl/8\n7200 GET /dl/1/linux.tgz 200 9 curl/8\n0 GET /files/a.zip 200 9 curl/8\n7200 GET /dl/1/linux.tgz 200 9 curl/8")
 		ids = append(ids, events[3].UniqueID)
 	}
-	if ids[0] != ids[1] {
-		t.Errorf("got %q", ids)
-	}
+	assert.Equal(t, ids[0], ids[1], "ID of one line, replayed without and with a package")
 }
 
 func TestReplayRefusesDomainsOfOthers(t *testing.T) {
 	_, err := newReplayer(t, "", "get.other.test")
-	if _, ok := errors.AsType[*routing.UnknownDomainError](err); !ok || !strings.Contains(err.Error(), "a.acme.test, b.acme.test") {
-		t.Errorf("got %v", err)
-	}
+	require.ErrorAs(t, err, new(*routing.UnknownDomainError))
+	assert.ErrorContains(t, err, "a.acme.test, b.acme.test")
 }
 
 func TestLoggedWheelsFoldLikeLiveOnes(t *testing.T) {
@@ -298,9 +296,9 @@ func TestALoggedShortLinkHasTheVersionOfItsTime(t *testing.T) {
 			e := r.Replay(&accesslog.Request{
 				Time: time.Now(), Method: "GET", Host: "get.acme.test", Target: path, Status: 302, Location: location, Header: map[string][]string{},
 			}).Event
-			if e == nil || e.Version != want || e.Platform != "windows" {
-				t.Errorf("%s to %q: got %+v, want the version %q", path, location, e, want)
-			}
+			require.NotNil(t, e, "%s to %q: event", path, location)
+			assert.Equal(t, want, e.Version, "%s to %q: Version", path, location)
+			assert.Equal(t, "windows", e.Platform, "%s to %q: Platform", path, location)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -124,7 +125,7 @@ func TestRequests(t *testing.T) {
 				events: "binary-download package=site version=1.2.0-1 platform=linux arch=arm64 origin=other.example counted 302 {package_name:rocket}",
 			},
 		},
-		"a route's own version takes precedence over that of the file's name": {
+		"a route's own version takes precedence over the version in the file's name": {
 			target: "/rpm/stable/rocket-1.2.0-1.x86_64.rpm", headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/stable/rocket-1.2.0-1.x86_64.rpm",
@@ -551,9 +552,11 @@ func TestRequests(t *testing.T) {
 				t.Errorf("got events\n%s\nwant\n%s", got, tt.want.events)
 			}
 			for _, e := range events {
-				if e.Owner != "acme" || e.Node != "node-1" || e.Region != "eu" || e.Country != "NL" || e.ID == [16]byte{} {
-					t.Errorf("got event %+v with a wrong owner, node, region, country or id", e)
-				}
+				assert.Equal(t, "acme", e.Owner, "Owner")
+				assert.Equal(t, "node-1", e.Node, "Node")
+				assert.Equal(t, "eu", e.Region, "Region")
+				assert.Equal(t, "NL", e.Country, "Country")
+				assert.NotZero(t, e.ID, "ID")
 			}
 			if len(g.enricher.sources) != len(events) {
 				t.Errorf("got %d events and %d lookups, want the same number", len(events), len(g.enricher.sources))

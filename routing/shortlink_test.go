@@ -1,11 +1,15 @@
 package routing_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
@@ -118,37 +122,55 @@ func TestAPlatformDoesNotGetTheGeneralFileFromOtherOrigins(t *testing.T) {
 }
 
 func TestTheTargetSaysWhatThePathDoesNot(t *testing.T) {
-	for _, tt := range []struct{ path, target, request, want string }{
-		{"/x86_64", "/v2.1.0/rocket-2.1.0-windows-amd64.zip", "", "2.1.0 windows amd64 true"},
-		{"/stable/*", "/2.1.0/*", "/stable/rocket-windows-amd64.zip", "2.1.0 windows amd64 true"},
-		{"/deb", "/rocket_1.2.0-1_arm64.deb", "", "1.2.0-1 linux arm64 true"},
-		{"/arm", "/linux-club/rocket/1.2/arm64/rocket", "", "1.2  arm64 true"},
-		{"/dl/{version}", "/2.0/{version}/rocket.dmg", "/dl/1.2", "1.2 macos  true"},
-		{"/dl/{platform}", "/1.2/{platform}/rocket.exe", "/dl/linux", "1.2 linux  true"},
-		{"/install", "/windows-club/rocket/main/install.sh", "", "   true"},
+	for _, tt := range []struct {
+		path, target string
+		request      string // empty: path
 
-		{"/key", "/acme.gpg", "", "   false"},
-		{"/stable.txt", "/stable.txt", "", "   false"},
-		{"/*", "/*", "/release/stable-1.30.txt", "1.30   false"},
-		{"/*", "/*", "/v1.30/deb/Release.key", "1.30 linux  false"},
-		{"/*", "/*", "/v1.30/rpm/rocket.repo", "1.30 linux  false"},
-		{"/*", "/*", "/dist/channel-rocket-1.75.toml", "1.75   false"},
-		{"/*", "/*", "/1.30/latest", "1.30   false"},
-		{"/*", "/*", "/1.30/rocket.yaml", "1.30   true"},
-		{"/*", "/*", "/1.30/linux-amd64/edge", "1.30 linux amd64 true"},
-		{"/news", "/blog/rocket-1.6-is-out", "", "   true"},
-		{"/latest", "/1.30/rocket", "", "1.30   true"},
+		version, platform, arch string
+		counts                  bool
+	}{
+		{
+			path: "/x86_64", target: "/v2.1.0/rocket-2.1.0-windows-amd64.zip",
+			version: "2.1.0", platform: "windows", arch: "amd64", counts: true,
+		},
+		{
+			path: "/stable/*", target: "/2.1.0/*", request: "/stable/rocket-windows-amd64.zip",
+			version: "2.1.0", platform: "windows", arch: "amd64", counts: true,
+		},
+		{path: "/deb", target: "/rocket_1.2.0-1_arm64.deb", version: "1.2.0-1", platform: "linux", arch: "arm64", counts: true},
+		{path: "/arm", target: "/linux-club/rocket/1.2/arm64/rocket", version: "1.2", arch: "arm64", counts: true},
+		{
+			path: "/dl/{version}", target: "/2.0/{version}/rocket.dmg", request: "/dl/1.2", version: "1.2", platform: "macos", counts: true,
+		},
+		{
+			path: "/dl/{platform}", target: "/1.2/{platform}/rocket.exe",
+			request: "/dl/linux", version: "1.2", platform: "linux", counts: true,
+		},
+		{path: "/install", target: "/windows-club/rocket/main/install.sh", counts: true},
+
+		{path: "/key", target: "/acme.gpg"},
+		{path: "/stable.txt", target: "/stable.txt"},
+		{path: "/*", target: "/*", request: "/release/stable-1.30.txt", version: "1.30"},
+		{path: "/*", target: "/*", request: "/v1.30/deb/Release.key", version: "1.30", platform: "linux"},
+		{path: "/*", target: "/*", request: "/v1.30/rpm/rocket.repo", version: "1.30", platform: "linux"},
+		{path: "/*", target: "/*", request: "/dist/channel-rocket-1.75.toml", version: "1.75"},
+		{path: "/*", target: "/*", request: "/1.30/latest", version: "1.30"},
+		{path: "/*", target: "/*", request: "/1.30/rocket.yaml", version: "1.30", counts: true},
+		{path: "/*", target: "/*", request: "/1.30/linux-amd64/edge", version: "1.30", platform: "linux", arch: "amd64", counts: true},
+		{path: "/news", target: "/blog/rocket-1.6-is-out", counts: true},
+		{path: "/latest", target: "/1.30/rocket", version: "1.30", counts: true},
 	} {
-		g := newTestGateway(t, withRoutes(t, catalog.Route{IncomingPath: tt.path, OutgoingURL: new("https://o.test" + tt.target)}))
-		if tt.request == "" {
-			tt.request = tt.path
-		}
-		g.get(t, tt.request)
+		request := cmp.Or(tt.request, tt.path)
+		t.Run(request+" to "+tt.target, func(t *testing.T) {
+			g := newTestGateway(t, withRoutes(t, catalog.Route{IncomingPath: tt.path, OutgoingURL: new("https://o.test" + tt.target)}))
+			g.get(t, request)
 
-		e := g.recorder.take()[0]
-		if got := fmt.Sprintf("%s %s %s %t", strings.TrimPrefix(e.Version, "v"), e.Platform, e.Arch, e.Countable); got != tt.want {
-			t.Errorf("%s to %s: got %q, want %q", tt.request, tt.target, got, tt.want)
-		}
+			e := g.recorder.take()[0]
+			assert.Equal(t, tt.version, strings.TrimPrefix(e.Version, "v"), "Version")
+			assert.Equal(t, tt.platform, e.Platform, "Platform")
+			assert.Equal(t, tt.arch, e.Arch, "Arch")
+			assert.Equal(t, tt.counts, e.Countable, "Countable")
+		})
 	}
 }
 
@@ -183,8 +205,9 @@ func TestARedirectToADomainThatHasNotSwitchedCounts(t *testing.T) {
 
 		g := newTestGateway(t, withCatalog(t, ops))
 		g.get(t, "/a.tgz")
-		if events := g.recorder.take(); len(events) != 1 || events[0].Countable != counts {
-			t.Errorf("%s: got %s", state, describeAll(events))
-		}
+
+		events := g.recorder.take()
+		require.Len(t, events, 1, "%s domain: events", state)
+		assert.Equal(t, counts, events[0].Countable, "%s domain: whether the redirect counts", state)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -100,13 +101,13 @@ func TestASentFileCannotRunAsAPage(t *testing.T) {
 
 	for _, name := range []string{"/a.html", "/a.svg", "/a.js", "/a.json"} {
 		resp := send(t, g, "GET", name, "", "Host: go.acme.com")
+		assert.Equal(t, http.StatusOK, resp.StatusCode, "%s: status", name)
+
 		for field, want := range map[string]string{
 			"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff",
 			"Content-Security-Policy": "default-src 'none'; sandbox", "Set-Cookie": "",
 		} {
-			if got := resp.Header.Get(field); got != want || resp.StatusCode != http.StatusOK {
-				t.Errorf("%s: got %d with %s: %s, want %q", name, resp.StatusCode, field, got, want)
-			}
+			assert.Equal(t, want, resp.Header.Get(field), "%s: header %s", name, field)
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event/useragent"
@@ -144,9 +146,10 @@ func TestOnlyDeclaredVariablesAreRecorded(t *testing.T) {
 				t.Errorf("the installation is %q, want %q", got, test.installation)
 			}
 
-			recorded := fmt.Sprintf("%+v %s", *e, &log)
-			if test.settings != nil && (strings.Contains(recorded, id) || strings.Contains(recorded, "example.org")) {
-				t.Errorf("the ID or the e-mail address is in %s", recorded)
+			if test.settings != nil {
+				recorded := fmt.Sprintf("%+v %s", *e, &log)
+				assert.NotContains(t, recorded, id, "the event and the log must omit the ID")
+				assert.NotContains(t, recorded, "example.org", "the event and the log must omit the e-mail address")
 			}
 		})
 	}
@@ -162,9 +165,9 @@ func TestUpdateChecksSayWhetherTheirVersionIsNewer(t *testing.T) {
 		response := g.report(t, "/check", `{"version": "`+installed+`"}`)
 
 		_, rest, _ := strings.Cut(response, `"newer":`)
-		if got, _, _ := strings.Cut(strings.TrimSuffix(rest, "}"), ","); got != want || !strings.HasPrefix(response, "200") {
-			t.Errorf("from %q: got %s, want newer to be %q", installed, response, want)
-		}
+		got, _, _ := strings.Cut(strings.TrimSuffix(rest, "}"), ",")
+		assert.Equal(t, want, got, "from %q: field newer of %s", installed, response)
+		assert.Regexp(t, `^200`, response, "from %q: status", installed)
 	}
 }
 
@@ -193,32 +196,39 @@ func TestAProgramIsNoBotInItsOwnPackage(t *testing.T) {
 		pkg, agent, query string
 		client            string // empty: a bot
 	}{
-		{"uptime-kuma", "Uptime-Kuma/1.23", "", "Uptime-Kuma"},
-		{"node-exporter-telemetry", "node_exporter/1.23", "", "node_exporter"},
-		{"kube-monitor", "kube-monitor", "?version=1.23", "kube-monitor"},
-		{"beat", "kube-monitor/1.23", "?nodes=3&version=1.23", "kube-monitor"},
-		{"beat", "musicbot/1.23", "?platform=linux", "musicbot"},
-		{"beat", "Uptime-Kuma/1.23", "?version=v1.23", "Uptime-Kuma"},
-		{"beat", "Uptime-Kuma/1.23", "?instance=7", "Uptime-Kuma"},
+		{pkg: "uptime-kuma", agent: "Uptime-Kuma/1.23", client: "Uptime-Kuma"},
+		{pkg: "node-exporter-telemetry", agent: "node_exporter/1.23", client: "node_exporter"},
+		{pkg: "kube-monitor", agent: "kube-monitor", query: "?version=1.23", client: "kube-monitor"},
+		{pkg: "beat", agent: "kube-monitor/1.23", query: "?nodes=3&version=1.23", client: "kube-monitor"},
+		{pkg: "beat", agent: "musicbot/1.23", query: "?platform=linux", client: "musicbot"},
+		{pkg: "beat", agent: "Uptime-Kuma/1.23", query: "?version=v1.23", client: "Uptime-Kuma"},
+		{pkg: "beat", agent: "Uptime-Kuma/1.23", query: "?instance=7", client: "Uptime-Kuma"},
 
-		{"beat", "Uptime-Kuma/1.23", "?version=1.0", ""},
-		{"beat", "beat-healthcheck/1.23", "", ""},
-		{"beat", "Googlebot-Image/1.0", "?version=1.23", ""},
-		{"googlebot", googlebot, "?instance=7", ""},
+		{pkg: "beat", agent: "Uptime-Kuma/1.23", query: "?version=1.0"},
+		{pkg: "beat", agent: "beat-healthcheck/1.23"},
+		{pkg: "beat", agent: "Googlebot-Image/1.0", query: "?version=1.23"},
+		{pkg: "googlebot", agent: googlebot, query: "?instance=7"},
 	}
 	for _, test := range tests {
 		for kind, path := range map[catalog.PackageType]string{catalog.Event: "/beat", catalog.File: "/check"} {
-			g := telemetryGateway(t, kind, test.pkg, &catalog.Telemetry{InstallationID: "instance"})
-			g.report(t, path+test.query, "", "User-Agent: "+test.agent)
+			t.Run(fmt.Sprintf("%s at %s%s of %s", test.agent, path, test.query, test.pkg), func(t *testing.T) {
+				g := telemetryGateway(t, kind, test.pkg, &catalog.Telemetry{InstallationID: "instance"})
+				g.report(t, path+test.query, "", "User-Agent: "+test.agent)
 
-			e := g.recorder.take()[0]
-			isProgram := !e.Bot && e.Client == test.client && e.Sender == "" && e.Variable("crawler_kind") == ""
-			if test.client == "" && !e.Bot || test.client != "" && !isProgram {
-				t.Errorf("%s at %s%s of %s: got %+v", test.agent, path, test.query, test.pkg, e)
-			}
-			if kind == catalog.File && test.client != "" && catalog.BareVersion(e.Version) != "1.23" {
-				t.Errorf("%s at %s%s of %s has the version %q", test.agent, path, test.query, test.pkg, e.Version)
-			}
+				e := g.recorder.take()[0]
+				if test.client == "" {
+					assert.True(t, e.Bot, "want a bot, got the client %q", e.Client)
+					return
+				}
+
+				assert.False(t, e.Bot, "the program must not be a bot")
+				assert.Equal(t, test.client, e.Client, "Client")
+				assert.Empty(t, e.Sender, "Sender")
+				assert.Empty(t, e.Variable("crawler_kind"), "variable crawler_kind")
+				if kind == catalog.File {
+					assert.Equal(t, "1.23", catalog.BareVersion(e.Version), "Version")
+				}
+			})
 		}
 	}
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
@@ -227,9 +229,9 @@ func testUpdateChecks(t *testing.T) {
 		var recorded, want []recordedCheck
 		for _, e := range g.recorder.take() {
 			recorded = append(recorded, checkOf(e))
-			if e.Type != "update-check" || e.Countable || e.UserAgent != "" {
-				t.Errorf("%s %q: got event %+v, want an uncounted update-check", tt.target, tt.headers, e)
-			}
+			assert.Equal(t, "update-check", e.Type, "%s %q: type of the event", tt.target, tt.headers)
+			assert.False(t, e.Countable, "%s %q: an update check must not count", tt.target, tt.headers)
+			assert.Empty(t, e.UserAgent, "%s %q: recorded user agent", tt.target, tt.headers)
 		}
 		if tt.event != (recordedCheck{}) {
 			want = append(want, tt.event)
