@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -167,10 +168,13 @@ func TestHintsOfALine(t *testing.T) {
 		{"", "http://get.acme.test:9000/bucket/a", false},
 		{"", "", false},
 	} {
-		r, err := NewParser(Format{}).Parse(fmt.Sprintf(line, tt.client, tt.location), false)
-		if err != nil || r.Forwarded != tt.want || r.LeadsBack != tt.want || r.Addr.String() != "198.51.100.4" {
-			t.Errorf("%+v: got %+v, %v", tt, r, err)
-		}
+		t.Run(fmt.Sprintf("client %q, location %q", tt.client, tt.location), func(t *testing.T) {
+			r, err := NewParser(Format{}).Parse(fmt.Sprintf(line, tt.client, tt.location), false)
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, r.Forwarded, "Forwarded")
+			assert.Equal(t, tt.want, r.LeadsBack, "LeadsBack")
+			assert.Equal(t, "198.51.100.4", r.Addr.String(), "Addr")
+		})
 	}
 }
 
@@ -219,9 +223,8 @@ func TestInvalidDescriptionsNameTheRemedy(t *testing.T) {
 		{fields: "=t", want: "FIELD=NAME"},
 		{logFormat: "$msec", fields: "time=t", want: "either"},
 	} {
-		if _, err := NewFormat(tt.logFormat, tt.fields); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s%s: got %v, want %q", tt.logFormat, tt.fields, err, tt.want)
-		}
+		_, err := NewFormat(tt.logFormat, tt.fields)
+		assert.ErrorContains(t, err, tt.want, "%s%s", tt.logFormat, tt.fields)
 	}
 }
 
@@ -257,9 +260,7 @@ func TestDetection(t *testing.T) {
 				break
 			}
 		}
-		if d.IsLog != want {
-			t.Errorf("%s: got %v", text, d.IsLog)
-		}
+		assert.Equal(t, want, d.IsLog, "whether %q is a log", text)
 	}
 }
 

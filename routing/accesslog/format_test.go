@@ -3,6 +3,7 @@ package accesslog
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -13,9 +14,11 @@ func TestOnlyAComparisonReadsLinesWithoutATime(t *testing.T) {
 	} {
 		format, err := NewComparisonFormat(logFormat, "")
 		require.NoError(t, err)
-		if r, err := NewParser(format).Parse(line, false); err != nil || r.Target != "/a" || !r.Time.IsZero() {
-			t.Errorf("%s: got %+v, %v", line, r, err)
-		}
+
+		r, err := NewParser(format).Parse(line, false)
+		require.NoError(t, err, line)
+		assert.Equal(t, "/a", r.Target, "%s: Target", line)
+		assert.True(t, r.Time.IsZero(), "%s: got the time %s, want none", line, r.Time)
 
 		if format, err = NewFormat(logFormat, ""); err == nil {
 			_, err = NewParser(format).Parse(line, false)
@@ -36,9 +39,8 @@ func TestOnlyAComparisonGuessesTheFieldOfLocation(t *testing.T) {
 		line := `{"msec":1793611800,"uri":"/a","status":302,` + tt.fields + `}`
 		for forComparison, want := range map[bool]string{true: tt.compared, false: tt.imported} {
 			r, err := NewParser(Format{forComparison: forComparison}).Parse(line, false)
-			if err != nil || r.Location != want {
-				t.Errorf("%s: got %+v, %v, want %q", tt.fields, r, err, want)
-			}
+			require.NoError(t, err, "%s, for a comparison: %t", tt.fields, forComparison)
+			assert.Equal(t, want, r.Location, "%s, for a comparison: %t: Location", tt.fields, forComparison)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"pgregory.net/rapid"
 )
 
@@ -34,9 +35,10 @@ func TestIDsNeverChange(t *testing.T) {
 	first := ids.Next(r)
 
 	r = requestAt(0, "/a?from=198.51.100.4")
-	if second := ids.Next(r); first != "log:NomeYoIPrGsFqYtI" || second != first+":1" {
-		t.Errorf("got %s and %s", first, second)
-	}
+	second := ids.Next(r)
+	assert.Equal(t, "log:NomeYoIPrGsFqYtI", first, "ID of the first request")
+	assert.Equal(t, first+":1", second, "ID of the same request with a query")
+
 	if other := NewIDs("web2").Next(r); other == first {
 		t.Error("the name of the server doesn't enter the ID")
 	}

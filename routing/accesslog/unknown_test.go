@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -74,9 +75,9 @@ func TestFormatsOfTheReference(t *testing.T) {
 		}
 
 		server, logFormat := Suggest(tt.line)
-		if server == "" || !strings.HasPrefix(tt.server, server) || logFormat != formats[server] {
-			t.Errorf("%s: got a suggestion for %q that isn't the reference's: %s", tt.server, server, logFormat)
-		}
+		assert.NotEmpty(t, server, "%s: suggested server", tt.server)
+		assert.Regexp(t, "^"+regexp.QuoteMeta(server), tt.server, "%s: the name must begin with the suggested server", tt.server)
+		assert.Equal(t, formats[server], logFormat, "%s: suggested format, compared with the reference", tt.server)
 	}
 }
 
@@ -94,10 +95,10 @@ func TestCloudFrontsJSONIsDecodedWithoutChangingItsID(t *testing.T) {
 
 	r, err := NewParser(format).Parse(line, false)
 	require.NoError(t, err)
-	if r.UserAgent() != "Debian APT-HTTP/1.3 (2.6.1)" || r.Target != "/a%2Bb.tgz" {
-		t.Errorf("got %q for %s", r.UserAgent(), r.Target)
-	}
-	if r.identity.agent != "Debian%20APT-HTTP/1.3%20(2.6.1)" || r.identity.path != "/a%252Bb.tgz" {
-		t.Errorf("the ID is made of %+v, so lines that version 0.5.0 has imported would count again", r.identity)
-	}
+	assert.Equal(t, "Debian APT-HTTP/1.3 (2.6.1)", r.UserAgent(), "UserAgent")
+	assert.Equal(t, "/a%2Bb.tgz", r.Target, "Target")
+
+	const risk = "lines that version 0.5.0 has imported would count again"
+	assert.Equal(t, "Debian%20APT-HTTP/1.3%20(2.6.1)", r.identity.agent, "user agent in the ID: %s", risk)
+	assert.Equal(t, "/a%252Bb.tgz", r.identity.path, "path in the ID: %s", risk)
 }
