@@ -14,12 +14,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -159,98 +159,165 @@ func TestChecksSayWhatToChange(t *testing.T) {
 		states, text string
 		noOrder      bool // one would use up the issuer's limit
 	}{
-		"no record":       {func(w *world) { w.dns = nil }, "waiting", "Waiting for the DNS record", true},
-		"another server":  {func(w *world) { w.dns[name] = []string{"198.51.100.1"} }, "failed", "change the record to " + here, true},
-		"private address": {func(w *world) { w.dns[name] = []string{"10.0.0.2"} }, "failed", "public IP address", true},
-		"old AAAA record": {func(w *world) { w.dns[name] = []string{here, "2001:db8::1"} }, "failed", "delete the AAAA record with 2001:db8::1", true},
-		"our private address": {func(w *world) {
-			w.dns[name], w.servers = []string{"10.0.0.2"}, map[string]server{"10.0.0.2:80": w.plain}
-		}, "failed", "can’t be reached from the internet", true},
-		"another node": {func(w *world) {
-			w.dns[name], w.opts.Members = []string{here, "198.51.100.1"}, func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("198.51.100.1")} }
-		}, "done done done waiting", here + " and 198.51.100.1", false},
-		"another server that redirects to HTTPS": {func(w *world) {
-			w.dns[name], w.servers["198.51.100.1:80"] = []string{"198.51.100.1"}, server{Handler: http.RedirectHandler("https://"+name+probePath, http.StatusFound)}
-		}, "failed", "not to this gateway", true},
-		"only port 443": {func(w *world) {
-			delete(w.servers, here+":80")
-			w.opts.Listen = func(port int) error { return map[int]error{80: errors.New("it is in use")}[port] }
-		}, "done failed done waiting", "It is in use.", false},
-		"ordered":   {func(*world) {}, "done done done waiting", "Requested", false},
-		"issued":    {func(w *world) { w.cert.State = "valid" }, "done done done done", "", true},
-		"refused":   {func(w *world) { w.cert.Failed = true }, "done done done failed", "firewall", false},
-		"untrusted": {func(w *world) { w.cert.State, w.cert.Todo = "valid", "Renew it." }, "done done done done", "Renew it.", true},
-		"behind a CDN": {func(w *world) {
-			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]server{"198.51.100.1:80": w.plain, "198.51.100.1:443": w.secure}
-		}, "done done done waiting", "", false},
-		"behind a CDN that needs the name": {func(w *world) {
-			w.secure.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-				return nil, map[string]error{"": errors.New("no name")}[hello.ServerName]
-			}
-			w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]server{"198.51.100.1:443": w.secure}
-		}, "done waiting done waiting", "", false},
-		"proxy that hides HTTPS": {func(w *world) {
-			w.servers[here+":443"] = server{http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-				r.TLS = nil
-				w.plain.ServeHTTP(out, r)
-			}), w.secure.tls}
-		}, "done done failed waiting", "X-Forwarded-Proto", false},
-		"proxy that redirects to HTTPS": {func(w *world) {
-			w.servers[here+":80"] = server{Handler: http.RedirectHandler("https://"+name+probePath, http.StatusFound)}
-		}, "done done done waiting", "", false},
-		"certificate of a proxy": {func(w *world) { w.opts.Authorities.AddCert(w.secure.tls.Certificates[0].Leaf) }, "done done done done", "Valid until 4 March 2100", true},
-		"no issuer":              {func(w *world) { w.opts.Issues = func() bool { return false } }, "done done done failed", "accept the terms", true},
-		"nothing is ordered by a handshake": {func(w *world) {
-			w.secure.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-				w.cert.Failed = w.cert.Failed || hello.ServerName != ""
-				return nil, nil
-			}
-		}, "done done done waiting", "", false},
-		"server that hangs": {func(w *world) {
-			w.servers[here+":80"] = server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-w.t.Context().Done() })}
-		}, "done waiting done waiting", "another server answers", false},
-		"ports that can't be opened": {func(w *world) {
-			w.servers = nil
-			w.opts.Listen = func(port int) error { return remedy.Add(fmt.Errorf("another program uses port %d", port), "stop it") }
-		}, "done failed failed", "Another program uses port 443. Stop it.", true},
-		"router without hairpinning": {func(w *world) {
-			behindRouter(w)
-			w.visit("192.168.1.9", "http://"+name+"/")
-			w.visit("198.51.100.9", "https://"+name+probePath)
-			w.opts.Members = func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("198.51.100.2")} }
-			w.visit("198.51.100.2", "https://"+name+"/")
-			w.visit("198.51.100.9", "http://"+here+"/")
-		}, "done waiting waiting waiting", "Can’t be checked from here. Waiting for the first request from outside. In your router or firewall, forward TCP port 443", false},
-		"request from outside": {func(w *world) {
-			behindRouter(w)
-			w.visit("198.51.100.9", "https://"+name+"/")
-		}, "done waiting done waiting", "A request from outside has arrived", false},
-		"requests at both ports": {func(w *world) {
-			behindRouter(w)
-			w.visit("198.51.100.9", "http://"+name+"/")
-			w.visit("198.51.100.9", "https://"+name+"/")
-		}, "done done done waiting", "", false},
+		"no record": {change: func(w *world) { w.dns = nil }, states: "waiting", text: "Waiting for the DNS record", noOrder: true},
+		"another server": {
+			change: func(w *world) { w.dns[name] = []string{"198.51.100.1"} },
+			states: "failed", text: "change the record to " + here, noOrder: true,
+		},
+		"private address": {change: func(w *world) { w.dns[name] = []string{"10.0.0.2"} }, states: "failed", text: "public IP address", noOrder: true},
+		"old AAAA record": {
+			change: func(w *world) { w.dns[name] = []string{here, "2001:db8::1"} },
+			states: "failed", text: "delete the AAAA record with 2001:db8::1", noOrder: true,
+		},
+		"our private address": {
+			change: func(w *world) {
+				w.dns[name], w.servers = []string{"10.0.0.2"}, map[string]server{"10.0.0.2:80": w.plain}
+			},
+			states: "failed", text: "can’t be reached from the internet", noOrder: true,
+		},
+		"another node": {
+			change: func(w *world) {
+				w.dns[name], w.opts.Members = []string{here, "198.51.100.1"}, func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("198.51.100.1")} }
+			},
+			states: "done done done waiting", text: here + " and 198.51.100.1",
+		},
+		"another server that redirects to HTTPS": {
+			change: func(w *world) {
+				w.dns[name], w.servers["198.51.100.1:80"] = []string{"198.51.100.1"}, server{Handler: http.RedirectHandler("https://"+name+probePath, http.StatusFound)}
+			},
+			states: "failed", text: "not to this gateway", noOrder: true,
+		},
+		"only port 443": {
+			change: func(w *world) {
+				delete(w.servers, here+":80")
+				w.opts.Listen = func(port int) error { return map[int]error{80: errors.New("it is in use")}[port] }
+			},
+			states: "done failed done waiting", text: "It is in use.",
+		},
+		"ordered": {change: func(*world) {}, states: "done done done waiting", text: "Requested"},
+		"issued":  {change: func(w *world) { w.cert.State = "valid" }, states: "done done done done", noOrder: true},
+		"refused": {change: func(w *world) { w.cert.Failed = true }, states: "done done done failed", text: "firewall"},
+		"untrusted": {
+			change: func(w *world) { w.cert.State, w.cert.Todo = "valid", "Renew it." },
+			states: "done done done done", text: "Renew it.", noOrder: true,
+		},
+		"behind a CDN": {
+			change: func(w *world) {
+				w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]server{"198.51.100.1:80": w.plain, "198.51.100.1:443": w.secure}
+			},
+			states: "done done done waiting",
+		},
+		"behind a CDN that needs the name": {
+			change: func(w *world) {
+				w.secure.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+					return nil, map[string]error{"": errors.New("no name")}[hello.ServerName]
+				}
+				w.dns[name], w.servers = []string{"198.51.100.1"}, map[string]server{"198.51.100.1:443": w.secure}
+			},
+			states: "done waiting done waiting",
+		},
+		"proxy that hides HTTPS": {
+			change: func(w *world) {
+				w.servers[here+":443"] = server{http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+					r.TLS = nil
+					w.plain.ServeHTTP(out, r)
+				}), w.secure.tls}
+			},
+			states: "done done failed waiting", text: "X-Forwarded-Proto",
+		},
+		"proxy that redirects to HTTPS": {
+			change: func(w *world) {
+				w.servers[here+":80"] = server{Handler: http.RedirectHandler("https://"+name+probePath, http.StatusFound)}
+			},
+			states: "done done done waiting",
+		},
+		"certificate of a proxy": {
+			change: func(w *world) { w.opts.Authorities.AddCert(w.secure.tls.Certificates[0].Leaf) },
+			states: "done done done done", text: "Valid until 4 March 2100", noOrder: true,
+		},
+		"no issuer": {
+			change: func(w *world) { w.opts.Issues = func() bool { return false } },
+			states: "done done done failed", text: "accept the terms", noOrder: true,
+		},
+		"nothing is ordered by a handshake": {
+			change: func(w *world) {
+				w.secure.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+					w.cert.Failed = w.cert.Failed || hello.ServerName != ""
+					return nil, nil
+				}
+			},
+			states: "done done done waiting",
+		},
+		"server that hangs": {
+			change: func(w *world) {
+				w.servers[here+":80"] = server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-w.t.Context().Done() })}
+			},
+			states: "done waiting done waiting", text: "another server answers",
+		},
+		"ports that can't be opened": {
+			change: func(w *world) {
+				w.servers = nil
+				w.opts.Listen = func(port int) error { return remedy.Add(fmt.Errorf("another program uses port %d", port), "stop it") }
+			},
+			states: "done failed failed", text: "Another program uses port 443. Stop it.", noOrder: true,
+		},
+		"router without hairpinning": {
+			change: func(w *world) {
+				behindRouter(w)
+				w.visit("192.168.1.9", "http://"+name+"/")
+				w.visit("198.51.100.9", "https://"+name+probePath)
+				w.opts.Members = func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("198.51.100.2")} }
+				w.visit("198.51.100.2", "https://"+name+"/")
+				w.visit("198.51.100.9", "http://"+here+"/")
+			},
+			states: "done waiting waiting waiting",
+			text:   "Can’t be checked from here. Waiting for the first request from outside. In your router or firewall, forward TCP port 443",
+		},
+		"request from outside": {
+			change: func(w *world) {
+				behindRouter(w)
+				w.visit("198.51.100.9", "https://"+name+"/")
+			},
+			states: "done waiting done waiting", text: "A request from outside has arrived",
+		},
+		"requests at both ports": {
+			change: func(w *world) {
+				behindRouter(w)
+				w.visit("198.51.100.9", "http://"+name+"/")
+				w.visit("198.51.100.9", "https://"+name+"/")
+			},
+			states: "done done done waiting",
+		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			w.set(Answer{Name: "https://Get.Acme.org/", IP: here})
-			w.dns[name] = []string{here}
-			tt.change(w)
-			status, err := w.Status(t.Context())
-			require.NoError(t, err)
-			var states, texts []string
-			for _, c := range status.Checks {
-				states, texts = append(states, string(c.State)), append(texts, c.Text, c.Todo)
-			}
-			if strings.Join(states, " ") != tt.states || !strings.Contains(strings.Join(texts, " "), tt.text) || w.ordered == tt.noOrder {
-				t.Errorf("%s: got %v, ordered: %v, %q; want %s with %q", title, states, w.ordered, texts, tt.states, tt.text)
-			}
-			if answers := w.Answers(t.Context(), name); !answers && strings.Contains(title, "CDN") || answers && (strings.HasPrefix(title, "another server") || strings.Contains(title, "private")) {
-				t.Errorf("%s: answers: %v", title, answers)
-			}
-			if !slices.Equal(status.Records, []Record{{"A", "get", here}}) || status.Done != (tt.states == "done done done done") || status.LacksRecords() != (len(states) == 1) {
-				t.Errorf("%s: got the records %v, done: %v", title, status.Records, status.Done)
-			}
+		t.Run(title, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				w.set(Answer{Name: "https://Get.Acme.org/", IP: here})
+				w.dns[name] = []string{here}
+				tt.change(w)
+
+				status, err := w.Status(t.Context())
+				require.NoError(t, err)
+				var states, texts []string
+				for _, c := range status.Checks {
+					states, texts = append(states, string(c.State)), append(texts, c.Text, c.Todo)
+				}
+				assert.Equal(t, tt.states, strings.Join(states, " "), "states of the checks")
+				assert.Contains(t, strings.Join(texts, " "), tt.text, "texts of the checks")
+				assert.Equal(t, !tt.noOrder, w.ordered, "whether a certificate was ordered")
+
+				answers := w.Answers(t.Context(), name)
+				if strings.Contains(title, "CDN") {
+					assert.True(t, answers, "the gateway must answer at its name")
+				}
+				if strings.HasPrefix(title, "another server") || strings.Contains(title, "private") {
+					assert.False(t, answers, "the gateway must not seem to answer at its name")
+				}
+
+				assert.Equal(t, []Record{{"A", "get", here}}, status.Records, "Records")
+				assert.Equal(t, tt.states == "done done done done", status.Done, "Done")
+				assert.Equal(t, len(states) == 1, status.LacksRecords(), "LacksRecords")
+			})
 		})
 	}
 }
@@ -264,11 +331,11 @@ func TestRedirectsToHTTPSEnd(t *testing.T) {
 		hidden       bool // a proxy passes all requests on over HTTP, and adds no header
 		want         string
 	}{
-		{"GET", "/admin", false, "admin /admin"},
-		{"HEAD", "/admin", false, "admin /admin"},
-		{"GET", "/admin/a%2Fb?from=1&to=2", false, "admin /admin/a%2Fb?from=1&to=2"},
-		{"GET", "/admin/", true, "X-Forwarded-Proto."},
-		{"POST", "/admin/v1/sql", false, "need HTTPS."},
+		{method: "GET", path: "/admin", want: "admin /admin"},
+		{method: "HEAD", path: "/admin", want: "admin /admin"},
+		{method: "GET", path: "/admin/a%2Fb?from=1&to=2", want: "admin /admin/a%2Fb?from=1&to=2"},
+		{method: "GET", path: "/admin/", hidden: true, want: "X-Forwarded-Proto."},
+		{method: "POST", path: "/admin/v1/sql", want: "need HTTPS."},
 	} {
 		got, at := httptest.NewRecorder(), "http://"+name+tt.path
 		for i := 0; i < 3 && at != ""; i++ {
@@ -280,9 +347,8 @@ func TestRedirectsToHTTPSEnd(t *testing.T) {
 			h.ServeHTTP(got, r)
 			at = got.Header().Get("Location")
 		}
-		if at != "" || !strings.Contains(got.Body.String()+" ", tt.want+" ") {
-			t.Errorf("%+v: got %s", tt, got.Body)
-		}
+		assert.Empty(t, at, "%s %s: location after three redirects", tt.method, tt.path)
+		assert.Contains(t, got.Body.String()+" ", tt.want+" ", "%s %s: last response", tt.method, tt.path)
 	}
 	got := httptest.NewRecorder()
 	if h.ServeHTTP(got, httptest.NewRequest("POST", "https://"+name+"/admin?"+redirected, nil)); got.Code != http.StatusOK {
@@ -309,9 +375,7 @@ func TestWrongAnswersAreRefused(t *testing.T) {
 		"would take static.acme.org from acme": {Name: "acme.org"},
 		"from the internet":                    {Name: name, IP: "192.168.1.5"},
 	} {
-		if err := w.Set(t.Context(), operator, in); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%+v: got %v, want %q", in, err, want)
-		}
+		assert.ErrorContains(t, w.Set(t.Context(), operator, in), want, "%+v", in)
 	}
 	for _, path := range []string{"/readyz", "/healthz"} {
 		w.apply(file("beta", path))
@@ -319,9 +383,10 @@ func TestWrongAnswersAreRefused(t *testing.T) {
 			t.Errorf("%s would move to the address and be hidden there, but it was accepted", path)
 		}
 	}
-	if err := w.Set(t.Context(), catalog.Actor{Kind: "user", ID: "u"}, Answer{Local: true}); err == nil || w.store.View().Address() != nil {
-		t.Errorf("a user got %v, and the address is %+v", err, w.store.View().Address())
-	}
+
+	err := w.Set(t.Context(), catalog.Actor{Kind: "user", ID: "u"}, Answer{Local: true})
+	assert.Error(t, err, "a user must not set the address")
+	assert.Nil(t, w.store.View().Address(), "address after a user's attempt")
 }
 
 func TestPackagesFollowTheAddress(t *testing.T) {
@@ -341,12 +406,14 @@ func TestPackagesFollowTheAddress(t *testing.T) {
 	} {
 		w.set(Answer{Name: want[0]})
 		view := w.store.View()
-		if got := view.Package("acme").DomainNames(); !slices.Equal(got, want) || view.Count(catalog.KindDomain) != len(want)+1 || view.ServingDomain(want[0]) == nil {
-			t.Errorf("got %v and %d domains, want %v", got, view.Count(catalog.KindDomain), want)
-		}
-		if x, c := view.Pixel("x"), view.Collection("c"); !slices.Equal(x.Domains, want) || c.Domain != want[len(want)-1] {
-			t.Errorf("the pixel is at %v and the collection at %s, want %v", x.Domains, c.Domain, want)
-		}
+
+		assert.Equal(t, want, view.Package("acme").DomainNames(), "at %s: domains of the package", want[0])
+		assert.Equal(t, len(want)+1, view.Count(catalog.KindDomain), "at %s: number of domains", want[0])
+		assert.NotNil(t, view.ServingDomain(want[0]), "at %s: the name must be served", want[0])
+
+		x, c := view.Pixel("x"), view.Collection("c")
+		assert.Equal(t, want, x.Domains, "at %s: domains of the pixel", want[0])
+		assert.Equal(t, want[len(want)-1], c.Domain, "at %s: domain of the collection", want[0])
 	}
 	w.cert.State = "valid" // it has worked, although it has no record at the moment
 	if w.set(Answer{Name: "new.acme.org"}); w.store.View().ServingDomain("dl.acme.org") == nil {
@@ -374,54 +441,79 @@ func TestPackagesStayUnlessTheyAreOneOwnersOnThisMachine(t *testing.T) {
 		w := newWorld(t)
 		w.apply(file("acme", "/dl"))
 		prepare(w)
-		if w.set(Answer{Name: name}); w.store.View().Package("acme").Domains != nil || w.store.View().Address().Host() != name {
-			t.Errorf("%s: the package has moved, or the address wasn't set", title)
-		}
+
+		w.set(Answer{Name: name})
+		assert.Nil(t, w.store.View().Package("acme").Domains, "%s: the package must not move", title)
+		assert.Equal(t, name, w.store.View().Address().Host(), "%s: address", title)
 	}
 }
 
 func TestStatusFollowsAnswersAndFlags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		expect := func(want string) {
+		type summary struct {
+			adminURL    string
+			letsEncrypt bool
+			records     []Record
+			overrides   int
+			checks      []State
+		}
+		expect := func(when string, want summary) {
 			t.Helper()
 			s, err := w.Status(t.Context())
-			got := fmt.Sprint(s.AdminURL, " ", s.LetsEncrypt, " ", s.Records, " ", len(s.Overrides))
+			require.NoError(t, err, when)
+
+			got := summary{adminURL: s.AdminURL, letsEncrypt: s.LetsEncrypt, overrides: len(s.Overrides)}
+			got.records = append(got.records, s.Records...)
 			for _, c := range s.Checks {
-				got += " " + string(c.State)
+				got.checks = append(got.checks, c.State)
 			}
-			if got != want || err != nil {
-				t.Errorf("got %q, %v; want %q", got, err, want)
-			}
+			assert.Equal(t, want, got, when)
 		}
-		expect(" false [] 0")
+		expect("without an address", summary{})
+
 		w.dns[name], w.servers = []string{here}, nil
 		w.set(Answer{Name: name, LetsEncrypt: new(true)})
-		expect("https://get.acme.org/admin true [] 0 waiting")
+		want := summary{adminURL: "https://get.acme.org/admin", letsEncrypt: true, checks: []State{Waiting}}
+		expect("with a name", want)
+
 		w.visit("198.51.100.9", "http://"+name+"/")
-		expect("https://get.acme.org/admin true [] 0 waiting") // callers share a result
+		expect("just after a visit, while callers share the last result", want)
+
 		time.Sleep(statusAge)
-		expect("https://get.acme.org/admin true [] 0 done done waiting waiting")
+		want.checks = []State{Done, Done, Waiting, Waiting}
+		expect("a while after the visit", want)
 
 		w.apply(file("acme", "/dl"), file("beta", "/dl"))
 		w.dns["acme.org"] = []string{here}
 		w.set(Answer{Name: name, IP: "[::ffff:" + here + "]"})
 		w.set(Answer{Name: "acme.org"})
-		const records = "https://acme.org/admin true [{A @ 203.0.113.7} {A * 203.0.113.7}] 0 done waiting waiting waiting "
-		expect(records + "waiting")
+		want.adminURL = "https://acme.org/admin"
+		want.records = []Record{{"A", "@", "203.0.113.7"}, {"A", "*", "203.0.113.7"}}
+		want.checks = []State{Done, Waiting, Waiting, Waiting, Waiting}
+		expect("with two owners", want)
 		if !(Status{Records: []Record{{}}, Checks: []Check{{Name: "hosts", State: Waiting}}}).LacksRecords() {
 			t.Error("the record for other hosts isn't asked for")
 		}
+
 		w.dns["acme.gateway.acme.org"], w.dns["beta.gateway.acme.org"] = []string{here}, []string{here}
 		time.Sleep(statusAge)
-		expect(records + "done")
+		want.checks = []State{Done, Waiting, Waiting, Waiting, Done}
+		expect("with records for the owners' hosts", want)
 
 		w.opts.AdminURL, w.opts.BaseDomain, w.opts.Public = "https://admin.test", "gate.test", []netip.Addr{netip.MustParseAddr("2001:db8::7")}
 		w.set(Answer{Name: "acme.org", LetsEncrypt: new(false)})
-		expect("https://admin.test false [{AAAA @ 2001:db8::7}] 2 failed")
+		expect("with flags that differ from the answer", summary{
+			adminURL: "https://admin.test", records: []Record{{"AAAA", "@", "2001:db8::7"}}, overrides: 2, checks: []State{Failed},
+		})
+
 		w.opts.AdminURL, w.opts.BaseDomain = "https://acme.org/admin", "acme.org"
 		time.Sleep(statusAge)
-		expect("https://acme.org/admin false [{AAAA @ 2001:db8::7} {AAAA * 2001:db8::7}] 0 failed")
+		expect("with flags that agree with the answer", summary{
+			adminURL: "https://acme.org/admin",
+			records:  []Record{{"AAAA", "@", "2001:db8::7"}, {"AAAA", "*", "2001:db8::7"}},
+			checks:   []State{Failed},
+		})
 	})
 }
 
