@@ -2,7 +2,6 @@ package domains
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -188,18 +188,15 @@ func newTestVerifier(t testing.TB, records ...string) *testVerifier {
 func (v *testVerifier) apply(ops ...catalog.Op) {
 	v.t.Helper()
 	result, err := v.opts.Propose(v.t.Context(), catalog.NewCommand(v.opts.Now(), catalog.Actor{Kind: "local"}, ops...))
-	if err != nil || len(result.Errors) > 0 {
-		v.t.Fatal(err, result.Err())
-	}
+	require.NoError(v.t, err)
+	require.Empty(v.t, result.Errors, "the catalog refused the change: %v", result.Err())
 }
 
 // lead runs the leader's checks until the test ends.
 func (v *testVerifier) lead() {
 	var leader sync.WaitGroup
 	leader.Go(func() {
-		if err := v.Run(v.t.Context(), 1); !errors.Is(err, context.Canceled) {
-			v.t.Error(err)
-		}
+		assert.ErrorIs(v.t, v.Run(v.t.Context(), 1), context.Canceled)
 	})
 	v.t.Cleanup(leader.Wait)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -63,8 +64,11 @@ func TestRecordsTarget(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := records{resolver: patientResolver(z.address), base: base, members: members}
 			got := r.target(t.Context(), tt.name)
-			if got.Outcome != tt.outcome || !strings.Contains(got.Text, tt.text) || tt.text == "" && got.Text != "" {
-				t.Errorf("got %+v, want %v, %q", got, tt.outcome, tt.text)
+			assert.Equal(t, tt.outcome, got.Outcome, "outcome with the text %q", got.Text)
+			if tt.text == "" {
+				assert.Empty(t, got.Text, "Text")
+			} else {
+				assert.Contains(t, got.Text, tt.text, "Text")
 			}
 		})
 	}
@@ -78,14 +82,16 @@ func TestNextNameServerIsAskedAfterAFailure(t *testing.T) {
 	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordRight {
 		t.Errorf("got %+v, want %v from the third server", got, catalog.RecordRight)
 	}
+
 	r.resolver = &Resolver{servers: []string{silent.address}, timeout: 10 * time.Millisecond}
-	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown || !strings.Contains(got.Text, "to look up get.acme.org (timeout)") {
-		t.Errorf("got %+v, want a timeout", got)
-	}
+	got := r.target(t.Context(), "get.acme.org")
+	assert.Equal(t, catalog.RecordUnknown, got.Outcome, "with a silent server: Outcome")
+	assert.Contains(t, got.Text, "to look up get.acme.org (timeout)", "with a silent server: Text")
+
 	r.resolver = patientResolver()
-	if got := r.target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown || !strings.Contains(got.Text, "--dns-resolver") {
-		t.Errorf("without servers: got %+v", got)
-	}
+	got = r.target(t.Context(), "get.acme.org")
+	assert.Equal(t, catalog.RecordUnknown, got.Outcome, "without servers: Outcome")
+	assert.Contains(t, got.Text, "--dns-resolver", "without servers: Text")
 }
 
 func TestRecordsProof(t *testing.T) {
@@ -113,9 +119,8 @@ func TestRecordsProof(t *testing.T) {
 			z := newZones(t, tt.records...)
 			r := records{resolver: patientResolver(z.address), base: base}
 			got := r.proof(t.Context(), &catalog.Domain{Name: "get.acme.org", Owner: "acme", Code: "secret"})
-			if got.Outcome != tt.outcome || !strings.Contains(got.Text, tt.text) {
-				t.Errorf("got %+v, want %v, %q", got, tt.outcome, tt.text)
-			}
+			assert.Equal(t, tt.outcome, got.Outcome, "outcome with the text %q", got.Text)
+			assert.Contains(t, got.Text, tt.text, "Text")
 		})
 	}
 	z := newZones(t, at+`get.acme.org. 60 IN TXT ""`)
@@ -130,9 +135,11 @@ func TestProofName(t *testing.T) {
 	for _, d := range []*catalog.Domain{{Owner: "acme"}, {Owner: long}, {Owner: "new", ClaimedAs: "acme"}} {
 		d.Name = "get.acme.org"
 		name := ProofName(d)
-		if label, _, _ := strings.Cut(name, "."); len(label) > 63 || !strings.HasSuffix(name, ".get.acme.org") {
-			t.Errorf("got %s, want a label of at most 63 bytes before get.acme.org", name)
-		}
+
+		label, _, _ := strings.Cut(name, ".")
+		assert.LessOrEqual(t, len(label), 63, "length of the first label of %s", name)
+		assert.Regexp(t, `\.get\.acme\.org$`, name, "name of the proof")
+
 		if want := "_tallygate-challenge-acme.get.acme.org"; d.Owner != long && name != want {
 			t.Errorf("got %s, want %s", name, want)
 		}
@@ -142,9 +149,8 @@ func TestProofName(t *testing.T) {
 func TestAddressIsNotWrongWhileTheGatewaysOwnIsUnknown(t *testing.T) {
 	v := newTestVerifier(t, "get.acme.org. 60 IN A 192.0.2.1")
 	v.zones.failWith(dns.RcodeServerFailure, base)
-	if got := v.records().target(t.Context(), "get.acme.org"); got.Outcome != catalog.RecordUnknown {
-		t.Errorf("got %+v", got)
-	}
+	got := v.records().target(t.Context(), "get.acme.org")
+	assert.Equal(t, catalog.RecordUnknown, got.Outcome, "outcome with the text %q", got.Text)
 }
 
 func TestLookup(t *testing.T) {
@@ -162,7 +168,7 @@ func TestLookup(t *testing.T) {
 
 // The catalog would refuse the result of the check.
 func TestFindingsFitTheCatalog(t *testing.T) {
-	if got := finding(catalog.RecordWrong, "\x00%s", strings.Repeat("é", 1000)).Text; len(got) > catalog.MaxDescriptionBytes || got != catalog.Cleaned(got) {
-		t.Errorf("got %d bytes: %q", len(got), got)
-	}
+	got := finding(catalog.RecordWrong, "\x00%s", strings.Repeat("é", 1000)).Text
+	assert.LessOrEqual(t, len(got), catalog.MaxDescriptionBytes, "bytes of the text")
+	assert.Equal(t, catalog.Cleaned(got), got, "the text must need no cleaning")
 }

@@ -2,11 +2,11 @@ package domains
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -17,9 +17,10 @@ const oldServer = "get.acme.org. 60 IN A 203.0.113.7"
 func (v *testVerifier) expect(step, id string, after time.Duration, state catalog.DomainState, words string) {
 	v.t.Helper()
 	v.checkAfter(id, after)
-	if s := v.status(id); s.State != state || s.Serves != state.Serves() || !strings.Contains(s.Summary+" "+s.Todo, words) {
-		v.t.Errorf("%s: got %s, want %s with %q: %s %s", step, s.State, state, words, s.Summary, s.Todo)
-	}
+	s := v.status(id)
+	assert.Equal(v.t, state, s.State, "%s: State", step)
+	assert.Equal(v.t, state.Serves(), s.Serves, "%s: Serves", step)
+	assert.Contains(v.t, s.Summary+" "+s.Todo, words, step)
 }
 
 func (v *testVerifier) isListed(id string) bool {
@@ -72,9 +73,9 @@ func TestFirstProofHoldsTheName(t *testing.T) {
 
 	v.zones.set(t, oldServer, v.proofOf(second))
 	v.expect("second, after the first proof is gone", second, time.Minute, catalog.Pending, "another owner is served")
-	if !v.store.View().DomainCheck(first).Next.IsZero() || v.isListed(second) {
-		t.Error("the next check isn't that of the first claim")
-	}
+	assert.True(t, v.store.View().DomainCheck(first).Next.IsZero(), "the first claim must be checked next")
+	assert.False(t, v.isListed(second), "the second claim must wait for the check of the first")
+
 	v.expect("first, without its proof", first, 0, catalog.Pending, "is missing")
 	if !v.isListed(second) {
 		t.Error("the second claim waits, although the name is free")

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -55,7 +57,6 @@ func TestChecksOfClientsAreLimited(t *testing.T) {
 	}
 
 	checks, most := (v.zones.asked()-before)/perCheck, int(time.Since(start)/v.switches.pause)+1
-	if checks < 3 || checks > most {
-		t.Errorf("300 clients started %d checks, want 3 to %d", checks, most)
-	}
+	assert.GreaterOrEqual(t, checks, 3, "checks that 300 clients started")
+	assert.LessOrEqual(t, checks, most, "checks that 300 clients started")
 }

@@ -1,9 +1,11 @@
 package domains
 
 import (
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -45,9 +47,8 @@ func TestDomainCannotBeTakenOver(t *testing.T) {
 			v := newTestVerifier(t)
 			acme := v.claim("acme", "get.acme.org")
 			v.zones.set(t, append(tt.records, rightRecord, v.proofOf(acme))...)
-			if s := v.checkAfter(acme, 0); s != catalog.Verified {
-				t.Fatal(s, v.status(acme).Summary)
-			}
+			require.Equal(t, catalog.Verified, v.checkAfter(acme, 0), "acme's claim: %s", v.status(acme).Summary)
+
 			name, err := catalog.CanonicalDomain(tt.name)
 			if err != nil {
 				return // rejected before any check
@@ -68,13 +69,13 @@ func TestDomainCannotBeTakenOver(t *testing.T) {
 func TestLookalikeNamesAreShownInPunycode(t *testing.T) {
 	v := newTestVerifier(t)
 	name, err := catalog.CanonicalDomain("get.аcme.org") // with a Cyrillic а
-	if err != nil || name == "get.acme.org" {
-		t.Fatal(name, err)
-	}
+	require.NoError(t, err)
+	require.NotEqual(t, "get.acme.org", name, "canonical form of the lookalike")
+
 	id := v.claim("mallory", name)
-	if s := v.status(id); !strings.HasPrefix(s.Name, "get.xn--") || s.Shown != "get.аcme.org" {
-		t.Errorf("got %+v, want the name in punycode", s)
-	}
+	s := v.status(id)
+	assert.Regexp(t, `^get\.xn--`, s.Name, "name in punycode")
+	assert.Equal(t, "get.аcme.org", s.Shown, "shown name")
 }
 
 func TestSpellingsOfAnInternationalNameAreEqual(t *testing.T) {
@@ -82,9 +83,8 @@ func TestSpellingsOfAnInternationalNameAreEqual(t *testing.T) {
 	const name = "xn--bcher-kva.acme.org"
 	holder := v.claim("acme", name)
 	v.zones.set(t, name+". 60 IN CNAME gw.example.org.", v.proofOf(holder))
-	if s := v.checkAfter(holder, 0); s != catalog.Verified {
-		t.Fatal(s, v.status(holder).Summary)
-	}
+	require.Equal(t, catalog.Verified, v.checkAfter(holder, 0), "the holder's claim: %s", v.status(holder).Summary)
+
 	for _, spelling := range []string{"bücher.acme.org", "BÜCHER.acme.org", "bu\u0308cher.acme.org", "XN--BCHER-KVA.acme.org", "bücher。acme.org.", "b\u00adücher.acme.org"} {
 		got, err := catalog.CanonicalDomain(spelling)
 		if err != nil {
@@ -123,17 +123,16 @@ func TestFirstVerifierOwnsTheDomain(t *testing.T) {
 	v := newTestVerifier(t)
 	a, m := v.claim("acme", "get.acme.org"), v.claim("mallory", "get.acme.org")
 	v.zones.set(t, rightRecord, v.proofOf(a), v.proofOf(m))
-	if s := v.checkAfter(m, 0); s != catalog.Verified {
-		t.Fatal(s)
-	}
-	if s := v.checkAfter(a, time.Hour); s != catalog.Pending || !strings.Contains(v.status(a).Summary, "another owner is served") {
-		t.Error(s, v.status(a).Summary)
-	}
+	require.Equal(t, catalog.Verified, v.checkAfter(m, 0), "the claim that is checked first")
+	assert.Equal(t, catalog.Pending, v.checkAfter(a, time.Hour), "the claim that is checked second")
+	assert.Contains(t, v.status(a).Summary, "another owner is served", "summary of the second claim")
+
 	v.checkAfter(m, 0)
 	v.checkAfter(a, firstPause)
-	if view := v.store.View(); !view.DomainCheck(a).Next.After(v.now) || view.DomainCheck(m).Next.IsZero() {
-		t.Error("the claims cause checks without a pause")
-	}
+
+	view := v.store.View()
+	assert.Greater(t, view.DomainCheck(a).Next, v.now, "the next check of the pending claim must follow a pause")
+	assert.False(t, view.DomainCheck(m).Next.IsZero(), "the next check of the verified claim must follow a pause")
 }
 
 // A verified owner only loses a domain to another one when its own record has disappeared, because the
@@ -143,24 +142,25 @@ func TestNewZoneOwnerReplacesTheOldClaim(t *testing.T) {
 	old, next := v.claim("acme", "get.acme.org"), v.claim("mallory", "get.acme.org")
 	v.zones.set(t, rightRecord, v.proofOf(old))
 	v.checkAfter(old, 0)
+
 	v.zones.set(t, rightRecord, v.proofOf(next))
-	if s := v.checkAfter(next, time.Hour); s != catalog.Pending || v.state(old) != catalog.Verified {
-		t.Fatalf("taken over while verified: %s, %s", s, v.state(old))
-	}
+	require.Equal(t, catalog.Pending, v.checkAfter(next, time.Hour), "the new claim, while the old one is verified")
+	require.Equal(t, catalog.Verified, v.state(old), "the old claim, before its next check")
+
 	if last := v.store.View().DomainCheck(old); !last.Next.IsZero() {
 		t.Error("the new claim didn't schedule a check of the old one")
 	}
-	if s := v.checkAfter(old, time.Second); s != catalog.Failing {
-		t.Fatal(s)
-	}
+	require.Equal(t, catalog.Failing, v.checkAfter(old, time.Second), "the old claim, without its proof")
+
 	v.zones.set(t, rightRecord)
 	if v.checkAfter(next, time.Hour); v.state(old) != catalog.Failing {
 		t.Fatal("a claim without a proof ended the old one")
 	}
+
 	v.zones.set(t, rightRecord, v.proofOf(next))
-	if s := v.checkAfter(next, time.Hour); s != catalog.Verified || v.state(old) != catalog.Lost {
-		t.Fatalf("the new claim is %s, and the old one %s", s, v.state(old))
-	}
+	require.Equal(t, catalog.Verified, v.checkAfter(next, time.Hour), "the new claim, after the takeover")
+	require.Equal(t, catalog.Lost, v.state(old), "the old claim, after the takeover")
+
 	v.zones.set(t, rightRecord, v.proofOf(next), v.proofOf(old))
 	if s := v.checkAfter(old, 7*time.Hour); s != catalog.Lost {
 		t.Errorf("the former owner's claim is %s, want %s", s, catalog.Lost)
@@ -173,8 +173,7 @@ func TestDomainAddedByOperatorCannotBeTakenOver(t *testing.T) {
 	m := v.claim("mallory", "get.acme.org")
 	v.zones.set(t, rightRecord, v.proofOf(m))
 	for range 3 {
-		if s := v.checkAfter(m, 24*time.Hour); s != catalog.Pending || v.state("set") != catalog.Asserted {
-			t.Fatal(s, v.state("set"))
-		}
+		require.Equal(t, catalog.Pending, v.checkAfter(m, 24*time.Hour), "mallory's claim")
+		require.Equal(t, catalog.Asserted, v.state("set"), "the operator's domain")
 	}
 }

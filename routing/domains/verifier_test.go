@@ -24,14 +24,19 @@ func TestDomainStates(t *testing.T) {
 	id := v.claim("acme", "get.acme.org")
 	want := func(step string, got, state catalog.DomainState, words string) {
 		t.Helper()
-		if s := v.status(id); got != state || !strings.Contains(s.Summary+" "+s.Todo, words) {
-			t.Errorf("%s: got %s, want %s with %q: %s %s", step, got, state, words, s.Summary, s.Todo)
-		}
+		s := v.status(id)
+		assert.Equal(t, state, got, step)
+		assert.Contains(t, s.Summary+" "+s.Todo, words, step)
 	}
 	want("new", v.state(id), catalog.Pending, "Set the records below")
-	if s := v.status(id); s.Serves || s.Shown != "" || s.CheckedAt != nil || s.NextCheckAt != nil || s.ServesUntil != nil || s.Certificate.State != "none" {
-		t.Errorf("new: got %+v", s)
-	}
+	s := v.status(id)
+	assert.False(t, s.Serves, "new: Serves")
+	assert.Empty(t, s.Shown, "new: Shown")
+	assert.Nil(t, s.CheckedAt, "new: CheckedAt")
+	assert.Nil(t, s.NextCheckAt, "new: NextCheckAt")
+	assert.Nil(t, s.ServesUntil, "new: ServesUntil")
+	assert.Equal(t, "none", s.Certificate.State, "new: Certificate.State")
+
 	v.zones.failWith(dns.RcodeRefused, "get.acme.org")
 	v.zones.failWith(dns.RcodeRefused, "_tallygate-challenge-acme.get.acme.org")
 	want("name server refuses", v.checkAfter(id, 0), catalog.Pending, "Not served yet: its records could not be read")
@@ -42,9 +47,10 @@ func TestDomainStates(t *testing.T) {
 	want("without the TXT record", v.checkAfter(id, time.Hour), catalog.Pending, "is missing (the name doesn't exist)")
 	v.zones.set(t, rightRecord, v.proofOf(id))
 	want("with both records", v.checkAfter(id, time.Hour), catalog.Verified, "Served.")
-	if s := v.status(id); s.Todo != "" || s.Records[0].Outcome != catalog.RecordRight || s.Records[1].Outcome != catalog.RecordRight {
-		t.Errorf("got %+v, want two correct records", s)
-	}
+	s = v.status(id)
+	assert.Empty(t, s.Todo, "with both records: Todo")
+	assert.Equal(t, catalog.RecordRight, s.Records[0].Outcome, "with both records: first record")
+	assert.Equal(t, catalog.RecordRight, s.Records[1].Outcome, "with both records: second record")
 
 	v.zones.failWith(dns.RcodeServerFailure, "get.acme.org")
 	want("name server fails", v.checkAfter(id, 7*time.Hour), catalog.Verified, "SERVFAIL")
@@ -56,14 +62,15 @@ func TestDomainStates(t *testing.T) {
 	want("name server fails after the grace period", v.checkAfter(id, 72*time.Hour), catalog.Failing, "SERVFAIL")
 	v.zones.repair()
 	want("after the grace period", v.checkAfter(id, 7*time.Hour), catalog.Lost, "No longer served")
-	if s := v.status(id); s.Serves || s.ServesUntil != nil {
-		t.Errorf("after the grace period: got %+v", s)
-	}
+	s = v.status(id)
+	assert.False(t, s.Serves, "after the grace period: Serves")
+	assert.Nil(t, s.ServesUntil, "after the grace period: ServesUntil")
+
 	v.zones.set(t, rightRecord, v.proofOf(id))
 	want("records restored", v.checkAfter(id, 7*time.Hour), catalog.Verified, "Served.")
-	if last := v.store.View().DomainCheck(id); !last.FailingSince.IsZero() || last.Misses != 0 {
-		t.Errorf("records restored: got %+v", last)
-	}
+	last := v.store.View().DomainCheck(id)
+	assert.True(t, last.FailingSince.IsZero(), "records restored: still failing since %s", last.FailingSince)
+	assert.Zero(t, last.Misses, "records restored: Misses")
 }
 
 func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
@@ -71,9 +78,8 @@ func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
 	v.lead()
 	id := v.claim("acme", "get.acme.org")
 	require.NoError(t, v.awaitCheck(t.Context(), id, 0))
-	if s := v.state(id); s != catalog.Pending {
-		t.Fatal(s)
-	}
+	require.Equal(t, catalog.Pending, v.state(id), "state without records")
+
 	v.zones.set(t, rightRecord, v.proofOf(id))
 	v.mu.Lock()
 	v.now = v.now.Add(2 * recentTime)
@@ -85,9 +91,8 @@ func TestLeaderChecksNewClaimsAndOnRequest(t *testing.T) {
 		})
 	}
 	requests.Wait()
-	if s := v.state(id); s != catalog.Verified {
-		t.Error(s, v.status(id).Summary)
-	}
+	assert.Equal(t, catalog.Verified, v.state(id), "state after the requested checks: %s", v.status(id).Summary)
+
 	if err := v.Check(t.Context(), "nobody"); !errors.Is(err, ErrUnknown) {
 		t.Errorf("unknown claim: got %v, want %v", err, ErrUnknown)
 	}
@@ -114,9 +119,9 @@ func TestPausesBetweenChecks(t *testing.T) {
 			d.State, last = nextState(d, last, catalog.DomainFinding{Outcome: catalog.RecordRight}, catalog.DomainFinding{Outcome: tt.target}, now, 3*time.Hour)
 			got, now = append(got, last.Next.Sub(now).String()), last.Next
 		}
-		if strings.Join(got, " ") != tt.pauses || d.State != tt.state {
-			t.Errorf("%s: got %s after pauses of %s, want %s after %s", tt.target, d.State, got, tt.state, tt.pauses)
-		}
+
+		assert.Equal(t, tt.pauses, strings.Join(got, " "), "record %s: pauses", tt.target)
+		assert.Equal(t, tt.state, d.State, "record %s: state", tt.target)
 	}
 }
 
@@ -156,9 +161,10 @@ func TestUnprovedClaimExpires(t *testing.T) {
 	if view.Domain(idle) != nil {
 		t.Error("the unproved claim still exists")
 	}
-	if view.Domain(used) == nil || view.Domain(proved) == nil {
-		t.Error("a claim that is proved or used by a package was deleted")
-	}
+
+	assert.NotNil(t, view.Domain(used), "a claim that a package uses must stay")
+	assert.NotNil(t, view.Domain(proved), "a proved claim must stay")
+
 	for state, expires := range map[catalog.DomainState]bool{catalog.Pending: true, catalog.Lost: true, catalog.Failing: false, catalog.Asserted: false} {
 		for name, inUse := range map[string]bool{"idle.acme.org": false, "used.acme.org": true} {
 			d := &catalog.Domain{Owner: "acme", Name: name, State: state}
@@ -186,17 +192,22 @@ func TestDomainAddedByOperatorIsCheckedUntilItsRecordIsRight(t *testing.T) {
 	due(true, "a while after the leader's start")
 	v.checkAfter("set", 0)
 	due(false, "just checked")
-	if s := v.status("set"); !s.Serves || !strings.Contains(s.Summary, "its DNS records don't lead here") ||
-		s.Todo != "Point get.acme.org to gw.example.org." || len(s.Records) != 1 || s.Records[0].Type != "CNAME" || s.NextCheckAt != nil {
-		t.Errorf("without a record: got %+v", s)
-	}
+	s := v.status("set")
+	assert.True(t, s.Serves, "without a record: Serves")
+	assert.Contains(t, s.Summary, "its DNS records don't lead here", "without a record: Summary")
+	assert.Equal(t, "Point get.acme.org to gw.example.org.", s.Todo, "without a record: Todo")
+	require.Len(t, s.Records, 1, "without a record: Records")
+	assert.Equal(t, "CNAME", s.Records[0].Type, "without a record: type of the record")
+	assert.Nil(t, s.NextCheckAt, "without a record: NextCheckAt")
+
 	v.now = v.now.Add(firstPause)
 	due(true, "after the pause")
 	v.zones.set(t, rightRecord)
 	v.checkAfter("set", time.Hour)
-	if s := v.status("set"); !strings.Contains(s.Summary, "An operator added it") || s.Records[0].Outcome != catalog.RecordRight {
-		t.Errorf("with its record: got %+v", s)
-	}
+	s = v.status("set")
+	assert.Contains(t, s.Summary, "An operator added it", "with its record: Summary")
+	assert.Equal(t, catalog.RecordRight, s.Records[0].Outcome, "with its record: outcome")
+
 	v.mu.Lock()
 	v.now = v.now.Add(30 * 24 * time.Hour)
 	v.mu.Unlock()
@@ -216,9 +227,8 @@ func TestCheckBase(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := newTestVerifier(t, tt.records...).CheckBase(t.Context(), "acme")
-			if (found.Outcome == catalog.RecordRight) != (tt.want == "") || !strings.Contains(found.Text, tt.want) {
-				t.Errorf("got %+v, want %q", found, tt.want)
-			}
+			assert.Equal(t, tt.want == "", found.Outcome == catalog.RecordRight, "whether the records are right: %+v", found)
+			assert.Contains(t, found.Text, tt.want, "Text")
 		})
 	}
 }
@@ -226,9 +236,11 @@ func TestCheckBase(t *testing.T) {
 func TestDomainEqualToTheBaseDomainIsNotServed(t *testing.T) {
 	v := newTestVerifier(t)
 	v.apply(catalog.Op{Domain: &catalog.Domain{ID: "hidden", Owner: "acme", Name: base, State: catalog.Asserted}})
-	if s := v.status("hidden"); s.Serves || !strings.Contains(s.Summary+s.Todo, "--base-domain") {
-		t.Errorf("got %+v, want a domain that isn't served, with the reason", s)
-	}
+
+	s := v.status("hidden")
+	assert.False(t, s.Serves, "the domain must not be served")
+	assert.Contains(t, s.Summary+s.Todo, "--base-domain", "the status must give the reason")
+
 	v.apply(catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: base}})
 	if s := v.status("hidden"); !s.Serves {
 		t.Errorf("as the gateway's address: got %+v", s)
@@ -283,9 +295,8 @@ func TestOnlyTheGatewaysAddressMayBeBehindAProxy(t *testing.T) {
 	} {
 		v.opts.Answers = func(context.Context, string) bool { return tt.answers }
 		v.apply(catalog.Op{Domain: &catalog.Domain{ID: tt.name, Owner: "acme", Name: tt.name, State: catalog.Asserted}})
-		if v.checkAfter(tt.name, time.Hour); !strings.Contains(v.status(tt.name).Summary, tt.want) {
-			t.Errorf("%+v: %s", tt, v.status(tt.name).Summary)
-		}
+		v.checkAfter(tt.name, time.Hour)
+		assert.Contains(t, v.status(tt.name).Summary, tt.want, "summary of %s (the gateway answers: %t)", tt.name, tt.answers)
 	}
 }
 
@@ -295,9 +306,10 @@ func TestRequestedChecksComeFirst(t *testing.T) {
 		v.apply(catalog.Op{DomainCheck: &catalog.DomainCheck{ID: v.claim("acme", name), Next: v.now.Add(after)}})
 	}
 	v.claim("acme", "new.org")
-	if ids, next := v.due(v.now); !slices.Equal(ids, []string{"acme/new.org", "acme/a.org"}) || next != v.now.Add(time.Second) {
-		t.Errorf("got %q, and the next pass at %s", ids, next)
-	}
+
+	ids, next := v.due(v.now)
+	assert.Equal(t, []string{"acme/new.org", "acme/a.org"}, ids, "claims that are due")
+	assert.Equal(t, v.now.Add(time.Second), next, "time of the next pass")
 
 	// The leader's timer would only notice it after a minute.
 	<-v.wake
@@ -332,9 +344,9 @@ func TestFailingDomainWithItsProofIsKept(t *testing.T) {
 	v.zones.set(t, v.proofOf(old))
 	v.checkAfter(old, 7*time.Hour)
 	v.zones.set(t, rightRecord, v.proofOf(old), v.proofOf(next))
-	if s := v.checkAfter(next, 0); s != catalog.Pending || v.state(old) != catalog.Failing {
-		t.Errorf("the new claim is %s, and the old one %s", s, v.state(old))
-	}
+
+	assert.Equal(t, catalog.Pending, v.checkAfter(next, 0), "the new claim")
+	assert.Equal(t, catalog.Failing, v.state(old), "the old claim")
 }
 
 func TestRequestedCheckIsStoredUnlessTheLastIsRecent(t *testing.T) {
@@ -347,9 +359,12 @@ func TestRequestedCheckIsStoredUnlessTheLastIsRecent(t *testing.T) {
 	v.now = v.now.Add(recentTime)
 	for range 2 { // the second request joins the first
 		err := v.Check(ended, id)
-		if last := v.store.View().DomainCheck(id); err == nil || !last.Next.IsZero() || last.Misses != 1 || !last.Proof.Missed() {
-			t.Errorf("got %+v, %v; want a request with the last findings", last, err)
-		}
+		assert.Error(t, err, "a request whose context has ended")
+
+		last := v.store.View().DomainCheck(id)
+		assert.True(t, last.Next.IsZero(), "the check must be due at once, not at %s", last.Next)
+		assert.Equal(t, 1, last.Misses, "misses of the last check")
+		assert.True(t, last.Proof.Missed(), "the last finding, a missing proof, must stay: %+v", last.Proof)
 	}
 	before := v.store.View().Version()
 	if v.checkClaim(ended, 1, id); v.store.View().Version() != before {
