@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestTextFieldsHaveOneColumnAndAreEncoded(t *testing.T) {
@@ -34,14 +36,13 @@ func TestTextFieldsHaveOneColumnAndAreEncoded(t *testing.T) {
 func TestColumnsAreWellFormed(t *testing.T) {
 	exported := map[string]bool{}
 	for i, c := range Columns {
-		if ColumnNamed(c.Name) != c || exported[c.ExportName()] {
-			t.Errorf("column %s: another one has its name, in the store or in exports", c.Name)
-		}
+		assert.Same(t, c, ColumnNamed(c.Name), "column %s: another column has its name", c.Name)
+		assert.False(t, exported[c.ExportName()], "column %s: another column has its name in exports", c.Name)
 		exported[c.ExportName()] = true
 
-		if c.Type == "" || c.Doc == "" {
-			t.Errorf("column %s needs Type and Doc", c.Name)
-		}
+		assert.NotEmpty(t, c.Type, "column %s: Type", c.Name)
+		assert.NotEmpty(t, c.Doc, "column %s: Doc", c.Name)
+
 		if c.NotNull && c.Since > 0 {
 			t.Errorf("column %s can't be NotNull: earlier rows have no value", c.Name)
 		}

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestSetCountable(t *testing.T) {
@@ -81,9 +83,9 @@ func TestSetCountable(t *testing.T) {
 	} {
 		e := tt.event
 		e.SetCountable(tt.request, tt.counts, tt.earlier)
-		if countable := tt.want == "" || tt.want == Bot; e.Uncounted != tt.want || e.Countable != countable {
-			t.Errorf("%s: got uncounted %q, countable %v; want %q, %v", name, e.Uncounted, e.Countable, tt.want, countable)
-		}
+		countable := tt.want == "" || tt.want == Bot
+		assert.Equal(t, tt.want, e.Uncounted, "%s: Uncounted", name)
+		assert.Equal(t, countable, e.Countable, "%s: Countable", name)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -66,9 +67,8 @@ func TestEncodeEachField(t *testing.T) {
 		want := &Event{}
 		reflect.ValueOf(want).Elem().Field(i).Set(all.Field(i))
 		got, err := DecodeBatch(AppendBatch(nil, []*Event{want}))
-		if err != nil || !reflect.DeepEqual(got[0], want) {
-			t.Errorf("%s: got %+v, %v", all.Type().Field(i).Name, got, err)
-		}
+		require.NoError(t, err, "field %s", all.Type().Field(i).Name)
+		assert.Equal(t, want, got[0], "field %s", all.Type().Field(i).Name)
 	}
 }
 
@@ -85,9 +85,9 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 		batch = append(batch, later...)
 	}
 	got, err := DecodeBatch(batch)
-	if err != nil || len(got) != 2 || !reflect.DeepEqual(got[1], e) {
-		t.Errorf("got %+v, %v", got, err)
-	}
+	require.NoError(t, err)
+	require.Len(t, got, 2, "decoded events")
+	assert.Equal(t, e, got[1], "the event that follows unknown fields")
 }
 
 // Releases read formats of catalog commands up to 1, 3 and 7. A new field needs a newer format, which
@@ -126,10 +126,11 @@ func TestOversizedEventsAreTruncated(t *testing.T) {
 	if n := len(got[0].Variables); n != MaxVariableBytes/1004 {
 		t.Errorf("got %d variables, want %d", n, MaxVariableBytes/1004)
 	}
+
 	many := &Event{Variables: make([]Variable, MaxVariables+1)}
-	if got, err := DecodeBatch(AppendBatch(nil, []*Event{many})); err != nil || len(got[0].Variables) != MaxVariables {
-		t.Errorf("many small variables: got %v, want the first %d", err, MaxVariables)
-	}
+	got, err = DecodeBatch(AppendBatch(nil, []*Event{many}))
+	require.NoError(t, err, "many small variables")
+	assert.Len(t, got[0].Variables, MaxVariables, "many small variables: Variables")
 }
 
 func TestInvalidBatches(t *testing.T) {
@@ -196,9 +197,9 @@ func TestIDsAreSortableUUIDv7(t *testing.T) {
 	last := ""
 	for i := range 1000 {
 		id := NewID(at.Add(time.Duration(i) * time.Microsecond))
-		if id[6]>>4 != 7 || id[8]>>6 != 0b10 {
-			t.Fatalf("got id %x of version %d and variant %b, want 7 and 10", id, id[6]>>4, id[8]>>6)
-		}
+		require.Equal(t, byte(7), id[6]>>4, "version of the ID %x", id)
+		require.Equal(t, byte(0b10), id[8]>>6, "variant of the ID %x", id)
+
 		text := FormatID(id)
 		if text <= last {
 			t.Fatalf("got id %s after %s, want ascending ids", text, last)

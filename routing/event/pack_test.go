@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/s2"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestPackBatch(t *testing.T) {
@@ -24,9 +26,8 @@ func TestPackBatch(t *testing.T) {
 			t.Errorf("%d events: packed %d bytes to %d, want less than half", n, len(batch), len(packed))
 		}
 		got, err := AppendUnpacked([]byte("before"), packed)
-		if err != nil || !bytes.Equal(got, append([]byte("before"), batch...)) {
-			t.Errorf("%d events: got %d bytes, %v, want %d", n, len(got), err, len(batch))
-		}
+		require.NoError(t, err, "%d events", n)
+		assert.Equal(t, append([]byte("before"), batch...), got, "%d events: unpacked batch", n)
 	}
 }
 
@@ -49,8 +50,9 @@ func FuzzAppendUnpacked(f *testing.F) {
 		if err != nil || len(batch) > 0 && batch[0] == packedVersion {
 			return // not a batch
 		}
-		if again, err := AppendUnpacked(nil, AppendPacked(nil, batch)); err != nil || !bytes.Equal(again, batch) {
-			t.Fatalf("batch of %d bytes has %d after a round trip, %v", len(batch), len(again), err)
-		}
+
+		again, err := AppendUnpacked(nil, AppendPacked(nil, batch))
+		require.NoError(t, err)
+		require.Equal(t, string(batch), string(again), "batch after a round trip")
 	})
 }
