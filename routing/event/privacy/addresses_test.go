@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -57,8 +59,9 @@ func TestNoVariableKeepsAnAddress(t *testing.T) {
 	} {
 		e := &event.Event{Version: "7.7.7.7", Variables: []event.Variable{{Name: test.name, Value: test.value}, {Name: "other", Value: "x"}}}
 		Apply(e, nil, Client{Source: event.Source{Addr: netip.MustParseAddr("::ffff:192.0.2.1")}})
-		if got := len(e.Variables) == 1; got != test.want || e.Variable("other") != "x" {
-			t.Errorf("%s=%s: %v are left", test.name, test.value, e.Variables)
-		}
+
+		isRemoved := len(e.Variables) == 1
+		assert.Equal(t, test.want, isRemoved, "whether %s=%s is removed; %v are left", test.name, test.value, e.Variables)
+		assert.Equal(t, "x", e.Variable("other"), "%s=%s: the other variable", test.name, test.value)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -75,9 +77,9 @@ func TestVisitorIDsLeaveQueriesAndFragments(t *testing.T) {
 	routed := event.Event{Page: "/#/docs?ampDeviceId=1&tab=2&_ga_X1=GS"}
 	Apply(&e, nil, Client{})
 	Apply(&routed, nil, Client{})
-	if e.Page != "https://a.example/?q=x" || routed.Page != "/#/docs?tab=2" {
-		t.Errorf("got the pages %s and %s", e.Page, routed.Page)
-	}
+
+	assert.Equal(t, "https://a.example/?q=x", e.Page, "page with a query")
+	assert.Equal(t, "/#/docs?tab=2", routed.Page, "page with a route in its fragment")
 }
 
 func FuzzHideValue(f *testing.F) {
@@ -110,9 +112,9 @@ func TestAnUndeclaredValueLeavesAllURLs(t *testing.T) {
 	Apply(&e, &catalog.Telemetry{Declared: true, Variables: []string{"page", "url"}}, Client{})
 
 	want := []event.Variable{{Name: "page", Value: "/a"}, {Name: "url", Value: "/b?token=x"}}
-	if e.Page != "/a" || !reflect.DeepEqual(e.Variables, want) {
-		t.Errorf("got %s and %v", e.Page, e.Variables)
-	}
+	assert.Equal(t, "/a", e.Page, "Page")
+	assert.Equal(t, want, e.Variables, "Variables")
+
 	if sent[0].Value != address {
 		t.Errorf("the shared variables have changed: %v", sent)
 	}
