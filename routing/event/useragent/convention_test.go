@@ -1,6 +1,10 @@
 package useragent
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestCrawlersAreRecognizedByTheirForm(t *testing.T) {
 	r := New()
@@ -15,9 +19,10 @@ func TestCrawlersAreRecognizedByTheirForm(t *testing.T) {
 		"Unheard Bot 1.0":                                 "Unheard",
 		"Unheard/1.0 (+https://unheard.example/bot.html)": "Unheard",
 	} {
-		if got := r.Recognize(agent); !got.Bot || got.Class != Bot || got.Name != name {
-			t.Errorf("%s: got %+v, want the bot %s", agent, got, name)
-		}
+		got := r.Recognize(agent)
+		assert.True(t, got.Bot, "%s must be a bot", agent)
+		assert.Equal(t, Bot, got.Class, "%s: Class", agent)
+		assert.Equal(t, name, got.Name, "%s: Name", agent)
 	}
 }
 
@@ -34,8 +39,7 @@ func TestPeopleAndToolsAreNotCrawlers(t *testing.T) {
 		"RenovateBot/37.61.4 (https://github.com/renovatebot/renovate)",
 		"rocket/1.2 (+https://github.com/acme/rocket)",
 	} {
-		if got := r.Recognize(agent); got.Bot {
-			t.Errorf("%s: got %+v", agent, got)
-		}
+		got := r.Recognize(agent)
+		assert.False(t, got.Bot, "%s must not be a bot: %+v", agent, got)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -307,18 +309,21 @@ func TestRulesAreCompleteAndUnique(t *testing.T) {
 		if got != r {
 			t.Errorf("token %q finds the rule %+v, which shadows its own", r.token, got)
 		}
-		if len(wordOf(r.token)) >= maxWord || r.name == "" || r.class == "" || r.class == Browser {
-			t.Errorf("rule %q is incomplete or invalid", r.token)
-		}
+
+		assert.Less(t, len(wordOf(r.token)), maxWord, "rule %q: length of its word", r.token)
+		assert.NotEmpty(t, r.name, "rule %q: name", r.token)
+		assert.NotEmpty(t, r.class, "rule %q: class", r.token)
+		assert.NotEqual(t, Browser, r.class, "rule %q: class", r.token)
 	}
 }
 
 func TestLongUserAgentsAreTruncated(t *testing.T) {
 	r := New()
 	long := "pip/24.0 " + strings.Repeat("x", 1<<20)
-	if got := r.Recognize(long); got.Name != "pip" || got.Version != "24.0" {
-		t.Errorf("got %+v, want pip 24.0", got)
-	}
+	got := r.Recognize(long)
+	assert.Equal(t, "pip", got.Name, "Name")
+	assert.Equal(t, "24.0", got.Version, "Version")
+
 	for i := range r.cache.sets {
 		for j := range r.cache.sets[i].ways {
 			if e := r.cache.sets[i].ways[j].Load(); e != nil && len(e.agent) > maxAgent {
@@ -357,8 +362,10 @@ func TestRecognizeConcurrently(t *testing.T) {
 		wg.Go(func() {
 			for i := range 2000 {
 				tt := agents[(i*7+g)%len(agents)]
-				if got := r.Recognize(tt.agent); got.Name != tt.want.Name || got.Version != tt.want.Version {
-					t.Errorf("%q: got %+v, want %s %s", tt.agent, got, tt.want.Name, tt.want.Version)
+				got := r.Recognize(tt.agent)
+				hasName := assert.Equal(t, tt.want.Name, got.Name, "%q: Name", tt.agent)
+				hasVersion := assert.Equal(t, tt.want.Version, got.Version, "%q: Version", tt.agent)
+				if !hasName || !hasVersion {
 					return
 				}
 			}
@@ -428,15 +435,18 @@ func FuzzRecognize(f *testing.F) {
 		if again := r.Recognize(s); fmt.Sprint(again) != fmt.Sprint(c) {
 			t.Errorf("got %+v from the cache, %+v before", again, c)
 		}
-		if len(c.Name) > maxName || len(c.Version) > maxVersion {
-			t.Errorf("%q: name or version too long: %+v", s, c)
-		}
+
+		assert.LessOrEqual(t, len(c.Name), maxName, "%q: length of Name", s)
+		assert.LessOrEqual(t, len(c.Version), maxVersion, "%q: length of Version", s)
+
 		if c.Bot != (c.Class == Bot) {
 			t.Errorf("%q: got class %q with bot %v", s, c.Class, c.Bot)
 		}
 		for i, v := range c.Extra {
-			if v.Value == "" || len(v.Value) > maxExtra || i > 0 && c.Extra[i-1].Name >= v.Name {
-				t.Errorf("%q: got invalid extras %+v", s, c.Extra)
+			assert.NotEmpty(t, v.Value, "%q: value of the extra %s", s, v.Name)
+			assert.LessOrEqual(t, len(v.Value), maxExtra, "%q: length of the extra %s", s, v.Name)
+			if i > 0 {
+				assert.Less(t, c.Extra[i-1].Name, v.Name, "%q: extras must be sorted by name", s)
 			}
 		}
 	})
@@ -490,9 +500,10 @@ func TestMonitorsAreBots(t *testing.T) {
 		"AcmeBot/1.0": "AcmeBot",
 		"Pleroma 2.6.0; https://social.example <admin@social.example>; Bot": "Pleroma 2.6.0",
 	} {
-		if c := clients.Recognize(agent); !c.Bot || c.Class != Bot || c.Name != name {
-			t.Errorf("%s: got %+v, want the bot %s", agent, c, name)
-		}
+		c := clients.Recognize(agent)
+		assert.True(t, c.Bot, "%s must be a bot", agent)
+		assert.Equal(t, Bot, c.Class, "%s: Class", agent)
+		assert.Equal(t, name, c.Name, "%s: Name", agent)
 	}
 	for _, agent := range []string{
 		"rocket/1.2 (https://monitor.example)", "acme-updater/1.2 (linux)", "curl/8.5.0", "Go-http-client/1.1", "python-requests/2.32.0", "",
