@@ -1,6 +1,11 @@
 package variables
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
 
 func TestWithoutClickIDs(t *testing.T) {
 	for url, want := range map[string]string{
@@ -17,11 +22,13 @@ func TestWithoutClickIDs(t *testing.T) {
 			t.Errorf("WithoutClickIDs(%s) = %s, want %s", url, got, want)
 		}
 	}
+
 	var set Set
 	set.Add("gclid", "1")
 	set.Add("MSCLKID", "1")
 	set.Add("page", "https://acme.test/?fbclid=2")
-	if list := set.List(); len(list) != 1 || list[0].Value != "https://acme.test/" {
-		t.Errorf("got variables %v, want only page without its click ID", list)
-	}
+
+	list := set.List()
+	require.Len(t, list, 1, "only the variable page must be kept")
+	assert.Equal(t, "https://acme.test/", list[0].Value, "page without its click ID")
 }

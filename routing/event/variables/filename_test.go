@@ -1,9 +1,10 @@
 package variables
 
 import (
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -83,9 +84,13 @@ func FuzzReadFileName(f *testing.F) {
 		f.Add(path)
 	}
 	f.Fuzz(func(t *testing.T, path string) {
-		if p := readFileName(path); p != (packageFile{}) && (p.name == "" || !isVersion(p.version)) {
-			t.Errorf("readFileName(%q) = %q, which has no name or no version", path, p)
+		p := readFileName(path)
+		if p == (packageFile{}) {
+			return
 		}
+
+		assert.NotEmpty(t, p.name, "package name in %q", path)
+		assert.True(t, isVersion(p.version), "%q in %q is not a version", p.version, path)
 	})
 }
 
@@ -93,9 +98,10 @@ func TestReadFlatpakRef(t *testing.T) {
 	var s Set
 	var e event.Event
 	s.ReadFlatpakRef(&e, "app/org.acme.Rocket/aarch64/stable")
-	if want := []event.Variable{{Name: PackageName, Value: "org.acme.Rocket"}}; !slices.Equal(s.list, want) || e.Platform != "linux" || e.Arch != "arm64" {
-		t.Errorf("got %v on %s/%s, want %v on linux/arm64", s.list, e.Platform, e.Arch, want)
-	}
+
+	assert.Equal(t, []event.Variable{{Name: PackageName, Value: "org.acme.Rocket"}}, s.list, "variables")
+	assert.Equal(t, "linux", e.Platform, "Platform")
+	assert.Equal(t, "arm64", e.Arch, "Arch")
 }
 
 func TestFilesReplaceThePlatformOfTheClient(t *testing.T) {

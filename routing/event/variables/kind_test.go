@@ -104,9 +104,9 @@ func TestOnlyAVersionInThePathMakesAFileAnArtifact(t *testing.T) {
 		name, path, version string
 		want                bool
 	}{
-		{"version in the path", "/dl/8/tool", "8", true},
-		{"version from elsewhere", "/latest.json", "1.1", false},
-		{"word in place of a version", "/wp-admin/setup.php", "wp-admin", false},
+		{name: "version in the path", path: "/dl/8/tool", version: "8", want: true},
+		{name: "version from elsewhere", path: "/latest.json", version: "1.1", want: false},
+		{name: "word in place of a version", path: "/wp-admin/setup.php", version: "wp-admin", want: false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

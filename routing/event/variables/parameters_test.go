@@ -3,6 +3,8 @@ package variables
 import (
 	"regexp"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestCredentialsErasuresAndPreviewsFindTheSameParameters(t *testing.T) {
@@ -42,10 +44,8 @@ func TestAParameterIsRemovedWithItsWholeValue(t *testing.T) {
 		"first name":  "/?first+name=Kim",
 		"user[größe]": "/?user%5Bgr%C3%B6ße%5d=7",
 	} {
-		got, found := WithoutParameterNamed(address, name), regexp.MustCompile(ParameterPattern(name)).MatchString(address)
-		if got != "/" || !found {
-			t.Errorf("%s: got %s, found by the pattern: %t", address, got, found)
-		}
+		assert.Equal(t, "/", WithoutParameterNamed(address, name), "%s without %q", address, name)
+		assert.Regexp(t, ParameterPattern(name), address, "pattern for %q", name)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -269,8 +271,7 @@ func TestCompareVersions(t *testing.T) {
 		{"beta", "1.0", -1},
 		{"1.02", "1.2", 0},
 	} {
-		if got, back := CompareVersions(tt.a, tt.b), CompareVersions(tt.b, tt.a); got != tt.want || back != -tt.want {
-			t.Errorf("%s and %s: got %d, and %d the other way round, want %d", tt.a, tt.b, got, back, tt.want)
-		}
+		assert.Equal(t, tt.want, CompareVersions(tt.a, tt.b), "CompareVersions(%q, %q)", tt.a, tt.b)
+		assert.Equal(t, -tt.want, CompareVersions(tt.b, tt.a), "CompareVersions(%q, %q)", tt.b, tt.a)
 	}
 }

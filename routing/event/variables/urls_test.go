@@ -1,6 +1,11 @@
 package variables
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
 
 func TestReferrersKeepOnlyHarmlessParameters(t *testing.T) {
 	for address, want := range map[string]string{
@@ -24,9 +29,9 @@ func TestReferrersKeepOnlyHarmlessParameters(t *testing.T) {
 		"android-app://com.example.mail/":                                 "android-app://com.example.mail/",
 		"-":                                                               "",
 	} {
-		if got := Referer(address); got != want || Referer(got) != got {
-			t.Errorf("Referer(%s) = %s, want %s", address, got, want)
-		}
+		got := Referer(address)
+		assert.Equal(t, want, got, "Referer(%q)", address)
+		assert.Equal(t, got, Referer(got), "cleaning %q a second time", address)
 	}
 }
 
@@ -56,14 +61,13 @@ func TestAQueryKeepsItsSessionID(t *testing.T) {
 	for _, name := range []string{"session_id", "amp;token", "x-api-key", "user[token]"} {
 		set.AddParameter(name, "x")
 	}
-	if list := set.List(); len(list) != 1 || list[0].Name != "session_id" {
-		t.Errorf("got %v", list)
-	}
+
+	list := set.List()
+	require.Len(t, list, 1, "kept variables")
+	assert.Equal(t, "session_id", list[0].Name, "name of the kept variable")
 }
 
 func TestTheNameOfAnImageIsNoUser(t *testing.T) {
 	const image = "docker://alpine:3@sha256:ab"
-	if got := WithoutCredentials(image); got != image {
-		t.Errorf("got %s", got)
-	}
+	assert.Equal(t, image, WithoutCredentials(image))
 }

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -43,9 +46,9 @@ func TestNormalizePlatform(t *testing.T) {
 		strings.Repeat("Ä", 1000): {strings.Repeat("ä", 32), ""},
 	}
 	for name, want := range tests {
-		if p, a := NormalizePlatform(name); p != want[0] || a != want[1] {
-			t.Errorf("NormalizePlatform(%.60q) = %q, %q; want %q, %q", name, p, a, want[0], want[1])
-		}
+		p, a := NormalizePlatform(name)
+		assert.Equal(t, want[0], p, "platform of %.60q", name)
+		assert.Equal(t, want[1], a, "architecture of %.60q", name)
 	}
 }
 
@@ -204,9 +207,11 @@ func TestSetLimits(t *testing.T) {
 	for i := range 8 {
 		s.Add(strconv.Itoa(i), strings.Repeat("v", 2*MaxValue))
 	}
-	if dropped, list := s.Dropped(), s.List(); dropped != 2 || len(list) != 8 || len(list[0].Value) != MaxValue {
-		t.Errorf("dropped %d and kept %d variables, want to drop the long name and the last value", dropped, len(list))
-	}
+
+	dropped, list := s.Dropped(), s.List()
+	assert.Equal(t, 2, dropped, "dropped variables (the long name and the last value)")
+	require.Len(t, list, 8, "kept variables")
+	assert.Len(t, list[0].Value, MaxValue, "truncated value")
 }
 
 func FuzzNormalizePlatform(f *testing.F) {
@@ -215,9 +220,10 @@ func FuzzNormalizePlatform(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		p, a := NormalizePlatform(s)
-		if len(p) > maxPlatform+3 || len(a) > maxPlatform || !utf8.ValidString(p) || !utf8.ValidString(a) {
-			t.Errorf("NormalizePlatform(%q) = %q, %q: too long or not UTF-8", s, p, a)
-		}
+		assert.LessOrEqual(t, len(p), maxPlatform+3, "%q: length of the platform %q", s, p)
+		assert.LessOrEqual(t, len(a), maxPlatform, "%q: length of the architecture %q", s, a)
+		assert.True(t, utf8.ValidString(p), "%q: the platform %q is not UTF-8", s, p)
+		assert.True(t, utf8.ValidString(a), "%q: the architecture %q is not UTF-8", s, a)
 	})
 }
 
@@ -244,7 +250,5 @@ func TestShape(t *testing.T) {
 
 func TestLongRefererIsCut(t *testing.T) {
 	const page = "https://a.test/"
-	if got := Referer(page + strings.Repeat("x", maxURL)); got != page+strings.Repeat("x", maxURL-len(page)) {
-		t.Errorf("got %d bytes: %.50s", len(got), got)
-	}
+	assert.Equal(t, page+strings.Repeat("x", maxURL-len(page)), Referer(page+strings.Repeat("x", maxURL)))
 }
