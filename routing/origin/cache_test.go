@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 var errOriginDown = errors.New("down")
@@ -40,9 +42,9 @@ func TestCacheServesTheLastAnswerWhileTheOriginFails(t *testing.T) {
 				return fetches, time.Minute, step.fails
 			})
 			synctest.Wait()
-			if e.Value != step.want || !errors.Is(err, step.wantErr) || fetches != step.fetches {
-				t.Errorf("%s: got %d, %v after %d fetches; want %d, %v after %d", step.name, e.Value, err, fetches, step.want, step.wantErr, step.fetches)
-			}
+			assert.Equal(t, step.want, e.Value, "%s: Value", step.name)
+			assert.ErrorIs(t, err, step.wantErr, step.name)
+			assert.Equal(t, step.fetches, fetches, "%s: fetches", step.name)
 		}
 	})
 }
@@ -64,15 +66,17 @@ func TestClientsShareOneFetchThatOutlastsThem(t *testing.T) {
 		var clients sync.WaitGroup
 		for range 20 {
 			clients.Go(func() {
-				if value, err := c.Load(t.Context(), "key", fetch); value != 7 || err != nil {
-					t.Errorf("got %d, %v; want 7", value, err)
-				}
+				value, err := c.Load(t.Context(), "key", fetch)
+				assert.NoError(t, err, "a client that waits")
+				assert.Equal(t, 7, value, "value for a client that waits")
 			})
 		}
 		clients.Wait()
-		if e, err := c.Refresh(t.Context(), "key", before, 0, Forever, fetch); e.Value != 7 || err != nil || fetches != 1 {
-			t.Errorf("client that looked before the fetch ended: got %d, %v after %d fetches; want 7 after one", e.Value, err, fetches)
-		}
+
+		e, err := c.Refresh(t.Context(), "key", before, 0, Forever, fetch)
+		require.NoError(t, err, "a client that looked before the fetch ended")
+		assert.Equal(t, 7, e.Value, "value for a client that looked before the fetch ended")
+		assert.Equal(t, 1, fetches, "fetches")
 	})
 }
 
@@ -103,9 +107,10 @@ func TestCacheEvictsWhatWasUsedLongestAgo(t *testing.T) {
 		for key := range c.All {
 			keys = append(keys, key)
 		}
-		if size, _ := c.Size(); size != wantSize || !slices.Equal(keys, want) {
-			t.Errorf("got %q of size %d, want %q of size %d", keys, size, want, wantSize)
-		}
+
+		size, _ := c.Size()
+		assert.Equal(t, wantSize, size, "size of the cache")
+		assert.Equal(t, want, keys, "keys, most recently used first")
 	}
 	c.Put("a", 4, time.Hour)
 	c.Put("b", 4, time.Hour)
@@ -128,9 +133,8 @@ func TestExpiredValuesAreLoadedAgain(t *testing.T) {
 			time.Sleep(30 * time.Second)
 			_, valid := c.Get("key")
 			value, _ := c.Load(t.Context(), "key", func(context.Context) (int, time.Duration, error) { return 2, time.Minute, nil })
-			if value != want || valid != (want == 1) {
-				t.Errorf("got %d, valid: %v; want %d", value, valid, want)
-			}
+			assert.Equal(t, want, value, "loaded value")
+			assert.Equal(t, want == 1, valid, "whether the entry was valid before loading the value %d", want)
 		}
 	})
 }
@@ -154,9 +158,9 @@ func TestClientThatLookedBeforeAFailureStartsNoFetch(t *testing.T) {
 				fetches++
 				return 2, time.Hour, errOriginDown
 			})
-			if e.Value != 1 || !errors.Is(err, errOriginDown) || fetches != 1 {
-				t.Errorf("got %d, %v after %d fetches; want 1 and the error of one", e.Value, err, fetches)
-			}
+			assert.Equal(t, 1, e.Value, "the old value must stay")
+			assert.ErrorIs(t, err, errOriginDown)
+			assert.Equal(t, 1, fetches, "fetches")
 		}
 		if got, want := c.Put("key", 3, time.Minute), (Entry[int]{Value: 3, Checked: time.Now(), Until: time.Now().Add(time.Minute)}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)

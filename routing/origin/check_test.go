@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestCheckAcceptsStatusBelow500(t *testing.T) {
@@ -27,9 +29,9 @@ func TestCheckAcceptsStatusBelow500(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.Method != http.MethodHead || r.URL.Path != "/" {
-					t.Errorf("got request %s %s, want HEAD /", r.Method, r.URL)
-				}
+				assert.Equal(t, http.MethodHead, r.Method, "method of the check")
+				assert.Equal(t, "/", r.URL.Path, "path of the check")
+
 				w.WriteHeader(tt.status)
 			}))
 			defer server.Close()

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -102,9 +103,9 @@ func TestHangingBodiesBlockNoOtherHost(t *testing.T) {
 	for _, body := range open {
 		body.Close()
 	}
-	if f.reading != 0 || len(f.hosts) != 0 {
-		t.Errorf("%d bytes and %d hosts are in use after all bodies were closed", f.reading, len(f.hosts))
-	}
+
+	assert.Zero(t, f.reading, "bytes in use after all bodies were closed")
+	assert.Empty(t, f.hosts, "hosts in use after all bodies were closed")
 }
 
 func TestFetcherFollowsOnlySafeRedirects(t *testing.T) {
@@ -126,9 +127,9 @@ func TestFetcherFollowsOnlySafeRedirects(t *testing.T) {
 		if err == nil {
 			resp.Body.Close()
 		}
-		if !errors.Is(err, want) || strings.Contains(fmt.Sprint(err), "secret") {
-			t.Errorf("%s: got error %v, want %v without the URL", at, err, want)
-		}
+
+		assert.ErrorIs(t, err, want, at)
+		assert.NotContains(t, fmt.Sprint(err), "secret", "%s: the error must omit the URL", at)
 	}
 }
 
@@ -144,9 +145,9 @@ func TestBodiesAreDecompressedAndNeverCut(t *testing.T) {
 			return &http.Response{Header: http.Header{"Content-Encoding": {tt.encoding}}, Body: io.NopCloser(strings.NewReader(tt.body))}, nil
 		}), 1)
 		resp, _ := f.Do(t.Context(), http.MethodGet, "https://a.example/", Via(nil), http.Header{})
-		if got, err := f.Read(resp); string(got) != tt.want || (err != nil) != (tt.want == "") {
-			t.Errorf("%s %q: got %q, %v", tt.encoding, tt.body, got, err)
-		}
+		got, err := f.Read(resp)
+		assert.Equal(t, tt.want, string(got), "%s %q: decoded body", tt.encoding, tt.body)
+		assert.Equal(t, tt.want == "", err != nil, "%s %q: whether reading fails: %v", tt.encoding, tt.body, err)
 	}
 }
 

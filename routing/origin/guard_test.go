@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/dns/dnsmessage"
 )
@@ -104,9 +105,9 @@ func TestTransportRefusesPrivateAddresses(t *testing.T) {
 
 	allowing := New(Options{AllowPrivate: true})
 	dialed = refuseDials(allowing)
-	if _, err := get(t, allowing, "http://127.0.0.1:9/"); !errors.Is(err, errDialed) || len(*dialed) != 1 {
-		t.Errorf("with AllowPrivate: got error %v, dialed %q", err, *dialed)
-	}
+	_, err := get(t, allowing, "http://127.0.0.1:9/")
+	assert.ErrorIs(t, err, errDialed, "with AllowPrivate")
+	assert.Len(t, *dialed, 1, "with AllowPrivate: dialed addresses")
 }
 
 var errDialed = errors.New("tests don't connect to origins")

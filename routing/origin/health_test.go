@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 var errBroken = errors.New("connection refused")
@@ -212,25 +214,23 @@ func TestServeChecksWatchedHosts(t *testing.T) {
 
 		pool.Watch([]string{"a.example", "https://b.example"})
 		time.Sleep(time.Minute)
+
 		mu.Lock()
-		if n := checks["a.example"]; n < 6 || n > 7 {
-			t.Errorf("host that is up: got %d checks in a minute, want 6 or 7", n)
-		}
-		if n := checks["b.example"]; n < 28 || n > 31 {
-			t.Errorf("host that is down: got %d checks in a minute, want 28 to 31", n)
-		}
+		assert.GreaterOrEqual(t, checks["a.example"], 6, "checks per minute of a host that is up")
+		assert.LessOrEqual(t, checks["a.example"], 7, "checks per minute of a host that is up")
+		assert.GreaterOrEqual(t, checks["b.example"], 28, "checks per minute of a host that is down")
+		assert.LessOrEqual(t, checks["b.example"], 31, "checks per minute of a host that is down")
 		broken = map[string]bool{"a.example": true}
 		mu.Unlock()
-		if !pool.Up("a.example") || pool.Up("b.example") {
-			t.Error("want a up and b down")
-		}
+
+		assert.True(t, pool.Up("a.example"), "the working host must be up")
+		assert.False(t, pool.Up("b.example"), "the failing host must be down")
 
 		// A failing host is down after its next check and two rechecks. A working one is up after
 		// the next check.
 		time.Sleep(pool.opts.CheckInterval + 2*recheckInterval + time.Second)
-		if pool.Up("a.example") || !pool.Up("b.example") {
-			t.Error("want a down and b up")
-		}
+		assert.False(t, pool.Up("a.example"), "the host that began to fail must be down")
+		assert.True(t, pool.Up("b.example"), "the host that recovered must be up")
 
 		// A host that is no longer watched isn't checked.
 		pool.Watch([]string{"b.example"})
@@ -274,11 +274,13 @@ func TestConcurrentChecksAreLimited(t *testing.T) {
 		})
 		time.Sleep(8 * time.Second)
 		stop() // serve waits for the checks in progress
+
 		mu.Lock()
 		defer mu.Unlock()
-		if most != checksAtOnce || total < 100 || running != 0 {
-			t.Errorf("got %d checks, up to %d at once, %d still running", total, most, running)
-		}
+		assert.Equal(t, checksAtOnce, most, "most checks at once")
+		assert.GreaterOrEqual(t, total, 100, "checks in total")
+		assert.Zero(t, running, "checks still running after the stop")
+
 		if len(down(pool)) != 0 {
 			t.Errorf("hosts down after cancelled checks: %v", down(pool))
 		}
@@ -288,16 +290,18 @@ func TestConcurrentChecksAreLimited(t *testing.T) {
 func TestWatchesKeepTheirSchedule(t *testing.T) {
 	now := time.Now()
 	first := rewatch(nil, []string{"a.example", "http://b.example:8080"}, now)
-	if w := first["http://b.example:8080"]; w.host != "b.example:8080" || !slices.Equal(w.schemes, []string{"http"}) {
-		t.Errorf("got watch %+v of b", w)
-	}
+
+	w := first["http://b.example:8080"]
+	assert.Equal(t, "b.example:8080", w.host, "watched host")
+	assert.Equal(t, []string{"http"}, w.schemes, "watched schemes")
+
 	second := rewatch(first, []string{"a.example"}, now.Add(time.Hour))
 	if second["a.example"] != first["a.example"] {
 		t.Error("the watch of a was replaced")
 	}
-	if !first["http://b.example:8080"].dropped || first["a.example"].dropped {
-		t.Error("want only b dropped")
-	}
+
+	assert.True(t, first["http://b.example:8080"].dropped, "the watch of b must be dropped")
+	assert.False(t, first["a.example"].dropped, "the watch of a must stay")
 }
 
 // The front page of a registry may work while its API doesn't.
@@ -315,9 +319,11 @@ func TestCheckRequestsPathOfWatchedURL(t *testing.T) {
 	if !pool.watched.has(server.URL) {
 		t.Error("the host is not watched")
 	}
-	if known := pool.Health(); len(known) != 1 || known[0].Host != server.URL {
-		t.Errorf("got hosts %+v, want %s", known, server.URL)
-	}
+
+	known := pool.Health()
+	require.Len(t, known, 1, "known hosts")
+	assert.Equal(t, server.URL, known[0].Host, "name of the known host")
+
 	w := rewatch(nil, []string{entry}, time.Now())[entry]
 	if w.origin != server.URL {
 		t.Errorf("got origin %q, want %s", w.origin, server.URL)
@@ -353,9 +359,10 @@ func TestHealth(t *testing.T) {
 	fail(pool, "c.example", 1)
 	var got []string
 	for _, h := range pool.Health() {
-		if h.Up != (h.Failures < failuresToDown) || (h.Error != "") != (h.Failures > 0) || h.Since.IsZero() != (h.Failures == 0) {
-			t.Errorf("inconsistent fields: %+v", h)
-		}
+		assert.Equal(t, h.Failures < failuresToDown, h.Up, "Up must agree with Failures: %+v", h)
+		assert.Equal(t, h.Failures > 0, h.Error != "", "Error must be set exactly if there are failures: %+v", h)
+		assert.Equal(t, h.Failures == 0, h.Since.IsZero(), "Since must be zero exactly if there are no failures: %+v", h)
+
 		got = append(got, fmt.Sprintf("%s up=%t checked=%t failures=%d", h.Host, h.Up, h.Checked, h.Failures))
 	}
 	want := []string{
@@ -382,10 +389,12 @@ func TestFrontPageMayFailWhileFilesAreServed(t *testing.T) {
 		if at := <-pool.Suspects(); at != "files.example" {
 			t.Errorf("got suspect %s, want files.example", at)
 		}
+
 		pool.SetFileChecks(FileChecks{Origins: []string{"files.example"}, Refusals: []Refusal{{PackageID: "p", Origin: "files.example", Status: 503}}})
-		if pool.Serves("p", files) || !pool.Serves("q", files) || !pool.Serves("p", "http://files.example") {
-			t.Error("want only files of package p refused, only at this origin")
-		}
+		assert.False(t, pool.Serves("p", files), "the refused package must not be served")
+		assert.True(t, pool.Serves("q", files), "another package must be served at the same origin")
+		assert.True(t, pool.Serves("p", "http://files.example"), "the refused package must be served at another origin")
+
 		time.Sleep(time.Minute)
 		if pool.Up(files) {
 			t.Error("origin is up although its front page and files fail")
@@ -429,10 +438,12 @@ func TestOutagesOfSeveralHostsAreKeptApart(t *testing.T) {
 		time.Sleep(time.Second)
 		pool.Failed("a.example", ErrTimeout)
 		pool.Succeeded("https://B.example")
+
 		want := Health{Host: "a.example", Failures: failuresToDown + 1, Since: began, Last: time.Now(), Error: ErrTimeout.Error()}
-		if got := pool.Health()[0]; !reflect.DeepEqual(got, want) || pool.Up("a.example") || !pool.Up("b.example") || pool.health.countDown() != 2 {
-			t.Errorf("got %+v, want %+v and c.example down", pool.Health(), want)
-		}
+		assert.Equal(t, want, pool.Health()[0], "health of a.example")
+		assert.False(t, pool.Up("a.example"), "a.example must stay down")
+		assert.True(t, pool.Up("b.example"), "b.example must be up after its success")
+		assert.Equal(t, 2, pool.health.countDown(), "hosts that are down (a and c)")
 	})
 }
 
@@ -446,9 +457,8 @@ func TestCheckOfAHostThatIsNoLongerWatchedDoesNotCount(t *testing.T) {
 		pool.Watch([]string{"a.example"})
 		synctest.Wait()
 		pool.Watch(nil)
-		if time.Sleep(time.Minute); len(pool.Health()) > 0 {
-			t.Errorf("got %+v", pool.Health())
-		}
+		time.Sleep(time.Minute)
+		assert.Empty(t, pool.Health(), "known hosts")
 	})
 }
 
@@ -463,9 +473,13 @@ func TestFilesDecideOnlyAboutErrorPages(t *testing.T) {
 		err      error
 		decide   bool
 		suspects int
-	}{{ErrTimeout, false, 0}, {statusError(500), true, 1}, {statusError(503), true, 1}, {nil, false, 2}} {
-		if got := pool.filesDecide(w, step.err); got != step.decide || len(pool.Suspects()) != step.suspects {
-			t.Errorf("step %d: got %v and %d suspects, want %+v", i, got, len(pool.Suspects()), step)
-		}
+	}{
+		{err: ErrTimeout, decide: false, suspects: 0},
+		{err: statusError(500), decide: true, suspects: 1},
+		{err: statusError(503), decide: true, suspects: 1},
+		{err: nil, decide: false, suspects: 2},
+	} {
+		assert.Equal(t, step.decide, pool.filesDecide(w, step.err), "step %d (error %v): whether files decide", i, step.err)
+		assert.Len(t, pool.Suspects(), step.suspects, "step %d (error %v): suspects", i, step.err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -31,9 +32,9 @@ func TestHostsAreLeftAloneUntilRetryAfter(t *testing.T) {
 			if host == "busy.example" && RetryAfter(resp) <= 0 {
 				t.Errorf("got the header %v, want Retry-After", resp.Header)
 			}
-			if resp.StatusCode != want || requests != sent {
-				t.Errorf("%s: got %d after %d requests, want %d after %d", host, resp.StatusCode, requests, want, sent)
-			}
+
+			assert.Equal(t, want, resp.StatusCode, "%s: status", host)
+			assert.Equal(t, sent, requests, "%s: requests that reached the host", host)
 		}
 		get("busy.example", 503, 1)
 		get("busy.example", 503, 0)

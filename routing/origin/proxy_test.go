@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // No connections are made: see refuseDials.
@@ -22,18 +25,26 @@ func TestOriginsBehindAProxy(t *testing.T) {
 		dialed              string
 		err                 error
 	}{
-		{"HTTPS", "https://registry.example/", public, false, proxy, errDialed},
-		{"plain HTTP", "http://registry.example/", public, false, proxy, errDialed},
-		{"public address", "https://" + public + "/", public, false, proxy, errDialed},
-		{"name with a private address", "https://registry.example/", private, false, "", ErrPrivateAddress},
-		{"private address", "https://" + private + "/", public, false, "", ErrPrivateAddress},
-		{"name that doesn't resolve", "https://registry.test/", public, false, "", ErrUnresolved},
-		{"private address allowed", "https://" + private + "/", public, true, proxy, errDialed},
-		{"name that doesn't resolve, private addresses allowed", "https://registry.test/", public, true, proxy, errDialed},
-		{"NO_PROXY with a public address", "https://near.example/", public, false, public + ":443", errDialed},
-		{"NO_PROXY with a private address", "https://near.example/", private, false, "", ErrPrivateAddress},
-		{"the proxy itself", "http://" + proxy + "/", public, false, "", ErrPrivateAddress},
-		{"loopback", "http://127.0.0.1/", public, false, "", ErrPrivateAddress},
+		{name: "HTTPS", url: "https://registry.example/", resolved: public, dialed: proxy, err: errDialed},
+		{name: "plain HTTP", url: "http://registry.example/", resolved: public, dialed: proxy, err: errDialed},
+		{name: "public address", url: "https://" + public + "/", resolved: public, dialed: proxy, err: errDialed},
+		{name: "name with a private address", url: "https://registry.example/", resolved: private, err: ErrPrivateAddress},
+		{name: "private address", url: "https://" + private + "/", resolved: public, err: ErrPrivateAddress},
+		{name: "name that doesn't resolve", url: "https://registry.test/", resolved: public, err: ErrUnresolved},
+		{
+			name: "private address allowed", url: "https://" + private + "/",
+			resolved: public, allowPrivate: true, dialed: proxy, err: errDialed,
+		},
+		{
+			name: "name that doesn't resolve, private addresses allowed", url: "https://registry.test/",
+			resolved: public, allowPrivate: true, dialed: proxy, err: errDialed,
+		},
+		{
+			name: "NO_PROXY with a public address", url: "https://near.example/", resolved: public, dialed: public + ":443", err: errDialed,
+		},
+		{name: "NO_PROXY with a private address", url: "https://near.example/", resolved: private, err: ErrPrivateAddress},
+		{name: "the proxy itself", url: "http://" + proxy + "/", resolved: public, err: ErrPrivateAddress},
+		{name: "loopback", url: "http://127.0.0.1/", resolved: public, err: ErrPrivateAddress},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -59,9 +70,9 @@ func TestProxyErrorIsReported(t *testing.T) {
 	defer proxy.Close()
 	t.Setenv("HTTPS_PROXY", proxy.URL)
 	_, err := get(t, New(Options{AllowPrivate: true}), "https://registry.test/")
-	if err == nil || !strings.HasSuffix(err.Error(), " refused to connect to registry.test:443: 407 Proxy Authentication Required") {
-		t.Errorf("got error %v", err)
-	}
+	require.Error(t, err)
+	assert.Regexp(t, ` refused to connect to registry\.test:443: 407 Proxy Authentication Required$`, err.Error())
+
 	if got := <-requests; got != "CONNECT registry.test:443" {
 		t.Errorf("proxy got %q, want CONNECT registry.test:443", got)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -40,9 +41,8 @@ func TestLocation(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, got, err := Location(redirectTo(t, "https://registry.example/v2/acme/app", tt.location))
-			if err != nil || got != tt.want {
-				t.Errorf("got %q, %v; want %q", got, err, tt.want)
-			}
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, got)
 		})
 	}
 }
@@ -78,14 +78,16 @@ func TestNextSendsCredentialsOnlyToSameServer(t *testing.T) {
 		name, requested, location string
 		kept                      bool
 	}{
-		{"the same server", "https://a.example/x", "/y", true},
-		{"the same server, other spelling", "https://a.example/x", "https://A.example:443/y", true},
-		{"the default port of HTTP", "http://a.example/x", "http://a.example:80/y", true},
-		{"another scheme at the same port", "http://a.example:8443/x", "https://a.example:8443/y", false},
-		{"another host", "https://a.example/x", "https://b.example/y", false},
-		{"a subdomain", "https://a.example/x", "https://cdn.a.example/y", false},
-		{"another port", "https://a.example/x", "https://a.example:8443/y", false},
-		{"another scheme", "http://a.example/x", "https://a.example/y", false},
+		{name: "the same server", requested: "https://a.example/x", location: "/y", kept: true},
+		{name: "the same server, other spelling", requested: "https://a.example/x", location: "https://A.example:443/y", kept: true},
+		{name: "the default port of HTTP", requested: "http://a.example/x", location: "http://a.example:80/y", kept: true},
+		{
+			name: "another scheme at the same port", requested: "http://a.example:8443/x", location: "https://a.example:8443/y", kept: false,
+		},
+		{name: "another host", requested: "https://a.example/x", location: "https://b.example/y", kept: false},
+		{name: "a subdomain", requested: "https://a.example/x", location: "https://cdn.a.example/y", kept: false},
+		{name: "another port", requested: "https://a.example/x", location: "https://a.example:8443/y", kept: false},
+		{name: "another scheme", requested: "http://a.example/x", location: "https://a.example/y", kept: false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			next, err := Next(redirectTo(t, tt.requested, tt.location))
@@ -127,9 +129,11 @@ func FuzzLocation(f *testing.F) {
 			return
 		}
 		again, err := url.Parse(text)
-		if err != nil || again.Host != target.Host || again.Scheme != target.Scheme || again.User != nil {
-			t.Errorf("Location(%q) = %q, which parses to %v (%v)", location, target, again, err)
-		}
+		require.NoError(t, err, "%q, resolved to %q", location, text)
+		assert.Equal(t, target.Host, again.Host, "%q, resolved to %q: host", location, text)
+		assert.Equal(t, target.Scheme, again.Scheme, "%q, resolved to %q: scheme", location, text)
+		assert.Nil(t, again.User, "%q, resolved to %q: user", location, text)
+
 		if strings.ContainsAny(text, " \r\n\t") {
 			t.Errorf("got location %q with white space", text)
 		}
@@ -147,9 +151,10 @@ func TestShellsRejectRedirectNotice(t *testing.T) {
 		}
 		sh := exec.Command(shell)
 		sh.Stdin = strings.NewReader(notice[2:] + "\n")
-		if out, err := sh.Output(); err == nil || len(out) > 0 {
-			t.Errorf("%s printed %q with error %v, want a syntax error", shell, out, err)
-		}
+
+		out, err := sh.Output()
+		assert.Error(t, err, "%s must report a syntax error", shell)
+		assert.Empty(t, string(out), "output of %s", shell)
 	}
 }
 

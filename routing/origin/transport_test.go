@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 )
@@ -74,9 +75,8 @@ func TestHeaderTimeout(t *testing.T) {
 		t.Fatalf("got error %v, want ErrTimeout", err)
 	}
 	var ne net.Error
-	if !errors.As(err, &ne) || !ne.Timeout() {
-		t.Error("the error is not a net.Error with Timeout")
-	}
+	require.ErrorAs(t, err, &ne)
+	assert.True(t, ne.Timeout(), "%v must report a timeout", ne)
 }
 
 func TestIdleTimeout(t *testing.T) {
@@ -86,9 +86,8 @@ func TestIdleTimeout(t *testing.T) {
 		waitForClose(conn)
 	}))
 	got, err := io.ReadAll(resp.Body)
-	if string(got) != "some" || !errors.Is(err, ErrTimeout) {
-		t.Errorf("got %q and error %v, want some and ErrTimeout", got, err)
-	}
+	assert.Equal(t, "some", string(got), "body before the timeout")
+	assert.ErrorIs(t, err, ErrTimeout)
 }
 
 func TestIdleTimeoutStartsWithRead(t *testing.T) {
@@ -292,12 +291,12 @@ func TestRepeatedFailuresTakeOriginDown(t *testing.T) {
 		}
 		request()
 	}
-	if pool.Up(server.URL) || len(down(pool)) != 1 {
-		t.Errorf("up after %d failures", failuresToDown)
-	}
+
+	assert.False(t, pool.Up(server.URL), "the origin must be down after %d failures", failuresToDown)
+	assert.Len(t, down(pool), 1, "hosts that are down after the failures")
+
 	status = http.StatusNotFound // any status below 500 counts as success
 	request()
-	if !pool.Up(server.URL) || len(down(pool)) != 0 {
-		t.Error("down after a success")
-	}
+	assert.True(t, pool.Up(server.URL), "the origin must be up after a success")
+	assert.Empty(t, down(pool), "hosts that are down after a success")
 }
