@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // samePage is a transport with one body. If endless is set, it links to a next page.
@@ -48,9 +49,9 @@ func TestOversizedListsAreCut(t *testing.T) {
 	} {
 		c := &Client{Transport: tt.host, API: "https://api.test", Now: time.Now, Wait: context.Context.Err}
 		list, whole, err := Pages[struct{}](t.Context(), c, "/list", nil)
-		if len(list) != tt.items || whole != tt.whole || !errors.Is(err, tt.err) {
-			t.Errorf("%s: got %d items, whole %t, %v", name, len(list), whole, err)
-		}
+		assert.Equal(t, tt.items, len(list), "%s: number of items", name)
+		assert.Equal(t, tt.whole, whole, "%s: whether the list is whole", name)
+		assert.ErrorIs(t, err, tt.err, name)
 	}
 }
 

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -35,25 +39,25 @@ func TestResponsesBecomeErrorsAndPauses(t *testing.T) {
 	for _, tt := range []struct {
 		status       int
 		header, body string
-		want         string
+		err          string // the start of the error; empty: none
 		pause        time.Duration
 	}{
-		{200, "X-Ratelimit-Remaining 1 X-Ratelimit-Reset " + inHalfAnHour, "1", "<nil>", 0},
-		{200, "X-Ratelimit-Remaining 0 X-Ratelimit-Reset " + inHalfAnHour, "1", "<nil>", 30 * time.Minute},
-		{200, "Retry-After 120", "1", "<nil>", 0},
-		{200, "", "<html>", "unexpected response: invalid", 0},
-		{404, "", "", "not found", 0},
-		{410, "", "", "not found", 0},
-		{401, "", `{"detail": "Sign\n in"}`, "status 401 Sign in", 0},
-		{500, "", `{"message": "` + strings.Repeat("é", 301) + `"}`, "status 500 " + strings.Repeat("é", 300) + "…", 0},
-		{403, "X-Ratelimit-Remaining 0 X-Ratelimit-Reset " + inHalfAnHour, "", "rate limit", 30 * time.Minute},
-		{403, "X-Ratelimit-Remaining 0 X-Ratelimit-Reset 1", "", "rate limit", time.Minute},
-		{403, "Retry-After 120", "", "rate limit", 2 * time.Minute},
-		{403, "", `{"message": "Secondary Rate Limit"}`, "rate limit", 10 * time.Minute},
-		{503, "Retry-After 120", "", "rate limit", 2 * time.Minute},
-		{429, "Retry-After 120", "", "rate limit", 2 * time.Minute},
-		{429, "Retry-After 9000000000", "", "rate limit", time.Hour},
-		{429, "", "", "rate limit", time.Hour},
+		{status: 200, header: "X-Ratelimit-Remaining 1 X-Ratelimit-Reset " + inHalfAnHour, body: "1"},
+		{status: 200, header: "X-Ratelimit-Remaining 0 X-Ratelimit-Reset " + inHalfAnHour, body: "1", pause: 30 * time.Minute},
+		{status: 200, header: "Retry-After 120", body: "1"},
+		{status: 200, body: "<html>", err: "unexpected response: invalid"},
+		{status: 404, err: "not found"},
+		{status: 410, err: "not found"},
+		{status: 401, body: `{"detail": "Sign\n in"}`, err: "status 401 Sign in"},
+		{status: 500, body: `{"message": "` + strings.Repeat("é", 301) + `"}`, err: "status 500 " + strings.Repeat("é", 300) + "…"},
+		{status: 403, header: "X-Ratelimit-Remaining 0 X-Ratelimit-Reset " + inHalfAnHour, err: "rate limit", pause: 30 * time.Minute},
+		{status: 403, header: "X-Ratelimit-Remaining 0 X-Ratelimit-Reset 1", err: "rate limit", pause: time.Minute},
+		{status: 403, header: "Retry-After 120", err: "rate limit", pause: 2 * time.Minute},
+		{status: 403, body: `{"message": "Secondary Rate Limit"}`, err: "rate limit", pause: 10 * time.Minute},
+		{status: 503, header: "Retry-After 120", err: "rate limit", pause: 2 * time.Minute},
+		{status: 429, header: "Retry-After 120", err: "rate limit", pause: 2 * time.Minute},
+		{status: 429, header: "Retry-After 9000000000", err: "rate limit", pause: time.Hour},
+		{status: 429, err: "rate limit", pause: time.Hour},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := clientOf(service(func(w http.ResponseWriter, _ *http.Request) {
@@ -63,14 +67,29 @@ func TestResponsesBecomeErrorsAndPauses(t *testing.T) {
 				w.WriteHeader(tt.status)
 				fmt.Fprint(w, tt.body)
 			}))
+			response := fmt.Sprintf("status %d, header %q, body %.40q", tt.status, tt.header, tt.body)
+
 			_, err := c.Get(t.Context(), "/x", new(int))
-			if pause := max(time.Until(c.Until), 0); !strings.HasPrefix(fmt.Sprint(err), tt.want) || pause != tt.pause {
-				t.Errorf("%d %s: got %v and a pause of %s, want %s and %s", tt.status, tt.header, err, pause, tt.want, tt.pause)
+			if tt.err == "" {
+				assert.NoError(t, err, response)
+			} else {
+				assert.Regexp(t, "^"+regexp.QuoteMeta(tt.err), fmt.Sprint(err), "%s: error", response)
 			}
-			if c.Get(t.Context(), "/x", new(int)); (c.Requests == 1) != (tt.pause > 0) {
-				t.Errorf("%d %s: sent %d of 2 requests", tt.status, tt.header, c.Requests)
-			}
+			assert.Equal(t, tt.pause, max(time.Until(c.Until), 0), "%s: pause", response)
+
+			c.Get(t.Context(), "/x", new(int))
+			assert.Equal(t, tt.pause > 0, c.Requests == 1, "%s: whether a second request is held back (%d sent)", response, c.Requests)
 		})
+	}
+}
+
+// expectError checks the text of an error. An empty want stands for no error.
+func expectError(t *testing.T, want string, err error) {
+	t.Helper()
+	if want == "" {
+		assert.NoError(t, err)
+	} else {
+		assert.EqualError(t, err, want)
 	}
 }
 
@@ -78,29 +97,33 @@ func TestTokenIsSentOnlyWhereItIsAccepted(t *testing.T) {
 	for name, tt := range map[string]struct {
 		path          string
 		anyToken      bool
-		with, without int // status
-		want          string
+		with, without int    // statuses for requests with and without the token
+		sent          []bool // for each request, whether it has the token
+		err           string
 	}{
-		"accepted":            {"/x", false, 200, 500, "[true] <nil>"},
-		"another host":        {"https://api.test.example/x", false, 500, 200, "[false] <nil>"},
-		"rejected":            {"/x", false, 401, 200, "[true] token rejected"},
-		"rejected, not vital": {"/x", true, 401, 200, "[true false] <nil>"},
-		"public repository":   {"/x", false, 403, 200, "[true false] <nil>"},
-		"private repository":  {"/x", false, 403, 404, "[true false] status 403"},
-		"refused to all":      {"/x", false, 403, 403, "[true false] status 403"},
-		"outage":              {"/x", true, 500, 200, "[true] status 500"},
+		"accepted":            {path: "/x", with: 200, without: 500, sent: []bool{true}},
+		"another host":        {path: "https://api.test.example/x", with: 500, without: 200, sent: []bool{false}},
+		"rejected":            {path: "/x", with: 401, without: 200, sent: []bool{true}, err: "token rejected"},
+		"rejected, not vital": {path: "/x", anyToken: true, with: 401, without: 200, sent: []bool{true, false}},
+		"public repository":   {path: "/x", with: 403, without: 200, sent: []bool{true, false}},
+		"private repository":  {path: "/x", with: 403, without: 404, sent: []bool{true, false}, err: "status 403"},
+		"refused to all":      {path: "/x", with: 403, without: 403, sent: []bool{true, false}, err: "status 403"},
+		"outage":              {path: "/x", anyToken: true, with: 500, without: 200, sent: []bool{true}, err: "status 500"},
 	} {
-		var sent []bool
-		c := clientOf(service(func(w http.ResponseWriter, r *http.Request) {
-			with := r.Header.Get("Authorization") == "Bearer secret"
-			sent = append(sent, with)
-			w.WriteHeader(map[bool]int{true: tt.with, false: tt.without}[with])
-			fmt.Fprint(w, 1)
-		}))
-		c.Token, c.AnyToken = "secret", tt.anyToken
-		if _, err := c.Get(t.Context(), tt.path, new(int)); fmt.Sprint(sent, " ", err) != tt.want {
-			t.Errorf("%s: got %v %v, want %s", name, sent, err, tt.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			var sent []bool
+			c := clientOf(service(func(w http.ResponseWriter, r *http.Request) {
+				with := r.Header.Get("Authorization") == "Bearer secret"
+				sent = append(sent, with)
+				w.WriteHeader(map[bool]int{true: tt.with, false: tt.without}[with])
+				fmt.Fprint(w, 1)
+			}))
+			c.Token, c.AnyToken = "secret", tt.anyToken
+
+			_, err := c.Get(t.Context(), tt.path, new(int))
+			expectError(t, tt.err, err)
+			assert.Equal(t, tt.sent, sent, "whether each request had the token")
+		})
 	}
 }
 
@@ -108,39 +131,46 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 	for name, tt := range map[string]struct {
 		from, above, status int // a page that begins at this item or later, and has more items, gets the status
 		enough              bool
-		want                string
+
+		items int
+		whole bool
+		err   string
 	}{
-		"all":                  {want: "250 true <nil>"},
-		"enough":               {enough: true, want: "100 false <nil>"},
-		"pages are too large":  {from: 100, above: 10, status: 504, want: "250 true <nil>"},
-		"the first is, too":    {above: 1, status: 502, want: "250 true <nil>"},
-		"pages are cut off":    {from: 100, above: 10, status: 200, want: "250 true <nil>"},
-		"outage":               {from: 100, status: 500, want: "0 false status 500"},
-		"the rest is unlisted": {from: 200, status: 422, want: "200 false <nil>"},
-		"all is refused":       {status: 422, want: "0 false status 422"},
+		"all":                  {items: 250, whole: true},
+		"enough":               {enough: true, items: 100},
+		"pages are too large":  {from: 100, above: 10, status: 504, items: 250, whole: true},
+		"the first is, too":    {above: 1, status: 502, items: 250, whole: true},
+		"pages are cut off":    {from: 100, above: 10, status: 200, items: 250, whole: true},
+		"outage":               {from: 100, status: 500, err: "status 500"},
+		"the rest is unlisted": {from: 200, status: 422, items: 200},
+		"all is refused":       {status: 422, err: "status 422"},
 	} {
-		c := clientOf(service(func(w http.ResponseWriter, r *http.Request) {
-			size, _ := strconv.Atoi(r.FormValue("per_page"))
-			page, _ := strconv.Atoi(r.FormValue("page"))
-			first := max(page-1, 0) * size
-			if tt.status != 0 && first >= tt.from && size > tt.above {
-				w.WriteHeader(tt.status)
-				fmt.Fprint(w, "[1,")
-				return
-			}
-			if first+size < 250 {
-				w.Header().Set("Link", fmt.Sprintf(`</x>; rel="first", <https://api.test/x?per_page=%d&page=%d>; rel="next"`, size, max(page, 1)+1))
-			}
-			var items []string
-			for i := first; i < min(first+size, 250); i++ {
-				items = append(items, strconv.Itoa(i))
-			}
-			fmt.Fprintf(w, "[%s]", strings.Join(items, ","))
-		}))
-		list, whole, err := Pages(t.Context(), c, "/x?per_page=100", func([]int) bool { return tt.enough })
-		if got := fmt.Sprint(len(list), whole, err); got != tt.want || !slices.IsSorted(list) || len(slices.Compact(list)) != len(list) {
-			t.Errorf("%s: got %s, want %s: %v", name, got, tt.want, list)
-		}
+		t.Run(name, func(t *testing.T) {
+			c := clientOf(service(func(w http.ResponseWriter, r *http.Request) {
+				size, _ := strconv.Atoi(r.FormValue("per_page"))
+				page, _ := strconv.Atoi(r.FormValue("page"))
+				first := max(page-1, 0) * size
+				if tt.status != 0 && first >= tt.from && size > tt.above {
+					w.WriteHeader(tt.status)
+					fmt.Fprint(w, "[1,")
+					return
+				}
+				if first+size < 250 {
+					w.Header().Set("Link", fmt.Sprintf(`</x>; rel="first", <https://api.test/x?per_page=%d&page=%d>; rel="next"`, size, max(page, 1)+1))
+				}
+				var items []string
+				for i := first; i < min(first+size, 250); i++ {
+					items = append(items, strconv.Itoa(i))
+				}
+				fmt.Fprintf(w, "[%s]", strings.Join(items, ","))
+			}))
+
+			list, whole, err := Pages(t.Context(), c, "/x?per_page=100", func([]int) bool { return tt.enough })
+			expectError(t, tt.err, err)
+			assert.Len(t, list, tt.items, "items")
+			assert.Equal(t, tt.whole, whole, "whether the list is whole")
+			assert.IsIncreasing(t, list, "items must be in order, each once")
+		})
 	}
 }
 
@@ -189,9 +219,11 @@ func TestServiceThatHangsGetsOneRequestAtATime(t *testing.T) {
 				t.Errorf("the second request got %v", err)
 			}
 		}()
-		if _, err := clientOf(quota).Get(t.Context(), "/first", nil); err == nil || time.Since(began) != time.Minute || sent != 1 {
-			t.Errorf("got %v after %s and %d requests, want an error after a minute and 1", err, time.Since(began), sent)
-		}
+
+		_, err := clientOf(quota).Get(t.Context(), "/first", nil)
+		assert.Error(t, err, "the first request must time out")
+		assert.Equal(t, time.Minute, time.Since(began), "time until the first request ended")
+		assert.Equal(t, 1, sent, "requests that reached the service")
 	})
 }
 
@@ -201,9 +233,11 @@ func TestPagesThatTakeTooLongAreMadeSmaller(t *testing.T) {
 		c.Wait = func(context.Context) error { return nil }
 		return origin.ErrTimeout
 	}
-	if got := fmt.Sprint(Pages[int](t.Context(), c, "/x?per_page=100", nil)); got != "[50] true <nil>" {
-		t.Errorf("got %s", got)
-	}
+
+	sizes, whole, err := Pages[int](t.Context(), c, "/x?per_page=100", nil)
+	require.NoError(t, err)
+	assert.Equal(t, []int{50}, sizes, "page size after a timeout")
+	assert.True(t, whole, "the list must be whole")
 }
 
 func TestQuotaSharesARefusalWithOtherReaders(t *testing.T) {
@@ -216,9 +250,11 @@ func TestQuotaSharesARefusalWithOtherReaders(t *testing.T) {
 		})}
 		for range 2 {
 			_, err := clientOf(quota).Get(Urgent(t.Context()), "/x", nil)
-			if limit, ok := errors.AsType[*LimitError](err); !ok || !limit.Until.Equal(until) || sent != 1 {
-				t.Errorf("got %v after %d requests, want a limit until %s after 1", err, sent, until)
-			}
+
+			var limit *LimitError
+			require.ErrorAs(t, err, &limit)
+			assert.WithinDuration(t, until, limit.Until, 0, "end of the limit")
+			assert.Equal(t, 1, sent, "requests that reached the service")
 		}
 	})
 }
@@ -250,10 +286,11 @@ func TestStoreReplacesAndDeletesValuesAsTheLeader(t *testing.T) {
 	}
 	expect := func(err, wantErr error, want int) {
 		t.Helper()
+		assert.ErrorIs(t, err, wantErr, "result of the change")
+
 		var got int
-		if failed := s.Load(name, &got); failed != nil || got != want || !errors.Is(err, wantErr) {
-			t.Errorf("got %v, and then %d, %v; want %v and %d", err, got, failed, wantErr, want)
-		}
+		require.NoError(t, s.Load(name, &got))
+		assert.Equal(t, want, got, "stored value")
 	}
 	expect(s.Save(t.Context(), 7, name, 1), nil, 1)
 	expect(s.Save(t.Context(), 7, name, 2), nil, 2)
