@@ -5,58 +5,69 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
+// expectVerdict compares verdicts, and prints their names instead of their numbers.
+func expectVerdict(t *testing.T, want, got Verdict, what string) {
+	t.Helper()
+	names := map[Verdict]string{NotAffected: "not affected", Unknown: "unknown", Affected: "affected"}
+	assert.Equal(t, names[want], names[got], "%s: verdict", what)
+}
+
 func TestVersionsAreMatchedWithRanges(t *testing.T) {
 	for _, tt := range []struct{ affected, fixed, yes, no, unknown string }{
-		{">= 1.0, < 1.2", "1.2", "1.0 v1.1.9 1.2.0-rc.1", "0.9 1.0.0-beta 1.2 1.2.0 1.10", "main (devel)"},
-		{"<= 6.0.0, >= 1.0.0", "6.0.1", "1.0.0 6.0.0", "0.1 6.0.1", ""},
-		{">=1.0 <1.2", "", "1.1", "1.2", ""},
-		{">= 1.0 && < 1.2 || >= 2.0 && < 2.0.3", "1.2, 2.0.3", "1.1 2.0.2", "1.2 1.9 2.0.3", ""},
-		{">= 1.0, < 1.2, >= 2.0, < 2.1", "", "1.1 2.0", "0.1 1.5 2.1", ""},
-		{"< 1.2.5, < 2.0.3", "1.2.5, 2.0.3", "1.0 1.2.4 2.0.1", "2.0.3", "1.2.6"},
-		{"<= 8", "", "7.9 8 8.0.0", "9.0", "8.1"},
-		{"< 8", "", "7.9", "8.0 8.1", ""},
-		{"< 1.2, >= 1.2, < 1.4", "", "1.3", "1.4", ""},
-		{"< 1.2.5", "1.2.5, 3.0.1", "", "2.0", ""},
-		{"1.2.0, 1.2.1", "1.2.2", "1.2.0 v1.2.1", "1.1 1.2.2", ""},
-		{"= 1.4.2", "", "1.4.2", "1.4.1 1.4.3", ""},
-		{"1.x", "2.0", "1.0 1.9.3", "0.9 2.0", ""},
-		{"1.0.0 - 1.3.0", "1.3.1", "1.0.0 1.3.0", "0.9 1.3.1", ""},
-		{"v1.0.0-v1.3.0", "", "1.2", "1.4", ""},
-		{">= 2.0.0-beta.2, < 2.0.0-rc.10", "", "2.0.0-beta.10 2.0.0-rc.9", "2.0.0-beta.1 2.0.0-rc.10 2.0.0", ""},
-		{"< 2.0rc1", "", "1.9 2.0b3", "2.0rc1 2.0", ""},
-		{">= 1.0", "1.5", "1.4", "0.9", "1.5 2.0"}, // open although repaired
-		{"<= 5.0.7", "1.1.17, 5.0.8", "1.1.16 1.2.0 2.0.0 5.0.7", "5.0.8", "1.1.17 1.1.18"},
-		{"<= 1.2.0", "1.3.0", "1.2.0", "1.3.0", "1.2.5"},
-		{"< 1.2.5", "1.2.5, 2.0.3", "1.2.4 2.0.1", "1.2.5 2.0.3", ""},
-		{">= 2.0.0, < 2.0.3", "1.2.5, 2.0.3", "1.2.4 2.0.1", "1.1 1.2.5", ""},
-		{">= 1.2.3, < 1.2.5", "1.2.5", "1.2.4", "1.2.1", ""},
-		{">= 1.2.1", "1.2.1", "", "1.1", "1.2.0"},
-		{"< 2.0.0", "2.0.0", "", "2.0.0+7", "2.0.0-p3 v2.0.0-0.20261201000000-abcdef123456"},
-		{"<= 1.2.0", "", "", "", "1.2.0-1"},
-		{"< 1.2.0+fork.10", "", "1.2.0+fork.9", "1.2.0+fork.10", ""},
-		{"*", "", "0.1 99", "", ""},
-		{"none", "", "", "1.0", ""},
-		{"", "1.2", "", "", "1.0 1.3"},
-		{"before the fix in March", "", "", "", "1.0"},
-		{"< 4f2a9c1", "4f2a9c1", "", "", "1.0 5.0"},
-		{"<= 1234567", "", "", "", "1.0"},
-		{">= 2026-01-15", "", "", "", "1.0"},
-		{"< 0.0.0-20260115", "", "", "", "1.0"},
-		{"< 1,5", "", "", "", "1.2"},
-		{"0", "", "", "", "1.2"},
-		{">= 0, < 2026.1.15", "", "2025.12", "2026.2", ""},
-		{"< 1.2", "", "", "8", "4f2a9c1 20260115 2026-01-15 v0.0.0-20260115-abcdef"},
-		{"^1.2.0", "", "", "", "1.2.0 1.3"},
-		{"< 1.2 on Windows", "", "", "", "1.0 1.3"},
+		{
+			affected: ">= 1.0, < 1.2", fixed: "1.2", yes: "1.0 v1.1.9 1.2.0-rc.1",
+			no: "0.9 1.0.0-beta 1.2 1.2.0 1.10", unknown: "main (devel)",
+		},
+		{affected: "<= 6.0.0, >= 1.0.0", fixed: "6.0.1", yes: "1.0.0 6.0.0", no: "0.1 6.0.1"},
+		{affected: ">=1.0 <1.2", yes: "1.1", no: "1.2"},
+		{affected: ">= 1.0 && < 1.2 || >= 2.0 && < 2.0.3", fixed: "1.2, 2.0.3", yes: "1.1 2.0.2", no: "1.2 1.9 2.0.3"},
+		{affected: ">= 1.0, < 1.2, >= 2.0, < 2.1", yes: "1.1 2.0", no: "0.1 1.5 2.1"},
+		{affected: "< 1.2.5, < 2.0.3", fixed: "1.2.5, 2.0.3", yes: "1.0 1.2.4 2.0.1", no: "2.0.3", unknown: "1.2.6"},
+		{affected: "<= 8", yes: "7.9 8 8.0.0", no: "9.0", unknown: "8.1"},
+		{affected: "< 8", yes: "7.9", no: "8.0 8.1"},
+		{affected: "< 1.2, >= 1.2, < 1.4", yes: "1.3", no: "1.4"},
+		{affected: "< 1.2.5", fixed: "1.2.5, 3.0.1", no: "2.0"},
+		{affected: "1.2.0, 1.2.1", fixed: "1.2.2", yes: "1.2.0 v1.2.1", no: "1.1 1.2.2"},
+		{affected: "= 1.4.2", yes: "1.4.2", no: "1.4.1 1.4.3"},
+		{affected: "1.x", fixed: "2.0", yes: "1.0 1.9.3", no: "0.9 2.0"},
+		{affected: "1.0.0 - 1.3.0", fixed: "1.3.1", yes: "1.0.0 1.3.0", no: "0.9 1.3.1"},
+		{affected: "v1.0.0-v1.3.0", yes: "1.2", no: "1.4"},
+		{affected: ">= 2.0.0-beta.2, < 2.0.0-rc.10", yes: "2.0.0-beta.10 2.0.0-rc.9", no: "2.0.0-beta.1 2.0.0-rc.10 2.0.0"},
+		{affected: "< 2.0rc1", yes: "1.9 2.0b3", no: "2.0rc1 2.0"},
+		{affected: ">= 1.0", fixed: "1.5", yes: "1.4", no: "0.9", unknown: "1.5 2.0"}, // open although repaired
+		{affected: "<= 5.0.7", fixed: "1.1.17, 5.0.8", yes: "1.1.16 1.2.0 2.0.0 5.0.7", no: "5.0.8", unknown: "1.1.17 1.1.18"},
+		{affected: "<= 1.2.0", fixed: "1.3.0", yes: "1.2.0", no: "1.3.0", unknown: "1.2.5"},
+		{affected: "< 1.2.5", fixed: "1.2.5, 2.0.3", yes: "1.2.4 2.0.1", no: "1.2.5 2.0.3"},
+		{affected: ">= 2.0.0, < 2.0.3", fixed: "1.2.5, 2.0.3", yes: "1.2.4 2.0.1", no: "1.1 1.2.5"},
+		{affected: ">= 1.2.3, < 1.2.5", fixed: "1.2.5", yes: "1.2.4", no: "1.2.1"},
+		{affected: ">= 1.2.1", fixed: "1.2.1", no: "1.1", unknown: "1.2.0"},
+		{affected: "< 2.0.0", fixed: "2.0.0", no: "2.0.0+7", unknown: "2.0.0-p3 v2.0.0-0.20261201000000-abcdef123456"},
+		{affected: "<= 1.2.0", unknown: "1.2.0-1"},
+		{affected: "< 1.2.0+fork.10", yes: "1.2.0+fork.9", no: "1.2.0+fork.10"},
+		{affected: "*", yes: "0.1 99"},
+		{affected: "none", no: "1.0"},
+		{affected: "", fixed: "1.2", unknown: "1.0 1.3"},
+		{affected: "before the fix in March", unknown: "1.0"},
+		{affected: "< 4f2a9c1", fixed: "4f2a9c1", unknown: "1.0 5.0"},
+		{affected: "<= 1234567", unknown: "1.0"},
+		{affected: ">= 2026-01-15", unknown: "1.0"},
+		{affected: "< 0.0.0-20260115", unknown: "1.0"},
+		{affected: "< 1,5", unknown: "1.2"},
+		{affected: "0", unknown: "1.2"},
+		{affected: ">= 0, < 2026.1.15", yes: "2025.12", no: "2026.2"},
+		{affected: "< 1.2", no: "8", unknown: "4f2a9c1 20260115 2026-01-15 v0.0.0-20260115-abcdef"},
+		{affected: "^1.2.0", unknown: "1.2.0 1.3"},
+		{affected: "< 1.2 on Windows", unknown: "1.0 1.3"},
 	} {
 		for want, versions := range map[Verdict]string{Affected: tt.yes, NotAffected: tt.no, Unknown: tt.unknown} {
 			for version := range strings.FieldsSeq(versions) {
-				if got, _ := parseEntry(catalog.Advisory{Affected: tt.affected, Fixed: tt.fixed}).match(newCandidate(version)); got != want {
-					t.Errorf("%s in %q, fixed in %q: got %d, want %d", version, tt.affected, tt.fixed, got, want)
-				}
+				got, _ := parseEntry(catalog.Advisory{Affected: tt.affected, Fixed: tt.fixed}).match(newCandidate(version))
+				expectVerdict(t, want, got, fmt.Sprintf("%s in %q, fixed in %q", version, tt.affected, tt.fixed))
 			}
 		}
 	}
@@ -67,29 +78,42 @@ func TestSecurityOfAVersion(t *testing.T) {
 		return Advisory{catalog.Advisory{ID: id, Affected: affected, Fixed: fixed}, name}
 	}
 	read := func(list ...Advisory) *List { return &List{Advisories: list, AdvisoriesRead: true} }
-	const unknown, safe = "1 [] ", "0 [] "
 	for name, tt := range map[string]struct {
 		list *List
 		own  []catalog.Advisory
-		want string
+
+		verdict Verdict
+		ids     string // of the advisories that affect the version
+		fixed   string
 	}{
-		"nothing was read":         {nil, nil, unknown},
-		"only releases are read":   {new(List), nil, unknown},
-		"there are none":           {read(), nil, safe},
-		"the last repair":          {read(entry("A", "", "< 1.2", ""), entry("B", "", "<= 1.3", "1.3.1"), entry("C", "", "< 1.0", "")), nil, "2 [B A] 1.3.1"},
-		"an earlier repair":        {read(entry("A", "", "< 1.4", ""), entry("B", "", "< 1.2", "")), nil, "2 [A B] 1.4"},
-		"the nearest repair":       {read(entry("A", "", "< 1.2", "2.0.1, 1.2")), nil, "2 [A] 1.2"},
-		"a line that has it again": {read(entry("A", "", "<= 3.1.0", "3.1.1, 1.1.7"), entry("B", "", "< 3.0.0", "3.0.0")), nil, "2 [B A] 3.1.1"},
-		"two ranges of one":        {read(entry("A", "", "< 1.2", ""), entry("A", "", "1.1", "")), nil, "2 [A] 1.2"},
-		"added, none were read":    {new(List), []catalog.Advisory{{ID: "X", Affected: "1.0"}}, unknown},
-		"one of several products":  {&List{Advisories: []Advisory{entry("A", "sdk", "< 2", "")}, AdvisoriesRead: true, Releases: []Release{{Tag: "sdk@1.0"}}}, nil, unknown},
-		"one isn't repaired":       {read(entry("A", "", "< 1.2", ""), entry("B", "", ">= 1", ""), entry("C", "", "< 2", "")), nil, "2 [B A C] "},
-		"one is unclear":           {read(entry("A", "", "< 1.0", ""), entry("B", "", "some", "")), nil, unknown},
-		"a module path":            {read(entry("A", "github.com/acme/rocket/v2", "< 1.0", ""), entry("A", "@acme/sdk", "< 9", "")), nil, safe},
-		"other packages only":      {read(entry("A", "sdk", "< 1.0", ""), entry("A", "ui", "< 9", "")), nil, unknown},
-		"another name":             {read(entry("A", "Rocket Server", "< 2", "")), nil, "2 [A] 2"},
-		"corrected":                {read(entry("A", "", "< 2", "")), []catalog.Advisory{{ID: "A", Affected: "none"}}, safe},
-		"added before a reading":   {nil, []catalog.Advisory{{ID: "X", Affected: "1.1", Fixed: "1.1.1"}}, "2 [X] 1.1.1"},
+		"nothing was read":       {verdict: Unknown},
+		"only releases are read": {list: new(List), verdict: Unknown},
+		"no advisories":          {list: read(), verdict: NotAffected},
+		"the last repair": {
+			list:    read(entry("A", "", "< 1.2", ""), entry("B", "", "<= 1.3", "1.3.1"), entry("C", "", "< 1.0", "")),
+			verdict: Affected, ids: "B A", fixed: "1.3.1",
+		},
+		"an earlier repair":  {list: read(entry("A", "", "< 1.4", ""), entry("B", "", "< 1.2", "")), verdict: Affected, ids: "A B", fixed: "1.4"},
+		"the nearest repair": {list: read(entry("A", "", "< 1.2", "2.0.1, 1.2")), verdict: Affected, ids: "A", fixed: "1.2"},
+		"a line that has it again": {
+			list:    read(entry("A", "", "<= 3.1.0", "3.1.1, 1.1.7"), entry("B", "", "< 3.0.0", "3.0.0")),
+			verdict: Affected, ids: "B A", fixed: "3.1.1",
+		},
+		"two ranges of one":     {list: read(entry("A", "", "< 1.2", ""), entry("A", "", "1.1", "")), verdict: Affected, ids: "A", fixed: "1.2"},
+		"added, none were read": {list: new(List), own: []catalog.Advisory{{ID: "X", Affected: "1.0"}}, verdict: Unknown},
+		"one of several products": {
+			list:    &List{Advisories: []Advisory{entry("A", "sdk", "< 2", "")}, AdvisoriesRead: true, Releases: []Release{{Tag: "sdk@1.0"}}},
+			verdict: Unknown,
+		},
+		"one isn't repaired": {
+			list: read(entry("A", "", "< 1.2", ""), entry("B", "", ">= 1", ""), entry("C", "", "< 2", "")), verdict: Affected, ids: "B A C",
+		},
+		"one is unclear":         {list: read(entry("A", "", "< 1.0", ""), entry("B", "", "some", "")), verdict: Unknown},
+		"a module path":          {list: read(entry("A", "github.com/acme/rocket/v2", "< 1.0", ""), entry("A", "@acme/sdk", "< 9", "")), verdict: NotAffected},
+		"other packages only":    {list: read(entry("A", "sdk", "< 1.0", ""), entry("A", "ui", "< 9", "")), verdict: Unknown},
+		"another name":           {list: read(entry("A", "Rocket Server", "< 2", "")), verdict: Affected, ids: "A", fixed: "2"},
+		"corrected":              {list: read(entry("A", "", "< 2", "")), own: []catalog.Advisory{{ID: "A", Affected: "none"}}, verdict: NotAffected},
+		"added before a reading": {own: []catalog.Advisory{{ID: "X", Affected: "1.1", Fixed: "1.1.1"}}, verdict: Affected, ids: "X", fixed: "1.1.1"},
 	} {
 		k := Known{Package: &catalog.Package{Name: "rocket", Advisories: tt.own}, Product: Product{Project: "https://github.com/acme/rocket", Before: "v"}, List: tt.list}
 		s := k.Matcher().Security("1.1")
@@ -97,10 +121,12 @@ func TestSecurityOfAVersion(t *testing.T) {
 		for _, a := range s.Advisories {
 			ids = append(ids, a.ID)
 		}
-		if got := fmt.Sprint(s.Verdict, " ", ids, " ", s.Fixed); got != tt.want {
-			t.Errorf("%s: got %q, want %q", name, got, tt.want)
-		}
+
+		expectVerdict(t, tt.verdict, s.Verdict, name)
+		assert.Equal(t, tt.ids, strings.Join(ids, " "), "%s: advisories", name)
+		assert.Equal(t, tt.fixed, s.Fixed, "%s: recommended version", name)
 	}
+
 	for name, tt := range map[string]struct {
 		k    Known
 		want Verdict
@@ -131,7 +157,7 @@ func TestWithdrawnRepairIsNotRecommended(t *testing.T) {
 	}
 	list := &List{Releases: []Release{{Tag: "v1.3.0"}, {Tag: "v1.2.2"}, {Tag: "v1.2.1"}, {Tag: "v1.2.0"}}}
 
-	if got := (Known{Package: p, Product: Product{Before: "v"}, List: list}).Matcher().Security("1.2.0"); got.Verdict != Affected || got.Fixed != "1.2.2" {
-		t.Errorf("got %+v", got)
-	}
+	got := (Known{Package: p, Product: Product{Before: "v"}, List: list}).Matcher().Security("1.2.0")
+	expectVerdict(t, Affected, got.Verdict, "1.2.0")
+	assert.Equal(t, "1.2.2", got.Fixed, "recommended version")
 }

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -75,14 +77,16 @@ func TestReleasesOfEachKindOfHost(t *testing.T) {
 		"https://without-api.test/r": {},
 	} {
 		got, whole, err := readReleases(t.Context(), tt.host.client(), project, nil)
-		if found := tt.want != nil; !reflect.DeepEqual(got, tt.want) || whole != found || (err == nil) != found {
-			t.Errorf("%s: got %+v, %v, %v; want %+v", project, got, whole, err, tt.want)
-		}
+		found := tt.want != nil
+		assert.Equal(t, tt.want, got, "%s: releases", project)
+		assert.Equal(t, found, whole, "%s: whether the list is whole", project)
+		assert.Equal(t, found, err == nil, "%s: whether reading succeeds: %v", project, err)
 	}
+
 	cut := pages{"https://api.github.com/repos/a/r/releases": "[{}" + strings.Repeat(",{}", 999) + "]"}
-	if _, whole, err := readReleases(t.Context(), cut.client(), gitHub+"a/r", nil); whole || err != nil {
-		t.Errorf("a list that ends at GitHub's limit: got %v, %v; want that there may be more", whole, err)
-	}
+	_, whole, err := readReleases(t.Context(), cut.client(), gitHub+"a/r", nil)
+	require.NoError(t, err, "a list that ends at GitHub's limit")
+	assert.False(t, whole, "a list that ends at GitHub's limit must not count as whole")
 }
 
 func TestOutageOfAnAPIIsNotAMissingProject(t *testing.T) {
@@ -101,27 +105,49 @@ func TestAdvisoriesAreCompleteOnlyIfAllWereRead(t *testing.T) {
 		{Advisory: catalog.Advisory{ID: "A"}},
 		{catalog.Advisory{ID: "B", URL: "https://b.test", Summary: "Two lines", Severity: "high", Published: noon, Affected: "< 2", Fixed: "2"}, "r"},
 	}
-	if !reflect.DeepEqual(got, want) || !complete || err != nil {
-		t.Errorf("got %+v, %v, %v; want %+v", got, complete, err, want)
-	}
-	for body, want := range map[string]string{
-		"404": "0 false <nil>", "403": "0 false status 403",
-		"[{}" + strings.Repeat(",{}", 999) + "]": "1000 true <nil>", "[{}" + strings.Repeat(",{}", 1000) + "]": "1000 false <nil>",
+
+	require.NoError(t, err)
+	assert.Equal(t, want, got, "advisories")
+	assert.True(t, complete, "a short list must be complete")
+
+	for name, tt := range map[string]struct {
+		response   string
+		advisories int
+		complete   bool
+		err        string
+	}{
+		"not found":       {response: "404"},
+		"forbidden":       {response: "403", err: "status 403"},
+		"at the limit":    {response: "[{}" + strings.Repeat(",{}", 999) + "]", advisories: 1000, complete: true},
+		"above the limit": {response: "[{}" + strings.Repeat(",{}", 1000) + "]", advisories: 1000},
 	} {
-		if got, complete, err := readAdvisories(t.Context(), pages{at: body}.client(), gitHub+"a/r"); fmt.Sprint(len(got), complete, err) != want {
-			t.Errorf("got %d %v %v, want %s", len(got), complete, err, want)
-		}
+		t.Run(name, func(t *testing.T) {
+			got, complete, err := readAdvisories(t.Context(), pages{at: tt.response}.client(), gitHub+"a/r")
+			if tt.err == "" {
+				assert.NoError(t, err)
+			} else {
+				assert.EqualError(t, err, tt.err)
+			}
+			assert.Equal(t, tt.advisories, len(got), "number of advisories")
+			assert.Equal(t, tt.complete, complete, "whether the list is complete")
+		})
 	}
 }
 
 func TestOutageIsNotAProjectWithoutReleases(t *testing.T) {
 	const p = Project("https://tea.test/a/r")
-	for status, want := range map[string]string{"404": "false false", "403": "true false", "429": "true true", "500": "true true"} {
+	for status, want := range map[string]struct{ latestFails, feedFails bool }{
+		"404": {},
+		"403": {latestFails: true},
+		"429": {latestFails: true, feedFails: true},
+		"500": {latestFails: true, feedFails: true},
+	} {
 		host := pages{p.Page() + "/latest": status, p.Page() + ".atom": status}
-		_, ofLatest := p.Marked(t.Context(), host)
-		_, _, ofFeed := p.Feed(t.Context(), host, noon)
-		if got := fmt.Sprint(ofLatest != nil, ofFeed != nil); got != want {
-			t.Errorf("%s: got %v and %v, want errors: %s", status, ofLatest, ofFeed, want)
-		}
+
+		_, err := p.Marked(t.Context(), host)
+		assert.Equal(t, want.latestFails, err != nil, "status %s: whether reading the latest release fails: %v", status, err)
+
+		_, _, err = p.Feed(t.Context(), host, noon)
+		assert.Equal(t, want.feedFails, err != nil, "status %s: whether reading the feed fails: %v", status, err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -56,9 +57,8 @@ func TestInstallerNamesThePreReleaseThatHasAFile(t *testing.T) {
 	k.List.Marked = "v2.0-rc.1"
 
 	_, _, err := k.Installable("", install.System{OS: "freebsd", Arch: "amd64"})
-	if err == nil || !strings.HasSuffix(err.Error(), "set the variable VERSION to 2.0-rc.1.") {
-		t.Errorf("got %v", err)
-	}
+	require.Error(t, err)
+	assert.Regexp(t, `set the variable VERSION to 2\.0-rc\.1\.$`, err.Error())
 }
 
 func TestChoiceFollowsTheSettingsWhileTheListStays(t *testing.T) {
@@ -73,9 +73,9 @@ func TestChoiceFollowsTheSettingsWhileTheListStays(t *testing.T) {
 		{catalog.Installer{}, "rocket-linux-amd64"},
 	} {
 		k.Package.Installer = &tt.installer
-		if _, f, err := k.Installable("", linux); err != nil || f.Name != tt.want {
-			t.Errorf("%+v: got %+v (%v), want %s", tt.installer, f, err, tt.want)
-		}
+		_, f, err := k.Installable("", linux)
+		require.NoError(t, err, "%+v", tt.installer)
+		assert.Equal(t, tt.want, f.Name, "%+v: chosen file", tt.installer)
 	}
 }
 

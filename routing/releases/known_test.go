@@ -11,6 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -28,28 +31,36 @@ func TestNodesAskTheLeaderRarely(t *testing.T) {
 			return time.Minute, nil
 		})
 		defer lists.Close(t.Context())
-		for i, step := range []struct {
-			later       time.Duration
-			state, want string // questions, time waited, success
+
+		for _, step := range []struct {
+			name  string
+			later time.Duration
+			state string // of the leader
+
+			asked  int // questions so far
+			waited time.Duration
+			fails  bool
 		}{
-			{0, "", "1 0s true"},
-			{59 * time.Second, "", "1 0s true"},
-			{20 * time.Second, "hangs", "2 0s true"}, // the old answer is used while the next is on its way
-			{time.Second, "hangs", "2 5s false"},
-			{24 * time.Second, "hangs", "2 0s false"}, // the question has timed out
-			{20 * time.Second, "fails", "3 0s false"},
-			{19 * time.Second, "", "3 0s false"},
-			{time.Hour, "", "4 0s true"},
+			{name: "at first", asked: 1},
+			{name: "while the answer is valid", later: 59 * time.Second, asked: 1},
+			{name: "the old answer is used while the next is on its way", later: 20 * time.Second, state: "hangs", asked: 2},
+			{name: "the answer is too old", later: time.Second, state: "hangs", asked: 2, waited: 5 * time.Second, fails: true},
+			{name: "the question has timed out", later: 24 * time.Second, state: "hangs", asked: 2, fails: true},
+			{name: "the next question fails", later: 20 * time.Second, state: "fails", asked: 3, fails: true},
+			{name: "in the pause after the failure", later: 19 * time.Second, asked: 3, fails: true},
+			{name: "after the pause", later: time.Hour, asked: 4},
 		} {
 			state = step.state
 			time.Sleep(step.later)
 			synctest.Wait()
+
 			began := time.Now()
 			err := lists.Ask(t.Context(), Question{Project: "p"}, 5*time.Second)
 			synctest.Wait()
-			if got := fmt.Sprint(asked, time.Since(began), err == nil); got != step.want {
-				t.Errorf("step %d: got %s (%v), want %s", i, got, err, step.want)
-			}
+
+			assert.Equal(t, step.asked, asked, "%s: questions so far", step.name)
+			assert.Equal(t, step.waited, time.Since(began), "%s: time waited", step.name)
+			assert.Equal(t, step.fails, err != nil, "%s: whether Ask fails: %v", step.name, err)
 		}
 	})
 }
@@ -158,20 +169,21 @@ func TestLatestRelease(t *testing.T) {
 		product            Product
 		marked, tags, want string
 	}{
-		"a marked pre-release":                         {Product{Before: "v"}, "v2.0-rc.1", "v2.0-rc.2 v2.0-rc.1 v1.0", "v1.0"},
-		"another product":                              {Product{}, "jq-1.7", "lib-1.6 jq-1.7", "jq-1.7"},
-		"only the marked product":                      {Product{}, "jq-1.7", "lib-1.7 jq-1.7", "jq-1.7"},
-		"another suffix":                               {Product{Before: "v", After: "-lts"}, "", "v2.0 v1.0-lts", "v1.0-lts"},
-		"a marked backport of one of several products": {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 sdk@3.0 cli@2.0", "cli@2.0"},
-		"a marked backport of the only product":        {Product{Before: "cli@"}, "cli@1.9", "cli@1.9 cli@2.0", "cli@2.0"},
+		"a marked pre-release":                         {product: Product{Before: "v"}, marked: "v2.0-rc.1", tags: "v2.0-rc.2 v2.0-rc.1 v1.0", want: "v1.0"},
+		"another product":                              {product: Product{}, marked: "jq-1.7", tags: "lib-1.6 jq-1.7", want: "jq-1.7"},
+		"only the marked product":                      {product: Product{}, marked: "jq-1.7", tags: "lib-1.7 jq-1.7", want: "jq-1.7"},
+		"another suffix":                               {product: Product{Before: "v", After: "-lts"}, tags: "v2.0 v1.0-lts", want: "v1.0-lts"},
+		"a marked backport of one of several products": {product: Product{Before: "cli@"}, marked: "cli@1.9", tags: "cli@1.9 sdk@3.0 cli@2.0", want: "cli@2.0"},
+		"a marked backport of the only product":        {product: Product{Before: "cli@"}, marked: "cli@1.9", tags: "cli@1.9 cli@2.0", want: "cli@2.0"},
 	} {
 		k := Known{Package: new(catalog.Package), Product: tt.product, List: &List{Marked: tt.marked}}
 		for tag := range strings.FieldsSeq(tt.tags) {
 			k.List.Releases = append(k.List.Releases, Release{Tag: tag})
 		}
-		if got := k.Latest(nil); got == nil || got.Tag != tt.want {
-			t.Errorf("%s: got %+v, want %s", name, got, tt.want)
-		}
+
+		got := k.Latest(nil)
+		require.NotNil(t, got, "%s: latest release", name)
+		assert.Equal(t, tt.want, got.Tag, "%s: latest tag", name)
 	}
 }
 
@@ -186,14 +198,18 @@ func TestFilesAreFollowedBetweenReadings(t *testing.T) {
 		"uploaded in the first hour": {File{ID: 1, SHA256: "a"}, File{ID: 2, SHA256: "b", Uploaded: noon}, File{ID: 2, SHA256: "b", Uploaded: noon}},
 		"replaced twice":             {File{ID: 1, SHA256: "b", Replaced: earlier, First: "a"}, File{ID: 2, SHA256: "c"}, File{ID: 2, SHA256: "c", Replaced: now, First: "a"}},
 	} {
-		tt.was.Name, tt.read.Name, tt.want.Name = "x.tgz", "x.tgz", "x.tgz"
-		l := &List{Releases: []Release{{Tag: "v1.2", Published: noon, Files: []File{tt.was}}}}
-		read := Release{Tag: "v1.2", Published: now, Files: []File{tt.read}}
-		l.merge([]Release{{Tag: "v2.0", draft: true}, read, read}, true, now)
-		if len(l.Releases) != 1 || l.Releases[0].Published != noon || !slices.Equal(l.Releases[0].Files, []File{tt.want}) {
-			t.Errorf("%s: got %+v, want one release with %+v", name, l.Releases, tt.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			tt.was.Name, tt.read.Name, tt.want.Name = "x.tgz", "x.tgz", "x.tgz"
+			l := &List{Releases: []Release{{Tag: "v1.2", Published: noon, Files: []File{tt.was}}}}
+			read := Release{Tag: "v1.2", Published: now, Files: []File{tt.read}}
+			l.merge([]Release{{Tag: "v2.0", draft: true}, read, read}, true, now)
+
+			require.Len(t, l.Releases, 1, "releases")
+			assert.Equal(t, noon, l.Releases[0].Published, "time of publication")
+			assert.Equal(t, []File{tt.want}, l.Releases[0].Files, "files")
+		})
 	}
+
 	for name, tt := range map[string]struct {
 		old Release
 		now time.Time
@@ -202,9 +218,8 @@ func TestFilesAreFollowedBetweenReadings(t *testing.T) {
 		"a file that is deleted in the first hour is forgotten": {Release{Published: noon, Files: []File{{Name: "y.tgz"}}}, noon.Add(time.Hour)},
 	} {
 		r := Release{Tag: "v1.2", Published: noon, Files: []File{{Name: "x.tgz"}}}
-		if r.follow(&tt.old, tt.now); !slices.Equal(r.Files, []File{{Name: "x.tgz"}}) {
-			t.Errorf("%s: got %+v", name, r.Files)
-		}
+		r.follow(&tt.old, tt.now)
+		assert.Equal(t, []File{{Name: "x.tgz"}}, r.Files, name)
 	}
 }
 
@@ -215,7 +230,8 @@ func TestDeletedReleasesAndFilesAreIgnored(t *testing.T) {
 		{Tag: "v1.1", Files: []File{{Name: "x"}, {Name: "y", SHA256: "a", Replaced: noon, Gone: true}}},
 	}}}
 
-	if k.List.settle(noon); k.List.Releases[0].Uploading || k.Unconfirmed() != nil || k.List.unsettled(noon.Add(uploadTime), noon.Add(uploadTime)) {
-		t.Errorf("got %+v, and %v to confirm", k.List.Releases, k.Unconfirmed())
-	}
+	k.List.settle(noon)
+	assert.False(t, k.List.Releases[0].Uploading, "v1.3 must not wait for deleted files")
+	assert.Nil(t, k.Unconfirmed(), "files to confirm")
+	assert.False(t, k.List.unsettled(noon.Add(uploadTime), noon.Add(uploadTime)), "a deleted release must not cause another reading")
 }

@@ -1,6 +1,10 @@
 package releases
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestVersionInTheNumberOfADistributionMakesNoFileLacking(t *testing.T) {
 	release := func(version string) Release {
@@ -8,7 +12,7 @@ func TestVersionInTheNumberOfADistributionMakesNoFileLacking(t *testing.T) {
 	}
 
 	l := &List{Releases: []Release{release("3.0"), release("2.0")}}
-	if before, names := l.Lacking(&l.Releases[0]); before == nil || len(names) > 0 {
-		t.Errorf("3.0 lacks %q of %v", names, before)
-	}
+	before, names := l.Lacking(&l.Releases[0])
+	assert.NotNil(t, before, "the release before 3.0")
+	assert.Empty(t, names, "files that 3.0 lacks")
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestLatestLinksOfEachHost(t *testing.T) {
@@ -14,9 +16,9 @@ func TestLatestLinksOfEachHost(t *testing.T) {
 		"https://github.com/a/r/releases/download/latest/r.tgz":              "", // a tag
 		"https://git.test/a/r/releases/download/v1.0/r.tgz":                  "",
 	} {
-		if _, got, ok := CutLatestLink(link); got != want || ok != (want != "") {
-			t.Errorf("%s: got %q, want %q", link, got, want)
-		}
+		_, got, ok := CutLatestLink(link)
+		assert.Equal(t, want, got, "file of %s", link)
+		assert.Equal(t, want != "", ok, "whether %s is a link to the latest release", link)
 	}
 }
 

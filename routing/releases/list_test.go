@@ -1,9 +1,10 @@
 package releases
 
 import (
-	"slices"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestFirstHourAtGiteaDoesNotBeginWithTheCommit(t *testing.T) {
@@ -23,9 +24,12 @@ func TestFirstHourAtGiteaDoesNotBeginWithTheCommit(t *testing.T) {
 			l.upload(r, "b.tgz", "first")
 			k := l.after(interval)
 			l.expect("with all files", k, "1.1", "a.tgz", "b.tgz")
+
 			listed := k.Release("1.1")
-			if listed.Published.Before(released) || slices.ContainsFunc(listed.Files, func(f File) bool { return f.Late || k.HeldBack(listed, &f) }) {
-				t.Errorf("got %+v, want a release of today with ordinary files", listed)
+			assert.GreaterOrEqual(t, listed.Published, released, "time of publication")
+			for _, f := range listed.Files {
+				assert.False(t, f.Late, "%s must not count as a late upload", f.Name)
+				assert.False(t, k.HeldBack(listed, &f), "%s must not be held back", f.Name)
 			}
 
 			l.after(2 * time.Hour)
@@ -60,9 +64,7 @@ func TestOnlyTheFirstUploadOfANameIsListed(t *testing.T) {
 	for _, at := range []time.Time{noon, noon.Add(day)} {
 		l.merge([]Release{{Tag: "v1.0", Published: noon, Files: []File{{Name: "x", ID: 2, Size: 2}, {Name: "x", ID: 1, Size: 1}}}}, true, at)
 	}
-	if got := l.Releases[0].Files; !slices.Equal(got, []File{{Name: "x", ID: 1, Size: 1}}) {
-		t.Errorf("got %+v", got)
-	}
+	assert.Equal(t, []File{{Name: "x", ID: 1, Size: 1}}, l.Releases[0].Files, "listed files")
 }
 
 func TestReleaseWithRenamedFilesWaitsForNone(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func hasStable(list []Release) bool {
@@ -43,8 +45,7 @@ func TestPeekAsksForFewReleases(t *testing.T) {
 		}
 
 		list, err := l.Peek(t.Context(), gitHub+"acme/rocket", hasStable)
-		if len(list) != tt.want || err != nil {
-			t.Errorf("%s: got %d releases, %v", name, len(list), err)
-		}
+		assert.NoError(t, err, name)
+		assert.Equal(t, tt.want, len(list), "%s: number of releases", name)
 	}
 }

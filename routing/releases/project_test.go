@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -27,9 +30,11 @@ func TestProductsOfRoutes(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", outgoing, got, want)
 		}
 	}
-	if got := Products(&catalog.Package{Website: "https://github.com/acme/rocket/"}); len(got) != 1 || got[0].Project.Name() != "rocket" {
-		t.Errorf("by the website: got %v", got)
-	}
+
+	got := Products(&catalog.Package{Website: "https://github.com/acme/rocket/"})
+	require.Len(t, got, 1, "by the website: products")
+	assert.Equal(t, "rocket", got[0].Project.Name(), "by the website: name of the project")
+
 	for _, website := range []string{gitHub + "acme", gitHub + "acme/rocket/wiki", gitHub + "acme/rocket#readme", "https://acme.org/a/r"} {
 		if got := Products(&catalog.Package{Website: website}); len(got) != 0 {
 			t.Errorf("by the website %s: got %v", website, got)
@@ -92,14 +97,11 @@ func TestVersionsAreOrdered(t *testing.T) {
 	order := strings.Fields("0.9 1.0.0-alpha 1.0.0-alpha.2 1.0.0-beta.2 1.0.0-beta.11 1.0rc1 v1.0 1.0-2 1.0.1 1.9 1.10")
 	for i, a := range order {
 		for _, b := range order[i+1:] {
-			if Compare(a, b) >= 0 || Compare(b, a) <= 0 {
-				t.Errorf("%s is not before %s", a, b)
-			}
+			assert.Negative(t, Compare(a, b), "%s must come before %s", a, b)
+			assert.Positive(t, Compare(b, a), "%s must come after %s", b, a)
 		}
 	}
-	if Compare("v1.2", "1.2.0+7") != 0 {
-		t.Error("v1.2 is not 1.2.0+7")
-	}
+	assert.Zero(t, Compare("v1.2", "1.2.0+7"), "v1.2 must equal 1.2.0+7")
 }
 
 func TestPreReleasesAreToldFromCommits(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
@@ -24,29 +26,28 @@ func TestRank(t *testing.T) {
 		want       string
 		rule       Rule
 	}{
-		"no mark":                     {[]Offer{daysAgo("1.9", 0), daysAgo("2.0rc1", 1), daysAgo("1.10", 2)}, false, "1.10 1.9", Highest},
-		"a backport":                  {backport, false, "2.0 1.9.1 1.9", NotGoingBack},
-		"a backport that is followed": {backport, true, "1.9.1 1.9", HostsChoice},
-		"a release that is held back": {[]Offer{daysAgo("2.0", 0), marked(daysAgo("1.9", 30))}, false, "1.9", HostsChoice},
-		"a new way of numbering":      {[]Offer{marked(daysAgo("1.0", 0)), daysAgo("2019.4", 400)}, false, "1.0", HostsChoice},
-		"a marked pre-release":        {candidate, false, "1.9", StableInstead},
-		"a followed pre-release":      {candidate, true, "2.0-rc.1 1.9", HostsChoice},
-		"only a pre-release":          {candidate[:1], false, "2.0-rc.1", HostsChoice},
+		"no mark":                     {offers: []Offer{daysAgo("1.9", 0), daysAgo("2.0rc1", 1), daysAgo("1.10", 2)}, want: "1.10 1.9", rule: Highest},
+		"a backport":                  {offers: backport, want: "2.0 1.9.1 1.9", rule: NotGoingBack},
+		"a backport that is followed": {offers: backport, followHost: true, want: "1.9.1 1.9", rule: HostsChoice},
+		"a release that is held back": {offers: []Offer{daysAgo("2.0", 0), marked(daysAgo("1.9", 30))}, want: "1.9", rule: HostsChoice},
+		"a new way of numbering":      {offers: []Offer{marked(daysAgo("1.0", 0)), daysAgo("2019.4", 400)}, want: "1.0", rule: HostsChoice},
+		"a marked pre-release":        {offers: candidate, want: "1.9", rule: StableInstead},
+		"a followed pre-release":      {offers: candidate, followHost: true, want: "2.0-rc.1 1.9", rule: HostsChoice},
+		"only a pre-release":          {offers: candidate[:1], want: "2.0-rc.1", rule: HostsChoice},
 		"a backport after a pre-release": {
-			[]Offer{marked(daysAgo("1.9", 0)), daysAgo("2.0-rc.1", 3)}, false, "1.9", HostsChoice,
+			offers: []Offer{marked(daysAgo("1.9", 0)), daysAgo("2.0-rc.1", 3)}, want: "1.9", rule: HostsChoice,
 		},
 		"a backport after a stopped release": {
-			[]Offer{marked(daysAgo("1.9", 0)), stopped(daysAgo("2.0", 3))}, false, "1.9", HostsChoice,
+			offers: []Offer{marked(daysAgo("1.9", 0)), stopped(daysAgo("2.0", 3))}, want: "1.9", rule: HostsChoice,
 		},
 		"a backport while the newest is held back": {
-			[]Offer{daysAgo("3.0", 0), marked(daysAgo("1.9", 1)), daysAgo("2.0", 3)}, false, "2.0 1.9", NotGoingBack,
+			offers: []Offer{daysAgo("3.0", 0), marked(daysAgo("1.9", 1)), daysAgo("2.0", 3)}, want: "2.0 1.9", rule: NotGoingBack,
 		},
 	} {
 		order, rule := Rank(tt.offers, tt.followHost)
 		got := slicesx.Map(order, func(i int) string { return tt.offers[i].Version })
-		if !slices.Equal(got, strings.Fields(tt.want)) || rule != tt.rule {
-			t.Errorf("%s: got %q by rule %d, want %s by rule %d", name, got, rule, tt.want, tt.rule)
-		}
+		assert.Equal(t, strings.Fields(tt.want), got, "%s: ranked versions", name)
+		assert.Equal(t, tt.rule, rule, "%s: deciding rule", name)
 	}
 }
 
@@ -77,18 +78,16 @@ func TestOtherProductsAreNotVersionsOfThisOne(t *testing.T) {
 		k := Known{List: &List{Releases: slicesx.Map(strings.Fields(tags), func(tag string) Release { return Release{Tag: tag} })}}
 
 		got := slicesx.Join(k.OwnReleases(), " ", func(r *Release) string { return r.Tag })
-		if got != want || k.Release("1.2") != k.OwnReleases()[0] {
-			t.Errorf("%s: got %s, and %s for 1.2; want %s", tags, got, k.Release("1.2").Tag, want)
-		}
+		assert.Equal(t, want, got, "%s: own releases", tags)
+		assert.Same(t, k.OwnReleases()[0], k.Release("1.2"), "%s: release of version 1.2", tags)
 	}
 }
 
 func TestGitHubWithWWWIsTheSameHost(t *testing.T) {
 	const outgoing = "https://www.github.com/acme/rocket/releases/download/v{version}/{file}"
 	product, _ := productOf(outgoing)
-	if product.Project != "https://github.com/acme/rocket" || !product.Project.Contains(outgoing) {
-		t.Errorf("got the project %s", product.Project)
-	}
+	assert.EqualValues(t, "https://github.com/acme/rocket", product.Project, "Project")
+	assert.True(t, product.Project.Contains(outgoing), "the project must contain %s", outgoing)
 
 	route := &catalog.Route{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new(outgoing)}
 	if got := PathOf(route, product.Project.URL(&Release{Tag: "v1.2"}, &File{Name: "a.tgz"})); got != "/dl/1.2/a.tgz" {

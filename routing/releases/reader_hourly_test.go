@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -44,9 +45,8 @@ func TestReplacedFilesAreNoticedHourlyWhereTheyBreakInstallations(t *testing.T) 
 			}
 
 			noticed := !l.known(0).List.Release("v1.0").File("rocket.tgz").Replaced.IsZero()
-			if requests := l.api - before; requests != tt.requests || noticed != (tt.requests > 0) {
-				t.Errorf("got %d requests, noticed %t", requests, noticed)
-			}
+			assert.Equal(t, tt.requests, l.api-before, "requests to the API")
+			assert.Equal(t, tt.requests > 0, noticed, "whether the replaced file was noticed")
 		})
 	}
 }

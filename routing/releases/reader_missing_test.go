@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -72,9 +74,10 @@ func TestBacklogLastsWhileListsAreMissing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := leaderOfMany(t, 53)
 			l.after(0)
-			if got := l.Backlogs(); len(got) != 1 || len(got[0].Projects) != 3 {
-				t.Fatalf("got %v, want one backlog of three projects", got)
-			}
+
+			got := l.Backlogs()
+			require.Len(t, got, 1, "backlogs")
+			require.Len(t, got[0].Projects, 3, "projects in the backlog")
 
 			end(l)
 			if got := l.Backlogs(); got != nil {

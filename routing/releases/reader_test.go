@@ -303,9 +303,11 @@ func TestProductsKeepTheirLinesInALongList(t *testing.T) {
 	}
 	l.expect("300 releases later", l.after(day), "2.1.0", "x")
 	l.expect("the other product", l.known(1), "1.299", "x")
-	if old := l.known(1).Release("1.0"); old == nil || !old.Trimmed {
-		t.Errorf("the oldest release is %+v, want it without files", old)
-	}
+
+	old := l.known(1).Release("1.0")
+	require.NotNil(t, old, "the oldest release must stay listed")
+	assert.True(t, old.Trimmed, "the oldest release must lose its files")
+
 	l.release("cli@2.2.0", "x")
 	l.expect("after its next release", l.after(interval), "2.2.0", "x")
 	if n := len(l.known(1).Releases()); n != 300 {
@@ -324,9 +326,10 @@ func TestNothingIsWrittenOrRequestedWithoutAChange(t *testing.T) {
 	if l.api != requests {
 		t.Errorf("got %d requests to the API, want none", l.api-requests)
 	}
-	if l.after(day); l.api != requests+2 || l.catalog.View().Version() != version {
-		t.Errorf("a day later: got %d requests and %d changes, want 2 and none", l.api-requests, l.catalog.View().Version()-version)
-	}
+
+	l.after(day)
+	assert.Equal(t, 2, l.api-requests, "a day later: new requests to the API")
+	assert.Equal(t, version, l.catalog.View().Version(), "a day later: version of the catalog")
 }
 
 func TestManyRepositoriesStayWithinGitHubsLimit(t *testing.T) {
@@ -356,13 +359,13 @@ func TestManyRepositoriesStayWithinGitHubsLimit(t *testing.T) {
 		askAll()
 	}
 	for i := range outgoing {
-		if k := l.known(i); k.Latest(nil) == nil || !k.List.AdvisoriesRead {
-			t.Fatalf("project %d isn't read after nine hours", i)
-		}
+		k := l.known(i)
+		require.NotNil(t, k.Latest(nil), "project %d after nine hours: latest release", i)
+		require.True(t, k.List.AdvisoriesRead, "project %d after nine hours: its advisories must be read", i)
 	}
-	if l.refused > 0 || l.api != 400 {
-		t.Errorf("GitHub got %d requests and refused %d, want 400 and none", l.api, l.refused)
-	}
+
+	assert.Zero(t, l.refused, "requests that GitHub refused")
+	assert.Equal(t, 400, l.api, "requests to GitHub")
 }
 
 func TestReplacedFilesAreHeldBackUntilConfirmed(t *testing.T) {
@@ -375,8 +378,15 @@ func TestReplacedFilesAreHeldBackUntilConfirmed(t *testing.T) {
 				l.Answer(t.Context(), Question{Project: l.known(0).Project, Tag: "v1.2", File: name})
 				k := l.known(0)
 				_, _, err := k.Installable("", linux)
-				if f := k.Release("1.2").File(name); f.SHA256 != digest(content) || (err != nil) != held || (len(k.Unconfirmed()) == 1) != held || len(k.Unconfirmed()) > 1 {
-					t.Errorf("%s: got %+v, %v and %d unconfirmed files", when, f, err, len(k.Unconfirmed()))
+
+				f := k.Release("1.2").File(name)
+				assert.Equal(t, digest(content), f.SHA256, "%s: listed digest", when)
+				if held {
+					assert.Error(t, err, "%s: the file must be held back", when)
+					assert.Len(t, k.Unconfirmed(), 1, "%s: unconfirmed files", when)
+				} else {
+					assert.NoError(t, err, "%s: the file must be installable", when)
+					assert.Empty(t, k.Unconfirmed(), "%s: unconfirmed files", when)
 				}
 			}
 			nightly, r := l.release("nightly", name), l.release("v1.2", name, "checksums.txt")
@@ -423,27 +433,27 @@ func TestOverwrittenFilesAreNoticedAtGitLab(t *testing.T) {
 	r := l.release("v1.2", "x.tgz")
 	l.Answer(t.Context(), Question{Project: l.after(day).Project, Tag: "v1.2", File: "x.tgz"})
 	r.files[0].content = "other"
-	if list := l.after(day).Unconfirmed(); len(list) != 1 || list[0].File.SHA256 != digest("other") {
-		t.Errorf("got %+v", list)
-	}
+
+	list := l.after(day).Unconfirmed()
+	require.Len(t, list, 1, "unconfirmed files")
+	assert.Equal(t, digest("other"), list[0].File.SHA256, "digest of the overwritten file")
 }
 
 func TestAdvisoriesAreRead(t *testing.T) {
 	l := newLeader(t, routes["GitHub"])
 	l.release("v1.1", "x")
-	if got := l.after(day).Matcher().Security("1.1"); got.Verdict != NotAffected {
-		t.Errorf("without advisories: got %+v", got)
-	}
+	expectVerdict(t, NotAffected, l.after(day).Matcher().Security("1.1").Verdict, "without advisories")
+
 	l.advisories = `{"ghsa_id":"GHSA-1","html_url":"https://github.com/a","withdrawn_at":null,"vulnerabilities":[{"package":{"name":"rocket"},"vulnerable_version_range":"< 1.2","patched_versions":null}]},
 		{"ghsa_id":"GHSA-2","withdrawn_at":"2026-12-01T00:00:00Z","vulnerabilities":[{"vulnerable_version_range":"*"}]}`
 	l.release("v1.2", "x")
-	if got := l.lists.Security(l.after(interval).Package, "1.1"); got.Verdict != Affected || got.Fixed != "1.2" || len(got.Advisories) != 1 {
-		t.Errorf("after the next release: got %+v", got)
-	}
+	got := l.lists.Security(l.after(interval).Package, "1.1")
+	expectVerdict(t, Affected, got.Verdict, "after the next release")
+	assert.Equal(t, "1.2", got.Fixed, "after the next release: Fixed")
+	assert.Len(t, got.Advisories, 1, "after the next release: Advisories")
+
 	l.advisories = ""
-	if got := l.lists.Security(l.after(day).Package, "1.1"); got.Verdict != NotAffected {
-		t.Errorf("after it was withdrawn: got %+v", got)
-	}
+	expectVerdict(t, NotAffected, l.lists.Security(l.after(day).Package, "1.1").Verdict, "after the advisory was withdrawn")
 }
 
 // The operator's token may read it, but any owner can name it in a route.
@@ -469,9 +479,10 @@ func TestPrivateRepositoriesAreNotListed(t *testing.T) {
 	l.private = true
 	l.release("v1.2", "secret")
 	k := l.after(day)
-	if _, err := l.All(t.Context(), l.client(k.Project), k.Project); err != nil || l.after(day).List != nil {
-		t.Errorf("got %v and the list %+v", err, l.known(0).List)
-	}
+	_, err := l.All(t.Context(), l.client(k.Project), k.Project)
+	require.NoError(t, err)
+	assert.Nil(t, l.after(day).List, "list of a private repository")
+
 	l.private = false
 	l.after(day)
 	l.private = true
@@ -480,9 +491,10 @@ func TestPrivateRepositoriesAreNotListed(t *testing.T) {
 		then()
 		l.update(t.Context())
 		l.now = l.now.Add(time.Minute)
-		if _, err := l.All(t.Context(), l.client(k.Project), k.Project); err != nil || l.known(0).Release("1.3") != nil {
-			t.Errorf("after it became private: got %v and the list %+v", err, l.known(0).List)
-		}
+
+		_, err := l.All(t.Context(), l.client(k.Project), k.Project)
+		require.NoError(t, err, "after the repository became private")
+		assert.Nil(t, l.known(0).Release("1.3"), "a release made after the repository became private")
 	}
 }
 
@@ -490,9 +502,8 @@ func TestOnlyRequestedProjectsAreReadWithoutPublicCounts(t *testing.T) {
 	l := newLeader(t, routes["GitHub"], routes["Gitea"])
 	l.opts.OnRequest = true
 	l.release("v1.2", "x")
-	if l.after(day).List == nil || l.known(1).List != nil {
-		t.Error("want the list of the requested project only")
-	}
+	assert.NotNil(t, l.after(day).List, "list of the requested project")
+	assert.Nil(t, l.known(1).List, "list of the project that wasn't requested")
 }
 
 var linux = install.System{OS: "linux", Arch: "amd64", Libc: "gnu"}
@@ -512,9 +523,11 @@ func TestLateFilesTakeThePlaceOfNone(t *testing.T) {
 	l.after(day)
 	l.upload(r, "rocket-linux-amd64.tar.gz", "other")
 	l.upload(r, "rocket-darwin-arm64.tar.gz", "new")
-	if k := l.after(day); l.installs() != "v1.2/rocket-linux-amd64.tgz" || k.Choose(k.Release("1.2"), install.System{OS: "darwin", Arch: "arm64"}) == nil {
-		t.Errorf("got %s for Linux, or nothing for a system that had no file", l.installs())
-	}
+
+	k := l.after(day)
+	assert.Equal(t, "v1.2/rocket-linux-amd64.tgz", l.installs(), "installed file for Linux")
+	assert.NotNil(t, k.Choose(k.Release("1.2"), install.System{OS: "darwin", Arch: "arm64"}), "a system that had no file must get the late one")
+
 	r.files = r.files[1:]
 	if l.after(day); l.installs() != "v1.1/rocket-linux-amd64.tgz" {
 		t.Errorf("after the first file was deleted: got %s", l.installs())
@@ -527,9 +540,10 @@ func TestVersionsAreWithdrawnWhateverTheirTag(t *testing.T) {
 	l.release("v1.2-stable", "rocket-linux-amd64")
 	l.after(day)
 	l.withdraw("1.2")
-	if _, _, err := l.known(0).Installable("1.2", linux); err == nil || l.installs() != "v1.1-stable/rocket-linux-amd64" {
-		t.Errorf("got %v for the withdrawn version, and %s as the latest", err, l.installs())
-	}
+
+	_, _, err := l.known(0).Installable("1.2", linux)
+	assert.Error(t, err, "installing the withdrawn version")
+	assert.Equal(t, "v1.1-stable/rocket-linux-amd64", l.installs(), "installed file of the latest version")
 }
 
 func TestNoVersionIsSafeByOldAdvisories(t *testing.T) {
@@ -581,10 +595,10 @@ func TestInstallerFindsItsProduct(t *testing.T) {
 		releases     []string // oldest first
 		want         string
 	}{
-		"tags without a prefix":      {"{version}", "", []string{"1.2", "helm-chart-4.0.0"}, "1.2/" + file},
-		"only tags with a name":      {"{version}", "", []string{"jq-1.6", "jq-1.7"}, "jq-1.7/" + file},
-		"a name like a pre-release":  {"a-dev-server@{version}", "", []string{"a-dev-server@1.1", "sdk@2.0"}, "a-dev-server@1.1/" + file},
-		"one of a release's program": {"v{version}", "rocket-agent", []string{"v1.2"}, "v1.2/rocket-agent-linux-amd64.tgz"},
+		"tags without a prefix":      {tag: "{version}", releases: []string{"1.2", "helm-chart-4.0.0"}, want: "1.2/" + file},
+		"only tags with a name":      {tag: "{version}", releases: []string{"jq-1.6", "jq-1.7"}, want: "jq-1.7/" + file},
+		"a name like a pre-release":  {tag: "a-dev-server@{version}", releases: []string{"a-dev-server@1.1", "sdk@2.0"}, want: "a-dev-server@1.1/" + file},
+		"one of a release's program": {tag: "v{version}", program: "rocket-agent", releases: []string{"v1.2"}, want: "v1.2/rocket-agent-linux-amd64.tgz"},
 	} {
 		l := newLeader(t, "https://github.com/acme/rocket/releases/download/"+tt.tag+"/{file}")
 		for _, tag := range tt.releases {
@@ -611,9 +625,10 @@ func TestHostsLatestLinkAvoidsAWithdrawnVersion(t *testing.T) {
 	if other := strings.Replace(link, "rocket", "anvil", 1); l.lists.AvoidWithdrawn(l.known(0).Package, other) != other {
 		t.Error("a link to another project was changed")
 	}
-	if got := l.lists.AvoidWithdrawn(l.known(0).Package, strings.Replace(link, ".yml", "%2Eyml?from=1.0", 1)); got != "https://github.com/acme/rocket/releases/download/v1.0/latest.yml" {
-		t.Errorf("got %s", got)
-	}
+
+	got := l.lists.AvoidWithdrawn(l.known(0).Package, strings.Replace(link, ".yml", "%2Eyml?from=1.0", 1))
+	assert.Equal(t, "https://github.com/acme/rocket/releases/download/v1.0/latest.yml", got, "link that avoids the withdrawn version")
+
 	if got := l.installs(); got != "rocket0 1.1 was withdrawn: Broken" {
 		t.Errorf("without another version, the installer says %q", got)
 	}
@@ -648,10 +663,11 @@ func TestReleaseThatTheAPIListsLateIsNotMissed(t *testing.T) {
 	l.lags = 0
 	l.expect("within a minute of the failure", l.after(59*time.Second), "1.1", "x")
 	l.expect("after that", l.after(time.Second), "1.2", "x")
+
 	l.now = l.now.Add(time.Minute)
-	if valid, err := l.Answer(t.Context(), question); valid != interval-time.Minute || err != nil {
-		t.Errorf("a minute after a check: got %s, %v; want the rest of the interval", valid, err)
-	}
+	valid, err := l.Answer(t.Context(), question)
+	assert.NoError(t, err, "a minute after a check")
+	assert.Equal(t, interval-time.Minute, valid, "a minute after a check, the answer is valid for the rest of the interval")
 
 	l.release("v2.0-rc.1", "x").pre = true
 	l.lags = 1
@@ -683,9 +699,9 @@ func TestFailedDailyReadingIsRepeatedAfterAnHour(t *testing.T) {
 	l.advisories = "cut"
 	l.after(day)
 	l.advisories = ""
-	if l.after(59*time.Minute).List.AdvisoriesRead || !l.after(time.Minute).List.AdvisoriesRead {
-		t.Error("want the advisories after an hour, and not before")
-	}
+	assert.False(t, l.after(59*time.Minute).List.AdvisoriesRead, "advisories must not be read again within the hour")
+	assert.True(t, l.after(time.Minute).List.AdvisoriesRead, "advisories must be read again after an hour")
+
 	l.advisories = `{"ghsa_id":"GHSA-1"}`
 	if len(l.after(-3*day).List.Advisories) != 1 {
 		t.Error("advisories aren't read after the clock was set back")
@@ -699,12 +715,15 @@ func TestPublicCountsKeepTheListUpToDate(t *testing.T) {
 	k := l.after(day)
 	l.upload(old, "y", "")
 	l.now = l.now.Add(time.Hour)
-	if all, err := l.All(t.Context(), l.client(k.Project), k.Project); len(all) != 2 || err != nil || l.known(0).Release("1.1").File("y") == nil {
-		t.Errorf("got %+v, %v and the list %+v", all, err, l.known(0).List)
-	}
+
+	all, err := l.All(t.Context(), l.client(k.Project), k.Project)
+	require.NoError(t, err)
+	assert.Len(t, all, 2, "releases")
+	assert.NotNil(t, l.known(0).Release("1.1").File("y"), "the file that was added to 1.1 must be listed")
+
 	before := l.api
 	if l.after(day); l.api != before+1 {
-		t.Errorf("got %d requests a day later, want only that for advisories", l.api-before)
+		t.Errorf("got %d requests a day later, want only the request for advisories", l.api-before)
 	}
 }
 
@@ -730,9 +749,11 @@ func TestListOutlivesItsRoutesFor90Days(t *testing.T) {
 			p.Routes, p.ShortDescription = []catalog.Route{{ID: "r", IncomingPath: "/x"}}, step.later.String()
 		})
 		l.now = l.now.Add(step.later)
-		if watches := l.update(t.Context()); len(watches) != 1 || (l.lists.List(project) != nil) != step.kept || l.known(1).List == nil {
-			t.Errorf("%s later: %d projects are watched, and the lists are %v and %v", step.later, len(watches), l.lists.List(project), l.known(1).List)
-		}
+
+		watches := l.update(t.Context())
+		assert.Len(t, watches, 1, "%s later: watched projects", step.later)
+		assert.Equal(t, step.kept, l.lists.List(project) != nil, "%s later: whether the list without routes is kept", step.later)
+		assert.NotNil(t, l.known(1).List, "%s later: list of the project with routes", step.later)
 	}
 }
 
@@ -754,24 +775,35 @@ func TestDownloadsMustBeTheListedFile(t *testing.T) {
 		host, sent string
 		want       error
 	}{{"GitHub", "v1.2x", nil}, {"GitHub", "v6.6x", errOtherFile}, {"Gitea", "v1.2x", nil}, {"Gitea", "v1.2", errOtherFile}} {
-		l := newLeader(t, routes[tt.host])
-		r := l.release("v1.2", "x")
-		k := l.after(day)
-		r.files[0].content = tt.sent
-		var copied strings.Builder
-		sum, err := l.Download(t.Context(), k.Project, k.Release("1.2"), k.Release("1.2").File("x"), &copied)
-		listed := l.known(0).Release("1.2").File("x").SHA256
-		if !errors.Is(err, tt.want) || copied.String() != tt.sent || (listed == digest(tt.sent)) != (err == nil) || err == nil && sum != listed {
-			t.Errorf("%s sends %s: got %q, %v; the list has %q", tt.host, tt.sent, sum, err, listed)
-		}
+		t.Run(tt.host+" sends "+tt.sent, func(t *testing.T) {
+			l := newLeader(t, routes[tt.host])
+			r := l.release("v1.2", "x")
+			k := l.after(day)
+			r.files[0].content = tt.sent
+			var copied strings.Builder
+			sum, err := l.Download(t.Context(), k.Project, k.Release("1.2"), k.Release("1.2").File("x"), &copied)
+			listed := l.known(0).Release("1.2").File("x").SHA256
+
+			assert.ErrorIs(t, err, tt.want)
+			assert.Equal(t, tt.sent, copied.String(), "copied content")
+			if tt.want == nil {
+				assert.Equal(t, digest(tt.sent), listed, "listed digest")
+				assert.Equal(t, listed, sum, "returned digest")
+			} else {
+				assert.NotEqual(t, digest(tt.sent), listed, "the digest of another file must not be listed")
+			}
+		})
 	}
+
 	l := newLeader(t, routes["GitLab"]) // which tells no sizes
 	l.release("v1.2", "x")
 	k := l.after(day)
 	l.private = true
-	if _, err := l.Answer(t.Context(), Question{Project: k.Project, Tag: "v1.2", File: "x"}); err == nil || l.known(0).Release("1.2").File("x").SHA256 != "" {
-		t.Errorf("got %v and the list %+v, want no digest of an error page", err, l.known(0).List)
-	}
+
+	_, err := l.Answer(t.Context(), Question{Project: k.Project, Tag: "v1.2", File: "x"})
+	assert.Error(t, err, "downloading a private file")
+	assert.Empty(t, l.known(0).Release("1.2").File("x").SHA256, "the digest of an error page must not be listed")
+
 	if _, err := l.Answer(t.Context(), Question{Project: k.Project, Tag: "v9", File: "x"}); err != nil {
 		t.Errorf("an unknown file: %v", err)
 	}
@@ -796,9 +828,9 @@ func TestReaderWorksOnlyWhileItsNodeLeads(t *testing.T) {
 		stop()
 		synctest.Wait()
 		_, ofDownload := l.Download(t.Context(), k.Project, nil, nil, nil)
-		if _, err := l.Answer(t.Context(), Question{Project: k.Project}); !errors.Is(err, ErrNotLeader) || !errors.Is(ofDownload, ErrNotLeader) {
-			t.Errorf("after its term: got %v and %v", err, ofDownload)
-		}
+		_, err := l.Answer(t.Context(), Question{Project: k.Project})
+		assert.ErrorIs(t, err, ErrNotLeader, "Answer after the leader's term")
+		assert.ErrorIs(t, ofDownload, ErrNotLeader, "Download after the leader's term")
 	})
 }
 
@@ -808,9 +840,9 @@ func TestMirrorWithoutAdvisoriesHidesNoVerdict(t *testing.T) {
 		p.Routes = append(p.Routes[:1:1], catalog.Route{ID: "m", IncomingPath: "/m/{version}/{file}", OutgoingURL: new(routes["GitLab"])})
 	})
 	l.release("v1.2", "x")
-	if got := l.lists.Security(l.after(day).Package, "1.2"); got.Verdict != NotAffected {
-		t.Errorf("got %+v", got)
-	}
+	got := l.lists.Security(l.after(day).Package, "1.2")
+	expectVerdict(t, NotAffected, got.Verdict, "with a mirror at GitLab")
+
 	for i, affected := range []string{"< 2", "< 1"} { // the gravest verdict of both projects
 		l := newLeader(t, routes["GitLab"])
 		l.edit(func(p *catalog.Package) {
@@ -838,9 +870,10 @@ func TestLatestReleaseIsFoundBehindManyPreReleases(t *testing.T) {
 	l.release("v2.0-rc.120", "x").pre = true
 	l.now = l.now.Add(interval)
 	before := l.api
-	if _, err := l.Answer(t.Context(), Question{Project: l.known(0).Project}); err != nil || l.api != before+1 {
-		t.Errorf("got %v after %d requests, want only the first page", err, l.api-before)
-	}
+
+	_, err := l.Answer(t.Context(), Question{Project: l.known(0).Project})
+	require.NoError(t, err)
+	assert.Equal(t, 1, l.api-before, "requests to the API, which only needs to send the first page")
 }
 
 func TestRefreshReadsAtOnceButSparesGitHubsLimit(t *testing.T) {
@@ -853,17 +886,17 @@ func TestRefreshReadsAtOnceButSparesGitHubsLimit(t *testing.T) {
 	}
 
 	l.upload(r, "y", "") // changes neither the redirect nor the feed
-	if err := refresh(); err != nil || l.known(0).Release("1.2").File("y") == nil {
-		t.Errorf("the new file isn't listed: %v", err)
-	}
+	require.NoError(t, refresh(), "first refresh")
+	assert.NotNil(t, l.known(0).Release("1.2").File("y"), "the new file must be listed")
 
 	before := l.api
 	for range 100 {
 		refresh()
 	}
-	if err := refresh(); !errors.Is(err, errRefreshedOften) || l.api-before >= refreshesAtOnce {
-		t.Errorf("got %v after %d requests", err, l.api-before)
-	}
+
+	assert.ErrorIs(t, refresh(), errRefreshedOften, "after 100 refreshes")
+	assert.Less(t, l.api-before, refreshesAtOnce, "requests to the API for 100 refreshes")
+
 	if l.now = l.now.Add(refreshPause); refresh() != nil {
 		t.Error("a refresh after the pause failed")
 	}

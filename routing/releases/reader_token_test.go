@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
@@ -50,9 +52,9 @@ func TestNewTokenIsTriedInTheNextRound(t *testing.T) {
 
 		l.answerTokens(tt.status, message)
 		l.after(minPause)
-		if got := l.TokenStatus(); got.Rejected != tt.rejected || len(got.Forbidden) != tt.forbidden {
-			t.Errorf("%s: got %+v", message, got)
-		}
+		got := l.TokenStatus()
+		assert.Equal(t, tt.rejected, got.Rejected, "%s: Rejected", message)
+		assert.Len(t, got.Forbidden, tt.forbidden, "%s: Forbidden", message)
 	}
 }
 

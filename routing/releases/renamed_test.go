@@ -32,7 +32,7 @@ func TestAnUploadingReleaseRenamesNothing(t *testing.T) {
 	k.List.settle(noon)
 
 	if got, ok := k.Renamed(k.Release("1.0"), "rocket-linux.tgz"); ok {
-		t.Errorf("got %s", got.NewName)
+		t.Errorf("rocket-linux.tgz counts as renamed to %s, want no new name", got.NewName)
 	}
 }
 
@@ -41,6 +41,6 @@ func TestAnotherProductRenamesNothing(t *testing.T) {
 	k.Package.LatestOfHost = true
 
 	if got, ok := k.Renamed(k.Release("1.3.0-ui"), "rocket-ui-linux-amd64.tgz"); ok {
-		t.Errorf("got %s", got.NewName)
+		t.Errorf("rocket-ui-linux-amd64.tgz counts as renamed to %s, want no new name", got.NewName)
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -20,9 +23,10 @@ func TestMatchingAVersionParsesNoAdvisory(t *testing.T) {
 		}
 
 		m := Known{Package: p}.Matcher()
-		if s := m.Security("1.5.1"); len(s.Advisories) != 3 || s.Fixed != "1.8.0" {
-			t.Fatalf("got %+v, want three advisories that 1.8.0 repairs", s)
-		}
+		s := m.Security("1.5.1")
+		require.Len(t, s.Advisories, 3, "advisories that affect 1.5.1")
+		require.Equal(t, "1.8.0", s.Fixed, "version that repairs them")
+
 		return testing.AllocsPerRun(10, func() { m.Security("1.5.1") })
 	}
 
@@ -39,9 +43,8 @@ func TestMatchersAreKeptUntilThePackageOrItsListChanges(t *testing.T) {
 	defer lists.Close(t.Context())
 
 	first := lists.Matchers(p)
-	if got := lists.Security(p, "1.2").Verdict; got != NotAffected || !slices.Equal(lists.Matchers(p), first) {
-		t.Errorf("at first: got verdict %d, or new matchers", got)
-	}
+	expectVerdict(t, NotAffected, lists.Security(p, "1.2").Verdict, "at first")
+	assert.True(t, slices.Equal(first, lists.Matchers(p)), "without a change, the same matchers must be reused")
 
 	changed := *p
 	changed.Advisories = []catalog.Advisory{{ID: "A-1", Affected: "all"}}

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
@@ -55,9 +57,7 @@ func TestSomePackagesFollowAProductUnderASuffix(t *testing.T) {
 		k.Latest(nil) // packages share the list's cache
 		change(&k)
 
-		if got := k.Latest(nil).Tag; got != "v1.3.0-ui" {
-			t.Errorf("%s: got %s", name, got)
-		}
+		assert.Equal(t, "v1.3.0-ui", k.Latest(nil).Tag, "%s: latest tag", name)
 	}
 }
 
@@ -74,9 +74,7 @@ func TestALinkFollowsTheProductOfItsFile(t *testing.T) {
 func TestReleasesWithUnknownFilesFollowTheirSuffix(t *testing.T) {
 	k := rocketReleasing("v1.4.0-ui", uiRelease, plainRelease)
 	for tag, want := range map[string]bool{"v1.4.0-ui": true, "v1.5.0-ui": true, "v1.5.0-lts": false} {
-		if got := k.PassesOver(tag); got != want {
-			t.Errorf("%s: got %t", tag, got)
-		}
+		assert.Equal(t, want, k.PassesOver(tag), "whether %s is passed over", tag)
 	}
 }
 

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -42,9 +45,8 @@ func TestUsedProductsKeepTheirFilesIfNotAllFit(t *testing.T) {
 	l.opts.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	l.releaseTools("1.0", 100, 80)
 	l.expect("at first", l.after(day), "1.0", "file0")
-	if !l.known(0).List.Release("tool98@1.0").Trimmed || !strings.Contains(log.String(), "too many files") {
-		t.Fatalf("an unused product has its files, or there is no warning: %s", &log)
-	}
+	require.True(t, l.known(0).List.Release("tool98@1.0").Trimmed, "an unused product must lose its files")
+	require.Contains(t, log.String(), "too many files", "the log must have a warning")
 
 	l.edit(func(p *catalog.Package) {
 		p.Routes = []catalog.Route{{ID: "r", IncomingPath: "/{version}/{file}", OutgoingURL: new(routeOfTool(98))}}
@@ -57,9 +59,9 @@ func TestBackportsDoNotDisplaceTheHighestRelease(t *testing.T) {
 	for tag := range strings.FieldsSeq("v1.4 v1.3 v1.2 v1.1 v2.0") {
 		l.Releases = append(l.Releases, Release{Tag: tag, Files: make([]File, 1)})
 	}
-	if l.trim(1); l.Release("v2.0").Trimmed {
-		t.Errorf("got %+v", l.Releases)
-	}
+
+	l.trim(1)
+	assert.False(t, l.Release("v2.0").Trimmed, "the highest release, v2.0, must keep its files")
 }
 
 func TestFullListKeepsAProductThatIsRarelyReleased(t *testing.T) {
@@ -68,9 +70,11 @@ func TestFullListKeepsAProductThatIsRarelyReleased(t *testing.T) {
 		l.Releases = append(l.Releases, Release{Tag: fmt.Sprint("sdk@1.", maxReleases-i)})
 	}
 	l.Releases = append(l.Releases, Release{Tag: "cli@1.0"})
-	if l.cut(nil); len(l.Releases) != maxReleases || l.Release("cli@1.0") == nil || l.Release("sdk@1.1") != nil {
-		t.Errorf("got %d releases, the last %+v", len(l.Releases), l.Releases[len(l.Releases)-2:])
-	}
+
+	l.cut(nil)
+	assert.Equal(t, maxReleases, len(l.Releases), "number of releases")
+	assert.NotNil(t, l.Release("cli@1.0"), "the only release of cli must stay")
+	assert.Nil(t, l.Release("sdk@1.1"), "the oldest release of sdk must be cut")
 }
 
 func TestMoreThanAPageOfNewReleasesIsReadAtOnce(t *testing.T) {
@@ -86,14 +90,14 @@ func TestPackagesAreLimitedInProjectsNotProducts(t *testing.T) {
 	for i := range MaxProjects + 1 {
 		p.Routes = append(p.Routes, catalog.Route{OutgoingURL: new(routeOfTool(i))})
 	}
-	if got := Products(p); len(got) != MaxProjects+1 || len(Unread(p)) != 0 {
-		t.Errorf("of one project: got %d products, and %v unread", len(got), Unread(p))
-	}
+
+	assert.Len(t, Products(p), MaxProjects+1, "with one project: products")
+	assert.Empty(t, Unread(p), "with one project: unread projects")
 
 	for i := range MaxProjects {
 		p.Routes = append(p.Routes, catalog.Route{OutgoingURL: new(fmt.Sprintf("%sacme/r%d/releases/download/v{version}/x", gitHub, i))})
 	}
-	if got, want := fmt.Sprint(Unread(p)), "[https://github.com/acme/r19]"; got != want || len(Products(p)) != 2*MaxProjects {
-		t.Errorf("got %s unread and %d products, want %s", got, len(Products(p)), want)
-	}
+
+	assert.Equal(t, "[https://github.com/acme/r19]", fmt.Sprint(Unread(p)), "with too many projects: unread projects")
+	assert.Len(t, Products(p), 2*MaxProjects, "with too many projects: products")
 }
