@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -118,8 +119,10 @@ func (n *node) expect(when, want, names string) {
 	for name := range strings.FieldsSeq(names) {
 		got = append(got, n.find(name))
 	}
-	if one := slices.Compact(slices.Clone(got)); len(one) != 1 || !slices.Contains(strings.Fields(want), one[0]) {
-		n.t.Errorf("%s: %s are of %q, want all of one of %s", when, names, got, want)
+
+	distinct := slices.Compact(slices.Clone(got))
+	if assert.Len(n.t, distinct, 1, "%s: %s must have one version, but have %q", when, names, got) {
+		assert.Contains(n.t, strings.Fields(want), distinct[0], "%s: version of %s", when, names)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -192,9 +193,9 @@ func TestFindNewestVersion(t *testing.T) {
 	} {
 		withHost(t, func(t *testing.T, h *host, v *Versions) {
 			h.latest, h.tags, h.files, h.text = tt.latest, tt.tags, tt.files, tt.text
-			if got, err := v.find(t.Context(), file(site+tt.file)); got != tt.want || err != nil {
-				t.Errorf("%s: got %q, %v; want %q", tt.name, got, err, tt.want)
-			}
+			got, err := v.find(t.Context(), file(site+tt.file))
+			assert.Equal(t, tt.want, got, tt.name)
+			assert.NoError(t, err, tt.name)
 		})
 	}
 }
@@ -205,9 +206,9 @@ func TestOnlyAPackageThatFollowsTheHostGetsItsPreRelease(t *testing.T) {
 		f := file(site + "/acme/rocket/releases/download/v~VERSION~/~ANY~")
 
 		for follows, want := range map[bool]string{false: "1.9", true: "2.0-rc.1"} {
-			if got, err := v.newestOf(t.Context(), &catalog.Package{LatestOfHost: follows}, new(catalog.Route), f); got != want || err != nil {
-				t.Errorf("got %q, %v; want %s", got, err, want)
-			}
+			got, err := v.newestOf(t.Context(), &catalog.Package{LatestOfHost: follows}, new(catalog.Route), f)
+			assert.Equal(t, want, got, "LatestOfHost: %t", follows)
+			assert.NoError(t, err, "LatestOfHost: %t", follows)
 		}
 	})
 }
@@ -217,9 +218,9 @@ func TestTheStableVersionIsFoundWhileTheFeedFails(t *testing.T) {
 		h.latest, h.tags = "v2.0-rc.1", []string{"v2.0-rc.1", "v1.9"}
 		h.status = map[string]int{"/acme/rocket/releases.atom": http.StatusBadGateway}
 
-		if got, err := v.find(t.Context(), site+"/acme/rocket/releases/download/v~VERSION~/~ANY~"); got != "1.9" || err != nil {
-			t.Errorf("got %q, %v", got, err)
-		}
+		got, err := v.find(t.Context(), site+"/acme/rocket/releases/download/v~VERSION~/~ANY~")
+		require.NoError(t, err)
+		assert.Equal(t, "1.9", got, "newest version")
 	})
 }
 
@@ -230,9 +231,9 @@ func TestProductsOfOneRepositoryHaveTheirOwnVersions(t *testing.T) {
 			h.files = append(h.files, "/acme/rocket/releases/download/"+tag+"/x")
 		}
 		for product, want := range map[string]string{"py": "1.4", "cli": "2.1"} {
-			if got, err := v.find(t.Context(), file(site+"/acme/rocket/releases/download/"+product+"-~VERSION~/x")); got != want || err != nil {
-				t.Errorf("%s: got %q, %v; want %q", product, got, err, want)
-			}
+			got, err := v.find(t.Context(), file(site+"/acme/rocket/releases/download/"+product+"-~VERSION~/x"))
+			assert.Equal(t, want, got, product)
+			assert.NoError(t, err, product)
 		}
 	})
 }
@@ -276,9 +277,9 @@ func TestVersionIsKeptWhileHostRefusesRequests(t *testing.T) {
 		find(v, "1.4")
 		find(v.ofHost, "1.4")
 		for other, want := range map[file]string{f + "y": "1.4", site + "/acme/other/releases/download/~VERSION~/x": ""} {
-			if got, err := v.newestOf(t.Context(), new(catalog.Package), new(catalog.Route), other); got != want || err == nil {
-				t.Errorf("%s: got %q, %v; want %q and an error", other, got, err, want)
-			}
+			got, err := v.newestOf(t.Context(), new(catalog.Package), new(catalog.Route), other)
+			assert.Equal(t, want, got, "%s: version", other)
+			assert.Error(t, err, "%s: the host's refusal must be reported", other)
 		}
 	})
 }
@@ -291,9 +292,10 @@ func TestUpdateChecksShareNewestVersion(t *testing.T) {
 		p := &catalog.Package{Routes: []catalog.Route{{IncomingPath: "/dl/{version}/{platform}", OutgoingURL: &url}}}
 		check := func(platform, version, path string) {
 			t.Helper()
-			if got, at, err := v.Newest(t.Context(), p, "", nil, map[string]string{"platform": platform}); got != version || at != path || err != nil {
-				t.Errorf("%s: got %q at %q, %v; want %q at %q", platform, got, at, err, version, path)
-			}
+			got, at, err := v.Newest(t.Context(), p, "", nil, map[string]string{"platform": platform})
+			assert.Equal(t, version, got, "%s: version", platform)
+			assert.Equal(t, path, at, "%s: link", platform)
+			assert.NoError(t, err, platform)
 		}
 		check("linux", "1.2", "/dl/1.2/linux")
 		h.set(func() { h.latest = "1.3" })
@@ -313,35 +315,64 @@ func TestUpdateChecksFindTheVersionAndItsLink(t *testing.T) {
 	}
 	usual := route("/dl/{version}/{os}", download+"{version}/{os}?from={os}")
 	for name, tt := range map[string]struct {
-		p               catalog.Package
-		known, os, want string
+		p             catalog.Package
+		known, os     string
+		version, path string
 	}{
-		"usual":             {catalog.Package{Routes: usual}, "", "linux", "1.2 /dl/1.2/linux"},
-		"no such file":      {catalog.Package{Routes: usual}, "", "plan9", "1.2 "},
-		"no value":          {catalog.Package{Routes: usual}, "", "", "1.2 "},
-		"known":             {catalog.Package{Routes: usual}, "2.0", "café Łódź", "2.0 /dl/2.0/caf%C3%A9%20%C5%81%C3%B3d%C5%BA"},
-		"known, no route":   {catalog.Package{}, "2.0", "linux", "2.0 "},
-		"no route":          {catalog.Package{}, "", "linux", " "},
-		"another variable":  {catalog.Package{Routes: route("/{tag}/{os}", download+"{tag}/{os}")}, "", "linux", "1.2 /1.2/linux"},
-		"failover origin":   {catalog.Package{Routes: route("/{version}/{os}", site+"/missing/{version}", download+"{version}/{os}")}, "", "linux", "1.2 /1.2/linux"},
-		"no version":        {catalog.Package{Routes: append(route("/{os}", download+"1.2/{os}"), usual...)}, "2.0", "linux", "2.0 /dl/2.0/linux"},
-		"fixed origin":      {catalog.Package{Routes: route("/{version}/{os}", site+"/{os}?v={version}", download+"{version}/{os}")}, "", "linux", "1.2 /1.2/linux"},
-		"update check":      {catalog.Package{Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: "/{version}", OutgoingURL: new(site)}}}, "2.0", "", "2.0 "},
-		"one of two values": {catalog.Package{Routes: route("/{arch}/{version}/{os}", download+"{version}/{os}")}, "2.0", "linux", "2.0 "},
-		"own domain": {
-			catalog.Package{Routes: []catalog.Route{{Domain: "get.test", IncomingPath: "/{version}", OutgoingURL: new(download + "{version}/linux")}}},
-			"", "", "1.2 //get.test/1.2",
+		"usual":        {p: catalog.Package{Routes: usual}, os: "linux", version: "1.2", path: "/dl/1.2/linux"},
+		"no such file": {p: catalog.Package{Routes: usual}, os: "plan9", version: "1.2"},
+		"no value":     {p: catalog.Package{Routes: usual}, version: "1.2"},
+		"known": {
+			p: catalog.Package{Routes: usual}, known: "2.0", os: "café Łódź", version: "2.0", path: "/dl/2.0/caf%C3%A9%20%C5%81%C3%B3d%C5%BA",
 		},
-		"withdrawn":         {catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "1.2", Previous: "1.1"}}}, "", "linux", "1.1 /dl/1.1/linux"},
-		"known, withdrawn":  {catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "2.0", Previous: "1.9"}}}, "2.0", "linux", "1.9 /dl/1.9/linux"},
-		"all are withdrawn": {catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "1.2"}}}, "", "linux", " "},
+		"known, no route":  {p: catalog.Package{}, known: "2.0", os: "linux", version: "2.0"},
+		"no route":         {p: catalog.Package{}, os: "linux"},
+		"another variable": {p: catalog.Package{Routes: route("/{tag}/{os}", download+"{tag}/{os}")}, os: "linux", version: "1.2", path: "/1.2/linux"},
+		"failover origin": {
+			p:  catalog.Package{Routes: route("/{version}/{os}", site+"/missing/{version}", download+"{version}/{os}")},
+			os: "linux", version: "1.2", path: "/1.2/linux",
+		},
+		"no version": {
+			p:     catalog.Package{Routes: append(route("/{os}", download+"1.2/{os}"), usual...)},
+			known: "2.0", os: "linux", version: "2.0", path: "/dl/2.0/linux",
+		},
+		"fixed origin": {
+			p:  catalog.Package{Routes: route("/{version}/{os}", site+"/{os}?v={version}", download+"{version}/{os}")},
+			os: "linux", version: "1.2", path: "/1.2/linux",
+		},
+		"update check": {
+			p:     catalog.Package{Routes: []catalog.Route{{Kind: catalog.CheckRoute, IncomingPath: "/{version}", OutgoingURL: new(site)}}},
+			known: "2.0", version: "2.0",
+		},
+		"one of two values": {
+			p: catalog.Package{Routes: route("/{arch}/{version}/{os}", download+"{version}/{os}")}, known: "2.0", os: "linux", version: "2.0",
+		},
+		"own domain": {
+			p:       catalog.Package{Routes: []catalog.Route{{Domain: "get.test", IncomingPath: "/{version}", OutgoingURL: new(download + "{version}/linux")}}},
+			version: "1.2", path: "//get.test/1.2",
+		},
+		"withdrawn": {
+			p:  catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "1.2", Previous: "1.1"}}},
+			os: "linux", version: "1.1", path: "/dl/1.1/linux",
+		},
+		"known, withdrawn": {
+			p:     catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "2.0", Previous: "1.9"}}},
+			known: "2.0", os: "linux", version: "1.9", path: "/dl/1.9/linux",
+		},
+		"all are withdrawn": {p: catalog.Package{Routes: usual, Withdrawn: []catalog.Withdrawal{{Version: "1.2"}}}, os: "linux"},
 	} {
-		withHost(t, func(t *testing.T, h *host, v *Versions) {
-			h.latest, h.files = "1.2", []string{"/acme/rocket/releases/download/1.2/linux"}
-			version, path, err := v.Newest(t.Context(), &tt.p, tt.known, map[string]string{"tag": "version"}, map[string]string{"os": tt.os})
-			if got := version + " " + path; got != tt.want || (err != nil) != (version == "") || tt.known != "" && h.requests > 0 {
-				t.Errorf("%s: got %q, %v after %d requests; want %q", name, got, err, h.requests, tt.want)
-			}
+		t.Run(name, func(t *testing.T) {
+			withHost(t, func(t *testing.T, h *host, v *Versions) {
+				h.latest, h.files = "1.2", []string{"/acme/rocket/releases/download/1.2/linux"}
+
+				version, path, err := v.Newest(t.Context(), &tt.p, tt.known, map[string]string{"tag": "version"}, map[string]string{"os": tt.os})
+				assert.Equal(t, tt.version, version, "version")
+				assert.Equal(t, tt.path, path, "link")
+				assert.Equal(t, tt.version == "", err != nil, "whether Newest fails: %v", err)
+				if tt.known != "" {
+					assert.Zero(t, h.requests, "requests to the host for a known version")
+				}
+			})
 		})
 	}
 }
@@ -401,20 +432,20 @@ func TestListOfTheLeaderComesFirst(t *testing.T) {
 		outdated                       bool
 		want                           string
 	}{
-		"up to date":                    {project, "linux", "1.4", "", false, "1.2"},
-		"an older file":                 {project, "mac", "1.4", "", false, "1.1"},
-		"a checksum follows its file":   {project, "linux.sha256", "1.4", "", false, "1.2"},
-		"any file":                      {project, anyValue, "1.4", "", false, "1.2"},
-		"a release called latest":       {project, "nightly", "1.4", "", false, Name},
-		"its checksum":                  {project, "nightly.sha256", "1.4", "", false, Name},
-		"withdrawn":                     {project, "linux", "1.4", "1.2", false, "1.1"},
-		"a file that isn't listed":      {project, "new", "1.4", "", false, "1.4"},
-		"a project that clients choose": {site + "/acme/{name}", "linux", "1.4", "", false, "1.4"},
-		"outdated":                      {project, "linux", "1.4", "", true, "1.4"},
-		"outdated, but not behind":      {project, "linux", "1.0", "", true, "1.2"},
-		"outdated, the new a candidate": {project, "linux", "2.0-rc.1", "", true, "1.2"},
-		"outdated, the new withdrawn":   {project, "linux", "1.4", "1.4", true, "1.2"},
-		"outdated, and the host hangs":  {project, "linux", "", "", true, "1.2"},
+		"up to date":                    {route: project, file: "linux", atHost: "1.4", want: "1.2"},
+		"an older file":                 {route: project, file: "mac", atHost: "1.4", want: "1.1"},
+		"a checksum follows its file":   {route: project, file: "linux.sha256", atHost: "1.4", want: "1.2"},
+		"any file":                      {route: project, file: anyValue, atHost: "1.4", want: "1.2"},
+		"a release called latest":       {route: project, file: "nightly", atHost: "1.4", want: Name},
+		"its checksum":                  {route: project, file: "nightly.sha256", atHost: "1.4", want: Name},
+		"withdrawn":                     {route: project, file: "linux", atHost: "1.4", withdrawn: "1.2", want: "1.1"},
+		"a file that isn't listed":      {route: project, file: "new", atHost: "1.4", want: "1.4"},
+		"a project that clients choose": {route: site + "/acme/{name}", file: "linux", atHost: "1.4", want: "1.4"},
+		"outdated":                      {route: project, file: "linux", atHost: "1.4", outdated: true, want: "1.4"},
+		"outdated, but not behind":      {route: project, file: "linux", atHost: "1.0", outdated: true, want: "1.2"},
+		"outdated, the new a candidate": {route: project, file: "linux", atHost: "2.0-rc.1", outdated: true, want: "1.2"},
+		"outdated, the new withdrawn":   {route: project, file: "linux", atHost: "1.4", withdrawn: "1.4", outdated: true, want: "1.2"},
+		"outdated, and the host hangs":  {route: project, file: "linux", outdated: true, want: "1.2"},
 	} {
 		withHost(t, func(t *testing.T, h *host, v *Versions) {
 			h.latest, h.hangs, h.files = tt.atHost, tt.atHost == "", []string{"/acme/rocket/releases/download/" + tt.atHost + "/" + tt.file}
@@ -425,9 +456,9 @@ func TestListOfTheLeaderComesFirst(t *testing.T) {
 			p := &catalog.Package{Withdrawn: []catalog.Withdrawal{{Version: cmp.Or(tt.withdrawn, "0.1")}}}
 			r, began := &catalog.Route{OutgoingURL: new(tt.route + "/releases/download/{version}/{file}")}, time.Now()
 			got, err := v.newestOf(t.Context(), p, r, file(project+"/releases/download/~VERSION~/"+tt.file))
-			if got != tt.want || err != nil || time.Since(began) > time.Second {
-				t.Errorf("%s: got %q, %v after %s; want %q", name, got, err, time.Since(began), tt.want)
-			}
+			assert.NoError(t, err, name)
+			assert.Equal(t, tt.want, got, "%s: version", name)
+			assert.LessOrEqual(t, time.Since(began), time.Second, "%s: time waited", name)
 		})
 	}
 }
@@ -473,9 +504,9 @@ func TestFilesOfOneProjectHaveOneVersion(t *testing.T) {
 		check := func(when, want string, paths ...string) {
 			t.Helper()
 			for _, path := range paths {
-				if _, got, err := v.findSubject(t.Context(), file(site+path)); got != want || err != nil {
-					t.Errorf("%s: %s is of %q, %v; want %q", when, path, got, err, want)
-				}
+				_, got, err := v.findSubject(t.Context(), file(site+path))
+				assert.Equal(t, want, got, "%s: version of %s", when, path)
+				assert.NoError(t, err, "%s: %s", when, path)
 			}
 		}
 		check("at first", "1.2", archive)
@@ -504,10 +535,10 @@ func TestReleaseWaitsForTheFilesThatClientsRequest(t *testing.T) {
 	withHost(t, func(t *testing.T, h *host, v *Versions) {
 		const download = "/acme/rocket/releases/download/"
 		for _, step := range []struct{ tags, uploaded, files, want string }{
-			{"1", "1/linux 1/mac", "linux mac", "1 1"},
-			{"2 1", "2/linux 2/new", "linux mac new", "1 1 2"},
-			{"2 1", "2/mac", "linux mac new", "2 2 2"},
-			{"9 8 7 6 5 4 2", "", "linux", "2"}, // it stays known when it is too old to be found
+			{tags: "1", uploaded: "1/linux 1/mac", files: "linux mac", want: "1 1"},
+			{tags: "2 1", uploaded: "2/linux 2/new", files: "linux mac new", want: "1 1 2"},
+			{tags: "2 1", uploaded: "2/mac", files: "linux mac new", want: "2 2 2"},
+			{tags: "9 8 7 6 5 4 2", files: "linux", want: "2"}, // it stays known when it is too old to be found
 		} {
 			time.Sleep(maxAge)
 			h.set(func() {
@@ -526,9 +557,7 @@ func TestReleaseWaitsForTheFilesThatClientsRequest(t *testing.T) {
 				version, _ := v.find(t.Context(), file(site+download+"~VERSION~/"+name))
 				got = append(got, version)
 			}
-			if strings.Join(got, " ") != step.want {
-				t.Errorf("%+v: got %q", step, got)
-			}
+			assert.Equal(t, step.want, strings.Join(got, " "), "versions of %q, with the tags %q and the new files %q", step.files, step.tags, step.uploaded)
 		}
 	})
 }
@@ -538,9 +567,9 @@ func TestOnlyAMissingFileLeadsToAnOlderRelease(t *testing.T) {
 	for status, want := range map[int]string{416: "2", 404: "1", 410: "1", 500: "", 429: ""} {
 		withHost(t, func(t *testing.T, h *host, v *Versions) {
 			h.latest, h.tags, h.files, h.status = "2", []string{"2", "1"}, []string{file(f).at("1")}, map[string]int{file(f).at("2"): status}
-			if got, err := v.find(t.Context(), site+f); got != want || (err != nil) != (want == "") {
-				t.Errorf("%d: got %q, %v; want %q", status, got, err, want)
-			}
+			got, err := v.find(t.Context(), site+f)
+			assert.Equal(t, want, got, "status %d: version", status)
+			assert.Equal(t, want == "", err != nil, "status %d: whether the search fails: %v", status, err)
 		})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -24,9 +26,8 @@ func TestTheNewestOfASeries(t *testing.T) {
 		for series, want := range map[string]string{"1.4": "1.4.10", "v1": "1.40.0", "1.2": "1.2", "2": "2.0.0", "1.4.11": "", "3": "", "1.x": ""} {
 			for _, name := range []string{"linux.tgz", "linux.tgz.sha256"} {
 				got, err := n.versions.newestInSeries(n.t.Context(), rule, file(site+n.folder+placeholder+"/"+name), series)
-				if got != want || errors.Is(err, ErrNoSeries) != (want == "") {
-					n.t.Errorf("%s of %s: got %q and %v, want %q", name, series, got, err, want)
-				}
+				assert.Equal(n.t, want, got, "version of %s in series %s", name, series)
+				assert.Equal(n.t, want == "", errors.Is(err, ErrNoSeries), "%s in series %s: whether the error is ErrNoSeries: %v", name, series, err)
 			}
 		}
 	})
