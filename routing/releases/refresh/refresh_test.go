@@ -3,11 +3,11 @@ package refresh
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -82,33 +82,40 @@ func TestWaitEndsWithTheReleaseOrTheReason(t *testing.T) {
 		version  string
 		readings []reading
 		change   func(*catalog.Package)
-		want     string
+		served   Served
+		err      string // a part of the error; empty: none
 		timesOut bool
 	}{
-		"it appears late": {version: "1.1", readings: []reading{{}, {err: errors.New("status 502")}, {release: half}, {release: whole}}, want: "{1.1 1.1} <nil>"},
-		"by its tag":      {version: "cli/v1.1", readings: []reading{{release: whole}}, want: "{1.1 1.1} <nil>"},
-		"a pre-release":   {version: "v2.0-rc.1", readings: []reading{{release: release("2.0-rc.1", "x")}}, want: "{2.0-rc.1 1.0} <nil>"},
-		"it is missing":   {version: "1.1", readings: []reading{{}}, want: project + "/releases has no release", timesOut: true},
-		"half of it":      {version: "1.1", readings: []reading{{release: half}, {err: context.DeadlineExceeded}}, want: `that 1.0 has: "rocket-darwin-arm64"`, timesOut: true},
-		"without files":   {version: "1.1", readings: []reading{{release: release("1.1")}}, want: "it has no files", timesOut: true},
-		"no leader":       {version: "1.0", readings: []reading{{err: releases.ErrNotLeader}}, want: "no leader", timesOut: true},
-		"a replaced file": {version: "1.1", readings: []reading{{release: replaced}}, want: "must confirm"},
-		"a broken link":   {version: "1.1", readings: []reading{{release: whole}}, change: installer, want: "for its checksum: the host answered 404", timesOut: true},
+		"it appears late": {
+			version: "1.1", readings: []reading{{}, {err: errors.New("status 502")}, {release: half}, {release: whole}},
+			served: Served{Version: "1.1", Latest: "1.1"},
+		},
+		"by its tag": {version: "cli/v1.1", readings: []reading{{release: whole}}, served: Served{Version: "1.1", Latest: "1.1"}},
+		"a pre-release": {
+			version: "v2.0-rc.1", readings: []reading{{release: release("2.0-rc.1", "x")}},
+			served: Served{Version: "2.0-rc.1", Latest: "1.0"},
+		},
+		"it is missing":   {version: "1.1", readings: []reading{{}}, err: project + "/releases has no release", timesOut: true},
+		"half of it":      {version: "1.1", readings: []reading{{release: half}, {err: context.DeadlineExceeded}}, err: `that 1.0 has: "rocket-darwin-arm64"`, timesOut: true},
+		"without files":   {version: "1.1", readings: []reading{{release: release("1.1")}}, err: "it has no files", timesOut: true},
+		"no leader":       {version: "1.0", readings: []reading{{err: releases.ErrNotLeader}}, err: "no leader", timesOut: true},
+		"a replaced file": {version: "1.1", readings: []reading{{release: replaced}}, err: "must confirm"},
+		"a broken link":   {version: "1.1", readings: []reading{{release: whole}}, change: installer, err: "for its checksum: the host answered 404", timesOut: true},
 		"nothing to install": {
-			version: "1.1", readings: []reading{{release: release("1.1", "notes.txt")}}, change: installer, want: "no file for the installer", timesOut: true,
+			version: "1.1", readings: []reading{{release: release("1.1", "notes.txt")}}, change: installer, err: "no file for the installer", timesOut: true,
 		},
 		"withdrawn": {
-			version: "cli/v1.1", readings: []reading{{release: whole}}, want: "withdrawn (Broken)",
+			version: "cli/v1.1", readings: []reading{{release: whole}}, err: "withdrawn (Broken)",
 			change: func(p *catalog.Package) { p.Withdrawn = []catalog.Withdrawal{{Version: "1.1", Reason: "Broken"}} },
 		},
 		"only a mirror has releases": {
-			version: "1.1", want: "nothing to refresh",
+			version: "1.1", err: "nothing to refresh",
 			change: func(p *catalog.Package) {
 				p.Routes = []catalog.Route{{OutgoingURL: new("https://files.test/{version}"), FailoverOrigins: []string{*p.Routes[0].OutgoingURL}}}
 			},
 		},
-		"in a Python index":     {version: "1.0.0", change: python, want: "{1.0 } <nil>"},
-		"not in a Python index": {version: "1.1", change: python, want: "doesn't list", timesOut: true},
+		"in a Python index":     {version: "1.0.0", change: python, served: Served{Version: "1.0"}},
+		"not in a Python index": {version: "1.1", change: python, err: "doesn't list", timesOut: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -119,10 +126,14 @@ func TestWaitEndsWithTheReleaseOrTheReason(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 
-				got := fmt.Sprint(newWaiter(t, tt.readings).Wait(ctx, p, tt.version))
-				if timedOut := ctx.Err() != nil; !strings.Contains(got, tt.want) || timedOut != tt.timesOut {
-					t.Errorf("got %s, timed out: %v; want %s", got, timedOut, tt.want)
+				served, err := newWaiter(t, tt.readings).Wait(ctx, p, tt.version)
+				if tt.err == "" {
+					assert.NoError(t, err)
+					assert.Equal(t, tt.served, served, "served versions")
+				} else {
+					assert.ErrorContains(t, err, tt.err)
 				}
+				assert.Equal(t, tt.timesOut, ctx.Err() != nil, "whether Wait lasted until the timeout")
 			})
 		})
 	}
