@@ -3,11 +3,13 @@ package withdraw
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -26,28 +28,33 @@ func TestPlans(t *testing.T) {
 		version, down string
 		want          string
 	}{
-		{image, "v1.4.2", "", "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], 30 downloads, map[1.4.2:of:1.4.2 v1.4.2-alpine:of:v1.4.2-alpine]"},
-		{image, "1.4.2", "v1.4.2-alpine", "[1.4.2 v1.4.2-alpine], 30 downloads, map[]; Tags such as latest"},
-		{image, "1.4.20", "", "[1.4.20 distroless-1.4.20], 0 downloads"},
-		{image, "1.4.1", "", "1.4.1 after 1.4.0: [1.4.1], 0 downloads"},
-		{image, "1.4", "", `Version "1.4" is unknown. The nearest are 1.4.1.9, 1.4.1, 1.4.0, 1.3.`},
-		{image, "latest", "", `Version "latest" is unknown.`},
-		{image, "1.4.2", "host", "1.4.2 after 1.3: [], 30 downloads"},
-		{image, "1.4.2", "analytics", "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], -1 downloads"},
-		{image, "1.4.2", "host analytics", "No version of this package is known. The releases can't be read"},
-		{image, "9", "analytics", "The recorded downloads can't be read"},
-		{image, "9", "year", "The recorded downloads can't be read"},
-		{image, "1.4.2", "year", "[1.4.2 v1.4.2-alpine], 30 downloads"},
-		{image, "9", "week", "The recorded downloads can't be read"},
-		{image, "0.5", "week", "0.5 after : [], -1 downloads"},
-		{project, "1.4.1", "", "1.4.1 after 1.4: [r-1.4.1.whl], 0 downloads, map[]; Copies in the caches"},
-		{&catalog.Package{Type: catalog.Event, Withdrawn: []catalog.Withdrawal{{Version: "0.7"}}}, "0.7", "", "0.7 after 0.5"},
-		{project, "1.4.2.0", "", "1.4.2.0 after 1.4: [r-1.4.2.whl r-1.4.2+cpu.whl], 30 downloads"},
-		{files, "1.5", "analytics", "1.5 after : [], -1 downloads"},
-		{files, "1.5", "", "1.5 after 1.4.2: [], 0 downloads"},
-		{files, "1.4.3", "", "The nearest are 1.5, 1.4.2, 1.4.1.9."},
-		{files, " 0.5 ", "", "0.5 after : [], 0 downloads"},
-		{&catalog.Package{Type: catalog.Event}, "1.3", "", "1.3 after 0.5: [], 5 downloads, map[]; All downloads"},
+		{
+			p: image, version: "v1.4.2",
+			want: "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], 30 downloads, map[1.4.2:of:1.4.2 v1.4.2-alpine:of:v1.4.2-alpine]",
+		},
+		{p: image, version: "1.4.2", down: "v1.4.2-alpine", want: "[1.4.2 v1.4.2-alpine], 30 downloads, map[]; Tags such as latest"},
+		{p: image, version: "1.4.20", want: "[1.4.20 distroless-1.4.20], 0 downloads"},
+		{p: image, version: "1.4.1", want: "1.4.1 after 1.4.0: [1.4.1], 0 downloads"},
+		{p: image, version: "1.4", want: `Version "1.4" is unknown. The nearest are 1.4.1.9, 1.4.1, 1.4.0, 1.3.`},
+		{p: image, version: "latest", want: `Version "latest" is unknown.`},
+		{p: image, version: "1.4.2", down: "host", want: "1.4.2 after 1.3: [], 30 downloads"},
+		{p: image, version: "1.4.2", down: "analytics", want: "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], -1 downloads"},
+		{p: image, version: "1.4.2", down: "host analytics", want: "No version of this package is known. The releases can't be read"},
+		{p: image, version: "9", down: "analytics", want: "The recorded downloads can't be read"},
+		{p: image, version: "9", down: "year", want: "The recorded downloads can't be read"},
+		{p: image, version: "1.4.2", down: "year", want: "[1.4.2 v1.4.2-alpine], 30 downloads"},
+		{p: image, version: "9", down: "week", want: "The recorded downloads can't be read"},
+		{p: image, version: "0.5", down: "week", want: "0.5 after : [], -1 downloads"},
+		{p: project, version: "1.4.1", want: "1.4.1 after 1.4: [r-1.4.1.whl], 0 downloads, map[]; Copies in the caches"},
+		{
+			p: &catalog.Package{Type: catalog.Event, Withdrawn: []catalog.Withdrawal{{Version: "0.7"}}}, version: "0.7", want: "0.7 after 0.5",
+		},
+		{p: project, version: "1.4.2.0", want: "1.4.2.0 after 1.4: [r-1.4.2.whl r-1.4.2+cpu.whl], 30 downloads"},
+		{p: files, version: "1.5", down: "analytics", want: "1.5 after : [], -1 downloads"},
+		{p: files, version: "1.5", want: "1.5 after 1.4.2: [], 0 downloads"},
+		{p: files, version: "1.4.3", want: "The nearest are 1.5, 1.4.2, 1.4.1.9."},
+		{p: files, version: " 0.5 ", want: "0.5 after : [], 0 downloads"},
+		{p: &catalog.Package{Type: catalog.Event}, version: "1.3", want: "1.3 after 0.5: [], 5 downloads, map[]; All downloads"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			hangs := func(ctx context.Context, source string) bool {
@@ -110,9 +117,7 @@ func TestRoutesThatContinueAreNamed(t *testing.T) {
 		{"/dl/{version}.tgz", "https://acme.org/{version}.tgz"}:                              false,
 	} {
 		list := continues(&catalog.Package{Type: catalog.File, Routes: []catalog.Route{{IncomingPath: route[0], OutgoingURL: &route[1]}}})
-		if strings.Contains(list[0], route[0]) != named {
-			t.Errorf("%s: got %q", route[0], list)
-		}
+		assert.Equal(t, named, strings.Contains(list[0], route[0]), "whether %s is named in %q", route[0], list[0])
 	}
 }
 
@@ -149,13 +154,15 @@ func TestReleasesOfAllHostsAreMerged(t *testing.T) {
 			OutgoingURL: new("https://a.test/o/r/releases/download/v{version}/{file}"), FailoverOrigins: []string{"https://b.test/o/r/releases/download/v{version}/{file}"},
 		}}}
 		want := []Release{{Version: "1.10", Published: now, Files: []File{{Name: "a", Size: 1}, {Name: "b", Unconfirmed: "new"}}}, {Version: "1.9", Pre: true}, {Version: "1.8"}}
-		if got, err := s.Releases(t.Context(), p); !reflect.DeepEqual(got, want) || err == nil {
-			t.Errorf("got %+v, %v; want %+v and the error of the first host", got, err, want)
-		}
+
+		got, err := s.Releases(t.Context(), p)
+		assert.Equal(t, want, got, "merged releases")
+		assert.Error(t, err, "the error of the first host must be reported")
+
 		plan, err := s.Plan(t.Context(), p, "1.10")
-		if err != nil || !reflect.DeepEqual(plan.Withdrawal("Broken"), catalog.Withdrawal{Version: "1.10", Reason: "Broken", Previous: "1.8"}) || len(plan.Files) != 2 {
-			t.Errorf("got %+v, %v", plan, err)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, catalog.Withdrawal{Version: "1.10", Reason: "Broken", Previous: "1.8"}, plan.Withdrawal("Broken"), "planned withdrawal")
+		assert.Len(t, plan.Files, 2, "files of the plan")
 	})
 }
 
@@ -165,9 +172,10 @@ func TestPythonReleaseIsAsOldAsItsFirstFile(t *testing.T) {
 		return []python.File{{Name: "a", Version: "1", Size: 5, Uploaded: first.Add(time.Hour)}, {Name: "b", Version: "1", Uploaded: first}, {Name: "c", Version: "1"}}, nil
 	}}
 	want := []Release{{Version: "1", Published: first, Files: []File{{Name: "a", Size: 5}, {Name: "b"}, {Name: "c"}}}}
-	if got, err := s.Releases(t.Context(), &catalog.Package{Type: catalog.Python}); !reflect.DeepEqual(got, want) || err != nil {
-		t.Errorf("got %+v, %v; want %+v", got, err, want)
-	}
+
+	got, err := s.Releases(t.Context(), &catalog.Package{Type: catalog.Python})
+	require.NoError(t, err)
+	assert.Equal(t, want, got, "releases")
 }
 
 func TestPlansHaveOnlyDigestsThatAreCompleteAndFit(t *testing.T) {
@@ -187,9 +195,9 @@ func TestPlansHaveOnlyDigestsThatAreCompleteAndFit(t *testing.T) {
 				Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil },
 			}
 			plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, "1.0")
-			if err != nil || len(plan.Withdrawal("").Digests) != tt.want || (plan.Unanswered != nil) != (tt.err != nil) {
-				t.Errorf("%+v: got %+v, %v", tt, plan, err)
-			}
+			require.NoError(t, err, "%d tags, error %v", tt.tags, tt.err)
+			assert.Len(t, plan.Withdrawal("").Digests, tt.want, "%d tags, error %v: digests", tt.tags, tt.err)
+			assert.Equal(t, tt.err != nil, plan.Unanswered != nil, "%d tags, error %v: whether the plan reports a missing answer", tt.tags, tt.err)
 		})
 	}
 }
@@ -201,9 +209,8 @@ func TestYankedVersionIsNotTheLatest(t *testing.T) {
 	p := &catalog.Package{Type: catalog.Python}
 
 	list, err := s.Releases(t.Context(), p)
-	if got := Latest(p, list, nil); got != "2" || err != nil {
-		t.Errorf("got %q, %v; want the highest version with a file that isn't yanked", got, err)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "2", Latest(p, list, nil), "the highest version with a file that isn't yanked")
 }
 
 func TestPlanWarnsIfTheVersionBeforeIsTheSameImage(t *testing.T) {
@@ -216,8 +223,7 @@ func TestPlanWarnsIfTheVersionBeforeIsTheSameImage(t *testing.T) {
 
 	for version, want := range map[string]int{"1.1": 0, "1.2": 1} {
 		plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, version)
-		if err != nil || len(plan.Warnings) != want {
-			t.Errorf("%s: got %+v, %v; want %d warnings", version, plan, err, want)
-		}
+		require.NoError(t, err, version)
+		assert.Len(t, plan.Warnings, want, "%s: Warnings", version)
 	}
 }
