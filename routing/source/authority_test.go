@@ -1,6 +1,10 @@
 package source
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestAuthority(t *testing.T) {
 	for host, want := range map[string][2]string{
@@ -15,8 +19,8 @@ func TestAuthority(t *testing.T) {
 		"":                   {"", ""},
 		`x",realm="y`:        {"", ""},
 	} {
-		if name, withPort := authority(host); name != want[0] || withPort != want[1] {
-			t.Errorf("authority(%q) = %q, %q; want %q, %q", host, name, withPort, want[0], want[1])
-		}
+		name, withPort := authority(host)
+		assert.Equal(t, want[0], name, "name of %q", host)
+		assert.Equal(t, want[1], withPort, "name and port of %q", host)
 	}
 }

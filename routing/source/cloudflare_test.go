@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
@@ -45,18 +47,22 @@ func TestCloudflareNamesOnlyTheClientAndTheScheme(t *testing.T) {
 	}
 	s := New([]netip.Prefix{Cloudflare, ownProxy})
 	for name, tt := range tests {
-		if got := s.Resolve(tt.request); got.Addr.String() != tt.addr || got.Secure != tt.secure || got.Host != "get.acme.org" {
-			t.Errorf("%s: got %+v, want %s and secure = %t", name, got, tt.addr, tt.secure)
-		}
+		t.Run(name, func(t *testing.T) {
+			got := s.Resolve(tt.request)
+			assert.Equal(t, tt.addr, got.Addr.String(), "Addr")
+			assert.Equal(t, tt.secure, got.Secure, "Secure")
+			assert.Equal(t, "get.acme.org", got.Host, "Host")
+		})
 	}
 
 	// Trusted proxies are exempt from limits, and anybody's Worker has this address.
-	if worker := netip.MustParseAddr("2a06:98c0:3600::103"); s.Trusted(worker) || !s.IsProxy(worker) {
-		t.Error("Cloudflare must be a proxy, but no trusted one")
-	}
-	if got := New(nil).Resolve(tests["IPv4"].request); got.Addr.String() != "172.70.1.1" || got.Secure {
-		t.Errorf("without the setting: got %+v", got)
-	}
+	worker := netip.MustParseAddr("2a06:98c0:3600::103")
+	assert.False(t, s.Trusted(worker), "Cloudflare must not be trusted")
+	assert.True(t, s.IsProxy(worker), "Cloudflare must count as a proxy")
+
+	got := New(nil).Resolve(tests["IPv4"].request)
+	assert.Equal(t, "172.70.1.1", got.Addr.String(), "without the setting: Addr")
+	assert.False(t, got.Secure, "without the setting: Secure")
 }
 
 func TestPublicProxiesGetAHint(t *testing.T) {
@@ -73,26 +79,34 @@ func TestPublicProxiesGetAHint(t *testing.T) {
 		header  []string
 		want    string // part of the only problem; empty: none
 	}{
-		"Cloudflare":                {nil, "172.70.N.1", []string{client, cloudflare}, "--trusted-proxies cloudflare"},
-		"Cloudflare before a proxy": {[]netip.Prefix{ownProxy}, "10.0.0.1", []string{client + ", 172.70.N.1", cloudflare}, "--trusted-proxies cloudflare,10.0.0.1"},
-		"trusted Cloudflare":        {[]netip.Prefix{Cloudflare}, "172.70.N.1", []string{client, cloudflare, scheme}, ""},
-		"a Worker":                  {nil, "172.70.N.1", []string{client, cloudflare, "CF-Worker: other.example"}, ""},
-		"an unknown proxy":          {nil, "198.51.100.N", []string{client, scheme}, unknown},
-		"one that imitates it":      {nil, "198.51.100.1", []string{client, cloudflare, scheme}, unknown},
-		"a CDN before a proxy":      {[]netip.Prefix{ownProxy}, "10.0.0.1", []string{client + ", 198.51.100.1", "CDN-Loop: cdn"}, unknown},
-		"a company's proxy":         {nil, "198.51.100.1", []string{client, "Via: 1.1 squid"}, ""},
-		"the same before a proxy":   {[]netip.Prefix{ownProxy}, "10.0.0.1", []string{client + ", 198.51.100.1", scheme}, ""},
-		"private clients":           {nil, "198.51.100.1", []string{"X-Forwarded-For: 10.1.1.N", scheme}, ""},
-		"one client":                {nil, "198.51.100.1", []string{"X-Forwarded-For: 203.0.113.1", scheme}, ""},
-		"clients that opt out":      {nil, "198.51.100.1", []string{client, scheme, "DNT: 1"}, ""},
+		"Cloudflare": {peer: "172.70.N.1", header: []string{client, cloudflare}, want: "--trusted-proxies cloudflare"},
+		"Cloudflare before a proxy": {
+			trusted: []netip.Prefix{ownProxy}, peer: "10.0.0.1",
+			header: []string{client + ", 172.70.N.1", cloudflare}, want: "--trusted-proxies cloudflare,10.0.0.1",
+		},
+		"trusted Cloudflare":   {trusted: []netip.Prefix{Cloudflare}, peer: "172.70.N.1", header: []string{client, cloudflare, scheme}},
+		"a Worker":             {peer: "172.70.N.1", header: []string{client, cloudflare, "CF-Worker: other.example"}},
+		"an unknown proxy":     {peer: "198.51.100.N", header: []string{client, scheme}, want: unknown},
+		"one that imitates it": {peer: "198.51.100.1", header: []string{client, cloudflare, scheme}, want: unknown},
+		"a CDN before a proxy": {
+			trusted: []netip.Prefix{ownProxy}, peer: "10.0.0.1", header: []string{client + ", 198.51.100.1", "CDN-Loop: cdn"}, want: unknown,
+		},
+		"a company's proxy":       {peer: "198.51.100.1", header: []string{client, "Via: 1.1 squid"}},
+		"the same before a proxy": {trusted: []netip.Prefix{ownProxy}, peer: "10.0.0.1", header: []string{client + ", 198.51.100.1", scheme}},
+		"private clients":         {peer: "198.51.100.1", header: []string{"X-Forwarded-For: 10.1.1.N", scheme}},
+		"one client":              {peer: "198.51.100.1", header: []string{"X-Forwarded-For: 203.0.113.1", scheme}},
+		"clients that opt out":    {peer: "198.51.100.1", header: []string{client, scheme, "DNT: 1"}},
 
-		"a proxy names only Cloudflare": {[]netip.Prefix{ownProxy}, "10.0.0.1", []string{"X-Forwarded-For: 172.70.N.1", cloudflare}, "cloudflare,10.0.0.1 and let"},
-		"a proxy names only the tunnel": {ownNetwork, "10.0.0.1", []string{tunnel, cloudflare}, keep},
-		"neither of them is trusted":    {nil, "10.0.0.1", []string{tunnel, cloudflare}, keep},
-		"a proxy names no one":          {ownNetwork, "10.0.0.1", []string{cloudflare}, keep},
-		"a proxy keeps the client":      {ownNetwork, "10.0.0.1", []string{client + ", 10.0.0.2", cloudflare}, ""},
-		"a Worker before a proxy":       {ownNetwork, "10.0.0.1", []string{tunnel, cloudflare, "CF-Worker: other.example"}, ""},
-		"private visitors":              {ownNetwork, "10.0.0.1", []string{tunnel, "CF-Connecting-IP: 10.1.1.N"}, ""},
+		"a proxy names only Cloudflare": {
+			trusted: []netip.Prefix{ownProxy}, peer: "10.0.0.1",
+			header: []string{"X-Forwarded-For: 172.70.N.1", cloudflare}, want: "cloudflare,10.0.0.1 and let",
+		},
+		"a proxy names only the tunnel": {trusted: ownNetwork, peer: "10.0.0.1", header: []string{tunnel, cloudflare}, want: keep},
+		"neither of them is trusted":    {peer: "10.0.0.1", header: []string{tunnel, cloudflare}, want: keep},
+		"a proxy names no one":          {trusted: ownNetwork, peer: "10.0.0.1", header: []string{cloudflare}, want: keep},
+		"a proxy keeps the client":      {trusted: ownNetwork, peer: "10.0.0.1", header: []string{client + ", 10.0.0.2", cloudflare}},
+		"a Worker before a proxy":       {trusted: ownNetwork, peer: "10.0.0.1", header: []string{tunnel, cloudflare, "CF-Worker: other.example"}},
+		"private visitors":              {trusted: ownNetwork, peer: "10.0.0.1", header: []string{tunnel, "CF-Connecting-IP: 10.1.1.N"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -112,12 +126,13 @@ func TestPublicProxiesGetAHint(t *testing.T) {
 
 			got := slicesx.Map(p.Problems(), error.Error)
 			text := strings.Join(got, "\n")
-			if len(got) != min(len(tt.want), 1) || !strings.Contains(text, tt.want) || strings.Count(log.String(), "\n") != len(got) {
-				t.Errorf("got problems %q and log %q, want %q", got, &log, tt.want)
-			}
-			if all := text + log.String(); strings.Contains(all, "203.0.113.") || strings.Contains(all, "198.51.100.") {
-				t.Errorf("a public address is shown: %s", all)
-			}
+			assert.Len(t, got, min(len(tt.want), 1), "problems")
+			assert.Contains(t, text, tt.want, "problems")
+			assert.Equal(t, len(got), strings.Count(log.String(), "\n"), "lines in the log %q", log.String())
+
+			all := text + log.String()
+			assert.NotContains(t, all, "203.0.113.", "a public address is shown")
+			assert.NotContains(t, all, "198.51.100.", "a public address is shown")
 
 			now = now.Add(publicPeriod)
 			if got := p.Problems(); len(got) > 0 {

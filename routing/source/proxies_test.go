@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
@@ -96,9 +98,11 @@ func TestProxiesThatHideClientsAreFound(t *testing.T) {
 			if tt.want != "" {
 				lines = 1
 			}
-			if (got != "") != (tt.want != "") || !strings.Contains(got, tt.want) || strings.Count(log.String(), "\n") != lines {
-				t.Errorf("got problems %q and log %q, want %q", got, &log, tt.want)
-			}
+
+			assert.Equal(t, tt.want != "", got != "", "whether there are problems: %q", got)
+			assert.Contains(t, got, tt.want, "problems")
+			assert.Equal(t, lines, strings.Count(log.String(), "\n"), "lines in the log %q", log.String())
+
 			if strings.Contains(got+log.String(), "203.0.113.") {
 				t.Errorf("a client's address is shown: %s\n%s", got, &log)
 			}

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestResolve(t *testing.T) {
@@ -134,9 +136,9 @@ func TestResolve(t *testing.T) {
 			if got.Addr.IsValid() {
 				addr = got.Addr.String()
 			}
-			if addr != tt.addr || got.Host != tt.wantHost || got.Secure != tt.secure {
-				t.Errorf("got %q, host %q, secure %v; want %q, host %q, secure %v", addr, got.Host, got.Secure, tt.addr, tt.wantHost, tt.secure)
-			}
+			assert.Equal(t, tt.addr, addr, "Addr")
+			assert.Equal(t, tt.wantHost, got.Host, "Host")
+			assert.Equal(t, tt.secure, got.Secure, "Secure")
 		})
 	}
 }
@@ -262,9 +264,11 @@ func FuzzParseForwarded(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		elements, err := ParseForwarded([]string{s})
-		if err == nil && (len(elements) == 0 || len(elements) > maxForwarded) {
-			t.Errorf("got %d elements without an error, want 1 to %d", len(elements), maxForwarded)
+		if err == nil {
+			assert.NotEmpty(t, elements, "elements of %q", s)
+			assert.LessOrEqual(t, len(elements), maxForwarded, "number of elements of %q", s)
 		}
+
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.RemoteAddr = "10.0.0.1:80"
 		for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host"} {
@@ -286,9 +290,11 @@ func FuzzHost(f *testing.F) {
 		if got == "" {
 			return
 		}
-		if strings.ContainsAny(got, " /?#@[]\r\n\t") || strings.ToLower(got) != got || len(got) > maxHost {
-			t.Errorf("Host(%q) = %q, which is not a normalized host", s, got)
-		}
+
+		assert.False(t, strings.ContainsAny(got, " /?#@[]\r\n\t"), "Host(%q) = %q, which has an invalid character", s, got)
+		assert.Equal(t, strings.ToLower(got), got, "Host(%q) must be in lower case", s)
+		assert.LessOrEqual(t, len(got), maxHost, "length of Host(%q)", s)
+
 		if !strings.Contains(got, ":") && Host(got) != got {
 			t.Errorf("Host(%q) = %q, want no change", got, Host(got))
 		}
