@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -77,9 +80,8 @@ func TestFailoverOrigins(t *testing.T) {
 		}
 		for i, w := range want {
 			location, host, err := m.Location(i)
-			if got := fmt.Sprint(location, " ", host); err != nil || got != w {
-				t.Errorf("%s: origin %d: got %s, %v; want %s", path, i, got, err, w)
-			}
+			require.NoError(t, err, "%s: origin %d", path, i)
+			assert.Equal(t, w, location+" "+host, "%s: location and host of origin %d", path, i)
 		}
 		for _, i := range []int{-1, len(want)} {
 			if _, _, err := m.Location(i); !errors.Is(err, ErrNoOrigin) {
@@ -160,9 +162,8 @@ func TestInvalidImagePatterns(t *testing.T) {
 		strings.Repeat("a", 600): "too long",
 		strings.Repeat("a*", 40): "too many",
 	} {
-		if _, err := parseImagePattern(pattern); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("parseImagePattern(%.20q) = %v, want an error with %q", pattern, err, want)
-		}
+		_, err := parseImagePattern(pattern)
+		assert.ErrorContains(t, err, want, "pattern %.20q", pattern)
 	}
 }
 
@@ -198,13 +199,15 @@ func TestImageRulePrecedence(t *testing.T) {
 		"x/a-cli":     "many",
 		"y/a-b":       "star",
 	} {
-		if got := h.Image(name); got == nil || got.id() != want {
-			t.Errorf("%s: got rule %s, want %s", name, describe(got), want)
-		}
+		got := h.Image(name)
+		require.NotNil(t, got, "rule for the image %s", name)
+		assert.Equal(t, want, got.id(), "rule for the image %s", name)
 	}
-	if !h.HasImages() || mustBuild(t, newFakeSource().add(file("p", routes(route("/a"))))).Host(ownerHost).HasImages() {
-		t.Error("HasImages must be true for the image host and false for a host with files only")
-	}
+
+	assert.True(t, h.HasImages(), "the image host must have images")
+
+	filesOnly := mustBuild(t, newFakeSource().add(file("p", routes(route("/a"))))).Host(ownerHost)
+	assert.False(t, filesOnly.HasImages(), "a host with only files must have no images")
 }
 
 func FuzzImagePattern(f *testing.F) {
@@ -217,8 +220,9 @@ func FuzzImagePattern(f *testing.F) {
 			return
 		}
 		matches := p.match(name)
-		if !strings.ContainsAny(pattern, `*{\`) && matches != (pattern == name) && len(name) <= 255 {
-			t.Errorf("literal pattern %q matches %q: got %v", pattern, name, matches)
+		isLiteral := !strings.ContainsAny(pattern, `*{\`)
+		if isLiteral && len(name) <= 255 {
+			assert.Equal(t, pattern == name, matches, "whether the literal pattern %q matches %q", pattern, name)
 		}
 		if matches && !strings.HasPrefix(name, p.prefix) {
 			t.Errorf("%q matches %q, which does not begin with %q", pattern, name, p.prefix)

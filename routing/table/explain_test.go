@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -168,42 +171,42 @@ func TestConflicts(t *testing.T) {
 		want   []string
 	}{
 		{
-			"none", routes(route("/a/{v}")), routes(route("/b/{v}")), nil,
+			name: "none", others: routes(route("/a/{v}")), routes: routes(route("/b/{v}")),
 		},
 		{
-			"longer literal prefix", routes(route("/f/{v}")), routes(route("/f/app-{v}.zip")),
-			[]string{"/f/app-{v}.zip and /f/{v} on " + ownerHost + "/f/app-x.zip: template /f/app-{v}.zip serves it: the selected one starts with more literal text (7 bytes instead of 3)"},
+			name: "longer literal prefix", others: routes(route("/f/{v}")), routes: routes(route("/f/app-{v}.zip")),
+			want: []string{"/f/app-{v}.zip and /f/{v} on " + ownerHost + "/f/app-x.zip: template /f/app-{v}.zip serves it: the selected one starts with more literal text (7 bytes instead of 3)"},
 		},
 		{
-			"two routes of one package", nil, routes(route("/f/{v}"), route("/f/{w}")), nil,
+			name: "two routes of one package", routes: routes(route("/f/{v}"), route("/f/{w}")),
 		},
 		{
-			"same query parameter", routes(route("/f?k=1{&v}")), routes(route("/f?k={w}")),
-			[]string{"/f?k={w} and /f?k=1{&v} on " + ownerHost + "/f?k=1&v=x: template /f?k=1{&v} serves it: the selected one has more literal characters (5 instead of 3)"},
+			name: "same query parameter", others: routes(route("/f?k=1{&v}")), routes: routes(route("/f?k={w}")),
+			want: []string{"/f?k={w} and /f?k=1{&v} on " + ownerHost + "/f?k=1&v=x: template /f?k=1{&v} serves it: the selected one has more literal characters (5 instead of 3)"},
 		},
 		{
-			"fewer variables", routes(route("/f/{v}-{w}")), routes(route("/f/{v}-{v}")),
-			[]string{"/f/{v}-{v} and /f/{v}-{w} on " + ownerHost + "/f/x-x: template /f/{v}-{v} serves it: the selected one has fewer variables (1 instead of 2)"},
+			name: "fewer variables", others: routes(route("/f/{v}-{w}")), routes: routes(route("/f/{v}-{v}")),
+			want: []string{"/f/{v}-{v} and /f/{v}-{w} on " + ownerHost + "/f/x-x: template /f/{v}-{v} serves it: the selected one has fewer variables (1 instead of 2)"},
 		},
 		{
-			"different values of a query parameter", routes(route("/f?k=1")), routes(route("/f?k=2")), nil,
+			name: "different values of a query parameter", others: routes(route("/f?k=1")), routes: routes(route("/f?k=2")),
 		},
 		{
-			"variable across segments", routes(route("/{+p}.zip")), routes(route("/f/{v}/x.zip")),
-			[]string{"/f/{v}/x.zip and /{+p}.zip on " + ownerHost + "/f/x/x.zip: template /f/{v}/x.zip serves it: the selected one starts with more literal text (3 bytes instead of 1)"},
+			name: "variable across segments", others: routes(route("/{+p}.zip")), routes: routes(route("/f/{v}/x.zip")),
+			want: []string{"/f/{v}/x.zip and /{+p}.zip on " + ownerHost + "/f/x/x.zip: template /f/{v}/x.zip serves it: the selected one starts with more literal text (3 bytes instead of 1)"},
 		},
 		{
-			"template and regular expression", routes(route("/f/{v}.zip")), routes(regexpRoute("^/f/(?<v>[0-9.]+)\\.zip$")),
-			[]string{"^/f/(?<v>[0-9.]+)\\.zip$ and /f/{v}.zip on " + ownerHost + "/f/1.zip: template /f/{v}.zip serves it: template routes are tried before regexp routes; the other one is never used there"},
+			name: "template and regular expression", others: routes(route("/f/{v}.zip")), routes: routes(regexpRoute("^/f/(?<v>[0-9.]+)\\.zip$")),
+			want: []string{"^/f/(?<v>[0-9.]+)\\.zip$ and /f/{v}.zip on " + ownerHost + "/f/1.zip: template /f/{v}.zip serves it: template routes are tried before regexp routes; the other one is never used there"},
 		},
 		{
-			"two regular expressions", routes(regexpRoute("^/f/(?<v>[0-9]+)")), routes(regexpRoute("/(?<v>[0-9]+)")),
-			[]string{"/(?<v>[0-9]+) and ^/f/(?<v>[0-9]+) on " + ownerHost + "/f/1: regexp ^/f/(?<v>[0-9]+) serves it: the selected one starts with more literal text (3 bytes instead of 1)"},
+			name: "two regular expressions", others: routes(regexpRoute("^/f/(?<v>[0-9]+)")), routes: routes(regexpRoute("/(?<v>[0-9]+)")),
+			want: []string{"/(?<v>[0-9]+) and ^/f/(?<v>[0-9]+) on " + ownerHost + "/f/1: regexp ^/f/(?<v>[0-9]+) serves it: the selected one starts with more literal text (3 bytes instead of 1)"},
 		},
 		{
-			"a catch-all conflicts with catch-alls only", routes(route("/a/{v}"), catchAll("/a/*")),
-			routes(catchAll("/a/*", "https://o.test/"), catchAll("/*")),
-			[]string{"/a/* and /a/* on " + ownerHost + "/a/: catch-all of acme/other serves it: both are equally specific and equally old, so the smaller ID is selected; the other one is never used there"},
+			name: "a catch-all conflicts with catch-alls only", others: routes(route("/a/{v}"), catchAll("/a/*")),
+			routes: routes(catchAll("/a/*", "https://o.test/"), catchAll("/*")),
+			want:   []string{"/a/* and /a/* on " + ownerHost + "/a/: catch-all of acme/other serves it: both are equally specific and equally old, so the smaller ID is selected; the other one is never used there"},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -239,9 +242,8 @@ func TestConflictsOfImagesAndProjects(t *testing.T) {
 		python("p2"): ownerHost + "/simple/rocket/",
 	} {
 		got, _ := tab.Conflicts(pkg)
-		if len(got) != 1 || got[0].Sample != want {
-			t.Errorf("%s: got conflicts %+v, want one on %s", pkg.ID, got, want)
-		}
+		require.Len(t, got, 1, "%s: conflicts", pkg.ID)
+		assert.Equal(t, want, got[0].Sample, "%s: sample request", pkg.ID)
 	}
 	want := [2]RuleRef{{"image", "acme", "id", "i2", "", "app"}, {"template", "acme", "id", "p", "p-0", "/a"}}
 	i, p := image("i2"), file("p", routes(route("/a")))
@@ -388,9 +390,11 @@ func TestExplainWhatTheGatewayAnswersItself(t *testing.T) {
 func TestConflictsBetweenPackages(t *testing.T) {
 	p := file("p", routes(route("/f/{v}"), route("/f/{w}"), route("/g/1")))
 	src := newFakeSource().add(p).add(file("q", routes(route("/g/{v}"))))
-	if got := mustBuild(t, src).ConflictsWithOthers(p); len(got) != 1 || got[0].Other.Pattern != "/g/{v}" {
-		t.Errorf("got the conflicts %+v, want only that with the other package", got)
-	}
+
+	got := mustBuild(t, src).ConflictsWithOthers(p)
+	require.Len(t, got, 1, "conflicts with other packages")
+	assert.Equal(t, "/g/{v}", got[0].Other.Pattern, "route of the other package")
+
 	if got := mustBuild(t, src).ExportWarnings(nil); got != nil {
 		t.Errorf("got %q, although no age decides between packages", got)
 	}
@@ -403,9 +407,10 @@ func TestConflictsBetweenPackages(t *testing.T) {
 	for i := range maxTies {
 		src.add(file(fmt.Sprint(i), routes(route("/g/{w}"))))
 	}
-	if got := mustBuild(t, src).ExportWarnings(nil); len(got) != maxTies+1 || !strings.Contains(got[maxTies], "were not checked") {
-		t.Errorf("got %q, want %d warnings and a note about the rest", got, maxTies)
-	}
+
+	warnings := mustBuild(t, src).ExportWarnings(nil)
+	require.Len(t, warnings, maxTies+1, "warnings up to the limit, and a note about the rest")
+	assert.Contains(t, warnings[maxTies], "were not checked", "the note about the rest")
 }
 
 func TestMovedRoutes(t *testing.T) {
@@ -413,9 +418,8 @@ func TestMovedRoutes(t *testing.T) {
 		route("/{version}/{file}"), catchAll("/docs/*"), catchAll("/*"), route("/dl/{file}"),
 	))))
 	got := tab.MovedRoutes()
-	if len(got) != 1 || !strings.Contains(got[0], "catch-all /docs/* serves it") {
-		t.Errorf("got %q, want only the catch-all that takes paths from a template", got)
-	}
+	require.Len(t, got, 1, "only the catch-all that takes paths from a template is reported")
+	assert.Contains(t, got[0], "catch-all /docs/* serves it")
 }
 
 func TestASCIIHost(t *testing.T) {

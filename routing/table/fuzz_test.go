@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // FuzzRequest matches requests on a host with rules of every kind. Locations must be valid in
@@ -42,9 +44,13 @@ func FuzzRequest(f *testing.F) {
 		if strings.ContainsFunc(location, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 			t.Fatalf("location %q is not valid in a header", location)
 		}
-		u, err := url.Parse(location)
-		if host != "o.test" || err == nil && (u.Host != "o.test" || u.Scheme != "https" || u.User != nil) || !strings.HasPrefix(location, "https://o.test") {
-			t.Fatalf("location %q has host %q, want o.test", location, host)
+		require.Equal(t, "o.test", host, "reported host of %q", location)
+		require.Regexp(t, `^https://o\.test`, location, "location")
+
+		if u, err := url.Parse(location); err == nil {
+			require.Equal(t, "o.test", u.Host, "host of %q", location)
+			require.Equal(t, "https", u.Scheme, "scheme of %q", location)
+			require.Nil(t, u.User, "user of %q", location)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -51,36 +52,40 @@ func TestHosts(t *testing.T) {
 		owner, kind string // no kind: the host is not served
 		path        string // a path that is served; empty: not checked
 	}{
-		{"a package without domains is on the owner's host", ownerHost, "acme", "gateway-host", "/own"},
-		{"a package may name the owner's host as a domain", ownerHost, "acme", "gateway-host", "/named"},
-		{"an image is on the image host", "acme.docker.base.test", "acme", "docker-host", ""},
-		{"a domain added by an operator is served", "asserted.test", "acme", "custom", "/asserted"},
-		{"a pending domain is not served", "pending.test", "", "", ""},
-		{"a failing domain is served", "failing.test", "acme", "custom", "/failing"},
-		{"a domain that was not added", "unclaimed.test", "", "", ""},
-		{"a domain without packages", "empty.test", "acme", "custom", ""},
-		{"the owner who verified a domain serves it", "both.test", "bolt", "custom", "/theirs"},
-		{"another owner's host can't be verified", "carol.gateway.base.test", "", "", ""},
-		{"an operator can assign an unused owner's host", "dave.docker.base.test", "bolt", "custom", "/squat"},
-		{"the pixel host has no owner", "static.base.test", "", "static-host", ""},
-		{"the base domain has no owner", "base.test", "", "base-host", ""},
-		{"unknown owner", "eve.gateway.base.test", "", "", ""},
-		{"unknown label", "acme.other.base.test", "", "", ""},
-		{"too many labels", "a.acme.gateway.base.test", "", "", ""},
-		{"a name that only ends like the base domain", "staticxbase.test", "acme", "custom", ""},
-		{"unknown domain", "stranger.test", "", "", ""},
+		{name: "a package without domains is on the owner's host", host: ownerHost, owner: "acme", kind: "gateway-host", path: "/own"},
+		{name: "a package may name the owner's host as a domain", host: ownerHost, owner: "acme", kind: "gateway-host", path: "/named"},
+		{name: "an image is on the image host", host: "acme.docker.base.test", owner: "acme", kind: "docker-host"},
+		{name: "a domain added by an operator is served", host: "asserted.test", owner: "acme", kind: "custom", path: "/asserted"},
+		{name: "a pending domain is not served", host: "pending.test"},
+		{name: "a failing domain is served", host: "failing.test", owner: "acme", kind: "custom", path: "/failing"},
+		{name: "a domain that was not added", host: "unclaimed.test"},
+		{name: "a domain without packages", host: "empty.test", owner: "acme", kind: "custom"},
+		{name: "the owner who verified a domain serves it", host: "both.test", owner: "bolt", kind: "custom", path: "/theirs"},
+		{name: "another owner's host can't be verified", host: "carol.gateway.base.test"},
+		{
+			name: "an operator can assign an unused owner's host",
+			host: "dave.docker.base.test", owner: "bolt", kind: "custom", path: "/squat",
+		},
+		{name: "the pixel host has no owner", host: "static.base.test", kind: "static-host"},
+		{name: "the base domain has no owner", host: "base.test", kind: "base-host"},
+		{name: "unknown owner", host: "eve.gateway.base.test"},
+		{name: "unknown label", host: "acme.other.base.test"},
+		{name: "too many labels", host: "a.acme.gateway.base.test"},
+		{name: "a name that only ends like the base domain", host: "staticxbase.test", owner: "acme", kind: "custom"},
+		{name: "unknown domain", host: "stranger.test"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := tab.Host(tt.host)
-			if (h == nil) != (tt.kind == "") {
-				t.Fatalf("Host(%s) = %v", tt.host, h)
-			}
-			if h == nil {
+			if tt.kind == "" {
+				assert.Nil(t, h, "%s must not be served", tt.host)
 				return
 			}
-			if h.Name() != tt.host || h.Owner() != tt.owner || h.Kind().String() != tt.kind {
-				t.Errorf("Host(%s): got %s of kind %s, owner %q", tt.host, h.Name(), h.Kind(), h.Owner())
-			}
+
+			require.NotNil(t, h, "%s must be served", tt.host)
+			assert.Equal(t, tt.host, h.Name(), "Name")
+			assert.Equal(t, tt.owner, h.Owner(), "Owner")
+			assert.Equal(t, tt.kind, h.Kind().String(), "Kind")
+
 			if tt.path != "" && !h.Match(tt.path, "", new(Match)) {
 				t.Errorf("%s does not serve %s", tt.host, tt.path)
 			}
@@ -97,9 +102,11 @@ func TestHosts(t *testing.T) {
 func TestHostsWithLongNames(t *testing.T) {
 	name := "a-domain-name-that-does-not-fit-beside-the-flags.of-a-host.test"
 	tab := mustBuild(t, newFakeSource().addDomain("acme", name).add(file("p", routes(route("/a")), name)))
-	if h := tab.Host(name); h == nil || h.Name() != name {
-		t.Errorf("Host(%s) = %v, want the host", name, h)
-	}
+
+	h := tab.Host(name)
+	require.NotNil(t, h, "%s must be served", name)
+	assert.Equal(t, name, h.Name(), "Name")
+
 	if h := tab.Host(name[1:]); h != nil {
 		t.Errorf("Host(%s) = %v, want nil", name[1:], h.Name())
 	}
@@ -108,9 +115,9 @@ func TestHostsWithLongNames(t *testing.T) {
 func TestNoOwnerHostsWithoutBaseDomain(t *testing.T) {
 	tab, err := Build(newFakeSource().addDomain("acme", "dl.test").add(file("a", routes(route("/a")))).add(file("b", routes(route("/b")), "dl.test")), Options{})
 	require.NoError(t, err)
-	if tab.Host("acme.gateway.") != nil || tab.Host("") != nil || tab.Host("dl.test") == nil {
-		t.Error("want only dl.test served")
-	}
+	assert.Nil(t, tab.Host("acme.gateway."), "the owner's host must not be served")
+	assert.Nil(t, tab.Host(""), "the empty name must not be served")
+	assert.NotNil(t, tab.Host("dl.test"), "the custom domain must be served")
 }
 
 func TestBaseDomainMustBeNormalized(t *testing.T) {
@@ -134,13 +141,15 @@ func TestRoutesAndFilesOfOneDomain(t *testing.T) {
 	}
 	tab := mustBuild(t, src.add(python))
 	one, two := tab.Host("one.test"), tab.Host("two.test")
+
 	m := new(Match)
-	if one.Match("/only", "", m) || !one.Match("/both", "", m) || !two.Match("/only", "", m) {
-		t.Error("want /only served on two.test only, and /both on both")
-	}
-	if one.Python("rocket") != nil || one.HasPython() {
-		t.Error("a project is listed on a domain without its files")
-	}
+	assert.False(t, one.Match("/only", "", m), "one.test must not serve /only")
+	assert.True(t, one.Match("/both", "", m), "one.test must serve /both")
+	assert.True(t, two.Match("/only", "", m), "two.test must serve /only")
+
+	assert.Nil(t, one.Python("rocket"), "the project must not be listed on a domain without its files")
+	assert.False(t, one.HasPython(), "a domain without files must have no package index")
+
 	if two.Python("rocket") == nil {
 		t.Error("a project is not listed on the domain of its files")
 	}
@@ -181,9 +190,9 @@ func TestPixels(t *testing.T) {
 			t.Errorf("%s: got HasPixels %v, want %v", host, got, want)
 		}
 	}
-	if tab.Pixel("1") != src.pixels["1"] || tab.Pixel("3") != nil {
-		t.Error("Pixel must return pixel 1, and nil for an unknown id")
-	}
+
+	assert.Same(t, src.pixels["1"], tab.Pixel("1"), "pixel 1")
+	assert.Nil(t, tab.Pixel("3"), "pixel with an unknown ID")
 }
 
 func TestVariableOverrides(t *testing.T) {
@@ -200,9 +209,10 @@ func TestVariableOverrides(t *testing.T) {
 	if _, m = get(t, tab, ownerHost, "/a", ""); m.Rule.Overrides["ver"] != "version" {
 		t.Errorf("after the update: got overrides %v", m.Rule.Overrides)
 	}
-	if tab.Overrides("acme")["ver"] != "version" || tab.Overrides("bolt") != nil {
-		t.Error("Overrides must return those of acme, and none for bolt")
-	}
+
+	assert.Equal(t, "version", tab.Overrides("acme")["ver"], "acme's override of ver")
+	assert.Nil(t, tab.Overrides("bolt"), "bolt's overrides")
+
 	renamed := &catalog.Organization{ID: "o", Name: "apex", VariableOverrides: org.VariableOverrides}
 	src = src.clone()
 	src.orgs = map[string]*catalog.Organization{"apex": renamed}
@@ -231,9 +241,11 @@ func TestHostsOfAFormerName(t *testing.T) {
 	src := newFakeSource().add(file("p", routes(route("/a"))))
 	src.former = map[string]string{"apex": "acme", "gone": ""}
 	tab := mustBuild(t, src)
-	if h := tab.Host("apex.gateway.base.test"); h == nil || h.Owner() != "acme" {
-		t.Errorf("the host of acme's former name: got %v, want that of acme", h)
-	}
+
+	h := tab.Host("apex.gateway.base.test")
+	require.NotNil(t, h, "the host of acme's former name must be served")
+	assert.Equal(t, "acme", h.Owner(), "owner of the host of acme's former name")
+
 	for _, name := range []string{"gone.gateway.base.test", "apex.docker.base.test", "apex.test"} {
 		if h := tab.Host(name); h != nil {
 			t.Errorf("%s: got the host of %s, want none", name, h.Owner())
@@ -305,11 +317,11 @@ func TestWhatComesBeforeARoute(t *testing.T) {
 		case matched:
 			got = "route"
 		}
-		if got != tt.want {
-			t.Errorf("%s beside %s: got %q, want %q", tt.path, tt.route, got, tt.want)
-		}
-		if hides := tab.RouteHidesInstaller("dl.test", tt.path); got != "images" && got != "index" && hides != strings.HasSuffix(got, "route") {
-			t.Errorf("RouteHidesInstaller(%s) = %v beside %s", tt.path, hides, tt.route)
+		assert.Equal(t, tt.want, got, "what serves %s, with the route %s", tt.path, tt.route)
+
+		hides := tab.RouteHidesInstaller("dl.test", tt.path)
+		if got != "images" && got != "index" {
+			assert.Equal(t, strings.HasSuffix(got, "route"), hides, "whether the route %s hides an installer at %s", tt.route, tt.path)
 		}
 	}
 }
@@ -320,19 +332,23 @@ func TestHostsFollowTheAddress(t *testing.T) {
 	require.NoError(t, err)
 	src.address = &catalog.Address{Name: "new.test", Former: []string{"old.test"}}
 	tab = tab.Update(src, []catalog.Change{})
-	if tab.Address() != src.address || tab.BaseDomain() != "new.test" || !slices.Equal(tab.FormerBases(), []string{"old.test", catalog.LocalBase}) {
-		t.Errorf("got the base domain %s after %q", tab.BaseDomain(), tab.FormerBases())
-	}
+	assert.Same(t, src.address, tab.Address(), "Address")
+	assert.Equal(t, "new.test", tab.BaseDomain(), "BaseDomain")
+	assert.Equal(t, []string{"old.test", catalog.LocalBase}, tab.FormerBases(), "FormerBases")
+
 	var names []string
 	for _, h := range tab.Hosts() {
 		names = append(names, h.Name()+h.Domain())
 	}
-	if !slices.IsSorted(names) || !slices.Contains(names, "acme.gateway.new.test") || strings.Contains(fmt.Sprint(names), "unverified") {
-		t.Errorf("got the hosts %q", names)
-	}
-	if !tab.Reserves("new.test", "/admin") || !tab.Reserves("old.test", "/admin") || tab.Reserves("new.test", "/a") || tab.Reserves("acme.gateway.new.test", "/admin") {
-		t.Error("want /admin to be reserved, and only at the gateway's addresses")
-	}
+
+	assert.IsNonDecreasing(t, names, "hosts must be sorted")
+	assert.Contains(t, names, "acme.gateway.new.test", "hosts")
+	assert.NotContains(t, fmt.Sprint(names), "unverified", "hosts")
+
+	assert.True(t, tab.Reserves("new.test", "/admin"), "/admin must be reserved at the address")
+	assert.True(t, tab.Reserves("old.test", "/admin"), "/admin must be reserved at the former address")
+	assert.False(t, tab.Reserves("new.test", "/a"), "/a must not be reserved")
+	assert.False(t, tab.Reserves("acme.gateway.new.test", "/admin"), "/admin must not be reserved at an owner's host")
 }
 
 func TestRoutesBelowThePackageIndex(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -373,9 +374,8 @@ func TestConflictsEqualComparingAllRules(t *testing.T) {
 		}
 		slices.Sort(got)
 		slices.Sort(want)
-		if !complete || !slices.Equal(got, want) {
-			t.Fatalf("got complete = %v and\n%s\nwant\n%s", complete, strings.Join(got, "\n"), strings.Join(want, "\n"))
-		}
+		require.True(t, complete, "the search for conflicts must be complete")
+		require.Equal(t, want, got, "conflicts")
 	})
 }
 

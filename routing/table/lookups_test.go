@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -52,9 +54,9 @@ func TestFindNPMPackages(t *testing.T) {
 	change(first, renamed)
 	check("skates", third)
 	check("rockets", renamed)
-	if before.NPM("", "rockets") != nil || before.NPM("", "skates") != first {
-		t.Error("an update changed an earlier table")
-	}
+	assert.Nil(t, before.NPM("", "rockets"), "the earlier table must not know the new name")
+	assert.Same(t, first, before.NPM("", "skates"), "the earlier table must keep the old name")
+
 	change(third, nil)
 	change(second, nil)
 	check("skates", nil)

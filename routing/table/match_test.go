@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -188,9 +191,8 @@ func TestEventPathTakesPrecedenceOverShorterPrefix(t *testing.T) {
 	tab := mustBuild(t, newFakeSource().add(events).add(file("p", routes(route("/{version}/{file}", "https://o.test/{version}/{file}")))))
 	for path, want := range map[string]string{"/events/beta": "telemetry", "/1.2/beta": "p"} {
 		m := new(Match)
-		if !tab.Host(ownerHost).Match(path, "", m) || m.Rule.Package.Name != want {
-			t.Errorf("%s: got %+v, want a route of %s", path, m.Rule, want)
-		}
+		require.True(t, tab.Host(ownerHost).Match(path, "", m), "a route must match %s", path)
+		assert.Equal(t, want, m.Rule.Package.Name, "package that serves %s", path)
 	}
 }
 
@@ -200,27 +202,27 @@ func TestFileOfARequest(t *testing.T) {
 		path                    string
 		chosen                  bool
 	}{
-		{"/dl/{file}", "/files/{file}", "/dl/a.zip", "/dl/a.zip", true},
-		{"/dl/{version}", "/files/{version}.zip", "/dl/1.2", "/dl/1.2", false},
-		{"/dl/a.{ext}", "/a.{ext}", "/dl/a.zip", "/dl/a.zip", false},
-		{"/dl/a.{extension}", "/a.{extension}", "/dl/a.zip", "/dl/a.zip", false},
-		{"/dl/{file}?from={x}", "/files/{file}", "/dl/a.zip?from=1", "/dl/a.zip", true},
-		{"/get?v={version}", "/a.zip", "/get?v=1.2", "/a.zip", false},
-		{"/get?v={version}", "/{version}", "/get?v=1.zip", "/1.zip", false},
-		{"/dl/*", "/*", "/dl/a.zip", "/dl/a.zip", true},
-		{"^/dl/(?<file>.+)$", "/{file}", "/dl/a.zip", "/dl/a.zip", true},
-		{"^/dl/(?<version>.+)$", "/{version}", "/dl/1.2", "/dl/1.2", false},
-		{`^/dl/(?<file>.+)\.zip$`, "/{file}", "/dl/a.zip", "/dl/a.zip", false},
-		{"^/dl/(app|x(?<file>.+))$", "/x", "/dl/app", "/dl/app", true},
-		{"^/dl/(?<shell>zsh|bash)$", "/{shell}", "/dl/zsh", "/dl/zsh", false},
-		{"^/dl/(app|tool)$", "/x", "/dl/app", "/dl/app", false},
-		{"/get?v={version}", "/files/a-{version}.zip?x=1", "/get?v=1.2", "/files/a-1.2.zip", false},
-		{"/get?f={file}", "/files/{file}", "/get?f=a.zip", "/files/a.zip", true},
-		{"/get?f={file}", "/files/{file}.zip", "/get?f=a.tar", "/files/a.tar.zip", false},
-		{"/get?f={file}", "/files/{file}", "/get?f=1234", "/files/1234", false},
-		{"/get?f={file}", "/get.php?file={file}&x=1", "/get?f=a.zip", "a.zip", true},
-		{"/get?f={file}", "/{file}/download", "/get?f=a.zip", "a.zip", true},
-		{"/get?f={file}", "/{file}/app.deb", "/get?f=a.zip", "/a.zip/app.deb", true},
+		{incoming: "/dl/{file}", outgoing: "/files/{file}", url: "/dl/a.zip", path: "/dl/a.zip", chosen: true},
+		{incoming: "/dl/{version}", outgoing: "/files/{version}.zip", url: "/dl/1.2", path: "/dl/1.2"},
+		{incoming: "/dl/a.{ext}", outgoing: "/a.{ext}", url: "/dl/a.zip", path: "/dl/a.zip"},
+		{incoming: "/dl/a.{extension}", outgoing: "/a.{extension}", url: "/dl/a.zip", path: "/dl/a.zip"},
+		{incoming: "/dl/{file}?from={x}", outgoing: "/files/{file}", url: "/dl/a.zip?from=1", path: "/dl/a.zip", chosen: true},
+		{incoming: "/get?v={version}", outgoing: "/a.zip", url: "/get?v=1.2", path: "/a.zip"},
+		{incoming: "/get?v={version}", outgoing: "/{version}", url: "/get?v=1.zip", path: "/1.zip"},
+		{incoming: "/dl/*", outgoing: "/*", url: "/dl/a.zip", path: "/dl/a.zip", chosen: true},
+		{incoming: "^/dl/(?<file>.+)$", outgoing: "/{file}", url: "/dl/a.zip", path: "/dl/a.zip", chosen: true},
+		{incoming: "^/dl/(?<version>.+)$", outgoing: "/{version}", url: "/dl/1.2", path: "/dl/1.2"},
+		{incoming: `^/dl/(?<file>.+)\.zip$`, outgoing: "/{file}", url: "/dl/a.zip", path: "/dl/a.zip"},
+		{incoming: "^/dl/(app|x(?<file>.+))$", outgoing: "/x", url: "/dl/app", path: "/dl/app", chosen: true},
+		{incoming: "^/dl/(?<shell>zsh|bash)$", outgoing: "/{shell}", url: "/dl/zsh", path: "/dl/zsh"},
+		{incoming: "^/dl/(app|tool)$", outgoing: "/x", url: "/dl/app", path: "/dl/app"},
+		{incoming: "/get?v={version}", outgoing: "/files/a-{version}.zip?x=1", url: "/get?v=1.2", path: "/files/a-1.2.zip"},
+		{incoming: "/get?f={file}", outgoing: "/files/{file}", url: "/get?f=a.zip", path: "/files/a.zip", chosen: true},
+		{incoming: "/get?f={file}", outgoing: "/files/{file}.zip", url: "/get?f=a.tar", path: "/files/a.tar.zip"},
+		{incoming: "/get?f={file}", outgoing: "/files/{file}", url: "/get?f=1234", path: "/files/1234"},
+		{incoming: "/get?f={file}", outgoing: "/get.php?file={file}&x=1", url: "/get?f=a.zip", path: "a.zip", chosen: true},
+		{incoming: "/get?f={file}", outgoing: "/{file}/download", url: "/get?f=a.zip", path: "a.zip", chosen: true},
+		{incoming: "/get?f={file}", outgoing: "/{file}/app.deb", url: "/get?f=a.zip", path: "/a.zip/app.deb", chosen: true},
 	} {
 		r := kind(catalog.RouteKind("").For(tt.incoming), route(tt.incoming, "https://o.test"+tt.outgoing))
 		if tt.incoming[0] == '^' {
@@ -228,9 +230,9 @@ func TestFileOfARequest(t *testing.T) {
 		}
 		path, query, _ := strings.Cut(tt.url, "?")
 		location, m := get(t, mustBuild(t, newFakeSource().add(file("p", routes(r)))), ownerHost, path, query)
-		if got := m.File(path, location); got.Path != tt.path || got.Chosen != tt.chosen {
-			t.Errorf("%s through %s to %s: got %v, want %s and %t", tt.url, tt.incoming, tt.outgoing, got, tt.path, tt.chosen)
-		}
+		got := m.File(path, location)
+		assert.Equal(t, tt.path, got.Path, "%s through %s to %s: Path", tt.url, tt.incoming, tt.outgoing)
+		assert.Equal(t, tt.chosen, got.Chosen, "%s through %s to %s: Chosen", tt.url, tt.incoming, tt.outgoing)
 	}
 }
 
@@ -246,14 +248,18 @@ func TestMirrorsComeFirstForTheirClients(t *testing.T) {
 				t.Errorf("PathOf(%s) = %s, want /dl/a", location, m.PathOf(location))
 			}
 		}
-		if other := "https://o.test/other"; fmt.Sprint(hosts) != want || !m.HasMirrors() || m.PathOf(other) != other {
-			t.Errorf("%s: got %v, want %s; PathOf(%s) = %s", country, hosts, want, other, m.PathOf(other))
-		}
+
+		other := "https://o.test/other"
+		assert.Equal(t, want, fmt.Sprint(hosts), "%s: order of the origins", country)
+		assert.True(t, m.HasMirrors(), "%s: the route must have mirrors", country)
+		assert.Equal(t, other, m.PathOf(other), "%s: path of a URL that the route doesn't lead to", country)
 	}
+
 	_, m := get(t, tab, ownerHost, "/dl/a", "")
-	if m.Prefer(catalog.Place{Country: "CN"}); !tab.Host(ownerHost).Match("/dl/b", "", m) || m.Origins() != 2 {
-		t.Errorf("got %d origins, want none of the previous client", m.Origins())
-	}
+	m.Prefer(catalog.Place{Country: "CN"})
+	assert.True(t, tab.Host(ownerHost).Match("/dl/b", "", m), "a route must match /dl/b")
+	assert.Equal(t, 2, m.Origins(), "origins, without the mirror of the previous client")
+
 	_, m = get(t, mustBuild(t, newFakeSource().add(file("p", routes(catchAll("/*", "https://o.test/*?key=1"))))), ownerHost, "/a", "")
 	if got := m.PathOf("https://o.test/b"); got != "https://o.test/b" {
 		t.Errorf("got %s, although the route would add a query", got)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -47,9 +48,9 @@ func TestPagesBehaveLikeMap(t *testing.T) {
 				got[hash] = val
 				return true
 			})
-			if !maps.Equal(got, v.want) || v.table.n != len(v.want) {
-				t.Fatalf("version %d has %d entries and count %d, want %d", i, len(got), v.table.n, len(v.want))
-			}
+			require.Equal(t, v.want, got, "version %d: entries", i)
+			require.Equal(t, len(v.want), v.table.n, "version %d: count", i)
+
 			for h, want := range v.want {
 				if got := v.table.get(h); got != want {
 					t.Fatalf("version %d: get(%x) = %d, want %d", i, h, got, want)
@@ -74,12 +75,16 @@ func TestPagesGrowAndShrink(t *testing.T) {
 	for v, table := range versions {
 		first, last, listed := max((v+1)*50-n, 0)+1, min((v+1)*50, n), 0
 		table.all(func(uint64, int) bool { listed++; return true })
-		if listed != last-first+1 || table.n != listed {
-			t.Fatalf("version %d lists %d and counts %d entries, want %d", v, listed, table.n, last-first+1)
-		}
+		require.Equal(t, last-first+1, listed, "version %d: listed entries", v)
+		require.Equal(t, listed, table.n, "version %d: count", v)
+
 		for i := 1; i <= n; i++ {
-			if has := first <= i && i <= last; (table.get(hash(i)) == i) != has || has && table.vacant(hash(i)) {
-				t.Fatalf("version %d has %d for %d, want only %d to %d", v, table.get(hash(i)), i, first, last)
+			has := first <= i && i <= last
+			if got := table.get(hash(i)); (got == i) != has {
+				t.Fatalf("version %d has the value %d for entry %d, want only the entries %d to %d", v, got, i, first, last)
+			}
+			if has && table.vacant(hash(i)) {
+				t.Fatalf("version %d has entry %d, but reports it as vacant", v, i)
 			}
 		}
 	}

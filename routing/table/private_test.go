@@ -4,6 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -33,9 +36,9 @@ func TestPrivateRegistries(t *testing.T) {
 		for _, r := range h.PrivateRegistries() {
 			got = append(got, r.Registry)
 		}
-		if !slices.Equal(got, registries) || h.HasPrivateImages() != (len(registries) > 0) {
-			t.Errorf("got registries %v, want %v", got, registries)
-		}
+
+		assert.Equal(t, registries, got, "private registries")
+		assert.Equal(t, len(registries) > 0, h.HasPrivateImages(), "HasPrivateImages")
 	}
 	check()
 	count(true, rules...)
@@ -45,9 +48,9 @@ func TestPrivateRegistries(t *testing.T) {
 	check("ghcr.io")
 	count(false, rules[1], rules[2])
 	check()
-	if len(before) != 2 || before[0].rules != 2 {
-		t.Error("an update changed the list of an earlier host")
-	}
+	require.Len(t, before, 2, "registries of the earlier host, after updates")
+	assert.Equal(t, 2, before[0].rules, "rules of the earlier host's first registry, after updates")
+
 	p := rules[0].Package.Image
 	p.TokenHost, p.PlainHTTP, collection.TokenHost, collection.PlainHTTP = "auth.test", true, "login.test", true
 	count(true, rules...)
@@ -65,8 +68,8 @@ func TestHasPrivateImagesWithStoredCredentials(t *testing.T) {
 	h := &Host{more: new(hostMore)}
 	for i, add := range []bool{true, true, false, false} {
 		h.more.countPrivate(rules[i%2], add)
-		if want := i < 3; h.HasPrivateImages() != want || h.PrivateRegistries() != nil {
-			t.Errorf("step %d: got HasPrivateImages %v, want %v; PrivateRegistries %v, want none", i, h.HasPrivateImages(), want, h.PrivateRegistries())
-		}
+		want := i < 3
+		assert.Equal(t, want, h.HasPrivateImages(), "step %d: HasPrivateImages", i)
+		assert.Nil(t, h.PrivateRegistries(), "step %d: PrivateRegistries", i)
 	}
 }

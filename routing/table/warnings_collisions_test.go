@@ -1,9 +1,11 @@
 package table_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -35,19 +37,29 @@ func TestNewCollisions(t *testing.T) {
 	off, on := kite("/dl", ""), kite("/dl", both)
 
 	for _, tt := range []struct{ name, before, after, want string }{
-		{"a catch-all loses paths", kite("/*", ""), kite("/*", both), "taken /install.sh, taken /apt/wind.sources"},
-		{"that of another package does", off + site("/*"), on + site("/*"), "taken /install.sh, taken /apt/wind.sources"},
-		{"a new catch-all loses nothing", on, on + site("/*"), ""},
-		{"nothing changes for a catch-all", kite("/*", both), kite("/*", both+", website: 'https://w.test'"), ""},
-		{"variables only happen to match", kite("/{version}/{file}", ""), kite("/{version}/{file}", both), ""},
-		{"a template keeps the main script", kite("/{file}", ""), kite("/{file}", both), "hidden /install.sh"},
-		{"there is no main script", kite("/{file}", ""), kite("/{file}", "installer: {main: false}"), ""},
-		{"another package has the folder", off + site("/apt/*"), on + site("/apt/*"), "hidden /apt/wind.sources"},
-		{"another package gets the folder", on, on + site("/install/*"), "hidden /install/kite.sh"},
-		{"a route takes the PowerShell script", on, on + site("/install.ps1"), "hidden /install.ps1"},
-		{"a route takes only the files", on, on + site("/apt/pool/*"), "hidden /apt/pool/"},
-		{"a route takes other paths in the folder", on, on + site("/apt/dists/*"), ""},
-		{"it was hidden before", kite("/{file}", both), kite("/{name}", both), ""},
+		{
+			name: "a catch-all loses paths", before: kite("/*", ""),
+			after: kite("/*", both), want: "taken /install.sh, taken /apt/wind.sources",
+		},
+		{
+			name: "another package's catch-all loses paths", before: off + site("/*"),
+			after: on + site("/*"), want: "taken /install.sh, taken /apt/wind.sources",
+		},
+		{name: "a new catch-all loses nothing", before: on, after: on + site("/*")},
+		{name: "nothing changes for a catch-all", before: kite("/*", both), after: kite("/*", both+", website: 'https://w.test'")},
+		{name: "variables only happen to match", before: kite("/{version}/{file}", ""), after: kite("/{version}/{file}", both)},
+		{
+			name: "a template keeps the main script", before: kite("/{file}", ""), after: kite("/{file}", both), want: "hidden /install.sh",
+		},
+		{name: "there is no main script", before: kite("/{file}", ""), after: kite("/{file}", "installer: {main: false}")},
+		{
+			name: "another package has the folder", before: off + site("/apt/*"), after: on + site("/apt/*"), want: "hidden /apt/wind.sources",
+		},
+		{name: "another package gets the folder", before: on, after: on + site("/install/*"), want: "hidden /install/kite.sh"},
+		{name: "a route takes the PowerShell script", before: on, after: on + site("/install.ps1"), want: "hidden /install.ps1"},
+		{name: "a route takes only the files", before: on, after: on + site("/apt/pool/*"), want: "hidden /apt/pool/"},
+		{name: "a route takes other paths in the folder", before: on, after: on + site("/apt/dists/*")},
+		{name: "it was hidden before", before: kite("/{file}", both), after: kite("/{name}", both)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			store := catalog.NewStore()
@@ -103,9 +115,8 @@ func TestBuiltInsFollowChangesBesideACatchAll(t *testing.T) {
 		for path, want := range map[string]string{"/install.sh": step.script, "/apt/stable/InRelease": step.apt} {
 			got := routes.Explain("GET", "w.test"+path, nil)
 			isSelected := strings.HasPrefix(got.Candidates[0].Why, "Selected")
-			if !strings.HasPrefix(got.Summary, want) || isSelected != (want == redirect) {
-				t.Errorf("%s after %s: got %q and %q, want %q", path, step.file, got.Summary, got.Candidates[0].Why, want)
-			}
+			assert.Regexp(t, "^"+regexp.QuoteMeta(want), got.Summary, "%s after %s: summary", path, step.file)
+			assert.Equal(t, want == redirect, isSelected, "%s after %s: whether the catch-all is selected: %s", path, step.file, got.Candidates[0].Why)
 		}
 	}
 }

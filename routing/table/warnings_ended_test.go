@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -31,29 +33,44 @@ func TestEndedAddresses(t *testing.T) {
 	site := file("site", route("/*", "/www/*"))
 
 	for _, tt := range []struct{ name, before, after, want string }{
-		{"a variable is renamed", kite("/dl/{v}", "/{v}"), kite("/dl/{version}", "/new/{version}"), ""},
-		{"a path is narrowed", kite("/dl/{v}", "/{v}"), kite("/dl/{v}.tgz", "/{v}"), "w.test/dl/{v}"},
-		{"a path needs a query", kite("/dl", "/"), kite("/dl?v={v}", "/"), "w.test/dl"},
-		{"a catch-all replaces a template", kite("/dl/{v}", "/{v}"), kite("/dl/*", "/new/*"), ""},
-		{"a template replaces a catch-all", kite("/dl/*", "/*"), kite("/dl/{v}", "/{v}"), "w.test/dl/*"},
-		{"charts get another path", kite("/charts/*", "/*"), kite("/helm/*", "/*"), "w.test/charts/*"},
-		{"a route goes to another package", kite("/dl/{v}", "/{v}"), file("sail", route("/dl/{v}", "/new/{v}")), ""},
-		{"downloads fall through to a website", kite("/dl/{v}", "/{v}") + site, site, "w.test/dl/{v}"},
-		{"a catch-all leads to the same file", kite("/a.tgz", "/www/a.tgz") + site, site, ""},
-		{"the domain was never served", pending + kite("/a", "/"), pending + kite("/b", "/"), ""},
-		{"an expression gains a branch", expression("^/(linux|mac)$"), expression("^/(bsd|linux|mac)$"), ""},
-		{"an expression loses a branch", expression("^/(linux|mac)$"), expression("^/(linux)$"), "w.test/(linux|mac)$"},
-		{"an expression loses an option", expression("^/a(-sig)?$"), expression("^/a$"), "w.test/a(-sig)?$"},
-		{"the installer is switched off", with("installer: true"), with("installer: false"), "w.test/install/kite.sh w.test/install.sh"},
-		{"apt is switched off", with("apt: true"), with("apt: false"), "w.test/apt/"},
-		{"apt gets the key of another owner", with("apt: true"), with("owner: gale"), "w.test/apt/"},
-		{"a collection has a deleted image", image, collection("wind/*", "r.test"), ""},
-		{"a collection leads elsewhere", image, collection("wind/*", "s.test"), "w.test/wind/kite"},
-		{"a collection is widened and moved", collection("wind/*", "r.test"), collection("wind/**", "s.test"), ""},
-		{"a collection is narrowed", collection("wind/**", "r.test"), collection("wind/*", "r.test"), "w.test/wind/**"},
-		{"a collection loses an alternative", collection("{wind, gale}/*", "r.test"), collection("wind/*", "r.test"), "w.test/{wind, gale}/*"},
-		{"a pixel gets a domain", "pixels: [{name: docs}]", "pixels: [{name: docs, domains: [w.test]}]", ""},
-		{"a pixel loses its domain", "pixels: [{name: docs, domains: [w.test]}]", "pixels: [{name: docs}]", "w.test"},
+		{name: "a variable is renamed", before: kite("/dl/{v}", "/{v}"), after: kite("/dl/{version}", "/new/{version}")},
+		{name: "a path is narrowed", before: kite("/dl/{v}", "/{v}"), after: kite("/dl/{v}.tgz", "/{v}"), want: "w.test/dl/{v}"},
+		{name: "a path needs a query", before: kite("/dl", "/"), after: kite("/dl?v={v}", "/"), want: "w.test/dl"},
+		{name: "a catch-all replaces a template", before: kite("/dl/{v}", "/{v}"), after: kite("/dl/*", "/new/*")},
+		{name: "a template replaces a catch-all", before: kite("/dl/*", "/*"), after: kite("/dl/{v}", "/{v}"), want: "w.test/dl/*"},
+		{name: "charts get another path", before: kite("/charts/*", "/*"), after: kite("/helm/*", "/*"), want: "w.test/charts/*"},
+		{name: "a route goes to another package", before: kite("/dl/{v}", "/{v}"), after: file("sail", route("/dl/{v}", "/new/{v}"))},
+		{name: "downloads fall through to a website", before: kite("/dl/{v}", "/{v}") + site, after: site, want: "w.test/dl/{v}"},
+		{name: "a catch-all leads to the same file", before: kite("/a.tgz", "/www/a.tgz") + site, after: site},
+		{name: "the domain was never served", before: pending + kite("/a", "/"), after: pending + kite("/b", "/")},
+		{name: "an expression gains a branch", before: expression("^/(linux|mac)$"), after: expression("^/(bsd|linux|mac)$")},
+		{
+			name: "an expression loses a branch", before: expression("^/(linux|mac)$"),
+			after: expression("^/(linux)$"), want: "w.test/(linux|mac)$",
+		},
+		{name: "an expression loses an option", before: expression("^/a(-sig)?$"), after: expression("^/a$"), want: "w.test/a(-sig)?$"},
+		{
+			name: "the installer is switched off", before: with("installer: true"),
+			after: with("installer: false"), want: "w.test/install/kite.sh w.test/install.sh",
+		},
+		{name: "apt is switched off", before: with("apt: true"), after: with("apt: false"), want: "w.test/apt/"},
+		{name: "apt gets the key of another owner", before: with("apt: true"), after: with("owner: gale"), want: "w.test/apt/"},
+		{name: "a collection has a deleted image", before: image, after: collection("wind/*", "r.test")},
+		{name: "a collection leads elsewhere", before: image, after: collection("wind/*", "s.test"), want: "w.test/wind/kite"},
+		{name: "a collection is widened and moved", before: collection("wind/*", "r.test"), after: collection("wind/**", "s.test")},
+		{
+			name: "a collection is narrowed", before: collection("wind/**", "r.test"),
+			after: collection("wind/*", "r.test"), want: "w.test/wind/**",
+		},
+		{
+			name: "a collection loses an alternative", before: collection("{wind, gale}/*", "r.test"),
+			after: collection("wind/*", "r.test"), want: "w.test/{wind, gale}/*",
+		},
+		{name: "a pixel gets a domain", before: "pixels: [{name: docs}]", after: "pixels: [{name: docs, domains: [w.test]}]"},
+		{
+			name: "a pixel loses its domain", before: "pixels: [{name: docs, domains: [w.test]}]",
+			after: "pixels: [{name: docs}]", want: "w.test",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			store := catalog.NewStore()
@@ -75,8 +92,6 @@ func commandFor(t *testing.T, view *catalog.View, file string) *catalog.Command 
 		Owner: "wind", NewID: catalog.NewID, Now: time.Now().UTC(), Actor: catalog.Actor{Kind: "local", Operator: true},
 		Prune: true, Includes: func(string, string) bool { return false },
 	})
-	if len(problems) > 0 {
-		t.Fatal(problems)
-	}
+	require.Empty(t, problems, "problems of the catalog file")
 	return plan.Commands(0, catalog.NewID)[0]
 }

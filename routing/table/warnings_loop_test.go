@@ -21,45 +21,83 @@ func TestLoop(t *testing.T) {
 		others []catalog.Route // of a package on b.test
 		want   string          // the first URLs of the loop; empty: none
 	}{
-		{"to an origin", routes(route("/dl/{v}", "https://origin.test/{v}")), nil, ""},
-		{"without an outgoing URL", routes(route("/dl/{v}")), nil, ""},
-		{"to itself", routes(route("/dl/{v}", a+"/dl/{v}")), nil, "a.test/dl/x → a.test/dl/x"},
-		{"to itself, written differently", routes(route("/dl/{v}", "http://A.test:443/dl/{v}?x=1#y")), nil, "a.test/dl/x → a.test/dl/x?x=1 → a.test/dl/x?x=1"},
-		{"to one of its own files", routes(route("/dl/{v}", a+"/dl/latest")), nil, "a.test/dl/x → a.test/dl/latest → a.test/dl/latest"},
-		{"to another port of the host", routes(route("/dl/{v}", a+":8443/dl/{v}")), nil, ""},
-		{"to the root", routes(route("/", a)), nil, "a.test/ → a.test/"},
-		{"to the root with a query", routes(route("/", a+"?x=1")), nil, "a.test/ → a.test/?x=1 → a.test/?x=1"},
-		{"to the pixel", routes(route("/{v}", a+"/a.png?x-pxid=1")), nil, ""},
-		{"to the package index", routes(catchAll("/*", a+"/simple/*")), nil, ""},
-		{"to itself below the package index", routes(route("/simple/{v}", a+"/simple/{v}")), nil, "a.test/simple/x → a.test/simple/x"},
-		{"to a route with an ending dot in its host", routes(route("/dl/{v}", a+"./dl/{v}")), nil, "a.test/dl/x → a.test/dl/x"},
-		{"to another route with an external origin", routes(route("/latest", a+"/dl/1.2"), route("/dl/{v}", "https://origin.test/{v}")), nil, ""},
-		{"to a more specific route", routes(route("/{v}", a+"/{v}.zip"), route("/{v}.zip", "https://origin.test/{v}")), nil, ""},
-		{"to another route that leads back", routes(route("/old/{v}", a+"/new/{v}"), route("/new/{v}", a+"/old/{v}")), nil, "a.test/old/x → a.test/new/x → a.test/old/x"},
-		{"to a path without a route", routes(route("/dl/{v}", a+"/other/{v}")), nil, ""},
-		{"to a route without an outgoing URL", routes(route("/dl/{v}", a+"/seen/{v}"), route("/seen/{v}")), nil, ""},
-		{"through a failover origin", routes(route("/dl/{v}", "https://origin.test/{v}", a+"/dl/{v}")), nil, "a.test/dl/x → a.test/dl/x"},
-		{"through a mirror", routes(mirrored(route("/dl/{v}", "https://origin.test/{v}"), a+"/dl/{v}")), nil, "a.test/dl/x → a.test/dl/x"},
-		{"through another domain", routes(route("/dl/{v}", b+"/{v}")), routes(route("/{v}", a+"/dl/{v}")), "a.test/dl/x → b.test/x → a.test/dl/x"},
-		{"through another domain to a path without a route", routes(route("/dl/{v}", b+"/{v}")), routes(route("/{v}", a+"/dl2/{v}")), ""},
-		{"catch-all to a subfolder", routes(catchAll("/*", a+"/files/*")), nil, "a.test/x → a.test/files/x → a.test/files/files/x → …"},
+		{name: "to an origin", routes: routes(route("/dl/{v}", "https://origin.test/{v}"))},
+		{name: "without an outgoing URL", routes: routes(route("/dl/{v}"))},
+		{name: "to itself", routes: routes(route("/dl/{v}", a+"/dl/{v}")), want: "a.test/dl/x → a.test/dl/x"},
 		{
-			"catch-all to a subfolder that has another route", routes(catchAll("/*", a+"/files/*"), route("/files/{v}/rocket-{p}.zip", "https://origin.test/{v}/{p}")),
-			nil, "",
+			name: "to itself, written differently", routes: routes(route("/dl/{v}", "http://A.test:443/dl/{v}?x=1#y")),
+			want: "a.test/dl/x → a.test/dl/x?x=1 → a.test/dl/x?x=1",
 		},
 		{
-			"catch-all to itself on a host with another route", routes(catchAll("/*", a+"/*"), route("/dl/{v}", "https://origin.test/{v}")),
-			nil, "a.test/x → a.test/x",
+			name: "to one of its own files", routes: routes(route("/dl/{v}", a+"/dl/latest")),
+			want: "a.test/dl/x → a.test/dl/latest → a.test/dl/latest",
+		},
+		{name: "to another port of the host", routes: routes(route("/dl/{v}", a+":8443/dl/{v}"))},
+		{name: "to the root", routes: routes(route("/", a)), want: "a.test/ → a.test/"},
+		{name: "to the root with a query", routes: routes(route("/", a+"?x=1")), want: "a.test/ → a.test/?x=1 → a.test/?x=1"},
+		{name: "to the pixel", routes: routes(route("/{v}", a+"/a.png?x-pxid=1"))},
+		{name: "to the package index", routes: routes(catchAll("/*", a+"/simple/*"))},
+		{
+			name: "to itself below the package index", routes: routes(route("/simple/{v}", a+"/simple/{v}")),
+			want: "a.test/simple/x → a.test/simple/x",
 		},
 		{
-			"through another domain that has other routes", routes(route("/dl/{v}", b+"/{v}")),
-			routes(catchAll("/*", a+"/dl/*"), route("/files/{v}", "https://origin.test/{v}")), "a.test/dl/x → b.test/x → a.test/dl/x",
+			name:   "to a route with an ending dot in its host",
+			routes: routes(route("/dl/{v}", a+"./dl/{v}")), want: "a.test/dl/x → a.test/dl/x",
 		},
-		{"regular expression", routes(regexpRoute("^/old/(?<v>[0-9.]+)$", a+"/old/{v}")), nil, "a.test/old/1 → a.test/old/1"},
-		{"regular expression with a choice", routes(regexpRoute("^/(old|former)/(?<v>[0-9]{2})$", a+"/old/{v}")), nil, "a.test/old/11 → a.test/old/11"},
-		{"to the registry", routes(route("/v2/{+v}", a+"/v2/app/manifests/1")), nil, ""},
-		{"to itself beside the registry", routes(route("/v2/{v}", a+"/v2/{v}")), nil, "a.test/v2/x → a.test/v2/x"},
-		{"regular expression to another path", routes(regexpRoute("^/old/(?<v>[0-9.]+)$", a+"/new/{v}")), nil, ""},
+		{
+			name:   "to another route with an external origin",
+			routes: routes(route("/latest", a+"/dl/1.2"), route("/dl/{v}", "https://origin.test/{v}")),
+		},
+		{name: "to a more specific route", routes: routes(route("/{v}", a+"/{v}.zip"), route("/{v}.zip", "https://origin.test/{v}"))},
+		{
+			name: "to another route that leads back", routes: routes(route("/old/{v}", a+"/new/{v}"), route("/new/{v}", a+"/old/{v}")),
+			want: "a.test/old/x → a.test/new/x → a.test/old/x",
+		},
+		{name: "to a path without a route", routes: routes(route("/dl/{v}", a+"/other/{v}"))},
+		{name: "to a route without an outgoing URL", routes: routes(route("/dl/{v}", a+"/seen/{v}"), route("/seen/{v}"))},
+		{
+			name: "through a failover origin", routes: routes(route("/dl/{v}", "https://origin.test/{v}", a+"/dl/{v}")),
+			want: "a.test/dl/x → a.test/dl/x",
+		},
+		{
+			name: "through a mirror", routes: routes(mirrored(route("/dl/{v}", "https://origin.test/{v}"), a+"/dl/{v}")),
+			want: "a.test/dl/x → a.test/dl/x",
+		},
+		{
+			name: "through another domain", routes: routes(route("/dl/{v}", b+"/{v}")),
+			others: routes(route("/{v}", a+"/dl/{v}")), want: "a.test/dl/x → b.test/x → a.test/dl/x",
+		},
+		{
+			name:   "through another domain to a path without a route",
+			routes: routes(route("/dl/{v}", b+"/{v}")), others: routes(route("/{v}", a+"/dl2/{v}")),
+		},
+		{
+			name: "catch-all to a subfolder", routes: routes(catchAll("/*", a+"/files/*")),
+			want: "a.test/x → a.test/files/x → a.test/files/files/x → …",
+		},
+		{
+			name:   "catch-all to a subfolder that has another route",
+			routes: routes(catchAll("/*", a+"/files/*"), route("/files/{v}/rocket-{p}.zip", "https://origin.test/{v}/{p}")),
+		},
+		{
+			name:   "catch-all to itself on a host with another route",
+			routes: routes(catchAll("/*", a+"/*"), route("/dl/{v}", "https://origin.test/{v}")), want: "a.test/x → a.test/x",
+		},
+		{
+			name: "through another domain that has other routes", routes: routes(route("/dl/{v}", b+"/{v}")),
+			others: routes(catchAll("/*", a+"/dl/*"), route("/files/{v}", "https://origin.test/{v}")), want: "a.test/dl/x → b.test/x → a.test/dl/x",
+		},
+		{
+			name: "regular expression", routes: routes(regexpRoute("^/old/(?<v>[0-9.]+)$", a+"/old/{v}")), want: "a.test/old/1 → a.test/old/1",
+		},
+		{
+			name:   "regular expression with a choice",
+			routes: routes(regexpRoute("^/(old|former)/(?<v>[0-9]{2})$", a+"/old/{v}")), want: "a.test/old/11 → a.test/old/11",
+		},
+		{name: "to the registry", routes: routes(route("/v2/{+v}", a+"/v2/app/manifests/1"))},
+		{name: "to itself beside the registry", routes: routes(route("/v2/{v}", a+"/v2/{v}")), want: "a.test/v2/x → a.test/v2/x"},
+		{name: "regular expression to another path", routes: routes(regexpRoute("^/old/(?<v>[0-9.]+)$", a+"/new/{v}"))},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, domain := range []string{"served", "pending"} {

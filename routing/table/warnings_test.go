@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -79,9 +81,8 @@ func TestRouteWarnings(t *testing.T) {
 	} {
 		paths := slicesx.Map(tt.p.Routes, func(r catalog.Route) string { return r.IncomingPath })
 		got := RouteWarnings(tt.p)
-		if len(got) != min(len(tt.want), 1) || !strings.Contains(strings.Join(got, ""), tt.want) {
-			t.Errorf("%q: got %q, want %q", paths, got, tt.want)
-		}
+		assert.Len(t, got, min(len(tt.want), 1), "warnings for %q", paths)
+		assert.Contains(t, strings.Join(got, ""), tt.want, "warnings for %q", paths)
 	}
 }
 
@@ -90,18 +91,16 @@ func TestARouteThatServesOnOneDomainGetsNoWarning(t *testing.T) {
 	p.Domains = []catalog.PackageDomain{{Name: "a.test"}, {Name: "b.test"}}
 	p.Routes[0].Domain = "a.test"
 
-	if got := RouteWarnings(p); got != nil {
-		t.Errorf("got %q", got)
-	}
+	assert.Nil(t, RouteWarnings(p), "warnings")
 }
 
 func TestAnExportHasTheOlderOfTwoEqualRoutesFirst(t *testing.T) {
 	p := written("/b/{v}.zip", `^/v/(?<v>0[.][0-9.]+)/rocket-[^/]+$`, "/a/{v}.zip", `^/v/(?<v>[0-9.]+)/[^/]+[.]zip$`)
 	p.Routes[0].CreatedAt, p.Routes[1].CreatedAt = day(2), day(2)
 
-	if got := RouteWarnings(p); len(got) != 1 || !strings.Contains(got[0], "because that route is older") {
-		t.Errorf("got %q, want a warning about the file's order", got)
-	}
+	warnings := RouteWarnings(p)
+	require.Len(t, warnings, 1, "warnings")
+	assert.Contains(t, warnings[0], "because that route is older", "warning about the file's order")
 
 	got := slicesx.Map(RoutesByPrecedence(p), func(r catalog.Route) string { return r.ID })
 	if want := []string{"r000", "r003", "r002", "r001"}; !slices.Equal(got, want) {
@@ -143,8 +142,8 @@ func TestFirstMatchChoosesThePackageAsBeforeAndThenItsFirstRoute(t *testing.T) {
 			}
 		}
 
-		if gotID, got := answer(inOrderOfFile(written(own...)), other); gotID != id || got != want {
-			t.Fatalf("got %s of %s, want %s of %s", got, gotID, want, id)
-		}
+		gotID, got := answer(inOrderOfFile(written(own...)), other)
+		require.Equal(t, id, gotID, "chosen package")
+		require.Equal(t, want, got, "location")
 	})
 }
