@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -81,9 +82,9 @@ func TestOnlyChangesThatCannotServeAreRefused(t *testing.T) {
 	} {
 		var got []string
 		for _, e := range checker.Check(f.store.View(), catalog.NewCommand(time.Now(), operator, first, catalog.Op{Package: tt.p})) {
-			if e.Op != 1 || e.Object != tt.p.Owner+"/"+tt.p.Name {
-				t.Errorf("%s: the error is about operation %d, %s", name, e.Op, e.Object)
-			}
+			assert.Equal(t, 1, e.Op, "%s: operation of the error", name)
+			assert.Equal(t, tt.p.Owner+"/"+tt.p.Name, e.Object, "%s: object of the error", name)
+
 			got = append(got, e.Field)
 		}
 		if strings.Join(got, " ") != tt.want {
@@ -103,9 +104,10 @@ func TestOnlyChangesThatCannotServeAreRefused(t *testing.T) {
 	for owner, want := range map[string]int{"acme": 1, "orbit": 0} {
 		var warnings strings.Builder
 		checker.WarnOfLoops(&warnings, f.store.View(), func(o string) bool { return o == owner }, time.Now().Add(time.Hour))
-		if got := warnings.String(); strings.Count(got, "of acme/loop redirects back") != want || strings.Count(got, "\n") != want {
-			t.Errorf("%s: got %q, want %d warnings", owner, got, want)
-		}
+
+		got := warnings.String()
+		assert.Equal(t, want, strings.Count(got, "of acme/loop redirects back"), "%s: warnings about the loop in %q", owner, got)
+		assert.Equal(t, want, strings.Count(got, "\n"), "%s: lines in %q", owner, got)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
@@ -159,15 +160,17 @@ func TestTableIsKeptWhileThePublisherStalls(t *testing.T) {
 		if err := p.Wait(short, f.store.View().Version()); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Wait during the stall returned %v", err)
 		}
-		if !serves(p.Table(), "before") || serves(p.Table(), "late") {
-			t.Error("the last table is no longer used")
-		}
+
+		assert.True(t, serves(p.Table(), "before"), "the last table must be served during the stall")
+		assert.False(t, serves(p.Table(), "late"), "a change must not be served during the stall")
+
 		stalled.Store(false)
 		close(stall)
 		f.await(p)
-		if !serves(p.Table(), "late") || !serves(p.Table(), "later") || !serves(p.Table(), "last") {
-			t.Error("a change offered during the stall is not served")
+		for _, name := range []string{"late", "later", "last"} {
+			assert.True(t, serves(p.Table(), name), "%q was offered during the stall, and must be served after it", name)
 		}
+
 		cancel()
 		<-ended
 	})
