@@ -31,10 +31,13 @@ func FuzzMatch(f *testing.F) {
 		}
 		again, err := in.Expand(values)
 		require.NoError(t, err)
+
 		// Clients don't send a raw "#", and {+v} may expand to one or to a "?".
-		if path, _, _ := strings.Cut(u, "?"); !strings.ContainsAny(path, "#") && !within(again, u) && !strings.Contains(tmpl, "{+") {
-			t.Fatalf("%s: found %q in %s, which expand to %s", tmpl, values, u, again)
+		path, _, _ := strings.Cut(u, "?")
+		if strings.Contains(path, "#") || strings.Contains(tmpl, "{+") {
+			return
 		}
+		require.True(t, within(again, u), "%s: found %q in %s, but they expand to another URL, %s", tmpl, values, u, again)
 	})
 }
 
@@ -70,8 +73,8 @@ func FuzzOutgoing(f *testing.F) {
 			t.Skip("the template has a literal that is invalid in URLs")
 		}
 		scheme, _, _ := strings.Cut(tmpl, ":")
-		if !strings.EqualFold(u.Scheme, scheme) || u.Host != out.Host() || u.User != nil {
-			t.Fatalf("%q with %q expands to %q with host %q", tmpl, value, b, u.Host)
-		}
+		require.True(t, strings.EqualFold(u.Scheme, scheme), "%q with %q expands to %q: the scheme must stay", tmpl, value, b)
+		require.Equal(t, out.Host(), u.Host, "%q with %q expands to %q: host", tmpl, value, b)
+		require.Nil(t, u.User, "%q with %q expands to %q: user", tmpl, value, b)
 	})
 }

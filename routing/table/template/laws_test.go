@@ -1,7 +1,6 @@
 package template
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -180,9 +179,8 @@ func TestMatchReversesExpand(t *testing.T) {
 				url, err := in.Expand(values)
 				require.NoError(t, err)
 				got, ok := matchURL(in, url)
-				if !ok || !maps.Equal(got, values) {
-					t.Fatalf("%s with %q expands to %s, which matches %q, %v", tmpl, values, url, got, ok)
-				}
+				require.True(t, ok, "the template must match %s, its expansion of %q", url, values)
+				require.Equal(t, values, got, "values found in %s", url)
 			})
 		})
 	}

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestMatch(t *testing.T) {
@@ -123,9 +125,8 @@ func TestInvalidIncomingTemplates(t *testing.T) {
 		"/" + strings.Repeat("a", MaxLength): "too long",
 		"/" + strings.Repeat("{a}-", 65):     "too many",
 	} {
-		if _, err := ParseIncoming(tmpl); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("ParseIncoming(%.40q) = %v, want an error with %q", tmpl, err, want)
-		}
+		_, err := ParseIncoming(tmpl)
+		assert.ErrorContains(t, err, want, "template %.40q", tmpl)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -40,9 +41,8 @@ func TestInvalidOutgoingTemplates(t *testing.T) {
 		"https://o.test/{v":         `without a "}"`,
 		"https://o.test/100%":       "two hex digits",
 	} {
-		if _, err := ParseOutgoing(tmpl, []string{"v"}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("ParseOutgoing(%q) = %v, want an error with %q", tmpl, err, want)
-		}
+		_, err := ParseOutgoing(tmpl, []string{"v"})
+		assert.ErrorContains(t, err, want, "template %q", tmpl)
 	}
 }
 
@@ -67,9 +67,8 @@ func TestLocation(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := locate(t, tt.in, tt.out, tt.url)
-			if err != nil || got != tt.want {
-				t.Errorf("%s to %s on %s: got %q, %v; want %q", tt.in, tt.out, tt.url, got, err, tt.want)
-			}
+			require.NoError(t, err, "%s to %s on %s", tt.in, tt.out, tt.url)
+			assert.Equal(t, tt.want, got, "%s to %s on %s", tt.in, tt.out, tt.url)
 		})
 	}
 }
@@ -109,10 +108,14 @@ func TestVariablesCannotChangeTheHost(t *testing.T) {
 		s.Reset(path, "")
 		c.Reset(2)
 		c.Set(&s, 1, 1, len(path))
+
 		got, err := o.Append([]byte("before "), &s, &c)
-		if tt.want == "" && (!errors.Is(err, ErrAuthority) || string(got) != "before ") || tt.want != "" && (err != nil || string(got) != "before "+tt.want) {
-			t.Errorf("%s with %q: got %q, %v; want %q", tt.out, tt.rest, got, err, tt.want)
+		if tt.want == "" {
+			assert.ErrorIs(t, err, ErrAuthority, "%s with %q", tt.out, tt.rest)
+		} else {
+			assert.NoError(t, err, "%s with %q", tt.out, tt.rest)
 		}
+		assert.Equal(t, "before "+tt.want, string(got), "%s with %q: buffer", tt.out, tt.rest)
 	}
 }
 
@@ -125,9 +128,9 @@ func locate(t *testing.T, in, out, url string) (string, error) {
 	var s Subject
 	var c Captures
 	path, query, _ := strings.Cut(url, "?")
-	if !s.Reset(path, query) || !i.Match(&s, &c) {
-		t.Fatalf("%s does not match %s", in, url)
-	}
+	require.True(t, s.Reset(path, query), "%s must be a valid request", url)
+	require.True(t, i.Match(&s, &c), "%s must match %s", in, url)
+
 	b, err := o.Append(nil, &s, &c)
 	return string(b), err
 }

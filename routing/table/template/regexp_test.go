@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -42,9 +43,10 @@ func TestRegexpsFindTheValuesOfTheTemplate(t *testing.T) {
 }
 
 func TestLimitsOfRegexps(t *testing.T) {
-	if list, exact, _ := mustIncoming(t, "/{a}/{b}/{b}").Regexps(true); !exact || fmt.Sprint(list) != `[{^/([^/?]+)/([^/?]+)/\2 [0 1]}]` {
-		t.Errorf("a repeated variable: got %v, exact %v", list, exact)
-	}
+	list, exact, _ := mustIncoming(t, "/{a}/{b}/{b}").Regexps(true)
+	assert.True(t, exact, "the expression for a repeated variable must be exact")
+	assert.Equal(t, `[{^/([^/?]+)/([^/?]+)/\2 [0 1]}]`, fmt.Sprint(list), "expressions for a repeated variable")
+
 	if _, exact, _ := mustIncoming(t, "/{version}-{os}").Regexps(true); exact {
 		t.Error("values that are divided by their shapes are said to be exact")
 	}
@@ -54,18 +56,25 @@ func TestLimitsOfRegexps(t *testing.T) {
 }
 
 func TestReplacement(t *testing.T) {
-	for source, want := range map[string]string{
-		"/$/{a}{/b}":   "/%24/$0/$1  false false",
-		"/{?a,b}#{a}":  "/?a=$0&b=$1 #$0 true false",
-		"/x{;a}?c{&b}": "/x;a=$0?c&b=$1  true false",
-		"/{a:2}":       "/$0  false true",
+	for source, want := range map[string]struct {
+		url, fragment      string
+		hasQuery, noRegexp bool
+	}{
+		"/$/{a}{/b}":   {url: "/%24/$0/$1"},
+		"/{?a,b}#{a}":  {url: "/?a=$0&b=$1", fragment: "#$0", hasQuery: true},
+		"/x{;a}?c{&b}": {url: "/x;a=$0?c&b=$1", hasQuery: true},
+		"/{a:2}":       {url: "/$0", noRegexp: true},
 	} {
-		out, err := ParseOutgoing("https://o.test"+source, []string{"a", "b"})
-		require.NoError(t, err)
-		url, fragment, query, err := out.Replacement(func(v int) string { return fmt.Sprint("$", v) })
-		if got := fmt.Sprint(url+" "+fragment+" ", query, errors.Is(err, ErrNoRegexp)); got != "https://o.test"+want {
-			t.Errorf("%s: got %s, want %s", source, got, want)
-		}
+		t.Run(source, func(t *testing.T) {
+			out, err := ParseOutgoing("https://o.test"+source, []string{"a", "b"})
+			require.NoError(t, err)
+
+			url, fragment, query, err := out.Replacement(func(v int) string { return fmt.Sprint("$", v) })
+			assert.Equal(t, "https://o.test"+want.url, url, "URL")
+			assert.Equal(t, want.fragment, fragment, "fragment")
+			assert.Equal(t, want.hasQuery, query, "whether the URL has a query")
+			assert.Equal(t, want.noRegexp, errors.Is(err, ErrNoRegexp), "whether the error is ErrNoRegexp: %v", err)
+		})
 	}
 }
 

@@ -1,9 +1,10 @@
 package template
 
 import (
-	"maps"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // TestVariableShapes matches file names of release tools and scripts with the templates that
@@ -66,8 +67,10 @@ func TestVariableShapes(t *testing.T) {
 			name, value, _ := strings.Cut(f, "=")
 			want[name] = value
 		}
-		if got, ok := matchURL(mustIncoming(t, tt.template), tt.path); !ok || !maps.Equal(got, want) {
-			t.Errorf("%s on %s = %q, %v; want %s", tt.template, tt.path, got, ok, tt.want)
+
+		got, ok := matchURL(mustIncoming(t, tt.template), tt.path)
+		if assert.True(t, ok, "%s must match %s", tt.template, tt.path) {
+			assert.Equal(t, want, got, "values of %s in %s", tt.template, tt.path)
 		}
 	}
 }
@@ -90,7 +93,7 @@ func TestMatchByShapeDoesNotAllocate(t *testing.T) {
 		var c Captures
 		match := func() {
 			if !s.Reset(path, "") || !in.Match(&s, &c) {
-				t.Fatal("no match")
+				t.Fatalf("the template does not match %s", path)
 			}
 		}
 		match()
