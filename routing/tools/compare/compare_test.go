@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -203,9 +204,9 @@ func TestLongLogIsComparedInParts(t *testing.T) {
 	if want := (Totals{Requests: 300, NotCompared: 200, Different: 100}); r.Totals != want {
 		t.Errorf("got %+v, want %+v", r.Totals, want)
 	}
-	if r.Routes[0].Route != "/script" || len(r.Routes[1].Results[0].Examples) != 2 {
-		t.Errorf("got %+v, then %+v", r.Routes[0], r.Routes[1].Results[0])
-	}
+
+	assert.Equal(t, "/script", r.Routes[0].Route, "first route of the report")
+	assert.Len(t, r.Routes[1].Results[0].Examples, 2, "examples of the second route")
 }
 
 func TestOldServerGetsABoundedSampleOfEachRoute(t *testing.T) {
@@ -224,9 +225,8 @@ func TestOldServerGetsABoundedSampleOfEachRoute(t *testing.T) {
 	c.maxWindow = 30 * entryBytes
 
 	r := run(t, c, lines...)
-	if want := (Totals{Requests: 101, Same: 10, Different: 1, NotCompared: 90}); r.Totals != want || asked.Load() != 11 {
-		t.Errorf("got %+v after %d requests, want %+v", r.Totals, asked.Load(), want)
-	}
+	assert.Equal(t, Totals{Requests: 101, Same: 10, Different: 1, NotCompared: 90}, r.Totals, "Totals")
+	assert.EqualValues(t, 11, asked.Load(), "requests to the old server")
 }
 
 func TestOldServerWithoutAnAnswer(t *testing.T) {
@@ -241,8 +241,7 @@ func TestOldServerWithoutAnAnswer(t *testing.T) {
 		r := run(t, newComparison(t, old.URL), "get.acme.test/file")
 		old.Close()
 
-		if r.NotCompared != 1 || !strings.Contains(r.OldServerError, want) {
-			t.Errorf("got %+v, want %s", r, want)
-		}
+		assert.EqualValues(t, 1, r.NotCompared, "%s: requests that weren't compared", want)
+		assert.Contains(t, r.OldServerError, want, "OldServerError")
 	}
 }

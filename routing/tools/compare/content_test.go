@@ -46,15 +46,15 @@ func TestWholeFilesAreCompared(t *testing.T) {
 		streams               bool
 		want                  Verdict
 	}{
-		{"equal", "GET", largest, largest, true, Same},
-		{"empty", "GET", "", "", false, Same},
-		{"another last byte", "GET", largest, largest[1:] + "y", false, AnotherContent},
-		{"shorter", "GET", largest[:1_500_000], largest[:1_400_006], true, AnotherContent},
-		{"was above the limit", "GET", largest + "x", largest, true, AnotherContent},
-		{"other sizes above the limit", "GET", largest + "x", largest + "xx", false, AnotherContent},
-		{"one size above the limit", "GET", largest + "x", largest + "y", false, TooLarge},
-		{"other sizes", "HEAD", "a", "ab", false, AnotherContent},
-		{"one size", "HEAD", "a", "b", false, NoContents},
+		{name: "equal", method: "GET", was: largest, is: largest, streams: true, want: Same},
+		{name: "empty", method: "GET", want: Same},
+		{name: "another last byte", method: "GET", was: largest, is: largest[1:] + "y", want: AnotherContent},
+		{name: "shorter", method: "GET", was: largest[:1_500_000], is: largest[:1_400_006], streams: true, want: AnotherContent},
+		{name: "was above the limit", method: "GET", was: largest + "x", is: largest, streams: true, want: AnotherContent},
+		{name: "other sizes above the limit", method: "GET", was: largest + "x", is: largest + "xx", want: AnotherContent},
+		{name: "one size above the limit", method: "GET", was: largest + "x", is: largest + "y", want: TooLarge},
+		{name: "other sizes", method: "HEAD", was: "a", is: "ab", want: AnotherContent},
+		{name: "one size", method: "HEAD", was: "a", is: "b", want: NoContents},
 	} {
 		got := compareHandlers(t, tt.method, sends("text/plain", tt.was, tt.streams), sends("text/plain", tt.is, tt.streams))
 		if got.Verdict != tt.want {

@@ -4,9 +4,13 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // readCSV returns the URLs of a file with their counts, followed by the first unreadable row.
@@ -69,9 +73,8 @@ func TestReportsOfCDNsAndSpreadsheets(t *testing.T) {
 		"a quote inside of a cell":  {"url,hits,x\n/a\"b,1,9", "top.csv:2: " + errBareQuote.Error()},
 	} {
 		got, err := readCSV(t, "get.acme.test", tt.content)
-		if err != nil || got != tt.want {
-			t.Errorf("%s: got %q, %v, want %q", name, got, err, tt.want)
-		}
+		require.NoError(t, err, name)
+		assert.Equal(t, tt.want, got, name)
 	}
 }
 
@@ -82,9 +85,9 @@ func TestAnUnreadableRowIsLostOnlyIfItMayHaveARequest(t *testing.T) {
 	} {
 		c := newComparison(t, "")
 		err := c.AddCSV(t.Context(), bufio.NewReader(strings.NewReader("url,hits,x\n/a,1,9\n"+row)))
-		if isLost := c.report.FirstLostRow != ""; err != nil || c.report.Unreadable != 1 || isLost != want {
-			t.Errorf("%s: got %+v, %v, want one unreadable row, lost: %t", row, c.report, err, want)
-		}
+		require.NoError(t, err, row)
+		assert.EqualValues(t, 1, c.report.Unreadable, "%s: unreadable rows", row)
+		assert.Equal(t, want, c.report.FirstLostRow != "", "%s: whether the row is reported as lost", row)
 	}
 }
 
@@ -101,9 +104,9 @@ func TestRowsWithoutACountAreReported(t *testing.T) {
 		c := newComparison(t, "")
 		c.StartFile("top.csv")
 		err := c.AddCSV(t.Context(), bufio.NewReader(strings.NewReader(tt.content)))
-		if err != nil || c.report.WithoutCount != tt.rows || c.report.WhyWithoutCount != tt.why {
-			t.Errorf("%q: got %+v, %v, want %d rows and %q", tt.content, c.report, err, tt.rows, tt.why)
-		}
+		require.NoError(t, err, "%q", tt.content)
+		assert.Equal(t, tt.rows, c.report.WithoutCount, "%q: rows without a count", tt.content)
+		assert.Equal(t, tt.why, c.report.WhyWithoutCount, "%q: reason", tt.content)
 	}
 }
 
@@ -113,9 +116,9 @@ func TestAColumnGivesPathsTheirHost(t *testing.T) {
 		"host,path,count\nget.acme.test,a.zip,1",
 		"remote_host,domain,host,path\nbot.example.test,acme.test,get.acme.test,/a.zip",
 	} {
-		if got, err := readCSV(t, "", content); err != nil || got != "get.acme.test/a.zip 1" {
-			t.Errorf("%q: got %q, %v", content, got, err)
-		}
+		got, err := readCSV(t, "", content)
+		require.NoError(t, err, "%q", content)
+		assert.Equal(t, "get.acme.test/a.zip 1", got, "%q", content)
 	}
 }
 
@@ -129,9 +132,9 @@ func TestAmbiguousCSVIsRefused(t *testing.T) {
 		"left,right\n/a,/b":                   "top.csv:1: can't tell which column",
 		"url,hits,note\n/a,1,\"open\n/b,2,x":  "top.csv:2: extraneous or missing",
 	} {
-		if _, err := readCSV(t, "", content); err == nil || !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("%q: got %v, want %s", content, err, want)
-		}
+		_, err := readCSV(t, "", content)
+		require.Error(t, err, "%q", content)
+		assert.Regexp(t, "^"+regexp.QuoteMeta(want), err.Error(), "%q", content)
 	}
 }
 
@@ -146,7 +149,7 @@ func TestListsAndLogsAreNotTakenForCSV(t *testing.T) {
 		strings.Join(logLines("/a 200, /b 200"), "\n"),
 	} {
 		if got, err := readCSV(t, "", content); !errors.Is(err, ErrNotCSV) {
-			t.Errorf("%q: got %q, %v", content, got, err)
+			t.Errorf("%q: got %q and the error %v, want ErrNotCSV", content, got, err)
 		}
 	}
 }
@@ -155,8 +158,8 @@ func FuzzCSV(f *testing.F) {
 	f.Add("Top files\nhost;url;hits\nget.acme.test;\"/a\";1.200\n")
 	f.Fuzz(func(t *testing.T, content string) {
 		_, err := readCSV(t, "", content)
-		if err != nil && !errors.Is(err, ErrNotCSV) && !strings.HasPrefix(err.Error(), "top.csv:") {
-			t.Errorf("the error names no line: %v", err)
+		if err != nil && !errors.Is(err, ErrNotCSV) {
+			assert.Regexp(t, `^top\.csv:`, err.Error(), "the error must name a line")
 		}
 	})
 }

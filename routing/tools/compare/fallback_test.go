@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // redirectsTo returns an [Options.Preview] of a gateway that redirects to one target.
@@ -64,8 +66,8 @@ func TestParseSecondName(t *testing.T) {
 		"old.acme.test/*":            "",
 		"old acme":                   "",
 	} {
-		if got, err := ParseSecondName(name); got != want || (err == nil) != (want != "") {
-			t.Errorf("%s: got %q, %v", name, got, err)
-		}
+		got, err := ParseSecondName(name)
+		assert.Equal(t, want, got, name)
+		assert.Equal(t, want != "", err == nil, "whether %q is accepted: %v", name, err)
 	}
 }

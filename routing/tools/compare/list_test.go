@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -44,8 +45,8 @@ func TestListsAsPeopleMakeThem(t *testing.T) {
 		c.opts.Domain = "get.acme.test"
 
 		r := run(t, c, strings.Split(list, "\n")...)
-		if len(r.Routes) != 1 || r.Unreadable > 0 {
-			t.Errorf("%q: got %+v", list, r)
+		assert.Zero(t, r.Unreadable, "%q: unreadable lines: %s", list, r.FirstUnreadable)
+		if !assert.Len(t, r.Routes, 1, "%q: routes", list) {
 			continue
 		}
 		if got := fmt.Sprint(r.Routes[0].Results[0].Examples[0].URL, " ", r.Requests); got != "https://get.acme.test"+want {
@@ -77,15 +78,14 @@ func TestAListWithAHeadingHasRowsOfCSV(t *testing.T) {
 		for i, content := range strings.Split(tt.list, "\n") {
 			require.NoError(t, c.AddLine(t.Context(), int64(i+1), content, false))
 		}
-		if got := urlsOf(c); got != tt.want || c.report.WithoutCount != tt.withoutCount {
-			t.Errorf("%q: got %q and %d without a count, want %q and %d", tt.list, got, c.report.WithoutCount, tt.want, tt.withoutCount)
-		}
+		assert.Equal(t, tt.want, urlsOf(c), "%q: URLs and counts", tt.list)
+		assert.Equal(t, tt.withoutCount, c.report.WithoutCount, "%q: rows without a count", tt.list)
 	}
 }
 
 func TestWiderRowsNeedAHeading(t *testing.T) {
 	r := run(t, newComparison(t, ""), "/a.tgz,12,5600", `"/a","12","5600"`, `/a,"1,200",5600`, "/a.tgz,900")
-	if r.Unreadable != 3 || r.Readable != 1 || !strings.Contains(r.FirstUnreadable, "with a heading") {
-		t.Errorf("got %+v", r)
-	}
+	assert.EqualValues(t, 3, r.Unreadable, "Unreadable")
+	assert.EqualValues(t, 1, r.Readable, "Readable")
+	assert.Contains(t, r.FirstUnreadable, "with a heading", "FirstUnreadable")
 }

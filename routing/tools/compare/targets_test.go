@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"slices"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // otherHosts is a transport that responds with a function, and opens no connections.
@@ -55,30 +55,29 @@ func TestSamplesAreFollowedToTheirEnds(t *testing.T) {
 		accept       bool
 		want         Verdict
 	}{
-		{"/file", "/hop", false, IsRedirect},
-		{"/file", "/hop", true, VerifiedRedirect},
-		{"/file", "/typo", false, TargetFails},
-		{"/file", "/loop", true, TargetFails},
-		{"/file", "/larger", true, AnotherContent},
-		{"/file", "/back", true, LeadsBack},
-		{"/file", "/limited", true, TargetLimits},
-		{"/file", "/sign-in", true, AnotherContent},
-		{"/file", "/named", true, VerifiedRedirect},
-		{"/named", "/file", true, AnotherDisposition},
-		{"/named", "/rocket.tgz", true, VerifiedRedirect},
-		{"/rocket.tgz", "/file", true, VerifiedRedirect},
-		{"/linked", "/file", true, AnotherLink},
-		{"/missing", "/missing", false, SameFailure},
-		{"/missing", "/file", true, IsServed},
+		{path: "/file", target: "/hop", want: IsRedirect},
+		{path: "/file", target: "/hop", accept: true, want: VerifiedRedirect},
+		{path: "/file", target: "/typo", want: TargetFails},
+		{path: "/file", target: "/loop", accept: true, want: TargetFails},
+		{path: "/file", target: "/larger", accept: true, want: AnotherContent},
+		{path: "/file", target: "/back", accept: true, want: LeadsBack},
+		{path: "/file", target: "/limited", accept: true, want: TargetLimits},
+		{path: "/file", target: "/sign-in", accept: true, want: AnotherContent},
+		{path: "/file", target: "/named", accept: true, want: VerifiedRedirect},
+		{path: "/named", target: "/file", accept: true, want: AnotherDisposition},
+		{path: "/named", target: "/rocket.tgz", accept: true, want: VerifiedRedirect},
+		{path: "/rocket.tgz", target: "/file", accept: true, want: VerifiedRedirect},
+		{path: "/linked", target: "/file", accept: true, want: AnotherLink},
+		{path: "/missing", target: "/missing", want: SameFailure},
+		{path: "/missing", target: "/file", accept: true, want: IsServed},
 	} {
 		c := newComparison(t, server.URL)
 		c.opts.Preview, c.opts.AcceptRedirects = redirectsTo(server.URL+tt.target), tt.accept
 		c.opts.Targets = nil
 
 		r := run(t, c, "get.acme.test"+tt.path)
-		if got := verdictsOf(r); !slices.Equal(got, []Verdict{tt.want}) || (r.FailOnBothSides > 0) != (tt.want == SameFailure) {
-			t.Errorf("%s to %s: got %q and %d failures on both sides, want %q", tt.path, tt.target, got, r.FailOnBothSides, tt.want)
-		}
+		assert.Equal(t, []Verdict{tt.want}, verdictsOf(r), "%s to %s (redirects accepted: %t): verdicts", tt.path, tt.target, tt.accept)
+		assert.Equal(t, tt.want == SameFailure, r.FailOnBothSides > 0, "%s to %s (redirects accepted: %t): whether both sides fail", tt.path, tt.target, tt.accept)
 	}
 }
 
@@ -87,9 +86,8 @@ func TestAPublicServerDoesNotLeadToPrivateAddresses(t *testing.T) {
 	defer transport.CloseIdleConnections()
 
 	redirect := Answer{Status: http.StatusFound, Location: storage(t).URL + "/file"}
-	if end := followOutside(t.Context(), transport, Request{Method: http.MethodGet, URL: "https://get.acme.test/"}, redirect); !end.refused {
-		t.Errorf("got %s", end)
-	}
+	end := followOutside(t.Context(), transport, Request{Method: http.MethodGet, URL: "https://get.acme.test/"}, redirect)
+	assert.True(t, end.refused, "the redirect must be refused, but ends with %s", end)
 }
 
 func TestAPrivateServerDoesNotLeadToLinkLocalAddresses(t *testing.T) {
@@ -100,17 +98,14 @@ func TestAPrivateServerDoesNotLeadToLinkLocalAddresses(t *testing.T) {
 		"10.0.0.7": true, "::1": true,
 		"169.254.0.7": false, "::ffff:169.254.0.7": false, "64:ff9b::169.254.0.7": false, "fe80::7": false, "fe80::7%eth0": false,
 	} {
-		if got := c.mayFollowTo(netip.MustParseAddr(address)); got != want {
-			t.Errorf("%s: got %t", address, got)
-		}
+		assert.Equal(t, want, c.mayFollowTo(netip.MustParseAddr(address)), "whether a redirect to %s may be followed", address)
 	}
 }
 
 func TestAScriptIsNoPage(t *testing.T) {
 	const script = "#!/bin/sh\n"
-	if got := compareHandlers(t, http.MethodGet, sends("text/html", script, false), sends("text/plain", script, false)); got.Verdict != Same {
-		t.Errorf("got %q", got.Verdict)
-	}
+	got := compareHandlers(t, http.MethodGet, sends("text/html", script, false), sends("text/plain", script, false))
+	assert.Equal(t, Same, got.Verdict, "Verdict")
 }
 
 func TestAnEndOmitsTheSignedURLsOnItsWay(t *testing.T) {
@@ -121,7 +116,6 @@ func TestAnEndOmitsTheSignedURLsOnItsWay(t *testing.T) {
 	request := Request{Method: http.MethodGet, URL: "https://get.acme.test/"}
 	redirect := Answer{Status: http.StatusFound, Location: "https://storage.test/hop"}
 	end := followOutside(t.Context(), otherHosts(mux.ServeHTTP), request, redirect)
-	if !end.isContent() || strings.Contains(end.String(), "secret") {
-		t.Errorf("got %s", end)
-	}
+	assert.True(t, end.isContent(), "the redirects must end with content, not with %s", end)
+	assert.NotContains(t, end.String(), "secret", "description of the end")
 }
