@@ -40,22 +40,25 @@ func TestExplainDraft(t *testing.T) {
 	edited := file(catalog.Route{IncomingPath: "/dl/{version}/x", OutgoingURL: new("https://new.example/{version}")})
 	edited.Domains = []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}
 	e, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", nil, catalog.Op{Package: edited})
-	if err != nil || e.Location != "https://new.example/1.2" {
-		t.Errorf("got %+v, %v; want a redirect to https://new.example/1.2", e, err)
-	}
-	if got := routed.Explain(http.MethodGet, "https://get.acme.test/dl/1.2/x", nil); got.Location != "" || store.View().Package("rocket") != nil {
-		t.Errorf("the draft changed the current table or the catalog: %+v", got)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, "https://new.example/1.2", e.Location, "Location")
+
+	got := routed.Explain(http.MethodGet, "https://get.acme.test/dl/1.2/x", nil)
+	assert.Empty(t, got.Location, "the draft must not change the current table")
+	assert.Nil(t, store.View().Package("rocket"), "the draft must not change the catalog")
+
 	founded := catalog.Op{Organization: &catalog.Organization{ID: "n", Name: "new"}}
 	images := catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "new", Pattern: "*", Domain: "cr.new.test", Registry: "ghcr.io"}}
-	if e, err := Explain(view, routed, http.MethodGet, "https://cr.new.test/v2/app/manifests/1", nil, founded, images); err != nil || e.Collection == nil {
-		t.Errorf("a collection of a new organization: got %+v, %v", e, err)
-	}
+	e, err = Explain(view, routed, http.MethodGet, "https://cr.new.test/v2/app/manifests/1", nil, founded, images)
+	require.NoError(t, err, "a collection of a new organization")
+	assert.NotNil(t, e.Collection, "a collection of a new organization: Collection")
+
 	edited.Routes[0].Mirrors = []catalog.Mirror{{For: []string{"CN"}, Origin: "https://m.example/{version}"}}
 	second := catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "*", Domain: "get.acme.test", Registry: "ghcr.io"}}
-	if e, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", &catalog.Place{Country: "CN"}, catalog.Op{Package: edited}, second); err != nil || e.Location != "https://m.example/1.2" {
-		t.Errorf("a mirror, and two drafts at one domain: got %+v, %v", e, err)
-	}
+	e, err = Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", &catalog.Place{Country: "CN"}, catalog.Op{Package: edited}, second)
+	require.NoError(t, err, "a mirror, and two drafts at one domain")
+	assert.Equal(t, "https://m.example/1.2", e.Location, "a mirror, and two drafts at one domain: Location")
+
 	taken, _, _ := view.Try(catalog.NewCommand(time.Now(), operator, founded, catalog.Op{Domain: &catalog.Domain{ID: "n", Owner: "new", Name: "get.acme.test", State: catalog.Asserted}}))
 	if ops := markAsserted(taken, []catalog.Op{{Package: edited}}); ops != nil {
 		t.Errorf("got %+v for a domain that another owner serves", ops)
@@ -125,46 +128,47 @@ func TestCheckOrigins(t *testing.T) {
 			sample string
 			want   string // for each origin: + if the content was found, otherwise -
 		}{
-			{"image", docker("acme/rocket"), "", "+"},
-			{"tag", docker("acme/rocket"), "1.2", "+"},
-			{"missing tag", docker("acme/rocket"), "1.3", "-"},
-			{"missing image", docker("acme/other"), "", "-"},
-			{"project", project("rocket"), "", "+"},
-			{"missing project", project("other"), "", "-"},
-			{"redirect to a signed URL, file missing at the failover", versioned, "/dl/1.2", "+-"},
-			{"path without a route", versioned, "/other", "-"},
-			{"file without variables", script, "", "+"},
-			{"file with mirrors", mirroredFile, "", "-+-"},
-			{"image with mirrors", mirroredImage, "1.2", "++-+"},
-			{"project with mirrors", mirroredProject, "", "+-+"},
-			{"route with variables, no sample", versioned, "", ""},
-			{"package without an origin", &catalog.Package{Owner: "acme", Name: "x", Type: catalog.NPM}, "", ""},
-			{"events", &catalog.Package{Type: catalog.Event}, "/x", ""},
-			{"project with only its own files", &catalog.Package{Type: catalog.Python, Index: new(catalog.PythonProject)}, "", ""},
-			{"route of one domain", onDomain, "", "+"},
+			{name: "image", p: docker("acme/rocket"), want: "+"},
+			{name: "tag", p: docker("acme/rocket"), sample: "1.2", want: "+"},
+			{name: "missing tag", p: docker("acme/rocket"), sample: "1.3", want: "-"},
+			{name: "missing image", p: docker("acme/other"), want: "-"},
+			{name: "project", p: project("rocket"), want: "+"},
+			{name: "missing project", p: project("other"), want: "-"},
+			{name: "redirect to a signed URL, file missing at the failover", p: versioned, sample: "/dl/1.2", want: "+-"},
+			{name: "path without a route", p: versioned, sample: "/other", want: "-"},
+			{name: "file without variables", p: script, want: "+"},
+			{name: "file with mirrors", p: mirroredFile, want: "-+-"},
+			{name: "image with mirrors", p: mirroredImage, sample: "1.2", want: "++-+"},
+			{name: "project with mirrors", p: mirroredProject, want: "+-+"},
+			{name: "route with variables, no sample", p: versioned},
+			{name: "package without an origin", p: &catalog.Package{Owner: "acme", Name: "x", Type: catalog.NPM}},
+			{name: "events", p: &catalog.Package{Type: catalog.Event}, sample: "/x"},
+			{name: "project with only its own files", p: &catalog.Package{Type: catalog.Python, Index: new(catalog.PythonProject)}},
+			{name: "route of one domain", p: onDomain, want: "+"},
 		} {
 			found, err := o.Check(t.Context(), tt.p, tt.sample)
-			if err != nil {
-				t.Errorf("%s: %v", tt.name, err)
-			}
+			row := fmt.Sprintf("%s (private addresses allowed: %t)", tt.name, private)
+			assert.NoError(t, err, row)
+
 			got := ""
 			for _, f := range found {
 				got += map[bool]string{true: "+", false: "-"}[f.Found]
-				if f.Text == "" || !strings.HasSuffix(f.Text, ".") {
-					t.Errorf("%s: got text %q, want a sentence", tt.name, f.Text)
-				}
-				if !private && tt.name != "path without a route" && !strings.Contains(f.Text, "private") {
-					t.Errorf("%s: got text %q, want one about the private address", tt.name, f.Text)
+				assert.Regexp(t, `\.$`, f.Text, "%s: the text must be a sentence", row)
+				if !private && tt.name != "path without a route" {
+					assert.Contains(t, f.Text, "private", "%s: the text must mention the private address", row)
 				}
 			}
-			if want := tt.want; private && got != want || !private && strings.Contains(got, "+") {
-				t.Errorf("%s (private addresses allowed: %v): got %q %+v, want %q", tt.name, private, got, found, want)
+
+			if private {
+				assert.Equal(t, tt.want, got, "%s: origins with (+) and without (-) the content: %+v", row, found)
+			} else {
+				assert.NotContains(t, got, "+", "%s: no content must be found: %+v", row, found)
 			}
 		}
 		assert.NoError(t, index.Close())
 		pool.CloseIdle()
 	}
-	if onDomain.Routes[0].Domain == "" || mirroredImage.Image.AlwaysProxy {
-		t.Error("a check changed its package")
-	}
+
+	assert.NotEmpty(t, onDomain.Routes[0].Domain, "a check must not clear the domain of its package's route")
+	assert.False(t, mirroredImage.Image.AlwaysProxy, "a check must not set AlwaysProxy in its package")
 }

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -44,9 +47,9 @@ func TestJudgeAsksNoPrivateAddressUnlessAllowed(t *testing.T) {
 			}
 			v := Judge(t.Context(), e, patiently, (*catalog.Package).Withdrawal)
 			pool.CloseIdle()
-			if asked.Load() != allowed || (v.Outcome == Works) != allowed {
-				t.Errorf("%s, allowed: %t: got %+v, asked: %t", name, allowed, v, asked.Load())
-			}
+
+			assert.Equal(t, allowed, asked.Load(), "%s (allowed: %t): whether the private address was asked", name, allowed)
+			assert.Equal(t, allowed, v.Outcome == Works, "%s (allowed: %t): whether the request works: %+v", name, allowed, v)
 		}
 	}
 }
@@ -129,15 +132,16 @@ func TestVerdicts(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			origins, began := &Origins{Images: network{}, Transport: network{}}, time.Now()
 			v := Judge(t.Context(), e, origins.Check, (*catalog.Package).Withdrawal)
-			if got := fmt.Sprintf("%s %s: %s", v.Outcome, v.LeadsTo, v.Detail); !strings.HasPrefix(got, want) || time.Since(began) > 5*time.Second {
-				t.Errorf("got %q after %s, want %q", got, time.Since(began), want)
-			}
+
+			got := fmt.Sprintf("%s %s: %s", v.Outcome, v.LeadsTo, v.Detail)
+			assert.Regexp(t, "^"+regexp.QuoteMeta(want), got, "verdict")
+			assert.LessOrEqual(t, time.Since(began), 5*time.Second, "time until the verdict %q", want)
 		})
 	}
 	atMirror := func(context.Context, *catalog.Package, string) ([]Finding, error) {
 		return []Finding{{Found: true}, {Origin: "copy.test"}}, nil
 	}
-	if v := Judge(t.Context(), pull("200", "/manifests/1"), atMirror, (*catalog.Package).Withdrawal); v.Outcome != Unsure || v.Title != "This pull fails at a mirror." {
-		t.Errorf("got %+v", v)
-	}
+	v := Judge(t.Context(), pull("200", "/manifests/1"), atMirror, (*catalog.Package).Withdrawal)
+	assert.Equal(t, Unsure, v.Outcome, "Outcome")
+	assert.Equal(t, "This pull fails at a mirror.", v.Title, "Title")
 }
