@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -112,25 +113,31 @@ func TestOnlyImagesWithAllPulledTagsAreReady(t *testing.T) {
 		want      imagemove.Obstacle
 		detail    []string
 	}{
-		"copied":                 {tags{"1": "a", "2": "b", "3": "c"}, tags{"1": "a", "2": "b"}, "", "", nil},
-		"tag deleted at the old": {tags{"1": "a"}, tags{"1": "a"}, "", "", nil},
-		"tag withdrawn":          {tags{"0.9": "z", "1": "a"}, tags{"1": "a"}, "", "", nil},
-		"no tag in use":          {tags{"3": "c"}, tags{"3": "c"}, "", "", nil},
-		"digest missing":         {tags{"1": "a", pinned: "pinned"}, tags{"1": "a"}, "", "", []string{pinned}},
-		"tag missing":            {tags{"1": "a", "2": "b"}, tags{"1": "a"}, "", imagemove.NoTags, []string{"2"}},
-		"another digest":         {tags{"1": "a", "2": "b"}, tags{"1": "a", "2": "x"}, "", imagemove.OtherContent, []string{"2"}},
-		"all platforms":          {tags{"1": "a+b", "x": "a", "y": "b"}, tags{"1": "a+b", "x": "a", "y": "b"}, "", "", nil},
-		"platform missing":       {tags{"1": "a+b", "2": "a+b", "x": "a", "y": "b"}, tags{"1": "a+b", "2": "a+b", "x": "a"}, "", imagemove.NoPlatforms, []string{"1", "2"}},
-		"platform never pushed":  {tags{"1": "a+b", "x": "a"}, tags{"1": "a+b", "x": "a"}, "", "", nil},
-		"image missing":          {tags{"1": "a"}, nil, "", imagemove.NoImage, nil},
-		"unused image missing":   {tags{"3": "c"}, nil, "", imagemove.NoImage, nil},
-		"becomes public":         {tags{"!": "y", "1": "a"}, tags{"1": "a"}, "right", "", nil},
-		"rate limit":             {tags{"1": "a"}, tags{"429": "y"}, "", imagemove.Limited, nil},
-		"public becomes private": {tags{"1": "a"}, tags{"!": "y", "1": "a"}, "right", imagemove.NotPublic, nil},
-		"private":                {tags{"!": "y", "1": "a"}, tags{"!": "y", "1": "a"}, "right", "", nil},
-		"private, tag missing":   {tags{"!": "y", "1": "a", "2": "b"}, tags{"!": "y", "1": "a"}, "right", imagemove.NoTags, []string{"2"}},
-		"private, no password":   {tags{"!": "y", "1": "a"}, tags{"!": "y", "1": "a"}, "", imagemove.NoPassword, nil},
-		"private, old password":  {tags{"!": "y", "1": "a"}, tags{"!": "y", "1": "a"}, "wrong", imagemove.NoPassword, nil},
+		"copied":                 {old: tags{"1": "a", "2": "b", "3": "c"}, next: tags{"1": "a", "2": "b"}},
+		"tag deleted at the old": {old: tags{"1": "a"}, next: tags{"1": "a"}},
+		"tag withdrawn":          {old: tags{"0.9": "z", "1": "a"}, next: tags{"1": "a"}},
+		"no tag in use":          {old: tags{"3": "c"}, next: tags{"3": "c"}},
+		"digest missing":         {old: tags{"1": "a", pinned: "pinned"}, next: tags{"1": "a"}, detail: []string{pinned}},
+		"tag missing":            {old: tags{"1": "a", "2": "b"}, next: tags{"1": "a"}, want: imagemove.NoTags, detail: []string{"2"}},
+		"another digest":         {old: tags{"1": "a", "2": "b"}, next: tags{"1": "a", "2": "x"}, want: imagemove.OtherContent, detail: []string{"2"}},
+		"all platforms":          {old: tags{"1": "a+b", "x": "a", "y": "b"}, next: tags{"1": "a+b", "x": "a", "y": "b"}},
+		"platform missing": {
+			old: tags{"1": "a+b", "2": "a+b", "x": "a", "y": "b"}, next: tags{"1": "a+b", "2": "a+b", "x": "a"},
+			want: imagemove.NoPlatforms, detail: []string{"1", "2"},
+		},
+		"platform never pushed":  {old: tags{"1": "a+b", "x": "a"}, next: tags{"1": "a+b", "x": "a"}},
+		"image missing":          {old: tags{"1": "a"}, want: imagemove.NoImage},
+		"unused image missing":   {old: tags{"3": "c"}, want: imagemove.NoImage},
+		"becomes public":         {old: tags{"!": "y", "1": "a"}, next: tags{"1": "a"}, password: "right"},
+		"rate limit":             {old: tags{"1": "a"}, next: tags{"429": "y"}, want: imagemove.Limited},
+		"public becomes private": {old: tags{"1": "a"}, next: tags{"!": "y", "1": "a"}, password: "right", want: imagemove.NotPublic},
+		"private":                {old: tags{"!": "y", "1": "a"}, next: tags{"!": "y", "1": "a"}, password: "right"},
+		"private, tag missing": {
+			old: tags{"!": "y", "1": "a", "2": "b"}, next: tags{"!": "y", "1": "a"},
+			password: "right", want: imagemove.NoTags, detail: []string{"2"},
+		},
+		"private, no password":  {old: tags{"!": "y", "1": "a"}, next: tags{"!": "y", "1": "a"}, want: imagemove.NoPassword},
+		"private, old password": {old: tags{"!": "y", "1": "a"}, next: tags{"!": "y", "1": "a"}, password: "wrong", want: imagemove.NoPassword},
 	} {
 		t.Run(name, func(t *testing.T) {
 			serve := func(image tags) *registry {
@@ -142,10 +149,14 @@ func TestOnlyImagesWithAllPulledTagsAreReady(t *testing.T) {
 			}
 			old, next := serve(c.old), serve(c.next)
 			image := catalog.Image{Repository: "acme/app", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
+
 			v := check(t, c.password, old.host, next.host, image, "0.9", "1", "2", pinned, "../no tag")
-			if v.Obstacle != c.want || (v.Has != nil) != (c.want == imagemove.NoTags) || !slices.Equal(append(v.Tags, v.Digests...), c.detail) || v.Uncompared > 0 || old.pulled.Load() || next.pulled.Load() {
-				t.Errorf("got %+v, want %q %v and no pull", v, c.want, c.detail)
-			}
+			assert.Equal(t, c.want, v.Obstacle, "obstacle, with the error %v", v.Err)
+			assert.Equal(t, c.want == imagemove.NoTags, v.Has != nil, "whether the new registry's tags are listed: %q", v.Has)
+			assert.Equal(t, c.detail, append(v.Tags, v.Digests...), "reported tags and digests")
+			assert.Zero(t, v.Uncompared, "tags that weren't compared")
+			assert.False(t, old.pulled.Load(), "the check must not pull from the old registry")
+			assert.False(t, next.pulled.Load(), "the check must not pull from the new registry")
 		})
 	}
 }
@@ -160,9 +171,11 @@ func TestRegistryThatLimitsRequestsGetsNoMore(t *testing.T) {
 	v := check(t, "", old.host, next.host+"/other", catalog.Image{Repository: "acme/app"}, slices.Collect(maps.Keys(tags))...)
 
 	const maxRequests = 2 + 8*3 // each of the 8 that are under way is tried three times
-	if v.Obstacle != "" || v.Found != 200 || v.Uncompared != 200 || old.asked.Load() > maxRequests || next.crowded.Load() {
-		t.Errorf("got %+v after %d requests to the old registry; more than 8 at once: %t", v, old.asked.Load(), next.crowded.Load())
-	}
+	assert.Empty(t, v.Obstacle, "Obstacle")
+	assert.EqualValues(t, 200, v.Found, "Found")
+	assert.EqualValues(t, 200, v.Uncompared, "Uncompared")
+	assert.LessOrEqual(t, old.asked.Load(), int64(maxRequests), "requests to the old registry")
+	assert.False(t, next.crowded.Load(), "the new registry must get at most 8 requests at once")
 }
 
 func TestPlans(t *testing.T) {
@@ -183,8 +196,11 @@ func TestPlans(t *testing.T) {
 		"":                       nil,
 	} {
 		plan, err := imagemove.NewPlan("old:5000/acme", to)
-		if got := plan.Moved(&catalog.Package{Image: &image}).Image; (err != nil) != (want == nil) || err == nil && !reflect.DeepEqual(got, want) {
-			t.Errorf("%q: got %+v, %v, want %+v", to, got, err, want)
+		got := plan.Moved(&catalog.Package{Image: &image}).Image
+		if want == nil {
+			assert.Error(t, err, "move to %q", to)
+		} else if assert.NoError(t, err, "move to %q", to) {
+			assert.Equal(t, want, got, "image after the move to %q", to)
 		}
 	}
 }
@@ -255,9 +271,9 @@ func TestImagesThatCannotBeCheckedAreNotReady(t *testing.T) {
 			tt.image.Registry, tt.image.Repository = "old.test", "acme/app"
 			pulled, began := map[string][]string{"p": append(slices.Repeat([]string{"1"}, tt.pulled), "index")}, time.Now()
 			v := checker.Check(t.Context(), imagemove.Plan{From: "old.test/acme", To: "new.test" + tt.to}, []*catalog.Package{{ID: "p", Owner: "acme", Image: &tt.image}}, pulled)[0]
-			if v.Obstacle != tt.want || !errors.Is(v.Err, tt.err) || time.Since(began) > 10*time.Second {
-				t.Errorf("%s: got %q, %v after %s; want %q, %v", name, v.Obstacle, v.Err, time.Since(began), tt.want, tt.err)
-			}
+			assert.Equal(t, tt.want, v.Obstacle, "%s: Obstacle", name)
+			assert.ErrorIs(t, v.Err, tt.err, name)
+			assert.LessOrEqual(t, time.Since(began), 10*time.Second, "%s: duration of the check", name)
 		})
 	}
 }

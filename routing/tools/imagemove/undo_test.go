@@ -1,12 +1,12 @@
 package imagemove_test
 
 import (
-	"fmt"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -43,9 +43,11 @@ func TestPlacesOfImages(t *testing.T) {
 	if got, want := imagemove.Prefixes(view, "acme"), []imagemove.Prefix{{"quay.io", 3}, {"quay.io/acme", 2}, {"ghcr.io/acme", 1}, {"quay.io/acme-inc", 1}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if got := imagemove.At(view, "acme", "quay.io/acme"); len(got) != 2 || got[0].Name != "b" || got[1].Name != "c" {
-		t.Errorf("got %v, want b and c", got)
-	}
+
+	got := imagemove.At(view, "acme", "quay.io/acme")
+	require.Len(t, got, 2, "images at quay.io/acme")
+	assert.Equal(t, "b", got[0].Name, "first image")
+	assert.Equal(t, "c", got[1].Name, "second image")
 }
 
 func TestUndoBringsBackImagesThatWereNotChangedSince(t *testing.T) {
@@ -68,43 +70,48 @@ func TestUndoBringsBackImagesThatWereNotChangedSince(t *testing.T) {
 	edit("a", func(p *catalog.Package) { p.Name = "renamed" })
 	edit("b", func(p *catalog.Package) { p.Image.Repository = "inc/other" })
 	c.apply("", catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "c"}})
-	recent := func(want string) *imagemove.Move {
-		t.Helper()
-		moves, got := imagemove.Recent(c.View(), "acme", c.now), ""
-		for _, m := range moves {
-			got += m.By + ":"
-			for _, image := range m.Images {
-				got += fmt.Sprintf(" %s %t %t", image.Name, image.Changed, image.Undone)
-			}
-		}
-		if got != want {
-			t.Fatalf("got %q, want %q", got, want)
-		}
-		return append(moves, nil)[0]
+
+	type state struct {
+		name            string
+		changed, undone bool
 	}
-	m := recent("ann: renamed false false b true false c true false")
+	recent := func(when string, want []state) *imagemove.Move {
+		t.Helper()
+		moves := imagemove.Recent(c.View(), "acme", c.now)
+		require.Len(t, moves, 1, "%s: recent moves", when)
+		require.Equal(t, "ann", moves[0].By, "%s: author of the move", when)
+
+		var got []state
+		for _, image := range moves[0].Images {
+			got = append(got, state{name: image.Name, changed: image.Changed, undone: image.Undone})
+		}
+		require.Equal(t, want, got, "%s: images of the move", when)
+		return moves[0]
+	}
+	m := recent("before the undo", []state{{name: "renamed"}, {name: "b", changed: true}, {name: "c", changed: true}})
 
 	undo := m.Undo()
-	if len(undo) != 1 || undo[0].IfVersion == nil {
-		t.Fatalf("got %+v, want one change that fails if another comes first", undo)
-	}
+	require.Len(t, undo, 1, "changes that undo the move")
+	require.NotNil(t, undo[0].IfVersion, "the undo must fail if another change comes first")
+
 	c.apply(imagemove.UndoRequest+"1", undo...)
-	if p := c.View().Package("a"); !reflect.DeepEqual(p.Image, before) || p.Name != "renamed" {
-		t.Errorf("got %s at %+v, want %+v", p.Name, p.Image, before)
-	}
+	p := c.View().Package("a")
+	assert.Equal(t, before, p.Image, "image after the undo")
+	assert.Equal(t, "renamed", p.Name, "name after the undo")
+
 	var directions []string
 	for e := range c.View().Audit(catalog.AuditQuery{Owner: "acme", Kind: catalog.KindPackage}) {
 		if direction := imagemove.Direction(e); direction != "" {
 			directions = append(directions, direction)
 		}
 	}
-	if got := strings.Join(directions, ", "); got != "back to Docker Hub"+strings.Repeat(", to ghcr.io", 3) {
-		t.Errorf("the audit log has %s", got)
-	}
+	assert.Equal(t, []string{"back to Docker Hub", "to ghcr.io", "to ghcr.io", "to ghcr.io"}, directions, "directions in the audit log")
+
 	c.now = m.Until().Add(-time.Second)
-	recent("ann: renamed true true b true false c true false")
+	recent("after the undo", []state{{name: "renamed", changed: true, undone: true}, {name: "b", changed: true}, {name: "c", changed: true}})
+
 	c.now = m.Until().Add(time.Second)
-	recent("")
+	assert.Empty(t, imagemove.Recent(c.View(), "acme", c.now), "recent moves after the time to undo has passed")
 }
 
 func TestMovesAreSeparateAndEndWithATransfer(t *testing.T) {
@@ -118,11 +125,14 @@ func TestMovesAreSeparateAndEndWithATransfer(t *testing.T) {
 	p := *c.View().Package("a")
 	p.Owner = "orbit"
 	c.apply("", catalog.Op{Organization: &catalog.Organization{ID: "other", Name: "orbit"}}, catalog.Op{Package: &p})
+
 	moves := imagemove.Recent(c.View(), "acme", c.now)
-	if len(moves) != 2 || len(moves[0].Undo()) != 1 || moves[0].Images[0].After.Registry != "ghcr.io" {
-		t.Fatalf("got %+v, want two moves, and to undo that of b", moves)
-	}
-	if a := moves[1].Images[0]; a.Name != "a" || a.Package != nil || len(moves[1].Undo()) > 0 {
-		t.Errorf("the former owner has %+v", a)
-	}
+	require.Len(t, moves, 2, "recent moves")
+	require.Len(t, moves[0].Undo(), 1, "changes that undo the move of b")
+	require.Equal(t, "ghcr.io", moves[0].Images[0].After.Registry, "registry of b after its move")
+
+	a := moves[1].Images[0]
+	assert.Equal(t, "a", a.Name, "name of the transferred image")
+	assert.Nil(t, a.Package, "the former owner must not see the transferred package")
+	assert.Empty(t, moves[1].Undo(), "the former owner must not be able to undo the move")
 }
