@@ -1,9 +1,11 @@
 package paste
 
 import (
-	"errors"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -113,9 +115,9 @@ func TestReadErrors(t *testing.T) {
 		"Get It Here!":                        "Choose a type",
 		strings.Repeat("x", MaxText+1):        "too long",
 	} {
-		if _, err := Read(text); !errors.Is(err, ErrUnread) || !strings.Contains(err.Error(), part) {
-			t.Errorf("%.60q: %v, want …%s…", text, err, part)
-		}
+		_, err := Read(text)
+		assert.ErrorIs(t, err, ErrUnread, "%.60q", text)
+		assert.ErrorContains(t, err, part, "%.60q", text)
 	}
 }
 
@@ -178,19 +180,20 @@ func FuzzRead(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		found, err := Read(text)
-		if (found == nil) == (err == nil) {
-			t.Fatalf("%v, %v", found, err)
-		}
 		if err != nil {
+			require.Nil(t, found, "result despite the error %v", err)
 			return
 		}
-		if p := found.Package; p.Type == "" || (p.Type == catalog.File) != (len(p.Routes) > 0) {
-			t.Fatalf("%+v", p)
-		}
+		require.NotNil(t, found, "result without an error")
+
+		p := found.Package
+		require.NotEmpty(t, p.Type, "type of the package")
+		require.Equal(t, len(p.Routes) > 0, p.Type == catalog.File, "a package must be of the file type exactly if it has routes: %+v", p)
+
 		for _, form := range found.Forms {
-			if !strings.HasPrefix(form.Route.IncomingPath, "/") || form.Route.OutgoingURL == nil || strings.Contains(form.Sample, "{") {
-				t.Fatalf("%+v", form)
-			}
+			require.Regexp(t, `^/`, form.Route.IncomingPath, "form %+v: incoming path", form)
+			require.NotNil(t, form.Route.OutgoingURL, "form %+v: outgoing URL", form)
+			require.NotContains(t, form.Sample, "{", "form %+v: sample", form)
 		}
 	})
 }
@@ -211,7 +214,8 @@ func TestOtherFormsOfAFile(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", file, got, want)
 		}
 	}
-	if found, _ := Read("https://github.com/acme/rocket.git"); found.Package.Website != "https://github.com/acme/rocket" {
-		t.Errorf("got the website %q", found.Package.Website)
-	}
+
+	found, err := Read("https://github.com/acme/rocket.git")
+	require.NoError(t, err)
+	assert.Equal(t, "https://github.com/acme/rocket", found.Package.Website, "website")
 }

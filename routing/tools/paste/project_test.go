@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
@@ -43,14 +46,12 @@ func TestARouteReachesAllReleasesOfAProject(t *testing.T) {
 		{"https://git.test/acme/rocket.git", usual, "https://git.test/acme/rocket/releases/download/v{version}/{file}", "/dl/1.2/rocket-linux.tgz"},
 	} {
 		found, err := Read(tt.pasted)
-		if err != nil || found.Project == nil {
-			t.Fatalf("%s is no project: %v", tt.pasted, err)
-		}
+		require.NoError(t, err, tt.pasted)
+		require.NotNil(t, found.Project, "%s must be read as a project", tt.pasted)
 
 		found = found.Project.Propose(tt.listed)
-		if got := *found.Package.Routes[0].OutgoingURL; got != tt.outgoing || found.Sample != tt.sample {
-			t.Errorf("%s: got %s with the sample %s", tt.pasted, got, found.Sample)
-		}
+		assert.Equal(t, tt.outgoing, *found.Package.Routes[0].OutgoingURL, "%s: outgoing URL", tt.pasted)
+		assert.Equal(t, tt.sample, found.Sample, "%s: sample", tt.pasted)
 	}
 }
 
@@ -61,9 +62,8 @@ func TestOffersFollowTheNewestReleaseWithBuilds(t *testing.T) {
 		"rocket.deb rocket.rpm":                 {Apt: true, RPM: true},
 		"manual.pdf":                            {Apt: true}, // of the release before
 	} {
-		if _, got := p.Offers(released("v1.2 "+files, "v1.1 rocket.deb")); got != want {
-			t.Errorf("%s: got %+v", files, got)
-		}
+		_, got := p.Offers(released("v1.2 "+files, "v1.1 rocket.deb"))
+		assert.Equal(t, want, got, "offers for the files %s", files)
 	}
 }
 
@@ -75,20 +75,21 @@ func TestTheProposalFollowsTheProgramAmongOtherReleases(t *testing.T) {
 		tag, prefix string
 		canJudge    bool
 	}{
-		"a chart is no program":             {"", released(chart, "v1.4"+build), "v1.4", "", true},
-		"a chart gives no prefix":           {"", released(chart, "v1.4"), "orbit-7.0", "", false},
-		"a pasted chart stays":              {"orbit-7.0", released("v1.4"+build, chart), "orbit-7.0", "orbit-", false},
-		"tags gained the name":              {"", released("Orbit@2.0"+build, "v1.4"+build), "Orbit@2.0", "Orbit@", true},
-		"tags lost the name":                {"", released("v2.0"+build, "orbit-v1.4"+build), "v2.0", "", true},
-		"a pre-release decides nothing":     {"", released("nightly"+build, "orbit-v2.0-rc.1"+build, "v1.4"+build), "v1.4", "", true},
-		"another program decides nothing":   {"", released("agent-v3.0 agent-linux.tgz", "v1.4"+build), "v1.4", "", true},
-		"the only program has another name": {"", released(chart, "cli-v1.4"+build), "cli-v1.4", "cli-v", false},
+		"a chart is no program":             {listed: released(chart, "v1.4"+build), tag: "v1.4", canJudge: true},
+		"a chart gives no prefix":           {listed: released(chart, "v1.4"), tag: "orbit-7.0"},
+		"a pasted chart stays":              {pasted: "orbit-7.0", listed: released("v1.4"+build, chart), tag: "orbit-7.0", prefix: "orbit-"},
+		"tags gained the name":              {listed: released("Orbit@2.0"+build, "v1.4"+build), tag: "Orbit@2.0", prefix: "Orbit@", canJudge: true},
+		"tags lost the name":                {listed: released("v2.0"+build, "orbit-v1.4"+build), tag: "v2.0", canJudge: true},
+		"a pre-release decides nothing":     {listed: released("nightly"+build, "orbit-v2.0-rc.1"+build, "v1.4"+build), tag: "v1.4", canJudge: true},
+		"another program decides nothing":   {listed: released("agent-v3.0 agent-linux.tgz", "v1.4"+build), tag: "v1.4", canJudge: true},
+		"the only program has another name": {listed: released(chart, "cli-v1.4"+build), tag: "cli-v1.4", prefix: "cli-v"},
 	} {
-		p := &Project{Project: "https://git.test/acme/orbit", tag: tt.pasted}
-		tag, _ := p.Offers(tt.listed)
-		prefix, canJudge := p.tagPrefix(tt.listed), p.CanJudge(tt.listed)
-		if tag != tt.tag || prefix != tt.prefix || canJudge != tt.canJudge {
-			t.Errorf("%s: got %s with the prefix %q, can judge: %t", name, tag, prefix, canJudge)
-		}
+		t.Run(name, func(t *testing.T) {
+			p := &Project{Project: "https://git.test/acme/orbit", tag: tt.pasted}
+			tag, _ := p.Offers(tt.listed)
+			assert.Equal(t, tt.tag, tag, "tag of the offers")
+			assert.Equal(t, tt.prefix, p.tagPrefix(tt.listed), "prefix of the tags")
+			assert.Equal(t, tt.canJudge, p.CanJudge(tt.listed), "CanJudge")
+		})
 	}
 }
