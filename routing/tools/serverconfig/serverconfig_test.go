@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -34,13 +35,10 @@ func tableOf(t *testing.T, file string) *table.Table {
 	store := catalog.NewStore()
 	doc, _ := document.Parse("catalog.yaml", []byte(file))
 	plan, problems := doc.Plan(store.View(), document.PlanOptions{NewID: catalog.NewID, Now: time.Now().UTC(), Actor: catalog.Actor{Kind: "node", Operator: true}})
-	for _, p := range problems {
-		t.Fatal(p)
-	}
+	require.Empty(t, problems, "problems of the catalog file")
 	for _, cmd := range plan.Commands(0, catalog.NewID) {
-		if result, _ := store.Apply(cmd); len(result.Errors) > 0 {
-			t.Fatal(result.Errors[0])
-		}
+		result, _ := store.Apply(cmd)
+		require.Empty(t, result.Errors, "the catalog refused the change: %v", result.Err())
 	}
 	rules, err := table.Build(store.View(), table.Options{BaseDomain: "gate.test"})
 	require.NoError(t, err)
@@ -153,9 +151,10 @@ func TestConfigurationRespondsLikeTheGateway(t *testing.T) {
 		case strings.HasPrefix(uri, "/rel/") && resp.Code == http.StatusNotFound: // a documented difference: Caddy can't compare variables
 			continue
 		}
-		if status != resp.Code || plain(location) != plain(want) {
-			t.Errorf("%s %s: got %d %s, but the gateway responds %d %s", method, uri, status, location, resp.Code, want)
-		}
+
+		assert.Equal(t, resp.Code, status, "%s %s: status, compared with the gateway", method, uri)
+		assert.Equal(t, plain(want), plain(location), "%s %s: location, compared with the gateway", method, uri)
+
 		if status != http.StatusNotFound {
 			served++
 		}
@@ -198,9 +197,9 @@ collections:
 		var b strings.Builder
 		require.NoError(t, Write(t.Context(), &b, rules, Options{Format: format, Owners: []string{"acme"}, TokenServer: noTokens}))
 		all := strings.Join(Differences(b.String()), "\n")
-		if strings.Contains(all, "too long for nginx") != (format == "nginx") || strings.Contains(b.String(), "<a href='/simple/long/long-1.zip'>long-1.zip") != (format == "caddy") {
-			t.Errorf("%s: want the long page only for Caddy, and a difference only for nginx:\n%s", format, all)
-		}
+		assert.Equal(t, format == "nginx", strings.Contains(all, "too long for nginx"), "%s: whether the long page is among the differences:\n%s", format, all)
+		assert.Equal(t, format == "caddy", strings.Contains(b.String(), "<a href='/simple/long/long-1.zip'>long-1.zip"), "%s: whether the configuration has the long page", format)
+
 		for _, want := range []string{
 			"of acme/sig: slashes in {path} are not encoded",
 			`of acme/ends: not included, because it has a "$" that is not at its end`,

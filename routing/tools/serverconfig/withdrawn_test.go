@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -29,9 +31,9 @@ func TestWithdrawnVersionsAreGone(t *testing.T) {
 		"/dl/1.4.20/linux.tgz": false, "/dl/1.4.2-rc.1/linux.tgz": false, "/dl/1x4y2/linux.tgz": false, "/get/cli-11.4.2.tgz": false,
 		"/get/cli-1.4.2.1.tgz": false, "/rocket-1.4.2-rc.1-linux.zip": false,
 	} {
-		if status, _ := c.respond(http.MethodGet, uri); (status == http.StatusGone) != want || status == http.StatusNotFound {
-			t.Errorf("%s: got %d", uri, status)
-		}
+		status, _ := c.respond(http.MethodGet, uri)
+		assert.Equal(t, want, status == http.StatusGone, "whether %s is gone (status %d)", uri, status)
+		assert.NotEqual(t, http.StatusNotFound, status, "%s: status", uri)
 	}
 }
 
@@ -40,7 +42,6 @@ func TestUndoneWithdrawalsAreLeftOut(t *testing.T) {
 	for expr := range withdrawals(&table.Rule{Package: &catalog.Package{Withdrawn: []catalog.Withdrawal{{Version: "1", UndoneAt: time.Now()}, {Version: "v2.0+a"}}}}) {
 		got = append(got, expr)
 	}
-	if len(got) != 1 || got[0] != "(?i:v?2[.]0(?:[+_]|%2B)a)" {
-		t.Errorf("got %q", got)
-	}
+
+	assert.Equal(t, []string{"(?i:v?2[.]0(?:[+_]|%2B)a)"}, got, "expressions for withdrawn versions")
 }
