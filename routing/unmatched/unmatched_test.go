@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestPatterns(t *testing.T) {
@@ -24,9 +27,8 @@ func TestPatterns(t *testing.T) {
 		{"", "/" + strings.Repeat("x", 100), "", "/{id}"},
 		{"a", strings.Repeat("/a", 50), "a", strings.Repeat("/a", 8) + "/…"},
 	} {
-		if h, p := hostPattern(c.host), pathPattern(c.path); h != c.wantHost || p != c.wantPath {
-			t.Errorf("pattern of %s%s: got %s%s, want %s%s", c.host, c.path, h, p, c.wantHost, c.wantPath)
-		}
+		assert.Equal(t, c.wantHost, hostPattern(c.host), "pattern of the host %q", c.host)
+		assert.Equal(t, c.wantPath, pathPattern(c.path), "pattern of the path %q", c.path)
 	}
 }
 
@@ -39,10 +41,13 @@ func TestFrequentPathsSurviveScanners(t *testing.T) {
 			c.Add("get.acme.org", "/old/install.sh", now.Add(time.Duration(i)))
 		}
 	}
+
 	top := c.Top(3)
-	if len(top) != 3 || top[0].Path != "/old/install.sh" || top[0].Count != 400 || !top[0].Last.Equal(now.Add(19_950)) {
-		t.Errorf("got top patterns %+v, want /old/install.sh first", top)
-	}
+	require.Len(t, top, 3, "top patterns")
+	assert.Equal(t, "/old/install.sh", top[0].Path, "most frequent path")
+	assert.EqualValues(t, 400, top[0].Count, "requests for the most frequent path")
+	assert.WithinDuration(t, now.Add(19_950), top[0].Last, 0, "last request for the most frequent path")
+
 	if all := c.Top(10_000); len(all) != maxPatterns {
 		t.Errorf("got %d patterns, want %d", len(all), maxPatterns)
 	}
