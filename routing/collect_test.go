@@ -143,7 +143,7 @@ func TestClientAddressOfEvents(t *testing.T) {
 		peer    string
 		headers []string
 		addr    string
-		header  bool // $headers replace those of the request
+		header  bool // the body's $headers replace the request's headers
 	}{
 		"untrusted client": {target: "/collect/app", peer: "203.0.113.9:1", addr: "203.0.113.9"},
 		"client with a token": {

@@ -78,7 +78,7 @@ func newReplayer(t *testing.T, pkg, domain string) (*routing.Replayer, error) {
 }
 
 // replay replays lines of the form "SECOND METHOD HOST/PATH STATUS SIZE USER-AGENT" from one address. The host may be
-// empty. It returns the last event of each line, or why there is none.
+// empty. For each line, it returns the event in its final form, after any retraction, or the reason why the line was left out.
 func replay(t *testing.T, r *routing.Replayer, lines string) (events []*event.Event, leftOut []string) {
 	t.Helper()
 	parser := accesslog.NewParser(accesslog.Format{})

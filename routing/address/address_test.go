@@ -157,7 +157,7 @@ func TestChecksSayWhatToChange(t *testing.T) {
 	for title, tt := range map[string]struct {
 		change       func(*world)
 		states, text string
-		noOrder      bool // one would use up the issuer's limit
+		noOrder      bool // no certificate is ordered, which spares the issuer's rate limit
 	}{
 		"no record": {change: func(w *world) { w.dns = nil }, states: "waiting", text: "Waiting for the DNS record", noOrder: true},
 		"another server": {
@@ -400,9 +400,9 @@ func TestPackagesFollowTheAddress(t *testing.T) {
 		catalog.Op{Collection: &catalog.Collection{ID: "d", Owner: "beta", Pattern: "a/*", Registry: "ghcr.io", Domain: "beta.test"}})
 	w.dns[name] = []string{here}
 	for _, want := range [][]string{
-		{"get.amce.org"},      // it only worked on this machine
-		{name},                // a name without a record goes
-		{"dl.acme.org", name}, // one that people may use stays
+		{"get.amce.org"},      // the package leaves its first host, which only worked on this machine
+		{name},                // a former name without a DNS record is removed
+		{"dl.acme.org", name}, // a former name that people may use is kept
 	} {
 		w.set(Answer{Name: want[0]})
 		view := w.store.View()

@@ -84,7 +84,7 @@ func (z *zones) repair() {
 	clear(z.fail)
 }
 
-// at returns the records of a name, or those of a wildcard if it has none.
+// at returns the records of a name. For a name without records, it returns the matching wildcard records.
 func (z *zones) at(name string) (list []dns.RR) {
 	var wild []dns.RR
 	for _, rr := range z.records {

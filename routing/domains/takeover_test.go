@@ -16,7 +16,7 @@ func TestDomainCannotBeTakenOver(t *testing.T) {
 	const proof = "_tallygate-challenge-mallory."
 	tests := map[string]struct {
 		name    string   // claimed by mallory
-		records []string // in addition to those of get.acme.org
+		records []string // added to the records that verify get.acme.org
 	}{
 		"same name":                                   {name: "get.acme.org"},
 		"uppercase":                                   {name: "GET.Acme.ORG"},

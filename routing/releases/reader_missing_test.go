@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// leaderOfMany returns a leader with n projects at GitHub, whose limit allows 50 requests beside the reserve.
+// leaderOfMany returns a leader with n projects at GitHub. GitHub's rate limit allows 50 requests in addition to the reserve.
 func leaderOfMany(t *testing.T, n int) *leader {
 	var outgoing []string
 	for i := range n {

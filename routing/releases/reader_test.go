@@ -795,7 +795,7 @@ func TestDownloadsMustBeTheListedFile(t *testing.T) {
 		})
 	}
 
-	l := newLeader(t, routes["GitLab"]) // which tells no sizes
+	l := newLeader(t, routes["GitLab"]) // GitLab doesn't report the sizes of files
 	l.release("v1.2", "x")
 	k := l.after(day)
 	l.private = true

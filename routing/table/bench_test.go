@@ -163,7 +163,7 @@ func BenchmarkCompile(b *testing.B) {
 	}
 }
 
-// BenchmarkBuild builds a table and reports its memory, without that of the catalog.
+// BenchmarkBuild builds a table and reports the table's memory, not counting the catalog.
 func BenchmarkBuild(b *testing.B) {
 	benchSizes(b, func(b *testing.B, n, perHost int) {
 		src := bigSource(n, perHost)

@@ -11,7 +11,7 @@ import (
 )
 
 // releaseFiles are names of files on release pages and in repositories, with their version, platform,
-// architecture and package name. "-" is none.
+// architecture and package name. "-" stands for an empty value.
 const releaseFiles = `
 Rocket-1.2.0-full.nupkg 1.2.0 - - -
 Rocket-1.2.0-win-full.nupkg 1.2.0 windows - -

@@ -538,7 +538,7 @@ func TestReleaseWaitsForTheFilesThatClientsRequest(t *testing.T) {
 			{tags: "1", uploaded: "1/linux 1/mac", files: "linux mac", want: "1 1"},
 			{tags: "2 1", uploaded: "2/linux 2/new", files: "linux mac new", want: "1 1 2"},
 			{tags: "2 1", uploaded: "2/mac", files: "linux mac new", want: "2 2 2"},
-			{tags: "9 8 7 6 5 4 2", files: "linux", want: "2"}, // it stays known when it is too old to be found
+			{tags: "9 8 7 6 5 4 2", files: "linux", want: "2"}, // a known version stays when it is too old to be found
 		} {
 			time.Sleep(maxAge)
 			h.set(func() {

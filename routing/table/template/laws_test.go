@@ -186,7 +186,7 @@ func TestMatchReversesExpand(t *testing.T) {
 	}
 }
 
-// TestOutgoingExpandsLikeURITemplate compares expansions with those of the uritemplate library. It
+// TestOutgoingExpandsLikeURITemplate compares our expansions with the uritemplate library's. It
 // excludes text outside ASCII and escapes under {+v}, which the library expands incorrectly.
 func TestOutgoingExpandsLikeURITemplate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -170,7 +170,7 @@ func TestRegistryThatLimitsRequestsGetsNoMore(t *testing.T) {
 	next := newRegistry(t, map[string]map[string]string{"other/app": tags})
 	v := check(t, "", old.host, next.host+"/other", catalog.Image{Repository: "acme/app"}, slices.Collect(maps.Keys(tags))...)
 
-	const maxRequests = 2 + 8*3 // each of the 8 that are under way is tried three times
+	const maxRequests = 2 + 8*3 // each of the 8 requests in progress is tried three times
 	assert.Empty(t, v.Obstacle, "Obstacle")
 	assert.EqualValues(t, 200, v.Found, "Found")
 	assert.EqualValues(t, 200, v.Uncompared, "Uncompared")
