@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -158,9 +159,7 @@ func routes(r ...catalog.Route) []catalog.Route { return r }
 func build(t rapid.TB, src View) *Table {
 	t.Helper()
 	tab, err := Build(src, Options{BaseDomain: "base.test"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return tab
 }
 
