@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -76,8 +78,9 @@ func TestFailingActorsDontInterruptRedirectsOrLoseEvents(t *testing.T) {
 	}
 	redirect := func() {
 		t.Helper()
-		if got, err := try(downloads, "GET", "http://"+r.GatewayAddress()+"/dl/1.tgz", "", "Host", acmeHost); err != nil || got.StatusCode != http.StatusFound {
-			t.Errorf("redirect: got %v, %v", got, err)
+		got, err := try(downloads, "GET", "http://"+r.GatewayAddress()+"/dl/1.tgz", "", "Host", acmeHost)
+		if assert.NoError(t, err, "redirect") {
+			assert.Equal(t, http.StatusFound, got.StatusCode, "status of a download")
 		}
 	}
 	redirect() // opens the connection for all later redirects

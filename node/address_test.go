@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -91,9 +92,8 @@ func TestNoLinkIsLocalOnceTheAddressIsSet(t *testing.T) {
 	b := n.operator()
 	before := linksForOthers(t, n, b, mails)
 	for _, name := range []string{"/badge", "/pixels", "shared link", "invitation", "message", "confirmation", "mail"} {
-		if !strings.Contains(before[name], "machine until") || !strings.Contains(before[name], "/setup") {
-			t.Errorf("%s doesn't say that its links are local: %.500s", name, before[name])
-		}
+		assert.Contains(t, before[name], "machine until", "%s must say that its links are local", name)
+		assert.Contains(t, before[name], "/setup", "%s must link to the setup", name)
 	}
 	for name, text := range before {
 		if regexp.MustCompile(`<pre.*localhost`).MatchString(text) && !strings.Contains(text, "Works only on this machine") {
@@ -111,9 +111,7 @@ func TestNoLinkIsLocalOnceTheAddressIsSet(t *testing.T) {
 		if strings.Contains(name, "/exclusions/network") {
 			text = strings.ReplaceAll(text, "127.0.0.1/32", "") // the visitor's own network, which is no link
 		}
-		if found := local.FindString(text); found != "" {
-			t.Errorf("%s: %s", name, found)
-		}
+		assert.Empty(t, local.FindString(text), "local link in %s", name)
 		if name[0] != '/' && !strings.Contains(text, "get.acme.org") {
 			t.Errorf("%s doesn't have the address: %.500s", name, text)
 		}
@@ -129,9 +127,8 @@ func TestTheAddressHidesNoRoute(t *testing.T) {
 	}
 	refused := func(method, path, body, want string) {
 		t.Helper()
-		if _, err := n.call(method, path, body); err == nil || !strings.Contains(err.Error(), want) {
-			t.Fatalf("%s: got %v, want %q", body, err, want)
-		}
+		_, err := n.call(method, path, body)
+		require.ErrorContains(t, err, want, body)
 	}
 	const apply = "/v1/apply?name=c.yaml"
 	n.apply(file("", "/status"))
@@ -142,9 +139,7 @@ func TestTheAddressHidesNoRoute(t *testing.T) {
 	n.must(http.MethodPut, "/v1/address", `{"name": "get.acme.org"}`)
 	refused(http.MethodPost, apply, file("get.acme.org", "/admin/tool.tgz"), "choose another path")
 	n.apply(file("get.acme.org", "/{name}"))
-	if got := n.must(http.MethodGet, "/v1/explain?url=get.acme.org/admin", ""); !strings.Contains(got, "uses this path itself") {
-		t.Errorf("explanation: %s", got)
-	}
+	assert.Contains(t, n.must(http.MethodGet, "/v1/explain?url=get.acme.org/admin", ""), "uses this path itself", "explanation")
 }
 
 func TestAWrongAddressLocksNobodyOut(t *testing.T) {
@@ -195,9 +190,7 @@ func TestAWrongAddressLocksNobodyOut(t *testing.T) {
 	open("http://get.acme.org/admin/", nil, `action="/admin/sign-in"`)
 	open("https://get.acme.org/status", nil, "Status")
 	open("https://get.acme.org/package/installs-badge/p-file", nil, "<svg")
-	if got := open(public+"/metrics", nil, ""); got.StatusCode != http.StatusUnauthorized {
-		t.Errorf("metrics without a token: %s", got.Status)
-	}
+	assert.Equal(t, http.StatusUnauthorized, open(public+"/metrics", nil, "").StatusCode, "status of the metrics without a token")
 	open(public+"/readyz", nil, `"checks": []`)
 	for _, address := range []string{"https://get.acme.org/v2/", "http://acme.docker.get.acme.org/v2/"} {
 		if got := open(address, nil, ""); !strings.HasPrefix(got.Header.Get("Content-Security-Policy"), "sandbox") {
@@ -255,15 +248,13 @@ func TestPortOpensOnceThereIsAnAddress(t *testing.T) {
 	settings := testSettings(t, noStore, func(c *config.Config) { c.BaseDomain, c.GatewayListen = catalog.LocalBase, "127.0.0.21:0" })
 	settings.LaterPorts = []int{port}
 	n := startWith(t, settings)
-	if strings.Contains(n.log.String(), "cannot open a port") || !n.asksForAddress() {
-		t.Errorf("the node tries the port without an address, or doesn't ask for one: %s", n.log)
-	}
+	assert.NotContains(t, n.log.String(), "cannot open a port", "the node must not try the port without an address")
+	assert.True(t, n.asksForAddress(), "the node must ask for an address")
+
 	n.must(http.MethodPut, "/v1/address", `{"name": "get.acme.org"}`)
 	awaitText(t, fmt.Sprint("another program uses port ", port), n.log.String)
 	for port, want := range map[int]string{80: "this node listens on " + n.GatewayAddress() + " instead", 443: "this node has no HTTPS listener"} {
-		if err := n.listenAt(port); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("port %d: got %v, want %q", port, err, want)
-		}
+		assert.ErrorContains(t, n.listenAt(port), want, "port %d", port)
 	}
 	require.NoError(t, n.Stop())
 	require.NoError(t, other.Close())

@@ -289,9 +289,9 @@ func (s *addressSearch) database(t *testing.T, path, marker string) (leaks []str
 		require.NoError(t, rows.Scan(&name))
 		tables = append(tables, name)
 	}
-	if err := rows.Err(); err != nil || len(tables) < 5 {
-		t.Fatalf("tables %v, %v", tables, err)
-	}
+	require.NoError(t, rows.Err())
+	require.GreaterOrEqual(t, len(tables), 5, "number of the tables %q", tables)
+
 	found := false
 	for _, table := range tables {
 		data := dump(t, db, table)

@@ -3,10 +3,10 @@ package node
 import (
 	"errors"
 	"net/http"
-	"strings"
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
@@ -40,9 +40,8 @@ func TestNodeThatIsCutOffConfirmsNothing(t *testing.T) {
 	} {
 		requests.Go(func() {
 			text, err := edge.call(r.method, r.path, r.body)
-			if err == nil || !strings.Contains(err.Error(), "503") || !strings.Contains(err.Error(), "catalog is up to date") {
-				t.Errorf("%s %s: got %q, %v", r.method, r.path, text, err)
-			}
+			assert.ErrorContains(t, err, "503", "%s %s; body: %s", r.method, r.path, text)
+			assert.ErrorContains(t, err, "catalog is up to date", "%s %s", r.method, r.path)
 		})
 	}
 	defer requests.Wait()

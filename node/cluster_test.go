@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics"
@@ -21,9 +22,10 @@ func TestLeavingNodeHandsOverItsEvents(t *testing.T) {
 	first := startTestNode(t)
 	download(t, first, 5)
 	second := startJoined(t, first, "n2", func(c *config.Config) { c.Analytics = true })
-	if lost, err := (clusterAdmin{first.cluster, first.listenerLayer}).Leave(t.Context(), false); err != nil || lost != "" {
-		t.Fatal(lost, err)
-	}
+	lost, err := (clusterAdmin{first.cluster, first.listenerLayer}).Leave(t.Context(), false)
+	require.NoError(t, err)
+	require.Empty(t, lost, "lost events")
+
 	<-first.quit
 	if s := second.analytics.Status(t.Context()); s.Store.Events != 5 {
 		t.Errorf("the other node has %d events, want 5", s.Store.Events)
@@ -44,17 +46,15 @@ func TestNodeWithTheLastCopyOfEventsCannotBeRemoved(t *testing.T) {
 		t.Error("the node is no longer drained after it could not leave")
 	}
 	for way, answer := range map[string]string{"remove": fmt.Sprint(remove), "leave": fmt.Sprint(leave), "the page": page.text} {
-		if !strings.Contains(answer, "last complete copy of 5 events; ") || !strings.Contains(answer, "--force") {
-			t.Errorf("%s: %s", way, answer)
-		}
+		assert.Contains(t, answer, "last complete copy of 5 events; ", way)
+		assert.Contains(t, answer, "--force", way)
 	}
 	if n := second.cluster.View().NodeByID(first.id); n.State != catalog.NodeMember {
 		t.Fatalf("got state %s, want %s", n.State, catalog.NodeMember)
 	}
 	answer, err := second.call("POST", "/v1/cluster/remove", `{"node":"n1","force":true}`)
-	if err != nil || !strings.Contains(answer, "last complete copy of 5 events") {
-		t.Errorf("with force: %s, %v", answer, err)
-	}
+	require.NoError(t, err, "with force")
+	assert.Contains(t, answer, "last complete copy of 5 events", "with force")
 }
 
 func TestUnreachableNodeMayHaveTheLastCopyOfEvents(t *testing.T) {
@@ -65,12 +65,13 @@ func TestUnreachableNodeMayHaveTheLastCopyOfEvents(t *testing.T) {
 	awaitText(t, "3 voters", func() string { return fmt.Sprint(len(second.cluster.Voters()), " voters") })
 	require.NoError(t, first.Stop())
 	var loses cluster.LosesEvents
-	if _, _, err := second.cluster.Remove(t.Context(), "n1", false); !errors.As(err, &loses) || !strings.Contains(loses.Reason, "last complete copy") {
-		t.Errorf("got %v, want a LosesEvents error", err)
-	}
-	if _, lost, err := third.cluster.Remove(t.Context(), "n1", true); err != nil || lost == "" {
-		t.Errorf("with force: %q, %v", lost, err)
-	}
+	_, _, err := second.cluster.Remove(t.Context(), "n1", false)
+	require.ErrorAs(t, err, &loses, "without force")
+	assert.Contains(t, loses.Reason, "last complete copy", "reason for the refusal")
+
+	_, lost, err := third.cluster.Remove(t.Context(), "n1", true)
+	require.NoError(t, err, "with force")
+	assert.NotEmpty(t, lost, "with force: lost events")
 }
 
 func TestDeadNodeCanBeRemovedIfItsEventsAreCopied(t *testing.T) {
@@ -86,9 +87,9 @@ func TestDeadNodeCanBeRemovedIfItsEventsAreCopied(t *testing.T) {
 		return nil
 	})
 	require.NoError(t, gone.Stop())
-	if _, lost, err := second.cluster.Remove(t.Context(), "n3", false); err != nil || lost != "" {
-		t.Errorf("got lost events %q, %v; want none", lost, err)
-	}
+	_, lost, err := second.cluster.Remove(t.Context(), "n3", false)
+	require.NoError(t, err)
+	assert.Empty(t, lost, "lost events")
 }
 
 func TestDescribeLastCopy(t *testing.T) {

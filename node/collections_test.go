@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -34,9 +35,9 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
 		catalog.Op{Domain: &catalog.Domain{ID: "d", Name: "cr.acme.dev", Owner: "acme", State: catalog.Asserted}},
 		catalog.Op{Collection: col})
-	if result, _ := store.Propose(t.Context(), setUp); len(result.Errors) > 0 {
-		t.Fatal(result.Errors[0])
-	}
+	result, _ := store.Propose(t.Context(), setUp)
+	require.Empty(t, result.Errors, "errors of the setup")
+
 	// Several nodes handle the first pull, one of them with an outdated view.
 	old := store.View()
 	for _, view := range []func() *catalog.View{store.View, store.View, func() *catalog.View { return old }} {
@@ -44,17 +45,23 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 		require.NoError(t, c.Create(t.Context(), firstPull(col, "acme/rocket")))
 	}
 	made := store.View().PackageByName("acme", catalog.Docker, "acme/rocket")
-	if made == nil || made.Image.Registry != "quay.io" || made.Image.Repository != "acme/rocket" || !made.Image.AlwaysProxy ||
-		!made.Image.PlainHTTP || !made.Image.AllowPrivatePulls || len(made.Domains) != 1 || made.Domains[0].Name != "cr.acme.dev" {
-		t.Fatalf("got package %+v", made)
-	}
+	require.NotNil(t, made, "package after the first pull")
+	assert.Equal(t, "quay.io", made.Image.Registry, "Image.Registry")
+	assert.Equal(t, "acme/rocket", made.Image.Repository, "Image.Repository")
+	assert.True(t, made.Image.AlwaysProxy, "Image.AlwaysProxy")
+	assert.True(t, made.Image.PlainHTTP, "Image.PlainHTTP")
+	assert.True(t, made.Image.AllowPrivatePulls, "Image.AllowPrivatePulls")
+	require.Len(t, made.Domains, 1, "domains")
+	assert.Equal(t, "cr.acme.dev", made.Domains[0].Name, "domain")
+
 	c := collected{catalog: store, node: "n", ids: new(atomic.Pointer[catalog.IDs])}
 	if id := c.ID(col, "acme/rocket"); id != made.ID {
 		t.Errorf("pulls are recorded for %s, but the package is %s", id, made.ID)
 	}
-	if err := c.Create(t.Context(), firstPull(&catalog.Collection{ID: "gone", Owner: "acme"}, "acme/x")); err != nil || store.View().PackageByName("acme", catalog.Docker, "acme/x") != nil {
-		t.Errorf("deleted collection: got %v, want no error and no package", err)
-	}
+	err := c.Create(t.Context(), firstPull(&catalog.Collection{ID: "gone", Owner: "acme"}, "acme/x"))
+	require.NoError(t, err, "deleted collection")
+	assert.Nil(t, store.View().PackageByName("acme", catalog.Docker, "acme/x"), "package of a deleted collection")
+
 	if _, refused := errors.AsType[*catalog.Error](c.Create(t.Context(), firstPull(col, "Not/A/Name"))); !refused {
 		t.Error("an invalid name wasn't refused")
 	}
@@ -86,8 +93,10 @@ func TestFirstPullsAreSavedInAFile(t *testing.T) {
 	c := collected{file: filepath.Join(t.TempDir(), "first-pulls.json")}
 	for _, want := range [][]container.FirstPull{nil, {{Owner: "acme", Collection: "c", Pattern: "acme/*", Repository: "acme/a"}}, nil} {
 		require.NoError(t, c.Save(want))
-		if got, err := c.Load(); err != nil || !slices.Equal(got, want) {
-			t.Errorf("got %v, %v; want %v", got, err, want)
+		got, err := c.Load()
+		require.NoError(t, err)
+		if !slices.Equal(got, want) {
+			t.Errorf("loaded the first pulls %v, want %v", got, want)
 		}
 	}
 }
@@ -113,9 +122,9 @@ func TestPackagesOfCollectionsAreLimited(t *testing.T) {
 	}
 	for len(ops) > 0 {
 		n := min(len(ops), 500)
-		if result, _ := store.Propose(t.Context(), catalog.NewCommand(time.Now(), localOperator, ops[:n]...)); len(result.Errors) > 0 {
-			t.Fatal(result.Errors[0])
-		}
+		result, _ := store.Propose(t.Context(), catalog.NewCommand(time.Now(), localOperator, ops[:n]...))
+		require.Empty(t, result.Errors, "errors of the setup")
+
 		ops = ops[n:]
 	}
 	c := collected{catalog: store, node: "n", ids: new(atomic.Pointer[catalog.IDs])}

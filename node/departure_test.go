@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics"
@@ -20,14 +21,12 @@ func TestNodeAcknowledgesNoEventsAfterItSaidThatOthersHaveAll(t *testing.T) {
 	store := func(n *testNode) error {
 		return n.analytics.Recorder().Store(t.Context(), []*event.Event{{Type: event.Custom}})
 	}
-	if only := first.lastCopy(t.Context()); !only.Stored || store(first) != nil {
-		t.Errorf("a node that must stay has %+v, and refuses events", only)
-	}
+	assert.True(t, first.lastCopy(t.Context()).Stored, "n1 must report that only it has the stored events")
+	assert.NoError(t, store(first), "a node that must stay still accepts events")
+
 	require.NoError(t, store(second))
 	for range 2 { // the next leader asks again
-		if only := second.lastCopy(t.Context()); only != (analytics.LastCopy{}) {
-			t.Fatalf("only n2 has %+v", only)
-		}
+		require.Zero(t, second.lastCopy(t.Context()), "events that only n2 has")
 	}
 	if err := store(second); !errors.Is(err, event.ErrUnavailable) {
 		t.Errorf("got %v, want %v", err, event.ErrUnavailable)

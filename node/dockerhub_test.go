@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestAnImageOnDockerHubGetsAdviceAndBothOfItsNames(t *testing.T) {
@@ -16,16 +18,16 @@ packages: [{owner: acme, name: rocket, type: docker, domains: [get.acme.test], i
 	}
 
 	const advice = "tallygate credential set --registry docker.io"
-	if added, changed := apply("new"), apply("changed"); !strings.Contains(added, advice) || strings.Contains(changed, advice) {
-		t.Errorf("when it is added:\n%s\nwhen it is changed:\n%s", added, changed)
-	}
+	assert.Contains(t, apply("new"), advice, "when the image is added")
+	assert.NotContains(t, apply("changed"), advice, "when the image is changed")
+
 	if page := n.operator().ask(n, http.MethodGet, "/packages/acme/docker/rocket?tab=settings", nil).text; !strings.Contains(page, "store a credential") {
 		t.Error("its page has no advice")
 	}
 
 	n.catchUp(n)
 	host := n.publisher.Table().Host("get.acme.test")
-	if short := host.Image("rocket"); short == nil || host.Image("library/rocket") != short {
-		t.Error("the image isn't served as both rocket and library/rocket")
-	}
+	short := host.Image("rocket")
+	assert.NotNil(t, short, "image served as rocket")
+	assert.Same(t, short, host.Image("library/rocket"), "image served as library/rocket")
 }

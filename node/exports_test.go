@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -65,8 +66,8 @@ packages:
 	})
 	for folder, owner := range map[string]string{"acme": "acme", "apex": "apex", url.PathEscape("beta (deleted)"): "beta"} {
 		text, err := os.ReadFile(filepath.Join(to, "owner="+folder, "date="+yesterday, "events.csv"))
-		if err != nil || !strings.Contains(string(text), ",1.2-"+owner+",") || strings.Count(string(text), "1.2-") != 1 {
-			t.Errorf("%s: got file %q, %v, want the imported event", folder, text, err)
-		}
+		require.NoError(t, err, folder)
+		assert.Contains(t, string(text), ",1.2-"+owner+",", "export of %s", folder)
+		assert.Equal(t, 1, strings.Count(string(text), "1.2-"), "events in the export of %s:\n%s", folder, text)
 	}
 }

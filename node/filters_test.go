@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
@@ -72,11 +73,10 @@ func TestAFilterMeansTheSameAtEveryEntrance(t *testing.T) {
 			}
 
 			got, err := enter(c.query)
-			switch {
-			case c.refusal == "" && (err != nil || got != c.downloads):
-				t.Errorf("%s, %s: got %d downloads, %v; want %d", c.query, name, got, err, c.downloads)
-			case !strings.Contains(fmt.Sprint(err), c.refusal):
-				t.Errorf("%s, %s: got %d downloads, %v; want %q", c.query, name, got, err, c.refusal)
+			if c.refusal != "" {
+				assert.ErrorContains(t, err, c.refusal, "%s, %s: got %d downloads", c.query, name, got)
+			} else if assert.NoError(t, err, "%s, %s", c.query, name) {
+				assert.Equal(t, c.downloads, got, "%s, %s: downloads", c.query, name)
 			}
 		}
 	}
@@ -128,9 +128,9 @@ func TestStoredFiltersKeepTheirMeaning(t *testing.T) {
 		notified, errNotified := n.notified(segment.ID)
 		excluded, errExcluded := n.excludedByFile(query)
 		require.NoError(t, errors.Join(errShared, errNotified, errExcluded))
-		if shared != want || notified != want || excluded != want {
-			t.Errorf("%s: %d downloads are shared, %d notified and %d excluded, want %d", query, shared, notified, excluded, want)
-		}
+		assert.Equal(t, want, shared, "%s: shared downloads", query)
+		assert.Equal(t, want, notified, "%s: downloads in a notification", query)
+		assert.Equal(t, want, excluded, "%s: excluded downloads", query)
 	}
 }
 

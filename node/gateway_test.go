@@ -4,9 +4,11 @@ import (
 	"encoding/base64"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -19,9 +21,7 @@ func TestVaultMayRead(t *testing.T) {
 	apply := func(ops ...catalog.Op) {
 		t.Helper()
 		result, _ := store.Propose(t.Context(), catalog.NewCommand(time.Now(), localOperator, ops...))
-		for _, err := range result.Errors {
-			t.Fatal(err)
-		}
+		require.Empty(t, result.Errors, "errors of the setup")
 	}
 	apply(
 		catalog.Op{Organization: &catalog.Organization{ID: "o1", Name: "acme"}}, catalog.Op{Organization: &catalog.Organization{ID: "o2", Name: "globex"}},
@@ -87,9 +87,10 @@ func TestCredentialsAreThoseOfOwnerAndRegistry(t *testing.T) {
 		t.Errorf("stored credential under an alias: got %+v, want %+v", got, want)
 	}
 	n.propose(catalog.Op{Credential: &catalog.Credential{ID: "c", Owner: "acme", Registry: "quay.io", Username: "kim", Sealed: []byte("with a key that was lost")}})
-	if got, ok := (vault{view: v.view, sealer: v.sealer, fault: n.logUnreadablePassword}).Credential("acme", "quay.io"); ok || !strings.Contains(n.log.String(), "cannot decrypt a stored password") {
-		t.Errorf("unreadable password: got %+v, want none and a warning", got)
-	}
+	got, ok := (vault{view: v.view, sealer: v.sealer, fault: n.logUnreadablePassword}).Credential("acme", "quay.io")
+	assert.False(t, ok, "got %+v, although the password is unreadable", got)
+	assert.Contains(t, n.log.String(), "cannot decrypt a stored password", "log")
+
 	if got, ok := v.Credential("acm", "registry-1.docker.io"); ok {
 		t.Errorf("an owner with a similar name gets the stored credential %+v", got)
 	}
@@ -97,24 +98,28 @@ func TestCredentialsAreThoseOfOwnerAndRegistry(t *testing.T) {
 		t.Errorf("another registry gets the credential %+v", got)
 	}
 	cr, ok := v.Credential("acme", "registry.example")
-	if !ok || cr.Helper == nil || !cr.ServePrivate {
-		t.Fatalf("owner's credential: got %+v", cr)
-	}
+	require.True(t, ok, "the owner must have a credential")
+	require.NotNil(t, cr.Helper, "helper of the owner's credential")
+	require.True(t, cr.ServePrivate, "the owner's credential must serve private images")
+
 	if cr, ok := v.Credential("globex", "registry.example"); ok {
 		t.Errorf("another owner gets the credential %+v", cr)
 	}
-	if cr, ok := v.Credential("", "registry-1.docker.io"); !ok || cr.ServePrivate {
-		t.Errorf("operator's credential: got %+v, want one that doesn't serve private images", cr)
-	}
+
+	ofOperator, ok := v.Credential("", "registry-1.docker.io")
+	require.True(t, ok, "the operator must have a credential")
+	assert.False(t, ofOperator.ServePrivate, "the operator's credential must not serve private images")
+
 	if list := n.Status().Registries; len(list) != 0 {
 		t.Errorf("problems before the first call: %+v", list)
 	}
 	if _, _, err := cr.Helper.Get(t.Context(), ""); err == nil {
 		t.Fatal("no error from a missing program")
 	}
-	if list := n.Status().Registries; len(list) != 1 || list[0].Registry != "registry.example" || !strings.Contains(list[0].Detail, "docker-credential-test failed") {
-		t.Errorf("got problems %+v, want the failed program", list)
-	}
+	list := n.Status().Registries
+	require.Len(t, list, 1, "problems of registries after the program failed")
+	assert.Equal(t, "registry.example", list[0].Registry, "registry of the problem")
+	assert.Contains(t, list[0].Detail, "docker-credential-test failed", "detail of the problem")
 }
 
 func basic(user, password string) string {
@@ -136,8 +141,6 @@ func TestPathsOfTheBaseDomain(t *testing.T) {
 		base.Handle(pattern, http.NotFoundHandler())
 	}
 	for path, want := range map[string]bool{"/status": true, "/healthz": true, "/readyz": true, "/installs-badge/p": true, "/my-badge/p": false, "/assets/app.tgz": false, "/other": false} {
-		if baseServes(base, httptest.NewRequest("GET", path, nil)) != want {
-			t.Errorf("%s: got %t", path, !want)
-		}
+		assert.Equal(t, want, baseServes(base, httptest.NewRequest("GET", path, nil)), "whether the base domain serves %s", path)
 	}
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
@@ -34,13 +34,13 @@ func TestNodeIsReadyWithADamagedAnalyticsDatabase(t *testing.T) {
 		}
 		messages += check.Message
 	}
-	if !strings.Contains(messages, "not a valid DuckDB") || !strings.Contains(messages, "move the folder "+dir+" away") {
-		t.Errorf("got messages %q, want the problem and its remedy", messages)
-	}
+	assert.Contains(t, messages, "not a valid DuckDB", "messages of the readiness checks")
+	assert.Contains(t, messages, "move the folder "+dir+" away", "remedy in the readiness checks")
+
 	found := n.Status().NeedsAttention.Of(problems.Statistics)
-	if len(found) != 1 || found[0].Kind != problems.StoreFails || !strings.Contains(found[0].Action.Text, dir) {
-		t.Errorf("got problems %+v, want only that of the store", found)
-	}
+	require.Len(t, found, 1, "problems of the statistics")
+	assert.Equal(t, problems.StoreFails, found[0].Kind, "kind of the problem")
+	assert.Contains(t, found[0].Action.Text, dir, "remedy of the problem")
 }
 
 func TestHealthChecks(t *testing.T) {
@@ -63,22 +63,21 @@ func TestHealthChecks(t *testing.T) {
 		client := newClient()
 		for _, gateway := range gateways {
 			// The reasons are only for operators, and a drained node sends clients away.
-			if got := send(t, client, "GET", gateway+"/readyz", ""); got.text != text || got.Close != drained {
-				t.Errorf("%s: got %q, closes the connection: %t; want %q, %t", gateway, got.text, got.Close, text, drained)
-			}
+			got := send(t, client, "GET", gateway+"/readyz", "")
+			assert.Equal(t, text, got.text, "%s/readyz, drained=%t: body", gateway, drained)
+			assert.Equal(t, drained, got.Close, "%s/readyz, drained=%t: whether the connection is closed", gateway, drained)
+
 			send(t, nil, "GET", gateway+"/", "").expect(t, http.StatusNotFound, "")
 		}
 		client.CloseIdleConnections()
-		if n.Status().Ready == drained || n.vitals().Ready == drained {
-			t.Errorf("drained: %t, but ready in the status: %t, for other nodes: %t", drained, n.Status().Ready, n.vitals().Ready)
-		}
+		assert.Equal(t, !drained, n.Status().Ready, "drained=%t: readiness in the status", drained)
+		assert.Equal(t, !drained, n.vitals().Ready, "drained=%t: readiness for other nodes", drained)
 	}
-	if err := n.operations.Drain(t.Context(), "unknown", true); !errors.Is(err, cluster.ErrUnknownMember) {
-		t.Errorf("draining an unknown node: got %v", err)
-	}
-	if err := n.operations.Drain(t.Context(), n.id, true); err != nil || !n.draining.Load() {
-		t.Errorf("the node didn't drain itself: %v", err)
-	}
+
+	assert.ErrorIs(t, n.operations.Drain(t.Context(), "unknown", true), cluster.ErrUnknownMember, "draining an unknown node")
+	require.NoError(t, n.operations.Drain(t.Context(), n.id, true))
+	assert.True(t, n.draining.Load(), "the node didn't drain itself")
+
 	for address, want := range map[string]bool{n.GatewayAddress(): true, n.GatewayTLSAddress(): true, n.AdminAddress(): false} {
 		if n.isGatewayPort(portText(address)) != want {
 			t.Errorf("%s is a port of the gateway: got %t", address, !want)
@@ -92,8 +91,8 @@ func TestHealthChecks(t *testing.T) {
 	for _, want := range []problems.Fault{
 		{Kind: problems.StoreFails, Detail: "stuck"}, {Kind: problems.ClockDoubted, Detail: "stepped"}, {Kind: problems.MonthFilesDamaged, Detail: "1 file is missing or damaged, for 2026-03, beginning with /data/a.parquet"},
 	} {
-		if got := slices.DeleteFunc(slices.Clone(faults), func(f problems.Fault) bool { return f.Kind != want.Kind }); len(got) != 1 || got[0].Detail != want.Detail {
-			t.Errorf("got faults %+v, want %+v", got, want)
-		}
+		got := slices.DeleteFunc(slices.Clone(faults), func(f problems.Fault) bool { return f.Kind != want.Kind })
+		require.Len(t, got, 1, "faults of the kind %s", want.Kind)
+		assert.Equal(t, want.Detail, got[0].Detail, "detail of the fault %s", want.Kind)
 	}
 }

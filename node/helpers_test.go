@@ -29,9 +29,6 @@ import (
 	"github.com/tallygate/tallygate/node/config"
 )
 
-// patience is a time limit that only a hang reaches.
-const patience = 2 * time.Minute
-
 const (
 	acmeHost       = "acme.gateway.gateway.test"
 	sharedPassword = "correct horse battery"
@@ -142,7 +139,7 @@ func startWith(t testing.TB, settings *config.Settings, opts ...Option) *testNod
 	socket := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", n.Socket())
 	}
-	return &testNode{t, n, &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: socket, DisableKeepAlives: true}}, log}
+	return &testNode{t, n, &http.Client{Timeout: testwait.Timeout, Transport: &http.Transport{DialContext: socket, DisableKeepAlives: true}}, log}
 }
 
 // startError returns why a node doesn't start.
@@ -159,7 +156,7 @@ func startError(t testing.TB, settings *config.Settings) string {
 // newClient returns a client that follows no redirects and accepts any certificate.
 func newClient() *http.Client {
 	return &http.Client{
-		Timeout:       patience,
+		Timeout:       testwait.Timeout,
 		Transport:     &http.Transport{MaxIdleConnsPerHost: 4, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -208,9 +205,8 @@ func send(t testing.TB, client *http.Client, method, address, body string, heade
 // expect ends the test unless the response has the status, and want in its header or body.
 func (r response) expect(t testing.TB, status int, want string) response {
 	t.Helper()
-	if r.StatusCode != status || !strings.Contains(r.String(), want) {
-		t.Fatalf("%s %s: want status %d with %q, got %.3000s", r.Request.Method, r.Request.URL, status, want, r)
-	}
+	require.Equal(t, status, r.StatusCode, "status of %s %s; response: %.3000s", r.Request.Method, r.Request.URL, r)
+	require.Contains(t, r.String(), want, "response to %s %s", r.Request.Method, r.Request.URL)
 	return r
 }
 

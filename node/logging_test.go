@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -35,8 +37,6 @@ func TestLogNamesTheRemedyForUnknownAuthorities(t *testing.T) {
 		log := NewLogger(&config.Settings{LogFormat: format}, &out)
 		log.Warn("cannot export", "err", x509.UnknownAuthorityError{})
 		log.Warn("cannot sign in", "err", x509.UnknownAuthorityError{}.Error())
-		if strings.Count(out.String(), "SSL_CERT_FILE") != 2 {
-			t.Errorf("got %s", &out)
-		}
+		assert.Equal(t, 2, strings.Count(out.String(), "SSL_CERT_FILE"), "mentions of SSL_CERT_FILE in the %s log:\n%s", format, &out)
 	}
 }

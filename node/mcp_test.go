@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -46,36 +47,159 @@ func TestMCPToolsRespectTheTokensRights(t *testing.T) {
 		failed     bool
 		want       string // part of the result
 	}{
-		{"find packages as a member", "find_packages", kim, map[string]any{}, false, `"name":"rocket"`},
-		{"find packages of another organization", "find_packages", kim, map[string]any{"query": "zep"}, false, `{"results":[]}`},
-		{"find packages by another owner", "find_packages", kim, map[string]any{"owner": "orbit"}, false, `{"results":[]}`},
-		{"find packages as an operator", "find_packages", operator, map[string]any{"query": "zep"}, false, "zeppelin-file"},
-		{"totals", "report", kim, map[string]any{"owner": "acme", "report": "totals", "package": "rocket"}, false, `"downloads":0`},
-		{"ranking with filters", "report", kim, map[string]any{"owner": "acme", "report": "top", "by": "version", "limit": 5, "compare": true, "filter": []string{"country=DE", "client!=curl"}}, false, `"results":[]`},
-		{"totals of another organization", "report", kim, map[string]any{"owner": "orbit", "report": "totals"}, true, "not found"},
-		{"unknown dimension", "report", kim, map[string]any{"owner": "acme", "report": "top", "by": "nation"}, true, "valid ones are arch, city"},
-		{"report without an owner", "report", kim, map[string]any{"report": "totals"}, true, "owner is missing"},
-		{"SQL", "sql", kim, map[string]any{"owner": "acme", "query": "select 7 * count(*) + 7 as n from events"}, false, "n\n7\n"},
-		{"SQL with many rows", "sql", kim, map[string]any{"owner": "acme", "query": "from range(501)"}, false, "only the first 500 rows"},
-		{"SQL with long rows", "sql", kim, map[string]any{"owner": "acme", "query": "select x, x from (select '" + strings.Repeat("x", 40000) + "' as x)"}, true, "the limit is 64 kB"},
-		{"SQL schema", "sql", kim, map[string]any{}, false, "whether reports count it"},
-		{"SQL that writes", "sql", kim, map[string]any{"owner": "acme", "query": "drop table events"}, true, "only read-only statements"},
-		{"SQL over another organization's events", "sql", kim, map[string]any{"owner": "orbit", "query": "from events"}, true, "owner not found"},
-		{"SQL over all events", "sql", kim, map[string]any{"query": "from events"}, true, "set it to your organization"},
-		{"SQL without the scope", "sql", reader, map[string]any{"owner": "acme", "query": "from events"}, true, "a token with the scope sql"},
-		{"route", "explain", kim, map[string]any{"owner": "acme", "url": "https://get.example/dl/1.tgz"}, false, "https://origin.example/1.tgz"},
-		{"route of another organization", "explain", kim, map[string]any{"owner": "acme", "url": orbit}, false, "no route of acme serves this URL"},
-		{"route without an owner", "explain", kim, map[string]any{"url": orbit}, true, "requires an operator"},
-		{"route without an owner, as an operator", "explain", operator, map[string]any{"url": orbit}, false, "zeppelin-origin"},
+		{name: "find packages as a member", tool: "find_packages", session: kim, arguments: map[string]any{}, want: `"name":"rocket"`},
+		{
+			name:      "find packages of another organization",
+			tool:      "find_packages",
+			session:   kim,
+			arguments: map[string]any{"query": "zep"},
+			want:      `{"results":[]}`,
+		},
+		{
+			name:      "find packages by another owner",
+			tool:      "find_packages",
+			session:   kim,
+			arguments: map[string]any{"owner": "orbit"},
+			want:      `{"results":[]}`,
+		},
+		{
+			name:      "find packages as an operator",
+			tool:      "find_packages",
+			session:   operator,
+			arguments: map[string]any{"query": "zep"},
+			want:      "zeppelin-file",
+		},
+		{
+			name:      "totals",
+			tool:      "report",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "report": "totals", "package": "rocket"},
+			want:      `"downloads":0`,
+		},
+		{
+			name:      "ranking with filters",
+			tool:      "report",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "report": "top", "by": "version", "limit": 5, "compare": true, "filter": []string{"country=DE", "client!=curl"}},
+			want:      `"results":[]`,
+		},
+		{
+			name:      "totals of another organization",
+			tool:      "report",
+			session:   kim,
+			arguments: map[string]any{"owner": "orbit", "report": "totals"},
+			failed:    true,
+			want:      "not found",
+		},
+		{
+			name:      "unknown dimension",
+			tool:      "report",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "report": "top", "by": "nation"},
+			failed:    true,
+			want:      "valid ones are arch, city",
+		},
+		{
+			name:      "report without an owner",
+			tool:      "report",
+			session:   kim,
+			arguments: map[string]any{"report": "totals"},
+			failed:    true,
+			want:      "owner is missing",
+		},
+		{
+			name:      "SQL",
+			tool:      "sql",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "query": "select 7 * count(*) + 7 as n from events"},
+			want:      "n\n7\n",
+		},
+		{
+			name:      "SQL with many rows",
+			tool:      "sql",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "query": "from range(501)"},
+			want:      "only the first 500 rows",
+		},
+		{
+			name:      "SQL with long rows",
+			tool:      "sql",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "query": "select x, x from (select '" + strings.Repeat("x", 40000) + "' as x)"},
+			failed:    true,
+			want:      "the limit is 64 kB",
+		},
+		{name: "SQL schema", tool: "sql", session: kim, arguments: map[string]any{}, want: "whether reports count it"},
+		{
+			name:      "SQL that writes",
+			tool:      "sql",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "query": "drop table events"},
+			failed:    true,
+			want:      "only read-only statements",
+		},
+		{
+			name:      "SQL over another organization's events",
+			tool:      "sql",
+			session:   kim,
+			arguments: map[string]any{"owner": "orbit", "query": "from events"},
+			failed:    true,
+			want:      "owner not found",
+		},
+		{
+			name:      "SQL over all events",
+			tool:      "sql",
+			session:   kim,
+			arguments: map[string]any{"query": "from events"},
+			failed:    true,
+			want:      "set it to your organization",
+		},
+		{
+			name:      "SQL without the scope",
+			tool:      "sql",
+			session:   reader,
+			arguments: map[string]any{"owner": "acme", "query": "from events"},
+			failed:    true,
+			want:      "a token with the scope sql",
+		},
+		{
+			name:      "route",
+			tool:      "explain",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "url": "https://get.example/dl/1.tgz"},
+			want:      "https://origin.example/1.tgz",
+		},
+		{
+			name:      "route of another organization",
+			tool:      "explain",
+			session:   kim,
+			arguments: map[string]any{"owner": "acme", "url": orbit},
+			want:      "no route of acme serves this URL",
+		},
+		{
+			name:      "route without an owner",
+			tool:      "explain",
+			session:   kim,
+			arguments: map[string]any{"url": orbit},
+			failed:    true,
+			want:      "requires an operator",
+		},
+		{
+			name:      "route without an owner, as an operator",
+			tool:      "explain",
+			session:   operator,
+			arguments: map[string]any{"url": orbit},
+			want:      "zeppelin-origin",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			result, err := tt.session.CallTool(t.Context(), &mcp.CallToolParams{Name: tt.tool, Arguments: tt.arguments})
 			require.NoError(t, err)
 			text := result.Content[0].(*mcp.TextContent).Text
-			if result.IsError != tt.failed || !strings.Contains(text, tt.want) {
-				t.Errorf("failed: %t, want %t with %q: %s", result.IsError, tt.failed, tt.want, text)
-			}
+			assert.Equal(t, tt.failed, result.IsError, "whether the tool failed; result: %s", text)
+			assert.Contains(t, text, tt.want, "result")
+
 			if tt.session != operator && strings.Contains(text, "zeppelin") {
 				t.Errorf("the result contains another organization's data: %s", text)
 			}
@@ -92,14 +216,14 @@ func TestMCPRequestsAreAuthenticated(t *testing.T) {
 		name, authorization, header, value, body string
 		want                                     int
 	}{
-		{"with a token", valid, "", "", list, http.StatusOK},
-		{"through a proxy on this machine", valid, "Host", "gate.example", list, http.StatusOK},
-		{"without a token", "", "", "", list, http.StatusUnauthorized},
-		{"with a wrong token", "Bearer tgt_x", "", "", list, http.StatusUnauthorized},
-		{"without the scope read", "Bearer " + n.token("operator", `"write"`), "", "", list, http.StatusForbidden},
-		{"cross-site request", valid, "Origin", "http://evil.example", list, http.StatusForbidden},
-		{"in a batch", valid, "", "", " [" + list + "]", http.StatusBadRequest},
-		{"with a large body", valid, "", "", strings.Repeat(" ", 1<<20+1), http.StatusRequestEntityTooLarge},
+		{name: "with a token", authorization: valid, body: list, want: http.StatusOK},
+		{name: "through a proxy on this machine", authorization: valid, header: "Host", value: "gate.example", body: list, want: http.StatusOK},
+		{name: "without a token", body: list, want: http.StatusUnauthorized},
+		{name: "with a wrong token", authorization: "Bearer tgt_x", body: list, want: http.StatusUnauthorized},
+		{name: "without the scope read", authorization: "Bearer " + n.token("operator", `"write"`), body: list, want: http.StatusForbidden},
+		{name: "cross-site request", authorization: valid, header: "Origin", value: "http://evil.example", body: list, want: http.StatusForbidden},
+		{name: "in a batch", authorization: valid, body: " [" + list + "]", want: http.StatusBadRequest},
+		{name: "with a large body", authorization: valid, body: strings.Repeat(" ", 1<<20+1), want: http.StatusRequestEntityTooLarge},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

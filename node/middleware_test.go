@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/source"
 )
@@ -76,15 +78,11 @@ func TestChallengesAndAdminPagesPassNoRoute(t *testing.T) {
 	} {
 		header := headerThrough(testMiddleware(tt.address), httptest.NewRequest("GET", "http://"+tt.url, nil))
 
-		if got := header.Values("Answered-By"); len(got) != 1 || got[0] != tt.want {
-			t.Errorf("%+v: answered by %v", tt, got)
-		}
-		if traced := header.Get("Traced") != ""; traced != (tt.want == "routes") {
-			t.Errorf("%+v: traced: %v", tt, traced)
-		}
-		if got := header.Get("Content-Security-Policy"); (got == "sandbox allow-downloads") != tt.sandboxed {
-			t.Errorf("%+v: got the policy %q", tt, got)
-		}
+		assert.Equal(t, []string{tt.want}, header.Values("Answered-By"), "handlers that answered %+v", tt)
+		assert.Equal(t, tt.want == "routes", header.Get("Traced") != "", "%+v: whether the request is traced", tt)
+
+		policy := header.Get("Content-Security-Policy")
+		assert.Equal(t, tt.sandboxed, policy == "sandbox allow-downloads", "%+v: whether the policy %q is the sandbox", tt, policy)
 	}
 }
 
@@ -142,8 +140,7 @@ func TestStrictTransportBehindAProxy(t *testing.T) {
 		r.RemoteAddr = tt.peer + ":1"
 		r.Header = http.Header{"X-Forwarded-For": {"192.0.2.7"}, "X-Forwarded-Proto": {tt.proto}}
 
-		if got := headerThrough(m, r).Get("Strict-Transport-Security"); got != tt.want {
-			t.Errorf("%+v: got %q", tt, got)
-		}
+		got := headerThrough(m, r).Get("Strict-Transport-Security")
+		assert.Equal(t, tt.want, got, "Strict-Transport-Security for %s forwarded by %s", tt.proto, tt.peer)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -33,9 +34,7 @@ func TestStopEndsStreamsAndImports(t *testing.T) {
 	live, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(watch)
 	require.NoError(t, err)
 	defer live.Body.Close()
-	if live.StatusCode != http.StatusOK {
-		t.Fatalf("live events: %s", live.Status)
-	}
+	require.Equal(t, http.StatusOK, live.StatusCode, "status of the live events")
 
 	body, lines := io.Pipe()
 	defer lines.Close()
@@ -57,9 +56,9 @@ func TestStopEndsStreamsAndImports(t *testing.T) {
 	if _, err := io.Copy(io.Discard, live.Body); err != nil {
 		t.Errorf("the stream of live events was interrupted: %v", err)
 	}
-	if answer := <-imported; !strings.Contains(answer, "503") || !strings.Contains(answer, "send the same request again") {
-		t.Errorf("import: got %s, want 503 with a request to retry", answer)
-	}
+	answer := <-imported
+	assert.Contains(t, answer, "503", "response to the interrupted import")
+	assert.Contains(t, answer, "send the same request again", "response to the interrupted import")
 }
 
 // A download that takes too long is interrupted, and the stop continues.
@@ -146,21 +145,20 @@ func TestOnlyTheFirstStartCreatesAnOperator(t *testing.T) {
 	t.Parallel()
 	settings := testSettings(t, noStore)
 	first, stop := run(t, settings)
-	if link := first.Welcome().Link; !strings.HasPrefix(link, "http://"+first.AdminAddress()+"/sign-in/link?secret=") {
-		t.Errorf("got the link %q", link)
-	}
-	if info, err := os.Stat(first.Socket()); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("others can open the socket: %v, %v", info, err)
-	}
-	if got := startError(t, settings); !strings.Contains(got, "is in use by another node") {
-		t.Errorf("second node in the directory: %s", got)
-	}
+	link := first.Welcome().Link
+	assert.Regexp(t, "^"+regexp.QuoteMeta("http://"+first.AdminAddress()+"/sign-in/link?secret="), link, "link of the first start")
+
+	info, err := os.Stat(first.Socket())
+	require.NoError(t, err)
+	assert.Equal(t, "-rw-------", info.Mode().Perm().String(), "permissions of the socket")
+
+	assert.Contains(t, startError(t, settings), "is in use by another node", "second node in the directory")
 	require.NoError(t, stop())
 
 	settings.AdminToken = "a-token-that-comes-too-late"
 	again := startWith(t, settings)
-	if again.id != first.id || again.Welcome().Link != "" {
-		t.Errorf("got the ID %s and the link %q, want %s and none", again.id, again.Welcome().Link, first.id)
-	}
+	assert.Equal(t, first.id, again.id, "node ID after a restart")
+	assert.Empty(t, again.Welcome().Link, "sign-in link after a restart")
+
 	again.request(settings.AdminToken, "GET", "/v1/status", "").expect(t, http.StatusUnauthorized, "")
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
@@ -23,9 +24,11 @@ func TestFailingDomains(t *testing.T) {
 		catalog.Op{Domain: &catalog.Domain{ID: "gone", Owner: "acme", Name: "get.acme.test", State: catalog.Failing}},
 		catalog.Op{Domain: &catalog.Domain{ID: "fine", Owner: "acme", Name: "dl.acme.test", State: catalog.Verified}},
 		catalog.Op{Package: &catalog.Package{ID: "rocket", Owner: "acme", Name: "rocket", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "dl.acme.test"}}}})
-	if list := (failures{n.problems}).ofDomains("acme", ""); len(list) != 1 || list[0].Key != "get.acme.test" || !strings.Contains(list[0].Detail, "Fix the records") {
-		t.Errorf("got %+v, want get.acme.test", list)
-	}
+	list := (failures{n.problems}).ofDomains("acme", "")
+	require.Len(t, list, 1, "failing domains")
+	assert.Equal(t, "get.acme.test", list[0].Key, "failing domain")
+	assert.Contains(t, list[0].Detail, "Fix the records", "detail of the failure")
+
 	if list := (failures{n.problems}).ofDomains("acme", "rocket"); len(list) != 0 {
 		t.Errorf("package with another domain: got %+v, want none", list)
 	}
@@ -58,9 +61,8 @@ func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 		for _, f := range list {
 			got = append(got, f.Key)
 		}
-		if err != nil || strings.Join(got, " ") != want {
-			t.Errorf("%v: got %v, %v, want %s", subject, got, err, want)
-		}
+		require.NoError(t, err, "%v", subject)
+		assert.Equal(t, want, strings.Join(got, " "), "failures of %v", subject)
 	}
 
 	refused := refusal("agent", "b.example")
@@ -69,12 +71,11 @@ func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 	want := report.Failure{PackageID: "agent", Origin: "b.example", Status: refused.Status, Since: refused.Since, Answer: refused.Answer, Retry: refused.Retry, Failover: true}
 	for subject, count := range map[[2]string]int{{"acme", "agent"}: 1, {"acme", "rocket"}: 0, {"orbit", ""}: 0} {
 		list, err := originReports{n.analytics.Reports(), n.clusterLayer}.Failures(t.Context(), report.Query{Owner: subject[0], PackageID: subject[1], From: time.Now().Add(-time.Hour), To: time.Now()}, 10)
-		if err != nil || len(list) != count {
-			t.Errorf("%v: got %+v, %v; want %d failures", subject, list, err, count)
-		} else if count == 1 {
-			if want.Last = list[0].Last; list[0] != want {
-				t.Errorf("got %+v, want %+v", list[0], want)
-			}
+		require.NoError(t, err, "%v", subject)
+		require.Len(t, list, count, "reported failures of %v", subject)
+		if count == 1 {
+			want.Last = list[0].Last
+			assert.Equal(t, want, list[0], "reported failure of %v", subject)
 		}
 	}
 }
@@ -83,9 +84,9 @@ func TestOnlyLastingProblemsCauseMessages(t *testing.T) {
 	since := time.Now()
 	for silent, list := range map[bool]problems.List{false: {{Notify: true, Since: since}}, true: {{Notify: true}, {Since: since}}} {
 		for _, p := range list {
-			if got := failureOf(p); got.Silent != silent || !got.Since.Equal(p.Since) {
-				t.Errorf("%+v: got %+v", p, got)
-			}
+			got := failureOf(p)
+			assert.Equal(t, silent, got.Silent, "%+v: Silent", p)
+			assert.WithinDuration(t, p.Since, got.Since, 0, "%+v: Since", p)
 		}
 	}
 }

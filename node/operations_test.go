@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
@@ -72,9 +73,9 @@ func TestNodesWorkTogether(t *testing.T) {
 		})
 		for _, n := range []*testNode{first, second} {
 			awaitText(t, "All systems operational", func() string { return n.get("gateway.test", "/").text })
-			if page := n.get("gateway.test", "/").text; strings.Contains(page, n.id) || strings.Contains(page, "n2") {
-				t.Errorf("the status page of %s names nodes: %s", n.settings.Name, page)
-			}
+			page := n.get("gateway.test", "/").text
+			assert.NotContains(t, page, n.id, "the status page of %s names nodes", n.settings.Name)
+			assert.NotContains(t, page, "n2", "the status page of %s names nodes", n.settings.Name)
 		}
 	})
 
@@ -100,9 +101,9 @@ func TestNodesWorkTogether(t *testing.T) {
 
 	t.Run("another node sends a request that fails here", func(t *testing.T) {
 		got := send(t, &http.Client{Transport: relay{first.cluster, first.origins.Transport()}}, "GET", "https://"+private, "", "Accept", "releases")
-		if got.StatusCode != http.StatusAccepted || got.Header.Get("Etag") != "7" || got.text != "for releases" {
-			t.Errorf("got %s", got)
-		}
+		assert.Equal(t, http.StatusAccepted, got.StatusCode, "status")
+		assert.Equal(t, "7", got.Header.Get("Etag"), "Etag")
+		assert.Equal(t, "for releases", got.text, "body")
 	})
 
 	t.Run("problems of one node are listed by all", func(t *testing.T) {
@@ -115,9 +116,9 @@ func TestNodesWorkTogether(t *testing.T) {
 			list, err := (failures{first.problems}).ofCluster(t.Context())
 			return fmt.Sprintf("%+v %v", list, err)
 		})
-		if !first.Status().Ready || !second.Status().Ready {
-			t.Error("the problem made a node unready")
-		}
+		assert.True(t, first.Status().Ready, "the problem made n1 unready")
+		assert.True(t, second.Status().Ready, "the problem made n2 unready")
+
 		second.exportErr.Store(nil)
 		testwait.For(t, "the problem to end", func() error {
 			for _, s := range first.problems.Find(t.Context(), problems.Fresh).Summaries(first.Status().NeedsAttention) {
@@ -162,18 +163,18 @@ func TestNodesWorkTogether(t *testing.T) {
 		awaitText(t, "has no HTTPS listener", served)
 		awaitText(t, "serves the new certificate", served)
 		awaitText(t, "still serves certificate "+info.Serial, func() string { return fmt.Sprint(first.servedEverywhere(t.Context(), "get.acme.test", "another")) })
-		if got := second.certificateOf("get.acme.test"); got.State != "valid" || !strings.Contains(got.Text, "You set this certificate") {
-			t.Errorf("after the upload: got %+v", got)
-		}
+		got := second.certificateOf("get.acme.test")
+		assert.Equal(t, "valid", got.State, "after the upload: State")
+		assert.Contains(t, got.Text, "You set this certificate", "after the upload: Text")
 	})
 
 	t.Run("drained nodes get no new clients", func(t *testing.T) {
 		awaitText(t, "[ n1 n2 ]", serving)
 		operator.submit(first, "/cluster/n2/drain", "on", "yes").expect(t, http.StatusSeeOther, "")
 		(&browser{t: t}).submit(first, "/cluster/n2/drain", "on", "no")
-		if !second.draining.Load() || first.draining.Load() {
-			t.Error("not only the other node is drained, or an anonymous request ended that")
-		}
+		assert.True(t, second.draining.Load(), "n2 must be drained, also after an anonymous request to end that")
+		assert.False(t, first.draining.Load(), "n1 must not be drained")
+
 		awaitText(t, "[ n1 ]", serving)
 		operator.submit(first, "/cluster/n2/drain", "on", "no").expect(t, http.StatusSeeOther, "")
 		awaitText(t, "[ n1 n2 ]", serving)

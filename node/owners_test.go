@@ -3,6 +3,9 @@ package node
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // ownersNode starts a node with three users: kim, an admin of acme; mia, a member; and lou, who owns one
@@ -55,16 +58,17 @@ func TestOwnersApplyAndExportTheirObjects(t *testing.T) {
 	} {
 		before := catalogOf()
 		got := n.request(tt.token, "POST", "/v1/apply?name=c.yaml&prune=false", tt.file)
-		if got.StatusCode != tt.status || !strings.Contains(got.text, tt.want) || strings.Contains(got.text, "zeppelin") {
-			t.Errorf("%s: %d %s", tt.name, got.StatusCode, got.text)
-		}
+		assert.Equal(t, tt.status, got.StatusCode, "%s: status; body: %s", tt.name, got.text)
+		assert.Contains(t, got.text, tt.want, tt.name)
+		assert.NotContains(t, got.text, "zeppelin", tt.name)
+
 		if got.StatusCode != 200 && catalogOf() != before {
 			t.Errorf("%s: the rejected file changed the catalog", tt.name)
 		}
 	}
-	if d := n.cluster.View().Claim("acme", "get.acme.test"); d == nil || d.State.Serves() {
-		t.Errorf("got %+v, want a domain that isn't served before its DNS records are verified", d)
-	}
+	d := n.cluster.View().Claim("acme", "get.acme.test")
+	require.NotNil(t, d, "acme's claim of get.acme.test")
+	assert.False(t, d.State.Serves(), "the domain is served before its DNS records are verified; state: %s", d.State)
 
 	file := n.request(kim, "GET", "/v1/export", "").expect(t, 200, "name: cli").expect(t, 200, "build: version").text
 	for _, others := range []string{"orbit", "zeppelin", "lou", "users:"} {
@@ -73,9 +77,9 @@ func TestOwnersApplyAndExportTheirObjects(t *testing.T) {
 		}
 	}
 	n.request(kim, "POST", "/v1/apply?name=c.yaml&prune=true", file).expect(t, 200, "no changes")
-	if got := n.request(mia, "GET", "/v1/export", ""); got.StatusCode != 200 || strings.Contains(got.text, "name: cli") {
-		t.Errorf("export by a member: %d %s", got.StatusCode, got.text)
-	}
+	got := n.request(mia, "GET", "/v1/export", "")
+	assert.Equal(t, 200, got.StatusCode, "export by a member: status; body: %s", got.text)
+	assert.NotContains(t, got.text, "name: cli", "export by a member")
 }
 
 // mia has a permission for p-shared, but not for lou's other package.
@@ -85,9 +89,8 @@ func TestReportsOfASharedPackage(t *testing.T) {
 	mia := n.token("mia", `"read","export"`)
 	for _, report := range []string{"totals?", "series?", "top?by=version&", "breakdown?by=country&", "coverage?"} {
 		for query, want := range map[string]int{"package=p-shared": 200, "package=shared": 200, "": 422, "package=p-secret": 422, "package=zeppelin-secret": 422, "package=p-shared&filter=package%3Dzeppelin-secret": 422} {
-			if got := n.request(mia, "GET", "/v1/reports/lou/"+report+query, ""); got.StatusCode != want {
-				t.Errorf("%s%s: %d %s", report, query, got.StatusCode, got.text)
-			}
+			got := n.request(mia, "GET", "/v1/reports/lou/"+report+query, "")
+			assert.Equal(t, want, got.StatusCode, "%s%s: status; body: %s", report, query, got.text)
 		}
 	}
 	const days = "?start_date=2026-11-01&end_date=2026-11-02"
@@ -97,8 +100,8 @@ func TestReportsOfASharedPackage(t *testing.T) {
 		"/v2/packages/lou/p-secret/events" + days: 404, "/v2/tracking-pixels/lou/events" + days: 404, "/v2/companies/lou/x.example/events" + days: 404,
 		"/v2/packages/orbit/events" + days: 404, "/v1/reports/orbit/totals?package=p-orbit": 404,
 	} {
-		if got := n.request(mia, "GET", path, ""); got.StatusCode != want || strings.Contains(got.text, "zeppelin") {
-			t.Errorf("%s: %d %s", path, got.StatusCode, got.text)
-		}
+		got := n.request(mia, "GET", path, "")
+		assert.Equal(t, want, got.StatusCode, "%s: status; body: %s", path, got.text)
+		assert.NotContains(t, got.text, "zeppelin", path)
 	}
 }

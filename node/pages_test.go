@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -26,9 +27,10 @@ func TestBadgesShowDownloads(t *testing.T) {
 	r := startTestNode(t)
 	download(t, r, 3)
 	pkg := r.cluster.View().PackageByName("acme", "file", "rocket")
-	if got, err := r.downloadsByVersion(t.Context(), pkg, 2); err != nil || !maps.Equal(got, map[string]int64{"1": 3}) {
-		t.Errorf("got the downloads %v by version, %v", got, err)
-	}
+	got, err := r.downloadsByVersion(t.Context(), pkg, 2)
+	require.NoError(t, err)
+	assert.Equal(t, map[string]int64{"1": 3}, got, "downloads by version")
+
 	for _, c := range []struct {
 		name, host, path string
 		status           int
@@ -166,9 +168,7 @@ func TestSessionsInACluster(t *testing.T) {
 					t.Errorf("%s: %s is %q, want %q", path, name, got, want)
 				}
 			}
-			if csp := p.Header.Get("Content-Security-Policy"); strings.Contains(csp, "unsafe") {
-				t.Errorf("%s: %s", path, csp)
-			}
+			assert.NotContains(t, p.Header.Get("Content-Security-Policy"), "unsafe", "Content-Security-Policy of %s", path)
 		}
 	})
 

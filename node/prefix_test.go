@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -48,9 +50,9 @@ func TestAdminPagesBelowAPrefix(t *testing.T) {
 			link, form, _ := strings.Cut(n.post("/v1/sign-in-links", "{}").URL, "?")
 			// The client follows the redirect to the first page.
 			got := send(t, client, "POST", link, form, "Content-Type", "application/x-www-form-urlencoded").expect(t, http.StatusOK, "")
-			if link != proxy+prefix+"/sign-in/link" || got.Request.URL.Path != prefix+"/" {
-				t.Fatalf("the link %s leads to %s", link, got.Request.URL)
-			}
+			require.Equal(t, proxy+prefix+"/sign-in/link", link, "sign-in link")
+			require.Equal(t, prefix+"/", got.Request.URL.Path, "page after signing in")
+
 			if removes || !testing.Short() { // the pages are the same
 				for _, page := range crawl(t, "href|src", get, prefix+"/") {
 					page.expect(t, http.StatusOK, "")

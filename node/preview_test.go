@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/node/api"
@@ -62,22 +62,32 @@ func TestPendingDomainIsPreviewedOnlyForItsOwner(t *testing.T) {
 	n.post("/v1/users", `{"name":"lee"}`)
 	stranger := n.token("lee", "")
 
-	for _, tt := range []struct{ token, client, url, want string }{
-		{token, "", "https://get.acme.test/dl/1.0/rocket.tgz", "acme /dl/{version}/rocket.tgz 302 https://files.acme.test/1.0.tgz"},
-		{token, "CN", "https://get.acme.test/dl/1.0/rocket.tgz", "acme /dl/{version}/rocket.tgz 302 https://cn.acme.test/1.0.tgz"},
-		{token, "", "http://get.acme.test/stable", "acme /stable 302 https://files.acme.test/2.0.tgz"},
-		{token, "", "https://get.acme.test/ping", "acme /ping 200"},
-		{token, "", "https://get.acme.test/", "acme front page 200"},
-		{token, "", "https://get.acme.test/missing", "acme 404"},
-		{token, "", "https://acme.gateway.gateway.test/kite/1.0.tgz", "acme /kite/{version}.tgz 302 https://files.acme.test/kite/1.0.tgz"},
-		{stranger, "", "https://get.acme.test/stable", "404"},
-		{stranger, "", "https://acme.gateway.gateway.test/kite/1.0.tgz", "404"},
+	const (
+		rocket, rocketRoute = "https://get.acme.test/dl/1.0/rocket.tgz", "/dl/{version}/rocket.tgz"
+		kite                = "https://acme.gateway.gateway.test/kite/1.0.tgz"
+	)
+	type result struct {
+		owner, route string
+		status       int
+		location     string
+	}
+	for name, tt := range map[string]struct {
+		token, client, url string
+		want               result
+	}{
+		"download":     {token: token, url: rocket, want: result{"acme", rocketRoute, 302, "https://files.acme.test/1.0.tgz"}},
+		"mirror":       {token: token, client: "CN", url: rocket, want: result{"acme", rocketRoute, 302, "https://cn.acme.test/1.0.tgz"}},
+		"fixed path":   {token: token, url: "http://get.acme.test/stable", want: result{"acme", "/stable", 302, "https://files.acme.test/2.0.tgz"}},
+		"no redirect":  {token: token, url: "https://get.acme.test/ping", want: result{owner: "acme", route: "/ping", status: 200}},
+		"front page":   {token: token, url: "https://get.acme.test/", want: result{owner: "acme", route: "front page", status: 200}},
+		"no route":     {token: token, url: "https://get.acme.test/missing", want: result{owner: "acme", status: 404}},
+		"default host": {token: token, url: kite, want: result{"acme", "/kite/{version}.tgz", 302, "https://files.acme.test/kite/1.0.tgz"}},
+
+		"pending domain, for a stranger": {token: stranger, url: "https://get.acme.test/stable", want: result{status: 404}},
+		"default host, for a stranger":   {token: stranger, url: kite, want: result{status: 404}},
 	} {
 		p := n.previews(tt.token, api.PreviewQuery{Client: tt.client, Requests: []api.PreviewRequest{{URL: tt.url}}})[0]
-		got := strings.Join(strings.Fields(fmt.Sprintln(p.Owner, p.Route, p.Answer.Status, p.Answer.Location)), " ")
-		if got != tt.want {
-			t.Errorf("%s: got %q, want %q", tt.url, got, tt.want)
-		}
+		assert.Equal(t, tt.want, result{p.Owner, p.Route, p.Answer.Status, p.Answer.Location}, "%s: preview of %s", name, tt.url)
 	}
 
 	// Events are stored in their order, so those of previews would be there before this one.
@@ -90,9 +100,8 @@ func TestComparisonWithAnOldServer(t *testing.T) {
 	n, token := startWithPendingDomain(t)
 
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.HasPrefix(r.Host, "get.acme.test:") || r.Header.Get("Authorization") != "" {
-			t.Errorf("the old server got the host %s and %v", r.Host, r.Header)
-		}
+		assert.Regexp(t, `^get\.acme\.test:`, r.Host, "host sent to the old server")
+		assert.Empty(t, r.Header.Get("Authorization"), "Authorization sent to the old server")
 
 		switch r.URL.Path {
 		case "/stable":
@@ -160,10 +169,9 @@ packages:
 
 	requests := []api.PreviewRequest{{URL: "https://get.acme.test/page.html"}, {URL: "https://get.acme.test/typo.html"}}
 	got := n.previews(n.token("kim", `"read"`), api.PreviewQuery{Requests: requests})
-	if page := got[0].Answer; page.Type != "text/plain" || page.Size != int64(len("<html>")) {
-		t.Errorf("the page: got %+v", page)
-	}
-	if typo := got[1].Answer; !typo.LacksFile {
-		t.Errorf("the missing file: got %+v", typo)
-	}
+	page := got[0].Answer
+	assert.Equal(t, "text/plain", page.Type, "media type of the page")
+	assert.Equal(t, int64(len("<html>")), page.Size, "size of the page")
+
+	assert.True(t, got[1].Answer.LacksFile, "the answer must report the missing file: %+v", got[1].Answer)
 }

@@ -145,7 +145,7 @@ func sendMarkedEvents(t *testing.T, r *testNode) (sent int) {
 	request := func(method, target, body string, header ...string) {
 		status := send(t, nil, method, "http://"+r.GatewayAddress()+target, body, append(header, "Host", "get.acme.test")...).StatusCode
 		if status >= http.StatusBadRequest {
-			t.Fatalf("%s %s %s: status %d", method, target, body, status)
+			t.Fatalf("%s %s %s: got status %d, want a success", method, target, body, status)
 		}
 	}
 

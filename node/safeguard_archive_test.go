@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
@@ -80,9 +81,7 @@ func (n *testNode) refusesArchive(value safeguard.Archive, want string) {
 	if err == nil {
 		err = n.archiveService().Test(n.t.Context(), value, "")
 	}
-	if err == nil || !strings.Contains(err.Error(), want) {
-		n.t.Errorf("got %v, want %q", err, want)
-	}
+	assert.ErrorContains(n.t, err, want)
 }
 
 func TestARestoredNodeContinuesTheCatalogsArchiveOnceItIsResumed(t *testing.T) {
@@ -95,9 +94,12 @@ func TestARestoredNodeContinuesTheCatalogsArchiveOnceItIsResumed(t *testing.T) {
 
 	restored := startRestored(t, restore.Source{Location: filepath.Join(dir, "a"), Passphrase: sharedPassword}, t.TempDir())
 	restored.awaitEvents(3)
-	if own, err := restored.ownArchive(); err != nil || own.Bucket.URL != "" || restored.isArchived() || len(restored.archiveFaults()) > 0 {
-		t.Errorf("the paused archive is in use: %v, %v", err, restored.archiveFaults())
-	}
+	own, err := restored.ownArchive()
+	require.NoError(t, err)
+	assert.Empty(t, own.Bucket.URL, "bucket in use while the archive is paused")
+	assert.False(t, restored.isArchived(), "the node counts as archived while the archive is paused")
+	assert.Empty(t, restored.archiveFaults(), "faults while the archive is paused")
+
 	restored.useArchive(at("a", ""))
 
 	revoked := at("a", restored.id)
@@ -105,9 +107,9 @@ func TestARestoredNodeContinuesTheCatalogsArchiveOnceItIsResumed(t *testing.T) {
 	restored.storeArchive(revoked)
 	awaitText(t, "Credential=***", restored.log.String)
 	faults := restored.archiveFaults()
-	if len(faults) != 1 || faults[0].At.IsZero() || strings.Contains(fmt.Sprint(faults, restored.log), revoked.AccessKey) {
-		t.Errorf("got %+v, want one fault with its time, and the key nowhere", faults)
-	}
+	require.Len(t, faults, 1, "faults with a revoked key")
+	assert.False(t, faults[0].At.IsZero(), "the fault has no time")
+	assert.NotContains(t, fmt.Sprint(faults, restored.log), revoked.AccessKey, "the key must be in neither the faults nor the log")
 
 	require.NoError(t, restored.Stop())
 	restarted := startTestNode(t, behindProxy, func(c *config.Config) { c.DataDir = restored.settings.DataDir })
@@ -159,9 +161,7 @@ func TestAnOlderBackupLosesNeitherThePassphraseNorTheEventsOfTheArchive(t *testi
 	require.NoError(t, restored.Stop())
 	merged := startRestored(t, eventsOf(t, current), restored.settings.DataDir)
 	merged.awaitEvents(3)
-	if got := merged.leftoverFaults(); len(got) > 0 {
-		t.Errorf("after the merge: got %+v", got)
-	}
+	assert.Empty(t, merged.leftoverFaults(), "faults about leftovers after the merge")
 }
 
 func TestARestoredNodeReturnsFromAnotherPrefixAsTheTestAdvises(t *testing.T) {
@@ -258,9 +258,7 @@ func TestUnusableArchivesAreRefused(t *testing.T) {
 		n.refusesArchive(value, want)
 	}
 
-	if got := n.archiveService().Status(t.Context()).ReplacedOn; !slices.Equal(got, []string{"flagged"}) {
-		t.Errorf("flags replace the setting on %v", got)
-	}
+	assert.Equal(t, []string{"flagged"}, n.archiveService().Status(t.Context()).ReplacedOn, "nodes whose flags replace the setting")
 }
 
 func TestSavesAndImportsOnAnotherNodeUpdateTheArchive(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
@@ -23,9 +23,9 @@ func TestWebhooksWorkWhileOnlyTheArchiveIsPaused(t *testing.T) {
 	op, err := safeguard.Save(n.cluster.View(), foreignSealer{n.cluster.Sealer()}, safeguard.Archive{URL: hook.URL + "/bucket", Node: n.id})
 	require.NoError(t, err)
 	n.propose(op)
-	if got := n.pausedSafeguards(); got == "" || strings.Contains(got, "messages wait") {
-		t.Errorf("got %q, want a pause without waiting messages", got)
-	}
+	got := n.pausedSafeguards()
+	assert.NotEmpty(t, got, "notice of the pause")
+	assert.NotContains(t, got, "messages wait", "notice of the pause")
 
 	operator := n.cluster.View().OwnerID("operator")
 	require.NoError(t, n.notify.Subscribe(t.Context(), n.auditActor(), &notify.Subscription{

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
@@ -75,9 +76,9 @@ func TestMailAndHeartbeatWaitWhilePausedAndWorkOnALaterLeader(t *testing.T) {
 
 	leader().must("POST", notifications, strings.Replace(byMail, "kim@", "later@", 1))
 	awaitText(t, "later@example.org", mails.String)
-	if got := first.mailService().Status(t.Context()); !got.LastSuccess.After(handedOver) || got.Problem != "" {
-		t.Errorf("got %+v, want the later leader's success", got)
-	}
+	got := first.mailService().Status(t.Context())
+	assert.True(t, got.LastSuccess.After(handedOver), "the last mail was sent at %v, want it after the handover at %v", got.LastSuccess, handedOver)
+	assert.Empty(t, got.Problem, "problem of the mail service")
 
 	require.NoError(t, first.mailService().Test(t.Context(), mail, "tester@example.org"))
 	awaitText(t, "tester@example.org", mails.String)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -154,7 +155,7 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 		}
 		if got.StatusCode >= 500 || strings.Contains(strings.ToLower(got.text+got.Header.Get("Location")), "zeppelin") {
 			at := strings.Index(strings.ToLower(got.text), "zeppelin")
-			t.Errorf("%s %s %s: %s ...%.200s", method, path, values.Encode(), got.Status, got.text[max(0, at-100):])
+			t.Errorf("%s %s %s shows another organization's data: %s ...%.200s", method, path, values.Encode(), got.Status, got.text[max(0, at-100):])
 		}
 	}
 	pages := pagesOfOrbit(t)
@@ -202,9 +203,9 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 		"/packages/orbit/file/kite", "/v2/packages/orbit", "/v2/packages/orbit/overview", "/v2/packages/orbit/events?start_date=" + today + "&end_date=" + today, "/v2/packages/orbit/p-kite/permissions",
 		"/v1/reports/orbit/top?by=package&package=kite", "/sql?owner=orbit",
 	} {
-		if got := b.ask(n, http.MethodGet, path, nil); got.StatusCode != http.StatusOK || strings.Contains(got.text, "zeppelin") {
-			t.Errorf("%s: %s %.500s", path, got.Status, got.text)
-		}
+		got := b.ask(n, http.MethodGet, path, nil)
+		assert.Equal(t, http.StatusOK, got.StatusCode, "%s: status; body: %.500s", path, got.text)
+		assert.NotContains(t, got.text, "zeppelin", path)
 	}
 	for e := range n.cluster.View().Audit(catalog.AuditQuery{Owner: "orbit"}) {
 		if e.Version > before && !strings.Contains(e.ID+e.After, "p-kite") {
@@ -230,11 +231,11 @@ packages: [{owner: orbit, name: app, type: docker, backend_registry: "` + host +
 	for _, tt := range []struct {
 		name, organization string
 		operator, shown    bool
-	}{{"kim", "acme", false, false}, {"lou", "orbit", false, true}, {"root", "acme", true, true}} {
+	}{{name: "kim", organization: "acme"}, {name: "lou", organization: "orbit", shown: true}, {name: "root", organization: "acme", operator: true, shown: true}} {
 		n.post("/v1/users", fmt.Sprintf(`{"name":%q,"password":%q,"operator":%t}`, tt.name, sharedPassword, tt.operator))
 		n.post("/v2/organizations/"+tt.organization+"/members", fmt.Sprintf(`{"username":%q,"role":"member"}`, tt.name))
-		if p := n.signIn(tt.name).ask(n, http.MethodGet, "/", nil); p.StatusCode != http.StatusOK || strings.Contains(p.text, "tokens.example") != tt.shown {
-			t.Errorf("%s of %s: got %s, problem shown: %t, want %t", tt.name, tt.organization, p.Status, !tt.shown, tt.shown)
-		}
+		p := n.signIn(tt.name).ask(n, http.MethodGet, "/", nil)
+		assert.Equal(t, http.StatusOK, p.StatusCode, "%s of %s: status", tt.name, tt.organization)
+		assert.Equal(t, tt.shown, strings.Contains(p.text, "tokens.example"), "whether %s of %s sees the problem of orbit's registry", tt.name, tt.organization)
 	}
 }

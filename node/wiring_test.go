@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access/providertest"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
 	"github.com/tallygate/tallygate/node/config"
 )
@@ -46,7 +47,7 @@ func TestEverySettingHasItsEffect(t *testing.T) {
 	w.start(wires)
 	for _, row := range wires {
 		var got string
-		limit := patience
+		limit := testwait.Timeout
 		if t.Failed() {
 			limit = 3 * time.Second // the nodes have had enough time to start
 		}
@@ -246,7 +247,7 @@ func (w *world) nameWires() []wiring {
 		return func() string {
 			q := new(dns.Msg).SetQuestion(name+".", qtype).SetEdns0(1232, false)
 			q.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.ParseIP(client)}}
-			answer, _, err := (&dns.Client{Net: "tcp", Timeout: patience}).Exchange(q, first.names.Load().Address())
+			answer, _, err := (&dns.Client{Net: "tcp", Timeout: testwait.Timeout}).Exchange(q, first.names.Load().Address())
 			require.NoError(t, err)
 			return fmt.Sprint(answer.Answer)
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -222,22 +223,22 @@ func (w *world) startNATS(certificates []tls.Certificate) {
 		"-----BEGIN USER NKEY SEED-----\n" + string(seed) + "\n------END USER NKEY SEED------\n")
 	server, err := natsserver.NewServer(&natsserver.Options{
 		Host: "127.0.0.1", Port: natsserver.RANDOM_PORT, NoSigs: true, JetStream: true, StoreDir: w.t.TempDir(), AlwaysEnableNonce: true,
-		TLSConfig: &tls.Config{Certificates: certificates, ClientAuth: tls.RequestClientCert}, TLSTimeout: patience.Seconds(), AuthTimeout: patience.Seconds(),
+		TLSConfig: &tls.Config{Certificates: certificates, ClientAuth: tls.RequestClientCert}, TLSTimeout: testwait.Timeout.Seconds(), AuthTimeout: testwait.Timeout.Seconds(),
 		CustomClientAuthentication: w,
 	})
 	require.NoError(w.t, err)
 	server.Start()
 	w.t.Cleanup(func() { server.Shutdown(); server.WaitForShutdown() })
-	if !server.ReadyForConnections(patience) {
+	if !server.ReadyForConnections(testwait.Timeout) {
 		w.t.Fatal("the NATS server has not started")
 	}
 	w.nats = server.ClientURL()
-	conn, err := nats.Connect(w.nats, nats.Timeout(patience))
+	conn, err := nats.Connect(w.nats, nats.Timeout(testwait.Timeout))
 	require.NoError(w.t, err)
 	w.t.Cleanup(conn.Close)
 	_, err = conn.Subscribe("$JS.API.STREAM.>", func(m *nats.Msg) { fmt.Fprintf(&w.log, "stream %s\n", m.Data) })
 	require.NoError(w.t, err)
-	require.NoError(w.t, conn.FlushTimeout(patience))
+	require.NoError(w.t, conn.FlushTimeout(testwait.Timeout))
 }
 
 // Check implements [natsserver.Authentication].
