@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -26,17 +27,18 @@ func TestConflictingChangeReturnsTheCurrentPackage(t *testing.T) {
 		t.Fatal("no ETag")
 	}
 	first := env.as("ann", "PUT", acme+"/npm", `{"type":"npm","name":"@acme/ui","website":"one.example"}`, "If-Match", read)
-	if first.Code != 200 || first.Header().Get("ETag") == read {
-		t.Fatalf("got status %d: %s", first.Code, first.Body)
-	}
+	require.Equal(t, 200, first.Code, "status; body: %s", first.Body)
+	require.NotEqual(t, read, first.Header().Get("ETag"), "ETag after a change")
+
 	second := env.as("bob", "PUT", acme+"/npm", `{"type":"npm","name":"@acme/ui","website":"two.example"}`, "If-Match", read)
 	if second.expect(t, 409, `"code":"version-mismatch"`, `"website":"one.example"`); second.Header().Get("ETag") != first.Header().Get("ETag") {
 		t.Fatalf("got %v, want the ETag of the current package", second.Header())
 	}
 	env.as("bob", "PUT", acme+"/npm", `{"type":"npm","name":"@acme/ui","website":"two.example"}`, "If-Match", "W/"+second.Header().Get("ETag")).expect(t, 200)
-	if gone := env.as("ann", "DELETE", acme+"/npm", "", "If-Match", read); gone.Code != 409 || env.catalog.View().Package("npm") == nil {
-		t.Errorf("delete with an old ETag: got status %d, want 409", gone.Code)
-	}
+	gone := env.as("ann", "DELETE", acme+"/npm", "", "If-Match", read)
+	assert.Equal(t, 409, gone.Code, "delete with an old ETag: status; body: %s", gone.Body)
+	assert.NotNil(t, env.catalog.View().Package("npm"), "package after a deletion with an old ETag")
+
 	env.as("ann", "DELETE", acme+"/npm", "", "If-Match", "yesterday's").expect(t, 422)
 	env.as("ann", "DELETE", acme+"/npm", "", "If-Match", `"0"`).expect(t, 422)
 	env.as("ann", "DELETE", acme+"/npm", "", "If-Match", "*").expect(t, 204)
@@ -86,9 +88,7 @@ func TestChangeIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	env.as("ann", "POST", acme+"/file/routes", `{"incoming_path":"/first"}`)
 	env.api.opts.Catalog = behind
 	env.as("bob", "POST", acme+"/file/routes", `{"incoming_path":"/second"}`).expect(t, 201)
-	if got := paths(env.catalog.View()); got != "/dl/{version} /first /second" {
-		t.Errorf("got routes %s", got)
-	}
+	assert.Equal(t, "/dl/{version} /first /second", paths(env.catalog.View()), "routes")
 }
 
 func paths(v *catalog.View) string {
@@ -156,14 +156,14 @@ func TestPaging(t *testing.T) {
 		if first == "/v1/audit?owner=acme" {
 			paged = paged[:min(len(paged), defaultPerPage)]
 		}
-		if !slices.Equal(whole, paged) || len(whole) == 0 {
-			t.Errorf("%s:\nwithout paging: %v\nwith paging: %v", first, whole, paged)
-		}
+		require.NotEmpty(t, whole, "%s without paging", first)
+		assert.Equal(t, whole, paged, "%s with paging", first)
 	}
 	got := env.as("ann", "GET", "/v2/packages/acme?after=acme%2Fapp&type=docker", "")
-	if list := items(got.json(t)); len(list) != 1 || !strings.Contains(list[0], "acme/other") {
-		t.Errorf("a name as cursor: got %v, want acme/other", list)
-	}
+	list := items(got.json(t))
+	require.Len(t, list, 1, "packages after the cursor acme/app")
+	assert.Contains(t, list[0], "acme/other", "package after the cursor acme/app")
+
 	env.as("ann", "GET", "/v2/users/ann/organizations?organization_id=org-acme", "").expect(t, 200, `"results":[]`)
 	env.as("ann", "GET", "/v1/reports/acme/totals?package=rocket", "").expect(t, 422, "several packages")
 }
@@ -191,26 +191,25 @@ func nextOf(v any) string {
 
 func TestTransferPackage(t *testing.T) {
 	env := newTestEnv(t)
-	if got := env.as("ann", "POST", acme+"/npm/transfer", `{"owner":"ann"}`); got.Code != 200 || env.catalog.View().Package("npm").Owner != "ann" {
-		t.Errorf("got status %d: %s", got.Code, got.Body)
-	}
+	env.as("ann", "POST", acme+"/npm/transfer", `{"owner":"ann"}`).expect(t, 200)
+	assert.Equal(t, "ann", env.catalog.View().Package("npm").Owner, "owner after the transfer")
+
 	env.as("bob", "POST", acme+"/hackage/transfer", `{"owner":"bob"}`).expect(t, 200)
 	for name, tt := range map[string]struct {
 		user, path, to string
 		status         int
 	}{
-		"to a missing owner":                       {"ann", acme + "/hackage", "nobody", 422},
-		"to another organization":                  {"ann", acme + "/hackage", "globex", 422},
-		"by an admin, to another user":             {"bob", acme + "/hackage", "ann", 422},
-		"by the owner, to where they are a member": {"cid", "/v2/packages/cid/own", "acme", 403},
-		"with a domain that another package uses":  {"ann", acme + "/file", "ann", 422},
+		"to a missing owner":                       {user: "ann", path: acme + "/hackage", to: "nobody", status: 422},
+		"to another organization":                  {user: "ann", path: acme + "/hackage", to: "globex", status: 422},
+		"by an admin, to another user":             {user: "bob", path: acme + "/hackage", to: "ann", status: 422},
+		"by the owner, to where they are a member": {user: "cid", path: "/v2/packages/cid/own", to: "acme", status: 403},
+		"with a domain that another package uses":  {user: "ann", path: acme + "/file", to: "ann", status: 422},
 	} {
 		// Each case needs a new catalog, because a transfer would affect the next one.
 		env := newTestEnv(t)
 		env.apply(catalog.Op{Package: &catalog.Package{ID: "own", Owner: "cid", Name: "own", Type: catalog.NPM}})
-		if got := env.as(tt.user, "POST", tt.path+"/transfer", `{"owner":"`+tt.to+`"}`); got.Code != tt.status {
-			t.Errorf("%s: %d %s", name, got.Code, got.Body)
-		}
+		got := env.as(tt.user, "POST", tt.path+"/transfer", `{"owner":"`+tt.to+`"}`)
+		assert.Equal(t, tt.status, got.Code, "%s: status; body: %s", name, got.Body)
 	}
 }
 
@@ -219,20 +218,19 @@ func TestTransferDomainsOfAPackage(t *testing.T) {
 	owner := func(env *testEnv, name string) string { return env.catalog.View().ServingDomain(name).Owner }
 	env := newTestEnv(t)
 	env.as("ann", "POST", acme+"/file/transfer", `{"owner":"ann"}`).expect(t, 422, "get.acme.dev also serves package acme/second")
-	if got := env.as("ann", "POST", acme+"/file/transfer", `{"owner":"ann","domains":["dl.acme.dev"]}`); got.Code != 200 || owner(env, "dl.acme.dev") != "ann" || owner(env, "get.acme.dev") != "acme" {
-		t.Errorf("got status %d: %s", got.Code, got.Body)
-	}
-	if got := env.as("ann", "PUT", acme+"/file2", `{"name":"second","owner":"ann"}`); got.Code != 200 || owner(env, "get.acme.dev") != "ann" {
-		t.Errorf("with an update: %d %s", got.Code, got.Body)
-	}
+	env.as("ann", "POST", acme+"/file/transfer", `{"owner":"ann","domains":["dl.acme.dev"]}`).expect(t, 200)
+	assert.Equal(t, "ann", owner(env, "dl.acme.dev"), "owner of the transferred domain")
+	assert.Equal(t, "acme", owner(env, "get.acme.dev"), "owner of the domain that another package uses")
+
+	env.as("ann", "PUT", acme+"/file2", `{"name":"second","owner":"ann"}`).expect(t, 200)
+	assert.Equal(t, "ann", owner(env, "get.acme.dev"), "owner of the domain after its last package has moved")
+
 	for user, want := range map[string]int{"cid": 403, "gil": 404} {
 		if got := newTestEnv(t).as(user, "PUT", acme+"/file2", `{"name":"second","owner":"`+user+`"}`); got.Code != want {
 			t.Errorf("by %s: got %d %s, want %d", user, got.Code, got.Body, want)
 		}
 	}
-	if got := newTestEnv(t).as("ann", "PUT", acme+"/file2", `{"name":"second","owner":"globex"}`); got.Code != 422 {
-		t.Errorf("to another organization: %d %s", got.Code, got.Body)
-	}
+	newTestEnv(t).as("ann", "PUT", acme+"/file2", `{"name":"second","owner":"globex"}`).expect(t, 422)
 }
 
 func TestConvertUser(t *testing.T) {
@@ -291,21 +289,21 @@ func TestNewTokenHasNoMoreRightsThanItsCreator(t *testing.T) {
 	env.do(secret, "POST", "/v1/users/ann/tokens", `{"name":"y","scopes":["write"]}`).expect(t, 403, "expire later")
 	env.do(secret, "POST", "/v1/users/ann/tokens", `{"name":"y","scopes":["write"],"expires_at":"2099-01-01T00:00:01Z"}`).expect(t, 403, "expire later")
 	child := env.do(secret, "POST", "/v1/users/ann/tokens", `{"name":"y","scopes":["write"],"expires_at":"2099-01-01T00:00:00Z"}`).expect(t, 201).field(t, "secret")
-	if env.do(secret, "DELETE", "/v1/users/ann/tokens/"+id, "").Code != 204 || env.do(secret, "DELETE", "/v1/users/ann/tokens/"+id, "").Code != 401 {
-		t.Error("the deleted token is still valid")
-	}
+	assert.Equal(t, 204, env.do(secret, "DELETE", "/v1/users/ann/tokens/"+id, "").Code, "status when a token deletes itself")
+	assert.Equal(t, 401, env.do(secret, "DELETE", "/v1/users/ann/tokens/"+id, "").Code, "status of a request with the deleted token")
+
 	env.do(child, "DELETE", acme+"/npm", "").expect(t, 401) // it has ended with its creator
 	// A token for another user would stay valid after the operator's token is revoked.
 	operator := tokenOf("root", catalog.ScopeWrite)
 	env.do(operator, "POST", "/v1/users/ann/tokens", `{"name":"x","scopes":["write"]}`).expect(t, 403)
 	env.do(operator, "POST", "/v1/users/root/tokens", `{"name":"x","scopes":["write"]}`).expect(t, 201)
-	if list := env.as("ann", "GET", "/v1/users/ann/tokens", "").Body.String(); strings.Contains(list, "secret") || strings.Contains(list, access.Hash(tokenOf("ann"))) {
-		t.Errorf("the list contains a secret: %s", list)
-	}
+	list := env.as("ann", "GET", "/v1/users/ann/tokens", "").Body.String()
+	assert.NotContains(t, list, "secret", "the list contains a secret")
+	assert.NotContains(t, list, access.Hash(tokenOf("ann")), "the list contains a secret")
+
 	for _, body := range []string{`{"name":"x"}`, `{"scopes":["read"]}`, `{"name":"x","scopes":["king"]}`, `{"name":"x","scopes":["read"],"expires_at":"2001-01-01T00:00:00Z"}`} {
-		if got := env.as("ann", "POST", "/v1/users/ann/tokens", body); got.Code != 422 && got.Code != 403 {
-			t.Errorf("%s: %d", body, got.Code)
-		}
+		got := env.as("ann", "POST", "/v1/users/ann/tokens", body)
+		assert.Contains(t, []int{403, 422}, got.Code, "status for the invalid token %s", body)
 	}
 }
 
@@ -347,9 +345,7 @@ func FuzzBodies(f *testing.F) {
 		env := newTestEnv(t)
 		op := env.api.operations[int(n)%len(env.api.operations)]
 		got := env.as("ann", op.method, rights[op.id].path, body)
-		if got.Code >= 500 {
-			t.Fatalf("%s: %d %s", got.request, got.Code, got.Body)
-		}
+		require.Less(t, got.Code, 500, "%s: status; body: %s", got.request, got.Body)
 		if got.Code >= 400 {
 			got.json(t)
 		}
@@ -374,9 +370,9 @@ func TestLinksUseTheProxyURL(t *testing.T) {
 // bob is an admin of joe's package and of acme, and ann is an owner of both.
 func TestPackageAdminCannotTransferIt(t *testing.T) {
 	env := newTestEnv(t)
-	if got := env.as("bob", "POST", "/v2/packages/joe/joes/transfer", `{"owner":"acme"}`); got.Code != 403 || env.catalog.View().Package("joes").Owner != "joe" {
-		t.Errorf("got status %d: %s", got.Code, got.Body)
-	}
+	env.as("bob", "POST", "/v2/packages/joe/joes/transfer", `{"owner":"acme"}`).expect(t, 403)
+	assert.Equal(t, "joe", env.catalog.View().Package("joes").Owner, "owner after the refused transfer")
+
 	env.as("ann", "POST", "/v2/packages/joe/joes/transfer", `{"owner":"acme"}`).expect(t, 200)
 }
 
@@ -392,9 +388,12 @@ func TestRedirectLoopsAreRejected(t *testing.T) {
 		{"/file/domains", `{"name":"new.acme.dev"}`, "get.acme.dev/there/x → new.acme.dev/there/x → new.acme.dev/there/x"},
 	} {
 		got := env.as("ann", "POST", acme+tt.path, tt.body)
-		if wrong := got.Code != 201; wrong != (tt.want != "") || !strings.Contains(got.Body.String(), tt.want) {
-			t.Errorf("%s %s: %d %s, want %q", tt.path, tt.body, got.Code, got.Body, tt.want)
+		if tt.want == "" {
+			got.expect(t, 201)
+			continue
 		}
+		assert.NotEqual(t, 201, got.Code, "%s: status", got.request)
+		assert.Contains(t, got.Body.String(), tt.want, got.request)
 	}
 }
 
@@ -435,9 +434,9 @@ func TestMirrorsAreKeptUnlessSent(t *testing.T) {
 		{put + `,"mirrors":[{"for":["China"],"origin":"cn.example"}]}`, 422, `mirrors[0].for[0]`},
 		{put + `,"mirrors":[]}`, 200, ""},
 	} {
-		a := env.as("bob", "PUT", acme+"/docker", tt.body)
-		if body := a.Body.String(); a.Code != tt.code || !strings.Contains(body, tt.want) || tt.want == "" && strings.Contains(body, "mirrors") {
-			t.Errorf("%s: %d %s", tt.body, a.Code, body)
+		got := env.as("bob", "PUT", acme+"/docker", tt.body).expect(t, tt.code, tt.want)
+		if tt.want == "" {
+			assert.NotContains(t, got.Body.String(), "mirrors", got.request)
 		}
 	}
 	const python = `{"name":"skates","repository_url":"https://pypi.org/simple/"`
@@ -471,14 +470,16 @@ func TestChangeGivesUpIfOthersAreAlwaysFirst(t *testing.T) {
 func TestTimesOfTokens(t *testing.T) {
 	env := newTestEnv(t)
 	used := time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)
-	if got := showToken(nil, &catalog.Token{LastUsedAt: used}); got.ExpiresAt != nil || got.LastUsed == nil || !time.Time(*got.LastUsed).Equal(used) {
-		t.Errorf("got %+v, want a used token that never expires", got)
-	}
+	got := showToken(nil, &catalog.Token{LastUsedAt: used})
+	assert.Nil(t, got.ExpiresAt, "ExpiresAt")
+	require.NotNil(t, got.LastUsed, "LastUsed")
+	assert.WithinDuration(t, used, time.Time(*got.LastUsed), 0, "LastUsed")
+
 	// A token that a person creates ends with no other.
 	ann := env.signIn("ann")
 	env.api.opts.Identify = func(*http.Request) access.Identity { return ann }
 	id := env.as("", "POST", "/v1/users/ann/tokens", `{"name":"ci","scopes":["sql"]}`).expect(t, 201, `"name":"ci","scopes":["sql"]`, "!expires_at", "!last_used_at").field(t, "id")
-	if token, _ := env.catalog.View().Object(catalog.KindToken, id).(*catalog.Token); token == nil || token.MadeBy != "" {
-		t.Errorf("got %+v", token)
-	}
+	token, _ := env.catalog.View().Object(catalog.KindToken, id).(*catalog.Token)
+	require.NotNil(t, token, "stored token")
+	assert.Empty(t, token.MadeBy, "parent of a token that a person created")
 }

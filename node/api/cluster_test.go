@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // openCluster opens a member of a cluster in this process, with real sockets. It also returns the path
@@ -85,8 +87,9 @@ func testPermissionsOnAFollower(t *testing.T, env *testEnv, nodes []*cluster.Clu
 	want := nodes[0].View()
 	for i, c := range nodes {
 		waitForVersion(t, c, want.Version())
-		if got := c.View(); got.Version() == want.Version() && (got.Digest() != want.Digest() || got.AuditCount() != want.AuditCount()) {
-			t.Errorf("the catalog or the audit log of node %d differs", i)
+		if got := c.View(); got.Version() == want.Version() {
+			assert.Equal(t, want.Digest(), got.Digest(), "digest of the catalog of node %d", i)
+			assert.Equal(t, want.AuditCount(), got.AuditCount(), "audit entries of node %d", i)
 		}
 	}
 }
@@ -94,14 +97,12 @@ func testPermissionsOnAFollower(t *testing.T, env *testEnv, nodes []*cluster.Clu
 // waitForVersion waits until a member has a version of the catalog.
 func waitForVersion(t *testing.T, c *cluster.Cluster, version uint64) {
 	t.Helper()
-	deadline := time.After(time.Minute)
-	for c.View().Version() < version {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-deadline:
-			t.Fatalf("a member has version %d after a minute, want %d", c.View().Version(), version)
+	testwait.For(t, "a member to catch up", func() error {
+		if got := c.View().Version(); got < version {
+			return fmt.Errorf("it has version %d, want %d", got, version)
 		}
-	}
+		return nil
+	})
 }
 
 // If three clients change the same version of an object, one succeeds, and the others get the new
@@ -129,19 +130,18 @@ func testConcurrentChanges(t *testing.T, env *testEnv, nodes []*cluster.Cluster)
 			case 200:
 				won = append(won, fmt.Sprint(m["website"]))
 			case 409:
-				if current, _ := m["current"].(map[string]any); current["website"] == nil || got.Header().Get("ETag") == tag {
-					t.Errorf("the conflict doesn't contain the current version: %s", got.Body)
-				}
+				current, _ := m["current"].(map[string]any)
+				assert.NotNil(t, current["website"], "current website in the conflict %s", got.Body)
+				assert.NotEqual(t, tag, got.Header().Get("ETag"), "the conflict must have the current ETag")
 			default:
-				t.Fatalf("got status %d: %s", got.Code, got.Body)
+				t.Fatalf("got status %d, want 200 or 409: %s", got.Code, got.Body)
 			}
 		}
 		for _, c := range nodes {
 			waitForVersion(t, first, c.View().Version())
 		}
-		if now := first.View().Package("npm").Website; len(won) != 1 || won[0] != now {
-			t.Errorf("successful changes %v, but the website is %s", won, now)
-		}
+		require.Len(t, won, 1, "successful changes")
+		assert.Equal(t, won[0], first.View().Package("npm").Website, "stored website")
 	}
 	// Routes can be added concurrently, because this needs no version of the package.
 	const routes = 36
@@ -153,9 +153,7 @@ func testConcurrentChanges(t *testing.T, env *testEnv, nodes []*cluster.Cluster)
 		}()
 	}
 	for range routes {
-		if got := <-answers; got.Code != 201 {
-			t.Errorf("add a route: %d %.200s", got.Code, got.Body)
-		}
+		(<-answers).expect(t, 201)
 	}
 	for _, c := range nodes {
 		waitForVersion(t, first, c.View().Version())

@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // exempt has documented error codes that never occur, because there are no plans and no limits on
@@ -338,10 +341,12 @@ func TestDocumentHasTheOperationsOfTheReference(t *testing.T) {
 			return
 		}
 		declared, ok := operations[key]
-		if !ok || declared.id != op.OperationID || declared.ours {
-			t.Errorf("%s %s: ours is %q", key, op.OperationID, declared.id)
+		if !assert.True(t, ok, "%s of the reference isn't declared", key) {
 			return
 		}
+		assert.Equal(t, op.OperationID, declared.id, "ID of %s", key)
+		assert.False(t, declared.ours, "%s is in the reference, but marked as ours", key)
+
 		delete(operations, key)
 		for status := range op.Responses {
 			n, _ := strconv.Atoi(status)
@@ -356,7 +361,8 @@ func TestDocumentHasTheOperationsOfTheReference(t *testing.T) {
 		}
 	}
 	got := env.do("", "GET", "/openapi.json", "")
-	if m, ok := got.json(t).(map[string]any); !ok || got.Code != 200 || m["openapi"] != "3.1.0" {
-		t.Errorf("/openapi.json: %d", got.Code)
-	}
+	m, ok := got.json(t).(map[string]any)
+	require.True(t, ok, "/openapi.json must be an object")
+	assert.Equal(t, 200, got.Code, "status of /openapi.json")
+	assert.Equal(t, "3.1.0", m["openapi"], "version of OpenAPI")
 }

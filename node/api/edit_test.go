@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/effects"
@@ -118,16 +118,19 @@ func TestEditClaimsNewDomains(t *testing.T) {
 	env := newTestEnv(t)
 	editor := NewEditor(env.api.opts)
 	require.NoError(t, editor.Edit(t.Context(), env.signIn("bob"), "request", effects.Confirmation{}, catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}))
-	if c := env.catalog.View().Claim("acme", "new.acme.dev"); c == nil || c.State != catalog.Pending || c.Code == "" {
-		t.Errorf("got claim %+v, want a pending one with a code", c)
-	}
+	c := env.catalog.View().Claim("acme", "new.acme.dev")
+	require.NotNil(t, c, "claim of new.acme.dev")
+	assert.Equal(t, catalog.Pending, c.State, "state of the claim")
+	assert.NotEmpty(t, c.Code, "verification code of the claim")
+
 	taken := filePackage("acme", "get.globex.dev")
 	taken.ID, taken.Name = "other", "other"
 	err := editor.Edit(t.Context(), env.signIn("bob"), "", effects.Confirmation{}, catalog.Op{Package: taken})
 	var refusal catalog.Refusal
-	if !errors.As(err, &refusal) || refusal[0].Field != "domains[0].name" || refusal[0].Op != 0 {
-		t.Errorf("got %v, want an error for domains[0].name", err)
-	}
+	require.ErrorAs(t, err, &refusal, "domain of another owner")
+	assert.Equal(t, "domains[0].name", refusal[0].Field, "refused field")
+	assert.Zero(t, refusal[0].Op, "index of the refused operation")
+
 	entry := (*catalog.AuditEntry)(nil)
 	for e := range env.catalog.View().AuditBefore(0) {
 		if e.ID == "new" {
@@ -135,16 +138,17 @@ func TestEditClaimsNewDomains(t *testing.T) {
 			break
 		}
 	}
-	if entry == nil || entry.Actor.Name != "bob" || entry.Actor.SessionID != "session-bob" || entry.Actor.RequestID != "request" {
-		t.Errorf("got audit entry %+v, want one by bob's session", entry)
-	}
+	require.NotNil(t, entry, "audit entry of the new package")
+	assert.Equal(t, "bob", entry.Actor.Name, "Actor.Name")
+	assert.Equal(t, "session-bob", entry.Actor.SessionID, "Actor.SessionID")
+	assert.Equal(t, "request", entry.Actor.RequestID, "Actor.RequestID")
+
 	// The claims that are added have no number among the caller's operations.
 	wrong := filePackage("acme", "one.acme.dev", "two.acme.dev")
 	wrong.ID, wrong.Name, wrong.Routes = "wrong", "", nil
 	err = editor.Refused(env.signIn("bob"), deleted(catalog.KindPixel, "pixel")(nil), catalog.Op{Package: wrong})
-	if !errors.As(err, &refusal) || refusal[0].Op != 1 {
-		t.Errorf("got %v, want an error of the second operation", err)
-	}
+	require.ErrorAs(t, err, &refusal, "package without a name")
+	assert.Equal(t, 1, refusal[0].Op, "index of the refused operation")
 }
 
 func TestConflictingEditChangesNothing(t *testing.T) {
@@ -161,24 +165,23 @@ func TestConflictingEditChangesNothing(t *testing.T) {
 		return ops
 	}
 	require.NoError(t, editor.Edit(t.Context(), env.signIn("ann"), "", effects.Confirmation{}, edit("https://one.example")[1]))
-	if err := editor.Edit(t.Context(), env.signIn("bob"), "", effects.Confirmation{}, edit("https://two.example")...); firstCode(err) != string(catalog.CodeVersionMismatch) {
-		t.Fatal(err)
-	}
-	if now := env.catalog.View(); now.Package("file2").Website != "" || now.Package("npm").Website != "https://one.example" {
-		t.Error("a part of the rejected edit was applied")
-	}
+	err := editor.Edit(t.Context(), env.signIn("bob"), "", effects.Confirmation{}, edit("https://two.example")...)
+	require.Equal(t, string(catalog.CodeVersionMismatch), firstCode(err), "code of the error %v", err)
+
+	now := env.catalog.View()
+	assert.Empty(t, now.Package("file2").Website, "website of file2 after the rejected edit")
+	assert.Equal(t, "https://one.example", now.Package("npm").Website, "website of npm after the rejected edit")
 }
 
 func TestRoutesOfAPackageHaveDifferentPaths(t *testing.T) {
 	env := newTestEnv(t)
 	add := func(body string) response { return env.as("ann", "POST", acme+"/file/routes", body) }
-	if got := add(`{"incoming_path":"/twice/{v}","outgoing_url":"https://one.example/{v}"}`); got.Code != 201 {
-		t.Fatalf("got status %d: %s", got.Code, got.Body)
-	}
-	got := add(`{"incoming_path":"/twice/{v}","outgoing_url":"https://two.example/{v}"}`)
-	if got.Code != 422 || !strings.Contains(got.Body.String(), `"item-is-duplicated"`) || !strings.Contains(got.Body.String(), "redirects to https://one.example/{v}") {
-		t.Errorf("got status %d: %s", got.Code, got.Body)
-	}
+	got := add(`{"incoming_path":"/twice/{v}","outgoing_url":"https://one.example/{v}"}`)
+	require.Equal(t, 201, got.Code, "status; body: %s", got.Body)
+
+	add(`{"incoming_path":"/twice/{v}","outgoing_url":"https://two.example/{v}"}`).
+		expect(t, 422, `"item-is-duplicated"`, "redirects to https://one.example/{v}")
+
 	// A package that already has duplicate paths can be corrected one route at a time.
 	p := *env.catalog.View().Package("file")
 	for _, id := range []string{"x1", "x2", "y1", "y2"} {
@@ -193,8 +196,9 @@ func TestOrganizationsPerUserAreLimited(t *testing.T) {
 	env.api.opts.OrganizationsPerUser = 3 // gil owns one
 	for i, want := range []int{201, 201, 422} {
 		got := env.as("gil", "POST", "/v2/organizations", fmt.Sprintf(`{"name":"gils-%d"}`, i))
-		if got.Code != want || want == 422 && !strings.Contains(got.Body.String(), "you own 3 organizations") {
-			t.Errorf("new organization %d: got %d %s, want %d", i+1, got.Code, got.Body, want)
+		got.expect(t, want)
+		if want == 422 {
+			assert.Contains(t, got.Body.String(), "you own 3 organizations", got.request)
 		}
 	}
 	env.as("gil", "POST", "/v2/users/gil/convert", `{"new_username":"gil-2"}`).expect(t, 422)
@@ -214,9 +218,9 @@ func TestEditCreatesDeletedObjectsWithTheirFormerID(t *testing.T) {
 	require.NoError(t, NewEditor(env.api.opts).Edit(t.Context(), env.signIn("bob"), "", effects.Confirmation{},
 		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "@acme/ui", Type: catalog.NPM}},
 		catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "acme", Name: "blog"}}))
-	if view := env.catalog.View(); view.Package("npm") == nil || view.Pixel("pixel2") == nil {
-		t.Error("the package or the pixel has a new ID")
-	}
+	view := env.catalog.View()
+	assert.NotNil(t, view.Package("npm"), "package with its former ID")
+	assert.NotNil(t, view.Pixel("pixel2"), "pixel with its former ID")
 }
 
 func TestEditClaimsEachDomainOnce(t *testing.T) {
@@ -233,8 +237,9 @@ func TestEditClaimsEachDomainOnce(t *testing.T) {
 				for _, ops := range edits {
 					require.NoError(t, NewEditor(env.api.opts).Edit(t.Context(), bob, "", effects.Confirmation{All: true}, ops...))
 					claim := env.catalog.View().Claim("acme", name)
-					if claim == nil || first.Domain != nil && claim.ID != first.Domain.ID {
-						t.Errorf("got the claim %+v", claim)
+					require.NotNil(t, claim, "claim of %s", name)
+					if first.Domain != nil {
+						assert.Equal(t, first.Domain.ID, claim.ID, "ID of the claim")
 					}
 				}
 			})
@@ -256,13 +261,11 @@ func TestEditsThatEndDownloadsAreShownAndNeedAConfirmation(t *testing.T) {
 
 	var unconfirmed *effects.Unconfirmed
 	err := editor.Edit(t.Context(), bob, "", effects.Confirmation{}, ending)
-	if !errors.As(err, &unconfirmed) || len(env.catalog.View().Package("file").Domains) != 2 {
-		t.Errorf("got %v, want a question and no change", err)
-	}
+	require.ErrorAs(t, err, &unconfirmed, "edit without a confirmation")
+	assert.Len(t, env.catalog.View().Package("file").Domains, 2, "domains after the unconfirmed edit")
 
 	var refused catalog.Refusal
 	err = editor.Refused(bob, ending, deleted(catalog.KindPackage, "private")(nil))
-	if !errors.As(err, &refused) || refused[0].Op != 1 {
-		t.Errorf("with a package of others: got %v, want an error of the second operation", err)
-	}
+	require.ErrorAs(t, err, &refused, "with a package of others")
+	assert.Equal(t, 1, refused[0].Op, "with a package of others: index of the refused operation")
 }

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -235,12 +234,15 @@ type response struct {
 // expect checks the status, and that the body has all parts, except those that begin with "!".
 func (a response) expect(tb testing.TB, status int, parts ...string) response {
 	tb.Helper()
-	wrong := func(part string) bool {
-		part, absent := strings.CutPrefix(part, "!")
-		return strings.Contains(a.Body.String(), part) == absent
-	}
-	if a.Code != status || slices.ContainsFunc(parts, wrong) {
-		tb.Errorf("%.300s: got %d %s, want %d with %q", a.request, a.Code, a.Body, status, parts)
+	body := a.Body.String()
+	assert.Equal(tb, status, a.Code, "status of %.300s; body: %.3000s", a.request, body)
+
+	for _, part := range parts {
+		if unwanted, ok := strings.CutPrefix(part, "!"); ok {
+			assert.NotContains(tb, body, unwanted, "response to %.300s", a.request)
+		} else {
+			assert.Contains(tb, body, part, "response to %.300s", a.request)
+		}
 	}
 	return a
 }

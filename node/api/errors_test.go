@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -44,7 +45,6 @@ func TestErrorsOfTheCluster(t *testing.T) {
 func TestRequestsWithoutAnOperation(t *testing.T) {
 	env := newTestEnv(t)
 	env.as("ann", "GET", "/v2/nothing", "").expect(t, 404, "not part of this API")
-	if got := env.as("ann", "PATCH", acme+"/npm", "").expect(t, 405).Header()["Allow"]; !slices.Equal(got, []string{"GET", "PUT", "DELETE"}) {
-		t.Errorf("got the methods %q", got)
-	}
+	allowed := env.as("ann", "PATCH", acme+"/npm", "").expect(t, 405).Header()["Allow"]
+	assert.Equal(t, []string{"GET", "PUT", "DELETE"}, allowed, "allowed methods")
 }

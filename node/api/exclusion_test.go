@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -81,9 +83,11 @@ func TestPreviewCountsAndStoresNothing(t *testing.T) {
 	env.as("bob", "POST", acmeExclusions+"/preview", `{"cidr":"192.0.2.0/24"}`).expect(t, 200, `"days":[]`, "only to new events")
 
 	asked := env.reports.selections
-	if len(asked) != 1 || fmt.Sprint(asked[0].Owner, " ", asked[0].PackageID, " ", asked[0].Filters) != "acme file [{client [curl] false }]" {
-		t.Errorf("got the selections %+v", asked)
-	}
+	require.Len(t, asked, 1, "selections that were counted")
+	assert.Equal(t, "acme", asked[0].Owner, "selected owner")
+	assert.Equal(t, "file", asked[0].PackageID, "selected package")
+	assert.Equal(t, []report.Filter{{Dimension: "client", Values: []string{"curl"}}}, asked[0].Filters, "filters of the selection")
+
 	if env.catalog.View().Version() != before {
 		t.Error("a preview changed the catalog")
 	}

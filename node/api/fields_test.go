@@ -3,11 +3,11 @@ package api
 import (
 	"encoding/json"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -31,13 +31,13 @@ func TestUnknownFieldsAreIgnoredWithAWarning(t *testing.T) {
 		}
 		body := strings.Replace(right.body, "{", `{"surprise":1,`, 1)
 		got := env.as(caller, op.method, right.path, body, "Prefer", "respond-async, handling=strict")
-		if got.Code != 422 || !strings.Contains(got.Body.String(), "surprise") || env.catalog.View().Version() != before {
-			t.Errorf("strict %s: %d %s", got.request, got.Code, got.Body)
-		}
+		assert.Equal(t, 422, got.Code, "strict %s: status; body: %s", got.request, got.Body)
+		assert.Contains(t, got.Body.String(), "surprise", "strict %s: body", got.request)
+		assert.Equal(t, before, env.catalog.View().Version(), "strict %s: version of the catalog", got.request)
+
 		got = env.as(caller, op.method, right.path, body)
-		if got.Code >= 300 || got.Header().Get("Warning") != `299 - "ignored unknown fields: surprise"` {
-			t.Errorf("%s: %d %s, warning %q", got.request, got.Code, got.Body, got.Header().Get("Warning"))
-		}
+		assert.Less(t, got.Code, 300, "%s: status; body: %s", got.request, got.Body)
+		assert.Equal(t, `299 - "ignored unknown fields: surprise"`, got.Header().Get("Warning"), "%s: Warning", got.request)
 	}
 	if tried < 20 {
 		t.Errorf("only %d operations have a body, want at least 20", tried)
@@ -47,10 +47,7 @@ func TestUnknownFieldsAreIgnoredWithAWarning(t *testing.T) {
 // A caller would take status 200 to mean that the field was set.
 func TestMisspelledFieldsAreRejected(t *testing.T) {
 	env := newTestEnv(t)
-	got := env.as("ann", "PATCH", "/v2/organizations/acme", `{"websit":"https://acme.dev"}`)
-	if got.Code != 422 || !strings.Contains(got.Body.String(), `did you mean \"website\"?`) {
-		t.Errorf("%s: %d %s", got.request, got.Code, got.Body)
-	}
+	env.as("ann", "PATCH", "/v2/organizations/acme", `{"websit":"https://acme.dev"}`).expect(t, 422, `did you mean \"website\"?`)
 }
 
 func TestFieldsOfOtherTypesAreRejected(t *testing.T) {
@@ -69,11 +66,9 @@ func TestFieldsOfOtherTypesAreRejected(t *testing.T) {
 		{"PUT", "/v2/organizations/acme/members/cid", `{"role":"member","username":"mia"}`, "username"},
 	} {
 		env := newTestEnv(t)
-		got := env.as("ann", tt.method, tt.path, tt.body)
+		got := env.as("ann", tt.method, tt.path, tt.body).expect(t, 422)
 		m, _ := got.json(t).(map[string]any)
-		if got.Code != 422 || m["field"] != tt.field {
-			t.Errorf("%s: %d %s", got.request, got.Code, got.Body)
-		}
+		assert.Equal(t, tt.field, m["field"], "%s: refused field", got.request)
 	}
 }
 
@@ -93,11 +88,10 @@ func TestResponsesCanBeUsedAsRequests(t *testing.T) {
 		object[change[0]] = change[1]
 		body, err := json.Marshal(object)
 		require.NoError(t, err)
-		got := env.as("ann", "PUT", path, string(body))
+		got := env.as("ann", "PUT", path, string(body)).expect(t, 200)
 		after, _ := got.json(t).(map[string]any)
-		if got.Code != 200 || after[change[0]] != change[1] {
-			t.Errorf("%s: %d %s", got.request, got.Code, got.Body)
-		}
+		assert.Equal(t, change[1], after[change[0]], "%s: %s in the response", got.request, change[0])
+
 		if env.catalog.View().Pixel("pixel").PackageID != "file" {
 			t.Errorf("%s: the pixel's package was removed", got.request)
 		}
@@ -122,17 +116,15 @@ func TestOnlyAdminsGetHashesOfTokensInEntries(t *testing.T) {
 func TestVariableOverrides(t *testing.T) {
 	env := newTestEnv(t)
 	env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{"build":"version"}}`).expect(t, 200, `"build":"version"`)
-	if got := env.as("bob", "PUT", "/v2/organizations/acme", `{"name":"acme","billing_email":"b@acme.dev"}`); got.Code != 200 || env.catalog.View().Organization("acme").VariableOverrides["build"] != "version" {
-		t.Errorf("an update without the field removed the overrides: %d %s", got.Code, got.Body)
-	}
-	got := env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{"build":"color"}}`)
-	if got.Code != 422 || got.field(t, "code") != string(catalog.CodeOverrideInvalid) {
-		t.Errorf("got status %d: %s", got.Code, got.Body)
-	}
+	env.as("bob", "PUT", "/v2/organizations/acme", `{"name":"acme","billing_email":"b@acme.dev"}`).expect(t, 200)
+	assert.Equal(t, "version", env.catalog.View().Organization("acme").VariableOverrides["build"], "override after an update without the field")
+
+	got := env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{"build":"color"}}`).expect(t, 422)
+	assert.Equal(t, string(catalog.CodeOverrideInvalid), got.field(t, "code"), "error code of an invalid override")
+
 	env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{" {build} ":"version","os name":"platform"}}`).expect(t, 200, `{"build":"version","os name":"platform"}`)
-	if got := env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{}}`); got.Code != 200 || len(env.catalog.View().Organization("acme").VariableOverrides) > 0 {
-		t.Errorf("an empty object didn't remove the overrides: %d %s", got.Code, got.Body)
-	}
+	env.as("bob", "PATCH", "/v2/organizations/acme", `{"variable_overrides":{}}`).expect(t, 200)
+	assert.Empty(t, env.catalog.View().Organization("acme").VariableOverrides, "overrides after an update with an empty object")
 }
 
 // Each body sets all fields. The response must have each of them, with the same value.
@@ -184,18 +176,15 @@ func TestFieldsThatFollowOthers(t *testing.T) {
 	env.as("ann", "PUT", acme+"/docker", `{"name":"acme/renamed","backend_registry":"ghcr.io"}`).expect(t, 200, `"repository_name":"acme/renamed"`)
 	env.as("ann", "PUT", acme+"/docker", `{"name":"acme/renamed","backend_registry":"ghcr.io","repository_name":"up/stream"}`).expect(t, 200)
 	env.as("ann", "PUT", acme+"/docker", `{"name":"acme/again","backend_registry":"ghcr.io"}`).expect(t, 200, `"repository_name":"up/stream"`)
-	if name := env.catalog.View().Package("docker").Image.PublicName(); name != "acme/again" {
-		t.Errorf("clients pull the renamed image as %s", name)
-	}
+	assert.Equal(t, "acme/again", env.catalog.View().Package("docker").Image.PublicName(), "public name of the renamed image")
 	env.as("ann", "PUT", acme+"/python", `{"name":"Ice.Skates","repository_url":"https://pypi.org/simple/"}`).expect(t, 200, `"project":"ice-skates"`)
 	env.as("ann", "PUT", acme+"/npm", `{"name":"x","type":"file"}`).expect(t, 422, "can't be changed")
 	env.as("ann", "PATCH", "/v2/organizations/acme", `{"description":"Makers"}`).expect(t, 200, "billing@acme.dev")
 	env.as("ann", "PUT", "/v2/organizations/acme", `{"name":"acme","billing_email":"b@acme.dev"}`).expect(t, 200, "!Makers")
 
 	events := env.as("ann", "POST", acme, `{"type":"event","name":"e","incoming_path":"/e","access_tokens":["hunter2"]}`).expect(t, 201, `"restricted":true`)
-	if got := env.catalog.View().Package(events.field(t, "id")).Events.TokenHashes; !slices.Equal(got, []string{access.Hash("hunter2")}) {
-		t.Errorf("got the hashes %q", got)
-	}
+	hashes := env.catalog.View().Package(events.field(t, "id")).Events.TokenHashes
+	assert.Equal(t, []string{access.Hash("hunter2")}, hashes, "hashes of the package's tokens")
 	env.as("ann", "POST", acme, `{"type":"event","name":"closed","incoming_path":"/c","access_tokens":[]}`).expect(t, 201, `"restricted":true`)
 
 	// Events belong to the ID, so an object that is created again gets its former one.
@@ -214,15 +203,14 @@ func TestFieldsThatFollowOthers(t *testing.T) {
 	project.Index = &catalog.PythonProject{Project: "tires", RepositoryURL: catalog.PyPI}
 	env.apply(catalog.Op{Package: &image}, catalog.Op{Package: &project})
 	env.as("ann", "PUT", acme+"/docker2", `{"name":"acme/next","backend_registry":"ghcr.io"}`).expect(t, 200)
-	if got := env.catalog.View().Package("docker2").Image; got.PublicName() != "short" || !got.AlwaysProxy {
-		t.Errorf("got image %+v", got)
-	}
+	got := env.catalog.View().Package("docker2").Image
+	assert.Equal(t, "short", got.PublicName(), "public name of the renamed image")
+	assert.True(t, got.AlwaysProxy, "the renamed image must keep AlwaysProxy")
+
 	env.as("ann", "PUT", acme+"/python2", `{"name":"rims","repository_url":"https://pypi.org/simple/"}`).expect(t, 200, `"project":"tires"`)
 	env.as("ann", "PUT", acme+"/python2", `{"name":"rims","repository_url":""}`).expect(t, 422, "must not be empty")
 	made := env.as("ann", "POST", acme, `{"type":"docker","name":"mine","backend_registry":"ghcr.io","repository_name":"up/mine"}`).field(t, "id")
-	if name := env.catalog.View().Package(made).Image.PublicName(); name != "mine" {
-		t.Errorf("clients pull the new image as %s", name)
-	}
+	assert.Equal(t, "mine", env.catalog.View().Package(made).Image.PublicName(), "public name of the new image")
 	env.as("ann", "PATCH", "/v2/organizations/acme", `{"hide_front_page":true,"website":"https://acme.dev","description":"Makers"}`).expect(t, 200)
 	env.as("ann", "PATCH", "/v2/organizations/acme", `{}`).expect(t, 200, `"hide_front_page":true`, "https://acme.dev", "Makers")
 	env.as("ann", "GET", "/v2/users/ann/organizations", "").expect(t, 200,

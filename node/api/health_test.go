@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
@@ -23,9 +23,9 @@ func TestHealthListsAnIndexAfterOneFailure(t *testing.T) {
 	env.api.opts.Origins = func() []origin.Health {
 		return []origin.Health{{Host: "pypi.org", Up: true, Failures: 1, Error: "connection refused"}}
 	}
-	if got := env.as("ann", "GET", "/v1/owners/acme/health?problems=true", "").Body.String(); !strings.Contains(got, `"origin":"https://pypi.org","state":"down"`) || !strings.Contains(got, "connection refused") {
-		t.Errorf("got %s", got)
-	}
+	got := env.as("ann", "GET", "/v1/owners/acme/health?problems=true", "").Body.String()
+	assert.Contains(t, got, `"origin":"https://pypi.org","state":"down"`)
+	assert.Contains(t, got, "connection refused")
 }
 
 func TestHealth(t *testing.T) {
@@ -43,9 +43,11 @@ func TestHealth(t *testing.T) {
 		catalog.Op{Domain: &catalog.Domain{ID: "hidden", Owner: "globex", Name: base, State: catalog.Asserted}},
 		catalog.Op{Collection: &catalog.Collection{ID: "hub", Owner: "globex", Pattern: "hub/*", Registry: "docker.io"}},
 	)
-	if all := ask("root", "/v1/health?problems=true"); len(all.Domains) != 2 || all.Domains[0].Serves || all.Domains[1].Serves {
-		t.Errorf("the domain that equals the base domain is missing: %+v", all.Domains)
-	}
+	all := ask("root", "/v1/health?problems=true")
+	require.Len(t, all.Domains, 2, "domains with problems: want the lost one, and the one that equals the base domain")
+	assert.False(t, all.Domains[0].Serves, "%+v must not be served", all.Domains[0])
+	assert.False(t, all.Domains[1].Serves, "%+v must not be served", all.Domains[1])
+
 	env.apply(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindDomain, ID: "hidden"}})
 	if all := ask("root", "/v1/health"); !slices.ContainsFunc(all.Origins, func(o OriginHealth) bool {
 		return o.Origin == "https://registry-1.docker.io" && o.Collections == 1
@@ -53,13 +55,18 @@ func TestHealth(t *testing.T) {
 		t.Errorf("the collection's registry is missing: %+v", all.Origins)
 	}
 	bad := ask("root", "/v1/health?problems=true")
-	if len(bad.Domains) != 1 || bad.Domains[0].Owner != "globex" || bad.Domains[0].Serves || bad.Domains[0].Summary == "" {
-		t.Errorf("got domains %+v, want old.globex.dev", bad.Domains)
-	}
-	if len(bad.Origins) != 1 || bad.Origins[0].Origin != "https://ghcr.io" || bad.Origins[0].Packages != 2 || bad.Origins[0].Owners[0] != "acme" ||
-		bad.Origins[0].Error == "" || !time.Time(*bad.Origins[0].Since).Equal(since) {
-		t.Errorf("got origins %+v, want ghcr.io", bad.Origins)
-	}
+	require.Len(t, bad.Domains, 1, "domains with problems")
+	assert.Equal(t, "globex", bad.Domains[0].Owner, "owner of the lost domain")
+	assert.False(t, bad.Domains[0].Serves, "the lost domain must not be served")
+	assert.NotEmpty(t, bad.Domains[0].Summary, "summary of the lost domain")
+
+	require.Len(t, bad.Origins, 1, "origins with problems")
+	assert.Equal(t, "https://ghcr.io", bad.Origins[0].Origin, "failing origin")
+	assert.Equal(t, 2, bad.Origins[0].Packages, "packages of the failing origin")
+	assert.Equal(t, "acme", bad.Origins[0].Owners[0], "owner of the failing origin")
+	assert.NotEmpty(t, bad.Origins[0].Error, "error of the failing origin")
+	assert.WithinDuration(t, since, time.Time(*bad.Origins[0].Since), 0, "start of the failure")
+
 	env.api.opts.Origins = func() []origin.Health {
 		return []origin.Health{{Host: "ghcr.io", Up: true, Refusals: []origin.Refusal{
 			{PackageID: "somebody else's", Origin: "ghcr.io", Path: "/secret", Answer: "answered 500 to /secret", Status: 500},
@@ -76,20 +83,25 @@ func TestHealth(t *testing.T) {
 	}
 	env.api.opts.Origins = func() []origin.Health { return []origin.Health{refusing} }
 	refused := ask("cid", "/v1/owners/acme/health?problems=true").Origins
-	if len(refused) != 1 || refused[0].State != "down" || refused[0].Status != 429 || refused[0].Path != "/a" || refused[0].RetryAt == nil ||
-		refused[0].Error != "ghcr.io answered 429 to /a: quota exceeded; retried at 01:00 UTC" {
-		t.Errorf("got origins %+v, want ghcr.io with its refusal", refused)
-	}
-	if all := ask("root", "/v1/health"); len(all.Domains) < 4 || len(all.Origins) < 3 {
-		t.Errorf("got %+v, want all domains and origins", all)
-	}
+	require.Len(t, refused, 1, "origins that refuse requests")
+	assert.Equal(t, "down", refused[0].State, "state of the refusing origin")
+	assert.Equal(t, 429, refused[0].Status, "status of the refusal")
+	assert.Equal(t, "/a", refused[0].Path, "refused path")
+	assert.NotNil(t, refused[0].RetryAt, "time of the retry")
+	assert.Equal(t, "ghcr.io answered 429 to /a: quota exceeded; retried at 01:00 UTC", refused[0].Error, "error of the refusing origin")
+
+	all = ask("root", "/v1/health")
+	assert.GreaterOrEqual(t, len(all.Domains), 4, "number of all domains: %+v", all.Domains)
+	assert.GreaterOrEqual(t, len(all.Origins), 3, "number of all origins: %+v", all.Origins)
+
 	env.api.opts.Problem = func() error { return errors.New("a task hangs") }
 	if all := ask("root", "/v1/health?problems=true"); all.Problem != "a task hangs" {
 		t.Errorf("operators see the node's problem as %q", all.Problem)
 	}
-	if own := ask("cid", "/v1/owners/acme/health?problems=true"); len(own.Domains) != 0 || len(own.Origins) != 1 || own.Problem != "" {
-		t.Errorf("got %+v, want only the problems of acme", own)
-	}
+	own := ask("cid", "/v1/owners/acme/health?problems=true")
+	assert.Empty(t, own.Domains, "acme's domains with problems")
+	assert.Len(t, own.Origins, 1, "acme's origins with problems")
+	assert.Empty(t, own.Problem, "only operators may see the node's problem")
 }
 
 func TestHealthListsTheProblemsOfTheCaller(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/effects"
@@ -35,8 +36,10 @@ func (a response) warns(t *testing.T, parts ...string) {
 	t.Helper()
 	text := strings.Join(a.Header().Values("Warning"), "\n")
 	for _, part := range parts {
-		if part, absent := strings.CutPrefix(part, "!"); strings.Contains(text, part) == absent {
-			t.Errorf("%q (absent: %t) in the warnings %s", part, absent, text)
+		if unwanted, ok := strings.CutPrefix(part, "!"); ok {
+			assert.NotContains(t, text, unwanted, "warnings")
+		} else {
+			assert.Contains(t, text, part, "warnings")
 		}
 	}
 }

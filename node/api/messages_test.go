@@ -1,8 +1,11 @@
 package api
 
 import (
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -10,21 +13,38 @@ import (
 func TestErrorsNameTheField(t *testing.T) {
 	env := newTestEnv(t)
 	for name, tt := range map[string]struct{ body, field, code, message string }{
-		"outgoing URL with another scheme": {`{"type":"file","name":"x","incoming_path":"/x","outgoing_url":"ftp://o.example/"}`, "outgoing_url", "outgoing-url-must-be-absolute", "must start with https://"},
-		"variable in the host":             {`{"type":"file","name":"x","incoming_path":"/{version}","outgoing_url":"https://{version}.example/"}`, "outgoing_url", "outgoing-url-host-must-be-literal", "must not have a variable in the host"},
-		"domain of the gateway":            {`{"type":"npm","name":"x","domain":"acme.docker.` + base + `"}`, "domain", "public-domain-is-invalid-scarf-domain", "is a host of the gateway itself; packages without a domain are served"},
-		"invalid JSON":                     {`name=x`, "", "invalid-request", "is not valid JSON"},
-		"body above 1 MiB":                 {`{"type":"npm","name":"` + strings.Repeat("x", 1<<20) + `"}`, "", "body-too-large", "larger than 1 MiB"},
-		"invalid UTF-8":                    {"{\"type\":\"npm\",\"name\":\"caf\xe9\"}", "name", "text-has-invalid-characters", "UTF-8"},
+		"outgoing URL with another scheme": {
+			body:    `{"type":"file","name":"x","incoming_path":"/x","outgoing_url":"ftp://o.example/"}`,
+			field:   "outgoing_url",
+			code:    "outgoing-url-must-be-absolute",
+			message: "must start with https://",
+		},
+		"variable in the host": {
+			body:    `{"type":"file","name":"x","incoming_path":"/{version}","outgoing_url":"https://{version}.example/"}`,
+			field:   "outgoing_url",
+			code:    "outgoing-url-host-must-be-literal",
+			message: "must not have a variable in the host",
+		},
+		"domain of the gateway": {
+			body:    `{"type":"npm","name":"x","domain":"acme.docker.` + base + `"}`,
+			field:   "domain",
+			code:    "public-domain-is-invalid-scarf-domain",
+			message: "is a host of the gateway itself; packages without a domain are served",
+		},
+		"invalid JSON":     {body: `name=x`, code: "invalid-request", message: "is not valid JSON"},
+		"body above 1 MiB": {body: `{"type":"npm","name":"` + strings.Repeat("x", 1<<20) + `"}`, code: "body-too-large", message: "larger than 1 MiB"},
+		"invalid UTF-8":    {body: "{\"type\":\"npm\",\"name\":\"caf\xe9\"}", field: "name", code: "text-has-invalid-characters", message: "UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := env.as("ann", "POST", acme, tt.body)
 			m, _ := got.json(t).(map[string]any)
 			field, _ := m["field"].(string)
 			message, _ := m["message"].(string)
-			if got.Code < 400 || field != tt.field || m["code"] != tt.code || !strings.Contains(message, tt.message) || m["errors"] != nil {
-				t.Errorf("got status %d: %s", got.Code, got.Body)
-			}
+			assert.GreaterOrEqual(t, got.Code, 400, "status; body: %s", got.Body)
+			assert.Equal(t, tt.field, field, "refused field")
+			assert.Equal(t, tt.code, m["code"], "error code")
+			assert.Contains(t, message, tt.message, "message")
+			assert.Nil(t, m["errors"], "further errors")
 		})
 	}
 }
@@ -39,11 +59,11 @@ func TestErrorsUseTheFieldNamesOfTheRequest(t *testing.T) {
 		{"/file/routes", `{"incoming_path":"x"}`, "incoming_path"},
 		{"/file/domains", `{"name":"x.` + base + `"}`, "name"},
 	} {
-		got := env.as("ann", "POST", acme+tt.path, tt.body)
+		got := env.as("ann", "POST", acme+tt.path, tt.body).expect(t, 422)
 		m, _ := got.json(t).(map[string]any)
-		if message, _ := m["message"].(string); got.Code != 422 || m["field"] != tt.field || !strings.HasPrefix(message, tt.field+": ") {
-			t.Errorf("%s: %d %s", tt.body, got.Code, got.Body)
-		}
+		message, _ := m["message"].(string)
+		assert.Equal(t, tt.field, m["field"], "%s: refused field", tt.body)
+		assert.Regexp(t, "^"+regexp.QuoteMeta(tt.field+": "), message, tt.body)
 	}
 }
 

@@ -2,8 +2,9 @@ package api
 
 import (
 	"fmt"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestNotes(t *testing.T) {
@@ -11,17 +12,15 @@ func TestNotes(t *testing.T) {
 	for _, path := range []string{"/v2/packages/acme/npm/notes", "/v2/organizations/acme/notes"} {
 		added := env.as("bob", "POST", path, `{"date":"2026-12-02","text":"Mirror added"}`)
 		note, _ := added.json(t).(map[string]any)
-		if added.Code != 201 || note["text"] != "Mirror added" || note["shared"] != false {
-			t.Fatalf("got status %d: %s", added.Code, added.Body)
-		}
+		require.Equal(t, 201, added.Code, "%s: status; body: %s", added.request, added.Body)
+		require.Equal(t, "Mirror added", note["text"], "%s: text", added.request)
+		require.Equal(t, false, note["shared"], "%s: shared", added.request)
+
 		one := path + "/" + fmt.Sprint(note["id"])
 		changed := env.as("bob", "PUT", one, fmt.Sprintf(`{"id":%q,"date":"2026-12-01","text":"Mirror added","shared":true}`, note["id"]))
-		if changed.Code != 200 || !strings.Contains(changed.Body.String(), `"date":"2026-12-01"`) {
-			t.Errorf("got status %d: %s", changed.Code, changed.Body)
-		}
-		if got := env.as("bob", "GET", path, ""); !strings.Contains(got.Body.String(), `"shared":true`) {
-			t.Errorf("got status %d: %s", got.Code, got.Body)
-		}
+		changed.expect(t, 200, `"date":"2026-12-01"`)
+		env.as("bob", "GET", path, "").expect(t, 200, `"shared":true`)
+
 		for body, message := range map[string]string{
 			`{"text":"x"}`:                       `date: \"\" is not a date; use one such as 2026-11-30`,
 			`{"date":"1 May","text":"x"}`:        `date: \"1 May\" is not a date`,

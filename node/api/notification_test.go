@@ -1,10 +1,11 @@
 package api
 
 import (
-	"errors"
 	"net/http"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 )
@@ -25,14 +26,12 @@ func TestNotifications(t *testing.T) {
 		env.as("ann", http.MethodPost, path, body).expect(t, http.StatusUnprocessableEntity, want)
 	}
 	made := env.as("ann", http.MethodPost, path, `{"segment_id":"segment","channel":"slack","address":"https://chat.example/s3cret"}`)
-	if made.Code != http.StatusCreated || !strings.Contains(made.Body.String(), `"about":"France (acme)"`) || !strings.Contains(made.Body.String(), `"kinds":["unusual-downloads","weekly-summary"]`) {
-		t.Errorf("got status %d: %s", made.Code, made.Body)
-	}
+	made.expect(t, http.StatusCreated, `"about":"France (acme)"`, `"kinds":["unusual-downloads","weekly-summary"]`)
+
 	list := env.as("ann", http.MethodGet, path, "").Body.String()
 	for _, text := range []string{made.Body.String(), list} {
-		if !strings.Contains(text, `"recipient":"chat.example"`) || strings.Contains(text, "s3cret") {
-			t.Errorf("the response shows the whole URL, or not the host: %s", text)
-		}
+		assert.Contains(t, text, `"recipient":"chat.example"`, "the response must show the host")
+		assert.NotContains(t, text, "s3cret", "the response must hide the rest of the URL")
 	}
 	hook := env.as("ann", http.MethodPost, path, `{"package_id":"file","channel":"webhook","address":"https://hook.example/","kinds":["new-company"]}`).
 		expect(t, http.StatusCreated, `"package_id":"file","kinds":["new-company"],"channel":"webhook"`, `"confirmed":true`, `"signing_key":"`).field(t, "id")
@@ -41,7 +40,8 @@ func TestNotifications(t *testing.T) {
 	env.as("bob", http.MethodPost, "/v1/users/bob/notifications/"+hook+"/test", "").expect(t, http.StatusNotFound)
 	env.as("ann", http.MethodDelete, path+"/"+hook, "").expect(t, http.StatusNoContent)
 	env.as("ann", http.MethodDelete, path+"/"+hook, "").expect(t, http.StatusNotFound)
-	if e, ok := errors.AsType[*Error](notificationError(notify.ErrTooMany)); !ok || e.Status != http.StatusTooManyRequests {
-		t.Errorf("too many messages: got %+v", e)
-	}
+
+	var tooMany *Error
+	require.ErrorAs(t, notificationError(notify.ErrTooMany), &tooMany)
+	assert.Equal(t, http.StatusTooManyRequests, tooMany.Status, "status for too many messages")
 }

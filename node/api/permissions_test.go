@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -231,9 +233,11 @@ func TestPermissions(t *testing.T) {
 				if right.who == everyone || right.who == operators {
 					return
 				}
-				if got := env.do(tokenOf("gil", scope), op.method, right.path, right.body); got.Code != http.StatusNotFound && got.field(t, "code") != "token-lacks-scope" || strings.Contains(got.Body.String(), "acme") {
-					t.Errorf("owner of another organization: got %d %s", got.Code, got.Body)
+				got := env.do(tokenOf("gil", scope), op.method, right.path, right.body)
+				if got.Code != http.StatusNotFound {
+					assert.Equal(t, "token-lacks-scope", got.field(t, "code"), "owner of another organization: got %d %s, want 404 or this code", got.Code, got.Body)
 				}
+				assert.NotContains(t, got.Body.String(), "acme", "owner of another organization: body")
 			})
 		}
 	}
@@ -296,9 +300,7 @@ func TestObjectsOfOthersLookMissing(t *testing.T) {
 				continue
 			}
 			a, b := env.as("gil", op.method, existing, body), env.as("gil", op.method, missing, body)
-			if withoutRequestID(a) != withoutRequestID(b) {
-				t.Errorf("%s %q:\n%s\n%s", op.id, body, a.Body, b.Body)
-			}
+			assert.Equal(t, withoutRequestID(b), withoutRequestID(a), "%s with %q: %s must look like %s", op.id, body, existing, missing)
 		}
 	}
 }
@@ -317,10 +319,9 @@ func TestIDsOfOthersLookMissing(t *testing.T) {
 			return a, strings.ReplaceAll(fmt.Sprint(a.Code, m), strconv.Quote(id), "ID")
 		}
 		existing, got := ask(id)
-		missing, want := ask("none")
-		if got != want || existing.Code < 400 {
-			t.Errorf("%s:\n%d %s\n%d %s", existing.request, existing.Code, existing.Body, missing.Code, missing.Body)
-		}
+		_, want := ask("none")
+		assert.Equal(t, want, got, "%s must be answered as for a missing ID", existing.request)
+		assert.GreaterOrEqual(t, existing.Code, 400, "%s: status; body: %s", existing.request, existing.Body)
 	}
 	for _, op := range env.api.operations {
 		right := rights[op.id]
@@ -357,9 +358,8 @@ func TestIDsOfOthersLookMissing(t *testing.T) {
 	} {
 		compare(tt.method, tt.path, tt.body, tt.id)
 	}
-	if after := env.catalog.View().Version(); after != before || requestCount < 30 {
-		t.Errorf("%d requests changed the catalog's version from %d to %d; want at least 30 requests and no change", requestCount, before, after)
-	}
+	assert.Equal(t, before, env.catalog.View().Version(), "version of the catalog after the refused requests")
+	assert.GreaterOrEqual(t, requestCount, 30, "compared requests")
 }
 
 func TestExplanationsHideRulesOfOtherOwners(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster"
@@ -31,17 +32,18 @@ func TestWithdrawAVersion(t *testing.T) {
 		`{"version":"1.1","previous":"v1.2","dry_run":true}`: `"previous":"1.2"`,
 		`{"version":"1.2","reason":"x","dry_run":true}`:      `"previous":"1.1","versions":["1.2"],"weekly_downloads":5`,
 	} {
-		if got := env.as("bob", "POST", withdrawals, body); !strings.Contains(got.Body.String(), want) || env.catalog.View().Package("file").Withdrawn != nil {
-			t.Errorf("%s: got %d %s, want %s", body, got.Code, got.Body, want)
-		}
+		got := env.as("bob", "POST", withdrawals, body)
+		assert.Contains(t, got.Body.String(), want, "response to %s", body)
+		assert.Nil(t, env.catalog.View().Package("file").Withdrawn, "withdrawals after %s", body)
 	}
 	env.as("bob", "POST", withdrawals, `{"version":"v1.2","reason":"Stolen token"}`)
-	if w := env.catalog.View().Package("file").Withdrawal("1.2"); w == nil || w.Previous != "1.1" || w.By != "bob" {
-		t.Errorf("got %+v", w)
-	}
-	if got := env.as("cid", "GET", "/v1/releases/acme/file", ""); !strings.Contains(got.Body.String(), `"withdrawn":"Stolen token"`) {
-		t.Errorf("got %d %s", got.Code, got.Body)
-	}
+	w := env.catalog.View().Package("file").Withdrawal("1.2")
+	require.NotNil(t, w, "withdrawal of 1.2")
+	assert.Equal(t, "1.1", w.Previous, "previous version")
+	assert.Equal(t, "bob", w.By, "user who withdrew the version")
+
+	got := env.as("cid", "GET", "/v1/releases/acme/file", "")
+	assert.Contains(t, got.Body.String(), `"withdrawn":"Stolen token"`, "list of releases")
 }
 
 // refusing is a catalog that can't be changed.
@@ -63,9 +65,8 @@ func TestFailedWithdrawalSaysThatNothingWasStopped(t *testing.T) {
 	} {
 		c.local = env.catalog.(local)
 		env.api.opts.Catalog = c
-		if got := env.as("bob", "POST", withdrawals, `{"version":"1.2","reason":"x"}`); !strings.Contains(got.Body.String(), "Nothing was stopped, because "+want) {
-			t.Errorf("got %d %s", got.Code, got.Body)
-		}
+		got := env.as("bob", "POST", withdrawals, `{"version":"1.2","reason":"x"}`)
+		assert.Contains(t, got.Body.String(), "Nothing was stopped, because "+want, "body")
 	}
 }
 
@@ -76,9 +77,9 @@ func TestInstallerAndAdvisoriesAreKeptUnlessSent(t *testing.T) {
 	}
 	put(`,"installer":{"files":{"macos/aarch64":"a.zip","Linux/x86_64":"none"}},"advisories":[{"id":"A-1","affected":">= 1.0, < 1.2"}]`)
 	shown := put("")
-	if !strings.Contains(shown, `"files":{"darwin/arm64":"a.zip","linux/amd64":"none"}`) || !strings.Contains(shown, `"id":"A-1"`) {
-		t.Errorf("got %s", shown)
-	}
+	assert.Contains(t, shown, `"files":{"darwin/arm64":"a.zip","linux/amd64":"none"}`, "after an update without the fields")
+	assert.Contains(t, shown, `"id":"A-1"`, "after an update without the fields")
+
 	env.as("bob", "PUT", acme+"/file", shown).expect(t, 200)
 	for fields, want := range map[string]string{
 		`,"installer":{"files":{"plan10/amd64":"a"}}`:                    "unknown operating system",
@@ -89,9 +90,9 @@ func TestInstallerAndAdvisoriesAreKeptUnlessSent(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", fields, got, want)
 		}
 	}
-	if got := put(`,"installer":{"enabled":false},"advisories":[]`); strings.Contains(got, "installer") || strings.Contains(got, "advisories") {
-		t.Errorf("got %s", got)
-	}
+	got := put(`,"installer":{"enabled":false},"advisories":[]`)
+	assert.NotContains(t, got, "installer", "after an update that clears the fields")
+	assert.NotContains(t, got, "advisories", "after an update that clears the fields")
 }
 
 func TestReleasesHaveWithdrawnVersionsThatTheHostLacks(t *testing.T) {
@@ -99,7 +100,8 @@ func TestReleasesHaveWithdrawnVersionsThatTheHostLacks(t *testing.T) {
 	p.Withdrawn = []catalog.Withdrawal{{Version: "0.9", Reason: "deleted"}, {Version: "0.8", Reason: "undone", UndoneAt: time.Now()}}
 	out, err := listReleases(&Call{Request: httptest.NewRequest("GET", "/", nil), api: shared, pkg: &p}, nil)
 	require.NoError(t, err)
-	if list := out.Body; len(list) != 1 || list[0].Version != "0.9" || list[0].Withdrawn != "deleted" {
-		t.Errorf("got %+v, want only 0.9", list)
-	}
+	list := out.Body
+	require.Len(t, list, 1, "releases")
+	assert.Equal(t, "0.9", list[0].Version, "version")
+	assert.Equal(t, "deleted", list[0].Withdrawn, "reason of the withdrawal")
 }

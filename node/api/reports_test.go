@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -100,36 +104,68 @@ func (r *reports) Preview(_ context.Context, s report.Selection) (report.Preview
 func TestReportQueryParameters(t *testing.T) {
 	env := newTestEnv(t)
 	env.api.opts.Now = func() time.Time { return time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC) }
-	tests := map[string]string{
-		"": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [] false downloads",
-		"?from=2026-11-01&to=2026-11-02&tz=Asia/Tokyo":              "2026-11-01T00:00:00+09:00 2026-11-03T00:00:00+09:00 Asia/Tokyo  [] false downloads",
-		"?from=2026-11-01T10:00:00Z&to=2026-11-01T12:00:00%2B01:00": "2026-11-01T10:00:00Z 2026-11-01T11:00:00Z UTC  [] false downloads",
-		"?package=rocket&bots=true&measure=views":                   "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC file [] true views",
-		"?filter=package=rocket&filter=package!=npm":                "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{package [file] false } {package [npm] true }] false downloads",
-		"?package=npm&filter=country=DE&filter=client!=curl&filter=country=&filter=variable:plan=a=b": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC npm " +
-			"[{country [DE ] false } {client [curl] true } {variable:plan [a=b] false }] false downloads",
-		"?filter=type=download":  "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{type [download binary-download] false }] false downloads",
-		"?filter=type!=download": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{type [download binary-download] true }] false downloads",
-		"?days=7":                "2026-11-17T00:00:00Z 2026-11-24T00:00:00Z UTC  [] false downloads",
-		"?days=2&to=2026-09-02":  "2026-09-01T00:00:00Z 2026-09-03T00:00:00Z UTC  [] false downloads",
-		"?filter=version=%3C1.6": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  [{version [<1.6 1.5] false }] false downloads",
-		"?tz=Pacific/Auckland":   "2026-10-29T00:00:00+13:00 2026-11-26T00:00:00+13:00 Pacific/Auckland  [] false downloads",
-		"?filter=package=&filter=package=11111111-1111-4111-8111-111111111111&filter=country=All+others": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  " +
-			"[{package [ 11111111-1111-4111-8111-111111111111] false } {country [All others] false }] false downloads",
-		"?filter=country=de&filter=platform=Darwin&filter=arch=x86_64&filter=sender=person": "2026-10-28T00:00:00Z 2026-11-25T00:00:00Z UTC  " +
-			"[{country [DE] false } {platform [macos] false } {arch [amd64] false } {sender [person] false }] false downloads",
+	only := func(by report.Dimension, values ...string) report.Filter {
+		return report.Filter{Dimension: by, Values: values}
 	}
-	for query, want := range tests {
-		env.reports.queries = nil
-		if got := env.as("cid", "GET", "/v1/reports/acme/totals"+query, ""); got.Code != http.StatusOK {
-			t.Errorf("%s: %d %s", query, got.Code, got.Body)
-			continue
-		}
-		q := env.reports.queries[0]
-		if got := fmt.Sprint(q.From.Format(time.RFC3339), " ", q.To.Format(time.RFC3339), " ", q.Zone, " ", q.PackageID, " ", q.Filters, " ", q.Bots, " ", q.Measure); got != want || q.Owner != "acme" {
-			t.Errorf("%s:\ngot  %s\nwant %s", query, got, want)
-		}
+	except := func(by report.Dimension, values ...string) report.Filter {
+		return report.Filter{Dimension: by, Values: values, Exclude: true}
 	}
+
+	// Empty fields stand for the defaults: the downloads of the last 28 days in UTC.
+	for _, tt := range []struct {
+		query          string
+		from, to, zone string
+		packageID      string
+		filters        []report.Filter
+		bots           bool
+		measure        report.Measure
+	}{
+		{query: ""},
+		{query: "?from=2026-11-01&to=2026-11-02&tz=Asia/Tokyo", from: "2026-11-01T00:00:00+09:00", to: "2026-11-03T00:00:00+09:00", zone: "Asia/Tokyo"},
+		{query: "?from=2026-11-01T10:00:00Z&to=2026-11-01T12:00:00%2B01:00", from: "2026-11-01T10:00:00Z", to: "2026-11-01T11:00:00Z"},
+		{query: "?days=7", from: "2026-11-17T00:00:00Z", to: "2026-11-24T00:00:00Z"},
+		{query: "?days=2&to=2026-09-02", from: "2026-09-01T00:00:00Z", to: "2026-09-03T00:00:00Z"},
+		{query: "?tz=Pacific/Auckland", from: "2026-10-29T00:00:00+13:00", to: "2026-11-26T00:00:00+13:00", zone: "Pacific/Auckland"},
+		{query: "?package=rocket&bots=true&measure=views", packageID: "file", bots: true, measure: "views"},
+		{query: "?filter=package=rocket&filter=package!=npm", filters: []report.Filter{only("package", "file"), except("package", "npm")}},
+		{query: "?filter=type=download", filters: []report.Filter{only("type", "download", "binary-download")}},
+		{query: "?filter=type!=download", filters: []report.Filter{except("type", "download", "binary-download")}},
+		{query: "?filter=version=%3C1.6", filters: []report.Filter{only("version", "<1.6", "1.5")}},
+		{
+			query:     "?package=npm&filter=country=DE&filter=client!=curl&filter=country=&filter=variable:plan=a=b",
+			packageID: "npm",
+			filters:   []report.Filter{only("country", "DE", ""), except("client", "curl"), only("variable:plan", "a=b")},
+		},
+		{
+			query:   "?filter=package=&filter=package=11111111-1111-4111-8111-111111111111&filter=country=All+others",
+			filters: []report.Filter{only("package", "", "11111111-1111-4111-8111-111111111111"), only("country", "All others")},
+		},
+		{
+			query:   "?filter=country=de&filter=platform=Darwin&filter=arch=x86_64&filter=sender=person",
+			filters: []report.Filter{only("country", "DE"), only("platform", "macos"), only("arch", "amd64"), only("sender", "person")},
+		},
+	} {
+		t.Run("totals"+tt.query, func(t *testing.T) {
+			env.reports.queries = nil
+			env.as("cid", "GET", "/v1/reports/acme/totals"+tt.query, "").expect(t, http.StatusOK)
+			require.NotEmpty(t, env.reports.queries, "queries")
+
+			q := env.reports.queries[0]
+			assert.Equal(t, "acme", q.Owner, "owner")
+			assert.Equal(t, cmp.Or(tt.from, "2026-10-28T00:00:00Z"), q.From.Format(time.RFC3339), "start of the period")
+			assert.Equal(t, cmp.Or(tt.to, "2026-11-25T00:00:00Z"), q.To.Format(time.RFC3339), "end of the period")
+			assert.Equal(t, cmp.Or(tt.zone, "UTC"), q.Zone.String(), "time zone")
+			assert.Equal(t, tt.packageID, q.PackageID, "package")
+			assert.Equal(t, tt.bots, q.Bots, "whether bots are included")
+			assert.Equal(t, cmp.Or(tt.measure, report.Downloads), q.Measure, "measure")
+			if tt.filters == nil {
+				assert.Empty(t, q.Filters, "filters")
+			} else {
+				assert.Equal(t, tt.filters, q.Filters, "filters")
+			}
+		})
+	}
+
 	for query, field := range map[string]string{
 		"?from=yesterday": "from", "?to=2026-13-01": "to", "?from=2026-11-02&to=2026-11-01": "to", "?from=2000-01-01": "from", "?tz=Local": "tz", "?tz=Mars": "tz",
 		"?package=none": "package", "?package=private": "package", "?filter=country": "filter",
@@ -145,9 +181,9 @@ func TestReportQueryParameters(t *testing.T) {
 	} {
 		*env.reports = reports{}
 		env.as("cid", "GET", "/v1/reports/acme/"+address+"&pixel=pixel&from=2025-12-31&to=2026-02-28", "").expect(t, http.StatusOK, `"zone":"UTC","months":3`)
-		if got := fmt.Sprint(env.reports.asked); got != want || env.reports.queries[0].PixelID != "pixel" {
-			t.Errorf("%s: got %s for %+v, want %s for the pixel", address, got, env.reports.queries, want)
-		}
+		got := fmt.Sprint(env.reports.asked)
+		assert.Equal(t, want, got, "%s: arguments of the report", address)
+		assert.Equal(t, "pixel", env.reports.queries[0].PixelID, "%s: selected pixel", address)
 	}
 }
 
@@ -165,16 +201,14 @@ func TestReportCompare(t *testing.T) {
 		"top?by=country&from=2026-11-01&to=2026-11-02":             "2026-10-30T00:00:00Z 2026-11-01T00:00:00Z",
 	} {
 		env.reports.queries = nil
-		got := env.as("cid", "GET", "/v1/reports/acme/"+address+"&compare=true", "")
-		if got.Code != http.StatusOK || len(env.reports.queries) != 2 || !strings.Contains(got.Body.String(), `"previous":`) {
-			t.Errorf("%s: %d %s", address, got.Code, got.Body)
-			continue
-		}
-		if got := period(env.reports.queries[1]); got != want {
-			t.Errorf("%s: got %s, want %s", address, got, want)
-		}
-		if filters := env.reports.queries[1].Filters; strings.HasPrefix(address, "top") && (len(filters) != 1 || filters[0].Values[0] != "DE") {
-			t.Errorf("%s: got filters %v for the previous period, want the values of the current one", address, filters)
+		env.as("cid", "GET", "/v1/reports/acme/"+address+"&compare=true", "").expect(t, http.StatusOK, `"previous":`)
+		require.Len(t, env.reports.queries, 2, "%s: queries", address)
+
+		previous := env.reports.queries[1]
+		assert.Equal(t, want, period(previous), "%s: previous period", address)
+		if strings.HasPrefix(address, "top") {
+			require.Len(t, previous.Filters, 1, "%s: filters of the previous period", address)
+			assert.Equal(t, "DE", previous.Filters[0].Values[0], "%s: the previous period must select the values of the current one", address)
 		}
 	}
 }
@@ -182,10 +216,8 @@ func TestReportCompare(t *testing.T) {
 func TestCompanyReportsHaveCoverage(t *testing.T) {
 	env := newTestEnv(t)
 	for address, has := range map[string]bool{"breakdown?by=company": true, "top?by=company": true, "top?by=country": false, "top?by=company&measure=unique_origins": false} {
-		got := env.as("cid", "GET", "/v1/reports/acme/"+address, "")
-		if got.Code != http.StatusOK || strings.Contains(got.Body.String(), `"coverage":{"company":1,"hosting":2,"isp":3,"unknown":4}`) != has {
-			t.Errorf("%s: %d %s", address, got.Code, got.Body)
-		}
+		got := env.as("cid", "GET", "/v1/reports/acme/"+address, "").expect(t, http.StatusOK)
+		assert.Equal(t, has, strings.Contains(got.Body.String(), `"coverage":{"company":1,"hosting":2,"isp":3,"unknown":4}`), "%s: whether the coverage is in %s", address, got.Body)
 	}
 }
 
@@ -209,10 +241,7 @@ func TestReportErrors(t *testing.T) {
 		{"top?by=variable:edition", errors.New("disk"), http.StatusServiceUnavailable, "try again later"},
 	} {
 		env.reports.err = c.err
-		got := env.as("cid", "GET", "/v1/reports/acme/"+c.address, "")
-		if got.Code != c.status || !strings.Contains(got.Body.String(), c.want) || strings.Contains(got.Body.String(), "disk") {
-			t.Errorf("%s: got %d %s, want %d with %s", c.address, got.Code, got.Body, c.status, c.want)
-		}
+		env.as("cid", "GET", "/v1/reports/acme/"+c.address, "").expect(t, c.status, c.want, "!disk")
 	}
 }
 
@@ -238,13 +267,11 @@ func TestSegmentsWithoutAnEffectAreRefused(t *testing.T) {
 
 func TestUnknownReportParametersAreIgnoredWithAWarning(t *testing.T) {
 	const path = "/v1/reports/acme/totals?surprise=1"
-	got := newTestEnv(t).as("ann", "GET", path, "")
-	if warning := got.Header().Get("Warning"); got.Code != 200 || warning != `299 - "ignored unknown parameters: surprise"` {
-		t.Errorf("%s: %d %s, warning %q", got.request, got.Code, got.Body, warning)
-	}
-	if got := newTestEnv(t).as("ann", "GET", path, "", "Prefer", "handling=strict"); got.Code != 422 {
-		t.Errorf("strict %s: %d %s", got.request, got.Code, got.Body)
-	}
+	got := newTestEnv(t).as("ann", "GET", path, "").expect(t, 200)
+	assert.Equal(t, `299 - "ignored unknown parameters: surprise"`, got.Header().Get("Warning"), "warning")
+
+	strict := newTestEnv(t).as("ann", "GET", path, "", "Prefer", "handling=strict")
+	assert.Equal(t, 422, strict.Code, "status with strict handling; body: %s", strict.Body)
 }
 
 func TestPublicCounts(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -19,25 +20,25 @@ func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
 		return p.From.Format("01-02") + " to " + p.To.Add(-time.Hour).Format("01-02")
 	}
 
-	for query, want := range map[string]string{
-		"":                               "10-27 to 11-23, after 09-29 to 10-26",
-		"?tz=Asia/Tokyo":                 "10-28 to 11-24, after 09-30 to 10-27",
-		"?days=3":                        "11-21 to 11-23, after 11-14 to 11-16",
-		"?from=2026-10-01&to=2026-10-31": "10-01 to 10-31, after 09-01 to 09-30",
-		"?from=2026-02-01&to=2026-02-28": "02-01 to 02-28, after 01-01 to 01-31",
-		"?to=2026-02-28":                 "02-01 to 02-28, after 01-04 to 01-31",
-		"?from=2026-11-24":               "11-24 to 11-24, after 11-17 to 11-17",
+	for query, want := range map[string]struct{ period, previous string }{
+		"":                               {"10-27 to 11-23", "09-29 to 10-26"},
+		"?tz=Asia/Tokyo":                 {"10-28 to 11-24", "09-30 to 10-27"},
+		"?days=3":                        {"11-21 to 11-23", "11-14 to 11-16"},
+		"?from=2026-10-01&to=2026-10-31": {"10-01 to 10-31", "09-01 to 09-30"},
+		"?from=2026-02-01&to=2026-02-28": {"02-01 to 02-28", "01-01 to 01-31"},
+		"?to=2026-02-28":                 {"02-01 to 02-28", "01-04 to 01-31"},
+		"?from=2026-11-24":               {"11-24 to 11-24", "11-17 to 11-17"},
 	} {
-		var s SummaryReport
-		answer := env.as("ann", "GET", "/v1/reports/acme/summary"+query, "").expect(t, http.StatusOK)
-		require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &s))
-		got := days(s.Period)
-		if s.Previous != nil {
-			got += ", after " + days(s.Previous.Period)
-		}
-		if got != want || (s.Change == "") != (s.Previous == nil) {
-			t.Errorf("%q: got %s with the change %q, want %s", query, got, s.Change, want)
-		}
+		t.Run("summary"+query, func(t *testing.T) {
+			var s SummaryReport
+			answer := env.as("ann", "GET", "/v1/reports/acme/summary"+query, "").expect(t, http.StatusOK)
+			require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &s))
+
+			assert.Equal(t, want.period, days(s.Period), "period")
+			require.NotNil(t, s.Previous, "previous period")
+			assert.Equal(t, want.previous, days(s.Previous.Period), "previous period")
+			assert.NotEmpty(t, s.Change, "change between the periods")
+		})
 	}
 	env.as("ann", "GET", "/v1/reports/acme/summary?from=yesterday", "").expect(t, http.StatusUnprocessableEntity)
 }

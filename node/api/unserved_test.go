@@ -2,8 +2,10 @@ package api
 
 import (
 	"net/http"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestUnverifiedDomainsAreNamed(t *testing.T) {
@@ -11,9 +13,10 @@ func TestUnverifiedDomainsAreNamed(t *testing.T) {
 	const entry, lack = "/v1/entries/acme/packages/file", "xn--bcher-kva.test is not served, because its DNS records aren't verified"
 
 	added := env.as("ann", "PATCH", entry, `{"keys":{"domains":["get.acme.dev","dl.acme.dev","xn--bcher-kva.test"]}}`).expect(t, http.StatusOK)
-	if got := added.Header().Values("Warning"); len(got) != 1 || !strings.Contains(got[0], lack) {
-		t.Errorf("got the warnings %q, want one with %q", got, lack)
-	}
+	got := added.Header().Values("Warning")
+	require.Len(t, got, 1, "warnings after adding a domain")
+	assert.Contains(t, got[0], lack, "warning")
+
 	later := env.as("ann", "PATCH", entry, `{"keys":{"website":"https://acme.test"}}`).expect(t, http.StatusOK)
 	if got := later.Header().Values("Warning"); len(got) > 0 {
 		t.Errorf("a change of another key got the warnings %q", got)
