@@ -96,8 +96,9 @@ func (f *fixture) do(h http.Handler, method, target, body string, headers ...str
 func (f *fixture) expect(method, target, body string, status int, wanted ...string) string {
 	f.t.Helper()
 	w := f.do(f.api.Local(), method, target, body)
-	if w.Code != status || slices.ContainsFunc(wanted, func(want string) bool { return !strings.Contains(w.Body.String(), want) }) {
-		f.t.Errorf("%s %s %.200s: got %d %s, want %d with %q", method, target, body, w.Code, w.Body, status, wanted)
+	assert.Equal(f.t, status, w.Code, "status of %s %s %.200s; body: %.3000s", method, target, body, w.Body)
+	for _, want := range wanted {
+		assert.Contains(f.t, w.Body.String(), want, "response to %s %s %.200s", method, target, body)
 	}
 	return w.Body.String()
 }
@@ -165,9 +166,10 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 		with, without := f.token(scope), f.token(slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool { return s == scope })...)
 		for _, pattern := range patterns {
 			method, path, _ := strings.Cut(pattern, " ")
-			if w := f.do(f.api.Remote(), method, path, ""); w.Code != 401 || w.Header().Get("WWW-Authenticate") == "" {
-				t.Errorf("%s without a token: got status %d, want 401", pattern, w.Code)
-			}
+			w := f.do(f.api.Remote(), method, path, "")
+			assert.Equal(t, 401, w.Code, "%s without a token: status; body: %s", pattern, w.Body)
+			assert.NotEmpty(t, w.Header().Get("WWW-Authenticate"), "%s without a token: WWW-Authenticate", pattern)
+
 			if w := f.as(without, method, path, ""); w.Code != 403 {
 				t.Errorf("%s without the scope %s: got status %d, want 403", pattern, scope, w.Code)
 			}
@@ -177,9 +179,9 @@ func TestOperationsRequireAnOperatorWithTheirScope(t *testing.T) {
 			if pattern == "GET /v1/address" || pattern == "GET /v1/safeguards" {
 				continue // needs a node
 			}
-			if w := f.as(with, method, path, ""); w.Code == 401 || w.Code >= 500 || w.Code == 403 {
-				t.Errorf("%s with the scope %s: got %d %s", pattern, scope, w.Code, w.Body)
-			}
+			w = f.as(with, method, path, "")
+			assert.NotContains(t, []int{401, 403}, w.Code, "%s with the scope %s: status; body: %s", pattern, scope, w.Body)
+			assert.Less(t, w.Code, 500, "%s with the scope %s: status; body: %s", pattern, scope, w.Body)
 		}
 	}
 	files, err := filepath.Glob("*.go")
@@ -203,7 +205,7 @@ func TestSessionsAreRejectedFromOtherSites(t *testing.T) {
 	require.NoError(t, err)
 	cookie := "session=" + session
 	if w := f.do(f.api.Remote(), "POST", "/v1/apply?name=c.yaml", goodFile, "Cookie", cookie, "Sec-Fetch-Site", "same-origin"); w.Code != 200 {
-		t.Errorf("same-origin request: %d %s", w.Code, w.Body)
+		t.Errorf("same-origin request: got %d %s, want 200", w.Code, w.Body)
 	}
 	if w := f.do(f.api.Remote(), "POST", "/v1/apply?name=c.yaml", goodFile, "Cookie", cookie, "Sec-Fetch-Site", "cross-site"); w.Code != 403 {
 		t.Errorf("cross-site request: got status %d, want 403", w.Code)
@@ -254,21 +256,19 @@ packages:
   - {owner: acme, name: a, type: nonsense}
   - {owner: acme, name: b, type: file, domains: [x.base.test], routes: [{incoming_path: "/b"}]}
 `)
-	if w.Code != http.StatusUnprocessableEntity || w.Header().Get("Content-Type") != "application/problem+json" {
-		t.Fatalf("got %d %s, want 422 application/problem+json", w.Code, w.Header().Get("Content-Type"))
-	}
+	require.Equal(t, http.StatusUnprocessableEntity, w.Code, "status; body: %s", w.Body)
+	require.Equal(t, "application/problem+json", w.Header().Get("Content-Type"), "Content-Type")
+
 	var p api.Error
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &p))
-	lines := map[int]bool{}
+	var lines []int
 	for _, e := range p.Errors {
-		if e.File != "wrong.yaml" || e.Message == "" {
-			t.Errorf("got %+v, want an error with file and message", e)
-		}
-		lines[e.Line] = true
+		assert.Equal(t, "wrong.yaml", e.File, "file of the error %+v", e)
+		assert.NotEmpty(t, e.Message, "message of the error %+v", e)
+		lines = append(lines, e.Line)
 	}
-	if !lines[4] || !lines[5] || p.RequestID == "" {
-		t.Errorf("got %+v, want errors in lines 4 and 5, and a request ID", p)
-	}
+	assert.Subset(t, lines, []int{4, 5}, "lines with errors")
+	assert.NotEmpty(t, p.RequestID, "RequestID")
 }
 
 func TestUnservableRouteIsRejected(t *testing.T) {
@@ -330,12 +330,13 @@ func TestApplyExplainExportPixels(t *testing.T) {
 	f.expect("GET", "/v1/pixels", "", 200, "https://px.orbit.test/a.png?x-pxid=py")
 	w := f.do(f.api.Local(), "GET", "/v1/pixels?owner=acme", "")
 	var list struct{ Pixels []Pixel }
-	if err := json.Unmarshal(w.Body.Bytes(), &list); err != nil || len(list.Pixels) != 1 {
-		t.Fatalf("got %v, %s; want one pixel", err, w.Body)
-	}
-	if p := list.Pixels[0]; p.URL != "https://static.base.test/a.png?x-pxid=px" || !strings.Contains(p.HTML, "<img") || !strings.Contains(p.SPA, "px") {
-		t.Errorf("got pixel %+v", p)
-	}
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &list), "body: %s", w.Body)
+	require.Len(t, list.Pixels, 1, "acme's pixels in %s", w.Body)
+
+	p := list.Pixels[0]
+	assert.Equal(t, "https://static.base.test/a.png?x-pxid=px", p.URL, "URL")
+	assert.Contains(t, p.HTML, "<img", "HTML")
+	assert.Contains(t, p.SPA, "px", "SPA")
 }
 
 func TestOverlappingRoutesCauseWarnings(t *testing.T) {
@@ -347,13 +348,13 @@ packages:
   - {owner: acme, name: special, type: file, routes: [{incoming_path: "/dl/rocket-{version}.tgz"}]}
 `, 200, "warning", "/dl/{file}", "/dl/rocket-{version}.tgz", "acme/rocket", "acme/special")
 	got := f.do(f.api.Local(), "GET", "/v1/export", "").Header()["Warning"]
-	if len(got) != 1 || !strings.Contains(got[0], "template of acme/rocket serves it") {
-		t.Errorf("export: got warnings %q, want one about rocket and orbit", got)
-	}
+	require.Len(t, got, 1, "warnings of the export")
+	assert.Contains(t, got[0], "template of acme/rocket serves it", "warning of the export")
+
 	for _, format := range serverconfig.Formats {
-		if w := f.as(f.tokenOf(format), "GET", "/v1/export?format="+format, ""); w.Code != 200 || strings.Contains(fmt.Sprint(w.Header(), w.Body), "acme") {
-			t.Errorf("export as %s by a stranger: got %d %s", format, w.Code, w.Body)
-		}
+		w := f.as(f.tokenOf(format), "GET", "/v1/export?format="+format, "")
+		assert.Equal(t, 200, w.Code, "export as %s by a stranger: status; body: %s", format, w.Body)
+		assert.NotContains(t, fmt.Sprint(w.Header(), w.Body), "acme", "export as %s by a stranger: header and body", format)
 	}
 }
 
@@ -363,9 +364,11 @@ func TestReadiness(t *testing.T) {
 		t.Errorf("/readyz: got status %d, want 200", w.Code)
 	}
 	f.ready = append(f.ready, wire.Check{Name: "recording", Message: "disk full"})
-	if w := f.do(f.api.Remote(), "GET", "/readyz", ""); w.Code != 503 || !strings.Contains(w.Body.String(), "disk full") || !strings.Contains(w.Body.String(), `"ready": false`) {
-		t.Errorf("/readyz with a failed check: got %d %s, want 503 with its message", w.Code, w.Body)
-	}
+	w := f.do(f.api.Remote(), "GET", "/readyz", "")
+	assert.Equal(t, 503, w.Code, "/readyz with a failed check: status")
+	assert.Contains(t, w.Body.String(), "disk full", "/readyz with a failed check: body")
+	assert.Contains(t, w.Body.String(), `"ready": false`, "/readyz with a failed check: body")
+
 	if w := f.do(f.api.Remote(), "GET", "/healthz", ""); w.Code != 200 {
 		t.Errorf("/healthz with a failed check: got status %d, want 200", w.Code)
 	}
@@ -394,14 +397,14 @@ func TestRateLimitPerAddress(t *testing.T) {
 		name, remote, path, client string
 		limited                    bool
 	}{
-		{"remote client", "203.0.113.1:1", "/v2/search", "", true},
-		{"same client, other path", "203.0.113.1:1", "/v1/status", "", true},
-		{"X-Forwarded-For without a trusted proxy", "203.0.113.2:1", "/v2/search", "203.0.113.3", true},
-		{"client behind a trusted proxy", "10.0.0.1:1", "/v2/search", "203.0.113.4", true},
-		{"another client behind it", "10.0.0.1:1", "/v2/search", "127.0.0.1", false},
-		{"health check", "10.0.0.1:1", "/healthz", "203.0.113.5", false},
-		{"static file", "203.0.113.6:1", "/static/app.js", "", false},
-		{"client on this machine", "127.0.0.1:1", "/v2/search", "", false},
+		{name: "remote client", remote: "203.0.113.1:1", path: "/v2/search", limited: true},
+		{name: "same client, other path", remote: "203.0.113.1:1", path: "/v1/status", limited: true},
+		{name: "X-Forwarded-For without a trusted proxy", remote: "203.0.113.2:1", path: "/v2/search", client: "203.0.113.3", limited: true},
+		{name: "client behind a trusted proxy", remote: "10.0.0.1:1", path: "/v2/search", client: "203.0.113.4", limited: true},
+		{name: "another client behind it", remote: "10.0.0.1:1", path: "/v2/search", client: "127.0.0.1"},
+		{name: "health check", remote: "10.0.0.1:1", path: "/healthz", client: "203.0.113.5"},
+		{name: "static file", remote: "203.0.113.6:1", path: "/static/app.js"},
+		{name: "client on this machine", remote: "127.0.0.1:1", path: "/v2/search"},
 	} {
 		if got := rejected(tt.remote, tt.path, tt.client); (got > 0) != tt.limited {
 			t.Errorf("%s: %d of 100 requests were rejected; want a limit: %v", tt.name, got, tt.limited)
@@ -427,12 +430,12 @@ func TestManyErrorsAreCounted(t *testing.T) {
 		}
 		var p api.Error
 		require.NoError(t, json.Unmarshal(f.do(f.api.Local(), "POST", "/v1/apply?name=c.yaml", file.String()).Body.Bytes(), &p))
-		if p.Title != fmt.Sprint(tt.count, " errors in the file") || len(p.Errors) != 21 {
-			t.Fatalf("%s: got %q with %d lines, want %d errors in 21 lines", name, p.Title, len(p.Errors), tt.count)
-		}
-		if p.Errors[0].Line != 3 || p.Errors[19].Line != 22 || p.Errors[20].Message != fmt.Sprintf("and %d more", tt.count-20) {
-			t.Errorf("%s: got %v, want lines 3 to 22 and the number of the others", name, p.Errors)
-		}
+		require.Equal(t, fmt.Sprint(tt.count, " errors in the file"), p.Title, "%s: title", name)
+		require.Len(t, p.Errors, 21, "%s: listed errors", name)
+
+		assert.Equal(t, 3, p.Errors[0].Line, "%s: line of the first error", name)
+		assert.Equal(t, 22, p.Errors[19].Line, "%s: line of the last listed error", name)
+		assert.Equal(t, fmt.Sprintf("and %d more", tt.count-20), p.Errors[20].Message, "%s: end of the list", name)
 	}
 }
 
@@ -441,18 +444,21 @@ func TestLargeFilesAreRefused(t *testing.T) {
 	r.ContentLength = 600e6
 	w := httptest.NewRecorder()
 	newFixture(t).api.Local().ServeHTTP(w, r)
-	if w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "512 MiB; split it") {
-		t.Errorf("got %d %s, want 413 with limit and remedy", w.Code, w.Body)
-	}
+	assert.Equal(t, http.StatusRequestEntityTooLarge, w.Code, "status; body: %s", w.Body)
+	assert.Contains(t, w.Body.String(), "512 MiB; split it", "body")
+
 	f := newFixture(t)
-	if w := f.as(f.tokenOf("kim"), "POST", "/v1/apply", strings.Repeat("#", maxOwnersBytes+1)); w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), "ask an operator") {
-		t.Errorf("by a user who is no operator: got %d %s, want 413", w.Code, w.Body)
-	}
+	w = f.as(f.tokenOf("kim"), "POST", "/v1/apply", strings.Repeat("#", maxOwnersBytes+1))
+	assert.Equal(t, http.StatusRequestEntityTooLarge, w.Code, "by a user who is no operator: status; body: %s", w.Body)
+	assert.Contains(t, w.Body.String(), "ask an operator", "by a user who is no operator: body")
+
 	const limit = 2 << 20
 	for _, size := range []int{0, limit, limit + 1} { // unknown to the reader
 		data, err := wire.ReadFile(strings.NewReader(strings.Repeat("x", size)), -1, limit)
-		if (err != nil) != (size > limit) || err == nil && len(data) != size {
-			t.Errorf("%d bytes: got %d, %v", size, len(data), err)
+		if size > limit {
+			assert.Error(t, err, "a file of %d bytes is above the limit", size)
+		} else if assert.NoError(t, err, "a file of %d bytes", size) {
+			assert.Equal(t, size, len(data), "bytes read")
 		}
 	}
 }
@@ -460,9 +466,8 @@ func TestLargeFilesAreRefused(t *testing.T) {
 func TestNoTokenChangesAptKeys(t *testing.T) {
 	f := newFixture(t)
 	w := f.do(f.api.Remote(), "POST", "/v1/apt-keys", `{"owner":"acme"}`, "Authorization", "Bearer "+f.token(catalog.ScopeWrite))
-	if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "a person must do this") {
-		t.Errorf("got %d %s", w.Code, w.Body)
-	}
+	assert.Equal(t, http.StatusForbidden, w.Code, "status; body: %s", w.Body)
+	assert.Contains(t, w.Body.String(), "a person must do this", "body")
 }
 
 func TestRedirectsStayBelowThePrefix(t *testing.T) {

@@ -3,12 +3,12 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -66,9 +66,10 @@ func TestRoutesWithTheSamePathAreOnlyAllowedInManifests(t *testing.T) {
 	err := apply(`{organizations: [{name: acme}], packages: [{owner: acme, name: p, type: file, domains: [get.acme.test], routes: [
 		{incoming_path: "/{v}", outgoing_url: "https://one.example/{v}"}, {incoming_path: /other}, {incoming_path: "/{v}", outgoing_url: "https://two.example/{v}"}]}]}`, false)
 	var p *api.Error
-	if !errors.As(err, &p) || len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Message, "redirects to https://one.example/{v}") {
-		t.Errorf("got %+v, want one error that names the other route", err)
-	}
+	require.ErrorAs(t, err, &p, "two routes with the same path")
+	require.Len(t, p.Errors, 1, "errors in the file")
+	assert.Contains(t, p.Errors[0].Message, "redirects to https://one.example/{v}", "the error must name the other route")
+
 	if err := apply(`{"rules": [
 		{"type": "file-v1", "domain": "get.acme.test", "incoming-path": "/{v}", "outgoing-url": "https://one.example/{v}", "package-id": "p"},
 		{"type": "file-v1", "domain": "get.acme.test", "incoming-path": "/{v}", "outgoing-url": "https://two.example/{v}", "package-id": "p"}]}`, true); err != nil {
@@ -85,34 +86,55 @@ func TestCommandsAreAtomicAndIdempotent(t *testing.T) {
 		want       string
 		version    uint64 // in the response; not checked if zero
 	}{
-		{"two objects", first, 200, "", 1},
-		{"repeated command", first, 200, "", 1},
-		{"command without ID", `{"ops":[{"pixel":{"id":"x","owner":"acme","name":"docs"}}]}`, 200, "", 2},
-		{"create an existing object", `{"ops":[{"package":{"id":"p","owner":"acme","type":"file","name":"rocket"},"if_version":0}]}`, 409, "already exists", 0},
-		{"delete a known version", `{"ops":[{"delete":{"kind":"pixel","id":"x"},"if_version":2}]}`, 200, "", 3},
-		{"two objects, one invalid", `{"ops":[{"pixel":{"id":"y","owner":"acme","name":"y"}},{"pixel":{"id":"z","owner":"nobody","name":"z"}}]}`, 422, "nobody", 0},
-		{"no operations", `{}`, 422, "at least one", 0},
-		{"version of another change", `{"ops":[{"delete":{"kind":"package","id":"p"},"if_version":2}]}`, 409, "", 0},
-		{"user", `{"ops":[{"user":{"id":"u","name":"eve","operator":true}}]}`, 422, "ops[0]", 0},
-		{"token", `{"ops":[{"token":{"id":"t","user_id":"u","name":"t","hash":"00"}}]}`, 422, "their own API operations", 0},
-		{"delete a node", `{"ops":[{"delete":{"kind":"node","id":"n"}}]}`, 422, "their own API operations", 0},
-		{"domain of the gateway", `{"ops":[{"domain":{"id":"d","owner":"acme","name":"x.base.test","state":"asserted"}}]}`, 422, "is a host of the gateway itself", 0},
-		{"invalid route", `{"ops":[{"package":{"id":"q","owner":"acme","type":"file","name":"q","routes":[{"id":"r","kind":"template","incoming_path":"/{v*}","outgoing_url":"https://a.example/{v}"}]}}]}`, 422, "routes[0]", 0},
-		{"unknown field", `{"opps":[]}`, 400, "opps", 0},
+		{name: "two objects", body: first, status: 200, version: 1},
+		{name: "repeated command", body: first, status: 200, version: 1},
+		{name: "command without ID", body: `{"ops":[{"pixel":{"id":"x","owner":"acme","name":"docs"}}]}`, status: 200, version: 2},
+		{
+			name:   "create an existing object",
+			body:   `{"ops":[{"package":{"id":"p","owner":"acme","type":"file","name":"rocket"},"if_version":0}]}`,
+			status: 409,
+			want:   "already exists",
+		},
+		{name: "delete a known version", body: `{"ops":[{"delete":{"kind":"pixel","id":"x"},"if_version":2}]}`, status: 200, version: 3},
+		{
+			name:   "two objects, one invalid",
+			body:   `{"ops":[{"pixel":{"id":"y","owner":"acme","name":"y"}},{"pixel":{"id":"z","owner":"nobody","name":"z"}}]}`,
+			status: 422,
+			want:   "nobody",
+		},
+		{name: "no operations", body: `{}`, status: 422, want: "at least one"},
+		{name: "version of another change", body: `{"ops":[{"delete":{"kind":"package","id":"p"},"if_version":2}]}`, status: 409},
+		{name: "user", body: `{"ops":[{"user":{"id":"u","name":"eve","operator":true}}]}`, status: 422, want: "ops[0]"},
+		{name: "token", body: `{"ops":[{"token":{"id":"t","user_id":"u","name":"t","hash":"00"}}]}`, status: 422, want: "their own API operations"},
+		{name: "delete a node", body: `{"ops":[{"delete":{"kind":"node","id":"n"}}]}`, status: 422, want: "their own API operations"},
+		{
+			name:   "domain of the gateway",
+			body:   `{"ops":[{"domain":{"id":"d","owner":"acme","name":"x.base.test","state":"asserted"}}]}`,
+			status: 422,
+			want:   "is a host of the gateway itself",
+		},
+		{
+			name:   "invalid route",
+			body:   `{"ops":[{"package":{"id":"q","owner":"acme","type":"file","name":"q","routes":[{"id":"r","kind":"template","incoming_path":"/{v*}","outgoing_url":"https://a.example/{v}"}]}}]}`,
+			status: 422,
+			want:   "routes[0]",
+		},
+		{name: "unknown field", body: `{"opps":[]}`, status: 400, want: "opps"},
 	}
 	for _, tt := range tests {
 		w := f.do(f.api.Local(), "POST", "/v1/commands", tt.body)
-		if w.Code != tt.status || !strings.Contains(w.Body.String(), tt.want) {
-			t.Errorf("%s: got %d %s, want %d with %q", tt.name, w.Code, w.Body, tt.status, tt.want)
-		}
+		assert.Equal(t, tt.status, w.Code, "%s: status; body: %s", tt.name, w.Body)
+		assert.Contains(t, w.Body.String(), tt.want, "%s: body", tt.name)
+
 		var answer struct{ Version uint64 }
 		if json.Unmarshal(w.Body.Bytes(), &answer); tt.version != 0 && answer.Version != tt.version {
 			t.Errorf("%s: got version %d, want %d", tt.name, answer.Version, tt.version)
 		}
 	}
-	if v := f.api.opts.Catalog.View(); v.Version() != 3 || v.Pixel("y") != nil {
-		t.Errorf("got version %d, want 3 without a part of a rejected command", v.Version())
-	}
+	v := f.api.opts.Catalog.View()
+	assert.EqualValues(t, 3, v.Version(), "version of the catalog")
+	assert.Nil(t, v.Pixel("y"), "pixel of a rejected command")
+
 	f.expect("POST", "/v1/commands", `{"actor":{"kind":"user","name":"eve"},"time":"2001-01-01T00:00:00Z","ops":[{"pixel":{"id":"y","owner":"acme","name":"y"}}]}`, 200)
 	if got := f.expect("GET", "/v1/audit?id=y", "", 200, `"kind":"local"`); strings.Contains(got, "2001-") {
 		t.Errorf("the caller chose the time: %s", got)
@@ -141,8 +163,8 @@ func TestApplyGivesUpIfOthersKeepChangingTheCatalog(t *testing.T) {
 		pixels, accepts int
 		want            []int
 	}{
-		{1, 0, slices.Repeat([]int{2}, 1+maxReplans)},
-		{maxApplyOps, 1, []int{maxApplyOps, 1}}, // a part is applied, so the user has to know
+		{pixels: 1, accepts: 0, want: slices.Repeat([]int{2}, 1+maxReplans)},
+		{pixels: maxApplyOps, accepts: 1, want: []int{maxApplyOps, 1}}, // a part is applied, so the user has to know
 	} {
 		var file strings.Builder
 		file.WriteString("owner: acme\norganizations: [{name: acme}]\npixels:\n")
@@ -151,27 +173,26 @@ func TestApplyGivesUpIfOthersKeepChangingTheCatalog(t *testing.T) {
 		}
 		c := &contested{local: local{catalog.NewStore()}, accepts: tt.accepts}
 		_, err := Apply(t.Context(), ApplyOptions{Catalog: c, BaseDomain: "base.test", Actor: catalog.Actor{Kind: "local", Operator: true}, Data: []byte(file.String())})
-		if err == nil || !slices.Equal(c.sizes, tt.want) {
-			t.Errorf("got %v after commands of %d operations, want an error after %d", err, c.sizes, tt.want)
-		}
-		if partly := strings.Contains(fmt.Sprint(err), wire.PartlyApplied); partly != (tt.accepts > 0) {
-			t.Errorf("got %v after %d accepted commands", err, tt.accepts)
-		}
+		assert.Error(t, err, "with %d accepted commands", tt.accepts)
+		assert.Equal(t, tt.want, c.sizes, "with %d accepted commands: operations in each proposed command", tt.accepts)
+
+		partly := strings.Contains(fmt.Sprint(err), wire.PartlyApplied)
+		assert.Equal(t, tt.accepts > 0, partly, "with %d accepted commands: whether %q reports a partly applied file", tt.accepts, err)
 	}
 }
 
 func TestApplyLeavesAnOperator(t *testing.T) {
 	f := newFixture(t)
-	if w := f.as(f.token(AllScopes...), "POST", "/v1/apply", "users: [{name: operator, operator: false}]"); w.Code != 422 || !strings.Contains(w.Body.String(), "no operator would be left") {
-		t.Errorf("got %d %s", w.Code, w.Body)
-	}
+	w := f.as(f.token(AllScopes...), "POST", "/v1/apply", "users: [{name: operator, operator: false}]")
+	assert.Equal(t, 422, w.Code, "status; body: %s", w.Body)
+	assert.Contains(t, w.Body.String(), "no operator would be left", "body")
 }
 
 func TestNoTokenApproves(t *testing.T) {
 	f := newFixture(t)
-	if w := f.as(f.token(AllScopes...), "POST", "/v1/commands", `{"ops":[{"approve":{}}]}`); w.Code != 403 || !strings.Contains(w.Body.String(), "a person must do this") {
-		t.Errorf("got %d %s", w.Code, w.Body)
-	}
+	w := f.as(f.token(AllScopes...), "POST", "/v1/commands", `{"ops":[{"approve":{}}]}`)
+	assert.Equal(t, 403, w.Code, "status; body: %s", w.Body)
+	assert.Contains(t, w.Body.String(), "a person must do this", "body")
 }
 
 func TestOnlyAdminsApplyAndExport(t *testing.T) {
@@ -181,11 +202,11 @@ func TestOnlyAdminsApplyAndExport(t *testing.T) {
 	f.apply(`pixels: [{owner: kim, name: diary}]`, 200)
 	for role, may := range map[string]bool{"member": false, "admin": true} {
 		f.expect("POST", "/v2/organizations/acme/members", `{"username":"kim","role":"`+role+`"}`, 201)
-		if w := f.as(kim, "POST", "/v1/apply?dry_run=true", `pixels: [{owner: acme, name: new}]`); (w.Code == 200) != may {
-			t.Errorf("apply as %s: got %d %s", role, w.Code, w.Body)
-		}
-		if got := f.as(kim, "GET", "/v1/export", "").Body.String(); strings.Contains(got, "rocket") != may || !strings.Contains(got, "diary") {
-			t.Errorf("export as %s: got %s", role, got)
-		}
+		w := f.as(kim, "POST", "/v1/apply?dry_run=true", `pixels: [{owner: acme, name: new}]`)
+		assert.Equal(t, may, w.Code == 200, "whether apply succeeds as %s; response: %d %s", role, w.Code, w.Body)
+
+		got := f.as(kim, "GET", "/v1/export", "").Body.String()
+		assert.Equal(t, may, strings.Contains(got, "rocket"), "export as %s: whether acme's package rocket is in\n%s", role, got)
+		assert.Contains(t, got, "diary", "export as %s", role)
 	}
 }

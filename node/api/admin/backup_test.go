@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/node/api/wire"
@@ -50,9 +52,7 @@ func TestBackups(t *testing.T) {
 	f.expect("POST", path, complete, 200, "salt false, statistics true")
 
 	info, _ := base64.StdEncoding.DecodeString(f.do(f.api.Local(), "POST", path, complete).Header().Get(wire.BackupStatistics))
-	if !strings.Contains(string(info), `"node":"oslo"`) {
-		t.Errorf("the statistics are described as %q", info)
-	}
+	assert.Contains(t, string(info), `"node":"oslo"`, "description of the statistics")
 
 	trailer := f.do(f.api.Local(), "POST", path, `{"no_passphrase":true}`).Result().Trailer.Get(wire.BackupFailed)
 	if trailer != base64.StdEncoding.EncodeToString([]byte("disk failed")) {
@@ -61,9 +61,9 @@ func TestBackups(t *testing.T) {
 
 	f.api.opts.Backups = &fakeBackups{noStore: true}
 	answer := f.do(f.api.Local(), "POST", path, complete)
-	if warning := answer.Header().Get("Warning"); answer.Code != 200 || !strings.Contains(warning, "no analytics node answers") {
-		t.Errorf("without an analytics node: status %d, warning %q", answer.Code, warning)
-	}
+	warning := answer.Header().Get("Warning")
+	assert.Equal(t, 200, answer.Code, "without an analytics node: status")
+	assert.Contains(t, warning, "no analytics node answers", "without an analytics node: warning")
 }
 
 // The client's disk may be full.
@@ -73,14 +73,10 @@ func TestBackupCountsWhenItIsConfirmed(t *testing.T) {
 	f.expect("POST", "/v1/cluster/backup", `{"passphrase":"long enough"}`, 200)
 	f.expect("POST", "/v1/cluster/backup", `{"passphrase":"long enough","statistics":true,"confirm":true}`, 200)
 	f.expect("POST", "/v1/cluster/backup", `{"no_passphrase":true,"statistics":true}`, 200)
-	if got := fmt.Sprint(backups.saved); got != "[false]" {
-		t.Errorf("before the confirmation: got %s", got)
-	}
+	assert.Equal(t, []bool{false}, backups.saved, "before the confirmation: whether each recorded backup has statistics")
 
 	f.expect("POST", "/v1/cluster/backup/saved", `{"statistics":true}`, 200)
-	if got := fmt.Sprint(backups.saved); got != "[false true]" {
-		t.Errorf("after it: got %s", got)
-	}
+	assert.Equal(t, []bool{false, true}, backups.saved, "after the confirmation: whether each recorded backup has statistics")
 }
 
 func TestTheLogNamesWhoTookEvenAPartOfABackup(t *testing.T) {
@@ -90,7 +86,5 @@ func TestTheLogNamesWhoTookEvenAPartOfABackup(t *testing.T) {
 
 	f.do(f.api.Local(), "POST", "/v1/cluster/backup", `{"no_passphrase":true}`)
 
-	if !strings.Contains(log.String(), `msg="sending a backup" user="local socket"`) {
-		t.Errorf("got %s", &log)
-	}
+	assert.Contains(t, log.String(), `msg="sending a backup" user="local socket"`, "log")
 }

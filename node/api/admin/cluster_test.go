@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -82,9 +84,10 @@ func TestCredentials(t *testing.T) {
 	first := f.api.opts.Catalog.View().CredentialFor("acme", "ghcr.io")
 	f.expect("POST", path, start+`"password":"drawer","token_host":"tokens.example","serve_private":true}`, 200, first.ID)
 	list := f.expect("GET", path, "", 200, `"owner": "acme"`, `"registry": "ghcr.io"`, `"username": "kim"`, `"token_host": "tokens.example"`, `"serve_private": true`)
-	if sealed := string(f.api.opts.Catalog.View().Credential(first.ID).Sealed); sealed != "reward" || strings.Contains(list, "drawer") {
-		t.Errorf("the catalog has %q, and the list is %s", sealed, list)
-	}
+	sealed := string(f.api.opts.Catalog.View().Credential(first.ID).Sealed)
+	assert.Equal(t, "reward", sealed, "sealed password in the catalog")
+	assert.NotContains(t, list, "drawer", "the list must not show the password")
+
 	f.expect("DELETE", path+"/"+first.ID, "", 204)
 	f.expect("GET", path, "", 200, "[]")
 }

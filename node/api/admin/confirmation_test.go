@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -29,12 +30,9 @@ func TestASessionCannotSkipItsConfirmation(t *testing.T) {
 			return f.do(f.api.Remote(), method, path, "", "Cookie", cookie, "Authorization", authorization).Code
 		}
 
-		if alone, wrong := status(""), status("Bearer wrong"); alone != http.StatusForbidden || wrong != http.StatusUnauthorized {
-			t.Errorf("%s: got %d with a session, and %d with a wrong token too", request, alone, wrong)
-		}
-		if got := status(token); got == http.StatusForbidden || got == http.StatusUnauthorized {
-			t.Errorf("%s with a token: got %d", request, got)
-		}
+		assert.Equal(t, http.StatusForbidden, status(""), "status of %s with a session", request)
+		assert.Equal(t, http.StatusUnauthorized, status("Bearer wrong"), "status of %s with a session and a wrong token", request)
+		assert.NotContains(t, []int{http.StatusForbidden, http.StatusUnauthorized}, status(token), "status of %s with a valid token", request)
 	}
 
 	applied := f.do(f.api.Remote(), "POST", "/v1/apply", "users: [{name: second, operator: true}]", "Cookie", cookie)

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestOwnersManageOnlyTheirOwnCredentials(t *testing.T) {
@@ -12,9 +15,7 @@ func TestOwnersManageOnlyTheirOwnCredentials(t *testing.T) {
 	person := func(name, organization, role string) string {
 		token := f.tokenOf(name)
 		w := f.do(f.api.Local(), "POST", "/v2/organizations/"+organization+"/members", `{"username":"`+name+`","role":"`+role+`"}`, "Content-Type", "application/json")
-		if w.Code >= 300 {
-			t.Fatal(w.Body)
-		}
+		require.Less(t, w.Code, 300, "adding %s to %s: status; body: %s", name, organization, w.Body)
 		return token
 	}
 	admin, member, stranger := person("kim", "acme", "admin"), person("lou", "acme", "member"), person("lee", "beta", "owner")
@@ -28,11 +29,10 @@ func TestOwnersManageOnlyTheirOwnCredentials(t *testing.T) {
 	view := f.api.opts.Catalog.View()
 	acmes, operators := view.CredentialFor("acme", "r.test").ID, view.CredentialFor("", "r.test").ID
 
-	for token, want := range map[string]bool{admin: true, member: false, stranger: false} {
+	for who, token := range map[string]string{"an admin": admin, "a member": member, "a stranger": stranger} {
 		list := f.as(token, "GET", path, "").Body.String()
-		if strings.Contains(list, acmes) != want || strings.Contains(list, operators) {
-			t.Errorf("got %s, want acme's credential: %t, and no other", list, want)
-		}
+		assert.Equal(t, token == admin, strings.Contains(list, acmes), "whether %s sees acme's credential in %s", who, list)
+		assert.NotContains(t, list, operators, "%s must not see the operator's credential", who)
 	}
 
 	for _, tt := range []struct {

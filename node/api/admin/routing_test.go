@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
@@ -37,8 +40,12 @@ packages:
 		{packages, "warning: /* of acme/all redirects back to itself: get.acme.test/"},
 	} {
 		w := f.do(f.api.Local(), "POST", "/v1/apply?name=catalog.yaml&prune=true", step.file)
-		if body := w.Body.String(); w.Code != 200 || !strings.Contains(body, step.want) || step.want == "" && strings.Contains(body, "redirects back") {
-			t.Errorf("got %d %s, want 200 with %q", w.Code, body, step.want)
+		body := w.Body.String()
+		assert.Equal(t, 200, w.Code, "status; body: %s", w.Body)
+		if step.want == "" {
+			assert.NotContains(t, body, "redirects back", "before the deletion")
+		} else {
+			assert.Contains(t, body, step.want, "after the deletion")
 		}
 	}
 }
@@ -56,9 +63,9 @@ func TestRoutesWithoutHTTPSAreWarnedOf(t *testing.T) {
 		`outgoing_url: null`:                                                                    false,
 	} {
 		w := f.do(f.api.Local(), "POST", "/v1/apply?name=catalog.yaml", "organizations: [{name: acme}]\npackages: [{owner: acme, name: cli, type: file, incoming_path: \"/{v}\", "+origin+"}]\n")
-		if body := w.Body.String(); w.Code != 200 || strings.Contains(body, "without HTTPS") != warned {
-			t.Errorf("%s: got %d %s, want a warning: %v", origin, w.Code, body, warned)
-		}
+		body := w.Body.String()
+		assert.Equal(t, 200, w.Code, "%s: status; body: %s", origin, w.Body)
+		assert.Equal(t, warned, strings.Contains(body, "without HTTPS"), "%s: whether the warning about HTTPS is in %s", origin, body)
 	}
 }
 
@@ -99,9 +106,9 @@ func TestFilesAndUpdatesWarnOfCollisionsWithInstallers(t *testing.T) {
 
 	w := f.do(f.api.Local(), "PATCH", "/v1/entries/acme/packages/rocket", `{"keys": {"installer": true, "apt": true}}`, "Content-Type", "application/json")
 	got := w.Header()["Warning"]
-	if len(got) != 2 || !strings.Contains(got[0], taken) || !strings.Contains(got[1], hidden) {
-		t.Errorf("update: got %d %s with warnings %q", w.Code, w.Body, got)
-	}
+	require.Len(t, got, 2, "warnings of the update; response: %d %s", w.Code, w.Body)
+	assert.Contains(t, got[0], taken, "first warning of the update")
+	assert.Contains(t, got[1], hidden, "second warning of the update")
 }
 
 func TestUpdatesWarnOfRoutesWithoutHTTPSAsFilesDo(t *testing.T) {
@@ -110,7 +117,6 @@ func TestUpdatesWarnOfRoutesWithoutHTTPSAsFilesDo(t *testing.T) {
 
 	const change = `{"keys": {"routes": [{"incoming_path": "/cli", "outgoing_url": "http://old.example/cli"}]}}`
 	w := f.do(f.api.Local(), "PATCH", "/v1/entries/acme/packages/cli", change, "Content-Type", "application/json")
-	if got := w.Header().Get("Warning"); w.Code != 200 || !strings.Contains(got, "without HTTPS") {
-		t.Errorf("got %d %s with the warning %q", w.Code, w.Body, got)
-	}
+	assert.Equal(t, 200, w.Code, "status; body: %s", w.Body)
+	assert.Contains(t, w.Header().Get("Warning"), "without HTTPS", "warning")
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -52,7 +53,7 @@ func TestSQLThatIsTooLargeToRead(t *testing.T) {
 type scopeEcho struct{ *sql.Runner }
 
 func (scopeEcho) Write(_ context.Context, w io.Writer, scope sql.Scope, _ string, _ sql.Format) (sql.Result, error) {
-	_, err := fmt.Fprintf(w, "%t %s %s", scope.All, scope.Owner, scope.Packages)
+	_, err := fmt.Fprintf(w, "all=%t owner=%s packages=%s", scope.All, scope.Owner, scope.Packages)
 	return sql.Result{}, err
 }
 
@@ -69,29 +70,37 @@ func TestSQLScope(t *testing.T) {
 		pkg("shared", "lou"), pkg("private", "lou"),
 		catalog.Op{Permission: &catalog.Permission{ID: "p1", PackageID: "shared", UserID: "u1", Level: catalog.RoleMember}},
 	))
-	if err != nil || len(result.Errors) > 0 {
-		t.Fatal(err, result.Errors)
-	}
+	require.NoError(t, err)
+	require.Empty(t, result.Errors, "errors of the setup")
+
 	secret, err := f.access.NewToken(t.Context(), catalog.Actor{Kind: "node", Operator: true}, "kim", "test", []catalog.Scope{catalog.ScopeSQL}, time.Time{})
 	require.NoError(t, err)
 	ask := func(token, owner string) string {
 		w := f.do(f.api.Remote(), "POST", "/v1/sql", fmt.Sprintf(`{"query":"from events","owner":%q}`, owner), "Authorization", "Bearer "+token)
 		get := f.as(token, "GET", "/v1/sql?query=from+events&owner="+owner, "")
 		head := f.as(token, "HEAD", "/v1/sql?query=from+events&owner="+owner, "")
-		if get.Code != w.Code || head.Code != w.Code || w.Code == http.StatusOK && get.Body.String() != w.Body.String() {
-			t.Errorf("owner %q: POST got %d %s, GET %d %s, HEAD %d", owner, w.Code, w.Body, get.Code, get.Body, head.Code)
-		}
+		assert.Equal(t, w.Code, get.Code, "owner %q: GET must have the status of POST; body: %s", owner, get.Body)
+		assert.Equal(t, w.Code, head.Code, "owner %q: HEAD must have the status of POST", owner)
 		if w.Code != http.StatusOK {
 			return fmt.Sprint(w.Code)
 		}
+
+		assert.Equal(t, w.Body.String(), get.Body.String(), "owner %q: GET must have the body of POST", owner)
 		return w.Body.String()
 	}
-	for owner, want := range map[string]string{"acme": "false acme []", "kim": "false kim []", "lou": "false lou [shared]", "orbit": "404", "nobody": "404", "": "403"} {
+	for owner, want := range map[string]string{
+		"acme":   "all=false owner=acme packages=[]",
+		"kim":    "all=false owner=kim packages=[]",
+		"lou":    "all=false owner=lou packages=[shared]",
+		"orbit":  "404",
+		"nobody": "404",
+		"":       "403",
+	} {
 		if got := ask(secret, owner); got != want {
 			t.Errorf("member, owner %q: got %s, want %s", owner, got, want)
 		}
 	}
-	for owner, want := range map[string]string{"": "true  []", "orbit": "false orbit []", "nobody": "404"} {
+	for owner, want := range map[string]string{"": "all=true owner= packages=[]", "orbit": "all=false owner=orbit packages=[]", "nobody": "404"} {
 		if got := ask(f.token(catalog.ScopeSQL), owner); got != want {
 			t.Errorf("operator, owner %q: got %s, want %s", owner, got, want)
 		}
@@ -114,9 +123,8 @@ func TestTruncatedSQLResultHasATrailer(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			answer := f.do(f.api.Local(), "POST", "/v1/sql", `{"query":"`+tt.query+`","format":"csv"}`).Result()
-			if got := answer.Trailer.Get(wire.TruncatedTrailer); got != tt.want || answer.StatusCode != http.StatusOK {
-				t.Errorf("status %d, trailer %q, want %q", answer.StatusCode, got, tt.want)
-			}
+			assert.Equal(t, tt.want, answer.Trailer.Get(wire.TruncatedTrailer), "trailer %s", wire.TruncatedTrailer)
+			assert.Equal(t, http.StatusOK, answer.StatusCode, "status")
 		})
 	}
 }
@@ -130,14 +138,16 @@ func TestGetSQLAnswersLikePost(t *testing.T) {
 
 	const query = "select range + 1 as n, 'ü & 100%' as s from range(4);"
 	for _, format := range []string{"", "table", "json", "ndjson", "csv", "parquet"} {
-		post := f.do(f.api.Local(), "POST", "/v1/sql", fmt.Sprintf(`{"query":%q,"format":%q}`, query, format))
-		get := f.do(f.api.Local(), "GET", "/v1/sql?"+url.Values{"query": {query}, "format": {format}}.Encode(), "")
-		if get.Code != http.StatusOK || get.Body.String() != post.Body.String() || get.Header().Get("Content-Type") != post.Header().Get("Content-Type") {
-			t.Errorf("format %q: GET got %d %q, POST %q", format, get.Code, get.Body, post.Body)
-		}
-		if get.Header().Get("Cache-Control") != "no-store" || get.Result().Trailer.Get(wire.TruncatedTrailer) == "" {
-			t.Errorf("format %q: got the header %v, want no-store and the trailer", format, get.Header())
-		}
+		t.Run("format="+format, func(t *testing.T) {
+			post := f.do(f.api.Local(), "POST", "/v1/sql", fmt.Sprintf(`{"query":%q,"format":%q}`, query, format))
+			get := f.do(f.api.Local(), "GET", "/v1/sql?"+url.Values{"query": {query}, "format": {format}}.Encode(), "")
+
+			assert.Equal(t, http.StatusOK, get.Code, "status; body: %q", get.Body)
+			assert.Equal(t, post.Body.String(), get.Body.String(), "body")
+			assert.Equal(t, post.Header().Get("Content-Type"), get.Header().Get("Content-Type"), "Content-Type")
+			assert.Equal(t, "no-store", get.Header().Get("Cache-Control"), "Cache-Control")
+			assert.NotEmpty(t, get.Result().Trailer.Get(wire.TruncatedTrailer), "trailer %s", wire.TruncatedTrailer)
+		})
 	}
 	f.expect("GET", "/v1/sql?query=delete+from+events", "", http.StatusBadRequest, "only read-only statements")
 }
@@ -167,9 +177,8 @@ func TestGetSQLIgnoresCookies(t *testing.T) {
 
 	for method, want := range map[string]int{"POST": http.StatusOK, "GET": http.StatusUnauthorized, "HEAD": http.StatusUnauthorized} {
 		w := f.do(f.api.Remote(), method, "/v1/sql?query=select+1", `{"query":"select 1"}`, "Cookie", "session="+session, "Sec-Fetch-Site", "same-origin")
-		if w.Code != want || w.Header().Get("Cache-Control") != "no-store" {
-			t.Errorf("%s with a session: got %d %v, want %d and no-store", method, w.Code, w.Header(), want)
-		}
+		assert.Equal(t, want, w.Code, "%s with a session: status; body: %s", method, w.Body)
+		assert.Equal(t, "no-store", w.Header().Get("Cache-Control"), "%s with a session: Cache-Control", method)
 	}
 }
 
@@ -204,15 +213,14 @@ func TestGetSQLHasNoLengthOrRanges(t *testing.T) {
 		body, err := io.ReadAll(answer.Body)
 		require.NoError(t, errors.Join(err, answer.Body.Close()))
 
-		if answer.StatusCode != http.StatusOK || string(body) != want || answer.ContentLength != -1 {
-			t.Errorf("%s: got %d %q of length %d, want all of it without a length", method, answer.StatusCode, body, answer.ContentLength)
-		}
-		if h := answer.Header; h.Get("Accept-Ranges") != "none" || h.Get("Content-Type") != sql.CSV.ContentType() {
-			t.Errorf("%s: got the header %v", method, h)
-		}
+		assert.Equal(t, http.StatusOK, answer.StatusCode, "%s: status", method)
+		assert.Equal(t, want, string(body), "%s: body", method)
+		assert.EqualValues(t, -1, answer.ContentLength, "%s: ContentLength", method)
+		assert.Equal(t, "none", answer.Header.Get("Accept-Ranges"), "%s: Accept-Ranges", method)
+		assert.Equal(t, sql.CSV.ContentType(), answer.Header.Get("Content-Type"), "%s: Content-Type", method)
 	}
 	if queries.Load() != 1 {
-		t.Errorf("%d queries ran, want only that of GET", queries.Load())
+		t.Errorf("%d queries ran, want only the query of the GET request", queries.Load())
 	}
 }
 
@@ -247,9 +255,9 @@ func TestSQLIsNotLogged(t *testing.T) {
 			}
 			server.Close() // waits for the handler
 
-			if got := log.String(); strings.Contains(got, "private") || !strings.Contains(got, tt.logged) {
-				t.Errorf("logged %q, want %q without the query", got, tt.logged)
-			}
+			got := log.String()
+			assert.NotContains(t, got, "private", "the log must not contain the query")
+			assert.Contains(t, got, tt.logged, "log")
 		})
 	}
 }

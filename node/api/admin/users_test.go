@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -20,13 +21,15 @@ func TestUsers(t *testing.T) {
 	f := newFixture(t)
 	local := f.api.Local()
 	made := f.do(local, "POST", "/v1/users", `{"name":"kim","email":"Kim@example.org","password":"correct horse battery"}`)
-	if made.Code != http.StatusCreated || made.Header().Get("Content-Type") != "application/json" {
-		t.Fatalf("got status %d: %s", made.Code, made.Body)
-	}
+	require.Equal(t, http.StatusCreated, made.Code, "status; body: %s", made.Body)
+	require.Equal(t, "application/json", made.Header().Get("Content-Type"), "Content-Type")
+
 	var user wire.KnownUser
-	if err := json.Unmarshal(made.Body.Bytes(), &user); err != nil || user.Email != "kim@example.org" || !user.Password || user.Operator {
-		t.Errorf("got user %+v, %v", user, err)
-	}
+	require.NoError(t, json.Unmarshal(made.Body.Bytes(), &user))
+	assert.Equal(t, "kim@example.org", user.Email, "Email")
+	assert.True(t, user.Password, "the user must have a password")
+	assert.False(t, user.Operator, "the user must not be an operator")
+
 	if strings.Contains(made.Body.String(), "argon2") {
 		t.Error("the response contains the password's hash")
 	}
@@ -86,9 +89,9 @@ func TestDisablingAUserNamesOrganizationsWithoutAnOwner(t *testing.T) {
 	for _, step := range [][]string{{"kim", "alone"}, {"lou", "both", "guest"}} {
 		var user wire.KnownUser
 		require.NoError(t, json.Unmarshal([]byte(f.expect("PATCH", "/v1/users/"+step[0], `{"disabled":true}`, 200)), &user))
-		if slices.Sort(user.OnlyOwnerOf); !user.Disabled || !slices.Equal(user.OnlyOwnerOf, step[1:]) {
-			t.Errorf("got %+v, want the only owner of %s", user, step[1:])
-		}
+		slices.Sort(user.OnlyOwnerOf)
+		assert.True(t, user.Disabled, "%s must be disabled", step[0])
+		assert.Equal(t, step[1:], user.OnlyOwnerOf, "organizations whose only owner is %s", step[0])
 	}
 	f.expect("POST", "/v1/sign-in-links", `{"user":"kim"}`, 409)
 }
@@ -98,9 +101,8 @@ func TestOnlyOperatorsGetLinksToTheListener(t *testing.T) {
 	f.api.opts.ListenerURL = func() string { return "http://listener.test" }
 	f.apply(`users: [{name: kim}]`, 200)
 	f.expect("POST", "/v1/sign-in-links", `{}`, 200, "http://admin.test/sign-in/link?secret=", "http://listener.test/sign-in/link?secret=")
-	if got := f.expect("POST", "/v1/sign-in-links", `{"user":"kim"}`, 200, `"user": "kim"`); strings.Contains(got, "listener") {
-		t.Errorf("got %s", got)
-	}
+	got := f.expect("POST", "/v1/sign-in-links", `{"user":"kim"}`, 200, `"user": "kim"`)
+	assert.NotContains(t, got, "listener", "links of a user who is no operator")
 }
 
 func TestTokenExpires(t *testing.T) {
