@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
@@ -40,12 +42,10 @@ func TestNoFormatAddsToASealedMonth(t *testing.T) {
 			if name == "log" {
 				refused = i.Summary.LeftOut[wire.Expired]
 			}
-			if refused != 2 || asked.Load() != 1 {
-				t.Errorf("after %d questions, got %+v", asked.Load(), i)
-			}
-			if got := env.query("SELECT strftime(time, '%m-%d') FROM events ORDER BY time"); got != "04-30\n06-01" {
-				t.Errorf("got the days %q", got)
-			}
+			assert.EqualValues(t, 2, refused, "refused lines of the import %+v", i)
+			assert.EqualValues(t, 1, asked.Load(), "lookups of the sealed months")
+
+			assert.Equal(t, "04-30\n06-01", env.query("SELECT strftime(time, '%m-%d') FROM events ORDER BY time"), "days of the stored events")
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -53,9 +54,7 @@ func (env *testEnv) startCollecting() (post func(pkg, body string)) {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 
 		gateway.ServeHTTP(w, r)
-		if w.Code != http.StatusOK {
-			env.t.Errorf("%.200s: got %d %s", body, w.Code, w.Body)
-		}
+		assert.Equal(env.t, http.StatusOK, w.Code, "status of the gateway for %.200s; body: %s", body, w.Body)
 	}
 }
 

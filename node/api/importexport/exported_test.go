@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -57,9 +58,8 @@ func TestAnExportOfAnEarlierVersionLosesItsCredentials(t *testing.T) {
 	to.sendFile(rocketPath, export)
 	from.sendFile(rocketPath, export)
 
-	if got := to.query(`SELECT concat_ws('|', cardinality(variables), variables['next']) FROM events`); got != "1|https://a.example/" {
-		t.Errorf("imported: %s", got)
-	}
+	variables := to.query(`SELECT concat_ws('|', cardinality(variables), variables['next']) FROM events`)
+	assert.Equal(t, "1|https://a.example/", variables, "number of imported variables, and the value of next")
 	if got := from.query(`SELECT count(*)::VARCHAR FROM events`); got != "1" {
 		t.Errorf("its own cluster has %s events after the import", got)
 	}

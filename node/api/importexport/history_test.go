@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/imports"
@@ -67,11 +68,10 @@ func (env *testEnv) sendFile(path, file string) wire.Import {
 	last := len(keys) - 1
 	header := map[string]string{wire.KeyHeader: keys[last], wire.ContinuesHeader: strings.Join(keys[:min(last, 100)], ",")}
 	status, _, answer := env.ask("POST", path, "op", header, strings.NewReader(file))
+	require.Equal(env.t, http.StatusOK, status, "status of the import; body: %s", answer)
 
 	var i wire.Import
-	if err := json.Unmarshal([]byte(answer), &i); err != nil || status != http.StatusOK {
-		env.t.Fatalf("status %d: %s", status, answer)
-	}
+	require.NoError(env.t, json.Unmarshal([]byte(answer), &i), "body: %s", answer)
 	return i
 }
 
@@ -318,9 +318,8 @@ func TestTheLastLineWithAUniqueIDStaysIfAFileIsRepeated(t *testing.T) {
 	for range 2 {
 		i = env.importBody(rocketPath, line+strings.Replace(line, "1.0", "2.0", 1), nil)
 		env.expectDownloads("2.0")
-		if i.Summary.Downloads != 1 || i.Summary.LeftOut[imports.Repeated] != 1 {
-			t.Errorf("got %+v, want one download and one repeated line", i.Summary)
-		}
+		assert.EqualValues(t, 1, i.Summary.Downloads, "downloads in the summary")
+		assert.EqualValues(t, 1, i.Summary.LeftOut[imports.Repeated], "repeated lines in the summary")
 	}
 
 	env.undo("acme", i) // it has brought nothing
@@ -357,9 +356,8 @@ func TestSummariesNameExcludedLines(t *testing.T) {
 
 		for _, path := range []string{rocketPath + "?dry_run=true", rocketPath} {
 			got := env.sendFile(path, strings.Replace(file(5), "1.0", "spam", 2)).Summary
-			if got.Downloads != 3 || got.Uncounted[event.Excluded] != 2 {
-				env.t.Errorf("%s: got %+v, want 3 downloads and 2 excluded", path, got)
-			}
+			assert.EqualValues(env.t, 3, got.Downloads, "%s: downloads", path)
+			assert.EqualValues(env.t, 2, got.Uncounted[event.Excluded], "%s: excluded lines", path)
 		}
 		env.expectCounted(3)
 	})
@@ -411,9 +409,8 @@ func TestOthersWhoGetANameSeeNoneOfItsImports(t *testing.T) {
 	require.NoError(t, result.Err())
 
 	status, _, answer := env.ask("GET", "/v2/imports/acme", "eve", nil, nil)
-	if status != http.StatusOK || strings.Contains(answer, unmatched.ID) {
-		t.Errorf("got %d %s, want a list without the import", status, answer)
-	}
+	assert.Equal(t, http.StatusOK, status, "status; body: %s", answer)
+	assert.NotContains(t, answer, unmatched.ID, "the list must not have the former owner's import")
 }
 
 func TestStatesAreSharedOnceAllNodesAreUpgraded(t *testing.T) {
@@ -441,9 +438,8 @@ func TestImportsThatMightCountTwiceAreRefused(t *testing.T) {
 	expect := func(format string, want int, says string) {
 		t.Helper()
 		status, _, answer := env.ask("POST", rocketPath, "ada", nil, strings.NewReader(growingFiles[format](2)))
-		if status != want || !strings.Contains(answer, says) {
-			t.Errorf("%s: got %d %s, want %d with %q", format, status, answer, want, says)
-		}
+		assert.Equal(t, want, status, "%s: status; body: %s", format, answer)
+		assert.Contains(t, answer, says, format)
 	}
 
 	env.stores.missing = []lookup.Period{{From: time.Now().AddDate(0, 0, -3), To: time.Now()}}

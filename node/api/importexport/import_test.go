@@ -12,6 +12,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api/wire"
@@ -35,9 +37,8 @@ func TestGrownLogsCountOnce(t *testing.T) {
 			}
 			header := map[string]string{wire.KeyHeader: "wednesday", wire.ContinuesHeader: "tuesday"}
 			status, _, answer := env.ask(http.MethodPost, path, "ada", header, strings.NewReader(strings.ReplaceAll(tt.first+tt.more, "5", "6")))
-			if status != http.StatusUnprocessableEntity || !strings.Contains(answer, "--key") {
-				t.Errorf("another log: got status %d and %s, want 422 with the remedy", status, answer)
-			}
+			assert.Equal(t, http.StatusUnprocessableEntity, status, "another log: status")
+			assert.Contains(t, answer, "--key", "another log")
 		})
 	}
 }
@@ -59,26 +60,29 @@ func TestKeysAndListsOfImports(t *testing.T) {
 	const path, line = "/v2/packages/acme/rocket/import", `{"$time":"2026-10-05T08:30:00Z","$unique_id":"u"}` + "\n"
 	longest := strings.Repeat("k", maxKey)
 	first, second := env.importBody(path, line, map[string]string{wire.KeyHeader: longest}), env.importBody(path, line, nil)
-	if got := env.query("SELECT count(*) FROM events"); got != "1" || first.Size != int64(len(line)) || first.Target != "package p-file" {
-		t.Errorf("%s events with the same ID are stored after %+v", got, first)
-	}
+	assert.Equal(t, "1", env.query("SELECT count(*) FROM events"), "stored events with the same ID")
+	assert.Equal(t, int64(len(line)), first.Size, "size of the import")
+	assert.Equal(t, "package p-file", first.Target, "target of the import")
+
 	for _, tt := range []struct {
 		method, path, key, body string
 		status                  int
 		want, not               string
 	}{
-		{"POST", path, longest + "k", line, 422, "longer than 255", ""},
-		{"POST", path, longest, strings.Replace(line, "08", "09", 1), 422, "--key", ""},
-		{"POST", "/v2/packages/acme/left-pad/import", "", line, 404, "no package", ""}, // two have the name
-		{"GET", "/v2/imports/acme?per_page=1", "", "", 200, second.ID, first.ID},
-		{"GET", "/v2/imports/acme?status=done&after=" + second.ID, "", "", 200, first.ID, second.ID},
-		{"GET", "/v2/imports/acme?per_page=0", "", "", 422, "per_page", ""},
-		{"GET", "/v2/imports/acme?status=done,lost", "", "", 422, "status must be", ""},
-		{"GET", "/v2/imports/acme?after=1", "", "", 422, "after must be", ""},
+		{method: "POST", path: path, key: longest + "k", body: line, status: 422, want: "longer than 255"},
+		{method: "POST", path: path, key: longest, body: strings.Replace(line, "08", "09", 1), status: 422, want: "--key"},
+		{method: "POST", path: "/v2/packages/acme/left-pad/import", body: line, status: 404, want: "no package"}, // two have the name
+		{method: "GET", path: "/v2/imports/acme?per_page=1", status: 200, want: second.ID, not: first.ID},
+		{method: "GET", path: "/v2/imports/acme?status=done&after=" + second.ID, status: 200, want: first.ID, not: second.ID},
+		{method: "GET", path: "/v2/imports/acme?per_page=0", status: 422, want: "per_page"},
+		{method: "GET", path: "/v2/imports/acme?status=done,lost", status: 422, want: "status must be"},
+		{method: "GET", path: "/v2/imports/acme?after=1", status: 422, want: "after must be"},
 	} {
 		status, _, got := env.ask(tt.method, tt.path, "ada", map[string]string{wire.KeyHeader: tt.key}, strings.NewReader(tt.body))
-		if status != tt.status || !strings.Contains(got, tt.want) || status == http.StatusOK && strings.Contains(got, tt.not) {
-			t.Errorf("%s %s: got %d %s, want %d with %q", tt.method, tt.path, status, got, tt.status, tt.want)
+		assert.Equal(t, tt.status, status, "%s %s: status; body: %s", tt.method, tt.path, got)
+		assert.Contains(t, got, tt.want, "%s %s", tt.method, tt.path)
+		if status == http.StatusOK {
+			assert.NotContains(t, got, tt.not, "%s %s", tt.method, tt.path)
 		}
 	}
 }
@@ -87,13 +91,12 @@ func TestImportWaitsForReportsOnlyOnRequest(t *testing.T) {
 	env := newTestEnv(t)
 	env.handler.opts.Reported = func(_ context.Context, progress func(done, total uint64)) bool { progress(1, 2); return true }
 	for query, want := range map[string]bool{"": false, "?progress=true": true} {
-		if i := env.importBody("/v2/packages/acme/rocket/import"+query, `{"$time":"2026-10-05"}`, nil); i.Reported != want {
-			t.Errorf("%q: got %+v", query, i)
-		}
+		i := env.importBody("/v2/packages/acme/rocket/import"+query, `{"$time":"2026-10-05"}`, nil)
+		assert.Equal(t, want, i.Reported, "whether the import with the query %q has waited for the reports", query)
 	}
 	env.handler.opts.Reported = func(context.Context, func(done, total uint64)) bool { return false }
 	if i := env.importBody("/v2/packages/acme/rocket/import?progress=true", "", nil); i.Reported {
-		t.Errorf("with reports that are behind: got %+v", i)
+		t.Errorf("the import claims to be in the reports, although they are behind: %+v", i)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"golang.org/x/text/encoding/unicode"
@@ -29,6 +29,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
@@ -142,9 +143,7 @@ func (env *testEnv) ask(method, path, token string, header map[string]string, bo
 func (env *testEnv) importBody(path, text string, header map[string]string) wire.Import {
 	env.t.Helper()
 	status, _, answer := env.ask("POST", path, "ada", header, strings.NewReader(text))
-	if status != http.StatusOK {
-		env.t.Fatalf("status %d: %s", status, answer)
-	}
+	require.Equal(env.t, http.StatusOK, status, "status of the import; body: %s", answer)
 	var i wire.Import
 	require.NoError(env.t, json.Unmarshal([]byte(answer), &i))
 	return i
@@ -152,11 +151,12 @@ func (env *testEnv) importBody(path, text string, header map[string]string) wire
 
 func (env *testEnv) awaitRunning(count int) {
 	env.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); len(env.imports.List("acme", []imports.Status{imports.Importing}, 100)) != count; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			env.t.Fatalf("timed out waiting for %d imports", count)
+	testwait.For(env.t, "the running imports", func() error {
+		if got := len(env.imports.List("acme", []imports.Status{imports.Importing}, 100)); got != count {
+			return fmt.Errorf("got %d, want %d", got, count)
 		}
-	}
+		return nil
+	})
 }
 
 // decode returns the only event of a body, without storing it.
@@ -170,12 +170,10 @@ func (env *testEnv) decode(body string) *event.Event {
 		if e, why := in.Decode(record); e != nil {
 			events = append(events, e)
 		} else if why != imports.Skip {
-			env.t.Errorf("%s: %+v", record, why)
+			env.t.Errorf("cannot decode %s: %+v", record, why)
 		}
 	}
-	if len(events) != 1 {
-		env.t.Fatalf("%s: got %d events", body, len(events))
-	}
+	require.Len(env.t, events, 1, "events in %s", body)
 	return events[0]
 }
 
@@ -198,9 +196,12 @@ func TestImportedEvent(t *testing.T) {
 	env := newTestEnv(t)
 	line := `{"$time":"2026-11-01T10:00:00Z","$version":"1.2","$remote_address":"203.0.113.7","$user_agent":"npm/10.2.4 node/v20.11.1 linux x64 workspaces/false","$domain":"Dl.Acme.com:443","$referrer":"https://acme.com/x","$headers":[{"name":"Accept-Language","value":"de"}],"plan":"pro","os":"darwin","n":{"a":1}}`
 	i := env.importBody("/v2/packages/acme/p-npm/import", line+"\n", map[string]string{"Content-Type": "application/x-ndjson"})
-	if i.Status != imports.Done || i.Total != 1 || i.Imported != 1 || i.Failed != 0 || i.Owner != "acme" {
-		t.Errorf("import %+v", i)
-	}
+	assert.Equal(t, imports.Done, i.Status, "status")
+	assert.EqualValues(t, 1, i.Total, "all lines")
+	assert.EqualValues(t, 1, i.Imported, "imported lines")
+	assert.Zero(t, i.Failed, "failed lines: %+v", i.Errors)
+	assert.Equal(t, "acme", i.Owner, "owner")
+
 	got := env.query(`SELECT concat_ws('|', time, type, owner, package_id, package, package_type, version, domain, referer, page, client, platform, variables, counted, node, region, origin_id IS NOT NULL, endpoint_id IS NOT NULL, status IS NULL) FROM events`)
 	const want = "2026-11-01 10:00:00|package-install|acme|p-npm|left-pad|npm|1.2|dl.acme.com|https://acme.com/x|https://acme.com/x|npm|macos|{n.a=1, node_version=20.11.1, os=darwin, plan=pro}|true|n1|test|true|true|true"
 	if got != want {
@@ -227,9 +228,10 @@ func TestImportOfSeveralArtifacts(t *testing.T) {
 		`{"$time":"2026-11-01","$package":"p-file","$remote_address":"203.0.113.11 or so"}`,
 		`not JSON 203.0.113.12`,
 	}, "\n"), nil)
-	if i.Total != 15 || i.Imported != 4 || i.Failed != 11 {
-		t.Errorf("import %+v", i)
-	}
+	assert.EqualValues(t, 15, i.Total, "all lines")
+	assert.EqualValues(t, 4, i.Imported, "imported lines")
+	assert.EqualValues(t, 11, i.Failed, "failed lines: %+v", i.Errors)
+
 	got := env.query(`SELECT concat_ws('|', time, type, coalesce(package_id, '-'), coalesce(pixel, '-'), coalesce(page, '-')) FROM events ORDER BY 1`)
 	const want = `2026-11-01 00:00:00|pixel-fetch|p-npm|docs|-
 2026-11-01 00:00:00|pixel-fetch|p-npm|docs|https://acme.com/docs
@@ -239,12 +241,13 @@ func TestImportOfSeveralArtifacts(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	status, header, log := env.ask("GET", "/v2/imports/acme/"+i.ID+"/log", "bob", nil, nil)
-	if status != 200 || header.Get("Content-Type") != "application/x-ndjson" || strings.Count(log, "\n") != 13 {
-		t.Errorf("got log %d %s", status, log)
-	}
-	if strings.Contains(log, "203.0") || strings.Contains(log, "20010db8") || !strings.Contains(log, `"package_id":"0b0e4e1e-7d4c-4a9e-9b62-0a2f0c1d2e3f"`) {
-		t.Errorf("the log contains an address or lacks the package's ID:\n%s", log)
-	}
+	assert.Equal(t, 200, status, "status of the log")
+	assert.Equal(t, "application/x-ndjson", header.Get("Content-Type"), "Content-Type of the log")
+	assert.Equal(t, 13, strings.Count(log, "\n"), "lines of the log:\n%s", log)
+
+	assert.NotContains(t, log, "203.0", "the log must have no IPv4 address")
+	assert.NotContains(t, log, "20010db8", "the log must have no IPv6 address")
+	assert.Contains(t, log, `"package_id":"0b0e4e1e-7d4c-4a9e-9b62-0a2f0c1d2e3f"`, "the log must name the package's ID")
 }
 
 // If the missing package and pixel were created since, repeating the import only adds their events.
@@ -257,9 +260,9 @@ func TestRepeatedImportAddsMissingEvents(t *testing.T) {
 	again := func(imported, failed int64, packages string) {
 		t.Helper()
 		i := env.importBody("/v2/acme/import", text.String(), map[string]string{wire.KeyHeader: "history"})
-		if i.Imported != imported || i.Failed != failed {
-			t.Errorf("got %+v, want %d imported, %d failed", i, imported, failed)
-		}
+		assert.Equal(t, imported, i.Imported, "imported lines")
+		assert.Equal(t, failed, i.Failed, "failed lines: %+v", i.Errors)
+
 		if got := env.query("SELECT string_agg(coalesce(package, pixel), ' ' ORDER BY coalesce(package, pixel)) FROM events"); got != packages {
 			t.Errorf("got events of %s, want %s", got, packages)
 		}
@@ -282,9 +285,8 @@ func TestErrorsOfInvalidLines(t *testing.T) {
 		"id,time,gpc\n1,2026-11-02 09:30:00,maybe": "must be true or false",
 	} {
 		i := env.importBody("/v2/packages/acme/p-file/import", line+"\n", nil)
-		if len(i.Errors) != 1 || !strings.Contains(i.Errors[0].Message, want) {
-			t.Errorf("%s: got %+v, want one error with %q", line, i.Errors, want)
-		}
+		require.Len(t, i.Errors, 1, "errors of %s", line)
+		assert.Contains(t, i.Errors[0].Message, want, "error of %s", line)
 	}
 }
 
@@ -305,17 +307,22 @@ func TestEventsOlderThanRetentionFail(t *testing.T) {
 			break
 		}
 	}
-	if days, err := env.store.Expire(t.Context(), now.Add(25*time.Hour)); days != 1 || err != nil {
-		t.Fatalf("%d days were deleted, %v; want 1", days, err)
-	}
+	days, err := env.store.Expire(t.Context(), now.Add(25*time.Hour))
+	require.NoError(t, err)
+	require.Equal(t, 1, days, "deleted days")
+
 	i := env.importBody(path, old+`{"$time":"2020-03-01T10:00:00Z"}`+"\n", nil)
-	if i.Imported != 1 || i.Failed != 1 || len(i.Errors) != 1 || i.Errors[0].Line != 1 || !strings.Contains(i.Errors[0].Message, "--retention") {
-		t.Errorf("lines of JSON: %+v", i)
-	}
+	assert.EqualValues(t, 1, i.Imported, "JSON: imported lines")
+	assert.EqualValues(t, 1, i.Failed, "JSON: failed lines")
+	require.Len(t, i.Errors, 1, "JSON: errors")
+	assert.EqualValues(t, 1, i.Errors[0].Line, "JSON: line of the error")
+	assert.Contains(t, i.Errors[0].Message, "--retention", "JSON: error")
+
 	i = env.importBody(path, "id,time\na,2020-02-29T10:00:00Z\nb,2020-03-01T10:00:00Z\n", map[string]string{"Content-Type": "text/csv"})
-	if i.Imported != 1 || i.Failed != 1 || !strings.Contains(i.Errors[0].Message, "--retention") {
-		t.Errorf("table: %+v", i)
-	}
+	assert.EqualValues(t, 1, i.Imported, "table: imported rows")
+	assert.EqualValues(t, 1, i.Failed, "table: failed rows")
+	require.NotEmpty(t, i.Errors, "table: errors")
+	assert.Contains(t, i.Errors[0].Message, "--retention", "table: error")
 }
 
 func TestCompressedBody(t *testing.T) {
@@ -325,9 +332,9 @@ func TestCompressedBody(t *testing.T) {
 		t.Errorf("got import %+v, want 1000 events", i)
 	}
 	status, _, answer := env.ask("POST", "/v2/packages/acme/p-npm/import", "ada", map[string]string{"Content-Encoding": "gzip"}, strings.NewReader("no gzip at all"))
-	if status != http.StatusBadRequest || !strings.Contains(answer, `"status":"aborted"`) {
-		t.Errorf("invalid gzip: got %d %s, want 400 and an aborted import", status, answer)
-	}
+	assert.Equal(t, http.StatusBadRequest, status, "invalid gzip: status")
+	assert.Contains(t, answer, `"status":"aborted"`, "invalid gzip")
+
 	if status, _, _ = env.ask("POST", "/v2/packages/acme/p-npm/import", "ada", map[string]string{"Content-Encoding": "br"}, strings.NewReader("x")); status != http.StatusUnsupportedMediaType {
 		t.Errorf("brotli: got status %d, want 415", status)
 	}
@@ -346,29 +353,29 @@ func TestPermissions(t *testing.T) {
 		anonymous, other, member, admin, op int
 		scope                               string
 	}{
-		{"POST", "/v2/packages/acme/p-npm/import", 401, 404, 403, 200, 200, "write"},
-		{"POST", "/v2/packages/acme/nothing/import", 401, 404, 403, 404, 404, "write"},
-		{"POST", "/v2/packages/acme/p-other/import", 401, 404, 403, 404, 404, "write"},
-		{"POST", "/v2/tracking-pixels/acme/docs/import", 401, 404, 403, 200, 200, "write"},
-		{"POST", "/v2/tracking-pixels/acme/x-other/import", 401, 404, 403, 404, 404, "write"},
-		{"POST", "/v2/acme/import", 401, 404, 403, 200, 200, "write"},
-		{"POST", "/v2/nobody/import", 401, 404, 404, 404, 404, "write"},
-		{"GET", "/v2/imports/acme", 401, 404, 200, 200, 200, "read or write"},
-		{"GET", "/v2/imports/acme/" + id, 401, 404, 200, 200, 200, "read"},
-		{"GET", "/v2/imports/acme/" + id[1:], 401, 404, 404, 404, 404, "read"},
-		{"GET", "/v2/imports/other/" + id, 401, 404, 404, 404, 404, "read"},
-		{"GET", "/v2/imports/acme/" + id + "/log", 401, 404, 200, 200, 200, "read"},
-		{"POST", "/v2/imports/acme/" + id + "/abort", 401, 404, 403, 204, 204, "write"},
-		{"POST", "/v2/imports/acme/nothing/abort", 401, 404, 403, 404, 404, "write"},
-		{"GET", "/v2/packages/acme/events" + dates, 401, 404, 200, 200, 200, "export"},
-		{"GET", "/v2/packages/acme/p-npm/events" + dates, 401, 404, 200, 200, 200, "export"},
-		{"GET", "/v2/packages/acme/p-other/events" + dates, 401, 404, 404, 404, 404, "export"},
-		{"GET", "/v2/packages/other/events" + dates, 401, 404, 404, 404, 200, "export"},
-		{"GET", "/v2/tracking-pixels/acme/events" + dates, 401, 404, 200, 200, 200, "export"},
-		{"GET", "/v2/companies/acme/widgets.com/events" + dates, 401, 404, 200, 200, 200, "export"},
-		{"GET", "/v2/packages/acme/aggregates" + dates, 401, 404, 200, 200, 200, "export"},
-		{"GET", "/v2/packages/acme/company-rollup", 401, 404, 200, 200, 200, "export"},
-		{"GET", "/v2/packages/acme/p-npm", 418, 418, 418, 418, 418, "anything"}, // forwarded to the next handler
+		{method: "POST", path: "/v2/packages/acme/p-npm/import", anonymous: 401, other: 404, member: 403, admin: 200, op: 200, scope: "write"},
+		{method: "POST", path: "/v2/packages/acme/nothing/import", anonymous: 401, other: 404, member: 403, admin: 404, op: 404, scope: "write"},
+		{method: "POST", path: "/v2/packages/acme/p-other/import", anonymous: 401, other: 404, member: 403, admin: 404, op: 404, scope: "write"},
+		{method: "POST", path: "/v2/tracking-pixels/acme/docs/import", anonymous: 401, other: 404, member: 403, admin: 200, op: 200, scope: "write"},
+		{method: "POST", path: "/v2/tracking-pixels/acme/x-other/import", anonymous: 401, other: 404, member: 403, admin: 404, op: 404, scope: "write"},
+		{method: "POST", path: "/v2/acme/import", anonymous: 401, other: 404, member: 403, admin: 200, op: 200, scope: "write"},
+		{method: "POST", path: "/v2/nobody/import", anonymous: 401, other: 404, member: 404, admin: 404, op: 404, scope: "write"},
+		{method: "GET", path: "/v2/imports/acme", anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "read or write"},
+		{method: "GET", path: "/v2/imports/acme/" + id, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "read"},
+		{method: "GET", path: "/v2/imports/acme/" + id[1:], anonymous: 401, other: 404, member: 404, admin: 404, op: 404, scope: "read"},
+		{method: "GET", path: "/v2/imports/other/" + id, anonymous: 401, other: 404, member: 404, admin: 404, op: 404, scope: "read"},
+		{method: "GET", path: "/v2/imports/acme/" + id + "/log", anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "read"},
+		{method: "POST", path: "/v2/imports/acme/" + id + "/abort", anonymous: 401, other: 404, member: 403, admin: 204, op: 204, scope: "write"},
+		{method: "POST", path: "/v2/imports/acme/nothing/abort", anonymous: 401, other: 404, member: 403, admin: 404, op: 404, scope: "write"},
+		{method: "GET", path: "/v2/packages/acme/events" + dates, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
+		{method: "GET", path: "/v2/packages/acme/p-npm/events" + dates, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
+		{method: "GET", path: "/v2/packages/acme/p-other/events" + dates, anonymous: 401, other: 404, member: 404, admin: 404, op: 404, scope: "export"},
+		{method: "GET", path: "/v2/packages/other/events" + dates, anonymous: 401, other: 404, member: 404, admin: 404, op: 200, scope: "export"},
+		{method: "GET", path: "/v2/tracking-pixels/acme/events" + dates, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
+		{method: "GET", path: "/v2/companies/acme/widgets.com/events" + dates, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
+		{method: "GET", path: "/v2/packages/acme/aggregates" + dates, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
+		{method: "GET", path: "/v2/packages/acme/company-rollup", anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
+		{method: "GET", path: "/v2/packages/acme/p-npm", anonymous: 418, other: 418, member: 418, admin: 418, op: 418, scope: "anything"}, // forwarded to the next handler
 	}
 	for _, p := range paths {
 		for token, want := range map[string]int{"": p.anonymous, "forged": p.anonymous, "eve": p.other, "bob": p.member, "ada": p.admin, "op": p.op} {
@@ -409,16 +416,16 @@ func TestActiveImportsAreLimited(t *testing.T) {
 		writers = append(writers, pipe)
 		running.Go(func() {
 			if status, _, body := env.ask("POST", "/v2/packages/acme/p-npm/import", "ada", nil, r); status != http.StatusOK {
-				t.Errorf("status %d: %s", status, body)
+				t.Errorf("import within the limit: got status %d, want 200: %s", status, body)
 			}
 		})
 		fmt.Fprintf(pipe, `{"$time":"2026-11-01","i":%d}`+"\n", i)
 	}
 	env.awaitRunning(15)
 	status, _, body := env.ask("POST", "/v2/packages/acme/p-npm/import", "ada", nil, strings.NewReader(`{}`))
-	if status != http.StatusUnprocessableEntity || !strings.Contains(body, "too many active imports") {
-		t.Errorf("import above the limit: got %d %s, want 422", status, body)
-	}
+	assert.Equal(t, http.StatusUnprocessableEntity, status, "import above the limit: status")
+	assert.Contains(t, body, "too many active imports", "import above the limit")
+
 	// Imports can be aborted while the client sends nothing.
 	id := env.imports.List("acme", nil, 1)[0].ID
 	if status, _, _ := env.ask("POST", "/v2/imports/acme/"+id+"/abort", "ada", nil, nil); status != http.StatusNoContent {
@@ -426,9 +433,9 @@ func TestActiveImportsAreLimited(t *testing.T) {
 	}
 	env.awaitRunning(14)
 	_, _, list := env.ask("GET", "/v2/imports/acme?status=aborted&per_page=5", "bob", nil, nil)
-	if !strings.Contains(list, id) || strings.Count(list, `"id"`) != 1 {
-		t.Errorf("got list %s, want only the aborted import", list)
-	}
+	assert.Contains(t, list, id, "list of aborted imports")
+	assert.Equal(t, 1, strings.Count(list, `"id"`), "number of aborted imports in %s", list)
+
 	for _, p := range writers {
 		_ = p.Close()
 	}
@@ -446,33 +453,37 @@ func TestExportCanBeImported(t *testing.T) {
 	csvText := strings.Join([]string{head, row1, row2, row1, invalid, dnt}, "\n") + "\n"
 	for range 2 {
 		i := env.importBody("/v2/acme/import", csvText, map[string]string{"Content-Type": "text/csv"})
-		if i.Imported != 3 || i.Failed != 2 || i.Total != 5 || i.Errors[0].Line != 6 {
-			t.Errorf("got import %+v, want 3 imported and 2 failed", i)
-		}
+		assert.EqualValues(t, 3, i.Imported, "imported rows")
+		assert.EqualValues(t, 2, i.Failed, "failed rows: %+v", i.Errors)
+		assert.EqualValues(t, 5, i.Total, "all rows")
+		require.NotEmpty(t, i.Errors, "errors")
+		assert.EqualValues(t, 6, i.Errors[0].Line, "line of the first error")
 	}
-	if got := env.query(`SELECT concat_ws('|', id, time, type, coalesce(package, pixel), counted, country, company, confidence, latitude) FROM events ORDER BY time`); got !=
-		"6fa459ea-ee8a-4ca4-894e-db77e160355e|2026-10-01 08:00:00.5|binary-download|rocket|true|DE|Widgets|0.9|48.1\n"+
-			env.query(`SELECT id::VARCHAR FROM events WHERE pixel = 'docs'`)+"|2026-10-01 09:00:00|pixel-fetch|left-pad|true" {
-		t.Errorf("got %s", got)
-	}
+
+	viewID := env.query(`SELECT id::VARCHAR FROM events WHERE pixel = 'docs'`)
+	want := "6fa459ea-ee8a-4ca4-894e-db77e160355e|2026-10-01 08:00:00.5|binary-download|rocket|true|DE|Widgets|0.9|48.1\n" +
+		viewID + "|2026-10-01 09:00:00|pixel-fetch|left-pad|true"
+	got := env.query(`SELECT concat_ws('|', id, time, type, coalesce(package, pixel), counted, country, company, confidence, latitude) FROM events ORDER BY time`)
+	assert.Equal(t, want, got, "stored events")
+
 	_, header, out := env.ask("GET", "/v2/packages/acme/events?start_date=2026-10-01&end_date=2026-10-01", "ada", nil, nil)
 	rows, err := csv.NewReader(strings.NewReader(out)).ReadAll()
-	if err != nil || len(rows) != 2 {
-		t.Fatalf("got rows %q, %v; want a header and one row", rows, err)
-	}
-	if !strings.HasPrefix(out, head+"\n") {
-		t.Errorf("got the columns %q, want those of the imported file", rows[0])
-	}
-	if rows[1][0] != "6fa459ea-ee8a-4ca4-894e-db77e160355e" || rows[1][9] != `{"a":"[1]","os":"linux"}` || rows[1][20] != "0.9" || rows[1][10] != "2b1f0b3e-8a5b-4f1e-9d35-0d6a1d6b8f00" {
-		t.Errorf("got row %q", rows[1])
-	}
-	if header.Get("Content-Disposition") != `attachment; filename="acme-events-2026-10-01-2026-10-01.csv"` || !strings.HasPrefix(header.Get("Content-Type"), "text/csv") {
-		t.Errorf("got header %v", header)
-	}
+	require.NoError(t, err)
+	require.Len(t, rows, 2, "exported rows, including the header")
+
+	columns, _, _ := strings.Cut(out, "\n")
+	require.Equal(t, head, columns, "exported columns")
+	assert.Equal(t, "6fa459ea-ee8a-4ca4-894e-db77e160355e", rows[1][0], "exported id")
+	assert.Equal(t, `{"a":"[1]","os":"linux"}`, rows[1][9], "exported variables")
+	assert.Equal(t, "0.9", rows[1][20], "exported confidence")
+	assert.Equal(t, "2b1f0b3e-8a5b-4f1e-9d35-0d6a1d6b8f00", rows[1][10], "exported origin_id")
+
+	assert.Equal(t, `attachment; filename="acme-events-2026-10-01-2026-10-01.csv"`, header.Get("Content-Disposition"), "Content-Disposition")
+	assert.Regexp(t, `^text/csv`, header.Get("Content-Type"), "Content-Type")
+
 	i := env.importBody("/v2/acme/import", "a,b\n1,2\n", map[string]string{"Content-Type": "text/csv"})
-	if i.Imported != 0 || i.Failed != 2 {
-		t.Errorf("table of another kind: %+v", i)
-	}
+	assert.Zero(t, i.Imported, "table of another kind: imported rows")
+	assert.EqualValues(t, 2, i.Failed, "table of another kind: failed rows")
 }
 
 // Spreadsheets save exports with other separators, encodings and line endings.
@@ -490,9 +501,14 @@ func TestTablesOfSpreadsheets(t *testing.T) {
 		"empty rows":          "\n" + text + ",,,,\n",
 		"CR line endings":     strings.ReplaceAll(text, "\n", "\r"),
 	} {
-		if e := env.decode(body); fmt.Sprint(e.UniqueID, " ", e.Time.UTC(), " ", e.Type, " ", e.Package, " ", e.Version) != "export:x-1 2026-10-01 08:00:00 +0000 UTC binary-download rocket 1.0" {
-			t.Errorf("%s: got %+v", name, e)
-		}
+		e := env.decode(body)
+		t.Run(name, func(t *testing.T) {
+			assert.Equal(t, "export:x-1", e.UniqueID, "unique ID")
+			assert.Equal(t, "2026-10-01T08:00:00Z", e.Time.UTC().Format(time.RFC3339Nano), "time")
+			assert.Equal(t, "binary-download", e.Type, "type")
+			assert.Equal(t, "rocket", e.Package, "package")
+			assert.Equal(t, "1.0", e.Version, "version")
+		})
 	}
 }
 
@@ -511,9 +527,15 @@ func TestOwnExportsCanBeImported(t *testing.T) {
 		"SQL":    "[\n" + `{"id":"` + id + `","time":"2026-10-01T08:00:00.5","type":"binary-download","package":"rocket","version":"1.10","platform":"linux","variables":{"plan":"=pro"},"country":"DE","asn":null}` + "\n]\n",
 	} {
 		e := from.decode(body)
-		if got := fmt.Sprintf("%s|%s|%s|%s|%s|%v|%s", uuid.UUID(e.ID), e.Time.UTC().Format(time.RFC3339Nano), e.Package, e.Version, e.Platform, e.Variables, e.Country); got != id+"|2026-10-01T08:00:00.5Z|rocket|1.10|linux|[{plan =pro}]|DE" {
-			t.Errorf("%s: got %s", name, got)
-		}
+		t.Run(name, func(t *testing.T) {
+			assert.Equal(t, id, uuid.UUID(e.ID).String(), "ID")
+			assert.Equal(t, "2026-10-01T08:00:00.5Z", e.Time.UTC().Format(time.RFC3339Nano), "time")
+			assert.Equal(t, "rocket", e.Package, "package")
+			assert.Equal(t, "1.10", e.Version, "version")
+			assert.Equal(t, "linux", e.Platform, "platform")
+			assert.Equal(t, []event.Variable{{Name: "plan", Value: "=pro"}}, e.Variables, "variables")
+			assert.Equal(t, "DE", e.Country, "country")
+		})
 	}
 }
 
@@ -527,38 +549,50 @@ func TestExportQueries(t *testing.T) {
 		path   string
 		status int
 		want   string // in the response
-		lines  int
+		lines  int    // of a successful response; not checked if negative
 	}{
-		{"packages/acme/events", 400, `"code":"invalid-package-query"`, 0},
-		{"packages/acme/events?start_date=2026-11-02&end_date=2026-11-01", 400, "start_date must not be after end_date", 0},
-		{"packages/acme/events?start_date=2000-01-01&end_date=2026-11-01", 400, `"code":"range-too-long"`, 0},
-		{"packages/acme/events?start_date=2016-10-25&end_date=2026-11-01", 200, "p-file", 2},
-		{"packages/acme/events?start_date=2016-10-24&end_date=2026-11-01", 400, "at most 3660 days", 0},
-		{"packages/acme/events?start_date=yesterday&end_date=2026-11-01", 400, "start_date is not a date", 0},
-		{"packages/acme/events?format=xml&" + dates, 400, "format", 0},
-		{"packages/acme/events?" + dates, 200, "p-npm", 3},
-		{"packages/acme/events?format=ndjson&" + dates, 200, `"package":"p-npm"`, 2},
-		{"packages/acme/events?format=parquet&" + dates, 200, "PAR1", -1},
-		{"packages/acme/events?query=rocket&" + dates, 200, "p-file", 2},
-		{"packages/acme/events?query=type:npm,nothing&" + dates, 200, "p-npm", 2},
-		{"packages/acme/events?query=*e*t&" + dates, 200, "p-file", 2},
-		{"packages/acme/events?query=nothing&" + dates, 200, "", 1},
-		{"packages/acme/events?query=%5Ba&" + dates, 400, `"code":"invalid-package-query"`, 0},
-		{"packages/acme/events?query=type:x&" + dates, 400, `"code":"invalid-package-query"`, 0},
-		{"packages/acme/rocket/events?" + dates, 200, "p-file", 2},
-		{"packages/acme/11111111-1111-4111-8111-111111111111/events?" + dates, 200, "", 1},
-		{"packages/acme/aggregates?" + dates + "&breakdown=by-total&rollup=monthly", 200, `"date":"2026-11-01","artifact":"p-file","rollup":"monthly","breakdown":"by-total"`, 2},
-		{"packages/acme/aggregates?" + dates + "&breakdown=by-total&breakdown=by-version,by-country&rollup=daily", 200, "by-version", 6},
-		{"packages/acme/aggregates?" + dates + "&breakdown=by-shoe-size", 400, "breakdown", 0},
-		{"packages/acme/aggregates?" + dates + "&rollup=hourly", 400, "rollup", 0},
-		{"packages/acme/company-rollup?" + dates, 200, "company_name,company_domain", 1},
-		{"packages/acme/company-rollup?start_date=2026-11-01", 200, "company_name", 1},
-		{"packages/acme/company-rollup?end_date=soon", 400, "end_date is not a date", 0},
+		{path: "packages/acme/events", status: 400, want: `"code":"invalid-package-query"`},
+		{path: "packages/acme/events?start_date=2026-11-02&end_date=2026-11-01", status: 400, want: "start_date must not be after end_date"},
+		{path: "packages/acme/events?start_date=2000-01-01&end_date=2026-11-01", status: 400, want: `"code":"range-too-long"`},
+		{path: "packages/acme/events?start_date=2016-10-25&end_date=2026-11-01", status: 200, want: "p-file", lines: 2},
+		{path: "packages/acme/events?start_date=2016-10-24&end_date=2026-11-01", status: 400, want: "at most 3660 days"},
+		{path: "packages/acme/events?start_date=yesterday&end_date=2026-11-01", status: 400, want: "start_date is not a date"},
+		{path: "packages/acme/events?format=xml&" + dates, status: 400, want: "format"},
+		{path: "packages/acme/events?" + dates, status: 200, want: "p-npm", lines: 3},
+		{path: "packages/acme/events?format=ndjson&" + dates, status: 200, want: `"package":"p-npm"`, lines: 2},
+		{path: "packages/acme/events?format=parquet&" + dates, status: 200, want: "PAR1", lines: -1},
+		{path: "packages/acme/events?query=rocket&" + dates, status: 200, want: "p-file", lines: 2},
+		{path: "packages/acme/events?query=type:npm,nothing&" + dates, status: 200, want: "p-npm", lines: 2},
+		{path: "packages/acme/events?query=*e*t&" + dates, status: 200, want: "p-file", lines: 2},
+		{path: "packages/acme/events?query=nothing&" + dates, status: 200, want: "", lines: 1},
+		{path: "packages/acme/events?query=%5Ba&" + dates, status: 400, want: `"code":"invalid-package-query"`},
+		{path: "packages/acme/events?query=type:x&" + dates, status: 400, want: `"code":"invalid-package-query"`},
+		{path: "packages/acme/rocket/events?" + dates, status: 200, want: "p-file", lines: 2},
+		{path: "packages/acme/11111111-1111-4111-8111-111111111111/events?" + dates, status: 200, want: "", lines: 1},
+		{
+			path:   "packages/acme/aggregates?" + dates + "&breakdown=by-total&rollup=monthly",
+			status: 200,
+			want:   `"date":"2026-11-01","artifact":"p-file","rollup":"monthly","breakdown":"by-total"`,
+			lines:  2,
+		},
+		{
+			path:   "packages/acme/aggregates?" + dates + "&breakdown=by-total&breakdown=by-version,by-country&rollup=daily",
+			status: 200,
+			want:   "by-version",
+			lines:  6,
+		},
+		{path: "packages/acme/aggregates?" + dates + "&breakdown=by-shoe-size", status: 400, want: "breakdown"},
+		{path: "packages/acme/aggregates?" + dates + "&rollup=hourly", status: 400, want: "rollup"},
+		{path: "packages/acme/company-rollup?" + dates, status: 200, want: "company_name,company_domain", lines: 1},
+		{path: "packages/acme/company-rollup?start_date=2026-11-01", status: 200, want: "company_name", lines: 1},
+		{path: "packages/acme/company-rollup?end_date=soon", status: 400, want: "end_date is not a date"},
 	}
 	for _, tt := range tests {
 		status, _, body := env.ask("GET", "/v2/"+tt.path, "bob", nil, nil)
-		if status != tt.status || !strings.Contains(body, tt.want) || tt.status == 200 && tt.lines >= 0 && strings.Count(body, "\n") != tt.lines {
-			t.Errorf("%s: got status %d, want %d with %q in %d lines\n%s", tt.path, status, tt.status, tt.want, tt.lines, body)
+		assert.Equal(t, tt.status, status, "%s: status; body: %q", tt.path, body)
+		assert.Contains(t, body, tt.want, tt.path)
+		if tt.status == 200 && tt.lines >= 0 {
+			assert.Equal(t, tt.lines, strings.Count(body, "\n"), "%s: lines of\n%s", tt.path, body)
 		}
 	}
 }
@@ -593,8 +627,10 @@ func FuzzLines(f *testing.F) {
 				if (e == nil) == (why == nil) {
 					t.Fatalf("%s: got %v, %v; want an event or an error", name, e, why)
 				}
-				if e != nil && (e.Time.IsZero() || e.PackageID != "p" || e.ID == [16]byte{}) {
-					t.Fatalf("%s: got invalid event %+v", name, e)
+				if e != nil {
+					require.False(t, e.Time.IsZero(), "%s: the event has no time", name)
+					require.Equal(t, "p", e.PackageID, "%s: package of the event", name)
+					require.NotZero(t, e.ID, "%s: ID of the event", name)
 				}
 				if why != nil && len(line) > 40 && bytes.Contains(line, []byte(why.Message)) {
 					t.Fatalf("%s: the error quotes the line: %q", name, why.Message)
@@ -634,14 +670,13 @@ func TestImportsOfADeletedOrganizationAreHiddenFromOthersWithItsName(t *testing.
 		catalog.Op{Membership: &catalog.Membership{ID: "m3", OrganizationID: "o3", UserID: "u-member", Role: catalog.RoleOwner}},
 	)
 	for path, want := range map[string]int{"": http.StatusOK, "/" + old.ID: http.StatusNotFound, "/" + old.ID + "/log": http.StatusNotFound} {
-		if status, _, text := env.ask("GET", "/v2/imports/other"+path, "bob", nil, nil); status != want || strings.Contains(text, old.ID) {
-			t.Errorf("%q: status %d, %s; want %d and no old import", path, status, text, want)
-		}
+		status, _, text := env.ask("GET", "/v2/imports/other"+path, "bob", nil, nil)
+		assert.Equal(t, want, status, "/v2/imports/other%s: status; body: %s", path, text)
+		assert.NotContains(t, text, old.ID, "/v2/imports/other%s must not show the old import", path)
 	}
 	status, _, text := env.ask("POST", "/v2/other/import", "bob", map[string]string{wire.KeyHeader: "october"}, strings.NewReader("{}\n"))
-	if status != http.StatusOK || strings.Contains(text, old.ID) {
-		t.Errorf("import with the key of the old one: status %d, %s", status, text)
-	}
+	assert.Equal(t, http.StatusOK, status, "import with the key of the old one: status; body: %s", text)
+	assert.NotContains(t, text, old.ID, "import with the key of the old one")
 }
 
 // exportsFunc implements [Exports].
@@ -662,22 +697,49 @@ func TestExportsSelectWhatWasAskedFor(t *testing.T) {
 		user, path, accept string
 		want               exports.Query
 	}{
-		{"bob", "packages/acme/events?counted=true&", "application/x-ndjson", exports.Query{Scope: exports.Packages, Format: exports.NDJSON, CountedOnly: true}},
-		{"bob", "packages/acme/events?bots=false&", "application/vnd.apache.parquet", exports.Query{Scope: exports.Packages, Format: exports.Parquet, NoBots: true}},
-		{"bob", "packages/acme/events?query=p-file&", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-file"}}},
-		{"bob", "packages/acme/events?query=nothing+ROCK*&", "text/csv, application/x-ndjson", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-file"}}},
-		{"eve", "packages/acme/left-pad/events?", "", exports.Query{PackageIDs: []string{"p-npm"}}},
-		{"bob", "packages/acme/aggregates?rollup=weekly,&", "", exports.Query{
+		{
+			user:   "bob",
+			path:   "packages/acme/events?counted=true&",
+			accept: "application/x-ndjson",
+			want:   exports.Query{Scope: exports.Packages, Format: exports.NDJSON, CountedOnly: true},
+		},
+		{
+			user:   "bob",
+			path:   "packages/acme/events?bots=false&",
+			accept: "application/vnd.apache.parquet",
+			want:   exports.Query{Scope: exports.Packages, Format: exports.Parquet, NoBots: true},
+		},
+		{
+			user: "bob",
+			path: "packages/acme/events?query=p-file&",
+			want: exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-file"}},
+		},
+		{
+			user:   "bob",
+			path:   "packages/acme/events?query=nothing+ROCK*&",
+			accept: "text/csv, application/x-ndjson",
+			want:   exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-file"}},
+		},
+		{user: "eve", path: "packages/acme/left-pad/events?", want: exports.Query{PackageIDs: []string{"p-npm"}}},
+		{user: "bob", path: "packages/acme/aggregates?rollup=weekly,&", accept: "", want: exports.Query{
 			Kind: exports.Aggregates, Scope: exports.Packages, Format: exports.NDJSON, Rollups: []exports.Rollup{"weekly"}, Kept: true,
 			Breakdowns: slices.DeleteFunc(slices.Clone(exports.Breakdowns()), func(b exports.Breakdown) bool { return b == exports.ByDoNotTrack }),
 		}},
-		{"eve", "packages/acme/events?", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-npm"}}},
-		{"eve", "packages/acme/events?query=rocket&", "", exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{}}},
-		{"eve", "packages/acme/company-rollup?", "", exports.Query{Kind: exports.Companies, Packages: true, PackageIDs: []string{"p-npm"}}},
-		{"bob", "packages/acme/docs/events?", "", exports.Query{PixelID: "11111111-1111-4111-8111-111111111111"}},
-		{"bob", "tracking-pixels/acme/events?", "", exports.Query{Scope: exports.Pixels}},
-		{"bob", "companies/acme/widgets.com/events?", "", exports.Query{Company: "widgets.com"}},
-		{"eve", "packages/acme/aggregates?breakdown=by-total&", "", exports.Query{
+		{user: "eve", path: "packages/acme/events?", want: exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{"p-npm"}}},
+		{
+			user: "eve",
+			path: "packages/acme/events?query=rocket&",
+			want: exports.Query{Scope: exports.Packages, Packages: true, PackageIDs: []string{}},
+		},
+		{
+			user: "eve",
+			path: "packages/acme/company-rollup?",
+			want: exports.Query{Kind: exports.Companies, Packages: true, PackageIDs: []string{"p-npm"}},
+		},
+		{user: "bob", path: "packages/acme/docs/events?", want: exports.Query{PixelID: "11111111-1111-4111-8111-111111111111"}},
+		{user: "bob", path: "tracking-pixels/acme/events?", want: exports.Query{Scope: exports.Pixels}},
+		{user: "bob", path: "companies/acme/widgets.com/events?", want: exports.Query{Company: "widgets.com"}},
+		{user: "eve", path: "packages/acme/aggregates?breakdown=by-total&", accept: "", want: exports.Query{
 			Kind: exports.Aggregates, Scope: exports.Packages, Format: exports.NDJSON, Packages: true, PackageIDs: []string{"p-npm"},
 			Rollups: []exports.Rollup{exports.Daily}, Breakdowns: []exports.Breakdown{"by-total"},
 		}},
@@ -686,9 +748,9 @@ func TestExportsSelectWhatWasAskedFor(t *testing.T) {
 		want := tt.want
 		want.Owner, want.Kind, want.Format = "acme", cmp.Or(want.Kind, exports.Events), cmp.Or(want.Format, exports.CSV)
 		want.From, want.To = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), time.Date(2026, 11, 3, 0, 0, 0, 0, time.UTC)
-		if status, _, _ := env.ask("GET", "/v2/"+tt.path+dates, tt.user, map[string]string{"Accept": tt.accept}, nil); status != http.StatusOK || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s by %s: got status %d for %+v, want %+v", tt.path, tt.user, status, got, want)
-		}
+		status, _, _ := env.ask("GET", "/v2/"+tt.path+dates, tt.user, map[string]string{"Accept": tt.accept}, nil)
+		assert.Equal(t, http.StatusOK, status, "%s by %s: status", tt.path, tt.user)
+		assert.Equal(t, want, got, "%s by %s: query of the export", tt.path, tt.user)
 	}
 	for _, path := range []string{"packages/acme/rocket/events?", "packages/acme/docs/events?", "tracking-pixels/acme/events?", "companies/acme/widgets.com/events?", "imports/acme?"} {
 		if status, _, _ := env.ask("GET", "/v2/"+path+dates, "eve", nil, nil); status != http.StatusNotFound {
@@ -706,18 +768,27 @@ func TestExportsSelectWhatWasAskedFor(t *testing.T) {
 func TestColumnsOfARow(t *testing.T) {
 	env := newTestEnv(t)
 	const head = "id,time,package,origin_id,endpoint_id,state,city,lat,lon,connection_type,company,company_domain,confidence\n"
-	for row, want := range map[string]string{
-		"a,b,BY,Passau,-90,180,business,Widgets,widgets.com,0.9": "BY Passau -90 180 business Widgets|Widgets|widgets.com|0.9",
-		"a,b,,,1,181,isp,Cable,cable.com,0.9":                    "  0 0 isp Cable|||",
-		"a,b,,,,,hosting,Cloud,cloud.com,0.9":                    "  0 0 hosting Cloud|||",
+	type network struct {
+		state, city                 string
+		latitude, longitude         float64
+		kind, owner                 string
+		company, domain, confidence string
+	}
+	for row, want := range map[string]network{
+		"a,b,BY,Passau,-90,180,business,Widgets,widgets.com,0.9": {
+			state: "BY", city: "Passau", latitude: -90, longitude: 180,
+			kind: "business", owner: "Widgets", company: "Widgets", domain: "widgets.com", confidence: "0.9",
+		},
+		"a,b,,,1,181,isp,Cable,cable.com,0.9": {kind: "isp", owner: "Cable"},
+		"a,b,,,,,hosting,Cloud,cloud.com,0.9": {kind: "hosting", owner: "Cloud"},
 	} {
 		e := env.decode(head + "r1,2026-11-02 09:30:00,rocket," + row + "\n")
-		if got := fmt.Sprintf("%s %s %v %v %s %s|%s|%s|%s", e.State, e.City, e.Latitude, e.Longitude, e.NetworkType, e.NetworkOwner, e.Company, e.CompanyDomain, e.Confidence); got != want {
-			t.Errorf("%s: got %q, want %q", row, got, want)
-		}
-		if e.SourceID != pseudonym("a") || e.EndpointID != pseudonym("b") || e.SourceID == e.EndpointID {
-			t.Errorf("%s: got the pseudonyms %x and %x", row, e.SourceID, e.EndpointID)
-		}
+		got := network{e.State, e.City, e.Latitude, e.Longitude, e.NetworkType, e.NetworkOwner, e.Company, e.CompanyDomain, e.Confidence}
+		assert.Equal(t, want, got, row)
+
+		assert.Equal(t, pseudonym("a"), e.SourceID, "%s: SourceID", row)
+		assert.Equal(t, pseudonym("b"), e.EndpointID, "%s: EndpointID", row)
+		assert.NotEqual(t, e.EndpointID, e.SourceID, "%s: the two pseudonyms must differ", row)
 	}
 }
 
@@ -735,18 +806,21 @@ func TestTypesAndClientsOfImportedEvents(t *testing.T) {
 		}
 	}
 	e := env.decode(`{"$time":"2026-11-01","$package":"rocket","$headers":{"User-Agent":"Googlebot/2.1","Referer":"https://a.example/"}}`)
-	if !e.Bot || e.Referer != "https://a.example/" || e.Sender != event.Automation {
-		t.Errorf("got %+v, want a bot with its referrer", e)
-	}
-	if e = env.decode(`{"$time":"2026-11-01","$package":"docs","$user_agent":"docker/24.0.7 go/go1.20.10 os/linux arch/arm64"}`); e.ClientVersion+" "+e.Platform+" "+e.Arch != "24.0.7 linux arm64" || e.ClientClass == "" {
-		t.Errorf("got %+v, want the version, platform and class of the client", e)
-	}
+	assert.True(t, e.Bot, "Googlebot must be a bot")
+	assert.Equal(t, "https://a.example/", e.Referer, "Referer")
+	assert.Equal(t, event.Automation, e.Sender, "Sender")
+
+	e = env.decode(`{"$time":"2026-11-01","$package":"docs","$user_agent":"docker/24.0.7 go/go1.20.10 os/linux arch/arm64"}`)
+	assert.Equal(t, "24.0.7", e.ClientVersion, "ClientVersion")
+	assert.Equal(t, "linux", e.Platform, "Platform")
+	assert.Equal(t, "arm64", e.Arch, "Arch")
+	assert.NotEmpty(t, e.ClientClass, "ClientClass")
 
 	// A package and a pixel can have the same name.
 	i := env.importBody("/v2/acme/import", `{"$time":"2026-11-01","$package":"docs"}
 {"$time":"2026-11-01","$pixel":"docs"}
 {"$time":"2026-11-01","$package":"docs","$pixel":"docs"}`, nil)
-	if got := env.query("SELECT package_id FROM events ORDER BY 1"); got != "p-image\np-npm" || i.Failed != 1 {
-		t.Errorf("got events of %q after %+v", got, i)
-	}
+	got := env.query("SELECT package_id FROM events ORDER BY 1")
+	assert.Equal(t, "p-image\np-npm", got, "packages of the stored events")
+	assert.EqualValues(t, 1, i.Failed, "failed lines: %+v", i.Errors)
 }

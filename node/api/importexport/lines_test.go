@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/charmap"
 
@@ -66,9 +67,9 @@ func TestFormatDetection(t *testing.T) {
 		"compressed lines of JSON":            {gzipped(t, object), "text/csv", 0},
 		"joined tables with byte order marks": {"\uFEFF" + table + "\uFEFFy,2026-11-02 09:30:00,none,\n", "", 1},
 	} {
-		if i := env.importBody("/v2/acme/import", tt.body, map[string]string{"Content-Type": tt.media}); i.Imported != 1 || i.Failed != tt.failed {
-			t.Errorf("%s: got %+v, want 1 imported, %d failed", name, i, tt.failed)
-		}
+		i := env.importBody("/v2/acme/import", tt.body, map[string]string{"Content-Type": tt.media})
+		assert.EqualValues(t, 1, i.Imported, "%s: imported lines", name)
+		assert.Equal(t, tt.failed, i.Failed, "%s: failed lines: %+v", name, i.Errors)
 	}
 	if got := env.query("SELECT DISTINCT city FROM events WHERE city IS NOT NULL"); got != "Köln" {
 		t.Errorf("got cities %q, want Köln", got)
@@ -81,13 +82,16 @@ func TestFormatDetection(t *testing.T) {
 		"PAR1xxxx": "Parquet",
 		" [" + strings.Repeat(`{"$version": "1"},`, 20_000) + "{}]\n": "at most 262144 bytes; use `jq -c",
 	} {
-		if status, _, answer := env.ask("POST", "/v2/acme/import", "ada", nil, strings.NewReader(body)); status != http.StatusUnsupportedMediaType || !strings.Contains(answer, want) {
-			t.Errorf("%.20q: got %d %s, want 415 with %s", body, status, answer, want)
-		}
+		status, _, answer := env.ask("POST", "/v2/acme/import", "ada", nil, strings.NewReader(body))
+		assert.Equal(t, http.StatusUnsupportedMediaType, status, "%.20q: status", body)
+		assert.Contains(t, answer, want, "%.20q", body)
 	}
-	if i := env.importBody("/v2/acme/import", latin, nil); i.Imported != 0 || i.Failed != 1 || !strings.Contains(i.Errors[0].Message, "save the file as UTF-8") {
-		t.Errorf("table in undeclared Windows-1252: %+v", i)
-	}
+
+	i := env.importBody("/v2/acme/import", latin, nil)
+	assert.Zero(t, i.Imported, "table in undeclared Windows-1252: imported rows")
+	assert.EqualValues(t, 1, i.Failed, "table in undeclared Windows-1252: failed rows")
+	require.NotEmpty(t, i.Errors, "table in undeclared Windows-1252: errors")
+	assert.Contains(t, i.Errors[0].Message, "save the file as UTF-8", "table in undeclared Windows-1252: error")
 }
 
 // tableWarnings are those about each table without Tallygate's own columns.
@@ -106,14 +110,14 @@ r6;02/11/2026 09:35;rocket;1.10;;;;;;;;
 r7;2062-11-02 09:36:00;rocket;1.10;;;;;;;;
 r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 `, nil)
-	if i.Imported != 2 || i.Failed != 6 {
-		t.Errorf("got import %+v, want 2 imported, 6 failed", i)
-	}
+	assert.EqualValues(t, 2, i.Imported, "imported rows")
+	assert.EqualValues(t, 6, i.Failed, "failed rows")
+
 	var messages strings.Builder
 	for _, l := range append(i.Warnings, i.Errors...) {
 		fmt.Fprintf(&messages, "%d %s\n", l.Line, l.Message)
 	}
-	if want := tableWarnings + `0 ignored unknown columns, with the number of their values: Channel (2)
+	want := tableWarnings + `0 ignored unknown columns, with the number of their values: Channel (2)
 4 ignored variables: not a JSON object (rows like this: 1)
 4 ignored origin_latitude: not a number of degrees (rows like this: 1)
 4 ignored origin_country: not a country code of two letters (rows like this: 1)
@@ -123,13 +127,12 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 8 time doesn't show which number is the month: write the date as 2026-11-30
 9 time is more than 10m0s in the future
 10 the row has more fields than the header: put values that contain the separator in quotes
-`; messages.String() != want {
-		t.Errorf("got\n%s", messages.String())
-	}
-	if got := env.query(`SELECT concat_ws('|', version, referer, user_agent, country, latitude, longitude, variables) FROM events ORDER BY time`); got !=
-		`1.10|https://acme.org/docs|Reader 5" (b)|DE|50.94|6.96|{a=1}`+"\n1.10" {
-		t.Errorf("got rows\n%s", got)
-	}
+`
+	assert.Equal(t, want, messages.String(), "warnings and errors")
+
+	rows := env.query(`SELECT concat_ws('|', version, referer, user_agent, country, latitude, longitude, variables) FROM events ORDER BY time`)
+	assert.Equal(t, `1.10|https://acme.org/docs|Reader 5" (b)|DE|50.94|6.96|{a=1}`+"\n1.10", rows, "stored events")
+
 	// Without a header, the names of columns are values, which may be addresses.
 	for name, want := range map[string]string{"Plan 2 (x)": "Plan 2 (x)", "203.0.113.7": "column 3", "2001:db8::7": "column 3", "20301137": "column 3", strings.Repeat("x", 65): "column 3"} {
 		if got := columnName(2, name); got != want {
@@ -137,9 +140,9 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 		}
 	}
 	const row = `{"id":"j%d","time":"2026-11-02 09:30:00","package":"rocket","channel":"stable","empty":null}` + "\n"
-	if i := env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil); len(i.Warnings) != 2 || !strings.HasSuffix(i.Warnings[1].Message, ": channel (2)") {
-		t.Errorf("lines of an export: got %+v", i)
-	}
+	i = env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil)
+	require.Len(t, i.Warnings, 2, "lines of an export: warnings")
+	assert.Regexp(t, `: channel \(2\)$`, i.Warnings[1].Message, "lines of an export: warning about unknown columns")
 }
 
 // The values are as spreadsheets with German settings, word processors and PowerShell write them.
@@ -158,18 +161,17 @@ r7;2026-11-02 09:30:00;rocket;1`+"\x00.\x001\x000\x00"+`;;
 	for _, l := range append(i.Warnings, i.Errors...) {
 		fmt.Fprintf(&messages, "%d %s\n", l.Line, l.Message)
 	}
-	if want := tableWarnings + `3 skipped because the client asked not to be tracked
+	want := tableWarnings + `3 skipped because the client asked not to be tracked
 4 a spreadsheet rounded the id: import the original file
 5 a spreadsheet changed the version to a date: import the original file
 6 a spreadsheet changed the version to a date: import the original file
 7 the typographic quotes around this value would be part of it; use straight quotes ("); to keep typographic ones, put straight quotes around them
 8 this character can't be decoded; save the file as UTF-8
-`; messages.String() != want {
-		t.Errorf("got\n%s", messages.String())
-	}
-	if got := env.query("SELECT concat_ws('|', version, city, time::VARCHAR) FROM events"); got != "1.10|“Köln”|2026-11-02 09:30:00" {
-		t.Errorf("got rows\n%s", got)
-	}
+`
+	assert.Equal(t, want, messages.String(), "warnings and errors")
+
+	rows := env.query("SELECT concat_ws('|', version, city, time::VARCHAR) FROM events")
+	assert.Equal(t, "1.10|“Köln”|2026-11-02 09:30:00", rows, "stored events")
 }
 
 func TestOutputOfDatabasesAndShells(t *testing.T) {
@@ -189,9 +191,10 @@ r2,2026-11-02 09:31:00,rocket,"NULL",linux,EL
 	} {
 		t.Run(name, func(t *testing.T) {
 			env := newTestEnv(t)
-			if i := env.importBody("/v2/acme/import", c.body, nil); i.Imported != 2 || i.Failed != 0 {
-				t.Errorf("got import %+v, want 2 imported", i)
-			}
+			i := env.importBody("/v2/acme/import", c.body, nil)
+			assert.EqualValues(t, 2, i.Imported, "imported lines")
+			assert.Zero(t, i.Failed, "failed lines: %+v", i.Errors)
+
 			if got := env.query("SELECT concat_ws('|', version, platform, country) FROM events ORDER BY time"); got != c.want {
 				t.Errorf("got rows\n%s\nwant\n%s", got, c.want)
 			}
@@ -206,9 +209,10 @@ func TestDoNotTrackIsRespected(t *testing.T) {
 		fmt.Fprintf(&text, `{"$time":"2026-11-02T09:30:00Z","$headers":{"DNT":%s}}`+"\n", value)
 	}
 	text.WriteString(`{"$time":"2026-11-02T09:30:00Z","$headers":{"Sec-GPC":"1"}}`)
-	if i := env.importBody("/v2/packages/acme/rocket/import", text.String(), nil); i.Imported != 3 || len(i.Warnings) != 6 || len(i.Errors) != 1 {
-		t.Errorf("got import %+v, want 3 imported, 5 warnings and that of repetitions, 1 error", i)
-	}
+	i := env.importBody("/v2/packages/acme/rocket/import", text.String(), nil)
+	assert.EqualValues(t, 3, i.Imported, "imported lines")
+	assert.Len(t, i.Warnings, 6, "warnings: five about skipped lines, and one about repeated imports")
+	assert.Len(t, i.Errors, 1, "errors")
 }
 
 // Tables and lines of JSON accept the same formats.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/imports"
@@ -117,8 +118,10 @@ func TestWarningsAboutLogs(t *testing.T) {
 	} {
 		body, header := form(t, tt.files...)
 		warnings := env.importBody(importPath+"?dry_run=true"+tt.query, body, header).Warnings
-		if got := fmt.Sprint(warnings); !strings.Contains(got, tt.want) || len(warnings) != min(len(tt.want), 1) {
-			t.Errorf("%q: got %s, want %q", tt.files, got, tt.want)
+		if tt.want == "" {
+			assert.Empty(t, warnings, "warnings about %q", tt.files)
+		} else if assert.Len(t, warnings, 1, "warnings about %q", tt.files) {
+			assert.Contains(t, fmt.Sprint(warnings), tt.want, "warning about %q", tt.files)
 		}
 	}
 }
@@ -130,20 +133,25 @@ func TestMissingNetworkDatabasesAreNamed(t *testing.T) {
 		missing          []string
 		want             string
 	}{
-		{"dry run", "?dry_run=true", line, both, "node n1 has no network databases, so the lines would get no country and no company; run `tallygate geo update`"},
-		{"import", "", line, both, "undo the import, and repeat it"},
-		{"one database", "", line, both[1:], "lacks the network database asn.mmdb"},
-		{"none is missing", "", line, nil, ""},
-		{"no public address", "", strings.Replace(line, "198.51.100.4", "10.0.0.1", 1), both, ""},
+		{
+			name:    "dry run",
+			query:   "?dry_run=true",
+			log:     line,
+			missing: both,
+			want:    "node n1 has no network databases, so the lines would get no country and no company; run `tallygate geo update`",
+		},
+		{name: "import", log: line, missing: both, want: "undo the import, and repeat it"},
+		{name: "one database", log: line, missing: both[1:], want: "lacks the network database asn.mmdb"},
+		{name: "none is missing", log: line, want: ""},
+		{name: "no public address", log: strings.Replace(line, "198.51.100.4", "10.0.0.1", 1), missing: both, want: ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			env := newTestEnv(t)
 			env.handler.opts.MissingNetworks = func() []string { return tt.missing }
 
 			got := fmt.Sprint(env.importBody(importPath+tt.query, tt.log, nil).Warnings)
-			if !strings.Contains(got, tt.want) || strings.Contains(got, "geo update") != (tt.want != "") {
-				t.Errorf("got %s, want %q", got, tt.want)
-			}
+			assert.Contains(t, got, tt.want, "warnings")
+			assert.Equal(t, tt.want != "", strings.Contains(got, "geo update"), "whether the warnings advise `geo update`: %s", got)
 		})
 	}
 }
@@ -161,9 +169,9 @@ func TestMissingNetworkDatabasesAreNamedBeforeLinesAreStored(t *testing.T) {
 	require.NoError(t, err)
 
 	state, err := env.handler.run(t.Context(), &q, in, env.catalog.View(), artifact{})
-	if err != nil || state.Imported != 2 || warnings != 1 {
-		t.Errorf("got %d events and %d warnings, %v; want 2 and 1", state.Imported, warnings, err)
-	}
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, state.Imported, "imported lines")
+	assert.Equal(t, 1, warnings, "warnings")
 }
 
 func TestBrokenTransfersCountAndAreNamed(t *testing.T) {
@@ -187,9 +195,8 @@ func TestBrokenTransfersCountAndAreNamed(t *testing.T) {
 		"a logged length":                 {fmt.Sprintf(withLength+withLength, 899, 900), 1},
 	} {
 		s := env.importBody(importPath+"?dry_run=true", tt.log, nil).Summary
-		if s.BrokenOff["rocket"] != tt.want || int(s.Downloads) != strings.Count(tt.log, "\n") {
-			t.Errorf("%s: got %+v, want %d broken off", name, s, tt.want)
-		}
+		assert.Equal(t, tt.want, s.BrokenOff["rocket"], "%s: transfers that broke off", name)
+		assert.Equal(t, strings.Count(tt.log, "\n"), int(s.Downloads), "%s: downloads", name)
 	}
 }
 
@@ -202,9 +209,10 @@ func TestUnknownLogsAreCalledThat(t *testing.T) {
 		{`{"level":"info","verb":"GET","target":"/a","code":200}`, "--fields"},
 	} {
 		i := env.importBody(importPath, tt.body, nil)
-		if got := fmt.Sprint(i.Errors, i.Warnings); !i.AccessLog || i.Failed != i.Total || !strings.Contains(got, tt.want) {
-			t.Errorf("%s: got %+v, want %q", tt.body, i, tt.want)
-		}
+		got := fmt.Sprint(i.Errors, i.Warnings)
+		assert.True(t, i.AccessLog, "%s must be taken for an access log", tt.body)
+		assert.Equal(t, i.Total, i.Failed, "%s: failed lines", tt.body)
+		assert.Contains(t, got, tt.want, "%s: errors and warnings", tt.body)
 	}
 
 	for _, events := range []string{
@@ -212,9 +220,8 @@ func TestUnknownLogsAreCalledThat(t *testing.T) {
 		`{"id":"1","time":"` + yesterday() + `","path":"/a","status":302,"variables":{"verb":"GET"}}`,
 	} {
 		i := env.importBody("/v2/packages/acme/rocket/import?dry_run=true", events, nil)
-		if i.AccessLog || i.Imported != 1 {
-			t.Errorf("%s: got %+v, want one event", events, i)
-		}
+		assert.False(t, i.AccessLog, "%s must not be taken for an access log", events)
+		assert.EqualValues(t, 1, i.Imported, "%s: imported lines", events)
 	}
 }
 
@@ -236,9 +243,9 @@ func TestLinesReplaceThoseOfAnUndoneImport(t *testing.T) {
 	env.apply(catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Import: first.ID}})
 	second := env.importBody(importPath+"?append="+first.ID, log, nil)
 
-	if got := env.query("SELECT import_id FROM events_all"); second.ID == first.ID || got != second.ID+"\n"+second.ID {
-		t.Errorf("the events are of %q, want both of %s", got, second.ID)
-	}
+	got := env.query("SELECT import_id FROM events_all")
+	assert.NotEqual(t, first.ID, second.ID, "the undone import must not be continued")
+	assert.Equal(t, second.ID+"\n"+second.ID, got, "imports of the stored events")
 }
 
 func TestAnUndoMovesNoLinesOfOtherImports(t *testing.T) {
@@ -268,9 +275,8 @@ func TestLogsKeepTheIDOfTheirImport(t *testing.T) {
 	}
 
 	const ofOtherNode = "01a2b4cf-97fb-7476-8e6e-f3706c867711"
-	if i := env.importBody(importPath+"?append="+ofOtherNode, logLine(2, "3", 200), nil); i.RecordedAs != ofOtherNode {
-		t.Errorf("got %+v", i)
-	}
+	i := env.importBody(importPath+"?append="+ofOtherNode, logLine(2, "3", 200), nil)
+	assert.Equal(t, ofOtherNode, i.RecordedAs, "ID under which lines for another node's import are recorded")
 }
 
 func TestFollowedLinesAreOneImport(t *testing.T) {
@@ -280,9 +286,11 @@ func TestFollowedLinesAreOneImport(t *testing.T) {
 	second := env.importBody(importPath+"?context=2&append="+first.ID, earlier+logLine(1, "2", 200)+"garbage\n"+logLine(2, "1", 206), nil)
 
 	env.expectDownloads("1 2 2")
-	if second.ID != first.ID || second.Imported != 4 || second.Summary.Downloads != 3 || len(second.Errors) != 1 || second.Errors[0].Line != 2 {
-		t.Errorf("got %+v with %+v", second, second.Summary)
-	}
+	assert.Equal(t, first.ID, second.ID, "ID of the continued import")
+	assert.EqualValues(t, 4, second.Imported, "imported lines")
+	assert.EqualValues(t, 3, second.Summary.Downloads, "downloads")
+	require.Len(t, second.Errors, 1, "errors")
+	assert.EqualValues(t, 2, second.Errors[0].Line, "line of the error")
 }
 
 func TestDryRunsOnlySummarize(t *testing.T) {
@@ -293,18 +301,17 @@ func TestDryRunsOnlySummarize(t *testing.T) {
 	status, _, answer := env.ask("POST", importPath+"?dry_run=true", "ada", nil, strings.NewReader(log))
 	const summary = `"downloads":1,"downloads_by_package":{"rocket":1},"uncounted":{"conditional":1},"left_out":{"no-route":2,"status-404":1},` +
 		`"unmatched":[{"path":"/from/{version}/rocket-{version}.zip","count":2}]`
-	if status != http.StatusOK || !strings.Contains(answer, summary) || !strings.Contains(answer, `"line":6`) || strings.Contains(answer, "198.51") {
-		t.Errorf("got %d %s", status, answer)
-	}
+	assert.Equal(t, http.StatusOK, status, "status")
+	assert.Contains(t, answer, summary)
+	assert.Contains(t, answer, `"line":6`)
+	assert.NotContains(t, answer, "198.51", "the response must have no client address")
 
 	events := env.importBody("/v2/packages/acme/rocket/import?dry_run=true", `{"$time":"`+yesterday()+`"}`, nil)
-	if events.Summary.Downloads != 1 || events.AccessLog {
-		t.Errorf("got %+v", events)
-	}
+	assert.EqualValues(t, 1, events.Summary.Downloads, "downloads in a file of events")
+	assert.False(t, events.AccessLog, "events must not be taken for an access log")
 
-	if list := env.imports.List("acme", nil, 1); len(list) > 0 || env.query("SELECT count(*) FROM events") != "0" {
-		t.Errorf("a dry run has stored something: %+v", list)
-	}
+	assert.Empty(t, env.imports.List("acme", nil, 1), "imports stored by dry runs")
+	assert.Equal(t, "0", env.query("SELECT count(*) FROM events"), "events stored by dry runs")
 }
 
 func TestDaysBeyondTheRetentionAreNamed(t *testing.T) {
@@ -317,9 +324,9 @@ func TestDaysBeyondTheRetentionAreNamed(t *testing.T) {
 		log += `198.51.100.4 - - [` + day + `/May/2015:10:00:00 +0000] "GET /dl/1.tgz HTTP/1.1" 200 1 "-" "curl/8"` + "\n"
 	}
 	i := env.importBody(importPath, log, nil)
-	if len(i.Warnings) != 1 || !strings.Contains(i.Warnings[0].Message, "from 2015-05-02 to 2015-05-03") || i.Summary.LeftOut[wire.Expired] != 1 {
-		t.Errorf("got %+v with %+v", i, i.Summary)
-	}
+	require.Len(t, i.Warnings, 1, "warnings")
+	assert.Contains(t, i.Warnings[0].Message, "from 2015-05-02 to 2015-05-03", "warning")
+	assert.EqualValues(t, 1, i.Summary.LeftOut[wire.Expired], "expired lines")
 }
 
 func TestDamagedLogsAreNamed(t *testing.T) {
@@ -328,18 +335,18 @@ func TestDamagedLogsAreNamed(t *testing.T) {
 
 	body, header := form(t, zipped[:len(zipped)/2], logLine(1, "2", 200))
 	i := env.importBody(importPath, body, header)
-	if len(i.Errors) != 1 || i.Errors[0].Type != imports.DamagedFile || i.Errors[0].File != "log.0" {
-		t.Errorf("got %+v", i)
-	}
+	require.Len(t, i.Errors, 1, "errors")
+	assert.Equal(t, imports.DamagedFile, i.Errors[0].Type, "type of the error")
+	assert.Equal(t, "log.0", i.Errors[0].File, "damaged file")
+
 	env.expectDownloads("2")
 
 	// A body that ends early is no finished import, and its last line isn't read.
 	body, header = form(t, logLine(2, "3", 200))
 	for _, end := range []string{` "-" "curl`, "\r\n--"} {
 		cut := body[:strings.LastIndex(body, end)]
-		if status, _, answer := env.ask("POST", importPath, "ada", header, strings.NewReader(cut)); status != http.StatusBadRequest {
-			t.Errorf("got %d %s", status, answer)
-		}
+		status, _, answer := env.ask("POST", importPath, "ada", header, strings.NewReader(cut))
+		assert.Equal(t, http.StatusBadRequest, status, "status of an upload that ends before %q; body: %s", end, answer)
 	}
 	env.expectDownloads("2 3")
 }
@@ -357,9 +364,8 @@ func TestInvalidParametersOfLogs(t *testing.T) {
 		"/v2/tracking-pixels/acme/docs/import": "leave the pixel out",
 	} {
 		status, _, answer := env.ask("POST", path, "ada", nil, strings.NewReader(logLine(0, "1", 200)))
-		if status != http.StatusUnprocessableEntity || !strings.Contains(answer, want) {
-			t.Errorf("%s: got %d %s, want %q", path, status, answer, want)
-		}
+		assert.Equal(t, http.StatusUnprocessableEntity, status, "%s: status", path)
+		assert.Contains(t, answer, want, path)
 	}
 }
 
@@ -379,7 +385,7 @@ func TestHeadersOfEventsDecideWhatCounts(t *testing.T) {
 
 	i := env.importBody("/v2/packages/acme/rocket/import", body, nil)
 	env.expectDownloads("1 3 4")
-	if len(i.Warnings) != 1 || i.Warnings[0].Type != imports.Repeatable || i.Summary.Downloads != 3 {
-		t.Errorf("got %+v with %+v", i, i.Summary)
-	}
+	require.Len(t, i.Warnings, 1, "warnings")
+	assert.Equal(t, imports.Repeatable, i.Warnings[0].Type, "type of the warning")
+	assert.EqualValues(t, 3, i.Summary.Downloads, "downloads")
 }

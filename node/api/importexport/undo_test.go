@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/event"
@@ -34,9 +36,9 @@ func TestEachImportOfAFileIsUndoneByItsOwnID(t *testing.T) {
 
 	env.apply(catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Import: first.ID}})
 	second := send("sha256:1")
-	if second.ID == first.ID || second.RecordedAs == first.ID {
-		t.Errorf("got %+v after %+v", second, first)
-	}
+	assert.NotEqual(t, first.ID, second.ID, "an import after an undo must get a new ID")
+	assert.NotEqual(t, first.ID, second.RecordedAs, "an import after an undo must record its events under a new ID")
+
 	expect("acme", second.ID, second.RecordedAs)
 	expect("acme", first.ID, first.ID)
 	if got := env.query("SELECT import_id FROM events_all"); strings.TrimSpace(got) != second.RecordedAs {
@@ -60,16 +62,18 @@ func TestColumnsOfJudgementsAreImported(t *testing.T) {
 		`false,,excluded,,,,,,`:                             {uncounted: event.Excluded},
 	} {
 		e := env.decode(row(fields))
-		countsRight := e.Uncounted == want.uncounted && e.Countable == (want.uncounted == "") && e.Exclusion == want.exclusion
-		if !countsRight || e.NetworkSource != want.source || len(e.Variables) > 0 || e.ImportID != "" {
-			t.Errorf("%s: got %+v", fields, e)
-		}
+		t.Run(fields, func(t *testing.T) {
+			assert.Equal(t, want.uncounted, e.Uncounted, "Uncounted")
+			assert.Equal(t, want.uncounted == "", e.Countable, "Countable")
+			assert.Equal(t, want.exclusion, e.Exclusion, "Exclusion")
+			assert.Equal(t, want.source, e.NetworkSource, "NetworkSource")
+			assert.Empty(t, e.Variables, "Variables")
+			assert.Empty(t, e.ImportID, "ImportID")
+		})
 	}
 
 	for _, warning := range env.importBody("/v2/acme/import", row("true,true,,,,list,query,old,{}"), nil).Warnings {
-		if strings.Contains(warning.Message, "unknown columns") {
-			t.Error(warning.Message)
-		}
+		assert.NotContains(t, warning.Message, "unknown columns", "warning")
 	}
 }
 
@@ -80,8 +84,7 @@ func TestOnlyExportsThatMarkExcludedRowsHaveThem(t *testing.T) {
 
 	for format, hasSpam := range map[string]bool{"csv": false, "ndjson": true, "ndjson&counted=true": false} {
 		_, _, text := env.ask("GET", "/v2/packages/acme/events?start_date="+yesterday()+"&end_date="+yesterday()+"&format="+format, "ada", nil, nil)
-		if !strings.Contains(text, "honest") || strings.Contains(text, "spam") != hasSpam {
-			t.Errorf("%s: got %s", format, text)
-		}
+		assert.Contains(t, text, "honest", format)
+		assert.Equal(t, hasSpam, strings.Contains(text, "spam"), "%s: whether the excluded version spam is in\n%s", format, text)
 	}
 }
