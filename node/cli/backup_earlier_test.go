@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/backup"
@@ -30,25 +31,29 @@ func TestABackupIsComparedWithTheLastCompleteOneOfItsSeries(t *testing.T) {
 	}
 
 	got := lastCompleteBackup(filepath.Join(dir, "gate-100.backup"), "")
-	if got == nil || got.Name != filepath.Join(dir, "gate-02.backup") || string(got.History) != "2" {
-		t.Errorf("got %+v", got)
-	}
+	require.NotNil(t, got, "last complete backup")
+	assert.Equal(t, filepath.Join(dir, "gate-02.backup"), got.Name, "name of the last complete backup")
+	assert.Equal(t, "2", string(got.History), "history of the last complete backup")
+
 	if got := lastCompleteBackup(filepath.Join(dir, "new-01.backup"), ""); got != nil {
 		t.Errorf("the first backup of a series is compared with %+v", got)
 	}
 }
 
 func TestBackupsWithAnotherPassphraseAreNotReplaced(t *testing.T) {
-	const passphrase = "that of the lost server"
+	const passphrase = "the lost server's passphrase"
 	dir := t.TempDir()
 
 	var content bytes.Buffer
 	require.NoError(t, backup.WriteFull(&content, passphrase, backup.Full{Description: []byte("{}"), Database: strings.NewReader("")}))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "gate-1.backup"), content.Bytes(), 0o600))
 
-	for _, secret := range []string{passphrase, "that of the new server", ""} {
-		if err := checkOldest(filepath.Join(dir, "gate-2.backup"), secret); (err == nil) != (secret == passphrase) {
-			t.Errorf("with %q: %v", secret, err)
+	for _, secret := range []string{passphrase, "the new server's passphrase", ""} {
+		err := checkOldest(filepath.Join(dir, "gate-2.backup"), secret)
+		if secret == passphrase {
+			assert.NoError(t, err, "with the same passphrase")
+		} else {
+			assert.Error(t, err, "with the passphrase %q", secret)
 		}
 	}
 }

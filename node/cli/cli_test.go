@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/backup"
@@ -100,9 +101,8 @@ func TestInvalidArguments(t *testing.T) {
 
 func TestNoRunningNode(t *testing.T) {
 	code, _, stderr := runCLI(t, "status", "--data-dir", t.TempDir())
-	if code != exitRefused || !strings.Contains(stderr, "tallygate run") {
-		t.Errorf("exit code %d, message %q", code, stderr)
-	}
+	assert.Equal(t, exitRefused, code, "exit code")
+	assert.Contains(t, stderr, "tallygate run")
 }
 
 func TestSpaceAroundTokenIsIgnored(t *testing.T) {
@@ -114,20 +114,19 @@ func TestSpaceAroundTokenIsIgnored(t *testing.T) {
 	}))
 	defer server.Close()
 	if code, _, stderr := runCLI(t, "status", "--addr", server.URL, "--token", " secret\r\n"); code != exitDone {
-		t.Errorf("exit code %d, message %q", code, stderr)
+		t.Errorf("token with space around it: got exit code %d, want 0: %s", code, stderr)
 	}
 	code, _, stderr := runCLI(t, "status", "--addr", server.URL, "--token", "secrte")
-	if code != exitRefused || !strings.Contains(stderr, "tallygate token create") {
-		t.Errorf("wrong token: exit code %d, message %q", code, stderr)
-	}
+	assert.Equal(t, exitRefused, code, "wrong token: exit code")
+	assert.Contains(t, stderr, "tallygate token create", "wrong token")
 }
 
 func TestVersionAndHelp(t *testing.T) {
 	for _, args := range [][]string{{"version"}, {"--help"}, {"run", "--help"}} {
 		code, stdout, stderr := runCLI(t, args...)
-		if code != exitDone || stdout == "" || stderr != "" {
-			t.Errorf("%v: exit code %d, stdout %q, stderr %q", args, code, stdout, stderr)
-		}
+		assert.Equal(t, exitDone, code, "%v: exit code", args)
+		assert.NotEmpty(t, stdout, "%v: stdout", args)
+		assert.Empty(t, stderr, "%v: stderr", args)
 	}
 }
 
@@ -143,9 +142,8 @@ func TestHelpContainsDefaults(t *testing.T) {
 
 // Pages refer to this help if no country is known.
 func TestHelpOfGeoUpdateHasDatabaseURLs(t *testing.T) {
-	if _, stdout, _ := runCLI(t, "geo", "update", "--help"); !strings.Contains(stdout, "--geo-country-url 'https://") {
-		t.Error(stdout)
-	}
+	_, stdout, _ := runCLI(t, "geo", "update", "--help")
+	assert.Contains(t, stdout, "--geo-country-url 'https://")
 }
 
 func TestPrecedenceOfSettings(t *testing.T) {
@@ -227,14 +225,15 @@ func TestPassphraseOfEarlierRelease(t *testing.T) {
 			_, err := backup.Write(&data, catalog.NewStore().View(), sealer, backup.Options{Passphrase: used, Now: time.Now()})
 			require.NoError(t, err)
 			file, passphrase := tempFile(t, "backup", data.String()), tempFile(t, "passphrase.txt", "\uFEFF"+secret+"\r\n")
-			if code, _, stderr := runCLI(t, "restore", file, "--passphrase-file", passphrase, "--data-dir", filepath.Join(dir, "data")); code != 0 {
-				t.Error(stderr)
-			}
-			if code, _, stderr := runCLI(t, "restore", file, "--passphrase-file", tempFile(t, "wrong", `"`+secret+`"`), "--data-dir", t.TempDir()); code != exitRefused || !strings.Contains(stderr, "is in quotes") {
-				t.Errorf("wrong passphrase: exit code %d: %s", code, stderr)
-			}
+			code, _, stderr := runCLI(t, "restore", file, "--passphrase-file", passphrase, "--data-dir", filepath.Join(dir, "data"))
+			assert.Equal(t, exitDone, code, "right passphrase: exit code; stderr: %s", stderr)
+
+			code, _, stderr = runCLI(t, "restore", file, "--passphrase-file", tempFile(t, "wrong", `"`+secret+`"`), "--data-dir", t.TempDir())
+			assert.Equal(t, exitRefused, code, "wrong passphrase: exit code")
+			assert.Contains(t, stderr, "is in quotes", "wrong passphrase")
+
 			if code, _, stderr := runCLI(t, "export", "--file", file, "--passphrase-file", passphrase); code != 0 && used == secret {
-				t.Errorf("export: %s", stderr)
+				t.Errorf("the export failed with the right passphrase: %s", stderr)
 			}
 		})
 	}
@@ -252,13 +251,14 @@ func TestOutputFilesCanBeStandardOutput(t *testing.T) {
 		"/debug/pprof/heap":  {"profile", "heap", "--file", "-"},
 	} {
 		code, stdout, stderr := runCLI(t, append(args, "--addr", node.URL, "--token", "t")...)
-		if code != 0 || stdout != want || !strings.Contains(stderr, "standard output") {
-			t.Errorf("%s: exit code %d, stdout %q, stderr %q", args, code, stdout, stderr)
-		}
+		assert.Equal(t, exitDone, code, "%s: exit code", args)
+		assert.Equal(t, want, stdout, "%s: stdout", args)
+		assert.Contains(t, stderr, "standard output", "%s: stderr", args)
 	}
-	if files, err := os.ReadDir("."); err != nil || len(files) > 0 {
-		t.Errorf("created files %v, %v", files, err)
-	}
+
+	files, err := os.ReadDir(".")
+	require.NoError(t, err)
+	assert.Empty(t, files, "files created in the working directory")
 }
 
 func TestTruncatedResultFails(t *testing.T) {
@@ -269,9 +269,9 @@ func TestTruncatedResultFails(t *testing.T) {
 	}))
 	defer node.Close()
 	code, stdout, stderr := runCLI(t, "sql", "--addr", node.URL, "--token", "t", "--format", "csv", "from events")
-	if code != exitRefused || stdout != "1\n" || !strings.Contains(stderr, "truncated after 1000000 rows") {
-		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
-	}
+	assert.Equal(t, exitRefused, code, "exit code")
+	assert.Equal(t, "1\n", stdout, "stdout")
+	assert.Contains(t, stderr, "truncated after 1000000 rows")
 }
 
 func TestBackupFiles(t *testing.T) {
@@ -284,17 +284,16 @@ func TestBackupFiles(t *testing.T) {
 	}))
 	defer node.Close()
 	run, file := runner(t, node.URL), filepath.Join(t.TempDir(), "backup")
-	if got := run(exitRefused, "backup", file, "--no-passphrase"); !strings.Contains(got, "the backup failed: disk") {
-		t.Errorf("incomplete backup: got %s", got)
-	}
+	assert.Contains(t, run(exitRefused, "backup", file, "--no-passphrase"), "the backup failed: disk", "incomplete backup")
+
 	// The incomplete file is gone, but a complete one is never replaced.
 	run(exitDone, "backup", file, "--passphrase-file", tempFile(t, "passphrase", "hush\r\nmore"))
 	run(exitRefused, "backup", file, "--no-passphrase")
 	info, err := os.Stat(file)
 	require.NoError(t, err)
-	if text, _ := os.ReadFile(file); !bytes.Contains(text, []byte(`"passphrase":"hush",`)) || info.Mode().Perm() != 0o600 {
-		t.Errorf("got %s with the mode %v", text, info.Mode())
-	}
+	text, _ := os.ReadFile(file)
+	assert.Contains(t, string(text), `"passphrase":"hush",`, "content of the backup")
+	assert.Equal(t, "-rw-------", info.Mode().Perm().String(), "permissions of the backup")
 }
 
 // A node of an earlier release refuses fields that it doesn't know.
@@ -310,12 +309,8 @@ func TestBackupOfAnOlderNode(t *testing.T) {
 	t.Setenv("TALLYGATE_PASSPHRASE", "correct horse battery")
 
 	run := runner(t, node.URL)
-	if got := run(exitDone, "backup", "-"); !strings.Contains(got, "no statistics, because the node runs an older version") {
-		t.Errorf("got %s", got)
-	}
-	if got := run(exitRefused, "backup", "-", "--no-salt"); !strings.Contains(got, "can't leave out the salt") {
-		t.Errorf("--no-salt: got %s", got)
-	}
+	assert.Contains(t, run(exitDone, "backup", "-"), "no statistics, because the node runs an older version")
+	assert.Contains(t, run(exitRefused, "backup", "-", "--no-salt"), "can't leave out the salt", "with --no-salt")
 }
 
 // The file is the only copy of the spare key.
@@ -335,9 +330,9 @@ func TestAptKeysNeverReplaceAFile(t *testing.T) {
 	run(exitRefused, "apt-keys", "other", "--new-spare", file, "--force")
 	info, err := os.Stat(file)
 	require.NoError(t, err)
-	if text, _ := os.ReadFile(file); string(text) != `{"owner":"acme","key":"mine","force":true}`+"\n" || info.Mode().Perm() != 0o600 {
-		t.Errorf("got %s with the mode %v", text, info.Mode())
-	}
+	text, _ := os.ReadFile(file)
+	assert.Equal(t, `{"owner":"acme","key":"mine","force":true}`+"\n", string(text), "content of the spare key's file")
+	assert.Equal(t, "-rw-------", info.Mode().Perm().String(), "permissions of the spare key's file")
 }
 
 // Deployments often have the version of the image in this variable.

@@ -5,8 +5,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/node/api"
 )
@@ -15,9 +16,8 @@ func TestComparisonExitsWithOneUnlessAllIsTheSame(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		var query api.PreviewQuery
-		if err := json.Unmarshal(body, &query); err != nil || strings.Contains(string(body), "198.51.100.4") {
-			t.Errorf("the node got %s: %v", body, err)
-		}
+		assert.NoError(t, json.Unmarshal(body, &query), "request to the node: %s", body)
+		assert.NotContains(t, string(body), "198.51.100.4", "the node must get no client address")
 
 		var out api.Previews
 		for range query.Requests {
@@ -48,8 +48,9 @@ func TestComparisonExitsWithOneUnlessAllIsTheSame(t *testing.T) {
 		{"", "the file has no requests", exitRefused},
 	} {
 		code, stdout, stderr := runWithInput(t, tt.input, "explain", "--compare", "-", "--addr", node.URL, "--token", "t")
-		if all := stdout + stderr; code != tt.code || !strings.Contains(all, tt.want) || strings.Contains(all, "198.51.100.4") {
-			t.Errorf("%s: exit code %d:\n%s", tt.input, code, all)
-		}
+		all := stdout + stderr
+		assert.Equal(t, tt.code, code, "%s: exit code; output:\n%s", tt.input, all)
+		assert.Contains(t, all, tt.want, tt.input)
+		assert.NotContains(t, all, "198.51.100.4", tt.input)
 	}
 }

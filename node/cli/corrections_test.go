@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/node/api"
@@ -63,9 +64,9 @@ func TestErasureNeedsAnAnswerOrYes(t *testing.T) {
 		err := (&createCommand{Yes: tt.yes}).confirmErasure(t.Context(), env, tt.atTerminal, "rocket", "email")
 
 		expectText(t, said.String(), "can't be undone")
-		if asks := strings.Contains(said.String(), "Erase email from all events of rocket? [y/N]"); asks != tt.asks || (err == nil) != tt.proceeds {
-			t.Errorf("%+v: got %v after %q", tt, err, &said)
-		}
+		asks := strings.Contains(said.String(), "Erase email from all events of rocket? [y/N]")
+		assert.Equal(t, tt.asks, asks, "%+v: whether the question is in %q", tt, &said)
+		assert.Equal(t, tt.proceeds, err == nil, "%+v: whether the erasure proceeds; error: %v", tt, err)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 )
@@ -134,9 +135,7 @@ func TestEveryEntranceWarnsThatADeletionEndsWithdrawals(t *testing.T) {
 	for entrance, change := range map[string]func(*testing.T, effectsCase) []string{"API": g.effectsByAPI, "file": g.effectsByFile, "page": byPage} {
 		g.count++
 		g.applyNumbered(t, kite)
-		if got := strings.Join(change(t, c), "\n"); !strings.Contains(got, "/kite ends its withdrawals (2.1). They return if") {
-			t.Errorf("%s: got %s", entrance, got)
-		}
+		assert.Contains(t, strings.Join(change(t, c), "\n"), "/kite ends its withdrawals (2.1). They return if", "warnings of the %s", entrance)
 	}
 }
 
@@ -158,9 +157,7 @@ func (g *entrances) effectsByAPI(t *testing.T, c effectsCase) []string {
 	path, body, _ := strings.Cut(rest, " ")
 
 	response, text := exchange(t, g.socket, method, "http://node"+path, "application/json", body)
-	if response.StatusCode >= http.StatusBadRequest {
-		t.Fatalf("%s %s: %s: %s", method, path, response.Status, text)
-	}
+	require.Less(t, response.StatusCode, http.StatusBadRequest, "status of %s %s; body: %s", method, path, text)
 	return response.Header.Values("Warning")
 }
 

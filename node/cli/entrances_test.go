@@ -193,9 +193,7 @@ func (g *entrances) byPage(t *testing.T, c packageChange) string {
 func (g *entrances) run(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	code, stdout, stderr := runWithInput(t, stdin, append(args, "--data-dir", g.dir)...)
-	if code != exitDone {
-		t.Fatalf("%v: exit code %d: %s", args, code, stderr)
-	}
+	require.Equal(t, exitDone, code, "%v: exit code; stderr: %s", args, stderr)
 	return stdout + stderr
 }
 
@@ -203,9 +201,7 @@ func (g *entrances) run(t *testing.T, stdin string, args ...string) string {
 func (g *entrances) request(t *testing.T, method, path string, body any) string {
 	t.Helper()
 	response, text := exchange(t, g.socket, method, "http://node"+path, "application/json", asJSON(t, body))
-	if response.StatusCode != http.StatusOK {
-		t.Fatalf("%s %s: %s: %s", method, path, response.Status, text)
-	}
+	require.Equal(t, http.StatusOK, response.StatusCode, "status of %s %s; body: %s", method, path, text)
 	return strings.Join(response.Header.Values("Warning"), "\n")
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -60,9 +61,11 @@ func TestKeysOfTheCatalogFile(t *testing.T) {
 	expect(t, image, exitRefused, "already exists")
 	expect(t, "update package acme/app image=quay.io/acme/app", exitDone, "app")
 	app := store.View().PackageByName("acme", catalog.Docker, "app")
-	if app == nil || app.Image.Registry != "quay.io" || !app.Image.AlwaysProxy || len(app.Domains) != 2 {
-		t.Fatalf("got package %+v", app)
-	}
+	require.NotNil(t, app, "package acme/app")
+	require.Equal(t, "quay.io", app.Image.Registry, "registry after the update")
+	require.True(t, app.Image.AlwaysProxy, "the update must keep AlwaysProxy")
+	require.Len(t, app.Domains, 2, "domains after the update")
+
 	expect(t, "create package acme type=npm name=other id="+app.ID, exitRefused, "")
 	expect(t, "get package acme/app -o yaml", exitDone, "domains: - cr.acme.test - xn--bcher-kva.test")
 	expect(t, "update package acme/app allways_proxy=false", exitUsage, `did you mean "always_proxy"?`)
@@ -102,14 +105,34 @@ func TestOnePackageCostsTheSameAmongMany(t *testing.T) {
 func TestWhatWasReadCanBeSentBack(t *testing.T) {
 	store := withAcme(t)
 	for _, tt := range []struct{ create, object, old, new string }{
-		{"package acme type=file name=rocket installer=true incoming_path=/{version}/{platform} outgoing_url=https://a.test/{version}/{platform}", "package acme/rocket", "a.test", "b.test"},
-		{"package acme type=event name=beat incoming_path=/beat access_tokens:=[\"hush\"] variables=nodes", "package acme/beat", "nodes", "plan"},
-		{"package acme type=python name=skates website=a.test", "package acme/skates", "a.test", "b.test"},
-		{"route acme/rocket incoming_path=/old outgoing_url=https://a.test/ redirect_status=307", "route acme/rocket /old", "a.test", "b.test"},
-		{"pixel acme name=home package=rocket domains=a.test", "pixel acme/home", "a.test", "b.test"},
-		{"collection acme pattern=tools/* backend_domain=ghcr.io", "collection acme/tools/*", "ghcr.io", "quay.io"},
-		{"organization name=apex website=a.test variable_overrides:={\"build\":\"version\"}", "organization apex", "build", "tag"},
-		{"member acme username=ann role=member", "member acme/ann", "role: member", "role: admin"},
+		{
+			create: "package acme type=file name=rocket installer=true incoming_path=/{version}/{platform} outgoing_url=https://a.test/{version}/{platform}",
+			object: "package acme/rocket",
+			old:    "a.test",
+			new:    "b.test",
+		},
+		{
+			create: "package acme type=event name=beat incoming_path=/beat access_tokens:=[\"hush\"] variables=nodes",
+			object: "package acme/beat",
+			old:    "nodes",
+			new:    "plan",
+		},
+		{create: "package acme type=python name=skates website=a.test", object: "package acme/skates", old: "a.test", new: "b.test"},
+		{
+			create: "route acme/rocket incoming_path=/old outgoing_url=https://a.test/ redirect_status=307",
+			object: "route acme/rocket /old",
+			old:    "a.test",
+			new:    "b.test",
+		},
+		{create: "pixel acme name=home package=rocket domains=a.test", object: "pixel acme/home", old: "a.test", new: "b.test"},
+		{create: "collection acme pattern=tools/* backend_domain=ghcr.io", object: "collection acme/tools/*", old: "ghcr.io", new: "quay.io"},
+		{
+			create: "organization name=apex website=a.test variable_overrides:={\"build\":\"version\"}",
+			object: "organization apex",
+			old:    "build",
+			new:    "tag",
+		},
+		{create: "member acme username=ann role=member", object: "member acme/ann", old: "role: member", new: "role: admin"},
 	} {
 		expect(t, "create "+tt.create, exitDone, "")
 		_, read, _ := runCLI(t, strings.Fields("get -o yaml "+tt.object)...)
@@ -121,9 +144,9 @@ func TestWhatWasReadCanBeSentBack(t *testing.T) {
 	_, read, _ := runCLI(t, "get", "package", "acme/beat", "-o", "json")
 	expect(t, "delete package acme/beat", exitDone, "")
 	expect(t, "create package -f "+tempFile(t, "beat.json", read), exitDone, "beat")
-	if p := store.View().PackageByName("acme", catalog.Event, "beat"); p == nil || len(p.Events.TokenHashes) != 1 {
-		t.Errorf("got package %+v, want one with its token", p)
-	}
+	p := store.View().PackageByName("acme", catalog.Event, "beat")
+	require.NotNil(t, p, "package created from the output of get")
+	assert.Len(t, p.Events.TokenHashes, 1, "tokens of the new package")
 }
 
 func TestDefaultHostBesideADomain(t *testing.T) {

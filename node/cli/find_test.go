@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // Commands must accept names of objects, and errors must contain them.
@@ -33,8 +35,7 @@ func TestNamesInsteadOfIDs(t *testing.T) {
 		{"get audit --query per_page=1", 0, "root"},
 	} {
 		code, stdout, stderr := runCLI(t, append(strings.Fields(step.args), "--addr", url, "--token", "t")...)
-		if code != step.code || !strings.Contains(stdout+stderr, step.want) {
-			t.Errorf("%s: got exit code %d, want %d with %q\n%s%s", step.args, code, step.code, step.want, stdout, stderr)
-		}
+		assert.Equal(t, step.code, code, "%s: exit code; output:\n%s%s", step.args, stdout, stderr)
+		assert.Contains(t, stdout+stderr, step.want, step.args)
 	}
 }

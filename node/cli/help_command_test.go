@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/node/version"
 )
 
@@ -20,9 +22,9 @@ func TestHelpIsACommand(t *testing.T) {
 		{"serve", `did you mean "run"`, exitUsage},
 	} {
 		var out strings.Builder
-		if code := Main(t.Context(), strings.Fields(tt.line), nil, &out, &out); code != tt.code || !strings.Contains(out.String(), tt.want) {
-			t.Errorf("%s: exit code %d:\n%s", tt.line, code, &out)
-		}
+		code := Main(t.Context(), strings.Fields(tt.line), nil, &out, &out)
+		assert.Equal(t, tt.code, code, "%s: exit code; output:\n%s", tt.line, &out)
+		assert.Contains(t, out.String(), tt.want, tt.line)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -68,9 +69,9 @@ the most frequent paths without a route:
 lines that were imported before are included above, and count once in reports
 `
 	code, output, names := importAgainst(t, http.StatusOK, response, dir)
-	if code != 0 || output != want || names != "access.log.10 access.log.2 access.log.1 " {
-		t.Errorf("got exit code %d, the files %s, and\n%s", code, names, output)
-	}
+	assert.Equal(t, exitDone, code, "exit code")
+	assert.Equal(t, want, output, "output")
+	assert.Equal(t, "access.log.10 access.log.2 access.log.1 ", names, "uploaded files")
 }
 
 func TestImportsOfLogsThatFail(t *testing.T) {
@@ -84,17 +85,27 @@ func TestImportsOfLogsThatFail(t *testing.T) {
 		status         int
 		response, want string
 	}{
-		{[]string{log}, 200, `{"id":"i","status":"done","access_log":true,"events_total":3,"events_failed_to_import":2}`, "describe their format"},
-		{[]string{log}, 200, `{"id":"i","status":"done","access_log":true,"events_total":9,"error_log_sample":[{"type":"damaged-file"}]}`, "gzip -t"},
-		{[]string{log}, 415, `{"code":"unsupported-media-type","message":"Content-Type"}`, "older release"},
-		{[]string{log, "--follow"}, 403, `{"code":"forbidden","message":"this requires the role admin"}`, "role admin"},
-		{[]string{zipped, "--follow"}, 200, "", "is compressed"},
-		{[]string{dir, "--follow"}, 200, "", "not a folder"},
-		{[]string{t.TempDir()}, 200, "", "without access logs"},
-		{[]string{log, "--log-format", "%h %t"}, 200, "", "no variables of nginx"},
+		{
+			args:     []string{log},
+			status:   200,
+			response: `{"id":"i","status":"done","access_log":true,"events_total":3,"events_failed_to_import":2}`,
+			want:     "describe their format",
+		},
+		{
+			args:     []string{log},
+			status:   200,
+			response: `{"id":"i","status":"done","access_log":true,"events_total":9,"error_log_sample":[{"type":"damaged-file"}]}`,
+			want:     "gzip -t",
+		},
+		{args: []string{log}, status: 415, response: `{"code":"unsupported-media-type","message":"Content-Type"}`, want: "older release"},
+		{args: []string{log, "--follow"}, status: 403, response: `{"code":"forbidden","message":"this requires the role admin"}`, want: "role admin"},
+		{args: []string{zipped, "--follow"}, status: 200, want: "is compressed"},
+		{args: []string{dir, "--follow"}, status: 200, want: "not a folder"},
+		{args: []string{t.TempDir()}, status: 200, want: "without access logs"},
+		{args: []string{log, "--log-format", "%h %t"}, status: 200, want: "no variables of nginx"},
 	} {
-		if code, output, _ := importAgainst(t, tt.status, tt.response, tt.args...); code == 0 || !strings.Contains(output, tt.want) {
-			t.Errorf("%s: got exit code %d and %q, want %q", tt.args, code, output, tt.want)
-		}
+		code, output, _ := importAgainst(t, tt.status, tt.response, tt.args...)
+		assert.NotZero(t, code, "%s: exit code; output:\n%s", tt.args, output)
+		assert.Contains(t, output, tt.want, "%s", tt.args)
 	}
 }

@@ -65,7 +65,7 @@ func TestImportKeysOfFiles(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, []byte(tt.file), 0o600))
 			var out, problems bytes.Buffer
 			if code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader(""), &out, &problems); code != 0 {
-				t.Fatalf("got exit code %d\n%s%s", code, &out, &problems)
+				t.Fatalf("got exit code %d, want 0\n%s%s", code, &out, &problems)
 			}
 			if got.Get("Idempotency-Key") != tt.key {
 				t.Errorf("got key %s, want %s", got.Get("Idempotency-Key"), tt.key)
@@ -100,47 +100,63 @@ func TestImportRequest(t *testing.T) {
 	_, _ = io.WriteString(z, "{}\n")
 	_ = z.Close()
 	tests := map[string]struct {
-		args             []string
-		stdin, path, key string
-		body             string
+		args        []string
+		stdin, path string
+		key         string // "none" if no key is sent; empty for any hash of the file
+		body        string
 	}{
-		"lines":                   {[]string{file("a.ndjson", "{}\n"), "--package", "a/b"}, "", "/v2/packages/acme/a%2Fb/import", "sha256:ca3d163bab055381827226140568f3bef7eaac187cebd76878e0b63e9e442356", "{}\n"},
-		"compressed, for a pixel": {[]string{file("a.gz", zipped.String()), "--pixel", "x"}, "", "/v2/tracking-pixels/acme/x/import", "", zipped.String()},
-		"format flag":             {[]string{file("b", "id\n"), "--format", "csv"}, "", "/v2/acme/import", "", "id\n"},
-		"standard input":          {[]string{"-"}, "{}", "/v2/acme/import", "none", "{}"},
-		"own key":                 {[]string{"-", "--key", "k"}, "{}", "/v2/acme/import", "k", "{}"},
-		"own key for a file":      {[]string{file("c", "{}"), "--key", "k"}, "", "/v2/acme/import", "k", "{}"},
+		"lines": {
+			args: []string{file("a.ndjson", "{}\n"), "--package", "a/b"},
+			path: "/v2/packages/acme/a%2Fb/import",
+			key:  "sha256:ca3d163bab055381827226140568f3bef7eaac187cebd76878e0b63e9e442356",
+			body: "{}\n",
+		},
+		"compressed, for a pixel": {args: []string{file("a.gz", zipped.String()), "--pixel", "x"}, path: "/v2/tracking-pixels/acme/x/import", body: zipped.String()},
+		"format flag":             {args: []string{file("b", "id\n"), "--format", "csv"}, path: "/v2/acme/import", body: "id\n"},
+		"standard input":          {args: []string{"-"}, stdin: "{}", path: "/v2/acme/import", key: "none", body: "{}"},
+		"own key":                 {args: []string{"-", "--key", "k"}, stdin: "{}", path: "/v2/acme/import", key: "k", body: "{}"},
+		"own key for a file":      {args: []string{file("c", "{}"), "--key", "k"}, path: "/v2/acme/import", key: "k", body: "{}"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			var out, problems bytes.Buffer
 			args := append([]string{"import"}, tt.args...)
 			code := Main(t.Context(), append(args, "--owner", "acme", "--addr", server.URL, "--token", "t"), strings.NewReader(tt.stdin), &out, &problems)
-			if code != exitRefused || !strings.Contains(out.String(), "done, 1 event imported, 1 failed") || !strings.Contains(problems.String(), "line 2: $time is missing") {
-				t.Errorf("got exit code %d\n%s%s", code, &out, &problems)
-			}
-			wrongKey := tt.key != "" && got.key != tt.key && !(tt.key == "none" && got.key == "") || tt.key == "" && !strings.HasPrefix(got.key, "sha256:")
-			if got.path != tt.path || wrongKey || got.body != tt.body {
-				t.Errorf("got request %+v, want path %s, key %q, body %q", got, tt.path, tt.key, tt.body)
+			assert.Equal(t, exitRefused, code, "exit code")
+			assert.Contains(t, out.String(), "done, 1 event imported, 1 failed", "stdout")
+			assert.Contains(t, problems.String(), "line 2: $time is missing", "stderr")
+
+			assert.Equal(t, tt.path, got.path, "path of the request")
+			assert.Equal(t, tt.body, got.body, "body of the request")
+			switch tt.key {
+			case "none":
+				assert.Empty(t, got.key, "key of the request")
+			case "":
+				assert.Regexp(t, "^sha256:", got.key, "key of the request")
+			default:
+				assert.Equal(t, tt.key, got.key, "key of the request")
 			}
 		})
 	}
+
 	answer = `{"id":"i1","status":"aborted"}`
 	var out, problems bytes.Buffer
-	if code := Main(t.Context(), []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader("{}"), &out, &problems); code != exitRefused || !strings.Contains(problems.String(), "no event is counted twice") {
-		t.Errorf("got exit code %d\n%s%s", code, &out, &problems)
-	}
+	code := Main(t.Context(), []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader("{}"), &out, &problems)
+	assert.Equal(t, exitRefused, code, "aborted import: exit code; stdout: %s", &out)
+	assert.Contains(t, problems.String(), "no event is counted twice", "aborted import")
+
 	gone := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer gone.Close()
 	problems.Reset()
-	if code := Main(t.Context(), []string{"import", "-", "--owner", "acme", "--addr", gone.URL, "--token", "t"}, strings.NewReader("{}"), &out, &problems); code != exitRefused || !strings.Contains(problems.String(), "run the same command again") {
-		t.Errorf("got exit code %d\n%s%s", code, &out, &problems)
-	}
+	code = Main(t.Context(), []string{"import", "-", "--owner", "acme", "--addr", gone.URL, "--token", "t"}, strings.NewReader("{}"), &out, &problems)
+	assert.Equal(t, exitRefused, code, "broken connection: exit code; stdout: %s", &out)
+	assert.Contains(t, problems.String(), "run the same command again", "broken connection")
+
 	answer = `{"code":"too-many-active-imports","message":"too many active imports"}`
 	problems.Reset()
-	if code := Main(t.Context(), []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader("{}"), &out, &problems); code != exitRefused || !strings.Contains(problems.String(), "too many active imports") {
-		t.Errorf("got exit code %d\n%s%s", code, &out, &problems)
-	}
+	code = Main(t.Context(), []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader("{}"), &out, &problems)
+	assert.Equal(t, exitRefused, code, "refused import: exit code; stdout: %s", &out)
+	assert.Contains(t, problems.String(), "too many active imports", "refused import")
 }
 
 func TestLogsThatChangeDuringAnImport(t *testing.T) {
@@ -162,15 +178,16 @@ func TestLogsThatChangeDuringAnImport(t *testing.T) {
 	write("{}\n")
 	later <- "{}\n{}\n"
 	code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, nil, io.Discard, io.Discard)
-	if want, _, _ := keysOf(strings.NewReader("{}\n"), nil); code != 0 || body != "{}\n" || key != want {
-		t.Errorf("got exit code %d, body %q and key %s; want the first line and its key", code, body, key)
-	}
+	want, _, _ := keysOf(strings.NewReader("{}\n"), nil)
+	assert.Equal(t, exitDone, code, "grown log: exit code")
+	assert.Equal(t, "{}\n", body, "grown log: only the first line must be sent")
+	assert.Equal(t, want, key, "grown log: key of the first line")
+
 	later <- ""
 	var problems bytes.Buffer
 	code = Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, nil, io.Discard, &problems)
-	if code == 0 || !strings.Contains(problems.String(), "import the rotated copy") {
-		t.Errorf("emptied log: got exit code %d: %s", code, &problems)
-	}
+	assert.NotZero(t, code, "emptied log: exit code")
+	assert.Contains(t, problems.String(), "import the rotated copy", "emptied log: stderr")
 }
 
 // Without the list, a log that has grown would count twice.
@@ -191,9 +208,9 @@ func TestImportStopsWithoutTheListOfEarlierImports(t *testing.T) {
 		var problems bytes.Buffer
 		code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, nil, io.Discard, &problems)
 		server.Close()
-		if sent != want || (code == 0) != want || strings.Contains(problems.String(), noList) == want {
-			t.Errorf("list with status %d: got exit code %d, sent %t, want %t: %s", status, code, sent, want, &problems)
-		}
+		assert.Equal(t, want, sent, "list with status %d: whether the file was sent", status)
+		assert.Equal(t, want, code == 0, "list with status %d: whether the import succeeded; stderr: %s", status, &problems)
+		assert.Equal(t, !want, strings.Contains(problems.String(), noList), "list with status %d: whether %q is in %q", status, noList, &problems)
 	}
 }
 
@@ -207,9 +224,8 @@ func TestInterruptedImport(t *testing.T) {
 	defer server.Close()
 	var out, problems bytes.Buffer
 	code := Main(ctx, []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader("{}"), &out, &problems)
-	if code != exitRefused || !strings.Contains(problems.String(), "run the same command again") {
-		t.Errorf("got exit code %d: %s", code, &problems)
-	}
+	assert.Equal(t, exitRefused, code, "exit code")
+	assert.Contains(t, problems.String(), "run the same command again", "stderr")
 }
 
 func TestImportIntoReports(t *testing.T) {
@@ -229,9 +245,13 @@ func TestImportIntoReports(t *testing.T) {
 		}))
 		var out, problems bytes.Buffer
 		code := Main(t.Context(), []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader("{}\n{}\n"), &out, &problems)
-		if code != 0 || !strings.Contains(problems.String(), want) || want == "" && problems.Len() > 0 {
-			t.Errorf("got exit code %d\n%s%s", code, &out, &problems)
+		assert.Equal(t, exitDone, code, "exit code; output:\n%s%s", &out, &problems)
+		if want == "" {
+			assert.Empty(t, problems.String(), "stderr after %s", answer)
+		} else {
+			assert.Contains(t, problems.String(), want, "stderr after %s", answer)
 		}
+
 		server.Close()
 	}
 }
@@ -254,25 +274,24 @@ func TestImportContentType(t *testing.T) {
 	}
 	const lines, table = "application/x-ndjson", "text/csv"
 	for _, tt := range []struct{ body, format, media, encoding string }{
-		{"{}\n", "auto", lines, ""},
-		{"", "auto", lines, ""},
-		{"[{}]\n", "auto", lines, ""},
-		{"{}\n", "csv", table, ""},
-		{"\uFEFF{}\n", "auto", lines, ""},
-		{"id,time\n", "auto", table, ""},
-		{"\xFF\xFEi\x00d\x00", "auto", table, ""},
-		{zip("{}\n"), "auto", lines, "gzip"},
-		{zip("id,time\n"), "auto", table, "gzip"},
-		{"# May\n{}\n", "ndjson", lines, ""},
+		{body: "{}\n", format: "auto", media: lines},
+		{format: "auto", media: lines},
+		{body: "[{}]\n", format: "auto", media: lines},
+		{body: "{}\n", format: "csv", media: table},
+		{body: "\uFEFF{}\n", format: "auto", media: lines},
+		{body: "id,time\n", format: "auto", media: table},
+		{body: "\xFF\xFEi\x00d\x00", format: "auto", media: table},
+		{body: zip("{}\n"), format: "auto", media: lines, encoding: "gzip"},
+		{body: zip("id,time\n"), format: "auto", media: table, encoding: "gzip"},
+		{body: "# May\n{}\n", format: "ndjson", media: lines},
 	} {
 		var out, problems bytes.Buffer
 		args := []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t", "--format", tt.format}
-		if code := Main(t.Context(), args, strings.NewReader(tt.body), &out, &problems); code != 0 {
-			t.Fatalf("%q: %d\n%s%s", tt.body, code, &out, &problems)
-		}
-		if media, encoding := got.Get("Content-Type"), got.Get("Content-Encoding"); media != tt.media || encoding != tt.encoding {
-			t.Errorf("%q: got type %q, encoding %q; want %q, %q", tt.body, media, encoding, tt.media, tt.encoding)
-		}
+		code := Main(t.Context(), args, strings.NewReader(tt.body), &out, &problems)
+		require.Equal(t, exitDone, code, "%q as %s: exit code; output:\n%s%s", tt.body, tt.format, &out, &problems)
+
+		assert.Equal(t, tt.media, got.Get("Content-Type"), "%q as %s: Content-Type", tt.body, tt.format)
+		assert.Equal(t, tt.encoding, got.Get("Content-Encoding"), "%q as %s: Content-Encoding", tt.body, tt.format)
 	}
 }
 
@@ -305,9 +324,8 @@ func TestGrownFileIsFoundAmongManyImports(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	var out bytes.Buffer
 	if code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader(""), &out, &out); code != 0 {
-		t.Fatalf("got exit code %d\n%s", code, &out)
+		t.Fatalf("got exit code %d, want 0\n%s", code, &out)
 	}
-	if !slices.Contains(continues, first) || len(continues) > 100 {
-		t.Errorf("got %d keys, want at most 100 with that of the imported beginning", len(continues))
-	}
+	assert.Contains(t, continues, first, "the request must have the key of the part that was imported before")
+	assert.LessOrEqual(t, len(continues), 100, "keys in the request")
 }

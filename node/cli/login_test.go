@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/node/api"
@@ -46,9 +47,9 @@ func gatewayAt(t *testing.T, prefix string) (host string) {
 func expect(t *testing.T, args string, code int, want string) {
 	t.Helper()
 	got, stdout, stderr := runWithInput(t, "t\r\n", strings.Fields(args)...)
-	if output := strings.Join(strings.Fields(stdout+stderr), " "); got != code || !strings.Contains(output, want) {
-		t.Errorf("%s: got exit code %d and %q, want %d and %q", args, got, output, code, want)
-	}
+	output := strings.Join(strings.Fields(stdout+stderr), " ")
+	assert.Equal(t, code, got, "%s: exit code; output: %s", args, output)
+	assert.Contains(t, output, want, args)
 }
 
 func TestLoginToSeveralGateways(t *testing.T) {
@@ -83,9 +84,8 @@ func TestLoginIsPrivateAndChecked(t *testing.T) {
 	require.NoError(t, err)
 
 	code, _, stderr := runWithInput(t, "wrong", "login", host, "--with-token")
-	if _, err := os.Stat(stored.file); code != exitRefused || err == nil {
-		t.Errorf("a wrong token was stored: exit code %d: %s", code, stderr)
-	}
+	assert.Equal(t, exitRefused, code, "wrong token: exit code; stderr: %s", stderr)
+	assert.NoFileExists(t, stored.file, "a wrong token must not be stored")
 
 	expect(t, "login --with-token "+host, exitDone, stored.file)
 	for _, name := range []string{stored.file, filepath.Dir(stored.file)} {
@@ -178,9 +178,8 @@ func TestWrongPathOfAddrNamesTheRightOne(t *testing.T) {
 	for _, command := range []string{"get package acme", "apply -f -", "mcp"} {
 		for _, path := range []string{"", "/", "/amdin"} {
 			code, _, stderr := runWithInput(t, "{}", strings.Fields(command+" --token t --addr http://"+host+path)...)
-			if code == exitDone || !strings.Contains(stderr, "but at http://"+host+"/admin;") {
-				t.Errorf("%s at %q: exit code %d: %s", command, path, code, stderr)
-			}
+			assert.NotEqual(t, exitDone, code, "%s at %q: exit code", command, path)
+			assert.Contains(t, stderr, "but at http://"+host+"/admin;", "%s at %q", command, path)
 		}
 	}
 }
@@ -205,9 +204,9 @@ func TestMembersGetExplanationsOfTheirOwnRoutes(t *testing.T) {
 
 func TestMissingGatewaysAreNamed(t *testing.T) {
 	newAccount(t)
-	if err := new(remote).noNode(false); strings.Contains(err.Error(), "tallygate run") || !strings.Contains(err.Error(), "tallygate login") {
-		t.Errorf("the client says: %v", err)
-	}
+	err := new(remote).noNode(false)
+	require.ErrorContains(t, err, "tallygate login")
+	assert.NotContains(t, err.Error(), "tallygate run", "the client can't run a node")
 
 	t.Setenv("TALLYGATE_TOKEN", "t")
 	expect(t, "get package acme", exitRefused, "address is missing; set TALLYGATE_ADDR")

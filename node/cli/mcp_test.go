@@ -37,11 +37,12 @@ func TestMCPForwardsToolsOfTheNode(t *testing.T) {
 	require.NoError(t, err)
 	result, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: "echo", Arguments: map[string]any{"a": 1}})
 	require.NoError(t, err)
-	if got := result.Content[0].(*mcp.TextContent).Text; got != `Bearer tgt_x {"a":1}` || !result.IsError {
-		t.Errorf("got %q, error: %t; want the token, the arguments and an error", got, result.IsError)
-	}
+	got := result.Content[0].(*mcp.TextContent).Text
+	assert.Equal(t, `Bearer tgt_x {"a":1}`, got, "token and arguments that reached the node")
+	assert.True(t, result.IsError, "the result must stay marked as an error")
+
 	assert.NoError(t, session.Close())
 	if got := <-code; got != 0 {
-		t.Errorf("got exit code %d: %s", got, &problems)
+		t.Errorf("got exit code %d, want 0: %s", got, &problems)
 	}
 }

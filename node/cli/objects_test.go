@@ -6,10 +6,12 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -73,41 +75,38 @@ func TestCreateGetUpdateDelete(t *testing.T) {
 	run(0, "create", "member", "acme", "username=ann", "role=owner")
 	run(0, "create", "package", "acme", "type=file", "name=rocket", "incoming_path=/dl/{v}", "outgoing_url:=null", "website=old.example")
 	p := store.View().PackageByName("acme", catalog.File, "rocket")
-	if p == nil || p.Routes[0].OutgoingURL != nil {
-		t.Fatalf("got package %+v, want one without an outgoing URL", p)
-	}
+	require.NotNil(t, p, "created package")
+	require.Nil(t, p.Routes[0].OutgoingURL, "outgoing URL of its route")
+
 	more := *p
 	for i := range 31 { // more than one page
 		more.Routes = append(more.Routes, catalog.Route{ID: fmt.Sprint("r", i), IncomingPath: fmt.Sprint("/x/", i)})
 	}
 	store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, catalog.Op{Package: &more}))
-	if out := run(0, "get", "routes", "acme", p.ID); strings.Count(out, "/x/") != 31 {
-		t.Error(out)
-	}
-	if out := run(0, "get", "package", "acme"); !strings.Contains(out, "ID") || !strings.Contains(out, "rocket") {
-		t.Error(out)
-	}
+	out := run(0, "get", "routes", "acme", p.ID)
+	assert.Equal(t, 31, strings.Count(out, "/x/"), "routes below /x/ in\n%s", out)
+
+	out = run(0, "get", "package", "acme")
+	assert.Contains(t, out, "ID")
+	assert.Contains(t, out, "rocket")
+
 	run(0, "update", "package", "acme", p.ID, "short_description=fast")
-	if p := store.View().Package(p.ID); p.ShortDescription != "fast" || p.Website != "old.example" || len(p.Routes) != 32 {
-		t.Errorf("got package %+v, want only the short description changed", p)
-	}
-	if out := run(0, "get", "package", "acme", p.ID, "-o", "yaml"); !strings.Contains(out, "short_description: fast") {
-		t.Error(out)
-	}
-	if out := run(0, "get", "packages", "acme", "-o", "json", "--query", "type=docker"); strings.TrimSpace(out) != "[]" {
-		t.Error(out)
-	}
-	if out := run(0, "get", "audit", "--query", "kind=package"); !strings.Contains(out, "acme/rocket") {
-		t.Error(out)
-	}
-	if out := run(1, "create", "package", "acme", "type=npm"); !strings.Contains(out, "package-name-is-empty") {
-		t.Error(out)
-	}
+	updated := store.View().Package(p.ID)
+	assert.Equal(t, "fast", updated.ShortDescription, "description after the update")
+	assert.Equal(t, "old.example", updated.Website, "website after the update")
+	assert.Len(t, updated.Routes, 32, "routes after the update")
+
+	assert.Contains(t, run(0, "get", "package", "acme", p.ID, "-o", "yaml"), "short_description: fast")
+	out = run(0, "get", "packages", "acme", "-o", "json", "--query", "type=docker")
+	assert.Equal(t, "[]", strings.TrimSpace(out), "packages of the type docker")
+
+	assert.Contains(t, run(0, "get", "audit", "--query", "kind=package"), "acme/rocket")
+	assert.Contains(t, run(1, "create", "package", "acme", "type=npm"), "package-name-is-empty")
+
 	run(0, "delete", "package", "acme", p.ID)
 	run(1, "delete", "package", "acme", p.ID)
-	if out := run(2, "get", "star", "acme"); !strings.Contains(out, "collection") {
-		t.Error(out)
-	}
+
+	assert.Contains(t, run(2, "get", "star", "acme"), "collection")
 	run(2, "update", "package", "acme", "x=y")
 	run(2, "update", "permission", "acme", "p", "r", "x=y")
 	run(2, "create", "package", "acme", "name=x", "extra")
@@ -118,18 +117,17 @@ func TestOverlappingRoutesCauseWarnings(t *testing.T) {
 	run := func(args ...string) string {
 		t.Helper()
 		code, _, stderr := runCLI(t, append(args, "--addr", url, "--token", "t")...)
-		if code != 0 {
-			t.Fatalf("%v: exit code %d: %s", args, code, stderr)
-		}
+		require.Equal(t, exitDone, code, "%v: exit code; stderr: %s", args, stderr)
 		return stderr
 	}
 	run("create", "organization", "name=acme")
 	run("create", "package", "acme", "type=file", "name=rocket", "incoming_path=/check", "outgoing_url:=null")
 	run("create", "package", "acme", "type=file", "name=orbit", "incoming_path=/orbit", "outgoing_url:=null")
 	const warning = "warning: on acme.gateway.base.test, template /check of acme/orbit and template /check of acme/rocket both match"
-	if got := run("create", "route", "acme", "orbit", "incoming_path=/check"); !strings.HasPrefix(got, warning) || !strings.Contains(got, "template of acme/rocket serves it") {
-		t.Errorf("got %q, want a warning about both packages", got)
-	}
+	got := run("create", "route", "acme", "orbit", "incoming_path=/check")
+	assert.Regexp(t, "^"+regexp.QuoteMeta(warning), got)
+	assert.Contains(t, got, "template of acme/rocket serves it")
+
 	// Warnings are only about changed routes.
 	for _, args := range [][]string{{"create", "route", "acme", "orbit", "incoming_path=/free"}, {"update", "package", "acme", "orbit", "short_description=far"}} {
 		if got := run(args...); got != "" {
@@ -146,9 +144,9 @@ packages:
   - {owner: acme, name: orbit, type: file, routes: [{incoming_path: /a, outgoing_url: "https://origin.example/b"}]}
 `)
 	code, _, stderr := runCLI(t, "export", "--format", "caddy", "--file", file)
-	if code != 0 || strings.Count(stderr, "both match acme.gateway.gateway.localhost/a") != 1 {
-		t.Errorf("exit code %d: %s", code, stderr)
-	}
+	assert.Equal(t, exitDone, code, "exit code; stderr: %s", stderr)
+	assert.Equal(t, 1, strings.Count(stderr, "both match acme.gateway.gateway.localhost/a"), "warnings about the overlap in\n%s", stderr)
+
 	for _, tt := range []struct {
 		args, want string
 		code       int
@@ -157,9 +155,9 @@ packages:
 		{"--file " + file, "incoming_path: /a", exitDone},
 		{"--file " + tempFile(t, "wrong.yaml", "packages: [{owner: nobody, name: a, type: npm}]"), "", exitRefused},
 	} {
-		if code, stdout, stderr := runCLI(t, strings.Fields("export "+tt.args)...); code != tt.code || !strings.Contains(stdout, tt.want) {
-			t.Errorf("%s: got exit code %d, want %d with %q: %s%s", tt.args, code, tt.code, tt.want, stdout, stderr)
-		}
+		code, stdout, stderr := runCLI(t, strings.Fields("export "+tt.args)...)
+		assert.Equal(t, tt.code, code, "%s: exit code; stderr: %s", tt.args, stderr)
+		assert.Contains(t, stdout, tt.want, "%s: stdout", tt.args)
 	}
 }
 
@@ -178,23 +176,25 @@ func TestFieldsFromFiles(t *testing.T) {
 		{"network", "asn: AS64500\r\nnetwork_type: isp\r\n"},
 		{"network", "network_type: isp", "asn=64501"},
 	} {
-		if message := create(object[0], object[1], object[2:]...); message != "" {
-			t.Errorf("%q: %s", object, message)
-		}
+		assert.Empty(t, create(object[0], object[1], object[2:]...), "error when creating %q", object)
 	}
+
 	view := store.View()
-	if o := view.Organization("acme"); o == nil || o.Description != "2026-11-01" {
-		t.Errorf("got organization %+v", o)
-	}
-	if p := view.PackageByName("acme", catalog.NPM, "1.10"); p == nil || p.ShortDescription != "“Rocket” by acme" {
-		t.Errorf("got package %+v", p)
-	}
-	if p := view.PackageByName("acme", catalog.Event, "7"); p == nil || len(p.Events.TokenHashes) != 2 {
-		t.Errorf("got package %+v", p)
-	}
-	if view.NetworkByName("AS64500") == nil || view.NetworkByName("AS64501") == nil {
-		t.Error("a network is missing")
-	}
+	o := view.Organization("acme")
+	require.NotNil(t, o, "organization acme")
+	assert.Equal(t, "2026-11-01", o.Description, "description of acme")
+
+	p := view.PackageByName("acme", catalog.NPM, "1.10")
+	require.NotNil(t, p, "package 1.10")
+	assert.Equal(t, "“Rocket” by acme", p.ShortDescription, "description of the package 1.10")
+
+	p = view.PackageByName("acme", catalog.Event, "7")
+	require.NotNil(t, p, "package 7")
+	assert.Len(t, p.Events.TokenHashes, 2, "tokens of the package 7")
+
+	assert.NotNil(t, view.NetworkByName("AS64500"), "network AS64500")
+	assert.NotNil(t, view.NetworkByName("AS64501"), "network AS64501")
+
 	for file, want := range map[string]string{
 		"name: K\xF6ln":       "save the file as UTF-8",
 		"name: “acme”":        "typographic quotes",
@@ -230,13 +230,14 @@ func TestUpdateChecksOnlyChangedFields(t *testing.T) {
 		"package acme python website=https://acme.test", "pixel acme pixel name=home", "collection acme collection backend_domain=quay.io", "network network network_type=hosting",
 	} {
 		args := append([]string{"update"}, strings.Fields(words)...)
-		if code, stdout, stderr := runCLI(t, append(args, "-o", "json", "--addr", url, "--token", "t")...); code != 0 || !strings.Contains(stdout, words[strings.Index(words, "=")+1:]) {
-			t.Errorf("%s: exit code %d: %s%s", words, code, stdout, stderr)
-		}
+		code, stdout, stderr := runCLI(t, append(args, "-o", "json", "--addr", url, "--token", "t")...)
+		assert.Equal(t, exitDone, code, "%s: exit code; stderr: %s", words, stderr)
+		assert.Contains(t, stdout, words[strings.Index(words, "=")+1:], "%s: stdout", words)
 	}
-	if code, _, stderr := runCLI(t, "update", "organization", "acme", "billing_email=x", "--addr", url, "--token", "t"); code != 1 || !strings.Contains(stderr, "e-mail") {
-		t.Errorf("invalid value: exit code %d: %s", code, stderr)
-	}
+
+	code, _, stderr := runCLI(t, "update", "organization", "acme", "billing_email=x", "--addr", url, "--token", "t")
+	assert.Equal(t, 1, code, "invalid value: exit code")
+	assert.Contains(t, stderr, "e-mail", "invalid value")
 }
 
 func TestObjectsByName(t *testing.T) {
@@ -253,14 +254,10 @@ func TestObjectsByName(t *testing.T) {
 	run(0, "create", "collection", "acme", "pattern=tools/*", "backend_domain=ghcr.io")
 	for _, object := range [][]string{{"pixel", "acme", "home"}, {"collection", "acme", "tools/*"}, {"route", "acme", "rocket", "/dl/{v}"}} {
 		name := object[len(object)-1]
-		if got := run(0, append([]string{"get"}, object...)...); !strings.Contains(got, name) {
-			t.Errorf("get %v: %s", object, got)
-		}
+		assert.Contains(t, run(0, append([]string{"get"}, object...)...), name, "get %v", object)
 	}
 	run(0, "update", "route", "acme", "rocket", "/dl/{v}", "kind=check", "latest_version=1.10")
-	if got := run(0, "get", "route", "acme", "rocket", "/dl/{v}", "-o", "yaml"); !strings.Contains(got, `latest_version: "1.10"`) {
-		t.Errorf("got updated route %s", got)
-	}
+	assert.Contains(t, run(0, "get", "route", "acme", "rocket", "/dl/{v}", "-o", "yaml"), `latest_version: "1.10"`, "updated route")
 	if got := run(0, "update", "pixel", "acme", "home", "name=start"); !strings.Contains(got, "rocket") {
 		t.Errorf("the pixel has lost its package: %s", got)
 	}
@@ -295,9 +292,8 @@ func TestCreateByNameShowsAddresses(t *testing.T) {
 	} {
 		for _, args := range []string{"create package " + tt.name + " " + tt.fields, "get package " + tt.name} {
 			got := strings.Join(strings.Fields(run(0, strings.Fields(args)...)), " ")
-			if !strings.HasPrefix(got, "ID TYPE NAME WEBSITE UPDATED AT ADDRESSES ") || !strings.HasSuffix(got, " "+tt.want) {
-				t.Errorf("%s: got %q, want the address %s", args, got, tt.want)
-			}
+			assert.Regexp(t, `^ID TYPE NAME WEBSITE UPDATED AT ADDRESSES `, got, "%s: columns", args)
+			assert.Regexp(t, regexp.QuoteMeta(" "+tt.want)+"$", got, "%s: address", args)
 		}
 	}
 

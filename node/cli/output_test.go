@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/node/api/wire"
@@ -24,15 +24,14 @@ func TestCompletion(t *testing.T) {
 	} {
 		t.Setenv("COMP_LINE", line)
 		code, stdout, _ := runCLI(t)
-		if code != exitDone || !slices.Contains(strings.Fields(stdout), want) {
-			t.Errorf("%q: exit code %d, %q", line, code, stdout)
-		}
+		assert.Equal(t, exitDone, code, "%q: exit code", line)
+		assert.Contains(t, strings.Fields(stdout), want, "%q", line)
 	}
 	t.Setenv("COMP_LINE", "")
 	for _, shell := range []string{"bash", "zsh", "fish"} {
-		if code, stdout, stderr := runCLI(t, "completion", shell, "-c"); code != exitDone || !strings.Contains(stdout, "complete") {
-			t.Errorf("%s: exit code %d, %q %q", shell, code, stdout, stderr)
-		}
+		code, stdout, stderr := runCLI(t, "completion", shell, "-c")
+		assert.Equal(t, exitDone, code, "%s: exit code; stderr: %s", shell, stderr)
+		assert.Contains(t, stdout, "complete", "script for %s", shell)
 	}
 }
 
@@ -45,9 +44,8 @@ func TestOutputFormats(t *testing.T) {
 		"table": "ID", "json": `"last_used_at": "2026-11-24T12:00:00Z"`, "yaml": "- id: t1\n  name: \"yes\"\n  user: kim\n  scopes:\n    - read\n",
 	} {
 		code, stdout, stderr := runCLI(t, "token", "list", "--addr", node.URL, "--token", "t", "--output", format)
-		if code != exitDone || !strings.Contains(stdout, want) {
-			t.Errorf("%s: exit code %d\n%s%s", format, code, stdout, stderr)
-		}
+		assert.Equal(t, exitDone, code, "%s: exit code; stderr: %s", format, stderr)
+		assert.Contains(t, stdout, want, "output as %s", format)
 	}
 }
 
@@ -67,9 +65,8 @@ func TestProgressResponsesAreNotTheResult(t *testing.T) {
 	resp, err := c.send(ctx, "POST", "/v1/apply", nil, nil)
 	require.NoError(t, err)
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK || errs.Len() > 0 {
-		t.Errorf("got %s and output %q, want 200 and no progress without a terminal", resp.Status, errs.String())
-	}
+	assert.Equal(t, http.StatusOK, resp.StatusCode, "status")
+	assert.Empty(t, errs.String(), "progress without a terminal")
 }
 
 func TestFilesAreNotWrittenToATerminal(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/sql"
@@ -75,11 +76,10 @@ func TestConfirmAReplacedFile(t *testing.T) {
 		{"confirm acme rocket 1.2 rocket.tgz " + digest, "no replaced file", exitRefused},
 	} {
 		code, stdout, stderr := runCLI(t, append(strings.Fields(step.args), "--data-dir", dir)...)
-		if code != step.code || !strings.Contains(stdout+stderr, step.want) {
-			t.Errorf("%s: got exit code %d and %s%s, want %s", step.args, code, stdout, stderr, step.want)
-		}
+		assert.Equal(t, step.code, code, "%s: exit code; output:\n%s%s", step.args, stdout, stderr)
+		assert.Contains(t, stdout+stderr, step.want, step.args)
 	}
-	if p := c.View().Package("p"); !p.Confirms("1.2", "rocket.tgz", digest) {
-		t.Errorf("got %+v", p.Confirmed)
-	}
+
+	p := c.View().Package("p")
+	assert.True(t, p.Confirms("1.2", "rocket.tgz", digest), "the new digest of rocket.tgz isn't among the confirmed files %+v", p.Confirmed)
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // These commands only translate flags to requests, and responses to text.
@@ -186,9 +189,10 @@ func TestRequestsOfCommands(t *testing.T) {
 	} {
 		requests, answer = nil, tt.answer
 		code, stdout, stderr := runWithInput(t, tt.stdin, append(strings.Fields(tt.args), "--addr", node.URL, "--token", "t")...)
-		if output := strings.Join(strings.Fields(stdout+" "+stderr), " "); code != tt.code || !strings.Contains(output, tt.output) {
-			t.Errorf("%s: got exit code %d and %q, want %d and %q", tt.args, code, output, tt.code, tt.output)
-		}
+		output := strings.Join(strings.Fields(stdout+" "+stderr), " ")
+		assert.Equal(t, tt.code, code, "%s: exit code; output: %s", tt.args, output)
+		assert.Contains(t, output, tt.output, tt.args)
+
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(tt.requests), "…", ".*") + "$"
 		if got := strings.Join(requests, "; "); !regexp.MustCompile(pattern).MatchString(got) {
 			t.Errorf("%s: got requests %s, want %s", tt.args, got, tt.requests)
@@ -210,8 +214,8 @@ func TestDomainsOfAllPagesAreListed(t *testing.T) {
 
 func TestLifetimes(t *testing.T) {
 	for value, want := range map[string]time.Duration{"90d": 2160 * time.Hour, "1h30m": 90 * time.Minute, "0": 0} {
-		if got, err := parseLifetime(value); err != nil || got != want {
-			t.Errorf("%s: got %s, %v, want %s", value, got, err, want)
-		}
+		got, err := parseLifetime(value)
+		require.NoError(t, err, value)
+		assert.Equal(t, want, got, value)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -38,7 +39,5 @@ func TestARestoreNamesOnlyThePausedSettingsThatExist(t *testing.T) {
 		require.NoError(t, result.Err())
 	}
 
-	if got := pausedSettings(store.View()); got != "archive, heartbeat" {
-		t.Errorf("got %q", got)
-	}
+	assert.Equal(t, "archive, heartbeat", pausedSettings(store.View()), "paused settings")
 }

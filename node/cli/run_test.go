@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -29,9 +30,9 @@ func TestGeoErrors(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			code, _, stderr := runCLI(t, append(tt.args, "--data-dir", t.TempDir())...)
-			if code != tt.code || !strings.Contains(stderr, tt.want) || strings.Contains(stderr, "hidden-word") {
-				t.Errorf("exit code %d, message %q", code, stderr)
-			}
+			assert.Equal(t, tt.code, code, "exit code")
+			assert.Contains(t, stderr, tt.want)
+			assert.NotContains(t, stderr, "hidden-word")
 		})
 	}
 }
@@ -50,7 +51,7 @@ func TestGeoUpdateAsRootLeavesItsFolderToTheNode(t *testing.T) {
 	info, err := os.Stat(filepath.Join(dir, "geo"))
 	require.NoError(t, err)
 	if owner := info.Sys().(*syscall.Stat_t).Uid; owner != nodeUser {
-		t.Errorf("the folder belongs to user %d", owner)
+		t.Errorf("the folder belongs to user %d, want %d", owner, nodeUser)
 	}
 }
 
@@ -58,9 +59,9 @@ func TestNodesSurviveSIGHUP(t *testing.T) {
 	log, w := io.Pipe()
 	defer surviveSignals(slog.New(slog.NewTextHandler(w, nil)))()
 	require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
-	if line, err := bufio.NewReader(log).ReadString('\n'); err != nil || !strings.Contains(line, "restart the node") {
-		t.Errorf("got %q, %v", line, err)
-	}
+	line, err := bufio.NewReader(log).ReadString('\n')
+	require.NoError(t, err)
+	assert.Contains(t, line, "restart the node")
 }
 
 func TestStartNamesSettings(t *testing.T) {
@@ -84,7 +85,6 @@ func TestStartNamesSettings(t *testing.T) {
 			t.Errorf("the log lacks %q:\n%s", want, log)
 		}
 	}
-	if strings.Count(log, "unknown variable") != 2 || strings.Contains(log, "hidden-word") {
-		t.Errorf("the log has other variables, or a value:\n%s", log)
-	}
+	assert.Equal(t, 2, strings.Count(log, "unknown variable"), "warnings about unknown variables in\n%s", log)
+	assert.NotContains(t, log, "hidden-word", "the log must not show a variable's value")
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -27,9 +28,10 @@ func TestStatusAndHealthShowTheProblems(t *testing.T) {
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, c.answer) }))
 		code, out, problems := runCLI(t, c.command, "--addr", server.URL, "--token", "t")
-		if server.Close(); code != 0 || !strings.HasSuffix(out, c.want) {
-			t.Errorf("%s with %s: got exit code %d and\n%s%s\nwant the end %q", c.command, c.answer, code, out, problems, c.want)
-		}
+		server.Close()
+		assert.Equal(t, exitDone, code, "%s with %s: exit code; stderr: %s", c.command, c.answer, problems)
+		assert.Regexp(t, regexp.QuoteMeta(c.want)+"$", out, "%s with %s: end of the output", c.command, c.answer)
+
 		if c.command == "status" && !strings.Contains(out, "9 recorded, 30 waiting in memory, 0 dropped") {
 			t.Errorf("the output doesn't contain the events in memory: %s", out)
 		}
@@ -43,9 +45,8 @@ func TestHealthNamesAnAbsentNodeInsteadOfAllHealthy(t *testing.T) {
 	defer server.Close()
 
 	code, out, _ := runCLI(t, "health", "--addr", server.URL, "--token", "t")
-	if code != exitDone || out != "note: eu2 is stopped.\n" {
-		t.Errorf("got exit code %d and %q", code, out)
-	}
+	assert.Equal(t, exitDone, code, "exit code")
+	assert.Equal(t, "note: eu2 is stopped.\n", out, "stdout")
 }
 
 func TestStatusReady(t *testing.T) {
@@ -65,9 +66,9 @@ func TestStatusReady(t *testing.T) {
 		})
 		server := httptest.NewServer(mux)
 		defer server.Close()
-		if code, out, problems := runCLI(t, "status", "--ready", "--addr", server.URL, "--token", "t"); code != want.code || !strings.HasSuffix(out+problems, want.output) {
-			t.Errorf("%s: exit code %d: %s%s", answer, code, out, problems)
-		}
+		code, out, problems := runCLI(t, "status", "--ready", "--addr", server.URL, "--token", "t")
+		assert.Equal(t, want.code, code, "%s: exit code", answer)
+		assert.Regexp(t, regexp.QuoteMeta(want.output)+"$", out+problems, answer)
 	}
 }
 
@@ -101,22 +102,23 @@ func TestErrorsOfProxiesAreNamed(t *testing.T) {
 			}))
 			defer server.Close()
 			code, _, problems := runCLI(t, "status", "--addr", server.URL, "--token", "t")
-			if code != exitRefused || !strings.Contains(problems, tt.want) || strings.Contains(problems, "<html>") {
-				t.Errorf("exit code %d: %s", code, problems)
-			}
+			assert.Equal(t, exitRefused, code, "exit code")
+			assert.Contains(t, problems, tt.want)
+			assert.NotContains(t, problems, "<html>")
 		})
 	}
 }
 
 func TestKeyShow(t *testing.T) {
 	dir := t.TempDir()
-	if code, _, problems := runCLI(t, "key", "show", "--data-dir", dir); code != 1 || !strings.Contains(problems, "--data-dir") {
-		t.Errorf("without a key: exit code %d: %s", code, problems)
-	}
+	code, _, problems := runCLI(t, "key", "show", "--data-dir", dir)
+	assert.Equal(t, 1, code, "without a key: exit code")
+	assert.Contains(t, problems, "--data-dir", "without a key")
+
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "cluster.key"), []byte("secret\n"), 0o600))
-	if code, key, problems := runCLI(t, "key", "show", "--data-dir", dir); code != 0 || key != "secret\n" {
-		t.Errorf("exit code %d: %q, %s", code, key, problems)
-	}
+	code, key, problems := runCLI(t, "key", "show", "--data-dir", dir)
+	assert.Equal(t, exitDone, code, "exit code; stderr: %s", problems)
+	assert.Equal(t, "secret\n", key, "printed key")
 }
 
 func TestStatusShowsTheFirstSteps(t *testing.T) {
@@ -132,7 +134,7 @@ func TestStatusShowsTheFirstSteps(t *testing.T) {
 		}
 	}
 	if _, out, _ := runCLI(t, "status", "--addr", server.URL, "--token", "t", "--output", "json"); !strings.Contains(out, `"first_steps"`) {
-		t.Errorf("JSON: %s", out)
+		t.Errorf("the output as JSON lacks first_steps: %s", out)
 	}
 }
 
@@ -146,9 +148,7 @@ func TestMembersShowsStates(t *testing.T) {
 	}))
 	defer server.Close()
 	code, out, problems := runCLI(t, "members", "--addr", server.URL, "--token", "t")
-	if code != 0 {
-		t.Fatalf("got exit code %d: %s", code, problems)
-	}
+	require.Equal(t, exitDone, code, "exit code; stderr: %s", problems)
 	for name, state := range map[string]string{"well": "alive", "full": "not ready", "drained": "draining", "gone": "dead"} {
 		if !regexp.MustCompile("(?m)^" + name + " +" + state + " ").MatchString(out) {
 			t.Errorf("%s isn't shown as %s:\n%s", name, state, out)

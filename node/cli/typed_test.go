@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -24,9 +25,8 @@ func TestSettingsAsPeopleTypeThem(t *testing.T) {
 	t.Setenv("TALLYGATE_LOG_FORMAT", " text\r")
 	t.Setenv("TALLYGATE_TRUSTED_PROXIES", `"192.0.2.7, 192.0.2.x, 198.51.100.0/24"`)
 	code, _, problems := runCLI(t, "run", "--acme-directory", "letsencrypt, ftp://ca.example")
-	if code != exitUsage {
-		t.Errorf("got exit code %d", code)
-	}
+	assert.Equal(t, exitUsage, code, "exit code")
+
 	var got []string
 	for line := range strings.Lines(problems) {
 		if line, ok := strings.CutPrefix(line, "tallygate: "); ok {
@@ -39,9 +39,7 @@ func TestSettingsAsPeopleTypeThem(t *testing.T) {
 			t.Errorf("%s isn't reported", w)
 		}
 	}
-	if len(got) != len(want)+1 { // a node that joins also needs a key
-		t.Errorf("got %d errors:\n%s", len(got), problems)
-	}
+	assert.Len(t, got, len(want)+1, "errors in\n%s", problems) // a node that joins also needs a key
 }
 
 func TestQuotesAroundSecretsAreNamed(t *testing.T) {
@@ -61,7 +59,5 @@ func TestHTTPSToAPlainListenerNamesTheRemedy(t *testing.T) {
 	node := httptest.NewServer(http.NotFoundHandler())
 	defer node.Close()
 	_, _, problems := runCLI(t, "status", "--addr", "https://"+node.Listener.Addr().String(), "--token", "t0ken")
-	if !strings.Contains(problems, "--admin-tls-listen") {
-		t.Errorf("got %q", problems)
-	}
+	assert.Contains(t, problems, "--admin-tls-listen")
 }
