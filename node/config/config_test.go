@@ -7,11 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/memory"
@@ -192,7 +194,7 @@ func TestValidFlags(t *testing.T) {
 	} {
 		s, errs, warnings := validate(tt.flags)
 		if errs+warnings != "" {
-			t.Errorf("%s: %s%s", tt.flags, errs, warnings)
+			t.Errorf("%s: got %s%s, want no errors or warnings", tt.flags, errs, warnings)
 			continue
 		}
 		field := reflect.ValueOf(s)
@@ -278,9 +280,13 @@ func TestInvalidFlags(t *testing.T) {
 			if !explained {
 				want, _, _ = strings.Cut(flags[strings.LastIndex(flags, "--"):], "=")
 			}
-			if _, got, _ := validate(flags); !strings.Contains(got, want) || !explained && !strings.HasPrefix(got, want) || strings.Contains(got, "\n") {
-				t.Errorf("%s: got %q, want one error with %q", flags, got, want)
+			_, got, _ := validate(flags)
+			if explained {
+				assert.Contains(t, got, want, "error for %s", flags)
+			} else {
+				assert.Regexp(t, "^"+regexp.QuoteMeta(want), got, "error for %s", flags)
 			}
+			assert.NotContains(t, got, "\n", "%s must cause only one error", flags)
 		}
 	}
 	if _, got, _ := validate("--gateway-listen=nope --log-level=loud --trusted-proxies=x,10.0.0.0/8,y"); strings.Count(got, "\n") != 3 {
@@ -302,9 +308,10 @@ func TestWarnings(t *testing.T) {
 		"--HTTPS_PROXY=http://kim:1#pa55word@proxy:312": "HTTPS_PROXY must be a URL",
 	} {
 		s, errs, got := validate(flags)
-		if errs != "" || !strings.Contains(got, want) || len(s.Warnings) != 1 {
-			t.Errorf("%s: got %s%s, want one warning with %q", flags, errs, got, want)
-		}
+		require.Empty(t, errs, "errors for %s", flags)
+		assert.Contains(t, got, want, "warning for %s", flags)
+		assert.Len(t, s.Warnings, 1, "warnings for %s", flags)
+
 		if want == "is in quotes" && !Quoted(s.AdminToken+s.GitHubToken) {
 			t.Errorf("%s: the quotes were removed", flags)
 		}
@@ -312,9 +319,8 @@ func TestWarnings(t *testing.T) {
 }
 
 func TestMemberNeedsNoKeyFileToJoinAgain(t *testing.T) {
-	if _, errs, _ := newValidate(t)("--join=a --data-dir=" + filepath.Dir(file(t, "cluster.key", "key"))); errs != "" {
-		t.Error(errs)
-	}
+	_, errs, _ := newValidate(t)("--join=a --data-dir=" + filepath.Dir(file(t, "cluster.key", "key")))
+	assert.Empty(t, errs, "errors")
 }
 
 func TestDefaultLimits(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/routing/source"
@@ -16,12 +17,12 @@ import (
 
 func TestPortOfAPlatform(t *testing.T) {
 	for _, tt := range []struct{ port, listen, want, message string }{
-		{"10000", ":$PORT", ":10000", ""},
-		{"10000", "0.0.0.0:${PORT}", "0.0.0.0:10000", ""},
-		{"8080", ":8080", ":8080", ""},
-		{"10000", ":8080", ":8080", "PORT is 10000, but nothing listens there"},
-		{"", ":$PORT", "", "variable PORT is not set"},
-		{"http", ":$PORT", "", `invalid port "http"`},
+		{port: "10000", listen: ":$PORT", want: ":10000"},
+		{port: "10000", listen: "0.0.0.0:${PORT}", want: "0.0.0.0:10000"},
+		{port: "8080", listen: ":8080", want: ":8080"},
+		{port: "10000", listen: ":8080", want: ":8080", message: "PORT is 10000, but nothing listens there"},
+		{listen: ":$PORT", want: "", message: "variable PORT is not set"},
+		{port: "http", listen: ":$PORT", want: "", message: `invalid port "http"`},
 	} {
 		t.Setenv("PORT", tt.port)
 		var v validator
@@ -29,9 +30,9 @@ func TestPortOfAPlatform(t *testing.T) {
 		v.unusedPort()
 
 		messages := slices.Concat(v.errs, v.warnings)
-		if got != tt.want || len(messages) != min(len(tt.message), 1) || !strings.Contains(fmt.Sprint(messages), tt.message) {
-			t.Errorf("PORT=%s with %s: got %q and %v, want %q and %q", tt.port, tt.listen, got, messages, tt.want, tt.message)
-		}
+		assert.Equal(t, tt.want, got, "PORT=%s with %s: address", tt.port, tt.listen)
+		assert.Len(t, messages, min(len(tt.message), 1), "PORT=%s with %s: messages", tt.port, tt.listen)
+		assert.Contains(t, fmt.Sprint(messages), tt.message, "PORT=%s with %s: messages", tt.port, tt.listen)
 	}
 }
 
@@ -39,9 +40,9 @@ func TestCloudflareLeavesPortsOpen(t *testing.T) {
 	validate := newValidate(t)
 	for proxies, ports := range map[string][]int{"Cloudflare": {80, 443}, "cloudflare,127.0.0.1": nil} {
 		s, errs, _ := validate("--trusted-proxies=" + proxies)
-		if errs != "" || s.Proxies[0] != source.Cloudflare || !slices.Equal(s.LaterPorts, ports) {
-			t.Errorf("%s: got %v, ports %v and %q; want ports %v", proxies, s.Proxies, s.LaterPorts, errs, ports)
-		}
+		require.Empty(t, errs, "%s: errors", proxies)
+		assert.Equal(t, source.Cloudflare, s.Proxies[0], "%s: first proxy", proxies)
+		assert.Equal(t, ports, s.LaterPorts, "%s: ports that open once there is an address", proxies)
 	}
 }
 
@@ -95,13 +96,13 @@ func TestFormsOfAFile(t *testing.T) {
 		"  region: eu\r\n  trusted-proxies: 10.0.0.1,10.0.0.2\r\n",
 		`{"region": "eu", "trusted-proxies": ["10.0.0.1", "10.0.0.2"], "max-connections": 100, "analytics": false}`,
 	} {
-		if s, messages := loadFile(t, text); messages != "" || s.Region != "eu" || len(s.Proxies) != 2 {
-			t.Errorf("%q: got %+v and %q", text, s, messages)
-		}
+		s, messages := loadFile(t, text)
+		require.Empty(t, messages, "%q: messages", text)
+		assert.Equal(t, "eu", s.Region, "%q: Region", text)
+		assert.Len(t, s.Proxies, 2, "%q: Proxies", text)
 	}
 	for _, text := range []string{"", "# nothing\n", "---\n"} {
-		if _, messages := loadFile(t, text); messages != "" {
-			t.Errorf("%q: got %q", text, messages)
-		}
+		_, messages := loadFile(t, text)
+		assert.Empty(t, messages, "%q: messages", text)
 	}
 }

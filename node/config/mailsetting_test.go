@@ -2,8 +2,10 @@ package config
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
@@ -25,8 +27,7 @@ func TestATypedMailSettingGetsDefaultsOrNamesItsMistake(t *testing.T) {
 			got = fmt.Sprintln(m.Host, m.Port, m.TLS, m.From)
 		}
 
-		if !strings.HasPrefix(got, want) || strings.Contains(got, "s3cret") {
-			t.Errorf("%+v: got %q, want %q", typed, got, want)
-		}
+		assert.Regexp(t, "^"+regexp.QuoteMeta(want), got, "%+v", typed)
+		assert.NotContains(t, got, "s3cret", "%+v: the password must stay hidden", typed)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
@@ -56,9 +57,7 @@ func TestEffectiveValuesDifferOnlyInEffect(t *testing.T) {
 	} {
 		effective := func(flags string) []Effective {
 			s, errs, _ := validate(flags)
-			if errs != "" {
-				t.Fatalf("%s: %s", name, errs)
-			}
+			require.Empty(t, errs, "%s: errors for %s", name, flags)
 			return s.Effective(gateway)
 		}
 
@@ -78,17 +77,15 @@ func TestEffectiveValuesDifferOnlyInEffect(t *testing.T) {
 
 func TestEffectiveValuesHaveNoSecrets(t *testing.T) {
 	s, errs, _ := newValidate(t)("$oauth $oidc --github-token-file=$secret --nats-url=nats://kim:s3cret@nats.example.org")
-	if got := fmt.Sprint(s.Effective(nil)); errs != "" || strings.Contains(got, "s3cret") {
-		t.Errorf("got %s, and the errors %q", got, errs)
-	}
+	require.Empty(t, errs, "errors")
+	assert.NotContains(t, fmt.Sprint(s.Effective(nil)), "s3cret", "effective values")
 }
 
 func TestMarksAreKnownAndDefaultsAreNotSet(t *testing.T) {
 	s, _, _ := newValidate(t)("--domain-grace=4320m")
 	for _, m := range s.Matching {
-		if m.Scope.Help() == "" || m.Set {
-			t.Errorf("got %+v", m)
-		}
+		assert.NotEmpty(t, m.Scope.Help(), "help for the scope of %+v", m)
+		assert.False(t, m.Set, "%+v has its default, but counts as set", m)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"encoding/pem"
 	"math/big"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -30,9 +29,10 @@ func TestUnreadableAuthoritiesAreIgnoredWithAWarning(t *testing.T) {
 	der = bytes.Replace(der, []byte{0x7a, 0x7b, 0x7c, 0x7d}, []byte{0xfa, 0x7b, 0x7c, 0x7d}, 1)
 	bad := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	s, errs, warnings := newValidate(t)("--origin-ca=" + file(t, "bundle.pem", string(bad)+string(good)))
-	if errs != "" || len(s.Warnings) != 1 || !strings.Contains(warnings, "certificate CN=Acme Root can't be read: x509: negative serial number") {
-		t.Fatalf("got %s%s", errs, warnings)
-	}
+	require.Empty(t, errs, "errors")
+	require.Len(t, s.Warnings, 1, "warnings")
+	require.Contains(t, warnings, "certificate CN=Acme Root can't be read: x509: negative serial number")
+
 	block, _ := pem.Decode(good)
 	leaf, err := x509.ParseCertificate(block.Bytes)
 	require.NoError(t, err)

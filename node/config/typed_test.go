@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,9 +29,9 @@ func TestTildeInPathsIsTheHomeDirectory(t *testing.T) {
 		"--smtp-ca=~/ca.pem":  {&c.SMTPCA, "/home/kim/ca.pem"},
 		"--region=~/not-path": {&c.Region, "~/not-path"},
 	} {
-		if _, err := parser.Parse([]string{flag}); err != nil || *test.field != test.want {
-			t.Errorf("%s: got %q, %v; want %q", flag, *test.field, err, test.want)
-		}
+		_, err := parser.Parse([]string{flag})
+		require.NoError(t, err, flag)
+		assert.Equal(t, test.want, *test.field, flag)
 	}
 }
 
