@@ -3,9 +3,9 @@ package datadir
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/peers"
@@ -21,36 +21,38 @@ func TestDirectoryOfARunningNodeIsNotChanged(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	lock, err := Lock(dir)
 	require.NoError(t, err)
-	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("others can read the directory: %v, %v", info, err)
-	}
+	info, err := os.Stat(dir)
+	require.NoError(t, err)
+	assert.Equal(t, "-rwx------", info.Mode().Perm().String(), "permissions of the directory")
+
 	_, second := Lock(dir)
 	restore := Change(dir, func() error { return nil })
 	_, recovery := Recover(dir, nil, nil)
 	for name, err := range map[string]error{"second node": second, "restore": restore, "recovery": recovery} {
-		if err == nil || !strings.Contains(err.Error(), "in use by another node") {
-			t.Errorf("%s: got %v", name, err)
-		}
+		assert.ErrorContains(t, err, "in use by another node", name)
 	}
 	lock.Close()
 	// The second time shows that a failure releases the directory.
 	for range 2 {
-		if _, err := Recover(dir, nil, nil); err == nil || strings.Contains(err.Error(), "in use") {
-			t.Errorf("recovery without a log: got %v", err)
-		}
+		_, err := Recover(dir, nil, nil)
+		require.Error(t, err, "recovery without a log")
+		assert.NotContains(t, err.Error(), "in use", "recovery without a log")
 	}
 }
 
 func TestNodeIDIsNeverReplaced(t *testing.T) {
 	dir := t.TempDir()
 	first, err := NodeID(dir)
-	if again, _ := NodeID(dir); err != nil || first == "" || again != first {
-		t.Errorf("got %q and then %q, %v", first, again, err)
-	}
+	require.NoError(t, err)
+	assert.NotEmpty(t, first, "new ID")
+
+	again, err := NodeID(dir)
+	require.NoError(t, err)
+	assert.Equal(t, first, again, "ID at the second call")
+
 	write(t, filepath.Join(dir, "node.id"), "")
-	if id, err := NodeID(dir); err == nil || !strings.Contains(err.Error(), "restore the file") {
-		t.Errorf("damaged file: got %q, %v", id, err)
-	}
+	id, err := NodeID(dir)
+	assert.ErrorContains(t, err, "restore the file", "damaged file: got the ID %q", id)
 }
 
 func TestHasAllEvents(t *testing.T) {
@@ -59,8 +61,7 @@ func TestHasAllEvents(t *testing.T) {
 		file string
 		want bool
 	}{{"other", false}, {"events.duckdb", true}, {peers.IncompleteFile, false}} {
-		if write(t, filepath.Join(dir, "analytics", step.file), ""); HasAllEvents(dir) != step.want {
-			t.Errorf("with %s: got %t", step.file, !step.want)
-		}
+		write(t, filepath.Join(dir, "analytics", step.file), "")
+		assert.Equal(t, step.want, HasAllEvents(dir), "HasAllEvents after writing %s", step.file)
 	}
 }

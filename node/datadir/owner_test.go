@@ -4,13 +4,12 @@ package datadir
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,10 +27,11 @@ func TestFilesOfAnotherUserAreNamed(t *testing.T) {
 		got := CheckOwner(dir)
 		require.NoError(t, syscall.Setresuid(0, 0, 0))
 
-		said := fmt.Sprint(got)
-		hasAdvice := strings.Contains(said, file+" belongs to the user root") && strings.Contains(said, "chown -R 54321 "+dir)
-		if hasAdvice != isNamed || (got != nil) != isNamed {
-			t.Errorf("%s: got %v", file, got)
+		if isNamed {
+			assert.ErrorContains(t, got, file+" belongs to the user root", file)
+			assert.ErrorContains(t, got, "chown -R 54321 "+dir, file)
+		} else {
+			assert.NoError(t, got, file)
 		}
 	}
 }
