@@ -1,6 +1,10 @@
 package disk
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestAmong(t *testing.T) {
 	node := []string{encode("8", "boot", "image")}
@@ -15,8 +19,7 @@ func TestAmong(t *testing.T) {
 		"such a service on another server":     {encode("8", "", "other"), false},
 		"an unknown disk":                      {"", false},
 	} {
-		if Among(node, c.id) != c.want || Among([]string{c.id}, node[0]) != c.want {
-			t.Errorf("%s: want %t in both directions", name, c.want)
-		}
+		assert.Equal(t, c.want, Among(node, c.id), "%s: whether it is the node's disk", name)
+		assert.Equal(t, c.want, Among([]string{c.id}, node[0]), "%s: whether it is the node's disk, with the arguments swapped", name)
 	}
 }
