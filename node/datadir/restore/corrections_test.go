@@ -3,9 +3,9 @@ package restore
 import (
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/store"
@@ -40,9 +40,9 @@ func TestReplacingACatalogNamesWhatTheBackupLacks(t *testing.T) {
 
 		r, err := Run(t.Context(), from(file), Target{Dir: dir, Replace: true})
 		require.NoError(t, err)
-		if notes := slices.Concat(r.Histories, r.Corrections); len(notes) != 1 || !strings.Contains(notes[0], c.want) {
-			t.Errorf("%s: got %q, want one note with %q", name, notes, c.want)
-		}
+		notes := slices.Concat(r.Histories, r.Corrections)
+		require.Len(t, notes, 1, "%s: notes", name)
+		assert.Contains(t, notes[0], c.want, "%s: note", name)
 	}
 }
 
@@ -53,17 +53,16 @@ func TestAJoinedPackageTakesItsEventsAndErasuresAlong(t *testing.T) {
 
 	r, err := Run(t.Context(), from(file), Target{Dir: dir, Replace: true})
 	require.NoError(t, err)
-	if len(r.Histories) != 1 || !strings.Contains(r.Histories[0], "moved 2 events from the ID p to the backup's ID first") {
-		t.Errorf("got %q", r.Histories)
-	}
+	require.Len(t, r.Histories, 1, "notes about histories")
+	assert.Contains(t, r.Histories[0], "moved 2 events from the ID p to the backup's ID first", "note about the history")
 
 	restored, err := cluster.StoredCatalog(dir)
 	require.NoError(t, err)
-	if got := slices.Collect(restored.ErasuresOf("first")); len(got) != 1 || got[0].Variable != "email" {
-		t.Errorf("the package has the erasures %+v, want that of email", got)
-	}
+	got := slices.Collect(restored.ErasuresOf("first"))
+	require.Len(t, got, 1, "erasures of the joined package")
+	assert.Equal(t, "email", got[0].Variable, "erased variable")
+
 	apart, err := store.UnknownPackages(t.Context(), store.Options{Dir: filepath.Join(dir, storeFolder)}, restored.IDs())
-	if err != nil || len(apart) > 0 {
-		t.Errorf("events without a package: %+v, %v", apart, err)
-	}
+	require.NoError(t, err)
+	assert.Empty(t, apart, "events without a package")
 }

@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -18,9 +21,7 @@ func catalogAfter(t *testing.T, ops ...catalog.Op) *catalog.View {
 	s := catalog.NewStore()
 	for _, op := range append(owners, ops...) {
 		result, _ := s.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local"}, op))
-		if len(result.Errors) > 0 {
-			t.Fatal(result.Errors)
-		}
+		require.Empty(t, result.Errors, "errors of the setup")
 	}
 	return s.View()
 }
@@ -51,9 +52,8 @@ func TestOnlyPackagesThatNoCatalogTellsApartAreJoined(t *testing.T) {
 		other := catalogAfter(t, c.ops...)
 		for _, views := range [][2]*catalog.View{{first, other}, {other, first}} {
 			same, distinct := pairsOf(views[0], views[1])
-			if len(same) != c.same || len(distinct) != c.distinct {
-				t.Errorf("%s: got %d joined and %d distinct, want %d and %d", name, len(same), len(distinct), c.same, c.distinct)
-			}
+			assert.Len(t, same, c.same, "%s: joined packages", name)
+			assert.Len(t, distinct, c.distinct, "%s: distinct packages", name)
 		}
 	}
 

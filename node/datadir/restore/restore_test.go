@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -118,9 +119,11 @@ func TestRestoreForgetsTheReadersOfTheOldCluster(t *testing.T) {
 
 	r, err := Run(t.Context(), from(catalogBackup(t)), Target{Dir: dir})
 	require.NoError(t, err)
-	if !r.HasSalt || !r.HasCatalog || r.HasStore || r.Statistics != nil {
-		t.Errorf("got %+v", r)
-	}
+	assert.True(t, r.HasSalt, "HasSalt")
+	assert.True(t, r.HasCatalog, "HasCatalog")
+	assert.False(t, r.HasStore, "HasStore")
+	assert.Nil(t, r.Statistics, "Statistics")
+
 	if exists(readers) {
 		t.Error("the spool still keeps events for the old nodes")
 	}
@@ -137,23 +140,23 @@ func TestRefusedBackupsChangeNothing(t *testing.T) {
 
 	cut := file[:len(file)-1]
 	for _, name := range []string{"used", "empty", "new"} {
-		if _, err := Run(t.Context(), from(cut), Target{Dir: filepath.Join(parent, name), Replace: true}); !errors.Is(err, backup.ErrDamaged) {
-			t.Errorf("into the %s directory: got %v", name, err)
-		}
+		_, err := Run(t.Context(), from(cut), Target{Dir: filepath.Join(parent, name), Replace: true})
+		assert.ErrorIs(t, err, backup.ErrDamaged, "restore of a cut file into the %s directory", name)
 	}
-	if _, err := Run(t.Context(), from(file), Target{Dir: used}); err == nil || !strings.Contains(err.Error(), "add --replace") {
-		t.Errorf("without Replace: got %v", err)
-	}
+	_, err = Run(t.Context(), from(file), Target{Dir: used})
+	assert.ErrorContains(t, err, "add --replace", "without Replace")
+
 	if !maps.Equal(filesOf(t, parent), before) {
 		t.Error("the directories have changed")
 	}
 
-	if _, err := Check(t.Context(), from(cut)); !errors.Is(err, backup.ErrDamaged) {
-		t.Errorf("check of a cut file: got %v", err)
-	}
-	if c, err := Check(t.Context(), from(file)); err != nil || c.Statistics.Downloads != 2 || len(c.Salts) != 1 {
-		t.Errorf("check: got %+v, %v", c, err)
-	}
+	_, err = Check(t.Context(), from(cut))
+	assert.ErrorIs(t, err, backup.ErrDamaged, "check of a cut file")
+
+	c, err := Check(t.Context(), from(file))
+	require.NoError(t, err, "check")
+	assert.EqualValues(t, 2, c.Statistics.Downloads, "downloads in the checked backup")
+	assert.Len(t, c.Salts, 1, "salts in the checked backup")
 }
 
 func TestEventsOfTheDirectoryAreKept(t *testing.T) {
@@ -167,19 +170,24 @@ func TestEventsOfTheDirectoryAreKept(t *testing.T) {
 
 	r, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
 	require.NoError(t, err)
-	if summary, err := storeWith(t, storeDir).Summary(t.Context()); err != nil || summary.Downloads != 3 || r.Statistics.Summary != summary {
-		t.Errorf("got %+v, %v, and the result says %+v", summary, err, r.Statistics)
-	}
-	if next, err := archive.DatabaseID(storeDir, store.DatabaseFile); err != nil || next == id {
-		t.Errorf("the database would replace the files of the earlier one in an archive: %v", err)
-	}
+	summary, err := storeWith(t, storeDir).Summary(t.Context())
+	require.NoError(t, err)
+	assert.EqualValues(t, 3, summary.Downloads, "downloads in the merged store")
+	assert.Equal(t, summary, r.Statistics.Summary, "summary that the restore reports")
 
-	if !r.Merged || !r.HasStore || r.SetAside != "" || r.Retention == nil || *r.Retention != backupRetention {
-		t.Errorf("got %+v, want a merged store with the backup's retention", r)
-	}
-	if ofCatalog, ofStatistics := datadir.LastBackup(dir); !ofCatalog.Equal(r.CatalogTime) || !ofStatistics.Equal(r.CatalogTime) {
-		t.Errorf("the last backups are of %v and %v, want %v", ofCatalog, ofStatistics, r.CatalogTime)
-	}
+	next, err := archive.DatabaseID(storeDir, store.DatabaseFile)
+	require.NoError(t, err)
+	assert.NotEqual(t, id, next, "the database needs a new ID, or it would replace the earlier one's files in an archive")
+
+	assert.True(t, r.Merged, "the stores must be merged")
+	assert.True(t, r.HasStore, "HasStore")
+	assert.Empty(t, r.SetAside, "folder that was set aside")
+	require.NotNil(t, r.Retention, "retention")
+	assert.Equal(t, backupRetention, *r.Retention, "retention")
+
+	ofCatalog, ofStatistics := datadir.LastBackup(dir)
+	assert.WithinDuration(t, r.CatalogTime, ofCatalog, 0, "time of the catalog's last backup")
+	assert.WithinDuration(t, r.CatalogTime, ofStatistics, 0, "time of the last backup of the statistics")
 }
 
 func TestEventsOfAMissingFileThatTheBackupLacksAreReported(t *testing.T) {
@@ -218,9 +226,9 @@ func TestADamagedMonthFileThatTheBackupCannotReplaceIsKept(t *testing.T) {
 
 	r, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir, Replace: true})
 	require.NoError(t, err)
-	if kept, err := os.ReadFile(filepath.Join(r.DamagedFiles, name)); string(kept) != "most rows" {
-		t.Errorf("got %q, %v", kept, err)
-	}
+	kept, err := os.ReadFile(filepath.Join(r.DamagedFiles, name))
+	require.NoError(t, err, "the damaged file must be kept")
+	assert.Equal(t, "most rows", string(kept), "content of the damaged file")
 }
 
 func TestARestoreKeepsTheRetentionThatOnlyTheSpoolKnows(t *testing.T) {
@@ -232,9 +240,8 @@ func TestARestoreKeepsTheRetentionThatOnlyTheSpoolKnows(t *testing.T) {
 
 	r, err := Run(t.Context(), from(catalogBackup(t)), Target{Dir: dir, Replace: true})
 	require.NoError(t, err)
-	if r.Retention == nil || *r.Retention != backupRetention {
-		t.Errorf("got %v, want %v", r.Retention, backupRetention)
-	}
+	require.NotNil(t, r.Retention, "Retention")
+	assert.Equal(t, backupRetention, *r.Retention, "Retention")
 }
 
 func TestAFileOnTheSameDiskProvesACopyElsewhereOnlyOnANewServer(t *testing.T) {
@@ -274,34 +281,32 @@ func TestStatisticsReplaceADamagedDatabase(t *testing.T) {
 	source.StatisticsOnly = true
 	r, err := Run(t.Context(), source, Target{Dir: dir})
 	require.NoError(t, err)
-	if key, _ := os.ReadFile(filepath.Join(dir, "cluster.key")); string(key) != "stays" || r.Catalog != nil {
-		t.Error("the catalog was replaced")
-	}
+	key, _ := os.ReadFile(filepath.Join(dir, "cluster.key"))
+	assert.Equal(t, "stays", string(key), "cluster key")
+	assert.Nil(t, r.Catalog, "the catalog must not be restored")
+
 	if exists(filepath.Join(r.SetAside, archive.LeftoversFile)) {
 		t.Error("the list of former archives was set aside")
 	}
-	if !exists(earlier) || !exists(filepath.Join(dir, "analytics", retention.File)) {
-		t.Error("the retention, or what an earlier restore had set aside, was moved")
-	}
-	if r.Merged || r.Statistics.Downloads != 2 || !exists(filepath.Join(r.SetAside, store.DatabaseFile)) {
-		t.Errorf("got %+v", r)
-	}
+	assert.FileExists(t, earlier, "what an earlier restore has set aside must stay in place")
+	assert.FileExists(t, filepath.Join(dir, "analytics", retention.File), "the retention must stay in place")
+
+	assert.False(t, r.Merged, "a damaged database must not be merged")
+	assert.EqualValues(t, 2, r.Statistics.Downloads, "restored downloads")
+	assert.FileExists(t, filepath.Join(r.SetAside, store.DatabaseFile), "the damaged database must be set aside")
 }
 
 func TestNodeDoesNotStartInPlaceOfAnInterruptedRestore(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, stagingFolder, store.DatabaseFile)
 	write(t, left, "half")
-	if err := CheckFinished(dir); err == nil || !strings.Contains(err.Error(), "run `tallygate restore` again") {
-		t.Errorf("in a new directory: got %v", err)
-	}
+	assert.ErrorContains(t, CheckFinished(dir), "run `tallygate restore` again", "in a new directory")
 
 	_, err := Run(t.Context(), from(fullBackup(t)), Target{Dir: dir})
 	require.NoError(t, err)
 	write(t, left, "half")
-	if err := CheckFinished(dir); err != nil || exists(left) {
-		t.Errorf("in the directory of a node: got %v; the remains exist: %t", err, exists(left))
-	}
+	require.NoError(t, CheckFinished(dir), "in the directory of a node")
+	assert.NoFileExists(t, left, "in the directory of a node")
 }
 
 func TestAnInterruptedRestoreIsNoticedOnTheStoresOwnDisk(t *testing.T) {
@@ -330,9 +335,8 @@ func TestNodeRemovesTheBackupThatAKilledRestoreWasMerging(t *testing.T) {
 	left := filepath.Join(dir, storeFolder, store.IncomingFolder, store.DatabaseFile)
 	write(t, left, "a value that was erased later")
 
-	if err := CheckFinished(dir); err != nil || exists(left) {
-		t.Errorf("got %v; the remains exist: %t", err, exists(left))
-	}
+	require.NoError(t, CheckFinished(dir))
+	assert.NoFileExists(t, left)
 }
 
 func TestOnlyACompleteBackupFillsGaps(t *testing.T) {
@@ -347,9 +351,10 @@ func TestOnlyACompleteBackupFillsGaps(t *testing.T) {
 
 		gaps, err := peers.OpenGaps(path)
 		require.NoError(t, err)
-		if got := gaps.List(); len(got) != 1 || got[0].From != firstMissing || got[0].To != 9 {
-			t.Errorf("got the gaps %+v, want the messages %d to 8", got, firstMissing)
-		}
+		got := gaps.List()
+		require.Len(t, got, 1, "gaps if the backup lacks %q", lacks)
+		assert.Equal(t, firstMissing, got[0].From, "start of the gap if the backup lacks %q", lacks)
+		assert.EqualValues(t, 9, got[0].To, "end of the gap if the backup lacks %q", lacks)
 	}
 }
 
@@ -365,14 +370,12 @@ func TestAFailedRestoreNamesTheStepAndTheFile(t *testing.T) {
 		require.NoError(t, os.Mkdir(blocked, 0o700))
 
 		_, err := Run(t.Context(), from(file), Target{Dir: dir})
-		if err == nil || !strings.Contains(err.Error(), step+": ") || strings.Count(err.Error(), blocked) != 1 {
-			t.Errorf("a folder in place of %s: got %v", name, err)
-		}
+		require.ErrorContains(t, err, step+": ", "a folder in place of %s", name)
+		assert.Equal(t, 1, strings.Count(err.Error(), blocked), "mentions of the path of %s in %q", name, err)
 	}
 
 	missing := filepath.Join(t.TempDir(), "daily.backup")
 	_, err := Check(t.Context(), Source{Location: missing})
-	if !errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(err.Error(), "read the backup: open "+missing) {
-		t.Errorf("a missing file: got %v", err)
-	}
+	require.ErrorIs(t, err, fs.ErrNotExist, "a missing file")
+	assert.Regexp(t, "^"+regexp.QuoteMeta("read the backup: open "+missing), err.Error(), "a missing file")
 }

@@ -2,9 +2,9 @@ package restore
 
 import (
 	"path/filepath"
-	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
@@ -19,7 +19,6 @@ func TestGapsOfTheSpoolAreInstalledWithTheStatistics(t *testing.T) {
 
 	gaps, err := peers.OpenGaps(filepath.Join(r.storeDir, peers.GapsFile))
 	require.NoError(t, err)
-	if !slices.Equal(gaps.List(), r.gaps) || gaps.Lacks() == "" {
-		t.Errorf("got the gaps %+v, and the store lacks %q", gaps.List(), gaps.Lacks())
-	}
+	assert.Equal(t, r.gaps, gaps.List(), "installed gaps")
+	assert.NotEmpty(t, gaps.Lacks(), "description of what the store lacks")
 }

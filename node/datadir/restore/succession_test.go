@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/archive"
@@ -16,9 +17,9 @@ func TestARestoreOfTheCatalogKeepsTheSuccessionOfTheStatistics(t *testing.T) {
 	require.NoError(t, want.Save(r.storeDir))
 
 	require.NoError(t, r.installStatistics())
-	if got, err := archive.ReadSuccession(r.storeDir); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v; want %+v", got, err, want)
-	}
+	got, err := archive.ReadSuccession(r.storeDir)
+	require.NoError(t, err)
+	assert.Equal(t, want, got, "succession after the restore")
 }
 
 func TestALaterMergeKeepsTheRightOfAnEarlierOneButNotItsFiles(t *testing.T) {
