@@ -4,10 +4,10 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 )
@@ -39,9 +39,9 @@ func TestPasswordIsCached(t *testing.T) {
 		t.Helper()
 		user, password, err := h.Get(t.Context(), refused)
 		h.ran = time.Now().Add(time.Hour) // however slow the machine is
-		if err != nil || user != "AWS" || password != want {
-			t.Errorf("got %q, %q, %v; want %q", user, password, err, want)
-		}
+		require.NoError(t, err)
+		assert.Equal(t, "AWS", user, "user")
+		assert.Equal(t, want, password, "password, with %q refused", refused)
 	}
 	get("", "password-1")
 	get("", "password-1")
@@ -82,16 +82,15 @@ func TestErrorsDontContainTheOutput(t *testing.T) {
 			for range 3 {
 				_, _, err := h.Get(ctx, "")
 				h.ran = time.Now().Add(time.Hour) // however slow the machine is
-				if err == nil || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "hush") {
-					t.Fatalf("got %v, want %q", err, tt.want)
-				}
+				require.ErrorContains(t, err, tt.want)
+				require.NotContains(t, err.Error(), "hush", "the error must not contain the program's output")
 			}
 			if runs := h.runs(t); runs != 1 {
 				t.Errorf("the program ran %d times within runsEvery, want once", runs)
 			}
-			if p := h.Problem(); p == nil || !strings.Contains(p.Detail, tt.want) {
-				t.Errorf("got problem %+v, want %q", p, tt.want)
-			}
+			p := h.Problem()
+			require.NotNil(t, p, "reported problem")
+			assert.Contains(t, p.Detail, tt.want, "detail of the problem")
 		})
 	}
 }
@@ -104,15 +103,17 @@ func TestPasswordIsKeptWhileTheProgramFails(t *testing.T) {
 	broken := h.program + ".broken"
 	require.NoError(t, os.WriteFile(broken, nil, 0o600))
 	h.ran = time.Now().Add(-usedFor)
-	if _, password, err := h.Get(t.Context(), ""); err != nil || password != "password-1" || h.Problem() == nil {
-		t.Errorf("got %q, %v; problem %+v", password, err, h.Problem())
-	}
+	_, password, err := h.Get(t.Context(), "")
+	require.NoError(t, err)
+	assert.Equal(t, "password-1", password, "password while the program fails")
+	assert.NotNil(t, h.Problem(), "problem while the program fails")
+
 	if _, _, err := h.Get(t.Context(), "password-1"); err == nil {
 		t.Error("a refused password was returned again")
 	}
 	require.NoError(t, os.Remove(broken))
 	h.ran = time.Now().Add(-usedFor)
-	if _, _, err := h.Get(t.Context(), ""); err != nil || h.Problem() != nil {
-		t.Errorf("after the program works again: %v, %+v", err, h.Problem())
-	}
+	_, _, err = h.Get(t.Context(), "")
+	require.NoError(t, err, "after the program works again")
+	assert.Nil(t, h.Problem(), "problem after the program works again")
 }
