@@ -5,11 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -25,9 +25,9 @@ func TestStepsStopLastInFirstOut(t *testing.T) {
 	if want := []string{"listeners", "spool", "store"}; !slices.Equal(order, want) {
 		t.Errorf("stopped %v, want %v", order, want)
 	}
-	if err := s.Stop(t.Context()); err != nil || len(order) != 3 {
-		t.Errorf("a second Stop ran steps again: %v %v", order, err)
-	}
+
+	require.NoError(t, s.Stop(t.Context()), "second Stop")
+	assert.Len(t, order, 3, "stopped steps after a second Stop")
 }
 
 func TestStopContinuesAfterAFailedStep(t *testing.T) {
@@ -36,9 +36,7 @@ func TestStopContinuesAfterAFailedStep(t *testing.T) {
 	s.Push("store", func(context.Context) error { stopped = true; return nil })
 	s.Push("spool", func(context.Context) error { return errors.New("disk gone") })
 	err := s.Stop(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "stop spool: disk gone") {
-		t.Errorf("got %v", err)
-	}
+	assert.ErrorContains(t, err, "stop spool: disk gone")
 	if !stopped {
 		t.Error("the step below the failed one was not stopped")
 	}
@@ -54,9 +52,9 @@ func TestStopContinuesAfterTheDeadline(t *testing.T) {
 		defer cancel()
 		err := s.Stop(ctx)
 		close(release)
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "spool") {
-			t.Errorf("got %v", err)
-		}
+		assert.ErrorIs(t, err, context.DeadlineExceeded)
+		assert.ErrorContains(t, err, "spool")
+
 		if !stopped {
 			t.Error("the step below the stuck one was not stopped")
 		}
