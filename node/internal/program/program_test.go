@@ -9,11 +9,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -27,15 +28,14 @@ func script(t *testing.T, text string) string {
 }
 
 // child waits until the program has written the process ID of its child, and returns it.
-func child(t *testing.T, path string) int {
+func child(t *testing.T, path string) (pid int) {
 	t.Helper()
-	for {
+	testwait.For(t, "the process ID of the child", func() (err error) {
 		text, _ := os.ReadFile(path + ".child")
-		if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
-			return pid
-		}
-		time.Sleep(time.Millisecond)
-	}
+		pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
+		return err
+	})
+	return pid
 }
 
 func TestChildrenEndWithTheContext(t *testing.T) {
@@ -52,9 +52,7 @@ func TestChildrenEndWithTheContext(t *testing.T) {
 	if err := <-ended; err == nil {
 		t.Error("no error, although the program was stopped")
 	}
-	for !gone(pid) {
-		time.Sleep(time.Millisecond)
-	}
+	testwait.Until(t, "the child to end", func() bool { return gone(pid) })
 }
 
 // gone reports whether a process has ended. Its parent may not have waited for it yet.
@@ -68,9 +66,10 @@ func gone(pid int) bool {
 
 func TestChildInTheBackgroundIsNoError(t *testing.T) {
 	path := script(t, "echo done; sleep 3600 & echo $! >$0.child")
-	if out, err := Output(Command(t.Context(), path)); err != nil || string(out) != "done\n" {
-		t.Errorf("got %q, %v; want the program's output", out, err)
-	}
+	out, err := Output(Command(t.Context(), path))
+	assert.NoError(t, err)
+	assert.Equal(t, "done\n", string(out), "output of the program")
+
 	pid := child(t, path)
 	if gone(pid) {
 		t.Error("the child was stopped")
