@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -22,31 +23,26 @@ type log struct {
 func newLog(t *testing.T, text string) *log {
 	path := filepath.Join(t.TempDir(), "access.log")
 	l := &log{t: t}
-	l.check(os.WriteFile(path, []byte(text), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 
 	var err error
 	l.Tail, err = Open(path)
-	l.check(err)
+	require.NoError(t, err)
 	t.Cleanup(l.Close)
 	l.OnLoss = func() { l.losses++ }
 	return l
 }
 
-func (l *log) check(err error) {
-	l.t.Helper()
-	require.NoError(l.t, err)
-}
-
 // write appends to the log, or to the file with a suffix.
 func (l *log) write(suffix, text string) {
 	f, err := os.OpenFile(l.path+suffix, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	l.check(err)
+	require.NoError(l.t, err)
 	defer f.Close()
 	_, err = f.WriteString(text)
-	l.check(err)
+	require.NoError(l.t, err)
 }
 
-func (l *log) rename(suffix string) { l.check(os.Rename(l.path, l.path+suffix)) }
+func (l *log) rename(suffix string) { require.NoError(l.t, os.Rename(l.path, l.path+suffix)) }
 
 // expect reads all new lines, and compares them as NUMBER:TEXT.
 func (l *log) expect(want string) {
@@ -54,7 +50,7 @@ func (l *log) expect(want string) {
 	var got []string
 	for {
 		lines, err := l.Read(16, 0)
-		l.check(err)
+		require.NoError(l.t, err)
 		if len(lines.Text) == 0 {
 			break
 		}
@@ -92,7 +88,7 @@ func TestRenamedLogsAreReadToTheirEnd(t *testing.T) {
 
 		time.Sleep(2 * linger)
 		if l.expect(""); len(l.files) != 1 {
-			t.Errorf("%d files are open", len(l.files))
+			t.Errorf("%d files are open, want only the current log", len(l.files))
 		}
 	})
 }
@@ -100,9 +96,9 @@ func TestRenamedLogsAreReadToTheirEnd(t *testing.T) {
 func TestNoGenerationIsMissedWhileNothingIsRead(t *testing.T) {
 	l := newLog(t, "a\n")
 	for _, text := range []string{"b\n", "c\n"} {
-		l.check(os.Remove(l.path)) // as after it was compressed
+		require.NoError(t, os.Remove(l.path)) // as after it was compressed
 		l.write("", text)
-		l.check(l.Check())
+		require.NoError(t, l.Check())
 	}
 	l.expect("1:a 1:b 1:c")
 }
@@ -113,11 +109,11 @@ func TestTruncatedLogsContinueInTheirCopy(t *testing.T) {
 
 	l.write(".2", "older\n")
 	l.write(".1", "a\nb\n")
-	l.check(os.WriteFile(l.path, []byte("longer\nthan\nbefore\n"), 0o600))
+	require.NoError(t, os.WriteFile(l.path, []byte("longer\nthan\nbefore\n"), 0o600))
 	l.expect("2:b 1:longer 2:than 3:before")
 
 	// The server goes on at its old offset.
-	l.check(os.WriteFile(l.path, []byte(strings.Repeat("\x00", 40)+"c\n"), 0o600))
+	require.NoError(t, os.WriteFile(l.path, []byte(strings.Repeat("\x00", 40)+"c\n"), 0o600))
 	if l.expect("1:c"); l.losses != 1 {
 		t.Errorf("got %d reports of a loss, want one for the log without a copy", l.losses)
 	}
@@ -127,14 +123,15 @@ func TestLinesComeWithThoseBeforeThemInTheirFile(t *testing.T) {
 	l := newLog(t, "first\nsecond\n")
 	l.expect("1:first 2:second")
 	l.write("", "third\n")
-	if lines, err := l.Read(16, 9); err != nil || string(lines.Before) != "second\n" {
-		t.Errorf("got %q, %v", lines.Before, err)
-	}
+	lines, err := l.Read(16, 9)
+	require.NoError(t, err)
+	assert.Equal(t, "second\n", string(lines.Before), "preceding lines")
 
 	// A copy replaces the log, as with rsync. After the old lines, its own would be taken for further requests.
 	l.write(".new", "first\nsecond\nthird\n")
-	l.check(os.Rename(l.path+".new", l.path))
-	if lines, err := l.Read(64, 64); err != nil || len(lines.Before) > 0 || lines.First != 1 {
-		t.Errorf("got %+v, %v", lines, err)
-	}
+	require.NoError(t, os.Rename(l.path+".new", l.path))
+	lines, err = l.Read(64, 64)
+	require.NoError(t, err)
+	assert.Empty(t, lines.Before, "preceding lines in a replaced log")
+	assert.EqualValues(t, 1, lines.First, "number of the first line in a replaced log")
 }
