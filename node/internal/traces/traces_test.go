@@ -24,9 +24,9 @@ func collect(t *testing.T) <-chan []byte {
 	bodies := make(chan []byte, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		if err != nil || r.URL.Path != "/v1/traces" {
-			t.Errorf("%s: %v", r.URL, err)
-		}
+		assert.NoError(t, err, "read the request to the collector")
+		assert.Equal(t, "/v1/traces", r.URL.Path, "path at the collector")
+
 		bodies <- body
 	}))
 	t.Cleanup(server.Close)
@@ -37,13 +37,11 @@ func collect(t *testing.T) <-chan []byte {
 // ask sends a request to an origin, as a handler would.
 func ask(ctx context.Context, t *testing.T, client http.RoundTripper, url string) {
 	out, err := http.NewRequestWithContext(ctx, "GET", url, nil)
-	if err != nil {
-		t.Error(err)
+	if !assert.NoError(t, err) {
 		return
 	}
 	resp, err := client.RoundTrip(out)
-	if err != nil {
-		t.Error(err)
+	if !assert.NoError(t, err, "request to the origin") {
 		return
 	}
 	_ = resp.Body.Close()
@@ -85,17 +83,17 @@ func TestRequestsAndTheirOriginsAreOneTrace(t *testing.T) {
 		byName[s.Name] = s
 	}
 	served, asked := byName["GET gateway"], byName["GET origin"]
-	if served == nil || asked == nil || string(asked.ParentSpanId) != string(served.SpanId) {
-		t.Fatalf("spans %v", byName)
-	}
+	require.NotNil(t, served, "span of the gateway among %v", byName)
+	require.NotNil(t, asked, "span of the origin among %v", byName)
+	require.Equal(t, string(served.SpanId), string(asked.ParentSpanId), "parent of the origin's span")
+
 	for span, want := range map[*spans.Span]string{served: "502", asked: "418"} {
 		if text := span.String(); !strings.Contains(text, "int_value:"+want) {
 			t.Errorf("got span %s, want the status %s", text, want)
 		}
 	}
-	if !strings.Contains(served.String(), "GET /dl/{version}") || served.Status.Code != spans.Status_STATUS_CODE_ERROR {
-		t.Errorf("got span %s of the request, want its route and an error", served)
-	}
+	assert.Contains(t, served.String(), "GET /dl/{version}", "route in the gateway's span")
+	assert.Equal(t, spans.Status_STATUS_CODE_ERROR, served.Status.Code, "status of the gateway's span")
 }
 
 func TestDoNotTrackRequestsAreNotTraced(t *testing.T) {
@@ -118,22 +116,21 @@ func TestDoNotTrackRequestsAreNotTraced(t *testing.T) {
 	require.NoError(t, tracer.Close(t.Context()))
 	var got collector.ExportTraceServiceRequest
 	require.NoError(t, proto.Unmarshal(<-bodies, &got))
-	if spans := got.ResourceSpans[0].ScopeSpans[0].Spans; len(spans) != 2 || !strings.Contains(got.String(), "/tracked") {
-		t.Errorf("got %d spans, want the two of /tracked: %v", len(spans), spans)
-	}
+	assert.Len(t, got.ResourceSpans[0].ScopeSpans[0].Spans, 2, "only /tracked may have spans")
+	assert.Contains(t, got.String(), "/tracked")
 }
 
 func TestTracingIsOffWithoutACollector(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "")
 	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "")
 	tracer, err := New(t.Context(), Node{}, slog.New(slog.DiscardHandler))
-	if tracer != nil || err != nil {
-		t.Fatal(tracer, err)
-	}
+	require.NoError(t, err)
+	require.Nil(t, tracer, "tracer")
+
 	mux := http.NewServeMux()
-	if tracer.Handler("gateway", mux) != http.Handler(mux) || tracer.Transport(http.DefaultTransport) != http.DefaultTransport {
-		t.Error("the handler or the transport was wrapped")
-	}
+	assert.Same(t, mux, tracer.Handler("gateway", mux), "the handler must not be wrapped")
+	assert.Same(t, http.DefaultTransport, tracer.Transport(http.DefaultTransport), "the transport must not be wrapped")
+
 	assert.NoError(t, tracer.Close(t.Context()))
 	collect(t)
 	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT")+"/v1/traces")
