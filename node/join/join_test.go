@@ -6,11 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/member"
@@ -62,9 +62,8 @@ func TestScriptPassesValuesUnchanged(t *testing.T) {
 	require.NoError(t, err)
 
 	got, err := ReadPlan(strings.NewReader(out))
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v and %v, want %+v", got, err, want)
-	}
+	require.NoError(t, err)
+	assert.Equal(t, want, got, "plan that the script passes on")
 }
 
 func TestScriptThatWasCutOffFailsAndRunsNothing(t *testing.T) {
@@ -72,9 +71,8 @@ func TestScriptThatWasCutOffFailsAndRunsNothing(t *testing.T) {
 	lines := slices.Collect(strings.Lines(text))
 	for n := 2; n < len(lines); n++ {
 		out, err := runScript(t, strings.Join(lines[:n], ""), "echo started")
-		if err == nil || strings.Contains(out, "started") {
-			t.Errorf("%d lines: got %q and %v", n, out, err)
-		}
+		assert.Error(t, err, "script cut off after %d lines; output: %q", n, out)
+		assert.NotContains(t, out, "started", "script cut off after %d lines", n)
 	}
 }
 
@@ -82,9 +80,8 @@ func TestScriptNamesTheVersionToInstall(t *testing.T) {
 	_, text := testPlan(t)
 	for program, want := range map[string]string{"": "not installed", `[ $1 = version ] && echo v0.6.0`: "v0.6.0 is too old"} {
 		out, err := runScript(t, text, program)
-		if err == nil || !strings.Contains(out, want+". Install the package of v1.2.0") {
-			t.Errorf("got %q and %v, want %q", out, err, want)
-		}
+		assert.Error(t, err, "the script must fail with %q; output: %q", want, out)
+		assert.Contains(t, out, want+". Install the package of v1.2.0", "output of the script")
 	}
 }
 
@@ -102,36 +99,32 @@ func TestOnlyALostMemberCanBeReplaced(t *testing.T) {
 		if err == nil {
 			got = fmt.Sprint(p.Seeds)
 		}
-		if !strings.Contains(got, c.want) {
-			t.Errorf("%+v: got %s", c, got)
-		}
+		assert.Contains(t, got, c.want, "seeds or error for the server %s at %s", c.name, c.address)
 	}
 }
 
 func TestAdviceAsksForAdvertiseBehindNAT(t *testing.T) {
 	for _, c := range []struct {
-		own, server string
-		set, want   bool
+		own, server              string
+		hasAdvertise, wantAdvice bool
 	}{
-		{"192.0.2.1", "198.51.100.1", false, false},
-		{"10.0.0.5", "198.51.100.1", false, true},
-		{"10.0.0.5", "198.51.100.1", true, true},
-		{"100.64.0.5", "198.51.100.1", false, true},
-		{"10.0.0.5", "10.0.0.6", false, false},
-		{"10.0.0.5", "10.9.0.6", false, true},
-		{"10.0.0.5", "10.9.0.6", true, false},
-		{"127.0.0.1", "10.0.0.6", true, true},
-		{"[fd00::1]", "2001:db8::9", false, true},
+		{own: "192.0.2.1", server: "198.51.100.1", wantAdvice: false},
+		{own: "10.0.0.5", server: "198.51.100.1", wantAdvice: true},
+		{own: "10.0.0.5", server: "198.51.100.1", hasAdvertise: true, wantAdvice: true},
+		{own: "100.64.0.5", server: "198.51.100.1", wantAdvice: true},
+		{own: "10.0.0.5", server: "10.0.0.6", wantAdvice: false},
+		{own: "10.0.0.5", server: "10.9.0.6", wantAdvice: true},
+		{own: "10.0.0.5", server: "10.9.0.6", hasAdvertise: true, wantAdvice: false},
+		{own: "127.0.0.1", server: "10.0.0.6", hasAdvertise: true, wantAdvice: true},
+		{own: "[fd00::1]", server: "2001:db8::9", wantAdvice: true},
 	} {
 		n := testNode()
-		n.Self.Gossip, n.HasAdvertise = c.own+":7946", c.set
+		n.Self.Gossip, n.HasAdvertise = c.own+":7946", c.hasAdvertise
 		p, err := NewPlan(n, Server{"new", "us", netip.MustParseAddr(c.server)}, "")
 		require.NoError(t, err)
 
 		advice := p.Advice(n, []netip.Prefix{netip.MustParsePrefix("10.0.0.5/24")})
-		if strings.Contains(advice, "advertise:") != c.want {
-			t.Errorf("%+v: got %s", c, advice)
-		}
+		assert.Equal(t, c.wantAdvice, strings.Contains(advice, "advertise:"), "%+v: whether the setting advertise is in the advice %q", c, advice)
 	}
 }
 
@@ -167,8 +160,8 @@ func TestConfigKeepsWhatMayDiffer(t *testing.T) {
 		f, err = parseConfig(after)
 		require.NoError(t, err)
 		f.apply(p)
-		if f.changed || f.get("hsts") != "" || !strings.Contains(string(after), kept) {
-			t.Errorf("%q became %q", before, after)
-		}
+		assert.False(t, f.changed, "%q became %q, and changes again", before, after)
+		assert.Empty(t, f.get("hsts"), "hsts after changing %q", before)
+		assert.Contains(t, string(after), kept, "file after changing %q", before)
 	}
 }
