@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
 
@@ -17,7 +20,7 @@ func TestUnmatchedRequestsOfAllNodesAreAdded(t *testing.T) {
 		}}
 	}
 	want := unmatched.Row{Host: "a.test", Path: "/x", Count: 2 * unmatchedRows, Last: now}
-	if rows := allUnmatched(insights); len(rows) != unmatchedRows || rows[0] != want {
-		t.Errorf("got %v, want %d rows that begin with %v", rows, unmatchedRows, want)
-	}
+	rows := allUnmatched(insights)
+	require.Len(t, rows, unmatchedRows, "rows")
+	assert.Equal(t, want, rows[0], "first row")
 }
