@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/pires/go-proxyproto"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestProbesUseTheBaseDomain(t *testing.T) {
@@ -39,13 +41,17 @@ func TestProbesUseTheBaseDomain(t *testing.T) {
 	}})
 	p.round(t.Context())
 	gateways := p.Gateways()
-	if g := gateways["up"]; !g.Up || g.Err != nil || g.Since.IsZero() || g.Checked.IsZero() {
-		t.Errorf("running gateway: got %+v", g)
-	}
+	g := gateways["up"]
+	assert.True(t, g.Up, "the running gateway must be up")
+	require.NoError(t, g.Err, "running gateway")
+	assert.False(t, g.Since.IsZero(), "the running gateway has no time of its last change")
+	assert.False(t, g.Checked.IsZero(), "the running gateway has no time of its last check")
+
 	for _, id := range []string{"closed", "gone"} {
-		if g, ok := gateways[id]; !ok || g.Up || g.Err == nil {
-			t.Errorf("%s: got %+v, %v; want a gateway that is down", id, g, ok)
-		}
+		g, ok := gateways[id]
+		require.True(t, ok, "the gateway %q has no state", id)
+		assert.False(t, g.Up, "the gateway %q must be down", id)
+		assert.Error(t, g.Err, "gateway %q", id)
 	}
 	if g, ok := gateways["private"]; ok {
 		t.Errorf("gateway without an address: got %+v, want no state", g)
@@ -93,23 +99,28 @@ func TestStateChangesAfterTwoFailedAttempts(t *testing.T) {
 		go func() { done <- p.Serve(ctx) }()
 
 		synctest.Wait()
-		if g := p.Gateways()["a"]; !g.Up || !g.Since.Equal(begun) {
-			t.Errorf("after the first round: %+v", g)
-		}
+		g := p.Gateways()["a"]
+		assert.True(t, g.Up, "after the first round: the gateway must be up")
+		assert.WithinDuration(t, begun, g.Since, 0, "after the first round: Since")
+
 		failures.Store(1)
 		time.Sleep(interval + again + time.Millisecond)
-		if g := p.Gateways()["a"]; !g.Up || !g.Since.Equal(begun) || !g.Checked.Equal(begun.Add(interval+again)) {
-			t.Errorf("after one failed attempt: %+v", g)
-		}
+		g = p.Gateways()["a"]
+		assert.True(t, g.Up, "after one failed attempt: the gateway must be up")
+		assert.WithinDuration(t, begun, g.Since, 0, "after one failed attempt: Since")
+		assert.WithinDuration(t, begun.Add(interval+again), g.Checked, 0, "after one failed attempt: Checked")
+
 		failures.Store(2)
 		time.Sleep(interval)
-		if g := p.Gateways()["a"]; g.Up || !g.Since.Equal(begun.Add(2*interval+again)) {
-			t.Errorf("after two failed attempts: %+v", g)
-		}
+		g = p.Gateways()["a"]
+		assert.False(t, g.Up, "after two failed attempts: the gateway must be down")
+		assert.WithinDuration(t, begun.Add(2*interval+again), g.Since, 0, "after two failed attempts: Since")
+
 		time.Sleep(interval)
-		if g := p.Gateways()["a"]; !g.Up || !g.Since.Equal(begun.Add(3*interval)) {
-			t.Errorf("after a successful attempt: %+v", g)
-		}
+		g = p.Gateways()["a"]
+		assert.True(t, g.Up, "after a successful attempt: the gateway must be up")
+		assert.WithinDuration(t, begun.Add(3*interval), g.Since, 0, "after a successful attempt: Since")
+
 		if rounds.Load() != 4 {
 			t.Errorf("OnRound was called %d times, want 4", rounds.Load())
 		}
