@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -152,20 +153,18 @@ func TestAnOutageIsSettledAfterTenMinutesOfRunning(t *testing.T) {
 	m.startAfter(time.Hour)
 	m.startAfter(time.Second)
 	m.run(settleTime - time.Second)
-	if len(m.All()) != 1 || len(m.Settled()) != 0 {
-		t.Fatalf("got %v, and settled %v; want one that isn't settled", m.All(), m.Settled())
-	}
+	require.Len(t, m.All(), 1, "outages")
+	require.Empty(t, m.Settled(), "settled outages, a second too early")
 
 	m.run(time.Second)
 	got := m.Settled()
-	if len(got) != 1 || !got[0].From.Equal(at("10 22:05:00")) || !got[0].To.Equal(at("10 23:05:00")) {
-		t.Fatalf("got %v, want 22:05 to 23:05", got)
-	}
+	require.Len(t, got, 1, "settled outages")
+	require.WithinDuration(t, at("10 22:05:00"), got[0].From, 0, "start of the outage")
+	require.WithinDuration(t, at("10 23:05:00"), got[0].To, 0, "end of the outage")
 
 	m.memberOf = "second"
 	m.startAfter(time.Hour)
 	m.run(settleTime)
-	if len(m.All()) != 1 || len(m.Settled()) != 0 {
-		t.Errorf("after a restore: got %v, and settled %v; want one that isn't reported again", m.All(), m.Settled())
-	}
+	assert.Len(t, m.All(), 1, "outages after a restore")
+	assert.Empty(t, m.Settled(), "the outage must not be reported again after a restore")
 }

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster"
@@ -61,12 +62,15 @@ func TestLogIsSaved(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "2026-12-01.json"), []byte("{"), 0o600))
 	l = open(t, dir)
 	regions := Merge(at("17 00:01:00"), l.Since(""))
-	if day := last(t, regions, "eu"); day.Up != 1 || day.Down != 0 || !day.Date.Equal(at("17 00:00:00")) {
-		t.Errorf("got current day %+v, want 1 minute up", day)
-	}
-	if day := regions[0].Days[Days-2]; day.Up != 1 || day.Down != 1 {
-		t.Errorf("got previous day %+v, want 1 minute up and 1 down", day)
-	}
+	day := last(t, regions, "eu")
+	assert.Equal(t, 1, day.Up, "minutes up on the current day")
+	assert.Zero(t, day.Down, "minutes down on the current day")
+	assert.WithinDuration(t, at("17 00:00:00"), day.Date, 0, "date of the current day")
+
+	day = regions[0].Days[Days-2]
+	assert.Equal(t, 1, day.Up, "minutes up on the previous day")
+	assert.Equal(t, 1, day.Down, "minutes down on the previous day")
+
 	if records := l.Since("2026-12-17"); len(records) != 1 {
 		t.Errorf("got records %v since today, want one", records)
 	}
@@ -94,16 +98,16 @@ func TestMerge(t *testing.T) {
 		seen     [][]Record
 		up, down int
 	}{
-		{"one node", [][]Record{saw(false, true, false)}, 1, 1},
-		{"one isolated node", [][]Record{saw(false, false), saw(false, true), saw(false, true)}, 1, 0},
-		{"tie", [][]Record{saw(false, false), saw(false, true)}, 1, 0},
-		{"majority observed it down", [][]Record{saw(false, false), saw(false, false), saw(false, true)}, 0, 1},
-		{"own observation is ignored if others exist", [][]Record{saw(false, false), saw(true, true)}, 0, 1},
-		{"own observation is used for other minutes", [][]Record{saw(false, true), saw(true, true, true, false)}, 2, 1},
+		{name: "one node", seen: [][]Record{saw(false, true, false)}, up: 1, down: 1},
+		{name: "one isolated node", seen: [][]Record{saw(false, false), saw(false, true), saw(false, true)}, up: 1},
+		{name: "tie", seen: [][]Record{saw(false, false), saw(false, true)}, up: 1},
+		{name: "majority observed it down", seen: [][]Record{saw(false, false), saw(false, false), saw(false, true)}, down: 1},
+		{name: "own observation is ignored if others exist", seen: [][]Record{saw(false, false), saw(true, true)}, down: 1},
+		{name: "own observation is used for other minutes", seen: [][]Record{saw(false, true), saw(true, true, true, false)}, up: 2, down: 1},
 	} {
-		if day := last(t, Merge(now, c.seen...), "eu"); day.Up != c.up || day.Down != c.down {
-			t.Errorf("%s: got %+v, want %d up and %d down", c.name, day, c.up, c.down)
-		}
+		day := last(t, Merge(now, c.seen...), "eu")
+		assert.Equal(t, c.up, day.Up, "%s: minutes up", c.name)
+		assert.Equal(t, c.down, day.Down, "%s: minutes down", c.name)
 	}
 	if regions := Merge(now); len(regions) != 0 {
 		t.Errorf("without records: got regions %v, want none", regions)
@@ -115,9 +119,7 @@ func TestRenewReplacesTheLastDays(t *testing.T) {
 		return Record{Day: time.Now().UTC().AddDate(0, 0, -ago).Format(layout), Region: region}
 	}
 	before, told := []Record{day(Days+2, "expired"), day(2, "kept"), day(1, "replaced")}, []Record{day(1, "new")}
-	if got := Renew(before, told, told[0].Day); !slices.Equal(got, []Record{before[1], told[0]}) {
-		t.Errorf("got %v", got)
-	}
+	assert.Equal(t, []Record{before[1], told[0]}, Renew(before, told, told[0].Day), "renewed records")
 }
 
 func TestStateOfRegions(t *testing.T) {
@@ -144,22 +146,31 @@ func TestStateOfRegions(t *testing.T) {
 			wanted: make(chan struct{}, 1), fresh: make(chan struct{}),
 		}
 		s.Record(time.Now(), gateways)
-		if state := s.Service(t.Context()); state != nil {
-			t.Errorf("while the actor stalls: got %+v", state)
-		}
+		assert.Nil(t, s.Service(t.Context()), "state while the actor stalls")
+
 		go s.Serve(t.Context())
-		var got []string
 		first := s.Service(t.Context())
+
+		type regionState struct {
+			name                   string
+			up                     bool
+			sinceHour, minutesDown int
+		}
+		var got []regionState
 		for _, r := range first.Regions {
-			got = append(got, fmt.Sprint(r.Name, ": ", r.Up, " since ", r.Since.Hour(), ", minutes down ", r.Days[Days-1].Down))
+			got = append(got, regionState{r.Name, r.Up, r.Since.Hour(), r.Days[Days-1].Down})
 		}
-		want := []string{
-			"all down: false since 3, minutes down 1", "all up: true since 1, minutes down 0", "alone: false since 6, minutes down 1",
-			"one up: true since 2, minutes down 0", "others: true since 8, minutes down 0", "own: true since 4, minutes down 1",
+		want := []regionState{
+			{name: "all down", sinceHour: 3, minutesDown: 1},
+			{name: "all up", up: true, sinceHour: 1},
+			{name: "alone", sinceHour: 6, minutesDown: 1},
+			{name: "one up", up: true, sinceHour: 2},
+			{name: "others", up: true, sinceHour: 8},
+			{name: "own", up: true, sinceHour: 4, minutesDown: 1},
 		}
-		if !slices.Equal(got, want) || !first.Regions[0].Known {
-			t.Errorf("got %q, want %q", got, want)
-		}
+		assert.Equal(t, want, got, "states of the regions")
+		assert.True(t, first.Regions[0].Known, "the state of the first region must be known")
+
 		// Visitors don't make the node ask more often, and none gets an old state.
 		s.Service(t.Context())
 		if time.Sleep(servicePause - time.Second); s.state.Load() != first {
@@ -184,9 +195,10 @@ func TestRecordsOfOtherNodesCountOnThePage(t *testing.T) {
 			seen: map[string][]Record{"left": open(t, dir).Since("")},
 		}
 		regions := s.present().Regions
-		if len(s.seen["left"]) != 2 || len(regions) != 1 || regions[0].Known || regions[0].Days[Days-1].Down != 1 {
-			t.Errorf("got %+v from %d records, want an unknown region with a minute down", regions, len(s.seen["left"]))
-		}
+		assert.Len(t, s.seen["left"], 2, "records of the node that left")
+		require.Len(t, regions, 1, "regions")
+		assert.False(t, regions[0].Known, "the region's present state must be unknown")
+		assert.Equal(t, 1, regions[0].Days[Days-1].Down, "minutes down today")
 	})
 }
 
