@@ -3,6 +3,8 @@ package welcome
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestText(t *testing.T) {
@@ -30,9 +32,8 @@ func TestText(t *testing.T) {
 	for name, tt := range tests {
 		text := strings.Join(strings.Fields(tt.node.Text()), " ")
 		for _, want := range tt.want {
-			if !strings.Contains(text, want) || strings.Contains(text, tt.not) {
-				t.Errorf("%s: want %q, and not %q, in: %s", name, want, tt.not, text)
-			}
+			assert.Contains(t, text, want, name)
 		}
+		assert.NotContains(t, text, tt.not, name)
 	}
 }
