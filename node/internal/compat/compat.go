@@ -23,9 +23,11 @@ const file = "testdata/offered.txt"
 func Keep(t *testing.T, now []string) {
 	t.Helper()
 	data, err := os.ReadFile(file)
-	if err != nil && !(*release && os.IsNotExist(err)) {
-		t.Fatal(err)
+	isFirstRelease := *release && os.IsNotExist(err)
+	if !isFirstRelease {
+		require.NoError(t, err)
 	}
+
 	promised := strings.FieldsFunc(string(data), func(r rune) bool { return r == '\n' })
 	for _, line := range promised {
 		if !slices.Contains(now, line) {
