@@ -137,7 +137,7 @@ func TestStoredFiltersKeepTheirMeaning(t *testing.T) {
 // longAgo ends the exclusions of these tests, so that they don't change the figures of other entrances.
 const longAgo = "2001-01-01"
 
-// filterNode has 1, 2, 4 and 8 downloads of four kinds in the last week, so that a sum tells which were selected.
+// filterNode is a node with 1, 2, 4 and 8 downloads of four kinds in the last week, so that a sum identifies the selected kinds.
 type filterNode struct {
 	*testNode
 	browser   *browser

@@ -252,7 +252,7 @@ func (n *testNode) catchUp(other *testNode) {
 	require.NoError(n.t, n.publisher.Wait(n.t.Context(), other.cluster.View().Version()))
 }
 
-// token creates a user's token with the given scopes, or with all if there are none.
+// token creates a user's token with the given scopes, or with all scopes if the list is empty.
 func (n *testNode) token(user, scopes string) string {
 	n.t.Helper()
 	return n.post("/v1/tokens", `{"name":"x","user":"`+user+`","scopes":[`+scopes+`]}`).Secret

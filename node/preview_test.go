@@ -90,7 +90,7 @@ func TestPendingDomainIsPreviewedOnlyForItsOwner(t *testing.T) {
 		assert.Equal(t, tt.want, result{p.Owner, p.Route, p.Answer.Status, p.Answer.Location}, "%s: preview of %s", name, tt.url)
 	}
 
-	// Events are stored in their order, so those of previews would be there before this one.
+	// Events are stored in order. If a preview had recorded an event, it would be stored before this download.
 	n.get("acme.gateway.gateway.test", "/kite/9.0.tgz").expect(t, http.StatusFound, "")
 	awaitText(t, "v\n9.0\n", n.selects("select string_agg(coalesce(version, 'none')) as v from events"))
 }

@@ -215,7 +215,7 @@ func (b apiBody) formats() string {
 	return strings.Join(formats, ", ")
 }
 
-// fieldRows returns the fields of an object, and those of unnamed objects in it.
+// fieldRows returns a table row for each field of an object, including the fields of unnamed objects inside it.
 func (s apiSchema) fieldRows(prefix string) (rows [][]string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
 		field := s.Properties[name]
@@ -267,7 +267,7 @@ func (s apiSchema) meaning(description string) string {
 	)
 }
 
-// jsonTexts returns a JSON value, or the values of a list, as text. Null has none.
+// jsonTexts returns a JSON value, or the values of a list, as text. For null, it returns no texts.
 func jsonTexts(value any) (list []string) {
 	switch value := value.(type) {
 	case nil:

@@ -123,7 +123,7 @@ func metricsPage(t *testing.T, registry *prometheus.Registry) *reference.Page {
 // metricDescription matches the only form in which the library shows a description.
 var metricDescription = regexp.MustCompile(`fqName: "(tallygate_\w+)", help: ("(?:[^"\\]|\\.)*").*constLabels: \{(\w*).*variableLabels: \{([^}]*)\}`)
 
-// metricRows returns the table's row of each metric by name, also of those without a value.
+// metricRows returns the table's row of each metric by name, including metrics that have no value.
 func metricRows(t *testing.T, registry *prometheus.Registry) map[string][]string {
 	t.Helper()
 	families, err := registry.Gather()

@@ -25,12 +25,12 @@ import (
 	"github.com/tallygate/tallygate/node/config"
 )
 
-// A wiring is a setting with an unusual value, and its effect. A setting can have several.
+// A wiring is a setting with an unusual value, and its effect. A setting can have several wirings.
 type wiring struct {
 	on      *testNode // gets the value
 	setting string    // name of a flag or an environment variable
 	value   string
-	look    func() string // at the nodes from outside; repeated until the text contains want
+	look    func() string // observes the nodes from outside; repeated until the text contains want
 	want    string
 }
 
@@ -451,7 +451,7 @@ func (w *world) files(dir string) func() string {
 	}
 }
 
-// content returns a function that reads a file. It returns nothing if there is none.
+// content returns a function that reads a file. The function returns "" if the file can't be read.
 func content(path string) func() string {
 	return func() string {
 		text, _ := os.ReadFile(path)

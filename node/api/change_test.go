@@ -475,7 +475,7 @@ func TestTimesOfTokens(t *testing.T) {
 	require.NotNil(t, got.LastUsed, "LastUsed")
 	assert.WithinDuration(t, used, time.Time(*got.LastUsed), 0, "LastUsed")
 
-	// A token that a person creates ends with no other.
+	// A token that is created in a session has no parent token whose deletion would revoke it.
 	ann := env.signIn("ann")
 	env.api.opts.Identify = func(*http.Request) access.Identity { return ann }
 	id := env.as("", "POST", "/v1/users/ann/tokens", `{"name":"ci","scopes":["sql"]}`).expect(t, 201, `"name":"ci","scopes":["sql"]`, "!expires_at", "!last_used_at").field(t, "id")

@@ -143,7 +143,7 @@ func TestEditClaimsNewDomains(t *testing.T) {
 	assert.Equal(t, "session-bob", entry.Actor.SessionID, "Actor.SessionID")
 	assert.Equal(t, "request", entry.Actor.RequestID, "Actor.RequestID")
 
-	// The claims that are added have no number among the caller's operations.
+	// An error's index counts only the caller's operations, not the claims that the editor adds.
 	wrong := filePackage("acme", "one.acme.dev", "two.acme.dev")
 	wrong.ID, wrong.Name, wrong.Routes = "wrong", "", nil
 	err = editor.Refused(env.signIn("bob"), deleted(catalog.KindPixel, "pixel")(nil), catalog.Op{Package: wrong})

@@ -231,7 +231,7 @@ type response struct {
 	request string
 }
 
-// expect checks the status, and that the body has all parts, except those that begin with "!".
+// expect checks the status, and that the body contains each part. A part that begins with "!" must be absent instead.
 func (a response) expect(tb testing.TB, status int, parts ...string) response {
 	tb.Helper()
 	body := a.Body.String()

@@ -31,7 +31,7 @@ func (s storedRows) NetworkOwners(context.Context, []uint32) (map[uint32][]strin
 	return s.networks, s.err
 }
 
-// warns checks that the warnings have all parts, and none of those that begin with "!".
+// warns checks that the warnings contain each part. A part that begins with "!" must be absent instead.
 func (a response) warns(t *testing.T, parts ...string) {
 	t.Helper()
 	text := strings.Join(a.Header().Values("Warning"), "\n")

@@ -196,7 +196,7 @@ func (g *entrances) exportedEntries(t *testing.T) string {
 	return entries
 }
 
-// fill returns the path and the fields of the form, with those that its page provides.
+// fill returns the path and the fields of the form. Fields that the case doesn't set keep the page's values.
 func (g *entrances) fill(t *testing.T, c effectsCase) (path string, fields url.Values) {
 	path, query, _ := strings.Cut(g.numbered(c.form), " ")
 	typed, err := url.ParseQuery(query)

@@ -84,7 +84,7 @@ func TestChangesOfAPackageAtEveryEntrance(t *testing.T) {
 					t.Errorf("got warnings of %q, want %q", got, want)
 				}
 
-				// The result is that of the file, except for a name that was kept.
+				// Applying the same change as a file then changes nothing, unless the file's defaults end an address that was kept.
 				if entrance != "file" && c.endsInFile != "" {
 					expectText(t, g.byFile(t, c), c.endsInFile+" no longer serves")
 				} else {

@@ -42,7 +42,8 @@ func testPlan(t testing.TB) (*Plan, string) {
 	return p, text.String()
 }
 
-// runScript runs a script on a machine whose tallygate consists of some commands, or that has none.
+// runScript runs the script text with a fake tallygate that runs the shell commands in program. If program is empty,
+// tallygate isn't installed.
 func runScript(t *testing.T, text, program string) (string, error) {
 	t.Helper()
 	dir := t.TempDir()

@@ -92,7 +92,7 @@ func (f *fixture) do(h http.Handler, method, target, body string, headers ...str
 	return w
 }
 
-// expect sends a request to the socket. It fails unless the response has the status, and all that is wanted.
+// expect sends a request to the socket. It fails unless the response has the status, and its body contains each wanted text.
 func (f *fixture) expect(method, target, body string, status int, wanted ...string) string {
 	f.t.Helper()
 	w := f.do(f.api.Local(), method, target, body)

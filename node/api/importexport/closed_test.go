@@ -19,7 +19,7 @@ func TestNoFormatAddsToASealedMonth(t *testing.T) {
 		"log":   {"", `198.51.100.4 - - [%[1]s] "GET /dl/1.tgz HTTP/1.1" 200 1 "-" "curl/8"`, "02/Jan/2006:15:04:05 -0700"},
 	}
 
-	// Months are those of UTC, whatever the zone of a line.
+	// Months begin and end in UTC, even if a line uses another time zone.
 	first := time.Date(2015, time.May, 1, 0, 0, 0, 0, time.UTC).In(time.FixedZone("", -5*3600))
 	next := time.Date(2015, time.June, 1, 0, 0, 0, 0, time.UTC).In(first.Location())
 

@@ -322,7 +322,7 @@ func TestTheLastLineWithAUniqueIDStaysIfAFileIsRepeated(t *testing.T) {
 		assert.EqualValues(t, 1, i.Summary.LeftOut[imports.Repeated], "repeated lines in the summary")
 	}
 
-	env.undo("acme", i) // it has brought nothing
+	env.undo("acme", i) // the second import added no events
 	env.expectCounted(1)
 }
 

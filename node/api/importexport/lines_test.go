@@ -94,7 +94,7 @@ func TestFormatDetection(t *testing.T) {
 	assert.Contains(t, i.Errors[0].Message, "save the file as UTF-8", "table in undeclared Windows-1252: error")
 }
 
-// tableWarnings are those about each table without Tallygate's own columns.
+// tableWarnings are the warnings that every table gets if it lacks Tallygate's own columns.
 const tableWarnings = "0 " + lacksOwnColumns + "\n"
 
 func TestWarningsAboutTableValues(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// script returns a helper that runs a shell script. $0.runs has a line for each run.
+// script returns a helper that runs a shell script. Each run appends a line to the file $0.runs.
 func script(t *testing.T, text string) *Helper {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "docker-credential-test")

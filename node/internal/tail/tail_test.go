@@ -112,7 +112,7 @@ func TestTruncatedLogsContinueInTheirCopy(t *testing.T) {
 	require.NoError(t, os.WriteFile(l.path, []byte("longer\nthan\nbefore\n"), 0o600))
 	l.expect("2:b 1:longer 2:than 3:before")
 
-	// The server goes on at its old offset.
+	// The server keeps writing at its old offset, so the truncated log begins with zero bytes.
 	require.NoError(t, os.WriteFile(l.path, []byte(strings.Repeat("\x00", 40)+"c\n"), 0o600))
 	if l.expect("1:c"); l.losses != 1 {
 		t.Errorf("got %d reports of a loss, want one for the log without a copy", l.losses)
@@ -127,7 +127,7 @@ func TestLinesComeWithThoseBeforeThemInTheirFile(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "second\n", string(lines.Before), "preceding lines")
 
-	// A copy replaces the log, as with rsync. After the old lines, its own would be taken for further requests.
+	// A copy replaces the log, as with rsync. If the old log's lines preceded the copy, its lines would count as new requests.
 	l.write(".new", "first\nsecond\nthird\n")
 	require.NoError(t, os.Rename(l.path+".new", l.path))
 	lines, err = l.Read(64, 64)
