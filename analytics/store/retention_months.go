@@ -160,12 +160,13 @@ func (s *Store) finalMonths(ctx context.Context, now time.Time) ([]FinalMonth, e
 	return list, nil
 }
 
-// unfinishedMonths returns the months before limit that have rows in the table. It adds all months with a missing
-// file, or with a day whose rollups are missing or younger than expireGrace. The caller holds mu.
+// unfinishedMonths returns the months before limit that have rows in the table. It adds all months with a file that is missing
+// or was marked by [noteErasure], or with a day whose rollups are missing or younger than expireGrace. The caller holds mu.
 func (s *Store) unfinishedMonths(ctx context.Context, limit int64, now time.Time) ([]int64, error) {
 	end, _ := monthBounds(limit)
 	months, err := column[int64](ctx, s.engine.writer, `SELECT DISTINCT (year(day) * 12 + month(day) - 1)::BIGINT FROM (
 		SELECT time::DATE AS day FROM events_raw WHERE time < `+timestamp(end)+` AND owner IS DISTINCT FROM '`+NullOwner+`'
+		UNION ALL SELECT oldest::DATE FROM archive_files JOIN archive_gone USING (file) WHERE row = -1
 		UNION ALL SELECT day FROM unrolled_days
 		UNION ALL SELECT day FROM rolled_days WHERE NOT expired AND built > `+timestamp(now.Add(-expireGrace).UnixMicro())+`)`)
 	if err != nil {

@@ -5,7 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
 )
 
 // openHolding returns a store that holds March to May 2024 in files for an archive, and a time at which they may expire.
@@ -49,4 +53,32 @@ func TestAMonthThatWasRewrittenExpiresOnlyWithItsNewFiles(t *testing.T) {
 
 	require.NoError(t, s.ExpireMonth(t.Context(), rewritten, later))
 	expectRows(t, s, inMarch, "0")
+}
+
+func TestAMonthIsNotFinalWhileItsExpiredRowsHaveErasedValues(t *testing.T) {
+	now := time.Now().UTC()
+	first := time.Date(now.Year(), now.Month()-5, 1, 12, 0, 0, 0, time.UTC)
+	trustedClock := func(now time.Time) (time.Time, error) { return now, nil }
+	s, c := open(t, Options{Retention: now.Sub(first.AddDate(0, 0, 3)), Clock: trustedClock}), newCatalog(t)
+	e := downloadOf("1.0", first)
+	e.Variables = []event.Variable{{Name: "email", Value: "a@b.example"}}
+	mustWrite(t, s, message(1, e, downloadOf("1.0", first.AddDate(0, 0, 27))))
+
+	// The first day expires, but its row stays in the month's file, where the erasure doesn't see it.
+	later := now.Add(26 * time.Hour)
+	repeat(t, s.Roll, later)
+	repeat(t, s.MoveMonth, later)
+	_, err := s.Expire(t.Context(), later)
+	require.NoError(t, err)
+	c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
+	c.tell(s)
+	rejudge(t, s)
+
+	beyondRetention := now.AddDate(0, 2, 0)
+	months, err := s.FinalMonths(t.Context(), beyondRetention)
+	require.NoError(t, err)
+	assert.Empty(t, months, "final months before the rewrite")
+
+	repeat(t, s.MoveMonth, later)
+	expectFinalMonths(t, s, beyondRetention, first.Month())
 }
