@@ -237,6 +237,16 @@ func TestClientAddressHeader(t *testing.T) {
 	}
 }
 
+func TestNPMInstallsShareTheRateLimitOfEvents(t *testing.T) {
+	g := newTestGateway(t, func(o *routing.Options) { o.RateLimiter = collect.NewRateLimiter(1, collect.DefaultLimits().Objects) })
+	for range 2 {
+		send(t, g, "POST", "/collect/app", strings.Repeat(`{"a":1}`, 500), ownHost)
+	}
+
+	res := send(t, g, "POST", "/package-event/install/npm-1", "{}", ownHost)
+	assert.Equal(t, http.StatusTooManyRequests, res.StatusCode, "status")
+}
+
 // The rate limit protects the shared spool from single clients. It doesn't apply to downloads.
 func TestEventRateLimit(t *testing.T) {
 	g := newTestGateway(t, func(o *routing.Options) { o.RateLimiter = collect.NewRateLimiter(1, collect.DefaultLimits().Objects) })

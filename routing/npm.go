@@ -46,6 +46,12 @@ func (g *Gateway) serveNPMInstall(rq *request) {
 		return
 	}
 
+	withinLimit := g.source.Trusted(rq.client.Addr) || g.opts.RateLimiter.Allow(rq.client.Addr, rq.now, 1)
+	if !withinLimit {
+		rq.tooManyEvents()
+		return
+	}
+
 	id, _ := npm.Match(rq.path)
 	in, fault := npm.Read(rq.r, id != "", rq.now)
 	if fault != nil {
