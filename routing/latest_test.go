@@ -98,3 +98,19 @@ func TestLatestInANameIsTheVersionWithoutThePrefixOfItsTag(t *testing.T) {
 		}
 	})
 }
+
+func TestARangeOfAWheelAtLatestGetsTheNewestVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const download, wheel = "https://git.test/acme/rocket/releases/download/", "rocket-1.3-py3-none-any.whl"
+		g := newTestGateway(t, withLatest(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == "/acme/rocket/releases/latest":
+				http.Redirect(w, r, "/acme/rocket/releases/tag/v1.3", http.StatusFound)
+			case r.URL.String() != download+"v1.3/"+wheel:
+				http.NotFound(w, r)
+			}
+		}), withRoutes(t, catalog.Route{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new(download + "v{version}/{file}")}))
+
+		g.expect(t, []exchange{{target: "/dl/latest/" + wheel, headers: []string{"Range: bytes=100000-"}, want: "302 " + download + "v1.3/" + wheel}})
+	})
+}

@@ -64,7 +64,6 @@ var onRoute = []handler{
 	{"short link", isShortLink, (*Gateway).serveLatest, loggedFile},
 	{"Helm index", isHelmIndex, (*Gateway).serveHelmIndex, loggedFile},
 	{"Python page of links", isPythonLinks, (*Gateway).servePythonLinks, loggedFile},
-	{"range of a wheel", isWheelRange, (*Gateway).serveWheelRange, loggedFile},
 	{"latest version", isLatest, (*Gateway).serveLatest, loggedFile},
 	{"redirect", hasOrigin, (*Gateway).redirect, loggedFile},
 	{"update check", isUpdateCheck, (*Gateway).serveUpdateCheck, loggedFile},

@@ -123,21 +123,11 @@ var withPlainPlus = strings.NewReplacer("%2B", "+", "%2b", "+").Replace
 
 // isWheelRange reports whether a request is for a part of a wheel. Installers read its metadata that way.
 func isWheelRange(rq *request) bool {
-	return len(rq.r.Header["Range"]) > 0 && strings.HasSuffix(rq.path, ".whl") && hasOrigin(rq)
+	return len(rq.r.Header["Range"]) > 0 && strings.HasSuffix(rq.path, ".whl")
 }
 
-// serveWheelRange responds with a small part of a wheel. Requests for larger parts are redirected.
-func (g *Gateway) serveWheelRange(rq *request) {
-	location, host, err := g.chooseOrigin(rq)
-	if err != nil {
-		g.notFound(rq)
-		return
-	}
-	if w := rq.withdrawalOf(location); w != nil {
-		rq.refuseWithdrawn(w)
-		return
-	}
-
+// serveWheelRange responds with a small part of the wheel at a location. Requests for larger parts are redirected.
+func (g *Gateway) serveWheelRange(rq *request, location, host string) {
 	rq.w.Header()["Cache-Control"] = noStore
 	rq.status = g.opts.Python.Part(rq.w, rq.r, location)
 	g.recordDownload(rq, location, host)

@@ -13,7 +13,7 @@ import (
 func hasOrigin(rq *request) bool { return rq.match.Origins() > 0 }
 
 // redirect redirects the client to the first of a route's origins that is up, and records it. It
-// only blocks if the route sends the file itself.
+// only blocks if the gateway sends the file itself, or a part of a wheel.
 func (g *Gateway) redirect(rq *request) {
 	if rq.handleCORS() {
 		return
@@ -33,6 +33,10 @@ func (g *Gateway) redirect(rq *request) {
 		return
 	}
 
+	if isWheelRange(rq) {
+		g.serveWheelRange(rq, location, host)
+		return
+	}
 	if rq.wantsFile() {
 		g.serveSmallFile(rq, fileSource{location: location, host: host})
 		return
