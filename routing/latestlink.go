@@ -29,7 +29,7 @@ func (g *Gateway) avoidWithdrawn(rq *request, location string) string {
 func (rq *request) setReleaseOfLatestLink(e *event.Event, file table.File, location string) {
 	rule := rq.match.Rule
 	release := rq.gateway.opts.Releases.VersionBehind(rule.Package, location)
-	if rq.fellBack {
+	if release == "" && rq.fellBack {
 		_, tag, _ := releases.Locate(location)
 		_, release = releases.SplitTag(tag)
 	}

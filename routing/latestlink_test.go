@@ -31,6 +31,7 @@ func TestVersionOfADownloadThroughAHostsLatestLink(t *testing.T) {
 		{name: "another program", file: "helper-0.3.1.tgz", want: "0.3.1"},
 		{name: "a version in the query", file: "data-2.0.zip", query: "?version=2.0", want: "2.0"},
 		{name: "a release of Ubuntu after a withdrawal", file: "rocket-ubuntu-22.04.tgz", withdrawn: withdrawal, want: fallback},
+		{name: "a runtime numbered like a withdrawn release", file: "rocket-py1.2.zip", withdrawn: []catalog.Withdrawal{{Version: "1.2", Reason: "Broken"}}, want: current},
 		{name: "a runtime after a withdrawal", file: "rocket-py3.11-linux.zip", withdrawn: withdrawal, want: fallback},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -42,6 +42,7 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 	if m.Rule.Kind == table.CatchAllRule && !rq.asksForArtifact(e, file) {
 		return w // the manual at /docs/1.4.2/index.html stays available
 	}
+	rq.setReleaseOfLatestLink(e, file, location)
 	w = cmp.Or(w, revision.Withdrawal(p, e.Version))
 
 	// A folder in a path that the client chose: /1.4.2/rocket-cuda12.1.tgz would count as 12.1.
