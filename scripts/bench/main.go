@@ -23,8 +23,8 @@ func main() {
 	pairs := flag.Int("pairs", 0, "number of additional rounds of the part https, for a confidence interval of the comparison with -baseline")
 	events := flag.Int("events", 0, "size of the parts corrections, restore, telemetry and companies (default 500000), and lines of imports (default 1000000)")
 	inputs := flag.String("inputs", "", "write an access log, its catalog and its database of networks to this directory, instead of measuring")
-	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3; 5 in the part https)")
-	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 2s in the part https)")
+	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3)")
+	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 10s in the part https)")
 	caddy := flag.String("caddy", "", "binary of Caddy to compare with")
 	goatcounter := flag.String("goatcounter", "", "binary of GoatCounter to compare with")
 	only := flag.String("only", "", "run only these parts, separated by commas; an unknown name lists all")
@@ -77,10 +77,11 @@ func main() {
 		job:         *job,
 		rounds:      cmp.Or(*rounds, 3),
 		duration:    cmp.Or(*duration, 5*time.Second),
-		// Four servers under four workloads take about three minutes.
+		// Four servers under four workloads take about ten minutes. Shorter rounds would each end in a checkpoint of the
+		// database, which steady load doesn't cause.
 		httpsOptions: httpsOptions{
-			rounds:   cmp.Or(*rounds, 5),
-			duration: cmp.Or(*duration, 2*time.Second),
+			rounds:   cmp.Or(*rounds, 3),
+			duration: cmp.Or(*duration, 10*time.Second),
 			pairs:    *pairs,
 		},
 	}
