@@ -10,7 +10,7 @@ import (
 
 // endingContext ends after it was asked a number of times, so that a test can cancel at each step of the driver.
 type endingContext struct {
-	context.Context //nolint:containedctx // it is one
+	context.Context
 	left            *atomic.Int32
 }
 

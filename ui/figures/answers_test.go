@@ -78,9 +78,8 @@ func (n *slowNode) wantKept(want int) {
 	synctest.Wait()
 	n.kept.mu.Lock()
 	defer n.kept.mu.Unlock()
-	if pages, running := len(n.kept.pages), int(n.running.Load()); pages != want || running != want {
-		n.Errorf("got %d pages and %d running reports, want %d", pages, running, want)
-	}
+	assert.Equal(n, want, len(n.kept.pages), "kept pages")
+	assert.EqualValues(n, want, n.running.Load(), "running reports")
 }
 
 func (n *slowNode) leavingSoon() context.Context {

@@ -16,7 +16,7 @@ var sampleReports = Record(Traffic)
 // Traffic returns the events of [Sample]: 300 days, in which downloads grow by about 40% every four weeks, up to
 // 160 a day. Callers must not change the result.
 var Traffic = sync.OnceValue(func() (events []event.Event) {
-	d := dice{rand.New(rand.NewPCG(1, 2))} //nolint:gosec // each run needs the same events
+	d := dice{rand.New(rand.NewPCG(1, 2))} // each run needs the same events
 	for daysAgo := range 300 {
 		n := int(160 * math.Exp(-float64(daysAgo)/80))
 		for i := range n {
