@@ -147,7 +147,8 @@ func (r *round) loss() string {
 		text.Count(len(r.lost), "file", "files"), slices.Min(r.lost), listFile)
 }
 
-// shortfallOfRestore returns what a restore would lack. The list says nothing about lost files, because they may be put back.
+// shortfallOfRestore returns what a restore would lack, including files that the archive has lost. r.list.Shortfall doesn't
+// record that loss, because an operator may put the files back.
 func (r *round) shortfallOfRestore() status.Shortfall {
 	shortfall := r.list.Shortfall
 	if len(r.lost) > 0 {

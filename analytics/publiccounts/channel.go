@@ -213,8 +213,8 @@ func readNPM(ctx context.Context, c *client, of string, h *History, now time.Tim
 	return nil
 }
 
-// readHomebrew reads the installs of the last 30, 90 and 365 days. The last 30 days always add up to what
-// Homebrew publishes for them; older ones are only filled in where they are unknown.
+// readHomebrew reads the total installs of the last 30, 90 and 365 days, and spreads them over the daily counts in h. It
+// overwrites the last 30 days, so that their sum matches Homebrew's total. It sets older days only if they have no count yet.
 //
 // https://formulae.brew.sh/docs/api/
 func readHomebrew(ctx context.Context, c *client, of string, h *History, now time.Time) error {

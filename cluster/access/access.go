@@ -300,8 +300,8 @@ func (id Identity) Operator() bool {
 	return id.Local || (id.User != nil && id.User.Operator)
 }
 
-// May reports whether the identity has the scope. Sessions and the local socket have all scopes,
-// and a token has those with which it was created.
+// May reports whether the identity has the scope. A token, or a session that was started with a token, has only that token's
+// scopes. Other sessions and the local socket have all scopes.
 func (id Identity) May(s catalog.Scope) bool {
 	if id.Token == nil {
 		return id.Known()

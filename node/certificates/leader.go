@@ -434,7 +434,7 @@ func (i *Issuer) take(ctx context.Context, in nameRequest) error {
 		return errNotLeader
 	}
 
-	// A member received the name from a client, so it isn't trusted.
+	// The other node got this name from a client, so check that the name really needs a certificate.
 	view := i.store.opts.View()
 	at, _, needed := t.due(view, name)
 	if !needed || at.After(i.opts.now()) {

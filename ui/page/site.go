@@ -144,8 +144,8 @@ func (s *Site) SignedIn(h func(http.ResponseWriter, *http.Request, *catalog.User
 	})
 }
 
-// WithScope is [Site.SignedIn] for sessions that have a scope: one that began with a token has
-// only the token's.
+// WithScope is like [Site.SignedIn], but also requires the session to have the given scope. A session that was started with a
+// token has only that token's scopes.
 func (s *Site) WithScope(scope catalog.Scope, h func(http.ResponseWriter, *http.Request, *catalog.User) error) http.Handler {
 	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 		if !s.Access.May(s.Session(r), scope) {

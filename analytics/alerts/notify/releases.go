@@ -179,7 +179,8 @@ func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Pack
 		return nil
 	}
 
-	// News wait until all recipients have room for them. A recipient that fails delays no others.
+	// Announce only as many items as fit in every recipient's queue; the rest wait. Recipients whose last delivery failed
+	// don't count toward this limit, so that they can't delay the others.
 	recipients, _ := s.recipients(view, p, s.list(""))
 	var more error
 	for _, sub := range recipients {

@@ -217,7 +217,8 @@ func (f finding) worded(in Input) Result {
 	return r
 }
 
-// aboutPeople returns the sentence about what people did. than names the earlier period after a percentage, and may be empty.
+// aboutPeople returns the sentence about what people did. The parameter "than" is the name of the earlier period, for the
+// phrase "compared with ...". If it is empty, the phrase is omitted.
 func (f finding) aboutPeople(noun, than string, in Input) string {
 	comparedWith := ""
 	if than != "" {

@@ -24,7 +24,8 @@ const (
 type Rule struct {
 	With With
 
-	// Months is the full length of a period that is a month, a quarter or another part of the calendar, also if it isn't over.
+	// Months is the period's length in calendar months, such as 3 for a quarter, even if the period isn't over yet.
+	// It is 0 for periods that aren't measured in months.
 	Months int
 
 	// Weeks is the distance to the earlier period, if today was added to a number of whole weeks.
