@@ -182,7 +182,7 @@ func TestReportQueryParameters(t *testing.T) {
 		*env.reports = reports{}
 		env.as("cid", "GET", "/v1/reports/acme/"+address+"&pixel=pixel&from=2025-12-31&to=2026-02-28", "").expect(t, http.StatusOK, `"zone":"UTC","months":3`)
 		got := fmt.Sprint(env.reports.asked)
-		assert.Equal(t, want, got, "%s: arguments of the report", address)
+		require.Equal(t, want, got, "%s: arguments of the report", address)
 		assert.Equal(t, "pixel", env.reports.queries[0].PixelID, "%s: selected pixel", address)
 	}
 }

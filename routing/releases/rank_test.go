@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -78,7 +79,7 @@ func TestOtherProductsAreNotVersionsOfThisOne(t *testing.T) {
 		k := Known{List: &List{Releases: slicesx.Map(strings.Fields(tags), func(tag string) Release { return Release{Tag: tag} })}}
 
 		got := slicesx.Join(k.OwnReleases(), " ", func(r *Release) string { return r.Tag })
-		assert.Equal(t, want, got, "%s: own releases", tags)
+		require.Equal(t, want, got, "%s: own releases", tags)
 		assert.Same(t, k.OwnReleases()[0], k.Release("1.2"), "%s: release of version 1.2", tags)
 	}
 }

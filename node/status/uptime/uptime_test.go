@@ -168,7 +168,7 @@ func TestStateOfRegions(t *testing.T) {
 			{name: "others", up: true, sinceHour: 8},
 			{name: "own", up: true, sinceHour: 4, minutesDown: 1},
 		}
-		assert.Equal(t, want, got, "states of the regions")
+		require.Equal(t, want, got, "states of the regions")
 		assert.True(t, first.Regions[0].Known, "the state of the first region must be known")
 
 		// Visitors don't make the node ask more often, and none gets an old state.
