@@ -8,9 +8,9 @@ import (
 	"strconv"
 )
 
-// advertised returns the address at which other nodes reach this one: the configured one, or else
-// the listen address, or else the first that is not loopback. A host without a network gets a
-// loopback address, which is sufficient for a cluster of one.
+// advertised returns the address at which other nodes reach this node. It prefers the configured address, then the listen address,
+// then the machine's first non-loopback address. A host without a network gets a loopback address, which is enough for a cluster
+// of one.
 func advertised(given, listen string) (netip.Addr, error) {
 	if given != "" {
 		a, err := netip.ParseAddr(given)
@@ -43,7 +43,7 @@ func interfaceAddress() (netip.Addr, error) {
 
 	best := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	for _, i := range interfaces {
-		if i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0 { // it may have an anycast address
+		if i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0 { // a loopback interface may carry an anycast address
 			continue
 		}
 

@@ -85,7 +85,7 @@ func (c *Cluster) certifyStranded(in rpc.JoinRequest, node *catalog.Node) (rpc.J
 		return rpc.JoinAnswer{}, false
 	}
 
-	cert, err := c.certify(node, in.CSR) // only voters can
+	cert, err := c.certify(node, in.CSR) // fails unless this node is a voter
 	answer := rpc.JoinAnswer{
 		ClusterID:       key.ClusterID,
 		Certificate:     cert,
@@ -294,7 +294,7 @@ func removedReason(id string) string {
 // correct, or the reason why the node may not join. present reports whether another node is running.
 func decideAdmission(view *catalog.View, in rpc.JoinRequest, key ed25519.PublicKey, present func(id string) bool) (*catalog.Node, *rpc.Error) {
 	known := view.NodeByID(in.NodeID)
-	if known != nil && known.State == catalog.NodeRemoved { // before the name, which may belong to its successor
+	if known != nil && known.State == catalog.NodeRemoved { // check this before the name, which another node may have taken
 		return nil, rpc.Errorf(rpc.CodeRemoved, "%s", removedReason(in.NodeID))
 	}
 

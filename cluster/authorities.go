@@ -34,11 +34,11 @@ func (c *Cluster) sendAuthority(ctx context.Context, a *keys.Authority) error {
 	return nil
 }
 
-// shareRotation sends the authority of the current rotation, if any, to a node that is about to get a vote. The
-// node may replace the only voter that has it. The catalog already lists the node as a voter, so a later
-// rotation includes it from the start.
+// shareRotation sends the new certificate authority of a key rotation in progress to a node that is about to become a voter. This
+// matters because the node may replace the only voter that holds that authority. A rotation that starts later includes the node
+// anyway, because the catalog already lists it as a voter.
 func (c *Cluster) shareRotation(ctx context.Context, id string) error {
-	// A rotation that is starting may have skipped the node, so wait until the catalog shows it.
+	// A rotation that is just starting may have skipped the node, so wait until that rotation is in the catalog.
 	c.rotations.starting.Lock()
 	cl := c.View().Cluster()
 	c.rotations.starting.Unlock()
@@ -97,7 +97,7 @@ func (c *Cluster) completeAuthorities(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// lacksAuthority reports whether this node is a voter without the authority of one of its key's generations.
+// lacksAuthority reports whether this node is a voter that lacks the certificate authority for some generation of the cluster key.
 func (c *Cluster) lacksAuthority() bool {
 	votes := c.raft.group() != nil && c.votes(c.opts.NodeID)
 	return votes && len(c.sealedAuthorities()) < len(c.ring.Key().Generations)

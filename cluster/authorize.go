@@ -59,15 +59,15 @@ func (c *Cluster) checkGossip(m membership.Meta) error {
 	}
 
 	n := view.NodeByName(m.Name)
-	if n != nil && !c.votes(m.ID) { // or else this catalog is outdated
+	if n != nil && !c.votes(m.ID) { // if the sender is a voter, this node's catalog is merely outdated
 		c.nameTaken.Store(true)
 		return fmt.Errorf("node %s has the name %q, which belongs to node %s", m.ID, m.Name, n.ID)
 	}
 	return nil
 }
 
-// votes reports whether a node may belong to the consensus group. While the catalog is older than this
-// node's admission, the voters that the leader named count too: all others may be gone.
+// votes reports whether a node may belong to the consensus group. If the local catalog predates this node's admission, or doesn't
+// list the given node, the voters that the leader named at the admission count too. All voters in an outdated catalog may be gone.
 func (c *Cluster) votes(id string) bool {
 	view := c.View()
 	n := view.NodeByID(id)

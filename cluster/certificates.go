@@ -128,9 +128,9 @@ func (c *Cluster) requestCertificate(ctx context.Context, csr []byte) (out certi
 	return out, err
 }
 
-// signSelf issues this node's certificate itself, which only voters can: the first certificate of
-// the cluster, or one that replaces an expired one. The new one contains no more rights than the
-// old one, so a node that lost its vote while it was off doesn't regain it.
+// signSelf issues this node's own certificate, which only a voter can do. It is used for the cluster's first certificate, and to
+// replace an expired certificate. The replacement grants no more rights than the old certificate, so a node that lost its vote
+// while it was down doesn't regain the vote.
 func (c *Cluster) signSelf() error {
 	csr, err := c.ring.CSR()
 	if err != nil {
@@ -168,7 +168,7 @@ func (c *Cluster) issueCertificate(id string, csr []byte) (certificateAnswer, er
 
 	as := *node
 	group := c.raft.group()
-	if group != nil && !as.Voter { // a future voter needs raft to catch up
+	if group != nil && !as.Voter { // a future voter needs a voter's certificate to catch up through raft
 		as.Voter = slices.ContainsFunc(group.Servers(), func(s consensus.Server) bool { return s.ID == id })
 	}
 

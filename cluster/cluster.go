@@ -66,7 +66,7 @@ type Cluster struct {
 	// Owned by the callbacks of the replica and of raft's state machine (view.go).
 	progress    progress
 	contradicts atomic.Bool // the raft state differs from the served view; the next write repairs that
-	diverged    atomic.Bool // whether contradicts was ever set since the start
+	diverged    atomic.Bool // whether the field "contradicts" has been true at any time since the start
 
 	// Owned by the callbacks of gossip (gossip.go).
 	otherGossip sighting    // of another cluster

@@ -105,8 +105,9 @@ func (s *Store) rebuildMonth(ctx context.Context, c Copies, files []*copiedFile)
 	return nil
 }
 
-// withPositions joins the rows f of files with the store's positions, and isAfterPositions selects the rows to leave out. A row
-// with a unique ID is never left out: it may have replaced an earlier row, and counts only once if its stream delivers it again.
+// withPositions joins the files' rows, aliased f, with the store's stream positions. isAfterPositions then selects the rows to
+// leave out. A row with a unique ID is never left out: it may have replaced an earlier row, and it counts only once even if its
+// stream delivers it again.
 const (
 	withPositions    = ` LEFT JOIN offsets o ON f.incarnation::UUID = o.incarnation`
 	isAfterPositions = `f.unique_id IS NULL AND f.sequence > coalesce(o.sequence, 0)`
@@ -193,7 +194,7 @@ func (s *Store) setAsideCorrections(ctx context.Context) error {
 	return run(ctx, s.engine.writer, statements...)
 }
 
-// positionsOfRows lets each stream continue after its last row.
+// positionsOfRows sets each stream's position to its last stored row, so that reading resumes after that row.
 const positionsOfRows = `INSERT INTO offsets SELECT stream, incarnation, max(sequence), now()::TIMESTAMP
 	FROM (SELECT stream, incarnation, sequence FROM events_all UNION ALL SELECT stream, incarnation, sequence FROM surplus) GROUP BY stream, incarnation`
 

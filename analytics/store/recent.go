@@ -64,8 +64,8 @@ func (s *Store) RecentDays(ctx context.Context) (list []Day, err error) {
 			monthFiles: set,
 		}
 
-		// A write removes its day from rolled_days, so the day hasn't changed since its totals were built. That doesn't hold for a
-		// month with files, because a move takes rows out of the table without rebuilding the totals.
+		// Any write removes its day from rolled_days, so a day that is still listed there hasn't changed since its totals were
+		// built. That doesn't hold for a month with files, because moving rows from the table to a file doesn't rebuild the totals.
 		if built.Valid && !hasFiles[p] {
 			d.Changed = time.UnixMicro(built.Int64)
 		}

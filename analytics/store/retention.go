@@ -77,7 +77,7 @@ func (s *Store) expiryTime(now time.Time) (_ time.Time, ok bool) {
 		return now, false
 	}
 
-	now, doubt := s.opts.Clock(now) // the clock logs its own doubt
+	now, doubt := s.opts.Clock(now) // Clock itself logs why the time may be wrong
 	return now, doubt == nil
 }
 
@@ -179,7 +179,7 @@ func (s *Store) KeptSince(ctx context.Context, now time.Time) (time.Time, error)
 	return first.Time, nil
 }
 
-// DayTotal is the number of events of a day that count, or would without exclusions.
+// DayTotal is the number of a day's counted events, plus the events that would count if they weren't excluded.
 type DayTotal struct {
 	Day     time.Time `json:"day"`
 	Events  int64     `json:"events"`

@@ -99,8 +99,9 @@ func (s *Store) hasArchive() bool {
 	return s.opts.HasArchive
 }
 
-// awaitsArchive reports whether only [Store.ExpireMonth] may delete rows at now. After a start, the archive gets startGrace to
-// call [Store.HoldRows], because it may remember a retention that a restored store doesn't know.
+// awaitsArchive reports whether normal expiry is suspended, so that only [Store.ExpireMonth] may delete rows. After a start, the
+// store waits up to startGrace for the archive to call [Store.HoldRows], because the archive may have a retention setting that a
+// restored store doesn't know about.
 func (s *Store) awaitsArchive(now time.Time) bool {
 	isUndecided := s.hasArchive() && !s.holdDecided.Load() && now.Sub(s.started).Abs() < startGrace
 	return isUndecided || s.holding.Load()

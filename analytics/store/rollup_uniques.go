@@ -16,8 +16,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// group selects unique counts: of all events, of an owner, or of a package. An owner's events
-// without a package belong to a package without an ID.
+// group identifies the events that a unique count covers: all events, an owner's, or a package's. An owner's events that have no
+// package are treated as one package with an empty ID.
 type group struct{ name, owner, packageID string }
 
 // dayGroup is a group on one day.

@@ -73,8 +73,8 @@ func toFile() string {
 // hiveOptions make read_parquet take the owner and the month from the names of folders.
 const hiveOptions = "hive_partitioning = true, hive_types = {'owner': 'VARCHAR', 'month': 'VARCHAR'}"
 
-// checkFolders fails for a directory below a folder such as version=2. With hiveOptions, DuckDB would give every row of a
-// file that value, and has no option to read only the last folders of a path.
+// checkFolders returns an error if the path dir contains a folder named COLUMN=VALUE, such as version=2. With hiveOptions, DuckDB
+// would set that column to that value in every row, and it can't be told to look only at the last folders of a path.
 func checkFolders(dir string) error {
 	addedByReader := []string{"month", "filename", "file_index", "file_row_number"}
 
@@ -193,7 +193,7 @@ func (set *monthFileSet) branchQuery(dir string, files []file) string {
 	return query
 }
 
-// outsideOf returns the condition for the rows in [lo, hi) that aren't on some days.
+// outsideOf returns an SQL condition that excludes the given days. It assumes that the rows are already limited to [lo, hi).
 func outsideOf(days dayRange, lo, hi int64) string {
 	first, end := days.first*microDay, days.end*microDay
 	switch {

@@ -197,8 +197,8 @@ func (c *Control) propose(ctx context.Context, cmd *catalog.Command) error {
 	return result.Err()
 }
 
-// holder returns the user for a new credential. A missing operator is created; the returned
-// operations then have to come first in the command. Other users must exist.
+// holder returns the user who will own a new credential. If the name is [OperatorName] and that user doesn't exist yet, holder
+// also returns the operation that creates the user, which must come first in the command. Any other user must already exist.
 func (c *Control) holder(userName string) (*catalog.User, []catalog.Op, error) {
 	if user := c.catalog.View().UserByName(userName); user != nil {
 		return user, nil, nil
@@ -324,9 +324,8 @@ func (id Identity) Actor(requestID string) catalog.Actor {
 	return a
 }
 
-// Role returns what the identity may do with an owner's objects. Operators act as owners
-// everywhere, users own their own objects, and others have the role of their membership. If it
-// is empty, the owner's existence must not be revealed.
+// Role returns the identity's role for an owner's objects. Operators act as owners everywhere, users own their own objects, and
+// members of an organization have their membership's role. If the role is empty, the caller must not reveal that the owner exists.
 func (id Identity) Role(v *catalog.View, owner string) catalog.Role {
 	switch {
 	case id.Operator():

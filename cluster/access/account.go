@@ -122,7 +122,7 @@ func (c *Control) checkPresent(o own) error {
 	switch {
 	case o.login.Password != "" || !c.expired(o.session.CreatedAt.Add(freshSignIn)):
 		return nil
-	case o.login.Identity == nil: // signing out would lock the user out
+	case o.login.Identity == nil: // without a password or a provider, the user couldn't sign back in
 		return &FieldError{Message: "You signed in more than 15 minutes ago. Open a new sign-in link, then repeat this. An operator creates one with “tallygate user sign-in-link " + o.user.Name + "”."}
 	}
 	return &FieldError{Message: "You signed in more than 15 minutes ago. Sign out and in again, then repeat this."}

@@ -308,7 +308,7 @@ func (c *Control) claims(ctx context.Context, e pendingSignIn, code string) (cla
 		return claims{}, err
 	}
 
-	// The provider accepts a code once, even if the browser has gone.
+	// The provider accepts each code only once, so finish the exchange even if the browser disconnects.
 	ctx = oidc.ClientContext(context.WithoutCancel(ctx), p.opts.Client)
 	token, err := p.exchange(ctx, *config, code, e.Verifier)
 	if err != nil {
@@ -405,7 +405,7 @@ func (c *Control) recognise(ctx context.Context, v Visit, who claims) (Opened, e
 
 	next, version := *login, login.Version
 	next.Identity = &identity
-	// The actor is the node: the link follows from the provider's data, and users may not change it.
+	// Link the provider's account on the node's authority, because users may not change that link themselves.
 	actor := catalog.Actor{Kind: "node", Name: user.Name}
 	if err := c.propose(ctx, c.Command(actor, catalog.Op{Login: &next, IfVersion: &version})); err != nil {
 		return Opened{}, err

@@ -168,14 +168,14 @@ func (h *hasher) verify(ctx context.Context, known bool, stored, password string
 		want = h.dummy
 	}
 	if len(password) > MaxPassword {
-		password = "" // never matches either
+		password = "" // an empty password is rejected below
 	}
 
 	stale = want.cost != h.cost
 	err = h.in(ctx, known, func() {
 		ok = subtle.ConstantTimeCompare(want.of(password), want.sum) == 1
 		if !ok {
-			// Earlier releases stored the byte order mark of a password file.
+			// If a password file began with a byte order mark, earlier releases hashed the mark as part of the password.
 			ok = subtle.ConstantTimeCompare(want.of("\uFEFF"+password), want.sum) == 1
 			stale = stale || ok
 		}

@@ -20,7 +20,7 @@ import (
 type RefusedError struct {
 	Message string // cause and remedy for the user
 
-	cause    error // for operators, with the provider's words; nil if only the user can help
+	cause    error // for operators, including the provider's message; nil if only the user can fix the problem
 	everyone bool  // sign-ins fail for all users until an operator or the provider removes the cause
 }
 
@@ -30,8 +30,8 @@ func (e *RefusedError) Unwrap() error { return e.cause }
 
 func refuse(message string) *RefusedError { return &RefusedError{Message: message} }
 
-// misconfigured returns the error for a cause that concerns all users. The cause is for operators, who
-// also get it on the admin pages.
+// misconfigured returns the error for a problem that affects all users. Users see the message. format and args describe the cause
+// for operators, who also see it on the admin pages.
 func misconfigured(message, format string, args ...any) *RefusedError {
 	return &RefusedError{Message: message + " Ask an operator to check the gateway’s log.", cause: fmt.Errorf(format, args...), everyone: true}
 }
@@ -96,7 +96,7 @@ func discoveryFailed(issuer string, err error) error {
 		"cannot read %s/.well-known/openid-configuration; check --oidc-issuer and whether this node can reach it: %s", strings.TrimSuffix(issuer, "/"), words(err.Error()))
 }
 
-// signInRejected returns the error for a response to the browser (RFC 6749, section 4.1.2.1).
+// signInRejected converts an error that the provider sent back through the browser's redirect (RFC 6749, section 4.1.2.1).
 func signInRejected(code, description string) error {
 	said := words(cmp.Or(description, code))
 	if code = words(code); code != said {
@@ -112,7 +112,7 @@ func signInRejected(code, description string) error {
 	}
 }
 
-// exchangeFailed returns the error for a response to the gateway (RFC 6749, section 5.2).
+// exchangeFailed converts an error from the gateway's token request to the provider (RFC 6749, section 5.2).
 func exchangeFailed(err error) error {
 	var refused *oauth2.RetrieveError
 	if !errors.As(err, &refused) {

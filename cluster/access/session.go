@@ -375,8 +375,8 @@ func nextSecret(key []byte, secret string) string {
 	return sessionPrefix + base64of(mac.Sum(nil))
 }
 
-// postponed pauses rotation if the cluster can't be changed, so that pages don't wait for it. A
-// refusal only means that another request was faster.
+// postponed pauses session rotation if err shows that the catalog can't be changed, so that pages don't keep waiting for rotations
+// that will fail. A [catalog.Refusal] causes no pause: it only means that another request changed the session first.
 func (c *Control) postponed(err error) {
 	var refusal catalog.Refusal
 	if err != nil && !errors.As(err, &refusal) {

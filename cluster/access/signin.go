@@ -106,7 +106,8 @@ func (c *Control) createSession(ctx context.Context, view *catalog.View, user *c
 	return opened, nil
 }
 
-// stillSufficient reports whether credentials that were checked against the login shown still suffice for the login as it is now.
+// stillSufficient reports whether credentials are still enough to sign in. They were checked against the login in "shown"; "now"
+// is the current version of that login.
 func stillSufficient(shown, now *catalog.Login) bool {
 	asksCode := func(l *catalog.Login) bool { return l.Factor != nil && l.Factor.Confirmed }
 	return now.Password == shown.Password && asksCode(now) == asksCode(shown) && (now.Identity != nil || shown.Identity == nil)
@@ -199,7 +200,7 @@ func (c *Control) useCode(view *catalog.View, user *catalog.User, login *catalog
 	left := make([]string, 0, len(factor.Recovery))
 	found := false
 	for _, hash := range factor.Recovery {
-		if hash == Hash(code) { // 80 random bits, so the duration reveals nothing
+		if hash == Hash(code) { // a code has 80 random bits, so the comparison needn't take constant time
 			found = true
 		} else {
 			left = append(left, hash)

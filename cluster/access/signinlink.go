@@ -8,9 +8,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// NewSignInLink creates a one-time secret that signs in the named user without a password or a
-// second factor, so that users can set new ones. A missing operator is created; other users must
-// exist. Errors: [ErrDisabled].
+// NewSignInLink creates a one-time secret that signs in the named user without a password or a second factor, so that the user can
+// replace them. The user [OperatorName] is created if necessary; any other user must already exist. Errors: [ErrDisabled].
 func (c *Control) NewSignInLink(ctx context.Context, actor catalog.Actor, userName string) (secret string, expires time.Time, err error) {
 	user, ops, err := c.holder(userName)
 	if err != nil {

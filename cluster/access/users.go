@@ -64,9 +64,9 @@ var ErrDisabled = errors.New("the user is disabled")
 
 // LoginChange has an operator's changes to how a user signs in. Nil fields stay unchanged.
 type LoginChange struct {
-	Email    *string // by which the identity provider identifies the user, or empty; unlinks the present account there
+	Email    *string // the user's address at the identity provider, or empty; setting it unlinks the provider's account
 	Password *string // ends the user's sessions; the second factor stays
-	Disabled *bool   // ends every session and invitation and refuses the tokens, or lets the user in again
+	Disabled *bool   // true ends all sessions and invitations, and blocks the user's tokens; false enables the user again
 }
 
 // ChangeLogin changes how a user signs in, atomically and on behalf of an operator. Errors:
@@ -112,7 +112,7 @@ func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name str
 	}
 
 	ending := func(view *catalog.View) (ops []catalog.Op) {
-		if in.Password != nil || login.Disabled { // the catalog ends them too, but only if the user had a login
+		if in.Password != nil || login.Disabled { // the catalog ends a disabled user's sessions only if a login already existed
 			ops = endSessions(view, login.ID, "")
 		}
 		if login.Disabled {
@@ -182,12 +182,12 @@ func userOf(view *catalog.View, actor catalog.Actor) string {
 	return ""
 }
 
-// Reset removes a user's password, second factor and identity, and ends every session, token
-// and invitation, for accounts that were taken over. If there is an identity provider, it also removes
-// the e-mail address, with which a stolen account there would be linked again.
+// Reset recovers an account that was taken over. It removes the user's password, second factor and linked identity, and ends every
+// session, token and invitation. If there is an identity provider, it also removes the e-mail address. Otherwise, a stolen account
+// at the provider would be linked again by that address.
 //
-// It returns the secret of a sign-in link. The link is part of the same change, because operators who
-// reset themselves can't make another one. Errors: [ErrNoUser]; [ErrDisabled] after a reset without a link.
+// It returns the secret of a sign-in link. The link is created in the same change, because operators who reset their own account
+// couldn't create a link afterwards. Errors: [ErrNoUser]; [ErrDisabled] if a disabled user was reset, and so got no link.
 func (c *Control) Reset(ctx context.Context, actor catalog.Actor, name string) (secret string, expires time.Time, err error) {
 	op, err := loginOp(c.catalog.View(), name)
 	if err != nil {
@@ -397,7 +397,7 @@ func (c *Control) Join(ctx context.Context, v Visit, secret, name, password stri
 	if i == nil {
 		return Opened{}, ErrUnknownSecret
 	}
-	try.cancel() // a link contains a secret that can't be guessed
+	try.cancel() // the invitation is valid, so this attempt doesn't count as a guess
 
 	user, err := c.invitedUser(view, name)
 	if err != nil {
@@ -473,7 +473,7 @@ func invitationGone(err error) error {
 	return err
 }
 
-// Organizations returns the names of the organizations in which a user has at least a role, sorted.
+// Organizations returns the sorted names of the organizations in which the user has the given role or a higher one.
 func Organizations(view *catalog.View, user *catalog.User, role catalog.Role) (names []string) {
 	for m := range view.MembershipsOfUser(user.ID) {
 		if o := view.OrganizationByID(m.OrganizationID); o != nil && m.Role.Includes(role) {

@@ -77,8 +77,8 @@ func encodeCBOR(v any) ([]byte, error) {
 	return mode.Marshal(v)
 }
 
-// decodeCBOR rejects invalid data. Unknown fields are ignored; if that would be wrong, the format's
-// number increases.
+// decodeCBOR rejects invalid data, but ignores unknown fields. A new field that older versions must not ignore therefore needs a
+// new format number.
 func decodeCBOR(b []byte, v any) error {
 	mode, err := cbor.DecOptions{
 		DupMapKey:        cbor.DupMapKeyEnforcedAPF,
@@ -119,7 +119,7 @@ func writeBlock(w io.Writer, b []byte) error {
 	return err
 }
 
-// readFull fills b. If the input ends before, it is damaged; other errors are returned unchanged.
+// readFull fills b. It returns [ErrDamaged] if the input ends too early, and other errors unchanged.
 func readFull(r io.Reader, b []byte) error {
 	_, err := io.ReadFull(r, b)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

@@ -219,7 +219,7 @@ func (b *Backup) Restore(sealer *keys.Sealer) (*Restored, error) {
 			return nil
 		case *catalog.Secret:
 			if o.Name == catalog.AnnouncedChanges {
-				return nil // the old cluster has announced the changes in the backup
+				return nil // so that changes which the old cluster has announced aren't announced again
 			}
 		case *catalog.DataKey:
 			if next, ok := wrapped[o.ID]; ok {

@@ -82,8 +82,8 @@ func (a *Address) Host() string {
 	return a.Name
 }
 
-// Base returns the base domain in effect on a node. configured is the node's own setting, which the address overrides only if it
-// is [LocalBase]. a may be nil.
+// Base returns the base domain in effect on a node, given the base domain in the node's configuration. The gateway's address takes
+// precedence only if the configured domain is [LocalBase]. The receiver may be nil.
 func (a *Address) Base(configured string) string {
 	if configured == LocalBase && a.Host() != "" {
 		return a.Name
@@ -91,8 +91,8 @@ func (a *Address) Base(configured string) string {
 	return configured
 }
 
-// FormerBases returns the base domains that the address has replaced on a node: the former addresses, and the node's own setting,
-// configured. It returns nil if that setting is still in effect. a may be nil.
+// FormerBases returns the base domains that the address has replaced on a node: the former addresses, and the node's configured
+// base domain. It returns nil if the configured domain is still in effect. The receiver may be nil.
 func (a *Address) FormerBases(configured string) []string {
 	if a.Base(configured) == configured {
 		return nil

@@ -189,7 +189,7 @@ func isAudited(ch Change, actor Actor, before *View) bool {
 	case ch.renamed:
 		return false // recorded in the owner's entry; otherwise a few renames would displace all other entries
 	case ch.Kind == KindDomainCheck, ch.Kind == KindFormerName:
-		return false // the result of a check is recorded as a change of the domain, and a name with its owner
+		return false // the entries for the domain or the owner already record what changed
 	case ch.Kind == KindDeletion, ch.Kind == KindFormerOwner:
 		return false // they follow from other entries
 	case isUpdate && ch.Kind == KindSession:
@@ -495,8 +495,8 @@ func (e *AuditEntry) transferredFrom() string {
 	return was.Owner
 }
 
-// AnnouncedChanges names the secret with the number of the last entry whose important changes were announced.
-// Without it, all entries count as old.
+// AnnouncedChanges is the name of the secret that records the number of the last audit entry that was processed for notifications
+// about important changes. If the secret is missing, all existing entries are treated as already announced.
 const AnnouncedChanges = "announced-changes"
 
 // PublicCounts is the name prefix of the secrets that hold public download counts.

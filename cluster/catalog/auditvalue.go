@@ -35,8 +35,8 @@ func (v *View) ChangesLists(cmd *Command) bool {
 	})
 }
 
-// Changed returns Before and After with only the changed elements of lists, also for an entry that
-// was stored before [AuditListsFormat].
+// Changed returns Before and After with their lists reduced to the changed elements, even if the entry was stored before
+// [AuditListsFormat].
 func (e *AuditEntry) Changed() (before, after string) {
 	if e.Action() != "update" {
 		return e.Before, e.After
@@ -52,8 +52,8 @@ type auditField struct {
 	value []byte
 }
 
-// auditFields returns the fields of an object as JSON, by name, without its secrets and the
-// data that each entry contains. It returns nil if there is no object.
+// auditFields returns an object's fields as JSON, sorted by name, or nil if o is nil. It omits secrets. It also omits the ID, the
+// timestamps and the version, for which an [AuditEntry] has fields of its own.
 func auditFields(o object) []auditField {
 	if o == nil {
 		return nil

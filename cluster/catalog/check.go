@@ -115,7 +115,8 @@ func (c *checker) required(field, s string, limit int) bool {
 
 func (c *checker) id(field, s string) bool { return c.required(field, s, MaxIDBytes) }
 
-// count checks the length of a list. The error message calls its items elements, and ends with remedy.
+// count checks that a list's length n is within the limit. For the error message, "elements" is the plural noun for the list's
+// items, and "remedy" tells the user what to do.
 func (c *checker) count(field string, n, limit int, elements, remedy string) bool {
 	if n > limit {
 		c.fail(field, CodeTooMany, "has %d %s, but the limit is %d; %s", n, elements, limit, remedy)

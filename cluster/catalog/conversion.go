@@ -43,7 +43,7 @@ func (tx *transaction) convert(c *checker, conv *Conversion, ifVersion *uint64) 
 		tx.removeAccess(p.ID)
 	}
 
-	// Events that were recorded under the user's former names belong to the packages.
+	// The user's former names go to the organization, because the events recorded under them belong to its packages.
 	for former := range tx.formerNamesOf(user.ID) {
 		moved := *former
 		moved.OwnerID = conv.OrganizationID

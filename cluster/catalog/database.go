@@ -54,7 +54,8 @@ func (db *database) freeze() {
 	db.editingUses = false
 }
 
-// copyTree copies a tree that is read or branched concurrently. Copy alone modifies the original.
+// copyTree copies a tree that other goroutines may be reading or copying. The tree's Copy method modifies its receiver, so it is
+// called on a shallow copy.
 func copyTree[V any](t *btree.Map[string, V]) *btree.Map[string, V] {
 	own := *t
 	return own.Copy()
@@ -177,7 +178,7 @@ const (
 	byNotes   indexName = "notes"   // owner, then id, of packages with notes
 	byServed  indexName = "served"  // host and image or python project; of a login, issuer and subject
 
-	byExclusion indexName = "exclusion" // ID of an exclusion that a deleted owner has left
+	byExclusion indexName = "exclusion" // ID of an exclusion that was deleted with its owner
 )
 
 // kinds is ordered by dependency: an object refers only to earlier kinds. Snapshots are written in

@@ -41,8 +41,9 @@ func (p *Package) DomainNames() []string {
 	return names
 }
 
-// MeansDefaultHost reports whether a name that someone lists among a package's domains stands for its default host:
-// [DefaultHostWord], or the host's name, also from before the owner or the gateway was renamed. base is the node's setting.
+// MeansDefaultHost reports whether a name in a package's list of domains stands for the package's default host. The name may be
+// [DefaultHostWord], the host's current name, or a name that the host had before the owner or the gateway was renamed. base is the
+// node's configured base domain.
 func (v *View) MeansDefaultHost(p *Package, name, base string) bool {
 	isDomain := v.Claim(p.Owner, name) != nil // the name was claimed while the gateway had another base domain
 	if isDomain || !p.Type.HasHosts() {

@@ -260,8 +260,8 @@ func (c *checker) domainName(field, name string, codes domainErrors) bool {
 	return false
 }
 
-// attach checks that an owner may use a domain name for an object. It returns the string in the
-// claim, to share its memory.
+// attach checks that an owner may use a domain name for an object. It returns the name, using the claim's copy of the string to
+// save memory.
 func (c *checker) attach(field, owner, name string, codes domainErrors) string {
 	if !c.domainName(field, name, codes) {
 		return name

@@ -9,27 +9,27 @@ import (
 // PixelErasureFormat is the format that introduced [Erasure.PixelID].
 const PixelErasureFormat = 9
 
-// Erasure removes a variable from all events of a package or a pixel, stored and new ones, and the parameter of that name from
-// their referrers and pages. It is never changed or deleted, not even with its package, because events may return from a
-// spool, another node or a backup.
+// Erasure removes a variable from all stored and future events of a package or a pixel. It also removes the query parameter of the
+// same name from the events' referrers and pages. An erasure is never changed or deleted, even when its package is deleted,
+// because events may come back from a spool, another node or a backup.
 type Erasure struct {
 	ID        string `json:"id"`
 	PackageID string `json:"package_id"`         // empty for a pixel
 	PixelID   string `json:"pixel_id,omitempty"` // empty for a package
 	Variable  string `json:"variable"`
 
-	// LastOwner is the owner of a package or pixel that was deleted before the erasure. Apply doesn't know such a package, so
-	// [View.NewErasure] sets this and Paths. Since format 8.
+	// LastOwner is the owner of a package or pixel that was deleted before the erasure. Apply can't look up a deleted package, so
+	// [View.NewErasure] sets LastOwner and Paths in advance. Since format 8.
 	LastOwner string `json:"last_owner,omitempty"`
 
 	// Apply sets these fields from the catalog at that moment, so that all nodes erase the same data, however late they do it.
-	CountedAs string   `json:"counted_as,omitempty"` // its entry in [Organization.VariableOverrides]
+	CountedAs string   `json:"counted_as,omitempty"` // the variable's entry in [Organization.VariableOverrides]
 	Paths     []string `json:"paths,omitempty"`      // the incoming paths of routes that may have the variable
 
 	Meta
 }
 
-// NewErasure returns the erasure of a variable from a package, which may be one of [IDs.DeletedPackage].
+// NewErasure returns an erasure of a package's variable. p may be a deleted package from [IDs.DeletedPackage].
 func (v *View) NewErasure(id string, p *Package, variable string) *Erasure {
 	e := &Erasure{ID: id, PackageID: p.ID, Variable: variable}
 	if v.Package(p.ID) == nil {
@@ -39,7 +39,7 @@ func (v *View) NewErasure(id string, p *Package, variable string) *Erasure {
 	return e
 }
 
-// NewPixelErasure returns the erasure of a variable from a pixel, which may be one of [IDs.DeletedPixel].
+// NewPixelErasure returns an erasure of a pixel's variable. px may be a deleted pixel from [IDs.DeletedPixel].
 func (v *View) NewPixelErasure(id string, px *Pixel, variable string) *Erasure {
 	e := &Erasure{ID: id, PixelID: px.ID, Variable: variable}
 	if v.Pixel(px.ID) == nil {

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Exclusions belong to an owner, but events to a package. So a command that gives an owner a package also creates the
-// exclusions that its events need there. They are ordinary operations, which members of an earlier release apply too.
+// Exclusions belong to an owner, but events belong to a package. So a command that gives an owner a package also gives that owner
+// the exclusions that apply to the package's events. It does so with ordinary operations, so that nodes running an earlier release
+// apply them too.
 
 // CoversPackage reports whether the exclusion may select events of a package, provided that the package belongs to the
 // exclusion's owner. An empty ID stands for pixels without a package.
@@ -19,8 +20,9 @@ func (x *Exclusion) CoversPackage(id string) bool {
 	return cmp.Or(x.PackageID, id) == id && included && !slices.Contains(filters["package!"], id)
 }
 
-// CopyFor returns the copy that the new owner of a package gets, without an ID, or nil if it gets none. Reasons,
-// ranges of addresses and the IDs of other packages are private to the old owner.
+// CopyFor returns a copy of the exclusion, without an ID, for a package's new owner. It returns nil if the exclusion doesn't cover
+// the package, or excludes an address range. The copy omits the reason and any package filters: like address ranges, these are
+// private to the old owner.
 func (x *Exclusion) CopyFor(owner, packageID string) *Exclusion {
 	if x.CIDR != "" || !x.CoversPackage(packageID) {
 		return nil

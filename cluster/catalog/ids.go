@@ -94,8 +94,8 @@ func (ids *IDs) Deleted(id string) (owner, name string) {
 	return ids.view.nameToday(d.OwnerID, d.Owner), d.Name
 }
 
-// nameToday returns the name under which reports show an owner, which may be deleted. The argument was is an
-// earlier name of the owner.
+// nameToday returns the name under which reports show an owner. For a deleted owner, it returns the earlier name "was", with
+// [DeletedSuffix] if another owner has taken that name.
 func (v *View) nameToday(ownerID, was string) string {
 	if name, ok := v.ownerNameByID(ownerID); ok {
 		return name
@@ -213,7 +213,7 @@ func (ids *IDs) unused(owner, repository string) string {
 	for n := 0; ; n++ {
 		id := uuid.NewHash(sha256.New(), uuid.Nil, []byte(join(ownerID, repository, strconv.Itoa(n))), 4).String()
 		if ids.view.Package(id) == nil && ids.deleted[id].Kind == "" {
-			return id // otherwise, it was renamed or transferred with its counts
+			return id // an ID can be taken by a package that was renamed or transferred, and kept its counts
 		}
 	}
 }

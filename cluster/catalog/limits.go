@@ -38,8 +38,8 @@ const (
 	MaxSecretNameBytes  = 512
 	MaxSecretBytes      = 256 << 10
 
-	// MaxSealedPasswordBytes allows passwords of 4 KiB, because some registries use tokens as
-	// passwords, and the overhead of encryption.
+	// MaxSealedPasswordBytes leaves room for a password of 4 KiB plus the overhead of encryption. Some registries use long tokens
+	// as passwords.
 	MaxSealedPasswordBytes = 8 << 10
 
 	// MaxRegexpBytes and MaxRegexpSize limit the regular expression of a route: its length, and its

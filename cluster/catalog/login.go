@@ -23,7 +23,7 @@ type Login struct {
 	// and wait for them to sign in. Lower case, unique, may be empty.
 	Email string `json:"email,omitempty"`
 
-	// Disabled ends all sessions and tokens of the user, and prevents new ones.
+	// Disabled ends the user's sessions, and prevents signing in. The user's tokens are kept, but are rejected meanwhile.
 	Disabled bool `json:"disabled,omitempty"`
 
 	// Password is a hash in the PHC string format, with its parameters, or empty if there is no
@@ -40,7 +40,7 @@ type Login struct {
 type Factor struct {
 	Sealed    []byte   `json:"sealed" audit:"secret"`             // the shared secret, encrypted with a data key
 	Confirmed bool     `json:"confirmed"`                         // whether the user has entered a valid code; before that, it isn't required
-	Step      uint64   `json:"step,omitempty"`                    // of the newest used code; it and older ones are rejected
+	Step      uint64   `json:"step,omitempty"`                    // time step of the last code used; codes up to this step are rejected
 	Recovery  []string `json:"recovery,omitempty" audit:"secret"` // SHA-256 of the remaining recovery codes, hex
 }
 

@@ -218,9 +218,9 @@ func (c *checker) mayAppoint(own Role, userID string, from, to Role) {
 	}
 }
 
-// MayAppoint reports whether a user with the role own may change a user's role. An empty role
-// means none. Admins can't change owners or other admins, nor make anyone an owner. All users
-// may lower their own role or leave (self).
+// MayAppoint reports whether an actor whose role is "own" may change a user's role. self is true if the actor is that user, and an
+// empty role means no role. Admins can't change owners or other admins, nor make anyone an owner. All users may lower their own
+// role or leave.
 func MayAppoint(own Role, self bool, from, to Role) bool {
 	return whyNotAppoint(own, self, from, to) == ""
 }

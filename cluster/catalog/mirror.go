@@ -97,8 +97,8 @@ func PlaceOf(client string, locate func(netip.Addr) Place) (*Place, error) {
 	return nil, fmt.Errorf("%s is not a client; use an IP address, a country code such as CN, or a network such as AS64500", quoted(client))
 }
 
-// precision returns how precisely a country, region or network names the place, or 0 if it is
-// elsewhere.
+// precision returns how specifically an element of [Mirror.For] matches the place, or 0 if it doesn't match. From lowest to
+// highest, the order is region, country, autonomous system, company and address range. Narrower ranges rank higher.
 func (p Place) precision(clients string) int {
 	const region, country, system, company, network = 1, 2, 3, 4, 5
 	switch {

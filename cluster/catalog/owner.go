@@ -191,8 +191,8 @@ func (u *User) cascade(tx *transaction, after object) {
 	removeAll(tx, tx.PermissionsOfUser(u.ID))
 }
 
-// cleanUpOwner reserves the name of a deleted organization or user, and deletes the objects that
-// [checker.ownsNothing] allows it to have.
+// cleanUpOwner reserves the name of a deleted organization or user, and deletes its shared links, segments, exclusions and
+// repository keys. These objects don't block the owner's deletion; see [checker.ownsNothing].
 func (tx *transaction) cleanUpOwner(id, name string) {
 	tx.reserveName(name, id)
 
@@ -228,8 +228,8 @@ func (c *checker) operatorOnly(field string, set bool) {
 	}
 }
 
-// owner checks that an owner exists. It returns the string in the owner's object, so that all
-// packages share its memory.
+// owner checks that an owner exists. It returns the name, using the owner's copy of the string so that all packages share its
+// memory.
 func (c *checker) owner(name string) string {
 	shared, ok := c.tx.ownerName(name)
 	if !ok {
@@ -256,8 +256,8 @@ func stillOwns[T object](c *checker, what string, objects iter.Seq[T], name func
 	}
 }
 
-// renameOwner changes the owner's name in all of the owner's objects, and reserves the old one. Its cost is
-// proportional to their number. It does nothing if the names are the same.
+// renameOwner changes the owner's name in all of the owner's objects, and reserves the old name. It takes time proportional to the
+// number of objects. It does nothing if the name is unchanged.
 func (tx *transaction) renameOwner(id, from, to string) {
 	if from == to {
 		return

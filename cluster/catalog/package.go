@@ -103,9 +103,9 @@ func (p *Package) domainIndex(name string) int {
 
 func (p *Package) hasDomain(name string) bool { return p.domainIndex(name) >= 0 }
 
-// servedKeys returns the names under which an image, a Python project or an installer is served: on each domain,
-// and on its default host if it uses that. They are unique. The key of an npm package has its ID instead of a host,
-// because several may have the same name if an operator allows it.
+// servedKeys returns the package's keys in the index [byServed]. Each key combines a host that serves the package with the name of
+// its image, Python project or installer. Keys must be unique, so an npm package's key contains the package's ID instead of a
+// host: an operator may allow several npm packages to share a name.
 func (p *Package) servedKeys() []string {
 	var name string
 	switch {
@@ -180,7 +180,7 @@ func (p *Package) checkServedName(c *checker) {
 		other := get[Package](c.tx.View, byServed, key)
 		if other != nil && other.ID != p.ID {
 			c.fail(field, CodePackageIsConflicting, "package %s already serves the same name on this host", quoted(other.label()))
-			return // a package with the same name conflicts on each host
+			return // report the conflict once, rather than for each host
 		}
 	}
 }
@@ -320,8 +320,8 @@ func (c *checker) unique(field, id string, seen map[string]bool) {
 	seen[id] = true
 }
 
-// onDomain checks that a part of a package is limited to one of the package's domains. It returns
-// the string in the package.
+// onDomain checks that the domain to which a route or file is limited is one of the package's domains. The name may be empty.
+// onDomain returns the name, using the package's copy of the string to save memory.
 func (p *Package) onDomain(c *checker, field, name string) string {
 	if name == "" {
 		return ""

@@ -8,7 +8,7 @@ type PackageFlag struct {
 	Types []PackageType // the types of packages that allow the flag
 	Of    func(*Package) *bool
 
-	// Stays keeps the value if a catalog file lacks the key, because people set it on a page of its own.
+	// Stays means that the flag keeps its value if a catalog file omits the key, because people also set the flag on an admin page.
 	Stays bool
 }
 

@@ -8,9 +8,10 @@ import "slices"
 // KeptFormat is the format that introduced [Kept].
 const KeptFormat = 10
 
-// Kept is what a deleted package gets back when its owner creates it again. The lists have the limits of a package.
+// Kept holds the data that a deleted package regains when its owner creates it again. Its lists have the same length limits as in
+// a [Package].
 type Kept struct {
-	Withdrawn []Withdrawal    `json:"withdrawn,omitempty"` // also undone ones, so that an older file doesn't repeat them
+	Withdrawn []Withdrawal    `json:"withdrawn,omitempty"` // includes undone withdrawals, so that an older file can't reinstate them
 	Confirmed []ConfirmedFile `json:"confirmed,omitempty"`
 	Notes     []Note          `json:"notes,omitempty"`
 }
@@ -31,8 +32,8 @@ func (d *Deletion) keptKey() string {
 	return join(string(d.Type), d.Name, d.ID)
 }
 
-// recordsKept reports whether deletions get [Kept]. That depends on the cluster's record alone, so that members of
-// earlier releases, and replays of their logs, reach the same state.
+// recordsKept reports whether deleting a package saves its [Kept] data. This depends only on [Cluster.Format], so that nodes
+// running earlier releases, and replays of their logs, reach the same state.
 func (v *View) recordsKept() bool {
 	cl := v.Cluster()
 	return cl != nil && cl.Format >= KeptFormat
@@ -104,8 +105,8 @@ func (tx *transaction) returnKept(ops []Op) {
 	}
 }
 
-// addedTo returns a copy of a new package with what was kept. As in any change of a package, its withdrawals add to
-// the earlier ones, and its notes replace them.
+// addedTo returns a copy of a recreated package with the kept data added. As in any update of a package, the new withdrawals are
+// added to the kept withdrawals, while any new notes replace the kept notes.
 func (k *Kept) addedTo(c *checker, created *Package, discardNotes bool) *Package {
 	p := clone(created)
 	if len(p.Notes) == 0 && !discardNotes {

@@ -202,7 +202,7 @@ func (r *auditReader) readMembership(e *AuditEntry) {
 }
 
 func (r *auditReader) readExclusion(e *AuditEntry) {
-	isShortened := strings.Contains(e.Before, `"omitted_bytes":`) // without its query, it would exclude everything
+	isShortened := strings.Contains(e.Before, `"omitted_bytes":`) // an exclusion that lost its query would exclude everything
 	if r.isLast(e) && !isShortened {
 		r.readRemains(e, &Exclusion{ID: e.ID})
 	}

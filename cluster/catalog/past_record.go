@@ -209,8 +209,8 @@ func (tx *transaction) recordNewExclusion(x *Exclusion) {
 	}
 }
 
-// withRepetition returns a copy of the record that notes that creator has repeated one of the record's exclusions as x. It
-// returns the record itself if x repeats no exclusion, or if creator is already noted.
+// withRepetition checks whether the new exclusion x duplicates one of the former owner's exclusions. If so, it returns a copy of f
+// with creator added to that exclusion's RepeatedBy. If not, or if creator is already listed, it returns f itself.
 func (f *FormerOwner) withRepetition(x *Exclusion, creator ownerAt) *FormerOwner {
 	i := slices.IndexFunc(f.Exclusions, func(l leftExclusion) bool { return l.isRepeatedIn(*x) })
 	if i < 0 || slices.ContainsFunc(f.Exclusions[i].RepeatedBy, func(o ownerAt) bool { return o.ID == creator.ID }) {

@@ -104,8 +104,8 @@ func (p *Permission) checkDelete(c *checker) {
 	}
 }
 
-// sharedPackage returns the package for which someone gets a role, or nil. An organization stays the only
-// owner of its packages, because owners can take them away.
+// sharedPackage returns the package for which a role is being granted, or nil if it doesn't exist. It rejects the owner role for
+// an organization's package, because a user with that role could transfer the package out of the organization.
 func (c *checker) sharedPackage(id, field string, role Role) *Package {
 	pkg := c.tx.Package(id)
 	switch {

@@ -19,7 +19,7 @@ const ReleasesFormat = 6
 
 // Limits of a package.
 const (
-	MaxWithdrawals    = 200 // in force; as many undone ones are remembered
+	MaxWithdrawals    = 200 // withdrawals in force; the same number of undone withdrawals is kept in addition
 	MaxWithdrawnTags  = 200 // of one version
 	MaxConfirmedFiles = 500 // the oldest are forgotten
 	MaxAdvisories     = 500
@@ -86,7 +86,7 @@ type Advisory struct {
 type Installer struct {
 	Program string `json:"program,omitempty"` // name of the installed file; default: the package's name
 
-	// Programs are further programs of the archive to install. The list may include the first one.
+	// Programs lists more programs to install from the archive. It may also include Program.
 	Programs []string `json:"programs,omitempty"`
 
 	// Main also serves the scripts at /install.sh and /install.ps1. If Main is nil, an existing installer keeps
@@ -121,8 +121,8 @@ func (p *Package) HasWithdrawals() bool {
 	return slices.ContainsFunc(p.Withdrawn, func(w Withdrawal) bool { return w.UndoneAt.IsZero() })
 }
 
-// Withdrawal returns the withdrawal of exactly this version, or nil. To find the withdrawal that stops a build,
-// use the Go package revision.
+// Withdrawal returns the withdrawal in force for exactly this version, or nil. To match builds of a withdrawn release too, such as
+// 1.2.0-1.el9 for 1.2.0, use revision.Withdrawal.
 func (p *Package) Withdrawal(version string) *Withdrawal {
 	for i := range p.Withdrawn {
 		w := &p.Withdrawn[i]
@@ -133,8 +133,9 @@ func (p *Package) Withdrawal(version string) *Withdrawal {
 	return nil
 }
 
-// Withdraw adds a withdrawal to a copy of a stored package, which is then stored again. If the version is withdrawn
-// already, its reason stays, because pages and messages name who gave it. Withdraw returns the reason that clients get.
+// Withdraw adds a withdrawal to p, which must be a copy of a stored package; the caller then stores the copy. If the version is
+// already withdrawn, the original reason is kept, because pages and messages attribute the reason to its author. Withdraw returns
+// the reason that clients will see.
 func (p *Package) Withdraw(w Withdrawal) (reason string) {
 	if known := p.Withdrawal(w.Version); known != nil {
 		w.Reason = known.Reason
@@ -146,7 +147,7 @@ func (p *Package) Withdraw(w Withdrawal) (reason string) {
 	return w.Reason
 }
 
-// Confirms reports whether a person has accepted a content of a released file.
+// Confirms reports whether a person has accepted the content with the given SHA-256 for a released file.
 func (p *Package) Confirms(version, file, sha256 string) bool {
 	return slices.ContainsFunc(p.Confirmed, func(f ConfirmedFile) bool {
 		return SameVersion(f.Version, version) && f.File == file && f.SHA256 == sha256
@@ -211,7 +212,7 @@ func (c *checker) withdrawals(given []Withdrawal, before *Package) []Withdrawal 
 
 		isOriginal := func(o Withdrawal) bool { return o.Version == w.Version && o.At.Equal(w.At) }
 		if !w.At.IsZero() && slices.ContainsFunc(merged.Withdrawn, isOriginal) {
-			continue // a copy from before it was undone
+			continue // w is a stale copy of a withdrawal that has been undone
 		}
 
 		// A new withdrawal replaces an undone one of its version.

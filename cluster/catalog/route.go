@@ -22,8 +22,8 @@ const (
 	CheckRoute RouteKind = "check"
 )
 
-// For returns the kind of a route with this path, if k is what its author gave: /docs/* without a kind
-// is a catch-all, because a template would only match a literal "*".
+// For returns the effective kind of a route with the given path, where k is the kind that the route's author specified. If k is
+// empty, a path such as /docs/* is a catch-all, because as a template it would match only a literal "*".
 func (k RouteKind) For(path string) RouteKind {
 	if k == "" && strings.HasSuffix(path, "/*") && !strings.ContainsAny(path, "{}") {
 		return CatchAllRoute
@@ -234,7 +234,7 @@ func (c *checker) pathStart(field, path string) bool {
 	case path == "":
 		c.fail(field, CodeIncomingPathIsEmpty, "must not be empty; the shortest path is \"/\"")
 	case !c.text(field, path, MaxURLBytes):
-		// It has reported the error.
+		// c.text has reported the error.
 	case strings.Contains(path, "://"):
 		c.fail(field, CodeIncomingPathNotRelative, "must be a path without scheme and host; the hosts are the package's domains")
 	case path[0] != '/':

@@ -15,7 +15,8 @@ const Safeguards = "safeguards/"
 // SafeguardsFormat is the format that introduced these secrets. An older leader would ignore them, and silently send nothing.
 const SafeguardsFormat = 10
 
-// maxDismissedSteps is far more than there are steps. The catalog doesn't know their names, which releases may add to.
+// maxDismissedSteps is far above the actual number of setup steps. The catalog doesn't check step names against a list, because
+// later releases may add steps.
 const maxDismissedSteps = 32
 
 // Setup records what operators have decided during the first steps. It is in the catalog so that it also holds for nodes that

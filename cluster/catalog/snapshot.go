@@ -90,7 +90,7 @@ func (v *View) snapshotHeader() snapshotHeader {
 	for number, n := range v.counts {
 		restIsNewAndUnused := number >= kindIndex(KindAddress) && slices.Max(v.counts[number:]) == 0
 		if restIsNewAndUnused {
-			break // the same bytes as from releases without these kinds
+			break // keep the snapshot identical to one written by a release without these kinds
 		}
 		header.Counts = append(header.Counts, uint64(n))
 	}
@@ -212,7 +212,7 @@ func isFromNewerVersion(err error) bool {
 // records reads all records and the checksum. The bytes passed to load are overwritten by the next
 // record.
 func (sr *snapshotReader) records(load func(number byte, body []byte) error) error {
-	var newer error // for data of a newer version, if the checksum is correct
+	var newer error // set if a newer version wrote a record; returned only if the checksum is correct
 	for {
 		number, body, err := sr.record()
 		if err != nil {
@@ -257,7 +257,7 @@ func (sr *snapshotReader) verifyChecksum() error {
 
 // record reads a record, or the end.
 func (sr *snapshotReader) record() (number byte, body []byte, err error) {
-	head, err := sr.in.Peek(1 + binary.MaxVarintLen64) // the end and the checksum are longer
+	head, err := sr.in.Peek(1 + binary.MaxVarintLen64) // an intact snapshot has enough bytes left, because the checksum follows
 	switch {
 	case len(head) == 0:
 		return 0, nil, readError(err)
@@ -284,8 +284,8 @@ func (sr *snapshotReader) record() (number byte, body []byte, err error) {
 	return number, all[1+n:], nil
 }
 
-// take reads n bytes, which are valid until the next call, and adds them to the checksum. If the
-// stream ends before, it is damaged; other errors are returned unchanged.
+// take reads n bytes, which are valid until the next call, and adds them to the checksum. It returns [ErrSnapshotDamaged] if the
+// stream ends too early, and other errors unchanged.
 func (sr *snapshotReader) take(n int) ([]byte, error) {
 	if n <= sr.in.Size() {
 		b, err := sr.in.Peek(n)

@@ -329,8 +329,8 @@ func (r remembered) add(a applied) remembered {
 	return remembered{chunks: append(slices.Clone(chunks), full)}
 }
 
-// isRemembered reports whether a command was among the latest at a version. The chunks may contain
-// older ones, which differ between replicas and must be ignored.
+// isRemembered reports whether a command is among the last [RememberedCommands] at the given catalog version. The chunks may also
+// contain older commands, which differ between replicas and must be ignored.
 func isRemembered(a applied, at uint64) bool { return a.version+RememberedCommands > at }
 
 // find returns the version after a command, if it is among the latest.

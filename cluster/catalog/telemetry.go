@@ -39,7 +39,8 @@ type TelemetryChange struct {
 	OptOut         *string
 }
 
-// Apply returns the changed settings for [Package.Telemetry]. They are nil if nothing is set, which nodes of earlier releases can read.
+// Apply returns t with the change applied, as a value for [Package.Telemetry]. It returns nil if no setting remains, so that nodes
+// running earlier releases can still read the package.
 func (c TelemetryChange) Apply(t Telemetry) *Telemetry {
 	t.InstallationID = *cmp.Or(c.InstallationID, &t.InstallationID)
 	t.PublicPage = *cmp.Or(c.PublicPage, &t.PublicPage)

@@ -186,7 +186,8 @@ func (t *transfers) complete() (out []Op, from []int, errs []*Error) {
 	return slices.Insert(out, t.first, steps...), slices.Insert(from, t.first, stepsFrom...), errs
 }
 
-// moveClaim returns the operations that give a claim to its new owner. It replaces a claim of that owner which is unused.
+// moveClaim returns the operations that give a claim to its new owner. If the new owner already has an unused claim on the same
+// domain, that claim is deleted first.
 func (t *transfers) moveClaim(key claimKey) (ops []Op, err *Error) {
 	claim := t.view.Claim(key.owner, key.name)
 	if claim == nil {
@@ -212,9 +213,9 @@ func (t *transfers) moveClaim(key claimKey) (ops []Op, err *Error) {
 	return append(ops, Op{Domain: &moved, IfVersion: &claim.Version}), nil
 }
 
-// detach returns an operation that detaches an object from its domains. Dependent data is
-// removed too, and the object gets temporary names that can't conflict with others. op restores
-// all of it, and is changed to run after the returned operation.
+// detach returns an operation that detaches op's object from its domains, removes the data that depends on those domains, and
+// gives the object temporary names that can't conflict with others. op must run afterwards, and writes the complete object again.
+// detach modifies op for that purpose.
 func (t *transfers) detach(op *Op) Op {
 	// The first operation on the object checks its version.
 	step := Op{IfVersion: op.IfVersion}

@@ -21,15 +21,15 @@ type View struct {
 // Version returns the number of applied commands. Only [View.Renumbered] creates gaps.
 func (v *View) Version() uint64 { return v.version }
 
-// renumberedBy exceeds the number of commands in a cluster's lifetime. With a power of ten, the
-// last digits still show the number.
+// renumberedBy is the amount that [View.Renumbered] adds to the version. It exceeds the number of commands in a cluster's
+// lifetime. It is a power of ten, so that a version's last digits still show the number of applied commands.
 const renumberedBy = 1_000_000_000
 
 // Renumberings returns how often [View.Renumbered] was used on the way to a version.
 func Renumberings(version uint64) uint64 { return version / renumberedBy }
 
-// Renumbered returns the same state with a version that no replica has reached. It is used when
-// a history continues from this state, while some nodes know more of the abandoned one.
+// Renumbered returns the same state with a version that no replica has reached. It is used when a cluster continues from this
+// state although some nodes may have applied later commands, which are being abandoned.
 func (v *View) Renumbered() *View {
 	next := *v
 	next.version += renumberedBy
@@ -75,13 +75,13 @@ func (v *View) Applied(commandID string) (version uint64, ok bool) {
 	return v.remembered.find(commandID, v.version)
 }
 
-// HasOwner reports whether an organization or a user has a name.
+// HasOwner reports whether an organization or a user with the given name exists.
 func (v *View) HasOwner(name string) bool {
 	_, ok := v.ownerName(name)
 	return ok
 }
 
-// ownerName returns the string in the owner's object, so that others can share its memory.
+// ownerName looks up an owner by name, and returns the owner's copy of that string, so that other objects can share its memory.
 func (v *View) ownerName(name string) (string, bool) {
 	if o := v.Organization(name); o != nil {
 		return o.Name, true

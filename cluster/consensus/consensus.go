@@ -247,7 +247,7 @@ func (c *Consensus) start(opts Options) (err error) {
 	defer recoverDamage(f.path, &err)
 
 	trans := opts.Transport
-	if trans == nil { // it reaches only this node
+	if trans == nil { // use an in-memory transport that reaches only this node
 		addr, loopback := raft.NewInmemTransport(raft.ServerAddress(c.id))
 		loopback.Connect(addr, loopback)
 		trans = loopback
@@ -269,7 +269,7 @@ func (c *Consensus) start(opts Options) (err error) {
 		return err
 	}
 
-	if opts.recovering { // from now on, it is the only member
+	if opts.recovering { // after a recovery, this node is the only member
 		err = f.store.SetUint64(keyJoining, 0)
 	} else {
 		c.joining, err = f.joining()
@@ -350,8 +350,8 @@ func (c *Consensus) start(opts Options) (err error) {
 	return nil
 }
 
-// electSelf makes a cluster of one its own leader and replays the log. It doesn't wait for the
-// heartbeat timeout: raft checks it immediately when it becomes shorter.
+// electSelf makes a cluster of one its own leader and replays the log. To avoid waiting for the heartbeat timeout, it briefly
+// shortens the timeout, which makes raft check for a leader immediately.
 func (c *Consensus) electSelf() error {
 	conf := c.raft.ReloadableConfig()
 	shorter := conf
@@ -375,7 +375,7 @@ func (c *Consensus) electSelf() error {
 // within waits for one of raft's futures, which don't support contexts, and translates its error.
 // After ctx has ended, wait continues in the background until Close.
 func (c *Consensus) within(ctx context.Context, wait func() error) error {
-	select { // even if a slot is free
+	select { // check for cancellation first, because the next select might pick a free slot instead
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-c.closing:
@@ -440,11 +440,12 @@ func (c *Consensus) Status() Status {
 }
 
 // Progress returns the index of the last applied entry, and how many bytes of snapshots this member has written and read. While
-// it receives a snapshot, only bytes grows.
+// the member receives a snapshot, only the byte count grows.
 //
-// The index is zero until a new member takes part in elections, so that it gets no vote before: if the leader failed, it would
-// neither elect itself nor vote for others. raft's own index is too early, as it includes entries that the catalog doesn't have
-// yet. While the index is zero, bytes also grows with the catalog.
+// A new member reports index zero until it takes part in elections, so that the leader doesn't make it a voter too early. If the
+// leader then failed, such a voter would neither stand for election nor vote for others. raft's applied index alone doesn't show
+// that the member is ready, because it includes entries that haven't reached the catalog yet. While the index is zero, the
+// catalog's version is added to the byte count, so that progress remains visible.
 func (c *Consensus) Progress() (index, bytes uint64) {
 	bytes = c.files.snapshots.moved.Load()
 	if !c.electing.Load() {

@@ -82,9 +82,9 @@ func (s *stableStore) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-// Set implements [raft.StableStore]. It writes a vote's candidate before its term. raft writes the
-// term first. After a crash between the two, the candidate of an earlier term would have the vote in
-// the new one, whatever its log lacks. In this order, a crash only changes the vote of a term that is over.
+// Set implements [raft.StableStore]. It writes a vote's candidate before the vote's term, reversing raft's order. In raft's order,
+// a crash between the two writes would give the new term's vote to an earlier term's candidate, even if that candidate's log is
+// incomplete. In the reversed order, a crash only changes the vote of a term that is over.
 //
 // raft#661, TestInterruptedVoteGoesToNoEarlierCandidate.
 func (s *stableStore) Set(key, value []byte) error {
@@ -109,8 +109,8 @@ type logStore struct {
 
 	truncated atomic.Bool             // entries were deleted at the end, and their replacements aren't stored yet
 	writing   atomic.Int64            // when the current write started, in Unix nanoseconds, or zero
-	base      atomic.Pointer[entryID] // the end of the snapshot from the start or from the leader, or nil
-	discarded atomic.Uint64           // the last entry that contradicted base, until raft has replaced them; or zero
+	base      atomic.Pointer[entryID] // last entry of the snapshot found at startup or received from the leader, or nil
+	discarded atomic.Uint64           // index of the last entry discarded for contradicting base; zero once raft stores new entries
 }
 
 // DeleteRange implements [raft.LogStore]. When the log is compacted, it keeps all entries after the
@@ -199,9 +199,10 @@ func (l *logStore) installed(snapshot entryID) error {
 	return nil
 }
 
-// GetLog implements [raft.LogStore]. raft remembers the index of its last entry, and rejects the
-// leader's entries up to there if it can't read its own. So discarded entries appear with the term
-// zero, which no leader has. raft then replaces them, and corrects its index.
+// GetLog implements [raft.LogStore]. raft caches the index of its last entry, even after alignLog has discarded entries. Up to
+// that index, raft rejects an entry from the leader if it can't read the local entry to compare with. So for a discarded entry,
+// GetLog returns a placeholder with term zero, which matches no leader's term. raft then replaces the entry, and corrects its
+// cached index.
 //
 // raft#697, TestSnapshotDiscardsALogThatContradictsIt.
 func (l *logStore) GetLog(index uint64, entry *raft.Log) error {
@@ -332,7 +333,8 @@ func (t *transport) install(ctx context.Context, rpc raft.RPC, snapshot entryID)
 		return
 	}
 
-	// After the response, the connection is read for the next request. So the snapshot must have ended.
+	// Once the response is sent, the transport reads the next request from the same connection. So drain the rest of the snapshot
+	// before responding.
 	go func() {
 		<-data.stalled
 		_, _ = io.Copy(io.Discard, rpc.Reader) // after an error, the connection is closed anyway
@@ -377,8 +379,9 @@ func (s *snapshotReader) Read(p []byte) (int, error) {
 	}
 }
 
-// limitCommit lets a request commit only entries that it shows to be the leader's (the raft paper,
-// figure 2). raft commits up to the end of its own log, which may contradict a snapshot.
+// limitCommit caps a request's commit index at the last entry that the request covers, because only entries up to there are known
+// to match the leader's log (the raft paper, figure 2). raft would commit up to the end of the local log, which may contradict a
+// snapshot.
 //
 // raft#697, TestRequestCommitsOnlyTheEntriesThatItCovers.
 func limitCommit(req *raft.AppendEntriesRequest) {
@@ -446,10 +449,13 @@ func (t *transport) Close() error {
 
 var errSilent = errors.New("no voter that could take over responds and has the whole log")
 
-// awaitSuccessor returns the position of the first candidate that accepts the log up to its current end, in a request sent after
-// the call began. raft leaves a transfer in the queue of a voter that doesn't respond. The next transfer to it blocks, and if
-// this node loses the leadership meanwhile, it refuses all changes whenever it leads again. A heartbeat isn't enough, because
-// another goroutine sends it. Errors: errSilent, and any error of awaitResponses.
+// awaitSuccessor waits until a candidate has accepted the whole current log, in a request sent after this call began, and returns
+// that candidate's position in the slice. Errors: errSilent, and any error of awaitResponses.
+//
+// This avoids offering the leadership to a voter that doesn't respond. raft would leave the transfer in that voter's queue, and
+// the next transfer to the same voter would block. If this node lost the leadership meanwhile, it would refuse all changes
+// whenever it led again. An answered heartbeat doesn't show that the queue is moving, because a separate goroutine sends
+// heartbeats.
 //
 // raft#696, TestLeadershipIsNotOfferedToAVoterThatHangs.
 func (c *Consensus) awaitSuccessor(ctx context.Context, candidates []Server) (position int, err error) {

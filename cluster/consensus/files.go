@@ -52,8 +52,8 @@ func Exists(dir string) bool {
 
 func statePath(dir string) string { return filepath.Join(dir, "raft", "state.db") }
 
-// damagedError returns an error with the remedy for nodes that can't get the log from another one.
-// The node would serve the catalog without a log, but the catalog could no longer be changed.
+// damagedError returns [ErrDamaged] with the remedy for a node that can't get the log from another node. The remedy includes a
+// backup and a restore, because a node without its log can serve the catalog but not change it.
 func damagedError(path string, cause any) error {
 	return fmt.Errorf("%w: %s: %v; move %s away and start the node, which then serves its last known catalog; make a `tallygate backup` of it, and create a new cluster from that with `tallygate restore`",
 		ErrDamaged, path, cause, filepath.Dir(path))
@@ -157,8 +157,8 @@ func recoverDamage(path string, err *error) {
 	}
 }
 
-// checkPages reads all pages of the state file before raft uses them, because a fault can still
-// become an error here.
+// checkPages reads all pages of the state file before raft uses them. A damaged file can cause a memory fault, which can be turned
+// into an error here, but would crash the process in one of raft's goroutines.
 func checkPages(path string) error {
 	info, err := os.Stat(path)
 	isEmpty := errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0
@@ -190,8 +190,8 @@ func checkPages(path string) error {
 	})
 }
 
-// checkComplete checks that the log starts at the beginning or continues a snapshot, and that
-// the vote that belongs to them exists.
+// checkComplete checks that the log starts at the beginning or continues a snapshot. If there is a log or a snapshot, it also
+// checks that the state file names its node. Otherwise, the original state file was lost, along with the node's vote.
 func (f *files) checkComplete() error {
 	first, err := f.store.FirstIndex()
 	if err != nil {

@@ -52,7 +52,8 @@ func (p *planner) catalogErrors(plan *Plan) []*catalog.Error {
 	return errs
 }
 
-// reportCatalogError reports an error at its step, which may be nil, unless it only follows from another error.
+// reportCatalogError reports an error at the file position of step s, which may be nil. It skips errors that are merely a
+// consequence of another error.
 func (p *planner) reportCatalogError(e *catalog.Error, s *step, rejected map[claim]bool) {
 	switch {
 	case s == nil:

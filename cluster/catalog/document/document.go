@@ -65,9 +65,9 @@ type User struct {
 	Position Position
 }
 
-// Domain is a desired claim. Its state is [catalog.Asserted], for which any established claim is
-// sufficient, or [catalog.Pending], for which any claim is. If it is empty, the permissions of
-// the user who applies the document decide.
+// Domain is a desired claim on a domain name. The desired state [catalog.Asserted] is satisfied by any established claim, and
+// [catalog.Pending] by any claim at all. If the state is empty, it depends on the permissions of the user who applies the
+// document.
 type Domain struct {
 	catalog.Domain
 	Position Position

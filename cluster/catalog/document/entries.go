@@ -85,8 +85,8 @@ func (e entry) texts(key, field string) []string {
 	return e.Texts(key)
 }
 
-// each reads the mappings in a list whose path in the catalog's object ends with the same key.
-// read gets an entry without a Mapping for elements that are something else, which is reported.
+// each calls read for every element of the list under key. The list must have the same name in the file and in the catalog's
+// object. An element that isn't a mapping is reported as an error, and read receives an entry whose Mapping is nil.
 func (e entry) each(key string, read func(entry)) {
 	for i, n := range e.List(key) {
 		field := e.paths.join(e.field, indexed(key, i))
@@ -368,7 +368,7 @@ func (e entry) image() *catalog.Image {
 	} else {
 		e.Required("backend_registry", "set it to the registry that hosts the image, such as ghcr.io")
 		e.read(img, "backend_registry=registry", "repository_name=repository")
-		if !e.Has("backend_registry") { // otherwise, the catalog's error about it would be reported for the name
+		if !e.Has("backend_registry") { // otherwise, the missing registry would be reported at the key "name"
 			e.pos.Mark("image.registry", ".backend_registry", e.Node.Line, e.Node.Column)
 		}
 	}

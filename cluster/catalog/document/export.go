@@ -116,8 +116,8 @@ type exporter struct {
 	section string // of the last entry
 }
 
-// domains writes claims. A file only distinguishes pending claims from established ones. It leaves out established
-// ones without settings if other entries imply them.
+// domains writes the claims on domains. A file records only whether a claim is pending or established. An established claim
+// without an HSTS setting is omitted if another entry implies it by using the domain.
 func (e *exporter) domains(domains []*catalog.Domain, implied map[claim]bool) {
 	for _, d := range domains {
 		needsNoEntry := d.State.Established() && d.HSTS == 0 && implied[claim{d.Owner, d.Name}]

@@ -21,7 +21,8 @@ func (e entry) flags(k *Package) {
 	}
 }
 
-// keepFlags completes a desired package with the flags that stay if the file leaves them out.
+// keepFlags copies the current value of each flag that the file omits to the desired package, if the flag is marked with
+// [catalog.PackageFlag.Stays].
 func keepFlags(k *Package, current, desired *catalog.Package) {
 	for _, flag := range catalog.PackageFlags {
 		if flag.Stays && k.Type.Allows(flag.Key) && !slices.Contains(k.givenFlags, flag.Key) {

@@ -34,8 +34,8 @@ func (p *planner) orderSteps() []*step {
 	return releaseFirst(out)
 }
 
-// rankSteps sets the rank of each step that has none. For a domain that gets another owner, the old claim is deleted
-// first, and what needs the new one comes late.
+// rankSteps sets the rank of each step that has none. If a domain changes its owner, the old claim must be deleted before the new
+// claim is created, so the steps that need the new claim get one of the late ranks.
 func (p *planner) rankSteps() {
 	reclaimed := p.rankReclaims()
 
@@ -79,7 +79,7 @@ func (p *planner) rankReclaims() map[claim]bool {
 	return reclaimed
 }
 
-// rankOf returns the rank of a step. It is late if it depends on a claim with rankReclaim.
+// rankOf returns the rank of a step. The parameter "late" says whether the step depends on a claim with rankReclaim.
 func rankOf(s *step, late bool) int {
 	op := &s.op
 	switch {

@@ -74,7 +74,7 @@ type Plan struct {
 func (d *Document) Plan(view *catalog.View, opts PlanOptions) (*Plan, []*Problem) {
 	isTruncated := len(d.Problems) > 0 && d.Problems[len(d.Problems)-1].More > 0
 	if isTruncated {
-		return nil, d.Problems // the catalog would repeat those that are left out
+		return nil, d.Problems // validation would report the omitted problems again
 	}
 
 	p := newPlanner(d, view, opts)
@@ -148,8 +148,9 @@ func (p *Plan) Commands(maxOps int, newID func() string) []*catalog.Command {
 	return out
 }
 
-// transferRange returns the first and the last operation of those that transfer objects with their
-// domains. Several of them belong to one operation of the plan.
+// transferRange returns the first and last index in [Plan.completed] of the operations that transfer objects with their domains.
+// It recognizes a transfer by an index that occurs more than once in [Plan.from], because a transfer expands one planned operation
+// into several.
 func transferRange(from []int) (first, last int) {
 	steps := make(map[int]int)
 	for _, i := range from {

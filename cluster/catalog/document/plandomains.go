@@ -108,8 +108,8 @@ func (p *planner) desiredDomain(w *desiredClaim, current *catalog.Domain) catalo
 		return desired
 	}
 
-	// A ready domain is served already, so only an explicit state ends its checks. Otherwise, any file of an
-	// operator would have a certificate ordered before the name points here.
+	// A ready domain is already served, so it changes state only if the file asks for that explicitly. Otherwise, any file that an
+	// operator applies would assert the domain, and a certificate would be ordered before the DNS name points to the gateway.
 	staysReady := current.State == catalog.Ready && w.state == ""
 	suffices := current.State.Established() || staysReady
 

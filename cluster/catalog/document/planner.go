@@ -119,8 +119,8 @@ func (p *planner) report(pos *Position, field, message, fix string) {
 	p.r.Add(&Problem{Line: line, Column: column, Path: path, Message: message, Fix: fix})
 }
 
-// register records the entry for an object, which key identifies. If an earlier entry has the object, it reports that
-// and returns false.
+// register records the position of the entry for the object with the given key. If an earlier entry describes the same object,
+// register reports the duplicate and returns false.
 func (p *planner) register(pos *Position, field, what string, key ...string) (unique bool) {
 	k := what + "\x00" + strings.Join(key, "\x00")
 	if first, ok := p.positions[k]; ok {
@@ -267,8 +267,8 @@ func (p *planner) planUsers() {
 	}
 }
 
-// matches contains the objects in the view that match an entry: by ID, and by what makes it unique
-// otherwise.
+// matches holds the existing objects that match an entry: byID has the entry's ID, and byKey has its unique key, such as owner and
+// name. Either may be nil.
 type matches[T any] struct {
 	kind        catalog.Kind
 	byID, byKey *T
@@ -276,13 +276,13 @@ type matches[T any] struct {
 	key         func(*T) string
 }
 
-// identify returns the existing object of an entry, or nil for a new one. If the file contradicts
-// itself or the view, it reports that and ok is false. id is cleared if it belongs to another
-// object and the entry has a soft ID.
+// identify returns the existing object that an entry describes, or nil if the object is new. If the entry's ID conflicts with the
+// existing object's ID, identify reports an error and ok is false. A soft ID (see [Package.SoftID]) is cleared if it belongs to
+// another entry's object.
 func identify[T any](p *planner, pos *Position, id *string, soft bool, m matches[T]) (current *T, ok bool) {
 	hasOtherID := m.byKey != nil && m.id(m.byKey) != *id
 	if hasOtherID && p.fixedIDs[catalog.Ref{Kind: m.kind, ID: m.id(m.byKey)}] {
-		m.byKey = nil // another entry has its id and renames it
+		m.byKey = nil // another entry refers to this object by ID, and renames it
 	}
 
 	switch {

@@ -102,8 +102,8 @@ func (s *step) fieldOfEntry(field string) string {
 	return field
 }
 
-// keptFor returns a package that contains only the withdrawals and notes that desired gets back from an earlier deletion. The
-// plan shows them, and the file changes them as if the package had never been deleted.
+// keptFor returns the withdrawals and notes that the desired package regains if it was deleted earlier, in an otherwise empty
+// package. The plan shows them, and the file changes them as if the package had never been deleted.
 func (p *planner) keptFor(desired *catalog.Package) *catalog.Package {
 	d := p.ids().View().KeptFor(desired)
 	isOfOtherEntry := d != nil && d.ID != desired.ID && p.fixedIDs[catalog.Ref{Kind: catalog.KindPackage, ID: d.ID}]
@@ -113,7 +113,8 @@ func (p *planner) keptFor(desired *catalog.Package) *catalog.Package {
 	return &catalog.Package{Withdrawn: d.Kept.Withdrawn, Notes: d.Kept.Notes}
 }
 
-// copyFor returns the package of an entry with its owner and default repository. Its routes may be changed.
+// copyFor returns a copy of an entry's package, with the owner and any missing image repository filled in. The caller may modify
+// the copy's routes.
 func copyFor(k *Package, owner string) *catalog.Package {
 	desired := k.Package
 	desired.Owner = owner

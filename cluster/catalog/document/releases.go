@@ -80,7 +80,8 @@ func (e entry) installer(k *Package) {
 	e.Adopt(inner)
 }
 
-// keepReleases completes a desired package with what people have decided on pages.
+// keepReleases merges the current installer, advisories and withdrawals into the desired package, because people also set them on
+// the admin pages.
 func keepReleases(k *Package, current, desired *catalog.Package) {
 	desired.Installer = mergeInstaller(k, current.Installer)
 	desired.Advisories = mergeAdvisories(k.Advisories, current.Advisories)

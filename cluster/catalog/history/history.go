@@ -14,7 +14,7 @@ import (
 type Request struct {
 	Entries []*catalog.AuditEntry // the entries about the subject, newest first
 
-	All         int    // number of its entries, also about other subjects
+	All         int    // total number of the request's entries, including entries about other subjects
 	First, Last uint64 // the numbers of the request's first and last entry
 }
 
@@ -81,17 +81,18 @@ func Domain(name string) Subject {
 	}
 }
 
-// hasDomain reports whether the object in an entry's Before or After has a domain, whose name is in quotes.
+// hasDomain reports whether the JSON object from an entry's Before or After uses a domain. The domain's name must be passed with
+// its JSON quotes.
 func hasDomain(value, quoted string) bool {
 	var object struct{ Domain, Domains json.RawMessage }
 	_ = json.Unmarshal([]byte(value), &object) // written by the catalog; may be empty
 	return string(object.Domain) == quoted || strings.Contains(string(object.Domains), quoted)
 }
 
-// Person selects what a user changed, also with tokens, and the changes of the user's account and roles.
+// Person selects the changes that a user made, in person or with a token, and the changes to the user's account and roles.
 func Person(view *catalog.View, user *catalog.User) Subject {
 	belongs := refersTo(view, "user_id", user.ID)
-	tokens := map[string]bool{} // that were deleted after the entry
+	tokens := map[string]bool{} // IDs of the user's tokens that newer entries mention, including deleted tokens
 
 	return func(e *catalog.AuditEntry) bool {
 		isAccount := e.Kind == catalog.KindUser || e.Kind == catalog.KindLogin
@@ -109,7 +110,8 @@ func Person(view *catalog.View, user *catalog.User) Subject {
 			return t.UserID == user.ID
 		}
 
-		// An organization's part of the log has no tokens, and an earlier user may have had the name.
+		// The token was deleted. An organization's part of the log has no entries about tokens, so also match by the actor's name.
+		// Check the time too, because an earlier user may have had the same name.
 		hasUsersName := e.Actor.Name == user.Name && !e.Time.Before(user.CreatedAt)
 		return tokens[e.Actor.ID] || hasUsersName
 	}
@@ -124,7 +126,7 @@ func refersTo(view *catalog.View, field, id string) Subject {
 
 	return func(e *catalog.AuditEntry) bool {
 		if e.Kind == catalog.KindPackage || e.Kind == catalog.KindSecret {
-			return false // the largest objects refer to neither packages nor users
+			return false // skip these large objects, which never refer to a package or a user
 		}
 
 		ref := catalog.Ref{Kind: e.Kind, ID: e.ID}

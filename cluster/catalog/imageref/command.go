@@ -96,8 +96,8 @@ func operands(rest []string) ([]string, error) {
 	return rest, nil
 }
 
-// parseFlag returns the name of a flag, and whether the word continues after it. Of combined short flags, as in -it,
-// -dp 80:80 and -p80:80, it returns the first that isn't a switch, or else the last.
+// parseFlag returns a flag's name, and whether the same word also contains a value. For combined short flags, as in -it, -dp 80:80
+// and -p80:80, it returns the first flag that isn't listed in switches, or else the last flag.
 func parseFlag(flag string) (name string, hasValue bool) {
 	name, _, hasValue = strings.Cut(flag, "=")
 	if strings.HasPrefix(flag, "--") {

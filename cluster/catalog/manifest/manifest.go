@@ -286,8 +286,8 @@ func bareRegistry(s string) (registry string, plainHTTP bool) {
 	return strings.TrimSuffix(strings.TrimPrefix(s, "https://"), "/"), plainHTTP
 }
 
-// literalPrefix returns the start of a template, up to its first variable, as the name of a
-// package without one: "/files" for "/files/{version}/a".
+// literalPrefix returns the start of a template, up to its first variable: "/files" for "/files/{version}/a". It is used to name
+// packages that the manifest leaves unnamed.
 func literalPrefix(path string) string {
 	before, _, _ := strings.Cut(path, "{")
 	before, _, _ = strings.Cut(before, "?")
