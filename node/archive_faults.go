@@ -90,8 +90,8 @@ func (n *process) mergeRemedy(url string) string {
 }
 
 const (
-	// settingGracePeriod is how long the setting may be unreadable, for example while a new cluster key reaches the nodes, before
-	// that is a problem.
+	// settingGracePeriod is how long the archive setting may be unreadable before a problem is reported. The setting can be
+	// briefly unreadable while a new cluster key reaches the nodes.
 	settingGracePeriod = time.Minute
 	// writerGracePeriod is how long the writer may be down before the archive has certainly missed an update.
 	writerGracePeriod = 20 * time.Minute

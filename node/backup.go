@@ -37,7 +37,8 @@ func (b backups) OpenStatistics(ctx context.Context, earlier *status.EarlierBack
 	return copied, err
 }
 
-// noteHalfBackup records why a backup couldn't have all statistics. The cause is often a full disk, so it is also kept in memory.
+// noteHalfBackup records why a backup couldn't include all statistics. The cause is often a full disk, so the record is also kept
+// in memory.
 func (n *clusterLayer) noteHalfBackup(cause string) {
 	half := status.HalfBackup{Time: time.Now(), Cause: cause}
 	n.halfBackup.Store(&half)
@@ -46,7 +47,7 @@ func (n *clusterLayer) noteHalfBackup(cause string) {
 	}
 }
 
-// lastHalfBackup returns what [clusterLayer.noteHalfBackup] has recorded last, also before a restart.
+// lastHalfBackup returns the latest record of [clusterLayer.noteHalfBackup], even if the node has restarted in the meantime.
 func (n *clusterLayer) lastHalfBackup() status.HalfBackup {
 	if half := n.halfBackup.Load(); half != nil {
 		return *half

@@ -171,7 +171,8 @@ type servedRequest struct {
 	Version uint64 // of the catalog that contains it
 }
 
-// servedHere waits until this node has a new certificate, and returns the one that clients get.
+// servedHere waits until this node has the catalog version with the new certificate, and reports which certificate the node then
+// serves for the domain.
 func (n *listenerLayer) servedHere(ctx context.Context, in servedRequest) (certificates.Served, error) {
 	s := certificates.Served{Node: n.settings.Name}
 	if n.httpsAddress() == "" {

@@ -27,7 +27,7 @@ func (n *clusterLayer) openCluster(origins *origin.Pool, publisher *publish.Publ
 		publisher.Offer(view, changes)
 		watched.Commit(view, changes)
 		if started := n.serving.get(); started != nil {
-			started.namesChanged(changes) // earlier changes can be skipped: the start and the duties check all names
+			started.namesChanged(changes) // changes before the node serves can be skipped: startup and the leader's duties check all names
 		}
 		n.networksChanged(view, changes)
 		n.analytics.Identify(view, changes)

@@ -44,7 +44,7 @@ func (c collected) ID(from *catalog.Collection, repository string) string {
 func (c collected) Withdrawn(from *catalog.Collection, repository string) []catalog.Withdrawal {
 	view := c.catalog.View()
 	if p := view.PackageByName(from.Owner, catalog.Docker, repository); p != nil {
-		return p.Withdrawn // it has come back since the request was routed
+		return p.Withdrawn // the package was created again after the request was routed
 	}
 	if d := view.KeptFor(&catalog.Package{Owner: from.Owner, Type: catalog.Docker, Name: repository}); d != nil {
 		return d.Kept.Withdrawn

@@ -46,7 +46,7 @@ func (n *storageLayer) newExport(events *analytics.Analytics) (*archive.Export, 
 
 // runExport is a duty of the leader.
 func (n *storageLayer) runExport(ctx context.Context, _ uint64) error {
-	defer n.exportErr.Store(nil) // the next leader reports its own
+	defer n.exportErr.Store(nil) // the next leader reports its own export errors
 	return n.export.Run(ctx)
 }
 

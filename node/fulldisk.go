@@ -8,17 +8,19 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 )
 
-// fullBelow is the free space in bytes below which a disk counts as full. Writes that fail leave a little.
+// fullBelow is the free space in bytes below which a disk counts as full. It isn't zero, because a little space remains free when
+// writes begin to fail.
 const fullBelow = 16 << 20
 
 const fullDiskRemedy = "Free some space, or enlarge the disk, but delete none of the node’s own files"
 
-// noSpace matches the errors of a full disk. DuckDB and NATS keep only their text.
+// noSpace matches the error messages of a full disk. DuckDB and NATS pass on only the text of such errors, so errors.Is can't
+// detect them.
 var noSpace = regexp.MustCompile(`(?i)no space left|dis[ck] quota exceeded`)
 
 // diskIsFull reports whether the data directory has no room for more data or files.
 func (n *storageLayer) diskIsFull() bool {
-	// A user's quota doesn't show in the disk's figures.
+	// Check the errors first, because an exceeded user quota doesn't show in the disk's free space.
 	failed := errors.Join(n.analytics.StoreErr(), n.analytics.Ready())
 	if failed != nil && noSpace.MatchString(failed.Error()) {
 		return true
@@ -31,7 +33,8 @@ const cacheReserve = 384 << 20
 
 func (n *storageLayer) diskHasRoomForCaches() bool { return !n.diskHasLessThan(cacheReserve) }
 
-// diskHasLessThan reports whether the data directory is known to lack that many bytes, or room for another file.
+// diskHasLessThan reports whether the data directory's disk is known to have fewer free bytes than given, or no room for another
+// file.
 func (n *storageLayer) diskHasLessThan(bytes uint64) bool {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(n.settings.DataDir, &disk); err != nil {
@@ -49,7 +52,8 @@ func (n *clusterLayer) fullDiskFailure(storeFailed bool) *notify.Failure {
 		return nil
 	}
 
-	// The raft log may have room for an election, but not for a message. The node then leads again after each failure.
+	// The raft log may have room for an election, but not for storing a notification. The node is then reelected after each
+	// failure, although it can't commit anything.
 	leader := n.cluster.Leader()
 	leadsInVain := leader == n.id && (storeFailed || n.cluster.CommitErr() != nil)
 

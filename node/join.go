@@ -92,7 +92,8 @@ func copiedSettings(s *config.Settings) (list []join.Setting) {
 	return list
 }
 
-// ownSettings returns the names of the settings in use that may differ, but whose absence users would notice.
+// ownSettings returns the names of this node's settings that needn't match on other nodes, but that users would miss on a new
+// node.
 func ownSettings(s *config.Settings) (names []string) {
 	for name, used := range map[string]bool{
 		"admin-tls-listen":   s.AdminTLS != nil,

@@ -68,8 +68,8 @@ func (n *listenerLayer) leave(ctx context.Context, force bool) (lost string, err
 	return lost, err
 }
 
-// handOverEvents is called if another node took this one's name while it was away. It returns reason when the
-// other nodes have its events and it has left the cluster, or nil if ctx ends earlier.
+// handOverEvents is called if another node took this node's name while this node was down. Once the other nodes have this node's
+// events and it has left the cluster, handOverEvents returns the error "reason". It returns nil if ctx ends first.
 func (n *listenerLayer) handOverEvents(ctx context.Context, reason error) error {
 	n.logger.Error("this node was replaced; it stops when the other nodes have its events", "reason", reason)
 	for {

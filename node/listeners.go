@@ -30,7 +30,8 @@ func (n *process) newConnLimit() *server.ConnLimit {
 	return connections
 }
 
-// defaultMaxConnections follows the limit of open files, and leaves an eighth of that for stores, peers and origins.
+// defaultMaxConnections derives the connection limit from the limit on open files, and reserves an eighth of the files for stores,
+// peers and origins.
 func defaultMaxConnections() int {
 	const least, most = 64, 1 << 20
 

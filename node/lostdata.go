@@ -46,7 +46,7 @@ func (n *process) checkLostData(ctx context.Context) error {
 		return nil
 	}
 
-	// A first start may claim the archive, and fail later.
+	// The claim may be this node's own: its first start may have claimed the archive and then failed.
 	if datadir.HasNodeID(s.DataDir) {
 		id, err := datadir.NodeID(s.DataDir)
 		if err != nil || id == occupant.Node {
@@ -89,7 +89,8 @@ func restoreAdvice(s *config.Settings, occupant *archive.Occupant) string {
 		return fmt.Sprintf("If the data is lost, you need a backup file, because %v. Restore the file, and start again:%s", occupant.ListErr, fromFile)
 	}
 	if occupant.ListErr == nil && !occupant.HasCatalog {
-		// The file comes first: a supervisor may start the node between the two commands.
+		// Restore the backup file first, because it contains the catalog, and a supervisor may start the node between the two
+		// commands.
 		return "The archive has statistics, but no catalog. If the data is lost, restore a backup file and the archive, and start again:" +
 			fromFile + fromArchive +
 			"\nWithout a backup file, run only the second command, start again, and create your packages. Their reports won't show earlier downloads."
@@ -111,7 +112,7 @@ func pathFlag(flag, path string) string {
 	return " " + flag + " " + shell.Quote(absolute(path))
 }
 
-// absolute returns a path that also works outside the node's working directory, if that is known.
+// absolute returns path as an absolute path, or unchanged if the working directory is unknown.
 func absolute(path string) string {
 	full, _ := filepath.Abs(path) // empty after an error
 	return cmp.Or(full, path)

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// middleware is what a request on a gateway listener passes before it reaches the routes.
+// middleware holds the steps that a request on a gateway listener passes through before it reaches the routes.
 type middleware struct {
 	sources *source.Resolver
 
@@ -67,9 +67,9 @@ func (m *middleware) wrap(routes http.Handler) http.Handler {
 	})
 }
 
-// sandboxPolicy keeps what origins send through the gateway from running scripts, once the admin pages have an
-// address: there, scripts could use the session, and at neighbouring hosts they could set its cookies. The
-// gateway's own pages replace this policy. It is a shared header value; nothing changes it.
+// sandboxPolicy is the Content-Security-Policy that keeps content from origins from running scripts. It applies once the admin
+// pages are served at the gateway's address: scripts on that host could use an admin's session, and scripts on neighbouring hosts
+// could set its cookies. The gateway's own pages replace this policy. All responses share this slice, so it must not be modified.
 var sandboxPolicy = []string{"sandbox allow-downloads"}
 
 // hstsSeconds returns how long browsers must use only HTTPS (RFC 6797, section 6.1) for the host of a request, or 0. The

@@ -45,9 +45,9 @@ type process struct {
 	stack     *lifecycle.Stack // what must be stopped
 	quit      chan struct{}    // closed when the node has left its cluster
 
-	// These two are the only ways from a lower layer to a higher one. Analytics open before the cluster, because
-	// every commit is passed to them, but they call other nodes. The cluster may elect this node, and other nodes
-	// may ask for its state, before it serves.
+	// These two promises are the only way for a lower layer to reach a higher layer. Analytics uses "joined": it opens before the
+	// cluster, because it must see every commit, but it also calls other nodes. The cluster layer uses "serving": this node may be
+	// elected, or be asked for its state, before it serves requests.
 	joined  *promise[cluster.Cluster]
 	serving *promise[adminLayer]
 }
@@ -116,7 +116,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 	notifySystemd(daemon.SdNotifyReady, n.logger)
 	n.welcome(n)
-	// The start needs more memory than serving, up to twice as much with a million packages.
+	// Return unused memory to the system. Starting needs more memory than serving: up to twice as much with a million packages.
 	go debug.FreeOSMemory()
 
 	var refused error

@@ -111,7 +111,8 @@ func (f failures) ofCluster(ctx context.Context) (all []notify.Failure, err erro
 	for _, p := range list {
 		failure := notify.Failure{Key: p.Key(), Since: p.Since, Title: p.Title + ".", Detail: p.Detail()}
 		if p.Check == problems.Backups {
-			// After a week off, the backup is overdue until the archive's first round. So count from when the leader sees it.
+			// If the node was switched off for a week, the backup looks long overdue until the archive's first round ends. So
+			// measure the problem's duration from when the leader first sees it.
 			failure.Since = time.Time{}
 		}
 		all = append(all, failure)

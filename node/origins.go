@@ -86,7 +86,7 @@ func (f fileChecks) Serve(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// copyFromLeader reports whether this node has the leader's results afterwards.
+// copyFromLeader fetches the leader's file checks, and reports whether this node's results are then up to date.
 func (f fileChecks) copyFromLeader(ctx context.Context) bool {
 	leader := f.n.cluster.Leader()
 	switch leader {

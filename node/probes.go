@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/node/status/uptime"
 )
 
-// newProbes returns the prober of all members' gateways, the recorder of each region's availability, which
-// gets its results, and the node's own outages.
+// newProbes returns the prober that checks all members' gateways, the service that records each region's availability from the
+// probe results, and the record of this node's own outages.
 func (n *listenerLayer) newProbes() (prober *probe.Prober, regions *uptime.Service, outages *uptime.Outages, err error) {
 	log, err := uptime.Open(filepath.Join(n.settings.DataDir, "uptime"), n.component("uptime"))
 	if err != nil {

@@ -26,10 +26,10 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// lossShown is how long lost events are a problem.
+// lossShown is how long a loss of events stays in the list of problems.
 const lossShown = time.Hour
 
-// newProblems returns the finder of problems, which asks all nodes through nodes.
+// newProblems returns the finder of problems. The finder uses the parameter "nodes" to query the cluster's members.
 func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finder {
 	finder := problems.New(problems.Options{
 		View:     n.cluster.View,
@@ -161,7 +161,7 @@ func (n *gatewayLayer) gatewayFaults() (faults faultList) {
 
 // eventFaults returns the events that are lost, or missing from this node's reports.
 func (n *clusterLayer) eventFaults(ctx context.Context, recording *status.Recording) (faults faultList) {
-	// While recording is stopped, that fault says more.
+	// Report dropped events only while recording works. A stopped recorder has its own, more informative fault.
 	lastDrop := n.analytics.Recorder().LastDrop()
 	if time.Since(lastDrop) < lossShown && n.analytics.Ready() == nil {
 		dropped := display.Plural(recording.Recorder.Dropped, "event was", "events were")

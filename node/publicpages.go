@@ -54,7 +54,7 @@ func baseServes(base *http.ServeMux, r *http.Request) bool {
 		return page.IsAsset(path)
 	}
 
-	// Asking the mux for every path would cost more than a redirect.
+	// Rule out most paths cheaply first, because a lookup in the mux costs more than serving a redirect.
 	isOfPackage := strings.Contains(path, "-badge/") || strings.HasPrefix(path, page.CollectedDataPath)
 	mayMatch := isOfPackage || path == "/status" || path == probe.Path || path == "/readyz"
 	if !mayMatch {

@@ -115,7 +115,8 @@ func (n *storageLayer) downloadsByVersion(ctx context.Context, p *catalog.Packag
 		return counts, err
 	}
 
-	// The tag of a commit or a date can be withdrawn too, although its pulls may count for a release.
+	// Also count the tags that name a commit or a date. They can be withdrawn too, but the query above may have attributed their
+	// pulls to a release.
 	isBuild := withdraw.Builds(p, slices.Collect(maps.Keys(counts)))
 	rows, err = n.analytics.Reports().Top(ctx, q, report.ByVersion, 1000)
 	for _, row := range rows {
@@ -126,7 +127,8 @@ func (n *storageLayer) downloadsByVersion(ctx context.Context, p *catalog.Packag
 	return counts, err
 }
 
-// downloadedNames returns the charts or packages that were downloaded in some versions, as far as the last year's events are kept.
+// downloadedNames returns the names of the charts or packages that were downloaded in any of the given versions. It searches the
+// events of the last year that haven't expired.
 func (n *storageLayer) downloadedNames(ctx context.Context, p *catalog.Package, versions []string) (names []string, err error) {
 	q := lastDays(p, 365).Where(report.Filter{Dimension: report.ByVersion, Values: versions})
 	rows, _, err := report.TopOfKept(ctx, n.analytics.Reports(), q, report.OfVariable(variables.PackageName), 1000)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// answerDelay is how much later than this node a name server may notice that a gateway serves.
+	// answerDelay is how far a name server may lag behind this node in noticing that a gateway is serving.
 	answerDelay = 5 * time.Second
 
 	// keeperInterval is the time between the checks of a [listenerKeeper].
@@ -100,8 +100,8 @@ func (c cachedAnswers) servedThroughout(m cluster.Member) bool {
 	return stayedAlive && keptResponding
 }
 
-// listenerKeeper is the actor that stores or releases the listeners as other members come and go. A stop decides
-// once more, but a crash can't.
+// listenerKeeper is the actor that stores or releases the listeners as other members come and go. A clean stop makes this decision
+// again, but a crashing node can't, so the decision must always be up to date.
 type listenerKeeper struct{ n *gatewayLayer }
 
 // String returns the actor's name for the supervisor's log.

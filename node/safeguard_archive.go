@@ -21,19 +21,20 @@ import (
 const (
 	pathArchiveState = "/v1/archive/state" // asks a node for its archiveState
 	pathArchiveTest  = "/v1/archive/test"  // asks a node for its probeResult about a bucket
-	pathArchiveProbe = "/v1/archive/probe" // asks only for the failure; earlier releases know no other
+	pathArchiveProbe = "/v1/archive/probe" // like pathArchiveTest, but returns only the failure; for earlier releases
 
 	archiveProbeTimeout = 20 * time.Second
 )
 
-// archiveService checks and tests the catalog's archive, and asks its writer how it works.
+// archiveService returns the service that validates and tests the catalog's archive setting, and gets the archive's status from
+// the node that writes it.
 func (n *adminLayer) archiveService() safeguard.Service[safeguard.Archive] {
 	return archiveSafeguard{n.clusterLayer}
 }
 
 type archiveSafeguard struct{ n *clusterLayer }
 
-// Check implements [safeguard.Service]. The node may be a name or an ID, and is this one by default.
+// Check implements [safeguard.Service]. value.Node may be a node's name or ID, and defaults to this node.
 func (s archiveSafeguard) Check(value safeguard.Archive) (safeguard.Archive, error) {
 	wrong := func(field, message string) (safeguard.Archive, error) {
 		return safeguard.Archive{}, &safeguard.FieldError{Field: field, Message: message}
@@ -71,7 +72,8 @@ func (s archiveSafeguard) Check(value safeguard.Archive) (safeguard.Archive, err
 
 func isOneLine(s string) bool { return s != "" && !strings.ContainsAny(s, "\r\n\x00") }
 
-// Test implements [safeguard.Service]. It runs on the writer, whose network and data directory decide.
+// Test implements [safeguard.Service]. The test runs on the node that will write the archive, because the result depends on that
+// node's network and data directory.
 func (s archiveSafeguard) Test(ctx context.Context, value safeguard.Archive, _ string) error {
 	for _, state := range s.states(ctx) { // any node may become the leader, and export
 		if state.Export != "" && state.Export == bucketOf(value).Place() {

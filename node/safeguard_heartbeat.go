@@ -55,7 +55,7 @@ func (n *adminLayer) findAlarm(ctx context.Context) (string, error) {
 	return found.Alarm(ctx, writer)
 }
 
-// heartbeatService returns what checks, tests and observes the heartbeat's setting.
+// heartbeatService returns the service that validates, tests and monitors the heartbeat's setting.
 func (n *adminLayer) heartbeatService() safeguard.Service[safeguard.Heartbeat] {
 	return heartbeatSafeguard{n}
 }

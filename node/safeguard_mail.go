@@ -40,7 +40,7 @@ func (n *adminLayer) handleMailCalls() {
 	handleLeaderTest(mux, pathMailTest, s.testHere)
 }
 
-// mailService returns what checks, tests and observes the mail setting.
+// mailService returns the service that validates, tests and monitors the mail setting.
 func (n *adminLayer) mailService() safeguard.Service[safeguard.Mail] { return mailSafeguard{n} }
 
 type mailSafeguard struct{ n *adminLayer }
@@ -71,7 +71,8 @@ func (s mailSafeguard) testHere(ctx context.Context, test mailTest) error {
 	return s.n.notify.TestMail(ctx, (*notify.Mail)(server), test.Recipient)
 }
 
-// Status asks all nodes, because each one has its own flags, and sends its users' requests for confirmation.
+// Status combines the mail results of all nodes, because each node has its own flags, and itself sends the confirmation e-mails
+// that its users request.
 func (s mailSafeguard) Status(ctx context.Context) (status safeguard.Status) {
 	members := s.n.cluster.Roster()
 	results := make([]notify.MailResult, len(members))

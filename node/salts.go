@@ -26,7 +26,8 @@ func (n *process) saltHash(month string) (hash []byte, version uint64) {
 	return hash, secret.Version
 }
 
-// setSaltHash stores the hash of a month's salt if its secret still has the version, and deletes old hashes.
+// setSaltHash stores the hash of a month's salt, provided that the month's secret is still at the given version. It also deletes
+// old hashes.
 func (n *storageLayer) setSaltHash(ctx context.Context, month string, hash []byte, version uint64) (err error) {
 	c := n.joined.get()
 	view := c.View()

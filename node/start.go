@@ -244,7 +244,7 @@ func bindListeners(member *clusterLayer) (_ *listenerLayer, err error) {
 	return n, nil
 }
 
-// gatewayLayer is what answers clients, and what the names of the gateway need: DNS checks and certificates.
+// gatewayLayer holds the handlers that answer clients, and the DNS checks and certificates for the gateway's host names.
 type gatewayLayer struct {
 	*listenerLayer
 

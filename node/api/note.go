@@ -29,8 +29,8 @@ func (a *API) notes() {
 		func(o *catalog.Organization) *[]catalog.Note { return &o.Notes })
 }
 
-// notesOf mounts the operations on the notes of packages or organizations, which are a part of these
-// objects and have their ETag.
+// notesOf mounts the operations on the notes of packages or organizations. Notes are stored inside their package or organization,
+// and share its ETag.
 func notesOf[O, T any](a *API, of resource[O, T], base operation, kind string, notes func(*O) *[]catalog.Note) {
 	op := func(method, id, path, summary string) operation {
 		op := base

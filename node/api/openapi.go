@@ -18,7 +18,8 @@ func (a *API) mountDocument() {
 	a.mux.Handle("GET /openapi.yaml", a.documentHandler("application/openapi+yaml", (*huma.OpenAPI).YAML))
 }
 
-// documentHandler serves the document in one format. Its server is the path below which the request has reached the API.
+// documentHandler serves the OpenAPI document in one format. The server URL in the document is the path prefix under which the
+// request reached the API.
 func (a *API) documentHandler(mediaType string, encode func(*huma.OpenAPI) ([]byte, error)) http.HandlerFunc {
 	below := func(path string) func() ([]byte, error) {
 		return sync.OnceValues(func() ([]byte, error) {
@@ -57,7 +58,7 @@ func (a *API) Document() *huma.OpenAPI { return a.huma.OpenAPI() }
 // NeedsToken returns the security requirement of an operation.
 func NeedsToken() []map[string][]string { return []map[string][]string{{securityScheme: {}}} }
 
-// describeProblems gives the errors of an operation outside of /v2/ their form, problem+json.
+// describeProblems documents an operation's error responses as application/problem+json. It skips operations under /v2/.
 func describeProblems(doc *huma.OpenAPI, op *huma.Operation) {
 	if !isProblem(op.Path) {
 		return
@@ -74,7 +75,7 @@ func describeProblems(doc *huma.OpenAPI, op *huma.Operation) {
 	op.Responses["default"] = &huma.Response{Description: "Error", Content: content}
 }
 
-// DescribeFiles returns the content of a response that is a file of one of some media types.
+// DescribeFiles returns the OpenAPI content for a response that is a file with one of the given media types.
 func DescribeFiles(mediaTypes ...string) map[string]*huma.MediaType {
 	content := map[string]*huma.MediaType{}
 	for _, mediaType := range mediaTypes {

@@ -19,7 +19,8 @@ import (
 
 const securityScheme = "token"
 
-// subject is what an operation's path names. The caller's role for it decides who may use the operation.
+// subject is the kind of object that an operation's path names. The caller's role for that object decides whether the caller may
+// use the operation.
 type subject int
 
 const (
@@ -66,7 +67,7 @@ type operation struct {
 	// withoutLeader replaces the usual message if the node can't get the leader's catalog. It may be empty.
 	withoutLeader string
 
-	ours bool // not in the reference
+	ours bool // an addition of Tallygate, which the hosted service's API reference lacks
 }
 
 // complete sets the defaults.
@@ -170,7 +171,7 @@ func (c *Call) Actor() catalog.Actor { return c.Caller.Actor(c.RequestID) }
 // none is the input of operations without parameters, and the output of those without a response body.
 type none struct{}
 
-// register mounts an operation of the public API. Its document comes from In and Out.
+// register mounts an operation of the public API. Its OpenAPI description is derived from the types In and Out.
 func register[In, Out any](a *API, op operation, serve func(*Call, *In) (*Out, error)) {
 	op.complete()
 	a.operations = append(a.operations, op)
@@ -197,8 +198,8 @@ func register[In, Out any](a *API, op operation, serve func(*Call, *In) (*Out, e
 	})
 }
 
-// guard rejects callers who may not use an operation. It runs before the body is read, so that the
-// response doesn't depend on it.
+// guard rejects callers who may not use an operation. It runs before the body is read, so that a rejection doesn't depend on the
+// body.
 func (a *API) guard(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
 	c, err := a.admit(w, r, ctx.Operation().Metadata["operation"].(*operation))
@@ -212,8 +213,8 @@ func (a *API) guard(ctx huma.Context, next func(huma.Context)) {
 	next(huma.WithContext(ctx, context.WithValue(ctx.Context(), callKey{}, c)))
 }
 
-// Handle returns the handler of an operation outside of the public API, which reads and writes
-// bodies itself. Callers need a token with the scope. If operators is set, others are rejected.
+// Handle returns the handler for an operation that isn't part of the public API. The function serve reads and writes the bodies
+// itself. Callers need a token with the given scope. If the parameter "operators" is true, only operators are admitted.
 func (a *API) Handle(operators bool, scope catalog.Scope, serve func(http.ResponseWriter, *Call) error) http.HandlerFunc {
 	op := &operation{subject: nobody, scope: scope}
 	if operators {

@@ -315,8 +315,8 @@ func updatePackage(c *Call, p *catalog.Package, b *PackageChange) ([]catalog.Op,
 	return nil, nil
 }
 
-// PreferPublishedName in the header Prefer keeps the published name of a package that PUT renames. By default, the published name
-// follows the package's name if both were the same, because the request has no other field for it.
+// PreferPublishedName is a value for the Prefer header that keeps a package's published name when PUT renames the package. By
+// default, a published name that equals the package's name is renamed too, because the request has no separate field for it.
 const PreferPublishedName = "published-name=keep"
 
 // isPublishedByName reports whether clients request an image or a Python project by the name of its package.

@@ -54,8 +54,8 @@ type output[T any] struct {
 	Body T
 }
 
-// pageOf returns a page of all items, sorted by their keys, and the key of its last item if there
-// are more.
+// pageOf sorts the items by key, and returns the page that p selects. If more items follow, it also returns the key of the page's
+// last item.
 func pageOf[T any](all iter.Seq[T], key func(T) string, p Paging) (page []T, next string) {
 	for item := range all {
 		if p.After == "" || key(item) > p.After {
@@ -90,7 +90,7 @@ func only[T any](all iter.Seq[T], keep func(T) bool) iter.Seq[T] {
 // no link makes a client send its token over plain HTTP.
 func (a *API) site(r *http.Request, id access.Identity) string {
 	if (id.Local || address.Arrived(r)) && a.opts.Site != nil {
-		return a.opts.Site() // a socket has no host, and a request to the gateway's address no longer has its path
+		return a.opts.Site() // a socket has no host, and the path prefix of a request to the gateway's address was stripped
 	}
 	if u, err := url.Parse(a.opts.AdminURL); err == nil && u.Host != "" &&
 		(strings.EqualFold(r.Host, u.Host) || source.Forwarded(r)) {

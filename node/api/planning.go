@@ -24,8 +24,8 @@ type Planning struct {
 	CommonFormat func() int // may be nil
 }
 
-// Prepare normalizes a document, and returns the options for its plan. It adds the rules that package document can't
-// import, so that files and entries have the same ones.
+// Prepare normalizes a document, and returns the options for planning it. It supplies the rules that package
+// cluster/catalog/document can't import itself, so that whole files and single entries follow the same rules.
 func (p Planning) Prepare(doc *catalogfile.Document) catalogfile.PlanOptions {
 	for _, k := range doc.Packages {
 		if k.Installer != nil {

@@ -112,8 +112,8 @@ func known(field string, d report.Dimension) error {
 	return invalidParameter(field, "contains an unknown dimension: "+strconv.Quote(string(d))+"; valid ones are "+list+", and variable:NAME")
 }
 
-// packageID returns the ID of an owner's package, by ID or unique name, if the caller may see it. field is
-// the parameter that contains it.
+// packageID returns the ID of an owner's package, by ID or unique name, if the caller may see it. field is the name of the request
+// parameter, for error messages.
 func packageID(c *Call, field, named string) (string, error) {
 	id, err := c.filterReader().Packages.ID(named)
 	if err != nil {

@@ -167,7 +167,8 @@ func (a *API) reports() {
 	a.telemetryReports()
 }
 
-// coverage is added to every list of companies. It isn't available for unique sources.
+// coverage returns the share of requests with a known company, which accompanies lists of companies. It returns nil for other
+// dimensions, and for measures that count unique sources.
 func coverage(ctx context.Context, r Reports, q report.Query, by report.Dimension) (*report.Coverage, error) {
 	if by != report.ByCompany || q.Measure.CountsSources() {
 		return nil, nil

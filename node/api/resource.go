@@ -19,8 +19,8 @@ type resource[O, T any] struct {
 	key  func(o *O) string     // returns what lists are sorted by. Default: the ID
 }
 
-// named returns a function that finds an object by its ID in a parameter of the path, if it belongs to the
-// owner that the path names.
+// named returns a function that finds the object whose ID is in the given path parameter. That function returns nil unless the
+// object belongs to the owner that the path names.
 func named[O any](kind catalog.Kind, parameter string) func(c *Call) *O {
 	return func(c *Call) *O {
 		o, ok := c.view.Object(kind, c.PathValue(parameter)).(*O)
@@ -67,8 +67,8 @@ func create[O, T, B any](a *API, r resource[O, T], op operation, build func(c *C
 	})
 }
 
-// createSecret mounts an operation that creates an object with a secret, whose hash is stored. Only this
-// response contains the secret, which reveal adds to it.
+// createSecret mounts an operation that creates an object with a secret, whose hash is stored. The callback reveal adds the secret
+// to the response, which is the only place where the secret is ever shown.
 func createSecret[O, T, B any](a *API, r resource[O, T], op operation, prefix string, build func(c *Call, id, hash string, b *B) (*O, error), reveal func(shown *T, secret string)) {
 	op.method, op.status = http.MethodPost, http.StatusCreated
 	register(a, op, func(c *Call, in *struct{ Body B }) (*output[T], error) {
@@ -161,8 +161,8 @@ func stored[O any](c *Call, ref catalog.Ref, err error) (*O, error) {
 	return o, nil
 }
 
-// inOrder returns the operations of a change: an object can use a domain after it was claimed, and a
-// claim can be deleted after no object uses the domain.
+// inOrder orders the operations of a change: domain claims first, then the main operation, then the rest. An object can use a
+// domain only after it is claimed, and a claim can be deleted only after no object uses the domain.
 func inOrder(main catalog.Op, others []catalog.Op) (ops []catalog.Op) {
 	var after []catalog.Op
 	for _, op := range others {

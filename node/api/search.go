@@ -87,7 +87,7 @@ func visible[O any](c *Call, owner string, all func() iter.Seq[O], of func(owner
 	}
 }
 
-// visiblePackages also returns packages for which the caller has a permission.
+// visiblePackages returns the packages that [visible] selects, and the individual packages that are shared with the caller.
 func (c *Call) visiblePackages(owner string) iter.Seq[*catalog.Package] {
 	return func(yield func(*catalog.Package) bool) {
 		for p := range visible(c, owner, c.view.Packages, c.view.PackagesOf) {

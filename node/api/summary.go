@@ -280,7 +280,7 @@ func (a *API) datedReleases(ctx context.Context, p *catalog.Package) (dated []ex
 	ctx, cancel := context.WithTimeout(ctx, releasesTimeout)
 	defer cancel()
 
-	found, _ := a.opts.Releases.Releases(ctx, p) // without them, first downloads stand in for the dates
+	found, _ := a.opts.Releases.Releases(ctx, p) // after an error, the dates of first downloads stand in for release dates
 	for _, r := range found {
 		if !r.Published.IsZero() {
 			dated = append(dated, explain.Release{Package: p.ID, Version: r.Version, Time: r.Published})

@@ -8,8 +8,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Admins of a package may import into it, so they may undo those imports. Their exclusions always name the package: the catalog
-// checks rights again, and knows nothing of imports.
+// Admins of a package may import into it, so they may also undo those imports. Their exclusions must name the package, because the
+// catalog checks the caller's rights again, and doesn't know which packages an import affected.
 
 // administers reports whether the caller may import into a package of the owner.
 func (c *Call) administers(packageID string) bool {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// warningPrefix has the code and the agent of the header Warning (RFC 7234, section 5.5).
+// warningPrefix is the start of a Warning header: the code and the agent (RFC 7234, section 5.5).
 const warningPrefix = "299 - "
 
 // AddWarning adds a warning to a response, unless it is there already: a change may be attempted several times.

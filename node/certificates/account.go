@@ -14,14 +14,14 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// accountSecret is the content of the secret accountName. After a rotation of the cluster's
-// key, the account gets a new key too, because anyone with the old cluster key could read it.
-// The same applies to a restored cluster, which has a key of its own.
+// accountSecret is the content of the secret accountName. After a rotation of the cluster's key, the account gets a new key too,
+// because anyone with the old cluster key could read the old account key. The same applies to a restored cluster, which has a key
+// of its own.
 type accountSecret struct {
 	Cluster string `json:"cluster,omitempty"` // ID of the cluster that made the newest key; empty in earlier versions
 
 	Key        string `json:"key"`                  // PEM
-	Generation int    `json:"generation,omitempty"` // of the cluster's key when it was made; 0: the first
+	Generation int    `json:"generation,omitempty"` // generation of the cluster's key when Key was made; 0: the first
 
 	Next           string   `json:"next,omitempty"`            // PEM: the new key, while it is registered with the issuers
 	NextGeneration int      `json:"next_generation,omitempty"` // of the cluster's key when Next was made; 0: unknown, from an earlier version
@@ -126,7 +126,7 @@ func (t *term) putAccount(a accountSecret, version uint64) error {
 	return errors.Join(err, result.Err())
 }
 
-// cluster returns the cluster's ID and the generation of its key, which is 0 while it is being rotated.
+// cluster returns the cluster's ID and the generation of its key. The generation is 0 during a key rotation.
 func (t *term) cluster() (id string, generation int) {
 	cluster := t.view().Cluster()
 	switch {

@@ -128,7 +128,7 @@ type attempt struct {
 
 	state state // as stored while the attempt lasts; Orders is not nil
 
-	revocation uint64 // see [term.revocationOf]; when the attempt began
+	revocation uint64 // the result of [term.revocationOf] when the attempt began
 
 	requested bool // by an operator
 	urgent    bool // the operator is waiting
@@ -152,7 +152,7 @@ const (
 	validationWindow = time.Hour
 )
 
-// begin returns the next order for a name, and what to store before it.
+// begin prepares the next attempt for a name. It also returns the state that must be stored before the order is placed.
 func (t *term) begin(view *catalog.View, name string, before state) (*attempt, state) {
 	now := t.i.opts.now().UTC()
 	recent := before.recent(now)
@@ -254,15 +254,15 @@ func (t *term) order(ctx context.Context, o *attempt) (stored, error) {
 	return stored{}, errors.Join(failed...)
 }
 
-// How long a certificate that can't be downloaded keeps the leader from ordering another. Let's Encrypt issues
-// five a week for a name.
+// These constants limit how long the leader retries downloading an issued certificate before it orders another. Let's Encrypt
+// issues only five certificates a week for a name.
 const (
 	downloadTime      = 48 * time.Hour
 	shortDownloadTime = time.Hour // if the old certificate is missing, expires soon, or must be replaced
 )
 
-// orderFrom returns a certificate's chain and key in PEM: of an earlier order if the issuer still has it,
-// or else of a new one. old is the certificate to replace, or the zero value.
+// orderFrom returns a certificate's chain and key in PEM. It downloads the certificate of an earlier order if the issuer still has
+// it, and otherwise places a new order. old is the certificate to replace, or the zero value.
 func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old parsed) (chain []byte, key string, err error) {
 	now := t.i.opts.now()
 	wait, replaces := downloadTime, old.issuedBy(a)
@@ -278,7 +278,7 @@ func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old pars
 		chain, failure := a.download(ctx, earlier.URL)
 		pair, _ := parsePair(chain, []byte(earlier.Key))
 		switch {
-		case earlier.Revocation != o.revocation: // its key may have leaked with the old one
+		case earlier.Revocation != o.revocation: // this order's key may have leaked along with the old certificate's key
 			if pair != nil {
 				if _, err := t.scheduleRevocation(ctx, pair.Leaf.Raw); err != nil {
 					return nil, "", err
@@ -312,8 +312,8 @@ func (t *term) orderFrom(ctx context.Context, a *authority, o *attempt, old pars
 	return chain, key, err
 }
 
-// failed returns what to store about a failure. Where every issuer limits requests, the next
-// attempt is when the first limit ends, unless there is a certificate to download.
+// failed returns the state to store after a failed attempt. If every issuer has imposed a rate limit, the next attempt is
+// scheduled for when the first limit ends. That doesn't apply if an earlier order may still have a certificate to download.
 func (t *term) failed(view *catalog.View, name string, before state, err error) state {
 	now := t.i.opts.now()
 	s := state{Attempts: before.Attempts + 1, Error: trust.Explain(shorten(err.Error())), At: now.UTC(), Validations: before.Validations, Orders: before.Orders}
@@ -368,13 +368,12 @@ func (s state) recent(now time.Time) []time.Time {
 // active reports whether the order may still be in progress.
 func (s state) active(now time.Time) bool { return !s.Resume.IsZero() && now.Sub(s.At).Abs() < jobTime }
 
-// pauses reports whether it is too early for the next attempt. If the last one is in the future, a clock
-// was wrong, and the leader decides; see [term.get].
+// pauses reports whether it is too early for the next attempt. If the last attempt appears to be in the future, a clock was wrong.
+// In that case, pauses returns false, and leaves the decision to the leader; see [term.get].
 func (s state) pauses(now time.Time) bool { return !s.At.After(now) && now.Before(s.Next) }
 
-// paused returns the last attempt for a name, and the time before which there must not be another.
-// Limits that affected other names only apply after the name's own first failure, which
-// shows its owner why there is no certificate.
+// paused returns the state of a name's last attempt, and the earliest time for the next attempt. Rate limits that other names ran
+// into apply only after this name has failed once, because that stored failure shows the owner why there is no certificate.
 func (t *term) paused(view *catalog.View, name string) (s state, until time.Time) {
 	s, failed := t.i.failure(view, name)
 	if !failed || s.At.After(t.i.opts.now()) { // the clock was wrong then; see [term.get]
@@ -409,7 +408,7 @@ func (t *term) limitedUntil(view *catalog.View, name string) (first time.Time) {
 	}
 
 	now := t.i.opts.now()
-	return now.Add(first.Sub(now)) // the difference is monotonic, so this is right after the clock was set
+	return now.Add(first.Sub(now)) // Sub uses the monotonic clock, so the result is correct even if the wall clock was changed
 }
 
 // shorten limits the length of an error's text.

@@ -68,10 +68,9 @@ func (a *authority) host() string {
 	return a.directory
 }
 
-// order makes an attempt and returns the certificate's chain in PEM. old is the certificate of
-// this issuer that the new one replaces, or nil. Issuers exempt orders that name it from their rate
-// limits (RFC 9773, section 5). validated is called with the order's URL before the certificate is
-// requested; its error ends the attempt.
+// order makes an attempt and returns the certificate's chain in PEM. old is the certificate of this issuer that the new one
+// replaces, or nil. Issuers exempt orders that name the old certificate from their rate limits (RFC 9773, section 5). The callback
+// validated is called with the order's URL before the certificate is requested; its error ends the attempt.
 func (a *authority) order(ctx context.Context, at *attempt, csr *x509.CertificateRequest, old *x509.Certificate, validated func(url string) error) ([]byte, error) {
 	if l := a.limited(at.name, old != nil); !l.until.IsZero() {
 		return nil, fmt.Errorf("rate limited until %s: %w", l.until.UTC().Format(time.RFC3339), l.err)
@@ -157,16 +156,16 @@ func isFinal(err error) bool {
 		problem.Status < http.StatusInternalServerError
 }
 
-// refusesReplacement reports whether an order may have been refused because it names the
-// certificate it replaces: an issuer refuses one that it doesn't know or that another
-// account ordered. Issuers report this with various problem types.
+// refusesReplacement reports whether an order may have been refused because it names the certificate it replaces: an issuer
+// refuses to replace a certificate that it doesn't know or that another account ordered. Issuers report this with various problem
+// types.
 func refusesReplacement(err error) bool {
 	problem, _ := errors.AsType[acme.Problem](err)
 	return isFinal(err) && problem.Type != acme.ProblemTypeAccountDoesNotExist
 }
 
-// checkAccount forgets the account if an error may mean that it isn't this cluster's any more: the issuer lost
-// its data, or a restored copy of the cluster has changed the key.
+// checkAccount forgets the account if an error may mean that the cluster can no longer use the account: the issuer lost its data,
+// or a restored copy of the cluster has changed the key.
 func (a *authority) checkAccount(err error) {
 	var problem acme.Problem
 	if !errors.As(err, &problem) || problem.Resource != nil { // Resource: a failed validation

@@ -144,7 +144,7 @@ func validates(hello *tls.ClientHelloInfo) bool {
 func (i *Issuer) challenge(ctx context.Context, name string) (*tls.Certificate, error) {
 	authorization := i.pending.get(name)
 	if authorization == "" {
-		// Anyone can send such a handshake, and it continues after the client disconnects.
+		// Use a timeout: anyone can start such a handshake, and the handshake continues even after the client disconnects.
 		ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 		defer cancel()
 		var answer challengeAnswer

@@ -28,12 +28,12 @@ type IssuerOptions struct {
 	// Directories are the URLs of the issuers (RFC 8555, section 7.1.1). If one fails, the next is
 	// used. If empty, this node orders no certificates.
 	Directories []string
-	LetsEncrypt string              // used if Directories is empty, once the operator has accepted its terms for the gateway's address
+	LetsEncrypt string              // used if Directories is empty and the operator accepted Let's Encrypt's terms for the gateway's address
 	Email       string              // contact address for the issuers, or empty
 	Bindings    map[string]acme.EAB // external accounts by directory, or nil
 
 	Self   string        // this node's id
-	Leader func() string // returns its ID, or ""
+	Leader func() string // returns the leader's ID, or ""
 
 	// ProposeAs commits a command while this node leads in the term.
 	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
@@ -48,8 +48,8 @@ type IssuerOptions struct {
 	Hook      string   // program that sets DNS records at another provider instead; see [hook]
 	Resolvers []string // HOST:PORT, to check the records; default: the system's
 
-	// CheckSwitch starts a check whether the name of a ready domain points here, and returns a channel that
-	// is closed at its end. It limits its own rate. It may be nil.
+	// CheckSwitch starts checking whether a domain in the state [catalog.Ready] points to the gateway yet. It returns a channel
+	// that is closed when the check ends. CheckSwitch limits its own rate, and may be nil.
 	CheckSwitch func(*catalog.Domain) <-chan struct{}
 
 	Client  *http.Client  // for requests to the issuers; default: a new one
@@ -86,7 +86,7 @@ type Issuer struct {
 
 	mu      sync.Mutex       // guards what follows
 	term    *term            // while this node leads
-	waiting map[string]*wait // of handshakes here, by name
+	waiting map[string]*wait // certificate requests that this node's handshakes wait for, by name
 
 	metrics issuerMetrics
 }
@@ -157,7 +157,7 @@ func (i *Issuer) directories() []string {
 // Issues reports whether this node has an issuer.
 func (i *Issuer) Issues() bool { return len(i.directories()) > 0 }
 
-// Order requests a certificate for a name like a handshake does. [Store.Of] has the result.
+// Order requests a certificate for a name, as a handshake does. Call [Store.Of] to get the result.
 func (i *Issuer) Order(ctx context.Context, name string) { _ = i.obtain(ctx, name) }
 
 // Wake makes the leader check for due certificates, after a domain has changed.
@@ -255,8 +255,8 @@ func (f facts) handover() time.Time {
 
 func (f facts) life() time.Duration { return f.to.Sub(f.from) }
 
-// earlyPause is the time before a second certificate in a row is replaced early, and doubles with each
-// further one. Let's Encrypt issues five a week for a name.
+// earlyPause is the minimum age at which a certificate may be replaced early if its predecessor was replaced early too. The pause
+// doubles with each further early replacement, because Let's Encrypt issues only five certificates a week for a name.
 const earlyPause = 48 * time.Hour
 
 // earliest returns the earliest time at which a certificate may be replaced, given its scheduled renewal time. This keeps a
@@ -278,8 +278,8 @@ type wait struct {
 	err  error
 }
 
-// checkSwitch starts a check of a ready domain, because a handshake may be the first after its switch. It
-// returns a channel that is closed at the end of the check, or nil for other names.
+// checkSwitch starts checking a domain in the state [catalog.Ready], because a handshake may be the first sign that its DNS record
+// was switched to the gateway. It returns a channel that is closed when the check ends, or nil for other names.
 func (i *Issuer) checkSwitch(name string) <-chan struct{} {
 	d := i.store.opts.Names.ReadyDomain(i.store.opts.View(), name)
 	if d == nil || i.opts.CheckSwitch == nil {
@@ -288,7 +288,7 @@ func (i *Issuer) checkSwitch(name string) <-chan struct{} {
 	return i.opts.CheckSwitch(d)
 }
 
-// obtainAfter is like obtain, but first waits for a check of the domain, which may be nil.
+// obtainAfter is like obtain, but first waits for a domain check to close the channel "checked". The channel may be nil.
 func (i *Issuer) obtainAfter(ctx context.Context, checked <-chan struct{}, name string) error {
 	if checked == nil || !i.Issues() {
 		return i.obtain(ctx, name)

@@ -345,7 +345,7 @@ func (t *term) isDue(view *catalog.View, name string, now time.Time) bool {
 
 	if !at.After(now) {
 		if t.i.subject(view, name) != name {
-			return false // its wildcard hasn't failed, however old it looks by this node's clock
+			return false // the wildcard's renewal hasn't failed, so rely on it, however old it looks by this node's clock
 		}
 		_, at = t.paused(view, name)
 	}
@@ -369,7 +369,7 @@ const codeNotLeader = "not_leader"
 
 type nameRequest struct {
 	Name    string `json:"name"`
-	Version uint64 `json:"version,omitempty"` // of the certificate that the node has, which isn't valid for it
+	Version uint64 `json:"version,omitempty"` // version of the certificate that the calling node has, but considers invalid
 }
 
 type challengeAnswer struct {
@@ -444,7 +444,7 @@ func (i *Issuer) take(ctx context.Context, in nameRequest) error {
 		case in.Version != 0 && in.Version == versionOf(view, acmePrefix+name):
 			return errValid
 		}
-		return nil // the node will receive it
+		return nil // the certificate exists, and will be replicated to the calling node
 	}
 
 	subject := i.subject(view, name)

@@ -18,8 +18,8 @@ import (
 	"github.com/tallygate/tallygate/node/server"
 )
 
-// List returns every certificate in the catalog, every name for which none could be issued, and the
-// certificate from this node's files if it must be replaced, by domain, with uploaded certificates first.
+// List returns every certificate in the catalog, every name for which none could be issued, and the certificate from this node's
+// files if it must be replaced. The list is sorted by domain, with uploaded certificates first.
 func (s *Store) List() (list []Info) {
 	view, now := s.opts.View(), s.opts.Now()
 	listed := make(map[string]bool)
@@ -38,7 +38,7 @@ func (s *Store) List() (list []Info) {
 			owner, _, serves := s.opts.Names.Owner(view, domain)
 			claim := p.claimTo(view, domain)
 			if claim != nil {
-				info.Owner = claim.Owner // whose name may have changed
+				info.Owner = claim.Owner // the owner may have been renamed
 			}
 
 			switch {
@@ -147,7 +147,7 @@ func (s *Store) Failing() []string {
 			}
 
 			name := strings.TrimPrefix(secret.Name, prefix)
-			if served, ok := s.Of(name); ok && served.ExpiresSoon(now) { // another one may have replaced it
+			if served, ok := s.Of(name); ok && served.ExpiresSoon(now) { // a newer certificate may be served instead
 				failing[name] = true
 			}
 		}
@@ -160,8 +160,8 @@ func (s *Store) Failing() []string {
 }
 
 // Troubled returns the certificates in the catalog that need attention, sorted by name, and the number of valid certificates. A
-// certificate needs attention if it can't be issued, renewed or read, or if it is served and expires soon. For the other
-// certificates, the cached facts are enough.
+// certificate needs attention if it can't be issued, renewed or read, or if it is served and expires soon. Healthy certificates
+// are recognized by their cached [facts], without being parsed again.
 func (s *Store) Troubled() (list []Info, valid int) {
 	view, now := s.opts.View(), s.opts.Now()
 	suspects := map[string]bool{}
@@ -197,7 +197,7 @@ func (s *Store) Troubled() (list []Info, valid int) {
 			continue
 		}
 
-		isTroubled := info.Problem != "" || ok && info.ExpiresSoon(now) // another one may have replaced it
+		isTroubled := info.Problem != "" || ok && info.ExpiresSoon(now) // a newer certificate may be served instead
 		if isTroubled {
 			list = append(list, info)
 		}
@@ -289,8 +289,8 @@ func sampleHost(name string) string {
 	return name
 }
 
-// MaxPEMBytes is the maximum size of an uploaded certificate chain, and of its key. Chains have a few
-// KB, and both must fit into one secret.
+// MaxPEMBytes is the maximum size of an uploaded certificate chain, and of its key. Typical chains take a few KB, and the chain
+// and the key must fit into one secret together.
 const MaxPEMBytes = 64 << 10
 
 // Info and Served are in package [certinfo], so that the command line can use them without this package.

@@ -20,9 +20,8 @@ const (
 	staticLabel  = "static"
 )
 
-// Owner returns the owner that is currently served at a host name. ours is true if it belongs
-// to the gateway itself. serves is true if the name is served, so that a certificate may be
-// used.
+// Owner returns the owner that is currently served at a host name. The result "ours" is true if the host belongs to the gateway
+// itself. The result "serves" is true if the host is served, so that a certificate may be used for it.
 func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serves bool) {
 	if n.isAdmin(view, host) {
 		return "", true, true
@@ -35,7 +34,7 @@ func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serve
 		case under == "", under == staticLabel:
 			return "", true, true
 		case isOwnerHost:
-			label = currentName(view, label) // its former hosts are still served
+			label = currentName(view, label) // a renamed owner's former hosts are still served
 			return label, false, view.HasOwner(label)
 		}
 
@@ -51,8 +50,8 @@ func (n Names) Owner(view *catalog.View, host string) (owner string, ours, serve
 	return "", false, false
 }
 
-// ReadyDomain returns the claim that is served at a host although the name doesn't point here yet, or nil.
-// No certificate is ordered for it: the validations would fail, and delay the order after the switch.
+// ReadyDomain returns the claim that is served at a host although the name doesn't point here yet, or nil. No certificate is
+// ordered for it: the validations would fail, and delay the order that follows once the name points here.
 func (n Names) ReadyDomain(view *catalog.View, host string) *catalog.Domain {
 	d := view.ServingDomain(host)
 	if d == nil || d.State != catalog.Ready || n.isAdmin(view, host) {
@@ -74,7 +73,8 @@ func currentName(view *catalog.View, owner string) string {
 	return owner
 }
 
-// In returns the names with the gateway's address, if that is the base domain.
+// In returns the names that apply in a catalog. If the gateway's address in that catalog serves as the base domain, it replaces
+// Base, and its former base domains are added to Former.
 func (n Names) In(view *catalog.View) Names {
 	if a := view.Address(); a.Base(n.Base) != n.Base {
 		n.Base, n.Former = a.Name, append(a.FormerBases(n.Base), n.Former...)
@@ -90,8 +90,8 @@ func (n Names) Parent(host string) bool {
 	return ok && (label == dockerLabel || label == gatewayLabel)
 }
 
-// under returns the labels before the base domain or a former one, and whether the name is under one.
-// The labels are empty for the domain itself.
+// under reports whether a host is under the base domain or a former base domain, and returns the labels before that domain. The
+// labels are empty for the domain itself.
 func (n Names) under(host string) (labels string, ok bool) {
 	if n.Base == "" {
 		return "", false
@@ -103,7 +103,7 @@ func (n Names) under(host string) (labels string, ok bool) {
 		}
 
 		before, below := strings.CutSuffix(host, "."+base)
-		isLongestBase := below && (!ok || len(before) < len(labels)) // one may be below another
+		isLongestBase := below && (!ok || len(before) < len(labels)) // one base domain may be below another
 		if isLongestBase {
 			labels, ok = before, true
 		}

@@ -24,8 +24,8 @@ func (f facts) claimTo(view *catalog.View, name string) *catalog.Domain {
 	return nil
 }
 
-// ownerIDAt returns the ID of the owner that had a name at a time, or "" if it is unknown. Uploads to
-// version 0.6.0 and earlier have only the name.
+// ownerIDAt returns the ID of the owner that had the given name at the given time, or "" if it is unknown. Certificates that were
+// uploaded to version 0.6.0 or earlier record only their owner's name.
 func ownerIDAt(view *catalog.View, name string, at time.Time) string {
 	for _, former := range view.FormerOwners() {
 		if former.Name == name && former.CreatedAt.After(at) {

@@ -25,7 +25,7 @@ type renewal struct {
 	at        time.Time // in the window suggested by the issuer, or zero
 	nextCheck time.Time // when to ask the issuer again
 	early     bool      // renew now, because an operator requested it
-	urgent    bool      // also during the pause after a failure, because the operator is waiting
+	urgent    bool      // renew even during the pause after a failure, because the operator is waiting
 }
 
 // due returns when to order a certificate for a name. The zero time or one in the past means now.
@@ -72,16 +72,16 @@ type renewRequest struct {
 	Name    string `json:"name"`
 	Version uint64 `json:"version"`          // of the certificate to renew, as in [renewal]: a repeated request renews once
 	Revoke  []byte `json:"revoke,omitempty"` // the old certificate, DER: another leader may have replaced it already
-	Leaked  bool   `json:"leaked,omitempty"` // also without an old certificate, keys of unfinished orders may have leaked
+	Leaked  bool   `json:"leaked,omitempty"` // set even without an old certificate, because keys of unfinished orders may have leaked
 }
 
 // renewTime is the maximum time that an operator waits.
 const renewTime = 2 * time.Minute
 
-// Renew asks the leader to replace the cluster's ACME certificate for a name by one with a new key,
-// and returns once this node has it. If the old key may have leaked, the issuer then revokes the old
-// certificate. After an error of an issuer, the leader keeps trying both. A leaked certificate that needs no
-// successor is only revoked, and the result is what [Store.Of] returns.
+// Renew asks the leader to replace the cluster's ACME certificate for a name by one with a new key, and returns once this node has
+// it. If the old key may have leaked, the issuer then revokes the old certificate. If an issuer returns an error, the leader keeps
+// retrying the replacement and the revocation. A leaked certificate that needs no successor is only revoked, and the result is
+// what [Store.Of] returns.
 //
 // The error is a [*Mistake] for an invalid request, or comes from the issuers.
 func (s *Store) Renew(ctx context.Context, domain string, leaked bool) (Info, error) {
@@ -160,7 +160,7 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 		return fmt.Errorf("the certificate is not replaced or revoked yet; the leader keeps trying: %w", err)
 	}
 
-	// Earlier requests for the name may have failed, and success must mean that no leaked key is valid.
+	// Also finish the name's earlier revocations, which may have failed. Success must mean that no leaked key is still valid.
 	for _, leaf := range t.revocations() {
 		if !leaf.Equal(leaked) && !slices.Contains(leaf.DNSNames, in.Name) {
 			continue
@@ -172,7 +172,7 @@ func (i *Issuer) renew(ctx context.Context, in renewRequest) error {
 	return nil
 }
 
-// renewNow replaces a version of a certificate, also during the pause after a failure.
+// renewNow replaces a version of a certificate, even during the pause after a failure.
 func (t *term) renewNow(ctx context.Context, name string, version uint64) (err error) {
 	for range 2 { // the current attempt may have started before this request
 		if versionOf(t.view(), acmePrefix+name) != version {
@@ -304,9 +304,8 @@ func (t *term) askIssuer(name string) bool {
 	return !r.at.Equal(before.at)
 }
 
-// renewalTime returns the time in a window at which to renew a certificate. It is random, so
-// that renewals spread over the window, and the same for every leader. A sixth of the
-// certificate's life is left at least, for attempts that fail.
+// renewalTime returns the time in a window at which to renew a certificate. It is random, so that renewals spread over the window,
+// and the same for every leader. It leaves at least a sixth of the certificate's lifetime for retries.
 func renewalTime(leaf *x509.Certificate, start, end time.Time) time.Time {
 	sum := sha256.Sum256(leaf.Raw)
 	part := float64(binary.BigEndian.Uint32(sum[:])) / (1 << 32)

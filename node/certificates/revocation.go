@@ -23,7 +23,7 @@ func revocationName(leaf *x509.Certificate) string {
 	return fmt.Sprintf("%s%x", revokePrefix, sha256.Sum256(leaf.Raw))
 }
 
-// scheduleRevocation stores that a certificate must be revoked, and returns it.
+// scheduleRevocation records in the catalog that a certificate must be revoked, and returns the parsed certificate.
 func (t *term) scheduleRevocation(ctx context.Context, der []byte) (*x509.Certificate, error) {
 	leaf, err := x509.ParseCertificate(der)
 	if err != nil {
@@ -93,8 +93,8 @@ func (t *term) finishRevocations() (err error) {
 	return err
 }
 
-// storedAs returns the name and version under which a certificate is stored, or zero values. used is true if
-// the name needs a successor first.
+// storedAs returns the name and version under which a certificate is stored, or zero values. The result "used" is true if the name
+// still needs a certificate, so that this certificate must be replaced before it is revoked.
 func (t *term) storedAs(view *catalog.View, leaf *x509.Certificate) (name string, version uint64, used bool) {
 	for _, name := range leaf.DNSNames {
 		if p, ok := t.i.store.open(view, acmePrefix+name); ok && p.pair.Leaf.Equal(leaf) {

@@ -8,9 +8,9 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// Redirects redirects HTTP to HTTPS, for names for which this node has a valid certificate.
-// port returns the port of the HTTPS listener, for requests whose Host has another port than 80; others
-// are redirected to the default port. While it returns "", nothing is redirected.
+// Redirects redirects HTTP to HTTPS, for names for which this node has a valid certificate. The function port returns the HTTPS
+// listener's port, which is used if the request's Host names a port other than 80. Other requests are redirected to the default
+// port. While the function returns "", nothing is redirected.
 //
 // It doesn't redirect: methods other than GET and HEAD, because clients would drop the body;
 // the image API, because a client that uses it over HTTP was configured to ("insecure
@@ -41,7 +41,8 @@ func (s *Store) Redirects(sources *source.Resolver, port func() string, next htt
 		}
 
 		w.Header().Set("Access-Control-Allow-Origin", "*") // otherwise scripts of web pages can't follow the redirect
-		// Browsers cache permanent redirects, which would break the name if its certificate is lost.
+		// Redirect temporarily. Browsers cache permanent redirects, which would make the host unreachable if its certificate is
+		// lost.
 		http.Redirect(w, r, "https://"+host+uri, http.StatusFound)
 	})
 }

@@ -92,7 +92,8 @@ func askSocket(ctx context.Context, dataDir, method, path string, out any) error
 	return err
 }
 
-// makePrivate lets only its owner read the file to which output is redirected. Shells let everybody read it.
+// makePrivate makes the file to which output is redirected readable only by its owner. Shells usually create such files readable
+// by everybody.
 func makePrivate(output io.Writer) error {
 	f, ok := output.(*os.File)
 	if !ok {

@@ -45,7 +45,8 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 	}
 	var header []string
 	if len(data) > 1<<20 {
-		// The node's limit depends on the user. A refusal during the upload could end in a broken pipe.
+		// Only the node knows this user's size limit, so let it refuse the file before the upload begins. A refusal during the
+		// upload could surface as a broken pipe.
 		header = []string{"Expect", "100-continue"}
 	}
 	ctx, done := watching(ctx, env, "applying")

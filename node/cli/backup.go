@@ -87,7 +87,7 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	var earlier *status.EarlierBackup
-	if !c.CatalogOnly && c.File != "-" { // also without --require-statistics, because the next backup trusts this one
+	if !c.CatalogOnly && c.File != "-" { // compare even without --require-statistics, because the next backup trusts this backup
 		earlier = lastCompleteBackup(c.File, secret)
 	}
 	var notComparable error
@@ -118,14 +118,14 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 	return notComparable
 }
 
-// confirm tells the node that the backup is saved, and on which disk. It warns if the backup doesn't count there.
+// confirm tells the node that the backup is saved, and on which disk. It warns if that disk also holds a node's data.
 func (c *backupCommand) confirm(ctx context.Context, env *environment, withStatistics bool) {
 	query := url.Values{}
 	if c.File != "-" && !c.CopiedElsewhere {
 		query.Set(wire.BackupDisk, disk.ID(c.File))
 	}
 
-	// A node of an earlier release doesn't know this request, and has counted the backup already.
+	// Ignore errors. A node of an earlier release doesn't know this request, and has already recorded the backup.
 	var receipt wire.BackupReceipt
 	_ = c.ask(ctx, "POST", "/v1/cluster/backup/saved", query, wire.BackupSaved{Statistics: withStatistics}, &receipt)
 
@@ -165,7 +165,8 @@ func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFil
 	return size, copied, c.keep(f)
 }
 
-// partialSuffix ends the name of a backup until it is complete, so that a killed command leaves nothing that looks like one.
+// partialSuffix is appended to a backup's file name until the backup is complete, so that a killed command leaves no file that
+// looks like a finished backup.
 const partialSuffix = ".partial"
 
 func (c *backupCommand) create(env *environment) (*outputFile, error) {
@@ -201,7 +202,7 @@ func (c *backupCommand) keep(f *outputFile) error {
 	}
 
 	f.name = c.File
-	_ = durable.SyncDir(filepath.Dir(c.File)) // some network file systems can't
+	_ = durable.SyncDir(filepath.Dir(c.File)) // some network file systems can't sync a directory
 	return nil
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
-// lastCompleteBackup returns the newest backup of a file's series that has all statistics, or nil.
+// lastCompleteBackup returns the newest backup with complete statistics among the files that [seriesOf] finds, or nil.
 func lastCompleteBackup(file, secret string) *status.EarlierBackup {
 	for _, info := range seriesOf(file) {
 		path := filepath.Join(filepath.Dir(file), info.Name())
@@ -51,7 +51,8 @@ func checkOldest(file, secret string) error {
 
 var digitRuns = regexp.MustCompile(`[0-9]+`)
 
-// seriesOf returns the files in a file's folder whose names differ from its name only in their numbers, newest first.
+// seriesOf returns the files in the same folder as the given file whose names differ from its name only in their digits, newest
+// first.
 func seriesOf(file string) (series []fs.FileInfo) {
 	pattern := func(name string) string { return digitRuns.ReplaceAllString(name, "0") }
 

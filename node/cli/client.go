@@ -34,7 +34,7 @@ type remote struct {
 	DataDir string `name:"data-dir" group:"gateway" default:"${data}" help:"Data directory of a node on this machine, to connect through its admin.sock." placeholder:"DIR"`
 
 	warnings   io.Writer // for warnings of the node; nil: not shown
-	changing   bool      // the command decides on a change by what it reads, so it needs the leader's catalog
+	changing   bool      // the command bases a change on what it reads, so it must read the leader's catalog
 	loginUser  string    // the user's name, if Token comes from a stored login
 	namedData  bool      // a flag or a variable has set DataDir
 	unselected error     // why the logins select no gateway; it matters only to commands that send a request
@@ -189,8 +189,7 @@ func (c *remote) ask(ctx context.Context, method, path string, query url.Values,
 	return err
 }
 
-// askIf is like ask for an object that must still have an ETag, unless that is empty. It returns the
-// response's header.
+// askIf is like ask, but sends ifMatch in the If-Match header, unless it is empty. It returns the response's header.
 func (c *remote) askIf(ctx context.Context, ifMatch, method, path string, query url.Values, in, out any) (http.Header, error) {
 	var body io.Reader
 	var header []string
@@ -252,7 +251,7 @@ func (c *remote) client(ctx context.Context) (*http.Client, string, error) {
 
 func (c *remote) socket() string { return filepath.Join(c.DataDir, "admin.sock") }
 
-// completeAddr makes Addr a URL without a slash at its end. It searches for the API of a domain.
+// completeAddr turns Addr into a URL without a trailing slash. If Addr is only a domain, it searches that domain for the API.
 func (c *remote) completeAddr(ctx context.Context) error {
 	c.Addr = strings.TrimRight(table.ASCIIHost(c.Addr), "/")
 	u, err := url.Parse(c.Addr)

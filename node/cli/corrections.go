@@ -32,7 +32,7 @@ func (c *createCommand) previewExclusion(ctx context.Context, env *environment, 
 	var preview api.ExclusionPreview
 	err := c.ask(ctx, http.MethodPost, t.path+"/preview", nil, fields, &preview)
 
-	// An exclusion needs neither statistics nor the right to read them.
+	// A missing preview isn't fatal: creating an exclusion needs neither statistics nor the right to read them.
 	refused, _ := errors.AsType[*api.Error](err)
 	onlyFiguresAreMissing := refused != nil && (refused.Code == "no-figures" || refused.Code == "token-lacks-scope")
 	if onlyFiguresAreMissing && !c.DryRun {

@@ -181,8 +181,8 @@ func (c *certificateSetCommand) Run(ctx context.Context, env *environment) error
 	return printServed(env, &set)
 }
 
-// printServed prints which certificate clients get now. Nodes are named if one of them serves
-// another certificate than the new one.
+// printServed prints which certificate clients get now. Nodes are named if one of them serves a certificate other than the new
+// one.
 func printServed(env *environment, c *certinfo.Info) error {
 	until := c.NotAfter.Format("2006-01-02 15:04 MST")
 	if !slices.ContainsFunc(c.Nodes, func(s certinfo.Served) bool { return !s.Current }) {

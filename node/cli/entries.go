@@ -172,7 +172,8 @@ func spellDomainsIn(value any) any {
 	return value
 }
 
-// dropUnchanged removes the fields that have the value which get shows, so that its output can be sent back.
+// dropUnchanged removes the fields whose values equal what `tallygate get` shows, so that users can pass that command's output to
+// an update.
 func (c *remote) dropUnchanged(ctx context.Context, t target, fields map[string]any) error {
 	value, _, err := c.object(ctx, http.MethodGet, t.path, nil, nil, "")
 	if err != nil {

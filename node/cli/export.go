@@ -88,7 +88,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 
 // readFile returns the catalog in a backup or catalog file.
 func (c *exportCommand) readFile() (*catalog.View, error) {
-	// A backup may be large, and the file a pipe.
+	// Open the file once and stream it, because a backup may be large, and the file may be a pipe.
 	f, err := os.Open(c.File)
 	if err != nil {
 		return nil, err

@@ -68,7 +68,8 @@ func readFields(words []string, file string, stdin io.Reader) (rest []string, fi
 	return rest, fields, nil
 }
 
-// maxNesting is more than any field needs. It ends the reading of an alias that contains itself.
+// maxNesting limits the depth of values, and is more than any field needs. It stops the recursion for a YAML alias that contains
+// itself.
 const maxNesting = 8
 
 // valueOf returns a value of a file: text, nil for null, or a list or mapping of these.
@@ -145,8 +146,8 @@ func (c *remote) bodyFields(ctx context.Context, method string, t target) (map[s
 
 var parameter = regexp.MustCompile(`\{[^}]+\}`)
 
-// convertFields converts the text of fields to the types that the API expects, and rejects fields that the API doesn't know. If
-// no fields are known, it leaves both to the node.
+// convertFields converts the text of fields to the types that the API expects, and rejects fields that the API doesn't know. If no
+// fields are known, it does nothing, and the node checks the fields.
 func convertFields(kind *objectKind, known map[string]schema, fields map[string]any) error {
 	if len(known) == 0 {
 		return nil

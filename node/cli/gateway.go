@@ -55,7 +55,8 @@ func namesDataDir(parsed *kong.Context) bool {
 	return byFlag || os.Getenv("TALLYGATE_DATA_DIR") != ""
 }
 
-// selectGateway completes Addr and Token from the stored logins. Flags, variables and a node's data come first.
+// selectGateway completes Addr and Token from the stored logins. Flags, environment variables and a local node's data directory
+// take precedence.
 func (c *remote) selectGateway() error {
 	complete := c.Addr != "" && c.Token != ""
 	local := c.Addr == "" && (c.namedData || localNode() != "")
@@ -174,7 +175,7 @@ func hasAPI(ctx context.Context, adminURL string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	req.Header.Set("DNT", "1") // a route for downloads may match the path
+	req.Header.Set("DNT", "1") // if a download route matches the path, this probe must not be tracked
 	req.Close = true
 
 	resp, err := (&http.Client{CheckRedirect: noRedirects}).Do(req)
@@ -193,7 +194,7 @@ func (c *remote) wrongPath(ctx context.Context, r *http.Response) error {
 	if fromAPI || !misdirected {
 		return nil
 	}
-	if found, _ := hasAPI(ctx, c.Addr); found { // the request's own error says more
+	if found, _ := hasAPI(ctx, c.Addr); found { // Addr is right, so the original request's error is more useful
 		return nil
 	}
 

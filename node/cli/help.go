@@ -107,7 +107,8 @@ var commandsElsewhere = map[string]string{
 	"init": "setup", "list": "get", "ls": "get", "add": "create", "rm": "delete",
 }
 
-// checkCommand returns an error if the first argument is no command. The parser would suggest leave for serve.
+// checkCommand returns an error with a suggestion if the first argument isn't a command. The parser's own suggestions can mislead:
+// for "serve", it would suggest "leave".
 func checkCommand(root *kong.Node, args []string) error {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") || commandOf(root, args) != "" {
 		return nil

@@ -21,11 +21,11 @@ import (
 	"github.com/tallygate/tallygate/routing/accesslog"
 )
 
-// --follow sends the new lines of a log in short requests, which together are one import. It stores no position: after a
-// restart it sends the files again, and the IDs of the lines let them count once.
+// --follow sends the new lines of a log in short requests, which together are one import. It stores no position: after a restart
+// it sends the files again, and the lines' IDs keep them from being counted twice.
 
 const (
-	// followPause is the time between two looks at the log, and between two attempts while the node is away.
+	// followPause is the time between two checks of the log, and between two attempts while the node is unreachable.
 	followPause = time.Second
 	// followTimeout limits a request. The node itself waits up to 30 s for a full spool.
 	followTimeout = 2 * time.Minute
@@ -79,7 +79,7 @@ func (c *importCommand) follow(ctx context.Context, env *environment, format acc
 	return c.printImport(env, *f.state)
 }
 
-// followedFile returns the log that the server writes to. The names of rotated files are longer.
+// followedFile returns the log that the server writes to. That is the file with the shortest name, because rotation adds a suffix.
 func followedFile(names []string) (string, error) {
 	const rule = "--follow needs the log that the server writes to, and may get its rotated files"
 	byLength := func(a, b string) int { return cmp.Compare(len(filepath.Base(a)), len(filepath.Base(b))) }
@@ -98,7 +98,7 @@ func followedFile(names []string) (string, error) {
 	}
 	defer f.Close()
 
-	head, _ := io.ReadAll(io.LimitReader(f, 4)) // the next read has the same error
+	head, _ := io.ReadAll(io.LimitReader(f, 4)) // an error will occur again at the next read
 	if imports.IsCompressed(head) {
 		return "", usage("%s, but %s is compressed", rule, name)
 	}
@@ -244,7 +244,8 @@ func (f *follower) sendLines(ctx context.Context, lines tail.Lines) error {
 	return nil
 }
 
-// hasForgottenLines reports whether an import has grown by less than the requests that were sent to it.
+// hasForgottenLines reports whether the node has lost track of lines, because the import's total has grown by less than the number
+// of GET requests in the lines that were sent.
 func hasForgottenLines(before, after wire.Import, sent []byte) bool {
 	atLeast := before.Total
 	for line := range bytes.Lines(sent) {

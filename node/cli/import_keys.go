@@ -44,8 +44,8 @@ func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, 
 		return "", nil, err
 	}
 	if z, err := gzip.NewReader(f); err == nil {
-		// A damaged file keeps the key of its compressed bytes: the node reports the damage. That
-		// is also the key of compressed files that earlier releases imported.
+		// If decompression fails, keep the key of the compressed bytes, and let the node report the damage. Otherwise, add that
+		// key to the earlier keys, because earlier releases identified compressed files by their compressed bytes.
 		if text, grown, err := keysOf(z, sizes); err == nil {
 			key, earlier = text, append(append(grown, earlier...), key)
 		}
@@ -138,7 +138,7 @@ func (c *importCommand) importsOf(ctx context.Context, query url.Values) ([]wire
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound:
-		return nil, nil // the import reports the same problem, or an earlier release doesn't let this token list
+		return nil, nil // the upload will report the same problem, or an earlier release doesn't let this token list imports
 	default: // without the list, a log that has grown would be imported in full
 		var e api.Error
 		_ = json.NewDecoder(resp.Body).Decode(&e) // a proxy may have answered

@@ -33,7 +33,7 @@ type logFile struct {
 	start   time.Time // of its first request
 }
 
-// findImportFiles tells access logs from other files. Of a folder, it takes only the logs.
+// findImportFiles sorts the named files into access logs and other files. From a folder, it takes only the access logs.
 func findImportFiles(env *environment, names []string, format accesslog.Format) (found importFiles, err error) {
 	for _, name := range names {
 		if name == "-" {

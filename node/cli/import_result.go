@@ -141,7 +141,7 @@ func printSummary(w io.Writer, s *imports.Summary) {
 	}
 }
 
-// printable escapes what isn't plain text in a path, which anybody can put into a log.
+// printable escapes unprintable characters in a path, because any client can get an arbitrary path into a log.
 func printable(path string) string { return strings.Trim(fmt.Sprintf("%q", path), `"`) }
 
 // maxCounts is the number of rows in a list of the summary.

@@ -47,7 +47,7 @@ func checkConfig(ctx context.Context, env *environment) error {
 		return err
 	}
 
-	g.Run.Join = nil // it needs the key, which isn't written before this check has passed
+	g.Run.Join = nil // validating --join needs the cluster key, which is written only after this check has passed
 	_, err = g.Run.Validate()
 	return errors.Join(append(file.Mistakes(), err)...)
 }

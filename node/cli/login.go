@@ -197,7 +197,7 @@ func (c *whoamiCommand) Run(ctx context.Context, env *environment) error {
 	} else if c.loginUser != "" {
 		who.Via = "login"
 	}
-	if stored, err := readLogins(); err == nil { // they weren't needed to get here
+	if stored, err := readLogins(); err == nil { // ignore errors, because the request above succeeded without the logins
 		who.OtherLogins = slices.DeleteFunc(stored.urls(), func(u string) bool { return u == c.Addr })
 	}
 	if c.Output != "table" {

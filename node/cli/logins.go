@@ -102,7 +102,8 @@ func (l *logins) use(g login) {
 	l.Current, l.Gateways = g.URL, append(l.Gateways, g)
 }
 
-// remove forgets a login. No other one becomes the current one, so that no command changes a gateway by surprise.
+// remove forgets a login. If it was the current login, no other login is selected in its place, so that no command changes a
+// different gateway by surprise.
 func (l *logins) remove(adminURL string) {
 	l.Gateways = slices.DeleteFunc(l.Gateways, func(g login) bool { return g.URL == adminURL })
 	if l.Current == adminURL {

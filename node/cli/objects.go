@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// This file has the commands get, create, update and delete. object_kinds.go lists what they work on.
+// This file implements the commands get, create, update and delete. object_kinds.go lists what they work on.
 
 type getCommand struct {
 	remote

@@ -46,7 +46,7 @@ func (c *remote) tryOnlyOwner(ctx context.Context, words []string, show func(wor
 	return asTyped
 }
 
-// lacksOwner reports whether the arguments begin with no owner that the caller can see.
+// lacksOwner reports whether the first argument is missing, or doesn't name an owner that the caller can see.
 func (c *remote) lacksOwner(ctx context.Context, words []string) bool {
 	if len(words) == 0 {
 		return true

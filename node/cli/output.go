@@ -38,8 +38,8 @@ type outputFile struct {
 	file     *os.File  // nil: standard output
 }
 
-// createOutput creates a file that only its owner can read. The name - is standard output. how is
-// os.O_EXCL for a new file, or os.O_TRUNC.
+// createOutput creates a file that only its owner can read. The name "-" means standard output. The parameter "how" is os.O_EXCL
+// for a new file, or os.O_TRUNC.
 func createOutput(env *environment, name string, how int) (*outputFile, error) {
 	if name == "-" {
 		if isTerminal(env.stdout) {

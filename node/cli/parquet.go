@@ -177,7 +177,7 @@ func writeGroup(lines *json.Encoder, group parquet.RowGroup, columns []parquetCo
 	return nil
 }
 
-// parquetObject returns a row with all its columns, also those that are NULL.
+// parquetObject returns a row with all its columns, including those that are NULL.
 func parquetObject(row parquet.Row, columns []parquetColumn) map[string]any {
 	object := make(map[string]any, len(columns))
 	var keys []parquet.Value

@@ -22,14 +22,14 @@ import (
 	"github.com/tallygate/tallygate/node/config"
 )
 
-// canRunNode is false in the client.
+// canRunNode reports whether this build can run a node. It is false in the client-only build.
 const canRunNode = true
 
 func (c *runCommand) Run(ctx context.Context, parsed *kong.Context, env *environment) error {
 	mistyped := config.MistypedVariables(parsed.Model, parsed.Selected())
 	settings, err := c.Validate()
 	if err != nil {
-		return errors.Join(err, errors.Join(mistyped...)) // they may be the cause
+		return errors.Join(err, errors.Join(mistyped...)) // mistyped variables may be the cause
 	}
 	settings.Warnings = append(settings.Warnings, mistyped...)
 

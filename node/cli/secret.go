@@ -7,8 +7,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
-// readSecret reads a secret from standard input, because other users of the machine can see arguments.
-// what and flag are for error messages.
+// readSecret reads a secret from standard input, because other users of the machine can see arguments. The parameters "what" and
+// "flag" name the secret and its flag in error messages.
 func readSecret(in io.Reader, what, flag string) (string, error) {
 	data, err := io.ReadAll(io.LimitReader(in, 64<<10))
 	if err != nil {

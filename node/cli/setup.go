@@ -113,8 +113,8 @@ func isYes(answer string) bool {
 	return slices.Contains([]string{"", "y", "yes"}, strings.ToLower(answer))
 }
 
-// completeSettings returns the settings from the command line, and asks for those that the node doesn't have either.
-// The result is zero if there is nothing to change.
+// completeSettings returns the settings from the command line, and prompts for the settings that are neither given there nor
+// stored on the node. The result is zero if there is nothing to change.
 func (c *setupCommand) completeSettings(prompt prompter, status address.Status) (address.Answer, error) {
 	settings := address.Answer{Name: c.Name, IP: c.IP, LetsEncrypt: c.LetsEncrypt}
 	if settings.Name == "" && status.Name != "" {

@@ -182,7 +182,8 @@ func writeTotals(w io.Writer, s *api.SummaryReport) {
 		}
 	}
 
-	// After a first download, a zero at the top would suggest that it wasn't counted.
+	// If the totals are zero, print today's count first. Otherwise, a user who has just made a first download would think that it
+	// wasn't counted.
 	isEmpty := s.Count() == 0
 	if isEmpty {
 		today()

@@ -74,7 +74,7 @@ func (v *validator) retention(c *Config) (s retention.Settings) {
 	return s
 }
 
-// days parses a number of days, such as 400d or 400. wants is the message for other values.
+// days parses a number of days, such as 400d or 400. The parameter "wants" is the error message for an invalid value.
 func (v *validator) days(field, value, wants string) time.Duration {
 	n, err := strconv.ParseInt(strings.TrimSuffix(value, "d"), 10, 32)
 	if err != nil || n < 0 || n > 36_500 {
@@ -147,7 +147,7 @@ func Passphrase(data []byte) string {
 	return strings.TrimSuffix(line, "\r")
 }
 
-// isWithin reports whether an absolute path is a directory, or below it.
+// isWithin reports whether an absolute path is dir itself or lies below dir.
 func isWithin(path, dir string) bool {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

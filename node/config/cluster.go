@@ -45,7 +45,7 @@ func (v *validator) cluster(c *Config) Cluster {
 	if c.Voter != "auto" && c.Voter != "never" {
 		v.wrong("voter", c.Voter, "must be auto (the leader decides) or never")
 	}
-	// A node that has joined has its own copy, which key rotations update.
+	// A node that has joined keeps its own copy of the cluster key in its data directory. Key rotations update that copy.
 	usual := filepath.Join(c.DataDir, "cluster.key")
 	if len(c.Join) == 0 {
 		return s

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// diskSize returns the size of the file system that has the directory or, until it is
-// created, its nearest parent. It returns 0 if that is unknown.
+// diskSize returns the size of the file system that contains the directory, or 0 if the size is unknown. If the directory doesn't
+// exist yet, its nearest existing parent is used.
 func diskSize(dir string) int64 {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -27,7 +27,7 @@ type Effective struct {
 	Idle bool
 }
 
-// Effective returns the marked settings that count on this node. gateway is the catalog's address, or nil.
+// Effective returns the settings marked with [MatchTag] that apply to this node. gateway is the catalog's address, or nil.
 func (s *Settings) Effective(gateway *catalog.Address) (list []Effective) {
 	for _, m := range s.Matching {
 		if !m.Scope.includes(s) {

@@ -75,7 +75,7 @@ func (f *File) Load(r io.Reader) (kong.Resolver, error) {
 	var entries []syntax.Entry
 	f.reader.Read(data, func(e syntax.Entry) { entries = append(entries, e) })
 	if f.reader.Count() > 0 {
-		// Without the settings that can't be read, the others would seem wrong, too.
+		// Stop here. With the unreadable settings missing, the remaining settings would seem wrong too.
 		err := errors.Join(f.Mistakes()...)
 		f.reader.Problems = nil // or they would be reported twice
 		return nil, err

@@ -128,7 +128,8 @@ func mailPort(u *url.URL, user string) (int, bool) {
 // nameAndAddress matches a sender whose name lacks the quotes that RFC 5322 requires around commas and colons.
 var nameAndAddress = regexp.MustCompile(`^([^<>@"\pC]+)(<[^<>]+>)$`)
 
-// parseSender parses an address with an optional name, also one such as Acme, Inc. <downloads@example.org>.
+// parseSender parses an address with an optional name. It also accepts a name that lacks the required quotes, as in Acme, Inc.
+// <downloads@example.org>.
 func parseSender(value string) (*mail.Address, error) {
 	sender, err := mail.ParseAddress(value)
 	if m := nameAndAddress.FindStringSubmatch(value); err != nil && m != nil {

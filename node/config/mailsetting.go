@@ -15,7 +15,7 @@ func CheckMail(setting safeguard.Mail) (safeguard.Mail, error) {
 	setting.User = strings.TrimSpace(setting.User)
 	setting.Sender = cmp.Or(strings.TrimSpace(setting.Sender), setting.User)
 
-	// Providers name only a host and a port.
+	// Mail providers document only a host and a port, so add the scheme if it is missing.
 	if !strings.Contains(setting.Server, "://") {
 		scheme := "smtp://"
 		if strings.HasSuffix(setting.Server, ":465") {

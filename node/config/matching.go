@@ -87,7 +87,7 @@ func (c *Config) Matching() (list []Matching) {
 	return list
 }
 
-// isDefault reports whether a field has the value of its tag default.
+// isDefault reports whether a field's value equals the value in its "default" struct tag.
 func isDefault(value reflect.Value, tag string) bool {
 	if duration, ok := value.Interface().(time.Duration); ok {
 		usual, _ := time.ParseDuration(tag) // zero without a tag

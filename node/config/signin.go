@@ -27,7 +27,7 @@ type OIDC struct {
 	Issuer       string
 	ClientID     string
 	ClientSecret string
-	TrustEmail   bool // also addresses that the provider doesn't call verified
+	TrustEmail   bool // trust e-mail addresses even if the provider doesn't mark them as verified
 }
 
 // prefixes matches the paths that --admin-url can have.
@@ -59,7 +59,7 @@ func (v *validator) signIn(c *Config) SignIn {
 		}
 		return s
 	}
-	// Providers show the URL of the discovery document, and other programs ask for it.
+	// Also accept the URL of the discovery document as the issuer, because providers show that URL and other programs ask for it.
 	o := &OIDC{Issuer: strings.TrimSuffix(c.OIDCIssuer, "/.well-known/openid-configuration"), ClientID: v.need(id, c.OIDCClientID), TrustEmail: c.OIDCTrustEmail}
 	switch u := webURL(c.OIDCIssuer); {
 	case u == nil || u.RawQuery != "" || u.Fragment != "":
@@ -76,7 +76,7 @@ func (v *validator) signIn(c *Config) SignIn {
 	return s
 }
 
-// secret returns the content of a file. what is the missing content, for the error.
+// secret returns the content of a file. The parameter "what" describes the expected content in the error message.
 func (v *validator) secret(field, path, what string) string {
 	data, err := os.ReadFile(path)
 	content := strings.TrimSpace(text.Secret(data))

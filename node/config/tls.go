@@ -170,7 +170,7 @@ func (v *validator) systemAuthorities() {
 // ACME configures the issuers of certificates.
 type ACME struct {
 	Directories []string // URLs in order of preference; none: certificates are only uploaded
-	LetsEncrypt string   // URL for a gateway whose address accepts its terms; empty if the flag is set
+	LetsEncrypt string   // directory URL to use once Let's Encrypt's terms are accepted; empty if --acme-directory is set
 	Email       string
 	Bindings    map[string]Binding // by directory URL, for issuers that require one
 	DNSHook     string             // path of a program; empty: none

@@ -11,9 +11,9 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// TidyEnvironment changes the variables for flags to what people mean. Empty ones are unset: a Compose file can't
-// leave one out. Spaces and straight quotes around a value are removed: `docker run --env-file` keeps them,
-// while systemd and shells don't. Secrets stay as they are.
+// TidyEnvironment cleans up the environment variables that set flags. It unsets empty variables, because a Compose file can't omit
+// a variable. It removes spaces and straight quotes around a value, because `docker run --env-file` keeps them, unlike systemd and
+// shells. Secrets stay as they are.
 func TidyEnvironment() {
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
@@ -48,8 +48,8 @@ const QuotesKept = inQuotes + " (docker --env-file keeps them)" + removeQuotes
 
 const inQuotes, removeQuotes = "is in quotes, which count as part of it", "; remove them unless you mean them"
 
-// Paths returns the mapper of flags with text. In names of files and directories, it replaces a leading ~/ by the
-// home directory, which shells don't do after "=" or in files. A folder named ~ that is in use stays in use.
+// Paths returns the mapper for string flags. In names of files and directories, it replaces a leading ~/ by the home directory,
+// which shells don't do after "=" or in files. If the path exists below a folder that is literally named ~, it is left unchanged.
 func Paths() kong.Mapper {
 	usual := kong.NewRegistry().RegisterDefaults().ForType(reflect.TypeFor[string]())
 	return kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {

@@ -51,7 +51,8 @@ func (v *validator) outgoingProxies() {
 
 const encodePassword = "in a password, write / as %2F, # as %23, ? as %3F and % as %25"
 
-// serverURL reports whether a server's URL, with or without a scheme, is valid, and its password is read whole.
+// serverURL reports whether a server's URL, with or without a scheme, is valid. It rejects a URL in which an unescaped "/", "?" or
+// "#" cuts the password short.
 func serverURL(s string) bool {
 	if s = strings.TrimSpace(s); !strings.Contains(s, "://") {
 		s = "//" + s

@@ -33,7 +33,7 @@ func CheckOwner(dir string) error {
 
 	self := fileowner.Self()
 	cause := fmt.Errorf("%s belongs to the user %s, but the node runs as %s", path, fileowner.Other(path), self)
-	return remedy.Add(cause, fmt.Sprintf("Run `sudo chown -R %s %s`, and start the node again", self, shell.Quote(root+"/"))) // the slash follows a link
+	return remedy.Add(cause, fmt.Sprintf("Run `sudo chown -R %s %s`, and start the node again", self, shell.Quote(root+"/"))) // the trailing slash makes chown follow a symbolic link
 }
 
 // firstForeign returns the first file that the node can't use because another user owns it, or "". root is the folder from

@@ -24,7 +24,7 @@ func (p *Plan) Advice(n *Node, networks []netip.Prefix) string {
 
 	section("Before the join, add this to the settings of this node, restart it once, and run this command again:", p.lacks(n, networks)...)
 
-	// After a recovery, join names only the lost node.
+	// A single node needs this advice even if its join setting is set: after a recovery, that setting names only the lost node.
 	if !n.HasJoin || len(n.Others) == 0 {
 		// This must wait until after the join: a node without packages stops if it finds another cluster at its only seed.
 		section("After the join, put this into the settings of this node, so that it creates no second cluster if it loses its data. It needs no restart:",
@@ -101,7 +101,7 @@ func (p *Plan) fileLines(n *Node) (lines []string) {
 	return lines
 }
 
-// notes returns what else the script can't do or know.
+// notes returns further advice on things that the script can't do or can't know.
 func (p *Plan) notes(n *Node) (lines []string) {
 	isLost := func(m member.Member) bool { return m.Name == p.Name && m.Report == nil && m.State != member.StateLeft }
 	if slices.ContainsFunc(n.Others, isLost) {

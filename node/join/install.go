@@ -78,7 +78,7 @@ func (p *Plan) Install(ctx context.Context, ask Ask, out io.Writer) error {
 
 // writeFiles writes the key, and then the settings that need it.
 func (in *installer) writeFiles() error {
-	// A member's key may have been rotated since the script was printed.
+	// Keep the key of a node that is already a member, because the key may have been rotated since the script was printed.
 	if !keys.WasMember(in.dataDir) {
 		if err := in.service.writeFile(keyPath, []byte(in.plan.Key), in.service.user.Uid, 0o600); err != nil {
 			return err
@@ -221,7 +221,8 @@ func (in *installer) checkMembership(ctx context.Context) (*Node, error) {
 	return n, nil
 }
 
-// downloadDatabases only warns if it fails, because the node serves without them.
+// downloadDatabases downloads the country and network databases. A failure is only a warning, because the node can serve without
+// them.
 func (in *installer) downloadDatabases(ctx context.Context) {
 	fmt.Fprintln(in.out, "Downloading the country and network databases.")
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)

@@ -123,8 +123,8 @@ func NewPlan(n *Node, s Server, key string) (*Plan, error) {
 
 func (n *Node) members() []member.Member { return append([]member.Member{n.Self}, n.Others...) }
 
-// checkConflict returns an error if a running member has the server's name or address. One that has both is the
-// server itself, which may run a script again.
+// checkConflict returns an error if a running member has the server's name or address. A member that matches both is the server
+// itself, which is allowed to run the script again.
 func (s Server) checkConflict(m member.Member) error {
 	sameName, sameAddress := m.Name == s.Name, addressOf(m) == s.Address
 	switch {
@@ -157,7 +157,7 @@ func (p *Plan) differences(n *Node) (names []string) {
 	for _, s := range n.Settings {
 		want := cmp.Or(p.Settings[s.Name], p.Files[s.Name])
 		if want == "" && !slices.Contains(p.Defaults, s.Name) {
-			continue // the plan's node doesn't know or use it
+			continue // the node that made the plan doesn't know or use this setting
 		}
 		bothHaveFile := s.File && want != "" && s.Value != ""
 		check(s.Name, s.Value == want || bothHaveFile)

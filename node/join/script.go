@@ -10,9 +10,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
-// script is one compound command, so that a shell runs nothing of a copy that was cut off. The plan is a quoted
-// here-document: the shell expands nothing in it, and the key is in no list of processes. YAML indents the lines of
-// values, so none can end it.
+// script is one compound command, so that a shell runs no part of a truncated copy. The plan is a quoted here-document, so the
+// shell expands nothing in it, and the key doesn't appear in the process list. YAML indents multi-line values, so no value can end
+// the here-document.
 const script = `#!/bin/sh
 {
 # Joins this server to a Tallygate cluster. Run it with sudo sh.

@@ -83,7 +83,8 @@ func (s *service) runAsUser(ctx context.Context, input []byte, args ...string) e
 	return err
 }
 
-// writeFile atomically writes a file that belongs to a user and to the service's group. A symbolic link stays one.
+// writeFile atomically writes a file that belongs to a user and to the service's group. If path is a symbolic link, the link's
+// target is replaced.
 func (s *service) writeFile(path string, content []byte, owner uint32, mode fs.FileMode) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -124,7 +125,7 @@ var hiddenDirs = map[string]string{
 func isHidden(ctx context.Context, path string) bool {
 	for dir, option := range hiddenDirs {
 		if strings.HasPrefix(path, dir) {
-			value, _ := systemctl(ctx, "show", "--value", "--property="+option) // if unknown, the start will tell
+			value, _ := systemctl(ctx, "show", "--value", "--property="+option) // if this fails, any problem shows when the service starts
 			return value == "yes"
 		}
 	}

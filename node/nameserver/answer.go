@@ -40,8 +40,8 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from netip.Addr, udp bo
 			if rand.IntN(2) == 0 {
 				return nil
 			}
-			// The other half of the responses is truncated, which makes the client retry over TCP, where addresses can't be
-			// forged, so that a resolver in a victim's network still gets its response.
+			// Truncate the limited responses that aren't dropped. The client then retries over TCP, where addresses can't be
+			// forged, so a real resolver in a victim's network still gets its response.
 			r.Answer, r.Ns, r.Extra, r.Truncated = nil, nil, nil, true
 		}
 	}
@@ -102,7 +102,7 @@ type edns struct {
 
 	subnet *dns.EDNS0_SUBNET // RFC 7871; may be nil
 	client netip.Addr        // determines the country
-	scope  bool              // the response depends on it
+	scope  bool              // the response depends on the query's client subnet
 }
 
 // readEDNS reads the OPT record, and returns false if it is malformed.
@@ -179,15 +179,15 @@ const (
 
 // found has the records of a name.
 type found struct {
-	exists   bool // if it has no records, there are names below it (RFC 8020)
+	exists   bool // also true for a name that has no records, but has names below it (RFC 8020)
 	apex     bool
 	gateways bool       // the name has the gateways' addresses
 	server   *addresses // of one name server, or nil
 	text     []string
 }
 
-// look finds the records of a name. It is given in lower case without the base domain and the dot
-// before it, and is empty for the base domain itself.
+// look finds the records of a name. The parameter "below" is that name in lower case, without the base domain and the dot before
+// it, and is empty for the base domain itself.
 func (s *Server) look(ctx context.Context, p *plan, below string) (found, error) {
 	host := strings.TrimSuffix(*s.zone.Load(), ".")
 	if below != "" {
@@ -197,8 +197,8 @@ func (s *Server) look(ctx context.Context, p *plan, below string) (found, error)
 		if s.opts.Challenges == nil {
 			return found{}, nil
 		}
-		// For all types, because resolvers that first send another type (RFC 9156) would otherwise
-		// conclude that the name doesn't exist.
+		// Look up the challenge for every query type. Resolvers that first ask for a type other than TXT (RFC 9156) would
+		// otherwise conclude that the name doesn't exist.
 		ctx, cancel := context.WithTimeout(ctx, answerTime)
 		defer cancel()
 		text, err := s.opts.Challenges(ctx, rest)
@@ -253,9 +253,8 @@ func (s *Server) records(f found, p *plan, qtype uint16, name, country string) (
 	return answer, extra
 }
 
-// soa starts the zone. There are no zone transfers, so its serial number only shows the version
-// of this node's catalog. Its last number is how long resolvers cache that a name doesn't exist
-// (RFC 2308, section 5).
+// soa returns the zone's SOA record. There are no zone transfers, so its serial number only shows the version of this node's
+// catalog. Its last number is how long resolvers cache that a name doesn't exist (RFC 2308, section 5).
 func (s *Server) soa(p *plan, name string) *dns.SOA {
 	primary := *s.zone.Load()
 	if len(p.servers) > 0 {

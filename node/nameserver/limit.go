@@ -49,7 +49,7 @@ func networkOf(a netip.Addr) netip.Prefix {
 	return network
 }
 
-// allow reports whether a response is within the budget of an address's network, and subtracts it.
+// allow reports whether a response is within the budget of an address's network, and if so charges the response to that budget.
 func (l *limiter) allow(to netip.Addr) bool {
 	if l.every == 0 {
 		return true

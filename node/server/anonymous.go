@@ -28,8 +28,8 @@ func (c anonymousConn) ReadFrom(r io.Reader) (int64, error) {
 
 func (c anonymousConn) Close() error { return withoutAddress(c.TCPConn.Close()) }
 
-// withoutAddress removes the addresses from an error of package net, which creates a new one
-// each time, sometimes from an earlier one.
+// withoutAddress removes the addresses from a [net.OpError], and from the OpErrors nested in it. Changing them in place is safe,
+// because package net creates a new error for each failure.
 func withoutAddress(err error) error {
 	for within := err; ; {
 		op, ok := within.(*net.OpError) //nolint:errorlint // package net returns it without wrapping

@@ -101,8 +101,7 @@ func sendFullAnswer(conn net.Conn) {
 		return
 	}
 
-	// Closed with a request unread, the connection would be reset, and the
-	// answer lost with it.
+	// Half-close first. Closing the connection while the request is unread would reset it, and the client would lose the answer.
 	half, ok := conn.(interface{ CloseWrite() error })
 	if !ok {
 		return

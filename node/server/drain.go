@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// SetDraining makes every response close its connection (RFC 9112, section 9.6; for HTTP/2 a
-// GOAWAY, RFC 9113, section 6.8), or ends that. New connections are still served.
+// SetDraining turns draining on or off. While it is on, every response closes its connection (RFC 9112, section 9.6; for HTTP/2 a
+// GOAWAY, RFC 9113, section 6.8). New connections are still served.
 func (s *Server) SetDraining(on bool) { s.leaving.Store(on) }
 
 // Drain asks clients to disconnect, stops accepting connections and waits for active requests.
@@ -29,7 +29,7 @@ func (s *Server) Drain(ctx context.Context) error {
 	open := s.listener
 	s.mu.Unlock()
 	if open != nil && s.opts.DisconnectTimeout > 0 {
-		// If new connections can't be held off, a moment without a waiting one is the best time to close.
+		// If quiesce can't block new connections, don't pause: close the listener as soon as no connection is waiting.
 		var pause time.Duration
 		if quiesce(open) {
 			pause = handshakeTime

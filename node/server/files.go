@@ -102,8 +102,8 @@ func (f *Files) look() {
 	}
 	f.looked = now
 	found := stat(f.opts.Certificate, f.opts.Key)
-	// An error can disappear without a change of the content: the certificate becomes valid, or
-	// the file's mode is corrected.
+	// After a failure, read the files again even if they are unchanged. The certificate may have become valid, or a file's mode
+	// may have been corrected.
 	if found.same(f.read) && f.failure == "" {
 		return
 	}
@@ -185,8 +185,8 @@ func CheckFiles(certificate, key string, now time.Time) (*tls.Certificate, error
 	return CheckPair(certificate, key, certPEM, keyPEM, now)
 }
 
-// CheckPair is like [CheckFiles] for PEM data in memory. Its error is a [*FileError], which calls
-// the two by the names certificate and key.
+// CheckPair is like [CheckFiles] for PEM data in memory. Its error is a [*FileError]. The parameters "certificate" and "key" are
+// the names that the error uses for certPEM and keyPEM.
 func CheckPair(certificate, key string, certPEM, keyPEM []byte, now time.Time) (*tls.Certificate, error) {
 	wrong := func(path string, err error, format string, args ...any) error {
 		return &FileError{Path: path, Key: path == key && path != certificate, Message: fmt.Sprintf(format, args...), Err: err}
@@ -263,9 +263,9 @@ func ReadPEM(data []byte) (certificates []*x509.Certificate, keys []*pem.Block, 
 	})
 }
 
-// ReadAuthorities returns the certificates of a PEM file like [ReadPEM], except those that crypto/x509
-// rejects: bundles of companies often contain old ones, for example with a negative serial number.
-// There is an error with the name of each in rejected.
+// ReadAuthorities returns the certificates of a PEM file like [ReadPEM], except those that crypto/x509 rejects: bundles of
+// companies often contain old ones, for example with a negative serial number. The result "rejected" holds an error that names
+// each skipped certificate.
 func ReadAuthorities(data []byte) (certificates []*x509.Certificate, rejected []error, err error) {
 	certificates, _, err = readPEM(data, func(der []byte, err error) error {
 		rejected = append(rejected, fmt.Errorf("certificate %s can't be read: %w", subjectOf(der), err))
@@ -291,8 +291,8 @@ func subjectOf(der []byte) string {
 	return fmt.Sprintf("with the SHA-256 fingerprint %x", sha256.Sum256(der))
 }
 
-// readPEM implements [ReadPEM]. It calls invalid for certificates that crypto/x509 rejects, and
-// returns the error of invalid, if any.
+// readPEM implements [ReadPEM]. It passes each certificate that crypto/x509 rejects to the callback "invalid", and fails if the
+// callback returns an error.
 func readPEM(data []byte, invalid func(der []byte, err error) error) (certificates []*x509.Certificate, keys []*pem.Block, err error) {
 	decoded, err := text.Decode(data, "")
 	if err != nil {
@@ -323,13 +323,13 @@ func readPEM(data []byte, invalid func(der []byte, err error) error) (certificat
 	return certificates, keys, nil
 }
 
-// longestChain is how many certificates are tried with a key. Strangers send both, and an
-// enormous key takes a tenth of a second each time.
+// longestChain limits how many certificates and how many keys are tried in the search for a matching pair. Untrusted users can
+// upload both, and each try with an enormous key takes a tenth of a second.
 const longestChain = 10
 
 var errEncrypted = errors.New("the private key is encrypted")
 
-// matching returns the chain with the key of its first certificate.
+// matching pairs the chain with the key that belongs to its first certificate.
 func matching(chain []*x509.Certificate, keys []*pem.Block) (*tls.Certificate, error) {
 	var certPEM []byte
 	for _, c := range chain {

@@ -40,7 +40,7 @@ func framed(h http.Handler, limit time.Duration) http.Handler {
 
 		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Now().Add(limit))
-		r = r.WithContext(r.Context()) // net/http checks the body that it created
+		r = r.WithContext(r.Context()) // copy the request, because net/http later inspects the original's Body
 		r.Body = &body{ReadCloser: r.Body, control: control}
 		h.ServeHTTP(w, r)
 	})

@@ -108,8 +108,7 @@ func New(opts Options) *Server {
 	}
 }
 
-// SetHandler sets the handler, for one that needs the bound address.
-// Call it before Serve.
+// SetHandler sets the handler. Use it for a handler that can be built only after the address is bound. Call it before Serve.
 func (s *Server) SetHandler(h http.Handler) { s.opts.Handler = h }
 
 // Bind opens the listener.

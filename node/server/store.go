@@ -66,7 +66,8 @@ func (s *Server) drainKept(ctx context.Context) error {
 	}
 
 	s.awaitSettled(ctx, 0, func() bool { return s.open.fresh.Load() > 0 })
-	// With HTTP/2, a connection stops being fresh before its first request arrives.
+	// Wait a little longer, because an HTTP/2 connection is no longer counted in s.open.fresh even before its first request
+	// arrives.
 	s.open.wait(ctx, handshakeTime)
 
 	err := shutDown(ctx, servers)

@@ -76,7 +76,7 @@ func (n Node) Command(args string) string {
 // openTo returns who can use the port, if no firewall prevents it.
 func (l Listener) openTo() string {
 	host, _, _ := net.SplitHostPort(l.Address)
-	ip, _ := netip.ParseAddr(host) // invalid for all addresses
+	ip, _ := netip.ParseAddr(host) // invalid if the host is empty, which means all addresses
 	switch {
 	case host == "localhost" || ip.IsLoopback():
 		return "this machine only"

@@ -97,14 +97,16 @@ func NewParser(f Format) *Parser {
 	return &Parser{format: f, request: Request{Header: http.Header{}}}
 }
 
-// Parse returns the request of a line without its line break. The result is valid until the next call, but its
-// strings may be kept. cut is true for a last line that has no line break, which the server may still be writing.
+// Parse returns the request in a line, which must be passed without its line break. The result is valid until the next call, but
+// its strings may be kept. The parameter "cut" is true for a last line that has no line break, which the server may still be
+// writing.
 func (p *Parser) Parse(line string, cut bool) (*Request, error) {
 	if err := p.readWrapped(unwrapContainer(line)); err != nil {
 		return nil, err
 	}
 
-	// A line of the combined format that ends after the size looks like one of the common format.
+	// A combined-format line that is cut off after the size looks like a complete common-format line. So reject a cut line without
+	// a User-Agent if the previous line had that field.
 	hasAgent := p.values.has(userAgent)
 	if cut && p.hadAgent && !hasAgent {
 		return nil, errIncomplete

@@ -49,7 +49,8 @@ func splitS3(line string, v *values) error {
 	return nil
 }
 
-// splitBunny splits a line of Bunny's log, and reports whether it is one. It has no method.
+// splitBunny splits a line of Bunny's log, and reports whether the line has that format. The format doesn't record the HTTP
+// method.
 //
 //	CACHE|STATUS|TIME|SIZE|ZONE|ADDRESS|REFERER|URL|EDGE|AGENT|ID|COUNTRY[|BODY SIZE|RANGE|AUTHORIZATION]
 func splitBunny(line string, v *values) bool {
@@ -94,7 +95,7 @@ func (t *table) readComment(line string) {
 	}
 }
 
-// split splits a row, and reports whether the line is one.
+// split splits a line into the table's columns, and reports whether the line is a row of the table.
 func (t *table) split(line string, v *values) bool {
 	isCloudFront := strings.Contains(line, "\t")
 	separator := " "

@@ -150,7 +150,7 @@ func (r *Request) WithoutClient(text string) string {
 	return text
 }
 
-// hideAddress replaces an address in a text, also if it is escaped, unless it is a part of a longer number.
+// hideAddress replaces an address in a text, even if the address is escaped, unless it is a part of a longer number.
 func hideAddress(text string, addr netip.Addr) string {
 	if !addr.IsValid() || addr.IsLoopback() || addr.IsUnspecified() {
 		return text

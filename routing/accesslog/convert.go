@@ -92,7 +92,7 @@ func (p *Parser) convertHeaders() {
 
 	clear(r.Header)
 	for f := userAgent; f < fields; f++ {
-		isEmpty := v.text[f] == "" || strings.Trim(v.text[f], `" `) == "-" // also if it was encoded or quoted
+		isEmpty := v.text[f] == "" || strings.Trim(v.text[f], `" `) == "-" // the placeholder "-" may have been encoded or quoted
 		if !isEmpty {
 			p.headers[f] = v.text[f]
 			r.Header[headerNames[f]] = p.headers[f : f+1 : f+1]

@@ -97,7 +97,8 @@ var known = [fields]struct{ name, aliases string }{
 	flatpakRef:      {name: "flatpak_ref"},
 }
 
-// alias is a name of a field in logs. If a line has several, the value with the highest rank is used.
+// alias is a name that logs use for a field. If a line contains several aliases of one field, the value of the highest-ranked
+// alias is used.
 type alias struct {
 	field field
 	rank  uint8

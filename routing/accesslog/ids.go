@@ -10,7 +10,8 @@ import (
 )
 
 // IDs gives each request an ID that is the same whenever its line is imported. The ID is a hash of what the line says, and of its
-// rank among equal lines. It doesn't depend on the address or the query, which could be recovered from the hash by brute force.
+// rank: its position among the equal lines read so far. It doesn't depend on the address or the query, which could be recovered
+// from the hash by brute force.
 //
 // A rank is never higher than the number of equal requests, so a line that is imported again counts once. It can be too
 // low: ranks begin again where a log seems to repeat lines. Equal lines before and after that place then count once.
@@ -30,8 +31,8 @@ type IDs struct {
 }
 
 const (
-	// RankWindow is how long before the latest request a line may be, and still be ranked among the earlier lines.
-	// Apache writes a line when the download ends, with the time at which it began.
+	// RankWindow is how much older than the latest request a line may be without restarting the ranks. Lines can be out of order,
+	// because Apache writes a line when a download ends, but logs the time at which the download began.
 	RankWindow = time.Hour
 	// maxRanks is the number of distinct lines in a generation, of about 30 bytes each.
 	maxRanks = 200_000
@@ -39,8 +40,9 @@ const (
 	hashSize = 12
 )
 
-// identity is what the ID of a line is made of. For a line that any release could read, it must stay the same, or stored lines
-// would count twice. So it holds the values as they were split, before the client behind a CDN is found or a header is decoded.
+// identity holds the values from which a line's ID is computed. For a line that any release could read, these values must stay the
+// same, or stored lines would count twice. So they are taken as they were split, before the client behind a CDN is found or a
+// header is decoded.
 type identity struct {
 	numbers                       [3]int64 // the time, the status and the size
 	host, method, path, agent, id string

@@ -142,7 +142,7 @@ func (w *walk) note(name string) {
 		w.isCloudFront = true
 	case name == "cs(user_agent)":
 		w.hasW3CAgent = true
-	case name == "request.headers": // Caddy logs all that the client has sent
+	case name == "request.headers": // Caddy logs every header that the client sent
 		w.values.set(byteRange, "")
 	}
 }

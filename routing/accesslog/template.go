@@ -96,7 +96,7 @@ func unquoteDirective(text string) string {
 
 var errMismatch = errors.New("the line doesn't match the log format")
 
-// split splits a line. Further text may follow the format's last text.
+// split splits a line into the template's variables. If the template ends with literal text, the line may continue after it.
 func (t *template) split(line string, v *values) error {
 	if t.isGoogleStorage {
 		line = escapeCSV(line)

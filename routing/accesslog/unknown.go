@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// suggestions are the formats that the reference prints. They aren't applied automatically: if a log was imported with another
-// description, its lines have other IDs, and would count twice.
+// suggestions are the log formats that the reference manual lists. They aren't applied automatically: if a log was already
+// imported with a different format, its lines would get different IDs, and count twice.
 var suggestions = []struct{ server, logFormat string }{
 	{
 		"AWS Application Load Balancer",

@@ -26,8 +26,8 @@ func unwrapContainer(line string) string {
 
 // readWrapped is [Parser.read] for a line that may be an entry of syslog or journald.
 //
-// It first reads the whole line, because a user's format may describe the entry's header too. If that works, it decides the
-// line's [identity], even if it takes the name of syslog's machine for the host.
+// It first reads the whole line, because a user's format may describe the entry's header too. If that succeeds, the result
+// determines the line's [identity], even if the machine name in the syslog header was mistaken for the request's host.
 func (p *Parser) readWrapped(line string) error {
 	wholeErr := p.read(line)
 	isDescribed := p.format.template != nil

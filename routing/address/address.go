@@ -1,8 +1,8 @@
-// Package address sets the name at which people reach the gateway, checks that they do, and serves the admin
-// pages there.
+// Package address sets the name at which people reach the gateway, checks that the gateway is reachable at that name, and serves
+// the admin pages there.
 //
-// The admin listener never depends on the address: it neither redirects to it nor changes its cookies. So an operator can always
-// correct a wrong address.
+// The admin listener never depends on the address: it doesn't redirect to the address, and its cookies stay the same. So an
+// operator can always correct a wrong address.
 package address
 
 import (
@@ -41,8 +41,8 @@ type Options struct {
 	// Lookup returns the addresses of a name, or why it has none.
 	Lookup func(ctx context.Context, name string) ([]netip.Addr, catalog.DomainFinding)
 
-	// Listen opens port 80 or 443 if the node should, and returns why it can't serve there. The check of the
-	// port shows the parts of a remedy.Error separately.
+	// Listen opens port 80 or 443 if the node is meant to serve that port. It returns an error if the node can't. For a
+	// remedy.Error, the port's check shows the cause and the remedy separately.
 	Listen func(port int) error
 
 	Certificate func(name string) domains.Certificate

@@ -34,7 +34,7 @@ type Options struct {
 	Region string
 
 	BaseDomain string               // see [table.Options]
-	Retention  func() time.Duration // of events; nil or zero: forever
+	Retention  func() time.Duration // how long events are kept; nil or zero: forever
 
 	// MissingNetworks returns the files of the network databases that Enricher lacks. It may be nil.
 	MissingNetworks func() []string
@@ -43,8 +43,8 @@ type Options struct {
 	// image. It may be nil.
 	RequestPackage func(collection *catalog.Collection, repository string)
 
-	// Expired reports whether new events at a time would be dropped, because its day is older
-	// than the retention. It may be nil.
+	// Expired reports whether new events with the given time would be dropped, because that day is outside the retention period.
+	// It may be nil.
 	Expired func(time.Time) bool
 
 	// Backlog is [report.Reader.Backlog], which names the first day whose events are kept. It may be nil.
@@ -127,9 +127,8 @@ func New(o Options) *Handler {
 	return h
 }
 
-// Wrap serves the paths of imports and exports, and forwards all others to next. identify
-// returns the sender of a request. It has a separate mux, because "POST /v2/{owner}/import" and
-// "POST /v2/packages/{owner}" conflict in one.
+// Wrap serves the paths of imports and exports, and forwards all others to next. identify returns the sender of a request. The
+// handler needs its own mux, because "POST /v2/{owner}/import" and "POST /v2/packages/{owner}" would conflict in a shared mux.
 func (h *Handler) Wrap(next http.Handler, identify func(*http.Request) access.Identity) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := h.mux.Handler(r); pattern == "" {
@@ -152,9 +151,9 @@ func tryLater(seconds int, code, message string) error {
 
 func notFound(message string) error { return refuse(http.StatusNotFound, "not-found", message) }
 
-// permit returns an error unless the caller has the permission for an owner's objects, or for
-// one package of the owner. If the caller may not even read it, the error doesn't reveal
-// whether it exists.
+// permit returns an error unless the caller has the given scope and at least the role "need". It checks the caller's role for
+// package p or, if p is nil, for the owner. If the caller has no role at all, the error doesn't reveal whether the owner or the
+// package exists.
 func permit(view *catalog.View, id access.Identity, owner string, p *catalog.Package, scope catalog.Scope, need catalog.Role) error {
 	role := id.Role(view, owner)
 	if p != nil {

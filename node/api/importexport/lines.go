@@ -182,8 +182,8 @@ func (l *lines) Summary() []imports.Log {
 	return l.exported.Summary()
 }
 
-// optedOut returns why a line isn't imported if its client asked not to be tracked, or may
-// have: these are the values of Do Not Track and Global Privacy Control.
+// optedOut checks a line's values for Do Not Track and Global Privacy Control. If the client asked not to be tracked, or if a
+// value is unreadable, it returns the reason for skipping the line. Otherwise it returns nil.
 func optedOut(values ...string) *imports.Log {
 	for _, v := range values {
 		switch out, known := collect.ReadOptOut(v); {
@@ -191,7 +191,7 @@ func optedOut(values ...string) *imports.Log {
 			l := undecodable("skipped because the client asked not to be tracked")
 			l.Class = imports.Warning
 			return l
-		case !known: // unlike a request, a file can be corrected
+		case !known: // reject the line: unlike a live request, a file can be corrected and sent again
 			return undecodable("Do Not Track (DNT) must be true or false")
 		}
 	}
@@ -210,7 +210,8 @@ func (l *lines) refresh() {
 	}
 }
 
-// artifact returns the artifact of a line's event, and the variables that don't refer to it.
+// artifact returns the package or pixel that a line's event belongs to. It also returns the line's variables without $package,
+// $pixel and $tracking_pixel.
 func (l *lines) artifact(vars []event.Variable) (to artifact, rest []event.Variable, problem *imports.Log) {
 	var pkg, px string
 	rest = vars[:0]

@@ -31,7 +31,7 @@ type logHints struct {
 	suggestion string // how to read them
 }
 
-// maxDisorder is how much earlier than the end of a file the next one may begin after a rotation.
+// maxDisorder limits how far the times in two consecutive files may overlap because of a normal log rotation.
 const maxDisorder = 10 * time.Minute
 
 func (h *logHints) beginFile() { h.newFile = true }
@@ -47,7 +47,7 @@ func (h *logHints) add(r *accesslog.Request, e *event.Event) {
 // addTime detects overlapping files and jumps back in time. At such places, [accesslog.IDs] may mistake separate requests with
 // identical lines for duplicates.
 func (h *logHints) addTime(r *accesslog.Request) {
-	// A CDN's IDs tell requests apart, and so do microseconds.
+	// Separate requests can produce identical lines, unless the lines contain a CDN's request ID or times with microseconds.
 	mayBeEqual := r.ID == "" && r.Time.Nanosecond()%int(time.Millisecond) == 0
 
 	if h.newFile {
@@ -69,7 +69,7 @@ func (h *logHints) addTime(r *accesslog.Request) {
 	}
 }
 
-// maxExamined is how many unreadable lines are compared with the formats of the reference.
+// maxExamined is how many unreadable lines are passed to [accesslog.Suggest] to guess the log's format.
 const maxExamined = 100
 
 // addUnreadable notes a line that the parser has rejected.

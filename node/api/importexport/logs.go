@@ -154,7 +154,8 @@ func (l *logs) nextFile() error {
 	return nil
 }
 
-// endOfParts returns [io.EOF] only after the last part. Package multipart wraps it if the body ends before.
+// endOfParts converts an error from reading the next part, so that [io.EOF] always means that all parts were read. If the body is
+// truncated, package multipart returns a wrapped io.EOF, which becomes [io.ErrUnexpectedEOF].
 func endOfParts(err error) error {
 	if errors.Is(errors.Unwrap(err), io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -182,7 +183,7 @@ func (l *logs) Next() (imports.Line, error) {
 		case imports.IsTooLong(err):
 			line = l.unreadable("the line is too long for a request")
 		case err != nil && l.parts != nil:
-			// If the body itself is at fault, the next part has the error too.
+			// Skip only the rest of this file. If the request body itself is broken, reading the next part will fail too.
 			line, l.lines = l.unreadable("the file is damaged or incomplete, so the rest of it is left out"), nil
 			line.Number, line.Problem.Type = number+1, imports.DamagedFile
 			return line, nil

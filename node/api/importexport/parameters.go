@@ -91,7 +91,8 @@ func removeUnknown(query url.Values, documented []string) (unknown []string) {
 	return unknown
 }
 
-// respellBooleans reads values such as True and 0 as reports do. It removes the booleans that it can't read, and returns their names.
+// respellBooleans rewrites boolean parameters such as True and 0 as true and false, so that they accept the same spellings as in
+// reports. It removes the booleans that it can't parse, and returns their names.
 func respellBooleans(query url.Values) (unreadable []string) {
 	for _, name := range booleans {
 		if !query.Has(name) {

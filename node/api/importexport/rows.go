@@ -40,7 +40,7 @@ type rows struct {
 	fields  []string
 	column  map[string]int // by name in an events export
 	zone    *time.Location // of times without an offset; nil: UTC
-	own     bool           // it has columns of Tallygate; see exported.go
+	own     bool           // the table has columns that are specific to Tallygate's exports; see exported.go
 	decoded bool           // at least one row
 
 	unknown []int           // columns that aren't imported
@@ -102,7 +102,7 @@ func newRows(l *lines, table *imports.Rows) *rows {
 	return r
 }
 
-// get returns the value of a column, or nothing.
+// get returns the current row's value in a column, or "" if the row has no such column.
 func (r *rows) get(name string) string {
 	if i, ok := r.column[name]; ok && i < len(r.fields) {
 		return strings.TrimSpace(r.fields[i])
@@ -114,7 +114,7 @@ func (r *rows) get(name string) string {
 // time (Europe/Berlin).
 var timeZone = regexp.MustCompile(`^(.+) \(([A-Za-z0-9_+/-]+)\)$`)
 
-// columnZone returns the name and the time zone of a column; nil: its header has none.
+// columnZone splits a column's header into its name and its time zone. The zone is nil if the header names none.
 func columnZone(header string) (string, *time.Location) {
 	if m := timeZone.FindStringSubmatch(header); m != nil && m[2] != "Local" {
 		if zone, err := time.LoadLocation(m[2]); err == nil {
@@ -148,7 +148,7 @@ func (r *rows) Decode(record []byte) (*event.Event, *imports.Log) {
 	switch {
 	case !slices.ContainsFunc(r.fields, func(s string) bool { return s != "" }):
 		return nil, imports.Skip
-	case slices.Equal(r.fields, r.table.Header): // files with a header each were joined
+	case slices.Equal(r.fields, r.table.Header): // a repeated header, from concatenating several files
 		return nil, imports.Skip
 	case !complete:
 		return nil, undecodable("the row is incomplete")
@@ -280,9 +280,9 @@ func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
 	return to, problem
 }
 
-// withoutCredentials removes the secrets from a row's variables, as a live request would lose them.
+// withoutCredentials removes secrets from a row's variables, as the gateway does for live requests.
 func (a artifact) withoutCredentials(list []event.Variable) (kept []event.Variable) {
-	isEvent := a.pkg != nil && a.pkg.Type == catalog.Event // its variables are named on purpose
+	isEvent := a.pkg != nil && a.pkg.Type == catalog.Event // senders choose an event's variables deliberately, so keep all names
 	for _, v := range list {
 		switch {
 		case a.asksFor(v.Name):

@@ -25,7 +25,7 @@ import (
 // This file serves the states of imports. Each node knows the imports that it has run, and the stores know all
 // imports that have ended.
 
-// stateError returns the response if the state of an import can't be read, or nil for nil.
+// stateError converts an error from reading an import's state into the error for the client. It returns nil if err is nil.
 func (h *Handler) stateError(w http.ResponseWriter, r *http.Request, err error) error {
 	switch {
 	case errors.Is(err, imports.ErrNotFound):
@@ -63,7 +63,8 @@ func (h *Handler) find(w http.ResponseWriter, r *http.Request, scope catalog.Sco
 	return shown, v.seesAll(&i), nil
 }
 
-// state returns the latest state of an import. It may have begun before its owner was renamed.
+// state returns the latest state of an import. It searches under all the given owner names, because the import may have begun
+// before its owner was renamed.
 func (h *Handler) state(ctx context.Context, names []string, id string) (imports.Import, error) {
 	var found []imports.Import
 	var unknown error // set if a node or a store that may know the import didn't answer
@@ -84,8 +85,8 @@ func (h *Handler) state(ctx context.Context, names []string, id string) (imports
 	return imports.Latest(found)[0], nil
 }
 
-// list returns the imports that a viewer may see, newest first. If it has to be complete, it fails rather than leave
-// out finished ones.
+// list returns the imports that a viewer may see, newest first. If the parameter "complete" is true, it returns an error instead
+// of a list that may lack finished imports.
 func (h *Handler) list(ctx context.Context, v *viewer, complete bool) (shown []imports.Import, err error) {
 	all, err := h.opts.States.List(ctx, v.names)
 	if err != nil && complete {
@@ -186,7 +187,7 @@ func (h *Handler) importLog(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 
-		// Only the node that ran the import had all entries.
+		// Only the node that ran the import had the full log. Fall back to the errors and warnings in the import's state.
 		for _, entry := range slices.Concat(i.Errors, i.Warnings) {
 			if err := json.NewEncoder(out).Encode(entry); err != nil {
 				return err
@@ -211,7 +212,7 @@ func (h *Handler) abortImport(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 
-	// An import that no node knows has ended.
+	// If no node knows the import, it has already ended, so there is nothing to abort.
 	if err := h.opts.States.Abort(r.Context(), i.Owner, i.ID); err != nil && !errors.Is(err, imports.ErrNotFound) {
 		return h.stateError(w, r, err)
 	}

@@ -42,7 +42,8 @@ type upload struct {
 	unknownLog bool // no request could be read in the first lines of the log
 }
 
-// newUpload returns the reader of a body. It only uses the headers for the character encoding and for parts.
+// newUpload returns the reader for a request body. It takes the compression, the character set and the multipart boundary from the
+// headers, and rejects unsupported encodings and media types. The format is detected later, from the content.
 func (h *Handler) newUpload(ctx context.Context, header http.Header, body io.Reader, owner string, to artifact) (*upload, error) {
 	u := &upload{from: body, lines: h.newLines(owner, to, h.newClosedDays(ctx))}
 	switch strings.ToLower(strings.TrimSpace(header.Get("Content-Encoding"))) {
@@ -179,7 +180,7 @@ func (c *counter) Read(b []byte) (int, error) {
 
 // looksLikeJSON reports whether a line in the next n bytes begins like an object or array.
 func looksLikeJSON(r *bufio.Reader, n int) bool {
-	head, _ := r.Peek(n) // the first record returns the same error
+	head, _ := r.Peek(n) // an error will occur again when the first record is read
 	for line := range bytes.Lines(head) {
 		if line = bytes.TrimSpace(line); len(line) > 0 && (line[0] == '{' || line[0] == '[') {
 			return true
@@ -216,7 +217,7 @@ var otherFormats = []struct{ magic, contains, message string }{
 
 // otherFormat returns the message for a body that isn't text.
 func otherFormat(in *bufio.Reader) string {
-	magic, _ := in.Peek(4) // the first record returns the same error
+	magic, _ := in.Peek(4) // an error will occur again when the first record is read
 	for _, f := range otherFormats {
 		if string(magic) != f.magic {
 			continue

@@ -19,8 +19,8 @@ const PartlyApplied = "the first part of the file was applied, and the rest was 
 // 2518, section 10.1) before the final one.
 const ProgressHeader = "X-Progress"
 
-// ReadFile reads a file to apply. size is negative if it is unknown. A file that exceeds the limit
-// is refused without reading it, if its size shows that. Errors are of type *api.Error.
+// ReadFile reads a file to apply. size is negative if it is unknown. If size already exceeds the limit, the file is refused
+// without being read. Errors are of type *api.Error.
 func ReadFile(r io.Reader, size, limit int64) ([]byte, error) {
 	var parts [][]byte // a growing buffer would need twice the limit to refuse a file
 	for read := int64(0); max(size, read) <= limit; {

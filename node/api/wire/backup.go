@@ -10,7 +10,7 @@ type BackupRequest struct {
 	Statistics bool `json:"statistics,omitempty"` // add all events and totals
 	NoSalt     bool `json:"no_salt,omitempty"`    // leave out the key of this month's pseudonyms
 
-	// Earlier makes the statistics count as incomplete if they lack events of that backup.
+	// Earlier describes a previous backup. If the new backup lacks some of its events, the new statistics count as incomplete.
 	Earlier *status.EarlierBackup `json:"earlier,omitempty"`
 
 	// Confirm is true if the client will confirm that it has saved the file. Otherwise, the backup counts as soon as it is sent.
@@ -25,6 +25,7 @@ type BackupSaved struct {
 const (
 	// BackupFailed is the trailer with the reason why a backup is incomplete.
 	BackupFailed = "X-Backup-Failed"
-	// BackupStatistics is the header of a backup with statistics. It has their [status.CopyInfo] as JSON in base64.
+	// BackupStatistics is the response header that marks a backup with statistics. Its value is their [status.CopyInfo], as
+	// base64-encoded JSON.
 	BackupStatistics = "X-Backup-Statistics"
 )

@@ -1,7 +1,8 @@
 package wire
 
-// BackupDisk is the query parameter of [BackupSaved] with the ID of the file's disk. Without it, the file counts as
-// kept elsewhere. It isn't in the body, where earlier releases would refuse it.
+// BackupDisk is the query parameter, sent along with [BackupSaved], that identifies the disk holding the backup file. If the
+// parameter is absent, the file is assumed not to be on a node's disk. The ID isn't a field of the body, because earlier releases
+// would reject the unknown field.
 const BackupDisk = "disk"
 
 // BackupReceipt is the response to [BackupSaved].

@@ -10,15 +10,15 @@ import (
 // (draft-ietf-httpapi-idempotency-key-header).
 const KeyHeader = "Idempotency-Key"
 
-// ContinuesHeader has keys of earlier bodies that this one begins with, separated by commas:
-// see [imports.Request].
+// ContinuesHeader lists the idempotency keys of earlier bodies that are prefixes of this body, separated by commas. See
+// [imports.Request].
 const ContinuesHeader = "Tallygate-Continues"
 
 // WarningHeader has a warning about an import that is running, in a response with status 102.
 const WarningHeader = "Tallygate-Warning"
 
-// ImportMedia is a media type for any body of an import. Earlier releases refuse it. They would ignore
-// the parameters below, and import the body of a dry run.
+// ImportMedia is a media type for any body of an import. Earlier releases refuse this type, which is intended: otherwise they
+// would ignore the parameters below, and really import the body of a dry run.
 const ImportMedia = "application/vnd.tallygate.import"
 
 // The query parameters of an import. All but the first are for access logs.
@@ -30,7 +30,7 @@ const (
 	ServerParam    = "server"
 	RedirectsParam = "redirects"
 	AppendParam    = "append"  // the import that the lines are added to
-	ContextParam   = "context" // the number of first lines that aren't imported, but decide how the next ones count
+	ContextParam   = "context" // the number of leading lines that aren't imported, but affect how the following lines count
 )
 
 // Reasons in [imports.Summary.LeftOut]. Package routing defines further reasons.

@@ -35,8 +35,8 @@ type Served struct {
 	Text    string `json:"text"`             // description, with the remedy if it serves another one
 }
 
-// certificateWarning is how long before it expires a certificate is reported, or a sixth of its lifetime if
-// that is less. Automatic renewal begins when a third is left, so it has failed by then.
+// certificateWarning is how long before its expiry a certificate is reported as expiring. The period is capped at a sixth of the
+// certificate's lifetime. Automatic renewal begins when a third is left, so by then it should have succeeded.
 const certificateWarning = 14 * 24 * time.Hour
 
 // WarnAt returns when to report that the certificate expires.

@@ -223,8 +223,8 @@ func (r *run) noteBackup(copied datadir.Copied, made time.Time) error {
 	return nil
 }
 
-// stageStatistics builds a store in the staging folder that merges the backup's statistics with the data directory's
-// statistics. If the catalog erasing isn't nil, its erasures are applied to that store.
+// stageStatistics builds a store in the staging folder that merges the backup's statistics with the data directory's statistics.
+// If the parameter "erasing" isn't nil, that catalog's erasures are applied to that store.
 func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err error) {
 	b := r.backup
 

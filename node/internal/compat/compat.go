@@ -17,8 +17,8 @@ var release = flag.Bool("release", false, "add new interfaces to testdata/offere
 
 const file = "testdata/offered.txt"
 
-// Keep checks that now, which has a line for each interface of this build, contains all lines of
-// testdata/offered.txt. Additions are allowed. Before a release, add them to the file with
+// Keep checks that this build still offers every interface in testdata/offered.txt. The parameter "now" lists the build's
+// interfaces, one per element. Additions are allowed. Before a release, add them to the file with
 // `make test PACKAGE='node node/cli' ARGS='-run InterfacesAreCompatible -release'`.
 func Keep(t *testing.T, now []string) {
 	t.Helper()

@@ -45,11 +45,12 @@ type Problem struct {
 	At     time.Time
 }
 
-// New returns a helper for a server, which is named as docker does.
+// New returns a helper for a registry. server must be the name that docker uses for that registry.
 func New(program, server string) *Helper { return &Helper{program: program, server: server} }
 
-// Get returns a name and a password. If refused is the password that was returned before, it runs the program
-// to get a new one. While the program fails, the last password stays in use.
+// Get returns a user name and a password. The parameter "refused" is a password that the registry has rejected. If it equals the
+// cached password, Get runs the program to get a new password. While the program fails, the cached password stays in use, unless
+// it was rejected.
 func (h *Helper) Get(ctx context.Context, refused string) (username, password string, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

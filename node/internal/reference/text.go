@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// literal matches what is shown as code: text in backticks, flags, and what Markdown would turn into a link.
+// literal matches the text that is shown as code: text in backticks, flags, and URLs and e-mail addresses, which Markdown would
+// turn into links.
 var literal = regexp.MustCompile("`[^`]+`" + `|\B--[a-z][a-z0-9-]*|(?:[a-z]+://|[\w.]+@)[^\s<>"]*[^\s<>".,:;)]`)
 
 var escaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "[", `\[`, "$", `\$`, "~", `\~`, " _", ` \_`)

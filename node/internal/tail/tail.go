@@ -69,11 +69,11 @@ type Lines struct {
 	Before []byte // the last whole lines before them in their file
 	Head   []byte // the file's first bytes
 
-	Behind bool // they aren't the latest: they have reached the limit, or are from a rotated file
+	Behind bool // newer lines may exist: the read reached its limit, or these lines are from a rotated file
 }
 
-// Read returns the next lines, up to limit bytes. For context, the result also includes up to before bytes of the preceding
-// lines. The result is empty if the log has no new lines.
+// Read returns the next lines, up to limit bytes. For context, the result also includes the preceding lines, whose size in bytes
+// is limited by the parameter "before". The result is empty if the log has no new lines.
 func (t *Tail) Read(limit, before int) (Lines, error) {
 	if err := t.Check(); err != nil {
 		return Lines{}, err
@@ -91,7 +91,7 @@ func (t *Tail) Read(limit, before int) (Lines, error) {
 	return Lines{}, nil
 }
 
-// Check notices a rotation. Call it also while no lines are read, so that no generation is missed.
+// Check detects a rotation. Call it even while no lines are being read, so that no rotated file is missed.
 func (t *Tail) Check() error {
 	current := t.files[len(t.files)-1]
 	truncated, err := current.look()
@@ -103,7 +103,7 @@ func (t *Tail) Check() error {
 	}
 
 	next, err := os.Open(t.path)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // it is about to be created, or to get its owner
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // the rotation hasn't created the new file or set its owner yet
 		return nil
 	}
 	if err != nil {
@@ -124,7 +124,8 @@ func sameFile(a, b *os.File) bool {
 	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
-// restart reads a truncated file from its beginning, after the rest of its copy.
+// restart handles a truncated log. It queues the unread rest of the rotated copy, if there is a copy, and resets f to its
+// beginning.
 func (t *Tail) restart(f *file) {
 	if copied := t.findCopy(f); copied != nil {
 		rest := *f
@@ -137,7 +138,8 @@ func (t *Tail) restart(f *file) {
 	*f = *newFile(f.File)
 }
 
-// findCopy opens the file next to the log that has its former content, such as access.log.1, or returns nil.
+// findCopy opens the file in the log's folder that holds the log's content from before the truncation, such as access.log.1. It
+// returns nil if there is no such file.
 func (t *Tail) findCopy(f *file) *os.File {
 	dir, name := filepath.Split(t.path)
 	stem := strings.TrimSuffix(name, filepath.Ext(name))
@@ -172,7 +174,8 @@ func (t *Tail) closeFinished() {
 	})
 }
 
-// look reports whether the file has other content than before. If not, it notes its size.
+// look reports whether the file was truncated or overwritten since the last check. If not, it records the file's size and first
+// bytes.
 func (f *file) look() (truncated bool, err error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -200,7 +203,7 @@ func readAt(f *os.File, offset int64, limit int) ([]byte, error) {
 func (f *file) read(limit, before int) (Lines, error) {
 	data, err := f.readAfterZeros(limit)
 	end := bytes.LastIndexByte(data, '\n') + 1
-	if end == 0 && len(data) == limit { // no request is that long
+	if end == 0 && len(data) == limit { // no request has such a long line, so don't wait for the line's end
 		end = limit
 	}
 	if err != nil || end == 0 {

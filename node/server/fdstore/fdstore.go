@@ -160,7 +160,7 @@ func (s *Store) notify(message string, rights []byte) error {
 	return nil
 }
 
-// control calls do with the descriptor of a file. [os.File.Fd] would make the socket blocking, also for the
+// control calls do with the descriptor of a file. It avoids [os.File.Fd], which would make the socket blocking, even for the
 // server that accepts its connections.
 func control(file *os.File, do func(fd int) error) error {
 	raw, err := file.SyscallConn()

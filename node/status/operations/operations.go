@@ -42,7 +42,8 @@ const (
 	operationsTimeout = time.Second
 	// unmatchedRows is the number of URLs without a route from each node, and on the page in total.
 	unmatchedRows = 50
-	// stepsAge is short, so that `tallygate status` shows what was just done.
+	// stepsAge is how long the state of the first steps is cached. It is short, so that `tallygate status` shows what was just
+	// done.
 	stepsAge = time.Second
 )
 
@@ -198,7 +199,8 @@ func (o *Operations) Reaches(ctx context.Context, nodeID, name string) (ok bool)
 }
 
 func (o *Operations) reaches(ctx context.Context, name string) bool {
-	// A deadline would count as a failure of the origin, which may only be far away.
+	// Turn ctx's deadline into a plain cancellation. An exceeded deadline would count as a failure of the origin, which may only
+	// be far away.
 	asking, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
@@ -268,7 +270,7 @@ func (o *Operations) insights(ctx context.Context) map[string]insight {
 		})
 	}
 
-	own := o.insight(ctx) // meanwhile, so that a busy store doesn't use up the time of the others
+	own := o.insight(ctx) // runs during the calls, so that a busy local store doesn't use up the other nodes' time
 	asking.Wait()
 	all[o.opts.ID] = own
 	return all

@@ -124,7 +124,7 @@ func (o *Operations) reachSteps(ctx context.Context) (domain, https firststeps.S
 	return domain, https
 }
 
-// domainStep also returns a host that points to the gateway, or "".
+// domainStep checks the step for the domain. It also returns a host that points to the gateway, or "".
 func (o *Operations) domainStep(ctx context.Context) (s firststeps.Step, host string) {
 	s = firststeps.Step{Name: firststeps.Domain, Title: "Domain"}
 	view, base := o.opts.Cluster.View(), o.opts.BaseDomain
@@ -273,11 +273,11 @@ func (o *Operations) downloadStep(ctx context.Context) firststeps.Step {
 		return s
 	}
 
-	// Reports wait for a store that catches up, but the status and the first page must not.
+	// Use a short timeout. Reports wait while the store is catching up, but the status and the first page must not wait.
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 
-	// By month and in UTC, so that daily totals can answer.
+	// Query by month and in UTC, so that the store can answer from its daily totals.
 	points, err := o.opts.Analytics.Reports().Series(ctx, report.Query{To: time.Now().Add(time.Hour), Zone: time.UTC, Measure: report.Downloads}, report.Month)
 	switch {
 	case err != nil && ctx.Err() != nil:

@@ -39,7 +39,7 @@ type outage struct {
 	ofThisStart bool
 }
 
-// wholeMinutes returns the minutes in which the node didn't run at all. A quick restart has none.
+// wholeMinutes returns the range of whole minutes in which the node didn't run at all. After a quick restart, the range is empty.
 func (o outage) wholeMinutes() (from, to time.Time) {
 	return o.From.Truncate(time.Minute).Add(time.Minute), o.To.Truncate(time.Minute)
 }
@@ -62,7 +62,8 @@ type Outages struct {
 	alone   bool
 }
 
-// OpenOutages reads the outages of earlier runs from the directory of a log. If it can't, they become gaps.
+// OpenOutages reads the outages of earlier runs from the directory of a log. If they can't be read, those periods appear as gaps
+// in the uptime.
 func OpenOutages(log *Log, region string) *Outages {
 	opened := time.Now()
 	o := &Outages{log: log, region: region}

@@ -166,7 +166,7 @@ func (l *Log) since(from, to string) []Record {
 // checkedBetween reports whether this node checked any gateway in the minutes of [from, to).
 func (l *Log) checkedBetween(from, to time.Time) bool {
 	for _, r := range l.Since(from.Format(layout)) {
-		day, _ := time.Parse(layout, r.Day) // a damaged one is before from
+		day, _ := time.Parse(layout, r.Day) // an invalid day becomes the zero time, which is outside the range
 		for minute := range 24 * 60 {
 			at := day.Add(time.Duration(minute) * time.Minute)
 			if r.Seen.has(minute) && !at.Before(from) && at.Before(to) {
