@@ -12,9 +12,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// creatingPath returns the path of a file that contains the ID of a new cluster until its first start has
-// succeeded. After a failed start, the node would otherwise look like a voter that has lost its log, which
-// must never create a new one.
+// creatingPath returns the path of a file that contains the ID of a new cluster until its first start has succeeded. After a
+// failed start, the node would otherwise look like a voter that has lost its log, which must never create a new log.
 func (c *Cluster) creatingPath() string { return filepath.Join(c.opts.Dir, "creating") }
 
 // beginCreation marks the cluster as unfinished, and issues its first certificate.
@@ -25,14 +24,14 @@ func (c *Cluster) beginCreation() error {
 	return c.signSelf()
 }
 
-// creating reports whether this node has begun to create its cluster, and has no catalog yet. A restore
-// creates a cluster with another ID.
+// creating reports whether this node has begun to create its cluster, and has no catalog yet. It compares cluster IDs, so that a
+// marker file from before a restore doesn't count: a restored cluster has a new ID.
 func (c *Cluster) creating() bool {
 	id, _ := os.ReadFile(c.creatingPath()) // usually missing
 	return string(id) == c.ring.Key().ClusterID && !c.Known()
 }
 
-// endCreation deletes the mark of beginCreation, if there is one.
+// endCreation deletes the marker file that beginCreation wrote, if it exists.
 func (c *Cluster) endCreation() error {
 	if !exists(c.creatingPath()) {
 		return nil
@@ -40,7 +39,7 @@ func (c *Cluster) endCreation() error {
 	return durable.Remove(c.creatingPath())
 }
 
-// aloneTimeout limits the writes of a cluster of one at its start.
+// aloneTimeout limits how long a single-node cluster may take to update its catalog at startup.
 const aloneTimeout = 30 * time.Second
 
 // initSingleNode updates the catalog of a cluster of one at its start: it adds the cluster's and
@@ -48,7 +47,7 @@ const aloneTimeout = 30 * time.Second
 func (c *Cluster) initSingleNode() error {
 	group := c.raft.group()
 	if group == nil || len(group.Servers()) != 1 {
-		return nil // its log is lost, or the catalog on disk doesn't include the other voters yet
+		return nil // this node has lost its raft log, or the catalog on disk doesn't include the other voters yet
 	}
 
 	ctx, cancel := context.WithTimeout(c.ctx, aloneTimeout)
@@ -87,7 +86,7 @@ func (c *Cluster) clusterRecordOps(view *catalog.View) []catalog.Op {
 	}
 	ops := []catalog.Op{{Cluster: record, IfVersion: new(uint64)}}
 
-	if view.Count(catalog.KindDataKey) == 0 { // later, a duty creates it
+	if view.Count(catalog.KindDataKey) == 0 { // in a running cluster, maintainDataKeys creates a missing data key
 		ops = append(ops, catalog.Op{DataKey: c.sealer.NewDataKey(), IfVersion: new(uint64)})
 	}
 	return ops

@@ -27,7 +27,7 @@ const (
 	codeQuorum      = "quorum"
 )
 
-// departure is a request to remove a node, or of a node to leave.
+// departure is a request to remove a node, or a node's own request to leave.
 type departure struct {
 	Node  string            `json:"node"` // name or ID
 	State catalog.NodeState `json:"state"`
@@ -44,18 +44,18 @@ type departed struct {
 
 // departures is the leader's state for taking nodes out of the cluster.
 type departures struct {
-	// mu is held for a whole departure, also while the leader waits for other nodes. Suppose that B and C hold the only copies of
+	// mu is held for a whole departure, even while the leader waits for other nodes. Suppose that B and C hold the only copies of
 	// some events, and both ask to leave. If the leader checked C before B had left, each would count on the other's copy.
 	mu sync.Mutex
 
 	// The departure in progress writes these, and the duty "voters" reads them.
-	outgoing  outgoingNode           // gets no vote
+	outgoing  outgoingNode           // must not be made a voter
 	onlyVoter atomic.Pointer[string] // ID of the only voter while it is leaving, otherwise nil
 }
 
 // outgoingNode is the node that the leader is taking out of the cluster.
 type outgoingNode struct {
-	mu sync.Mutex // guards id; held while a node gets a vote
+	mu sync.Mutex // guards id; also held while any node is being made a voter
 	id string     // empty while no node is being taken out
 }
 
@@ -70,8 +70,8 @@ func (c *Cluster) handleDeparture(ctx context.Context, d departure) (departed, e
 		return departed{}, rpc.Errorf(rpc.CodeForbidden, "only the node itself can leave; use `tallygate remove` for others")
 	}
 
-	// Don't use the request's context: the caller may become a voter because of this request, which
-	// closes its connections. It then repeats the request and waits for this attempt.
+	// Don't use the request's context. This request may cause the calling node to become a voter, and a promotion closes that
+	// node's connections. The node then repeats the request, which waits for this attempt to finish.
 	return c.removeNode(c.ctx, d)
 }
 
@@ -96,7 +96,8 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 		return out, nil
 	}
 
-	// `leave` has already checked the events of a node that ran it. A replaced node may still have unread events.
+	// If a node left with `leave`, its events were checked at that time. A node that was replaced while it was away may still
+	// hold events that no other node has read.
 	mayHaveEvents := n.State == catalog.NodeMember || c.hasSuccessor(n)
 	if c.opts.WouldLose != nil && mayHaveEvents {
 		var remedy string
@@ -125,8 +126,8 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 	return out, nil
 }
 
-// notifyRemoved makes a running node request its admission again, which is how it learns of its removal. It can only
-// be asked to do that before the removal. A node that doesn't respond is rejected when it returns.
+// notifyRemoved makes a running node request its admission again, which is how it learns of its removal. The node can only be
+// contacted before the removal is committed. A node that doesn't respond is rejected when it returns.
 func (c *Cluster) notifyRemoved(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
@@ -210,8 +211,8 @@ func (c *Cluster) removeVoter(ctx context.Context, group *consensus.Consensus, n
 	return nil
 }
 
-// handOverLeadership makes another voter the leader, so that it removes this node. It always returns an error,
-// which makes the caller ask the next leader.
+// handOverLeadership makes another voter the leader, so that the new leader can remove this node. The function always returns an
+// error, which makes the caller ask the next leader.
 func handOverLeadership(ctx context.Context, group *consensus.Consensus, self string) error {
 	if err := group.CheckRemoval(ctx, self); err != nil {
 		return err
@@ -224,9 +225,8 @@ func handOverLeadership(ctx context.Context, group *consensus.Consensus, self st
 	return err
 }
 
-// awaitSecondVoter waits until there is a second voter that can become the leader when the only one
-// leaves. The duty that chooses voters adds one, because the leaving node doesn't count as a
-// candidate until the departure has ended.
+// awaitSecondVoter is called when the only voter leaves. It waits until there is a second voter that can take over as leader. The
+// duty "voters" adds that voter, because it treats the leaving node as ineligible until the departure has ended.
 func (c *Cluster) awaitSecondVoter(ctx context.Context, group *consensus.Consensus, leaving *catalog.Node) error {
 	c.departures.onlyVoter.Store(&leaving.ID)
 

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// retryOnLeader calls local if this node is the leader, and otherwise remote with the leader. During an
-// election, it repeats that until ctx ends.
+// retryOnLeader calls the function local if this node is the leader. Otherwise, it calls the function remote with the leader as
+// the peer. During an election, it keeps retrying until ctx ends.
 func (c *Cluster) retryOnLeader(ctx context.Context, local func() error, remote func(context.Context, rpc.Peer) error) error {
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
 		_, _, changed := c.leader.current()
@@ -40,8 +40,8 @@ func (c *Cluster) retryOnLeader(ctx context.Context, local func() error, remote 
 	}
 }
 
-// askVoters calls remote with the leader, or with the nearest voters while it is unknown. It stops
-// when another node becomes the leader, because the old one may never answer.
+// askVoters calls the function remote for the leader or, if no leader is known, for the nearest voters. It gives up when the
+// leader changes, because the old leader may never answer.
 func (c *Cluster) askVoters(ctx context.Context, changed <-chan struct{}, remote func(context.Context, rpc.Peer) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -85,7 +85,7 @@ func (c *Cluster) leaderCandidates() []rpc.Peer {
 }
 
 // callLeader sends an operator's request to the leader, or calls local if this node is the leader.
-// It gives up when there is no leader for a while. Errors: a *[Refusal], [ErrNoLeader], ctx's.
+// It gives up when there is no leader for a while. Errors: a *[Refusal], [ErrNoLeader], ctx's error.
 func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, local func() error) error {
 	ctx, cancel := c.whileElectable(ctx)
 	defer cancel()

@@ -41,14 +41,14 @@ func (c *Cluster) newGossip() (err error) {
 	return nil
 }
 
-// errLostDisk is returned by Ready while another cluster seems to miss this node.
+// errLostDisk is returned by Ready while members of another cluster seem to be looking for this node.
 var errLostDisk = errors.New("this node has just created a new cluster, but members of another cluster expect a node at its address. " +
 	"If it lost its disk, stop it, and start it with an empty --data-dir, --join and a copy of a member's cluster.key. " +
 	"If the new cluster is intended, run `tallygate remove` for the old node on one of those members, and restart this one")
 
-// suspectLostDisk makes a new cluster without packages report that it is not ready if another
-// cluster sends gossip to it, because members keep trying to reach one that is missing. The
-// node continues to run, because anyone can send such a packet.
+// suspectLostDisk is called when gossip from another cluster arrives. Members keep trying to reach a missing member, so this node
+// may have belonged to that cluster and lost its disk. If its own cluster is new and has no packages, the node reports that it
+// isn't ready. It keeps running, because anyone can send such a packet.
 func (c *Cluster) suspectLostDisk() {
 	isNew := c.Alone() && c.View().Count(catalog.KindPackage) == 0
 	if !isNew || c.lostVoter() != "" {

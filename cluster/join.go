@@ -56,7 +56,7 @@ func (j *joinedState) setAdmitted(answer rpc.JoinAnswer) {
 	j.needed = answer.CatalogVersion
 }
 
-// setFailed records why this node isn't admitted, and reports whether that is new.
+// setFailed records why this node isn't admitted, and reports whether the reason has changed.
 func (j *joinedState) setFailed(err error) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -89,13 +89,13 @@ func (c *Cluster) keepJoined(ctx context.Context) error {
 
 // requestAdmission requests this node's admission from one seed after the other until one responds.
 func (c *Cluster) requestAdmission(ctx context.Context) error {
-	logged := map[bool]bool{} // by whether the members' addresses are the cause
+	logged := map[bool]bool{} // failures are logged once for errMembersUnreachable (true), and once for other causes (false)
 	for pause := joinFirst; ; pause = min(2*pause, joinMax) {
 		seeds := c.seeds(ctx)
 		switch {
 		case len(seeds) > 0: // ask them, below
 		case c.Known():
-			return nil // it is the only member
+			return nil // this node is the only member
 		case len(c.opts.Join) > 0:
 			c.fail(&Refusal{Reason: fmt.Sprintf("--join %s is the address of this node itself, which has not joined a cluster yet. "+
 				"To join a cluster, use the address of a member, and check that --advertise is this node's own. "+
@@ -149,7 +149,8 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 	}
 }
 
-// logNotJoined logs that all seeds have failed. That is expected on the survivor of two, whose --join names the lost node.
+// logNotJoined logs that all seeds have failed. That is expected if this node was recovered as the survivor of a two-node
+// cluster, because its --join still names the lost node.
 func (c *Cluster) logNotJoined(err error) {
 	if c.Alone() && c.lostVoter() != "" {
 		c.log.Info("no node responds at the addresses in --join; this node runs alone since its recovery", "err", err)
@@ -165,8 +166,8 @@ func (c *Cluster) stopRefused(reason *Refusal) error {
 	return suture.ErrDoNotRestart
 }
 
-// fromStranger reports whether a seed seems to have the key of another cluster, or another generation
-// of this one's. The seed may be wrong: it lost its disk and created a cluster, or missed a rotation.
+// fromStranger reports whether err suggests that a seed has another cluster's key, or a different generation of this cluster's
+// key. The fault may lie with the seed: it may have lost its disk and created a new cluster, or missed a key rotation.
 func fromStranger(err error) bool {
 	switch rpc.CodeOf(err) {
 	case rpc.CodeOtherCluster, rpc.CodeWrongKey:
@@ -177,9 +178,9 @@ func fromStranger(err error) bool {
 	return false
 }
 
-// decideStrangers decides how to continue after all seeds have failed, some of them as strangers: alone,
-// not at all, or by trying again. A member with a catalog only stops if every seed has another
-// generation of the key, so that it must be the one that missed a rotation.
+// decideStrangers decides what to do after all seeds have failed, some of them with a different key (see fromStranger). The node
+// continues on its own if alone is true, stops if refused isn't nil, and otherwise tries again. A node whose catalog lists other
+// members stops only if every seed has a different generation of the key, which shows that this node missed a rotation.
 func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *Refusal) {
 	first := slices.IndexFunc(failed, fromStranger)
 	if first < 0 {
@@ -192,7 +193,7 @@ func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *Refusal)
 		return true, nil
 	}
 
-	otherVoters := !slices.Equal(c.Voters(), []string{c.opts.NodeID}) // without them, this node has the latest key
+	otherVoters := !slices.Equal(c.Voters(), []string{c.opts.NodeID}) // a sole voter can't have missed a rotation
 	for _, err := range failed {
 		var ownFault bool
 		if !c.Known() || c.Alone() {
@@ -228,7 +229,7 @@ func (c *Cluster) caughtUp(view *catalog.View) bool {
 // recheckAdmission makes this node request its admission again.
 func (c *Cluster) recheckAdmission() {
 	if c.leaving.Load() {
-		return // it would join again
+		return // a request for admission would undo the departure
 	}
 	loop.Wake(c.joinAgain)
 }
@@ -378,7 +379,7 @@ func (c *Cluster) Known() bool { return c.replica.View().Version() > 0 }
 
 // Joined returns when the node has a catalog to serve. Only the first start with seeds has to
 // wait, until the cluster has admitted the node and sent its catalog. Errors: a *[Refusal],
-// after which the node can't continue, or ctx's.
+// after which the node can't continue, or ctx's error.
 func (c *Cluster) Joined(ctx context.Context) error {
 	if c.Known() {
 		return nil

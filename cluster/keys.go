@@ -107,8 +107,8 @@ func (c *Cluster) keyPath() string {
 // ownKeyPath returns the path of the key file in the data directory, which rotations update.
 func (c *Cluster) ownKeyPath() string { return filepath.Join(c.opts.Dir, keyFileName) }
 
-// givenKey reads the operator's key file. It returns nil if that is missing, is the copy in the data
-// directory, or belongs to a cluster from before a backup was restored.
+// givenKey reads the operator's key file. It returns nil if the file is missing, is the copy in the data directory, or belongs to
+// a cluster from before a backup was restored.
 func (c *Cluster) givenKey() (*keys.Key, error) {
 	if c.keyPath() == c.ownKeyPath() {
 		return nil, nil
@@ -128,14 +128,14 @@ func (c *Cluster) givenKey() (*keys.Key, error) {
 	return key, err
 }
 
-// replacedCluster reports whether [Restore] replaced a cluster in the data directory, or restored its
-// backup there.
+// replacedCluster reports whether id belongs to a cluster that [Restore] replaced in this data directory, or whose
+// backup was restored here.
 func (c *Cluster) replacedCluster(id string) bool {
 	if slices.Contains(restoredFrom(c.opts.Dir), id) {
 		return true
 	}
 
-	// Older versions only kept the key of a cluster that they replaced.
+	// Older versions didn't record these IDs. They only kept the key file of the replaced cluster.
 	files, _ := filepath.Glob(filepath.Join(c.opts.Dir, replacedPrefix+"*", keyFileName)) // the pattern is valid
 	return slices.ContainsFunc(files, func(file string) bool {
 		key, err := keys.ReadKey(file)
@@ -185,8 +185,8 @@ func (c *Cluster) newKeys() error {
 		return err
 	}
 
-	// The authority's key is encrypted with the cluster key, which is random. Without the key
-	// file, which is written last, it is useless, and the next start creates new ones.
+	// Write the key file last. The authority's private key is encrypted with the random cluster key, so it is useless if the node
+	// crashes before the key file exists. The next start then creates a new key and a new authority.
 	err = errors.Join(ring.SetAuthority(authority), ring.SetAuthorities([][]byte{authority.Certificate()}))
 	if err == nil {
 		err = c.saveKey(key)

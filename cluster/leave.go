@@ -14,7 +14,7 @@ import (
 // Leave takes this node out of the cluster until it is started again with the same data
 // directory. The process must stop afterwards. Without force, it fails while no other node has
 // this one's events. lost describes the events that are lost. Errors: a *[Refusal],
-// [ErrNoLeader], ctx's.
+// [ErrNoLeader], ctx's error.
 func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error) {
 	if !c.Known() {
 		return "", &Refusal{Reason: "this node has not joined a cluster yet, so it can't leave one; stop it instead"}
@@ -46,7 +46,7 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 	if err := c.depart(ctx, request, &out); err != nil {
 		c.leaving.Store(false)
 		if errors.As(err, new(*Refusal)) {
-			c.certAccepted.Store(false) // it certainly hasn't left
+			c.certAccepted.Store(false) // the request was refused, so this node certainly hasn't left
 		}
 		return "", err
 	}
@@ -58,15 +58,16 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 // leftUnanswered reports whether the error of a call to the leader shows that this node has left.
 //
 // Suppose that B asks to leave. The leader commits that, but the response is lost with the connection. B asks again, and the
-// leader refuses its certificate. That is only proof if B's catalog shows it too, or if the leader accepted the certificate
-// before: it also refuses one that has expired.
+// leader refuses its certificate. The leader also refuses expired certificates, so the refusal proves the departure only if B's
+// own catalog shows that B has left, or if the leader accepted the certificate earlier.
 func (c *Cluster) leftUnanswered(err error) bool {
 	return errors.Is(err, rpc.ErrRefused) && (c.certAccepted.Load() || !c.isMember(c.opts.NodeID))
 }
 
-// AwaitStaying is for a node that the leader has just asked about its events, in order to take it out of the cluster.
-// It returns when that attempt has ended and the node is a member, or when ctx ends or the node stops. A node that
-// has left without learning so from [Cluster.Leave] joins again.
+// AwaitStaying waits until it is clear that this node stays in the cluster. Call it after the leader has asked
+// about the node's events, which the leader does before it takes a node out. It returns when the leader's attempt
+// has ended and this node is still a member, or when ctx ends or the node stops. If the node was marked as left
+// although [Cluster.Leave] didn't report success, it joins again.
 func (c *Cluster) AwaitStaying(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -90,7 +91,7 @@ func (c *Cluster) AwaitStaying(ctx context.Context) {
 
 // Remove permanently removes another node, given by name or ID. From then on, all nodes reject
 // its certificate. Without force, it fails while no other node has its events. lost describes
-// the events that are lost. Errors: [ErrUnknownMember], a *[Refusal], [ErrNoLeader], ctx's.
+// the events that are lost. Errors: [ErrUnknownMember], a *[Refusal], [ErrNoLeader], ctx's error.
 func (c *Cluster) Remove(ctx context.Context, node string, force bool) (gone *catalog.Node, lost string, err error) {
 	n := c.findNode(node)
 	switch {
@@ -113,8 +114,8 @@ func (c *Cluster) Remove(ctx context.Context, node string, force bool) (gone *ca
 	return &removed, out.Lost, nil
 }
 
-// findNode returns a node by its name or ID. If no member has the name, it is the last node that had it, even
-// if that was removed: repeating a removal must not remove its predecessor.
+// findNode returns a node by its name or ID. If no member has the name, it returns the last node that had the name, even if that
+// node was removed. That way, repeating a removal never removes an earlier node of the same name.
 func (c *Cluster) findNode(node string) *catalog.Node {
 	view := c.View()
 	n := cmp.Or(view.NodeByName(node), view.NodeByID(node))

@@ -22,9 +22,8 @@ func (c *Cluster) Alone() bool {
 	return view.Version() > 0
 }
 
-// Members lists all nodes by name, including those that left, until another node takes their
-// name. It requests a report from each; nodes that don't respond within a second, or before ctx
-// ends, have none.
+// Members lists all nodes by name, including those that left, until another node takes their name. It requests a report from
+// each; nodes that don't respond within a second, or before ctx ends, are listed without a report.
 func (c *Cluster) Members(ctx context.Context) []Member {
 	view := c.View()
 	members := slices.DeleteFunc(c.Roster(), func(m Member) bool {
@@ -100,7 +99,7 @@ func (c *Cluster) Roster() []Member {
 		if n.State == catalog.NodeLeft {
 			m.State = StateLeft
 		} else if m.State == StateLeft {
-			m.State = StateStopped // gossip doesn't distinguish the two
+			m.State = StateStopped // gossip also reports a node that merely stopped as having left
 		}
 
 		switch {

@@ -63,7 +63,7 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(m.descs[name], prometheus.GaugeValue, v, labels...)
 	}
 
-	count := map[State]int{ // every state has a series, also without members
+	count := map[State]int{ // every state has a series, even if no member is in that state
 		StateAlive:    0,
 		StateSuspect:  0,
 		StateDraining: 0,

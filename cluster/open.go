@@ -17,10 +17,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// Open starts this node's part of the cluster: keys, listeners and the data on disk. It returns
-// once the node serves its last known catalog, without waiting for other nodes. A cluster of
-// one is then writable; any other node is once it has found the leader. Only a node that joins
-// for the first time has no catalog yet: wait for [Cluster.Joined].
+// Open starts this node's part of the cluster: keys, listeners and the data on disk. It returns once the node serves its last
+// known catalog, without waiting for other nodes. A cluster of one is then writable; a node in a larger cluster accepts writes
+// once it has found the leader. Only a node that joins for the first time has no catalog yet: wait for [Cluster.Joined].
 //
 // The caller supervises [Cluster.Services]. Errors: a *[Refusal] with the remedy, and errors of
 // the listeners, the disk and keys.
@@ -187,7 +186,7 @@ func (c *Cluster) openRaft(kind startKind) error {
 
 	hasLog := consensus.Exists(c.opts.Dir)
 	if kind == firstNode && !hasLog && c.Known() {
-		kind = restart // it has lost files; a new log would replace its catalog by an empty one
+		kind = restart // the node has a catalog but has lost its log; a new log would replace that catalog with an empty one
 	}
 
 	wasVoter := kind == restart && hasLog

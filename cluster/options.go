@@ -58,7 +58,7 @@ type Options struct {
 	// everything may have changed. It must be fast, and must not call Propose or Close. May be nil.
 	OnCommit func(view *catalog.View, changes []catalog.Change)
 
-	// Serves returns when this node serves the catalog's version. Propose waits for it. May be nil.
+	// Serves blocks until this node serves the given version of the catalog. Propose calls it before returning. It may be nil.
 	Serves func(ctx context.Context, version uint64) error
 
 	// Vitals returns what a node reports in addition to the cluster's own data. It is called
@@ -70,7 +70,8 @@ type Options struct {
 	// that wants to leave. If nil, no events are ever lost.
 	WouldLose func(ctx context.Context, node *catalog.Node) (lost, remedy string)
 
-	// Unshared reports whether this node has events that no other node has stored. If nil, it has none.
+	// Unshared reports whether this node has events that no other node has stored. If Unshared is nil, the node is assumed to
+	// have no such events.
 	Unshared func() bool
 
 	// Duties are additional tasks that only the leader runs.

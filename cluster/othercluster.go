@@ -48,7 +48,7 @@ func (c *Cluster) onOtherCluster() {
 	c.suspectLostDisk()
 }
 
-// OtherCluster returns an error if a cluster runs to which this node probably should belong, or nil.
+// OtherCluster returns an error if this node has recently seen another cluster, and the two are probably meant to be one cluster.
 func (c *Cluster) OtherCluster(now time.Time) error {
 	if !c.otherAtSeed.isRecent(now) && !c.otherGossip.isRecent(now) {
 		return nil

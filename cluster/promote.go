@@ -80,7 +80,7 @@ func (c *Cluster) handleDemotion(ctx context.Context, in voterRequest) (voterAns
 		return voterAnswer{}, err
 	}
 
-	// A late request of a former leader must not delete a log that the current one counts on.
+	// A delayed request from a former leader must not delete a log that the current leader relies on.
 	self := c.View().NodeByID(c.opts.NodeID)
 	votesInNewerCatalog := self != nil && self.Voter && in.CatalogVersion < self.Version
 	if in.CatalogVersion > 0 && votesInNewerCatalog {

@@ -56,7 +56,7 @@ type decision struct {
 // When ctx ends first, the command may still take effect; it is safe to propose it again under
 // the same ID. Without a deadline, ctx gets one of 15 s, and more for a large command, but 3 s
 // while too few voters respond to elect a leader. Errors: [ErrNoLeader], [ErrLate], [ErrNotServed],
-// [ErrClosed], [ErrNotJoined], [consensus.ErrTooLarge], ctx's.
+// [ErrClosed], [ErrNotJoined], [consensus.ErrTooLarge], ctx's error.
 func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc

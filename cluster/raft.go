@@ -42,7 +42,8 @@ func (s *raftMember) open(join bool) error {
 // reopen starts raft from the log on disk. If the log is damaged and the other voters have a
 // majority, the node continues without a vote until they add it again.
 func (s *raftMember) reopen() error {
-	// A node that was added to a group and stopped before it knew that must not create its own.
+	// If the other voters have a majority, wait to be added to their group. This node may have been added and then stopped before
+	// it learned of that, and it must not create a group of its own.
 	err := s.open(s.c.othersHaveQuorum())
 	if errors.Is(err, consensus.ErrDamaged) && s.c.othersHaveQuorum() {
 		return s.c.resetRaft(err)
@@ -131,7 +132,7 @@ func (s *raftMember) halt(end func(*consensus.Consensus) error) error {
 	return err
 }
 
-// restartIfWedged starts raft again with the same files if nothing else lets this node accept changes.
+// restartIfWedged restarts raft with the same files if raft is stuck in a way that only a restart fixes ([consensus.ErrWedged]).
 // The node serves its catalog meanwhile. If raft doesn't start, the node continues like a voter that lost its log.
 func (s *raftMember) restartIfWedged() {
 	group := s.group()
@@ -170,7 +171,7 @@ func (s *raftMember) dropUnusable(version uint64) error {
 	return consensus.Remove(s.c.opts.Dir)
 }
 
-// follow informs the other parts about changes of the leader.
+// follow passes each change of the leader on to the Cluster, the replica and gossip, until ctx ends.
 func (s *raftMember) follow(ctx context.Context, group *consensus.Consensus) {
 	c := s.c
 	for {
@@ -184,8 +185,8 @@ func (s *raftMember) follow(ctx context.Context, group *consensus.Consensus) {
 			c.announceLead(0)
 		}
 		if now.Leader == "" {
-			// When the leader returns, raft may not send missing entries for 10 s, because it waits
-			// longer after each failure. Until then, other nodes provide the changes.
+			// When the leader returns, raft may not send missing entries for 10 s, because raft backs off after each failure. In
+			// the meantime, let the replica get changes from other nodes.
 			c.replica.Resume()
 		}
 

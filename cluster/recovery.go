@@ -36,7 +36,7 @@ type LogState struct {
 	consensus.LogState
 	Names map[string]string // of known nodes, by ID
 
-	served *catalog.View // nil unless the node is a member in it
+	served *catalog.View // the catalog that the node last served; nil unless it lists the node as a member
 }
 
 // Inspect reads the log of a stopped node, and the catalog that it served. The catalog may be newer and have more voters, because
@@ -151,12 +151,14 @@ func refuseUnchecked(unchecked error) error {
 	return nil
 }
 
-// runningVoters returns the names of the nodes that run as voters. It asks all members that this node or a
-// responding one knows, at their last known addresses and at those in Join, because the log may not
-// include all voters, and they may have moved. A voter in the state also counts if it responds
-// but can't be asked, because this node's certificate has expired or it has missed a rotation.
-// So does any node that responds with the certificate of a voter.
-// If unchecked isn't nil, there may be more; it includes the remedy.
+// runningVoters returns the names of the nodes that are running as voters. The log may not list all voters, and voters may have
+// moved. So it asks every member that this node or any responding node knows, both at the member's last known address and at the
+// addresses in Join.
+//
+// A node may respond but be impossible to query, because this node's certificate has expired or this node has missed a key
+// rotation. Such a node counts as a running voter if state.Voters lists it, or if it presents a voter's certificate.
+//
+// If the error isn't nil, the search was incomplete, and more voters may be running. The error includes the remedy.
 func (o RecoverOptions) runningVoters(state LogState, keysDir string) (names []string, unchecked error) {
 	ring, err := keys.OpenKeyring(keysDir, o.NodeID, nil, o.Logger)
 	if err != nil {
@@ -193,8 +195,8 @@ type voterSearch struct {
 	unchecked error
 }
 
-// visit starts to ask each node at its last known address and at all seeds. It also asks whichever
-// member runs at these addresses, because that may have joined after this node stopped.
+// visit starts to ask each node at its last known address and at all seeds. It also asks whichever member runs at these
+// addresses, because that member may have joined after this node stopped.
 func (s *voterSearch) visit(known []peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -267,7 +269,7 @@ func (s *voterSearch) probe(p peer, at string) {
 		s.running[p.ID] = cmp.Or(p.Name, s.running[p.ID], "the node at "+at)
 	}
 
-	// A node that responds but can't be asked may vote, or know voters.
+	// A node that responds but can't be queried may be a voter, or know of other voters, so the search is incomplete.
 	switch {
 	case errors.Is(err, keys.ErrUntrusted):
 		s.unchecked = fmt.Errorf("a node with other keys responds at %s. %s", at, askThere)
@@ -312,8 +314,8 @@ func (s LogState) withUnsavedPeers(saved []peer) []peer {
 	return saved
 }
 
-// recoverTimeout is how long Recover waits for each response. With a common deadline, a slow
-// one would make the remaining nodes seem lost.
+// recoverTimeout is how long Recover waits for each response. With a shared deadline, one slow response would make the remaining
+// nodes seem lost.
 const recoverTimeout = 3 * time.Second
 
 // NodeName returns the name of a node, or its ID if the name is unknown.

@@ -11,13 +11,12 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// onlyVersion is where a request for deltas starts if it asks only for the newest version.
+// onlyVersion is the value of DeltasRequest.From that asks only for the newest version number, without any deltas.
 const onlyVersion = math.MaxUint64
 
-// CatchUp waits until this node serves all changes that the cluster had confirmed when it was called.
-// Call it before you decide on a change by [Cluster.View]: on an old catalog, there may seem to be
-// nothing to do. Like [Cluster.Propose], it waits up to 15 s for an election, and 3 s while too few
-// voters respond. Errors: [ErrOutdated] with the cause and the remedy, ctx's.
+// CatchUp waits until this node serves all changes that the cluster had confirmed when it was called. Call it before you plan a
+// change based on [Cluster.View]: with an outdated catalog, there may seem to be nothing to do. Like [Cluster.Propose], it waits
+// up to 15 s for an election, and 3 s while too few voters respond. Errors: [ErrOutdated] with the cause and the remedy, ctx's error.
 func (c *Cluster) CatchUp(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -52,7 +51,7 @@ func (c *Cluster) outdated(ctx context.Context, cause error) error {
 		return fmt.Errorf("%w: %w", ErrOutdated, err)
 	}
 
-	if errors.Is(cause, ErrLate) { // its text is about a change
+	if errors.Is(cause, ErrLate) { // ErrLate's message refers to a change, but none was proposed
 		cause = errors.New("the leader did not respond in time")
 	}
 	return fmt.Errorf("%w: %w; try again, or use another node", ErrOutdated, cause)

@@ -14,8 +14,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
-// A node that lost its data directory returns under its name with a new identity, so that it never votes with an empty log for
-// the voter that it was. It replaces its predecessor, the node that had the name. If the predecessor returns after all, it hands
+// A node that lost its data directory returns under its old name but with a new identity, so that it can never cast its former
+// vote with an empty log. It replaces its predecessor, the node that had the name. If the predecessor returns after all, it hands
 // over its events under another name, and stops.
 
 // codeReplacing is the code of the response to a node that may join when its predecessor has been away
@@ -82,8 +82,8 @@ func replacedName(in rpc.JoinRequest) string {
 
 func replacedSuffix(id string) string { return "-replaced-" + id[max(0, len(id)-6):] }
 
-// decideReplaced decides about a node that returns after another one has taken its name. It returns the
-// node's new record if it may hand over its events, or nil if the current one is correct.
+// decideReplaced decides whether to admit a node that returns after another node has taken its name. If the node may join to hand
+// over its events, the result is its updated record, or nil if the stored record needs no change.
 func decideReplaced(in rpc.JoinRequest, key ed25519.PublicKey, known, successor *catalog.Node) (*catalog.Node, *rpc.Error) {
 	nothingToHandOver := !in.Unshared && known.State == catalog.NodeLeft
 	if nothingToHandOver || !bytes.Equal(known.PublicKey, key) {
@@ -131,6 +131,6 @@ func (c *Cluster) setReplaced(answer rpc.JoinAnswer) {
 	}
 }
 
-// Replaced returns a channel with the reason why this node must leave the cluster: another one
-// took its name while it was away. Until then, other nodes read its events.
+// Replaced returns a channel with the reason why this node must leave the cluster: another node took its name while it was away.
+// Until this node has left, other nodes read its events.
 func (c *Cluster) Replaced() <-chan error { return c.replacedBy }

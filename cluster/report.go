@@ -14,7 +14,7 @@ const (
 	reportsAtOnce = 32
 )
 
-// Report returns this node's own data.
+// Report returns the status that this node reports about itself.
 func (c *Cluster) Report() Report {
 	view := c.View()
 	r := Report{

@@ -26,7 +26,7 @@ type RestoreOptions struct {
 	NodeID     string
 	Backup     io.Reader
 	Passphrase string
-	Replace    bool         // move the catalog and keys in Dir to replaced-TIME there; otherwise they are an error
+	Replace    bool         // move an existing catalog and keys to Dir/replaced-TIME, instead of refusing to restore
 	OldKeyFile string       // of the original cluster, for a backup without a passphrase; may be empty
 	Logger     *slog.Logger // nil: discarded
 
@@ -268,8 +268,8 @@ func (o RestoreOptions) createCluster(b *backup.Backup) (lost []string, err erro
 	return made.Lost, consensus.Begin(o.Dir, o.NodeID, o.NodeID, made.View, logger)
 }
 
-// moveAside moves files of a data directory to a directory in it. If that is interrupted, the node doesn't
-// start, and the next restore continues.
+// moveAside moves files from the data directory to the subdirectory named by "aside". If the move is interrupted, the node
+// refuses to start, and the next restore completes the move.
 func moveAside(dir, aside string, files []string) error {
 	if err := durable.WriteFile(filepath.Join(dir, restoringFileName), []byte(aside)); err != nil {
 		return err

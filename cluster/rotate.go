@@ -170,11 +170,11 @@ func (c *Cluster) driveRotation(ctx context.Context, term uint64) error {
 func (c *Cluster) advanceRotation(ctx context.Context, term uint64, cl *catalog.Cluster) error {
 	r := *cl.Rotation
 	if !c.ring.Key().Holds(r.Generation) {
-		return nil // the watch will add it
+		return nil // wait until followRotation has added the new generation to this node's key
 	}
 	if c.ring.AuthorityOf(r.Generation) == nil {
-		// The authority was sent to the voters before the rotation began. A voter that was off then
-		// must not lead it.
+		// The new authority was sent to the voters before the rotation began. A voter that was offline then lacks the authority,
+		// and must not lead the rotation.
 		missing := fmt.Errorf("this leader doesn't have the certificate authority of generation %d, so another voter must lead", r.Generation)
 		return errors.Join(missing, c.TransferLeadership(ctx))
 	}

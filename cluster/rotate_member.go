@@ -75,7 +75,7 @@ func (c *Cluster) settleKey(view *catalog.View) error {
 	}
 	for dk := range view.DataKeys() {
 		if dk.KeyGeneration != cl.KeyGeneration && key.Holds(dk.KeyGeneration) {
-			return nil // the leader will encrypt it again
+			return nil // keep the old generation until the leader has re-encrypted this data key
 		}
 	}
 
@@ -118,7 +118,7 @@ func (c *Cluster) useGeneration(generation int) error {
 	return c.setKey(using)
 }
 
-// trustAuthorities makes this node trust the authorities in the catalog, also if its file of them was damaged.
+// trustAuthorities makes this node trust the authorities in the catalog. This also repairs a damaged file of authorities.
 func (c *Cluster) trustAuthorities(cl *catalog.Cluster) error {
 	if slices.EqualFunc(c.ring.Authorities(), cl.Authorities, bytes.Equal) {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
-// awaitContact explains why an empty node without --join waits. Its key file shows that the cluster exists, so
-// it must not create another one. The members look for it; see searchEmpty.
+// awaitContact reports why a node with an empty data directory and without --join is waiting. Its key file shows that a cluster
+// already exists, so the node must not create a new cluster. The members look for such nodes; see searchEmpty.
 func (c *Cluster) awaitContact() {
 	err := fmt.Errorf("the key file %s belongs to an existing cluster, and this node's data directory is empty. It waits for a member that contacts it: "+
 		"set --join to a member to speed this up. If no node has the cluster's data any more, restore a backup, or delete the key file to create a new cluster", c.keyPath())
@@ -26,7 +26,7 @@ func (c *Cluster) awaitContact() {
 	}
 }
 
-// searchEvery is the interval at which nodes look for empty ones.
+// searchEvery is the interval at which members look for nodes with an empty data directory.
 const searchEvery = 2 * time.Second
 
 // searchEmpty contacts the addresses of members that are away. An empty node without --join may run

@@ -52,7 +52,7 @@ func (c *Cluster) seeds(ctx context.Context) []string {
 // leader.
 func (c *Cluster) rejoin(ctx context.Context) error {
 	if c.ring.Certificate() == nil || !c.Known() {
-		return suture.ErrDoNotRestart // keepJoined does it when the node is admitted
+		return suture.ErrDoNotRestart // keepJoined joins the gossip once the node is admitted
 	}
 
 	var addresses []string

@@ -18,8 +18,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/replication"
 )
 
-// A cluster of two has one voter. The other node has neither a log nor the authority's key, so it can't continue
-// that cluster. It restores a backup of itself instead, which begins a new one.
+// A cluster of two has one voter. The other node has neither a log nor the authority's key, so it can't continue that cluster. It
+// restores a backup of itself instead, which creates a new cluster.
 
 // ErrNotSurvivor is returned for a node that votes, or whose cluster doesn't have two members.
 var ErrNotSurvivor = errors.New("this node is not the non-voter of a cluster of two")
@@ -44,8 +44,8 @@ type Survivor struct {
 	Restored            bool   // an earlier recovery has finished, and the node hasn't run since
 }
 
-// BackUpSurvivor checks that the voter of a cluster of two is lost, and saves a backup in the data directory of the
-// other node. If the restore of that backup has begun, it returns the same one. Errors: [ErrNotSurvivor], a *[Refusal].
+// BackUpSurvivor checks that the voter of a cluster of two is lost, and saves a backup in the data directory of the other node. If
+// the restore of that backup has begun, it reuses the backup instead of making another. Errors: [ErrNotSurvivor], a *[Refusal].
 func BackUpSurvivor(o RecoverOptions) (*Survivor, error) {
 	folder := filepath.Join(o.Dir, survivorFolder)
 	s := &Survivor{BackupFile: filepath.Join(folder, survivorBackup), KeyFile: filepath.Join(folder, keyFileName)}
@@ -114,7 +114,8 @@ func voterOfPair(view *catalog.View, self string) *catalog.Node {
 	return other
 }
 
-// mayVote reports whether the node's log gives it a vote, or can't be read. The catalog learns of a vote later.
+// mayVote reports whether the node's log gives it a vote, or can't be read. It checks the log because the node's catalog may not
+// show the vote yet.
 func (o RecoverOptions) mayVote() bool {
 	if !consensus.Exists(o.Dir) {
 		return false
@@ -123,7 +124,8 @@ func (o RecoverOptions) mayVote() bool {
 	return err != nil || slices.ContainsFunc(state.Servers, func(s consensus.Server) bool { return s.ID == o.NodeID && s.Voter })
 }
 
-// servedCatalog refuses a damaged catalog, whose readable part may be far older than what the node served.
+// servedCatalog returns the catalog that the stopped node last served. It refuses a damaged catalog, because the readable part
+// may be far older.
 func servedCatalog(dir string) (*catalog.View, error) {
 	view, err := replication.ReadStored(dir)
 	if err != nil {
@@ -223,7 +225,8 @@ func removeSurvivorBackup(dir string) error {
 	return os.RemoveAll(folder)
 }
 
-// noteLostVoter saves [RestoreOptions.LostVoter]. Any other restore supersedes an earlier recovery.
+// noteLostVoter saves [RestoreOptions.LostVoter]. An empty name means an ordinary restore, which supersedes any earlier recovery,
+// so the files of that recovery are deleted.
 func noteLostVoter(dir, name string) error {
 	path := filepath.Join(dir, lostVoterFileName)
 	if name == "" {
@@ -238,8 +241,8 @@ func (c *Cluster) lostVoter() string {
 	return string(name)
 }
 
-// checkLostVoter forgets the lost voter once another member has its name. Otherwise that
-// member would be blamed for the gossip of any other cluster.
+// checkLostVoter forgets the lost voter once a node with the same name has joined. Otherwise, [Cluster.OtherCluster] would name
+// that node as the likely source of gossip from any other cluster.
 func (w *watch) checkLostVoter(view *catalog.View) {
 	if w.lostVoter == "" {
 		return

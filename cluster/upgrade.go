@@ -12,9 +12,9 @@ import (
 // format of the catalog raises the format, if every member can read it. Until then, the previous
 // release can be installed again.
 
-// raiseFormatIfUseful raises the format before a command that is recorded better in a newer one, if every
-// member can read that. Otherwise, the command is applied in the present format. cmd is only called
-// if the format can be raised.
+// raiseFormatIfUseful raises the catalog's format before a command is proposed, if a newer format records the
+// command better and every member can read that format. If not, the command is applied in the current format.
+// cmd is called only if the format can be raised.
 func (c *Cluster) raiseFormatIfUseful(ctx context.Context, group *consensus.Consensus, cmd func() (*catalog.Command, error)) {
 	view := c.View()
 	canReach := func(format int) bool { return view.Format() < format && c.CommonFormat() >= format }
@@ -35,7 +35,7 @@ func (c *Cluster) raiseFormatIfUseful(ctx context.Context, group *consensus.Cons
 	forPast := canReach(catalog.PastFormat) && view.WantsPastFormat(decoded)
 	forKept := canReach(catalog.KeptFormat) && view.WantsKeptFormat(decoded)
 	isUseful := forLists || forPast || forKept
-	if !isUseful || decoded.Governs() { // such a command may write the cluster's record, which raising the format changes
+	if !isUseful || decoded.Governs() { // a governing command may write the cluster's record, which raising the format also changes
 		return
 	}
 
@@ -44,7 +44,8 @@ func (c *Cluster) raiseFormatIfUseful(ctx context.Context, group *consensus.Cons
 	}
 }
 
-// proposeRaisingFormat proposes a command, and again if it needed a newer format that every member can read.
+// proposeRaisingFormat proposes a command. If the command is rejected because it needs a newer format, and every member can read
+// a newer format, it raises the catalog's format and proposes the command again.
 func (c *Cluster) proposeRaisingFormat(ctx context.Context, group *consensus.Consensus, propose func() (catalog.Result, error)) (catalog.Result, error) {
 	result, err := propose()
 	needsNewer := len(result.Errors) > 0 && result.Errors[0].Code == catalog.CodeCommandFormat

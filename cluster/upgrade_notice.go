@@ -8,8 +8,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// firstFormatFile stores the [catalog.Format] of the version with which a node began. The format of a new cluster rises too,
-// because it begins at 1, but its nodes have no earlier version to go back to. Versions up to 0.6.0 don't write the file.
+// firstFormatFile stores the [catalog.Format] of the release that the node first ran. announceFormat warns only about formats
+// above that one: a new cluster starts at format 1 and raises it too, but its nodes have no earlier release to go back to.
+// Versions up to 0.6.0 don't write the file.
 const firstFormatFile = "first-format"
 
 // saveFirstFormat is called for a node that has no catalog yet.

@@ -41,7 +41,8 @@ func (c *Cluster) AwaitView(ctx context.Context, version uint64) error {
 	return c.progress.wait(ctx, version)
 }
 
-// awaitServed returns when the node answers requests by a version of the catalog, or ctx's error.
+// awaitServed waits until the node answers requests from the given catalog version or a newer one. It returns ctx's
+// error if ctx ends first.
 func (c *Cluster) awaitServed(ctx context.Context, version uint64) error {
 	if err := c.progress.wait(ctx, version); err != nil || c.opts.Serves == nil {
 		return err
@@ -49,7 +50,7 @@ func (c *Cluster) awaitServed(ctx context.Context, version uint64) error {
 	return c.opts.Serves(ctx, version)
 }
 
-// DiskErr returns why a power failure could take away changes that this node serves, or nil.
+// DiskErr returns an error if changes that this node serves may not be on disk, so that a power failure could lose them.
 func (c *Cluster) DiskErr() error { return c.replica.DiskErr() }
 
 // viewChanged is called by the replica for each new view, one call at a time.
@@ -75,9 +76,9 @@ func affectsMembers(changes []catalog.Change) bool {
 	})
 }
 
-// voterState is a voter's own catalog before the node serves it. Its state machine starts with the
-// content of its log, which may be older than the catalog that the node serves. Only the state
-// machine calls it, sequentially.
+// voterState passes the catalog of a voter's raft state machine on to the replica, from which the node serves. The state machine
+// starts from the raft log, so its catalog may at first be older than the served catalog. Only the state machine calls the
+// methods, one at a time.
 type voterState struct {
 	c      *Cluster
 	deltas []*replication.Delta // applied but not served yet

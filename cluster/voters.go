@@ -43,7 +43,7 @@ func (a clusterAdapter) candidate(n *catalog.Node) voters.Candidate {
 		v.Never = !m.Roles.Has(membership.RoleEligible)
 		v.Open = m.Roles.Has(membership.RoleVoter)
 		v.Draining = m.State == membership.StateDraining
-		written := c.View().Format() // older versions stop voting during an upgrade
+		written := c.View().Format() // a node that can't read this format must not be a voter
 		v.Compatible = m.Formats[0] <= written && written <= m.Formats[1]
 		v.Address = withPort(m.Address, m.ClusterPort)
 	}
@@ -134,8 +134,8 @@ func (a clusterAdapter) SetVoter(ctx context.Context, term uint64, id string, vo
 	return result.Err()
 }
 
-// Progress implements [voters.Cluster]. It promotes a node again that no longer has what voters need,
-// for example because the cluster key was rotated while it caught up.
+// Progress implements [voters.Cluster]. It repeats the promotion if the node no longer has a voter's certificate or keys, for
+// example because the cluster key was rotated while the node was catching up.
 func (a clusterAdapter) Progress(ctx context.Context, id string) (index, bytes uint64, err error) {
 	var out voterAnswer
 	err = a.c.client.Call(ctx, rpc.Peer{ID: id}, pathPromote, voterRequest{}, &out)
@@ -145,15 +145,15 @@ func (a clusterAdapter) Progress(ctx context.Context, id string) (index, bytes u
 	return out.Index, out.Bytes, err
 }
 
-// guardedGroup is the group that the manager changes. Its steps are planned before they are taken, and a
-// node may leave in between.
+// guardedGroup is the group that the manager changes. It checks each new voter again, because a node may leave after the manager
+// has planned a step and before the step is taken.
 type guardedGroup struct {
 	*consensus.Consensus
 	c *Cluster
 }
 
-// AddVoter refuses a node that has left or is leaving. As the second of two voters, it would cost the
-// group its majority permanently. During a rotation, the node first gets the new authority.
+// AddVoter refuses a node that has left or is leaving. If such a node became the second of two voters, its departure would cost
+// the group its majority permanently. During a rotation, the node first gets the new authority.
 func (g guardedGroup) AddVoter(ctx context.Context, id, address string) error {
 	if err := g.c.shareRotation(ctx, id); err != nil {
 		return fmt.Errorf("send the new certificate authority: %w", err)

@@ -26,7 +26,7 @@ type watch struct {
 
 	lostVoter string // see [Cluster.lostVoter]
 
-	leaderless time.Time // since when there is no leader, or zero
+	leaderless time.Time // when the current period without a leader began, or zero
 	logged     bool      // whether this was logged
 }
 
@@ -76,7 +76,7 @@ func (w *watch) check() {
 	}
 	w.checkLostVoter(view)
 	if view.NodeByID(c.opts.NodeID) == nil && c.caughtUp(view) {
-		c.recheckAdmission() // its admission was lost in a recovery
+		c.recheckAdmission() // this node's admission was lost in a recovery
 	}
 
 	if err := c.followRotation(view); err != nil {
@@ -105,7 +105,7 @@ func (w *watch) checkNode(n *catalog.Node) {
 
 	if isSelf && n.State != w.state {
 		w.state = n.State
-		if n.State == catalog.NodeLeft { // another node took its name while this one was cut off
+		if n.State == catalog.NodeLeft { // another node took this node's name while this node was cut off
 			c.recheckAdmission()
 		}
 	}
@@ -127,7 +127,7 @@ func (w *watch) checkNode(n *catalog.Node) {
 // voters runs, no peer can provide the catalog that lists the leader. This node then requests its admission
 // again, because the answer names the current voters.
 func (c *Cluster) findLeader() {
-	claimed := c.nameTaken.Swap(false) // the leader may be a node that this catalog rejects
+	claimed := c.nameTaken.Swap(false) // a node whose gossip was rejected because of its name may be the leader
 	voterRuns := false
 	for _, m := range c.nearest() {
 		voterRuns = voterRuns || c.votes(m.ID)

@@ -112,8 +112,8 @@ func (n *storageLayer) leaderDuties() (duties []cluster.Duty) {
 func (n *process) supervise(name string, services ...suture.Service) {
 	tree := suture.New(name, suture.Spec{
 		EventHook: superviseLog(n.logger),
-		// An actor that fails repeatedly is restarted every second, and not later, because downloads wait
-		// for the listeners' accept loops.
+		// Restart a repeatedly failing actor after only a second, because no downloads are served while a
+		// listener's accept loop is down.
 		FailureBackoff: time.Second,
 		Timeout:        10 * time.Second,
 	})

@@ -168,8 +168,8 @@ func (n *listenerLayer) listenAt(port int) error {
 		fmt.Sprintf("forward port %d there in your router, or in a proxy that keeps the Host header, or start the node with %s :%[1]d", port, flag))
 }
 
-// httpsError returns why the node couldn't open port 443 for the gateway's address, or nil. It doesn't try again,
-// because it could take the port from a proxy that restarts.
+// httpsError returns why the node couldn't open port 443 for the gateway's address, or nil. It doesn't try to open the port
+// again, because the node might then take the port away from a proxy that is restarting.
 func (n *listenerLayer) httpsError() error {
 	l, ok := n.later[443]
 	if !ok || !n.hasAddress() {
@@ -195,7 +195,7 @@ func (n *listenerLayer) portError(port int, err error) error {
 	return err
 }
 
-// httpsAddress returns the address of the gateway's HTTPS listener, also if it opened later, or "".
+// httpsAddress returns the address of the gateway's HTTPS listener, which may be a [laterListener], or "" if there is none.
 func (n *listenerLayer) httpsAddress() string {
 	if l, ok := n.later[443]; ok && l.Listening() {
 		return l.Address()

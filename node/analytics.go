@@ -129,7 +129,7 @@ func (n *process) commonFormat() int {
 	return c.CommonFormat()
 }
 
-// handleAnalyticsCalls lets other nodes ask the analytics of this one.
+// handleAnalyticsCalls registers the handlers through which other nodes query this node's analytics.
 func (n *clusterLayer) handleAnalyticsCalls() {
 	mux, _ := n.cluster.RPC()
 	for path, handler := range n.analytics.Handlers() {
@@ -178,7 +178,7 @@ func (a analyticsPeers) peerOf(m cluster.Member) peers.Peer {
 		Alive:       m.State == cluster.StateAlive || m.State == cluster.StateDraining,
 		Left:        m.State == cluster.StateLeft,
 		RTT:         time.Duration(m.RoundTrip * float64(time.Millisecond)),
-		Since:       a.n.started, // a node that wasn't seen since then may have stopped just before
+		Since:       a.n.started, // a peer that gossip hasn't seen may have run until just before this node started
 	}
 	if m.Since != nil {
 		p.Since = *m.Since

@@ -31,8 +31,8 @@ type fsm struct {
 	log       *slog.Logger
 	recent    recent
 
-	// bytes is the size of the commands since the latest snapshot. At the limit, full triggers
-	// the next snapshot.
+	// bytes is the total size of the commands since the latest snapshot. When it reaches limit, a signal on the channel "full"
+	// triggers the next snapshot.
 	bytes atomic.Int64
 	limit atomic.Int64
 	full  chan struct{}
@@ -42,7 +42,7 @@ type fsm struct {
 
 	mu       sync.Mutex // held while applying and restoring; guards the fields below
 	index    uint64     // of the last entry in the store, or zero if it is unknown
-	live     bool       // the log was replayed: pass on changes
+	live     bool       // whether the log has been replayed, so that changes go to onCommit
 	restored error      // why the last Restore failed
 }
 
@@ -63,7 +63,7 @@ func newFSM(opts Options, logger *slog.Logger) *fsm {
 	return f
 }
 
-// goLive ends the start: from now on, changes are passed on as they are applied.
+// goLive ends the startup phase. It passes the current catalog to onCommit, and makes ApplyBatch do so after each change.
 func (f *fsm) goLive() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,7 +97,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			continue
 		}
 		if l.Index <= f.index {
-			f.bytes.Add(int64(len(l.Data))) // the store started with it
+			f.bytes.Add(int64(len(l.Data))) // the catalog that was loaded at startup already includes this entry
 			continue
 		}
 
@@ -133,8 +133,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// apply returns a catalog.Result, or an error if a proposal came too late for its term or this
-// node can't continue.
+// apply applies one log entry. The first result is a catalog.Result, or an error if the entry was logged in a different term than
+// its proposer required, or if this node can't apply any more commands.
 func (f *fsm) apply(l *raft.Log) (any, []catalog.Change) {
 	if err := f.failure(); err != nil {
 		return err, nil
@@ -157,8 +157,8 @@ func (f *fsm) apply(l *raft.Log) (any, []catalog.Change) {
 		}
 		return result, changes
 	case errors.Is(err, catalog.ErrCommandFormat), errors.Is(err, errExtension):
-		// Skipping it would permanently separate this replica from the others. After an
-		// upgrade, it can continue here.
+		// Skipping the command would make this node's catalog differ from the others forever. Stop instead, so that the node can
+		// resume at this entry after an upgrade.
 		failed := fmt.Errorf("cannot apply raft index %d; upgrade this node: %w", l.Index, err)
 		f.failed.Store(&failed)
 		f.log.Error("cannot apply catalog changes of a newer version; upgrade this node", "index", l.Index, "term", l.Term, "err", err)
@@ -173,9 +173,9 @@ func (f *fsm) apply(l *raft.Log) (any, []catalog.Change) {
 	}
 }
 
-// Snapshot implements [raft.FSM]. Later commands don't change the view, so writing it blocks
-// nothing. Snapshot fails if the catalog has stopped: raft would assume that the snapshot
-// includes all entries, and delete those that the upgraded node still has to apply.
+// Snapshot implements [raft.FSM]. Later commands don't change the view, so writing it blocks nothing. Snapshot fails if the state
+// machine has stopped applying commands: raft would assume that the snapshot includes all entries, and delete those that the
+// upgraded node still has to apply.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -254,13 +254,13 @@ func (c *Consensus) compact() {
 			return
 		}
 		if c.fsm.bytes.Load() < c.fsm.limit.Load() || c.fsm.failure() != nil {
-			continue // raft has taken one in the meantime, or none is possible
+			continue // raft has taken a snapshot in the meantime, or the state machine has failed
 		}
 
 		err := c.raft.Snapshot().Error()
 		switch {
 		case err == nil, errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
-		default: // the log is complete, only long: the next command tries again
+		default: // nothing is lost, the log just stays long; the next command triggers another attempt
 			c.log.Warn("cannot save a raft snapshot of the catalog", "err", err)
 		}
 	}

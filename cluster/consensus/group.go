@@ -29,8 +29,9 @@ func (c *Consensus) Servers() []Server {
 	return servers(c.raft.GetConfiguration().Configuration())
 }
 
-// anyVoter returns the ID of a voter in the group as this member knows it. It returns "" until the member
-// takes part in elections: a candidate may still count on the log that it had in an earlier membership.
+// anyVoter returns the ID of any voter that this member knows of, for [transport.admitCandidate]. It returns "" until this member
+// has caught up and takes part in elections. Before that, a candidate may still list this member as a voter from an earlier
+// membership, and rely on log entries that this member no longer has.
 func (c *Consensus) anyVoter() string {
 	if !c.electing.Load() {
 		return ""
@@ -52,8 +53,8 @@ func servers(conf raft.Configuration) []Server {
 // AddNonvoter adds a node that gets the log and has no vote, or changes the address of a member.
 // Only the leader can. It returns when the change is committed.
 //
-// Errors of all changes of the group: [ErrNotLeader], [ErrClosed], ctx's. After ErrNotLeader and
-// ctx's, the change may still take effect.
+// All methods that change the group may return [ErrNotLeader], [ErrClosed] or ctx's error. After ErrNotLeader or ctx's error, the
+// change may still take effect.
 func (c *Consensus) AddNonvoter(ctx context.Context, id, address string) error {
 	return c.change(ctx, "add nonvoter", id, func(timeout time.Duration) raft.Future {
 		return c.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout)
@@ -73,7 +74,7 @@ func (c *Consensus) AddVoter(ctx context.Context, id, address string) error {
 // prevents it from disrupting the others. Before the leader can be removed, its leadership must
 // be transferred. See AddNonvoter and CheckRemoval for the errors.
 func (c *Consensus) RemoveServer(ctx context.Context, id string) error {
-	c.removing.Lock() // two removals could pass the check that only one of them may pass
+	c.removing.Lock() // two concurrent removals could each pass the check, and together cost the group its majority
 	defer c.removing.Unlock()
 	if err := c.CheckRemoval(ctx, id); err != nil {
 		return err
@@ -94,12 +95,12 @@ func (e *SilentVotersError) Error() string {
 	return fmt.Sprintf("the group would have %s and could not elect a leader, because these don't respond: %s", text.Count(e.Voters, "voter", "voters"), strings.Join(e.Silent, ", "))
 }
 
-// answerTimeout is how long a voter may take to respond before another one is removed.
+// answerTimeout is how long [Consensus.CheckRemoval] waits for the remaining voters to respond.
 const answerTimeout = 3 * time.Second
 
-// CheckRemoval calls the voters that would remain without a member. It returns a *[SilentVotersError]
-// unless a majority of them responds. Other knowledge about them is too old: a voter that has just
-// crashed must not count. Other errors: [ErrClosed], ctx's.
+// CheckRemoval contacts the voters that would remain if the given member were removed. It returns a *[SilentVotersError] unless a
+// majority of them responds. It doesn't rely on earlier contacts, because a voter that has just crashed must not count. It may
+// also return [ErrClosed] or ctx's error.
 func (c *Consensus) CheckRemoval(ctx context.Context, id string) error {
 	var rest []Server
 	votes := false

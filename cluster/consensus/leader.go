@@ -62,8 +62,8 @@ func (c *Consensus) Unreachable() []string {
 	return slices.Sorted(maps.Keys(c.lead.unreachable))
 }
 
-// readLeadership pairs the leader with its term. raft forgets the leader before it increases the
-// term, so a leader read between two equal terms belongs to that term.
+// readLeadership pairs the leader with its term. raft forgets the leader before it increases the term, so if the term is the same
+// before and after reading the leader, that leader belongs to that term.
 func (c *Consensus) readLeadership() Leadership {
 	for {
 		before := c.raft.CurrentTerm()
@@ -111,9 +111,9 @@ func (c *Consensus) watchLeader() {
 // ErrNoSuccessor is returned by TransferLeadership when no other voter took over.
 var ErrNoSuccessor = errors.New("no other voter became leader")
 
-// TransferLeadership makes one of the given voters the leader, or any if none are given. It tries
-// each at most once, and only if it responds and has the whole log. If it fails, this node remains
-// the leader. Errors: [ErrNotLeader], [ErrNoSuccessor], [ErrClosed], ctx's.
+// TransferLeadership makes one of the given voters the leader, or any if none are given. Each voter is tried at most once, and
+// only if that voter responds and has the whole log. If all attempts fail, this node remains the leader. Errors: [ErrNotLeader],
+// [ErrNoSuccessor], [ErrClosed], ctx's error.
 func (c *Consensus) TransferLeadership(ctx context.Context, to ...string) error {
 	if c.raft.State() != raft.Leader {
 		return ErrNotLeader
@@ -183,8 +183,8 @@ func (c *Consensus) ConfirmLeadership(ctx context.Context) error {
 	})
 }
 
-// awaitResponses waits until a condition about the responses of other members is true. own is this node's leadership at the
-// start. Errors: [ErrNotLeader] if that leadership ends, [ErrClosed], and ctx's cause.
+// awaitResponses waits until a condition about the responses of other members is true. The parameter "own" is this node's
+// leadership when the wait begins. Errors: [ErrNotLeader] if that leadership ends, [ErrClosed], and ctx's cause.
 func (c *Consensus) awaitResponses(ctx context.Context, own Leadership, condition func() bool) error {
 	for {
 		responded := c.trans.responses.next()

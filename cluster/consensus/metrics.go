@@ -20,7 +20,7 @@ type metrics struct {
 	commit    prometheus.Histogram
 	changes   prometheus.Counter     // of leader or term
 	restarts  *prometheus.CounterVec // by duty
-	known     Leadership             // of watchLeader
+	known     Leadership             // the leader and term that were last counted
 }
 
 func newMetrics(reg prometheus.Registerer, c *Consensus) (*metrics, error) {

@@ -35,8 +35,8 @@ func (c *Consensus) ProposeFromMember(ctx context.Context, encoded []byte) (cata
 	}
 	result, err := c.propose(ctx, encoded, nil)
 	if err == nil {
-		// The other member waits until it has applied the command. It learns that the command is
-		// committed from the next entry, or else after 50 to 100 ms.
+		// The proposing member waits until it has applied the command itself. A follower learns of a commit with the next log
+		// entry, or otherwise only after 50 to 100 ms, so append a barrier entry to tell it sooner.
 		c.raft.Barrier(0)
 	}
 	return result, err
@@ -54,7 +54,7 @@ func (c *Consensus) propose(ctx context.Context, encoded, fence []byte) (catalog
 		return catalog.Result{}, err
 	}
 
-	// Members of an older version would stop at a newer format.
+	// Members that run an older version would stop applying the log at a command in a newer format.
 	view := c.fsm.store.View()
 	if cmd.Format > view.Format() {
 		return catalog.Result{Version: view.Version(), Errors: []*catalog.Error{view.CheckFormat(cmd.Format)}}, nil
@@ -79,15 +79,15 @@ func (c *Consensus) propose(ctx context.Context, encoded, fence []byte) (catalog
 		c.metrics.proposed(result, err, time.Since(start))
 		return err
 	})
-	if err != nil { // result may still be written
+	if err != nil { // don't read result: another goroutine may still write it
 		return catalog.Result{}, fmt.Errorf("commit catalog command: %w", err)
 	}
 	return result, nil
 }
 
-// recentCommands is how many results [recent] keeps. It exceeds the number of commands that a group commits in
-// the 15 s or so during which a proposal is repeated. The catalog itself remembers
-// [catalog.RememberedCommands], which many writers exceed in two seconds.
+// recentCommands is how many results [recent] keeps. It exceeds the number of commands that a group commits in the 15 s or so
+// during which a proposal is repeated. The catalog itself remembers only [catalog.RememberedCommands] commands, and many
+// concurrent writers can commit more than that in two seconds.
 const recentCommands = 1 << 16
 
 // recent contains the results of recently applied commands by ID, so that a repeated command is

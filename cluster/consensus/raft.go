@@ -42,8 +42,7 @@ func raftConfig(id raft.ServerID, logger *slog.Logger) *raft.Config {
 	// A member that was down for a while gets log entries rather than a snapshot.
 	conf.TrailingLogs = 2 * conf.SnapshotThreshold
 
-	// A leader that is removed from the group remains a follower without a leader. Its owner
-	// closes it.
+	// A leader that is removed from the group keeps running as a follower without a leader, until the Consensus is closed.
 	conf.ShutdownOnRemove = false
 	conf.NoLegacyTelemetry = true
 	conf.Logger = NewLogger(logger)
@@ -126,7 +125,7 @@ func logLevel(level hclog.Level, msg string, args []any) slog.Level {
 		return slog.LevelWarn
 	case "peer has newer term, stopping replication", "rejecting pre-vote request since we have a leader", "appendEntries rejected, sending older logs":
 		return slog.LevelDebug
-	case noLeader: // at the start, no leader was lost
+	case noLeader: // normal at startup, when there was no leader to lose
 		i := slices.Index(args, any("last-leader-id"))
 		hadNoLeader := i >= 0 && i+1 < len(args) && args[i+1] == raft.ServerID("")
 		if hadNoLeader {

@@ -39,8 +39,8 @@ type Recovery struct {
 	// voters; these are removed too.
 	Lost []string
 
-	// Known is the latest catalog that the node has from elsewhere, or nil. If the log lacks some of its
-	// commands, the new history continues from Known.
+	// Known is the latest catalog that the node has from elsewhere, or nil. If the log lacks some of the commands that Known
+	// includes, the new history continues from Known.
 	Known *catalog.View
 
 	Time   time.Time    // of the command that removes the lost nodes
@@ -167,7 +167,7 @@ func (f *files) logState() (LogState, error) {
 		return s, damagedError(f.path, err)
 	}
 
-	var unseated []string // since the last change of the group
+	var unseated []string // nodes that the catalog recorded as non-voters after the last change of the group
 	for i := s.LastIndex + 1; i <= last; i++ {
 		var l raft.Log
 		if err := f.store.GetLog(i, &l); err != nil {
@@ -220,7 +220,7 @@ func possibleVoters(previous, latest []Server, unseated []string) (ids []string)
 	return ids
 }
 
-// unseatedBy returns the IDs of the nodes that an encoded command stores without a vote.
+// unseatedBy returns the IDs of the nodes that an encoded command records in the catalog as non-voters.
 func unseatedBy(command []byte) (ids []string) {
 	cmd, err := catalog.DecodeCommand(command)
 	if err != nil {
@@ -273,7 +273,7 @@ func (r Recovery) rewrite(on *files, logger *slog.Logger) (err error) {
 	f.fsm = newFSM(Options{Store: catalog.NewStore(), OnApplied: f.compare}, logger)
 	err = raft.RecoverCluster(raftConfig(raft.ServerID(r.NodeID), logger), f, on.store, on.store, on.snapshots, trans, group)
 	if failed := f.failure(); failed != nil {
-		return failed // raft only provides the text
+		return failed // prefer the state machine's own error, because raft keeps only its text
 	}
 	if err != nil {
 		return err
@@ -287,7 +287,7 @@ func (r Recovery) rewrite(on *files, logger *slog.Logger) (err error) {
 type renumbering struct {
 	*fsm
 	known    *catalog.View // see Recovery.Known
-	diverged bool          // the log has other commands than known, so they were never committed
+	diverged bool          // the log disagrees with the known catalog, so some of the log's commands were never committed
 }
 
 func (r *renumbering) compare(batch []Applied) {

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// response is what a member has last accepted from this node as its leader. The times record when the requests were sent, because
-// a response may be old when it is read.
+// response records the latest requests that a member accepted from this node as its leader. The times are when the requests were
+// sent, because a response may already be old when it is read.
 type response struct {
 	accepted   time.Time // any request
 	replicated time.Time // a request that isn't a heartbeat
@@ -64,8 +64,8 @@ func (r *responses) next() <-chan struct{} {
 	return r.changed
 }
 
-// lastEntryOf returns the index up to which a member that accepts a request has the leader's log. It
-// is zero for a heartbeat.
+// lastEntryOf returns the last log index that a request covers, or zero for a heartbeat. If a member accepts the request, its log
+// matches the leader's up to that index.
 func lastEntryOf(req *raft.AppendEntriesRequest) uint64 {
 	return req.PrevLogEntry + uint64(len(req.Entries))
 }

@@ -12,11 +12,11 @@ import (
 // keyStopped is the key of [suspendedState] in the state file.
 var keyStopped = []byte("TallygateStopped")
 
-// suspendedState is the state with which a member was suspended. The next start compares it with the
-// catalog that the node has read from its replica. If they are equal, the member needs neither
-// its snapshot nor the log up to there, which saves half of the start with a large catalog.
+// suspendedState is the state with which a member was suspended. The next start compares it with the catalog that the node has
+// read from its replica. If they are equal, the member needs neither its snapshot nor the log up to there, which halves the
+// startup time with a large catalog.
 //
-// After a crash, or a recovery, something differs, and the member reads its own files.
+// After a crash or a recovery, the saved state no longer matches, and the member loads its snapshot and log as usual.
 type suspendedState struct {
 	Index    uint64 `json:"index"` // of the last applied entry
 	Version  uint64 `json:"version"`

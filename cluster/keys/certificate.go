@@ -181,7 +181,7 @@ type NodeIdentity struct {
 	ID        string
 	ClusterID string
 	Voter     bool   // may belong to the consensus group
-	AsOf      uint64 // of a voter: the catalog's version when it got the certificate
+	AsOf      uint64 // for a voter, the catalog's version when the certificate was issued
 	PublicKey ed25519.PublicKey
 }
 
@@ -270,7 +270,7 @@ func identityOf(cert *x509.Certificate) (NodeIdentity, error) {
 		case u.Path == "/voter" && !id.Voter:
 			id.Voter = true
 			if u.RawQuery == "" {
-				break // older versions issued it without a version
+				break // older versions issued voter certificates without a catalog version
 			}
 			version, ok := strings.CutPrefix(u.RawQuery, asOf)
 			var err error

@@ -77,8 +77,8 @@ func (f keyringFiles) makeNodeKey(path string) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// key returns the node's own cluster key, or the operator's key if that key is newer. other is the key that
-// wasn't chosen, if any.
+// key returns the node's own cluster key, or the operator's key if that key is newer. The result "other" is the key
+// that wasn't chosen, if any.
 func (f keyringFiles) key(given *Key) (chosen, other *Key, err error) {
 	former, err := readKeyIfExists(f.path(formerFileKey))
 	if err != nil {
@@ -154,9 +154,8 @@ func (f keyringFiles) authorities(k *Key, log *slog.Logger) []*x509.Certificate 
 	return authorities
 }
 
-// signers returns the authorities for which the node has the private keys. They are not needed
-// to serve downloads, so an unreadable one doesn't stop the node. They may be encrypted with
-// other, the key that was not selected.
+// signers returns the authorities for which the node has the private keys. They are not needed to serve downloads, so an
+// unreadable one doesn't stop the node. They may be encrypted with either k or "other", the cluster key that was not selected.
 func (f keyringFiles) signers(k, other *Key, log *slog.Logger) []*Authority {
 	var signers []*Authority
 	for _, sealed := range f.pem(fileSigners, pemSealed, log) {
@@ -211,7 +210,7 @@ func (f keyringFiles) pem(name, kind string, log *slog.Logger) [][]byte {
 	return blocks
 }
 
-// decodePEM returns the blocks before any other content.
+// decodePEM returns the PEM blocks of the given kind. If it finds anything else, it returns the blocks so far and an error.
 func decodePEM(b []byte, kind string) (blocks [][]byte, err error) {
 	for len(bytes.TrimSpace(b)) > 0 {
 		block, rest := pem.Decode(b)

@@ -183,8 +183,8 @@ func (g *Generation) derive(clusterID, label string) []byte {
 	return key
 }
 
-// Gossip returns the AES-256 keys of gossip: the one for encryption, and all for decryption,
-// starting with the same one.
+// Gossip returns the AES-256 keys for gossip: the primary key, which encrypts, and the list of all keys that may decrypt. The
+// list starts with the primary key.
 func (k *Key) Gossip() (primary []byte, all [][]byte) {
 	active := k.active()
 	primary = active.derive(k.ClusterID, labelGossip)
@@ -223,8 +223,8 @@ func (g *Generation) joinProof(clusterID string, exporter, request []byte) []byt
 	return mac.Sum(nil)
 }
 
-// Wrap writes the format, the generation (big endian), the nonce and AES-256-GCM. The nonce is
-// random: NIST SP 800-38D allows 2³² of them for each key, and this key only encrypts a few.
+// Wrap writes the format, the generation (big endian), the nonce and AES-256-GCM. The nonce is random: NIST SP 800-38D allows 2³²
+// of them for each key, and this key encrypts only a few values.
 const (
 	wrapFormat  = 1
 	wrapHead    = 1 + 4
@@ -339,5 +339,5 @@ func (k *Key) OpenNext(sealed []byte) (*Key, error) {
 const (
 	purposeNext      = "next cluster key"
 	purposeAuthority = "authority"
-	purposeDataKey   = "data key " // and its id
+	purposeDataKey   = "data key " // followed by the data key's ID
 )

@@ -60,9 +60,8 @@ func checkSum(lines []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// ParseKey reads the text of a cluster key file. Errors: [ErrKeyFormat] for a file of a newer
-// version, and [ErrKeyFile] for other invalid ones. The text names the line, but contains no
-// secrets.
+// ParseKey reads the text of a cluster key file. Errors: [ErrKeyFormat] for a file of a newer version, and [ErrKeyFile] for other
+// invalid ones. The error message names the line, but contains no secrets.
 func ParseKey(b []byte) (*Key, error) {
 	decoded, err := text.Decode(b, "")
 	switch {

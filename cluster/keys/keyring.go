@@ -86,8 +86,8 @@ func (r *Keyring) Key() *Key { return r.state.Load().key }
 // PublicKey returns the node's public key, which is in the catalog too.
 func (r *Keyring) PublicKey() ed25519.PublicKey { return r.node.Public().(ed25519.PublicKey) }
 
-// Identity returns the identity of this node. Its certificate contains whether it may vote, and
-// the version of the catalog that decided this.
+// Identity returns the identity of this node. Its certificate states whether it may vote, and the version of the
+// catalog that decided this.
 func (r *Keyring) Identity() NodeIdentity {
 	s := r.state.Load()
 	id := NodeIdentity{ID: r.nodeID, ClusterID: s.key.ClusterID, PublicKey: r.PublicKey()}

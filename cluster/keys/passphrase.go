@@ -29,13 +29,13 @@ const (
 	// MinPassphrase is the minimum length of a new passphrase, in characters (NIST SP 800-63B).
 	MinPassphrase = 8
 
-	// Limits of the parameters in a file, which could otherwise cost minutes or all memory.
+	// Limits on the Argon2 parameters that are read from a file. Without them, a file could take minutes or all memory to decrypt.
 	maxArgonPasses = 10
 	maxArgonMemory = 256 << 10 // KiB
 	maxArgonLanes  = 16
 )
 
-// argonCost has the parameters of Argon2id.
+// argonCost holds the parameters of Argon2id.
 type argonCost struct {
 	passes uint32
 	memory uint32 // KiB
@@ -54,8 +54,8 @@ func UseCheapPassphrases() {
 	sealingCost = argonCost{passes: 1, memory: 8, lanes: 1}
 }
 
-// SealForPassphrase encrypts data with a passphrase. It can only be decrypted with the same
-// purpose. Errors: [ErrPassphrase] if it is too short.
+// SealForPassphrase encrypts data with a passphrase. It can only be decrypted with the same purpose. Errors: [ErrPassphrase] if
+// the passphrase is too short.
 func SealForPassphrase(passphrase, purpose string, plain []byte) ([]byte, error) {
 	if err := CheckPassphrase(passphrase); err != nil {
 		return nil, err

@@ -72,8 +72,8 @@ func (r *Keyring) ClientTLS(peerID string, opts TLSOptions) *tls.Config {
 	return c
 }
 
-// JoinClientTLS returns the configuration for joining through a member. Its certificate must be
-// from an authority that the cluster key pins, because this node knows no other yet.
+// JoinClientTLS returns the configuration for joining through a member. The member's certificate must come from an authority that
+// the cluster key pins, because this node has no list of trusted authorities yet.
 func (r *Keyring) JoinClientTLS() *tls.Config {
 	c := r.baseTLS()
 	c.GetClientCertificate = nil
@@ -107,8 +107,8 @@ func (r *Keyring) baseTLS() *tls.Config {
 		SessionTicketsDisabled: true,
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return r.ownCertificate() },
 		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return r.ownCertificate() },
-		// The library's check would use the authorities of the time when the configuration was
-		// created. VerifyConnection, which all our configurations set, replaces it.
+		// The built-in verification would keep using the authorities that were trusted when this configuration was created. All
+		// our configurations verify the peer in VerifyConnection instead.
 		InsecureSkipVerify: true,
 	}
 }

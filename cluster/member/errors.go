@@ -7,8 +7,7 @@ var (
 	// ErrNoLeader is returned by Propose if there was no leader until the context ended. The
 	// command may still take effect: propose it again under the same ID.
 	ErrNoLeader = errors.New("the cluster has no leader; downloads continue")
-	// ErrLate is returned by Propose if the leader didn't respond until the context ended. The
-	// command may still take effect.
+	// ErrLate is returned by Propose if the leader didn't respond before the context ended. The command may still take effect.
 	ErrLate = errors.New("the leader did not confirm the change in time. It may still be applied, so check before you repeat it")
 	// ErrNotServed is returned by Propose if the leader has applied the command, and the context ended
 	// before this node served the change.

@@ -1,5 +1,5 @@
-// Package member has the types in which a cluster describes its members, and the errors that its callers act on.
-// The API and the command line use them without raft and gossip. Other releases read their JSON.
+// Package member defines the types with which a cluster describes its members, and the errors that its callers act on. The API
+// and the command line use them without raft and gossip. Other releases read their JSON.
 package member
 
 import (
@@ -55,7 +55,7 @@ type Member struct {
 	State  State  `json:"state"`
 	Self   bool   `json:"self,omitempty"` // the node that responds to the request
 
-	// Analytics shows whether it stores events and responds to queries about them.
+	// Analytics shows whether the member stores events and responds to queries about them.
 	Analytics bool `json:"analytics,omitempty"`
 	DNS       bool `json:"dns,omitempty"` // responds to DNS queries for the base domain
 	// Events is the state of its event store: whether it has all events of the cluster.
@@ -80,6 +80,6 @@ type Member struct {
 	LastContact *time.Time `json:"last_contact,omitempty"` // when this node last heard from it
 	RoundTrip   float64    `json:"round_trip_ms,omitempty"`
 
-	// Report contains the member's own data, or is nil if it was not asked or didn't respond.
+	// Report is the status that the member reports about itself, or nil if the member wasn't asked or didn't respond.
 	Report *Report `json:"report,omitempty"`
 }

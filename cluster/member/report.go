@@ -2,7 +2,7 @@ package member
 
 import "time"
 
-// Report is a node's own data.
+// Report is the status that a node reports about itself.
 type Report struct {
 	Time           time.Time `json:"time"` // according to its clock
 	Started        time.Time `json:"started"`
@@ -24,7 +24,7 @@ type Report struct {
 
 	Vitals Vitals `json:"vitals"`
 
-	// Peers are the last known addresses of the other members, for nodes that were off.
+	// Peers are the last known addresses of the other members. They help a node that has been offline to find those members.
 	Peers []Peer `json:"-" cbor:"peers,omitempty"`
 }
 

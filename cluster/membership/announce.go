@@ -8,10 +8,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
-// SetMeta changes the metadata that this node announces, except the catalog's version and digest,
-// which Options.Head returns. Changes within 200 ms are combined. If the result can't be
-// announced, it returns [ErrMeta] and changes nothing. change is called under a lock and must not
-// call this package.
+// SetMeta changes the metadata that this node announces, except the catalog's version and digest, which Options.Head returns.
+// Changes within 200 ms are combined. If the result can't be announced, it returns [ErrMeta] and changes nothing. The function
+// change is called under a lock and must not call this package.
 func (m *Membership) SetMeta(change func(*Meta)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

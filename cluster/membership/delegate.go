@@ -136,7 +136,8 @@ func (d delegate) admit(n *memberlist.Node) error {
 		}
 	}
 
-	// A present member keeps its name. Later, Refuse applies the catalog's decision.
+	// If two nodes claim a name, the member that is already present keeps it. Once the catalog has decided who owns the name,
+	// Options.Refuse enforces that decision.
 	id, taken := d.m.names[meta.Name]
 	if taken && id != n.Name {
 		return fmt.Errorf("%w: %q is the name of node %s; start one of them with another --name", errNameTaken, meta.Name, id)
@@ -261,8 +262,8 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 		"peer", existing.Name, "address", addressOf(existing).String(), "other", addressOf(other).String())
 }
 
-// NotifyMerge is called with the members that a peer knows. If it knows this node at its previous
-// address, it accepts the new one only when the old one is dead. Until then, this node tries again.
+// NotifyMerge is called with the members that a peer knows. A peer that knows this node at a previous address accepts the new
+// address only after it has marked the old address as dead. Until then, this node keeps retrying.
 func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
 	own := d.m.Address()
 	for _, p := range peers {
@@ -281,8 +282,8 @@ func equalExceptHead(a, b Meta) bool {
 	return errA == nil && errB == nil && string(x) == string(y)
 }
 
-// observationFresh is how long an observation is valid until memberlist reports the same, and how
-// long the same observation is not forwarded again.
+// observationFresh is how long a report of a member's death stays valid. If memberlist declares the member dead within that time,
+// the reporting node is shown as the observer. Further reports of the death within that time aren't forwarded.
 const observationFresh = 30 * time.Second
 
 // observation is a suspicion or death that a node observed. memberlist distributes these too, but
@@ -317,7 +318,7 @@ func decodeObservation(b []byte) (observation, error) {
 	return o, nil
 }
 
-// observed stores and broadcasts an observation of this node.
+// observed stores and broadcasts an observation that this node has made about another node.
 func (m *Membership) observed(state State, id string) {
 	o := observation{state, id, m.opts.NodeID}
 	if len(id) <= 255 && m.observe(o) {

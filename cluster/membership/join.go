@@ -34,7 +34,7 @@ var (
 const (
 	maxSeeds     = 64          // that are retried
 	joinAtOnce   = 8           // seeds contacted at the same time
-	followUp     = time.Second // after a join: one more state sync, and another after three times that
+	followUp     = time.Second // a join is followed by a state sync after this delay, and another after three times the delay
 	rejoinAtOnce = 3           // peers that are retried in one round
 )
 
@@ -196,7 +196,7 @@ func (m *Membership) syncAgain(ctx context.Context, met map[netip.AddrPort]bool)
 	}
 
 	for at := range met {
-		m.Contact(ctx, at) //nolint:errcheck // state syncs make up for it
+		m.Contact(ctx, at) //nolint:errcheck // later state syncs make up for a failure
 		return
 	}
 }
@@ -220,7 +220,7 @@ const (
 	rejoinMin  = time.Second      // between two attempts in a small cluster, ± 25%
 	rejoinMax  = 5 * time.Second  // the same in a cluster of fifty or more nodes, where many nodes try
 	longGone   = 10 * time.Minute // a member that is gone for longer is tried every rejoinMax
-	pingsFirst = 5                // in this many attempts, all but one start with a ping
+	pingsFirst = 5                // one in this many attempts skips the initial ping
 )
 
 // seed is a seed that has not responded yet.
@@ -327,7 +327,7 @@ func (m *Membership) due(now time.Time) (peers []deadPeer, seeds []string, sync 
 			continue
 		}
 
-		wait := rejoinMin / 2 // the interval of the rounds determines the pause
+		wait := rejoinMin / 2 // shorter than a round, so the peer is due again in the next round
 		if now.Sub(r.since) > longGone {
 			wait = rejoinMax
 		}
@@ -372,8 +372,8 @@ func (m *Membership) retryPeer(p deadPeer) {
 	}
 	ok = true
 
-	// In the first state sync, each learns that the other considered it dead, and refutes that. In
-	// the second, each learns that the other did.
+	// Sync a second time. In the first state sync, each node learns that the other considered it dead, and refutes that. In the
+	// second, each node receives the other's refutation.
 	m.Contact(m.ctx, p.addr) //nolint:errcheck // retried while the peer is dead
 
 	m.mu.Lock()

@@ -82,12 +82,12 @@ func (m *Membership) logLine(level slog.Level, text string) {
 	case strings.HasPrefix(text, lineTCPOnly):
 		m.logs.Warn(lineTCPOnly, "a member responds over TCP but not over UDP; allow UDP on the gossip port", "detail", text)
 	case strings.HasPrefix(text, lineIgnoredAlive), strings.HasPrefix(text, lineConflict):
-		m.logs.Log(slog.LevelDebug, text, "memberlist", "detail", text) // said by NotifyAlive, NotifyConflict
+		m.logs.Log(slog.LevelDebug, text, "memberlist", "detail", text) // already logged by NotifyAlive or NotifyConflict
 	case strings.HasPrefix(text, lineRefutes):
 		text, _, _ = strings.Cut(text, " meta:") // bytes of no use to a person
 		m.logs.Log(slog.LevelInfo, lineRefutes, "other members considered this node dead or moved; announced that it is alive", "detail", text)
 	case strings.HasSuffix(text, net.ErrClosed.Error()):
-		m.logs.Log(slog.LevelDebug, kindOf(text), "memberlist", "detail", text) // this node stops
+		m.logs.Log(slog.LevelDebug, kindOf(text), "memberlist", "detail", text) // expected while this node is stopping
 	case level >= slog.LevelWarn:
 		// Usually an unreachable peer or an unreadable packet. The first words identify the
 		// kind. The effect is visible in the members' states.

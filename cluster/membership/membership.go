@@ -130,7 +130,7 @@ type Membership struct {
 	closed   bool
 	leaving  bool
 	meta     Meta
-	encoded  []byte // meta
+	encoded  []byte // the encoding of meta
 	urgent   bool   // announce meta immediately: more than the catalog's state has changed
 	table    map[string]*record
 	names    map[string]string      // IDs of the present members by name
@@ -338,7 +338,7 @@ func (m *Membership) Close() error {
 
 	m.cancel()
 	m.gate.dialed.closeAll()
-	m.wg.Wait() // a leave may still be in progress, and memberlist panics if it ends later
+	m.wg.Wait() // a leave may still be in progress, and memberlist panics if that outlasts the shutdown
 	err := m.list.Shutdown()
 	m.metrics.Unregister()
 	return err
@@ -454,12 +454,11 @@ type Options struct {
 	// nil.
 	Refuse func(Meta) error
 
-	// Head returns the catalog state that this node announces. It is called often. If nil, Meta
-	// contains it.
+	// Head returns the catalog state that this node announces. It is called often. If Head is nil, the state is taken from Meta.
 	Head func() Head
 
-	// OnHead receives the catalog state that a peer announced in a probe response or a state
-	// sync, on the goroutine of Events. If nil, it is only visible in Members.
+	// OnHead receives the catalog state that a peer announced in a probe response or a state sync, on the goroutine of Events. If
+	// OnHead is nil, that state is only visible in Members.
 	OnHead func(from string, head Head)
 
 	Logger     *slog.Logger          // nil: discards

@@ -73,7 +73,7 @@ type Meta struct {
 
 	Started int64 // Unix time of the process's start, seconds
 
-	// Extra contains numbers of other packages, by keys that they define. Unknown ones are kept.
+	// Extra holds numbers that other packages announce, under keys that those packages define. Unknown keys are preserved.
 	Extra map[uint16]uint64
 }
 
@@ -106,7 +106,7 @@ const (
 	fieldKeyGeneration
 	fieldKeyInUse
 	fieldStarted
-	fieldExtra // and all after it: fieldExtra + key in Extra
+	fieldExtra // this and all higher numbers are entries of Extra, numbered fieldExtra + key
 )
 
 // metaVersion is the first byte of the encoding. It only changes if older nodes must not read it.

@@ -159,7 +159,7 @@ func (t *sockets) filter() {
 	}
 }
 
-// check returns the reason why a packet doesn't belong to this cluster, or "" if it may.
+// check returns the reason why a packet doesn't belong to this cluster, or "" if the packet looks valid.
 func (t *sockets) check(b []byte) string {
 	switch {
 	case bytes.HasPrefix(b, t.prefix):

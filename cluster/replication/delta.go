@@ -54,8 +54,8 @@ func (d *Delta) head() *Delta {
 // size returns the approximate length of the encoding.
 func (d *Delta) size() int { return len(d.Command) + maxHeadBytes }
 
-// follows reports whether the delta is the next one after a state, according to its version and
-// digest, which also covers all earlier commands.
+// follows reports whether the delta comes directly after view. It checks the version and the digest; the digest also covers all
+// earlier commands.
 func (d *Delta) follows(view *catalog.View) bool {
 	before := view.Digest()
 	return d.Version == view.Version()+1 && sha256.Sum256(append(before[:], d.Command...)) == d.Digest
@@ -65,8 +65,8 @@ func (d *Delta) follows(view *catalog.View) bool {
 // number of the format.
 const signatureDomain = "tallygate catalog delta 1\x00"
 
-// signingInput is what the leader signs. Each field has a fixed length or follows its length, so
-// that no two deltas have the same input.
+// signingInput is what the leader signs. Each field has a fixed length or is prefixed with its length, so that no
+// two deltas have the same input.
 func (d *Delta) signingInput(clusterID string) []byte {
 	hash := d.CommandHash
 	if d.Command != nil {

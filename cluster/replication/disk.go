@@ -20,9 +20,8 @@ const (
 	// compactAt is the minimum size at which the log is replaced by a snapshot. For a large
 	// catalog, the limit is half the size of the snapshot.
 	compactAt = 16 << 20
-	// quietAfter is the time without a change after which a log of a sixteenth of its limit is
-	// replaced by a snapshot. A start applies each change of the log again, which takes several
-	// times as long as reading its result from a snapshot.
+	// quietAfter is the idle time after which the log is replaced by a snapshot, provided that the log has reached a sixteenth of
+	// its size limit. At startup, replaying the log takes several times as long as reading the same state from a snapshot.
 	quietAfter = 10 * time.Second
 	// retryAfter is the pause after a failure.
 	retryAfter = 10 * time.Second
@@ -55,7 +54,7 @@ type disk struct {
 	pending []*Delta      // lead from the end of the log to view
 	stale   bool          // a snapshot of view must replace the files
 	size    int64         // bytes of deltas since the latest snapshot
-	limit   int64         // of size
+	limit   int64         // the size at which a snapshot replaces the log
 	queued  uint64        // number of views, including the one from the start
 	synced  uint64        // how many of them survive a power failure
 	lagging error         // why changes don't wait for the disk, or nil
@@ -73,8 +72,7 @@ func logName(version uint64) string      { return fmt.Sprintf("%s%020d", logPref
 
 func (d *disk) path(name string) string { return filepath.Join(d.dir, name) }
 
-// store queues a view for writing. deltas lead to it from the previous one, or are nil if they are
-// unknown.
+// store queues a view for writing. deltas are the changes from the previous view to this view, or nil if they are unknown.
 func (d *disk) store(view *catalog.View, deltas []*Delta) {
 	if d == nil {
 		return
@@ -94,7 +92,7 @@ func (d *disk) store(view *catalog.View, deltas []*Delta) {
 
 // run is the writer. It has no timer while the files are up to date.
 func (d *disk) run() {
-	// A process that was killed may have left names that aren't durable, and the directory may be new.
+	// Sync the directories first: a killed process may have left directory entries unsynced, and d.dir itself may be new.
 	err := errors.Join(d.files.SyncDir(d.dir), d.files.SyncDir(filepath.Dir(d.dir)))
 	if err == nil {
 		err = d.write()

@@ -113,8 +113,8 @@ func (r *Replica) fetchChanges(ctx context.Context, version uint64, voters, memb
 	return got
 }
 
-// fetchSigned asks a few members for the signed deltas after a version. They are chosen at random,
-// so that those that lack a signature, or send a wrong one, don't hide the others.
+// fetchSigned asks a few members for the signed deltas after a version. It picks the members at random, so that it doesn't keep
+// asking the same members whose signatures are missing or wrong.
 func (r *Replica) fetchSigned(ctx context.Context, version uint64, members []Peer) (got fetched, ok bool) {
 	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 	for _, peer := range members[:min(len(members), maxMembers)] {
@@ -159,7 +159,7 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// fetchDeltas asks voters until one has the deltas after a version. behind is true if no voter has the deltas,
+// fetchDeltas asks voters until one has the deltas after a version. The result "behind" is true if no voter has the deltas,
 // although a voter's catalog is newer.
 func (r *Replica) fetchDeltas(ctx context.Context, version uint64, voters []Peer) (got fetched, behind bool) {
 	got.err = errNoPeers
@@ -186,7 +186,7 @@ func (r *Replica) fetchDeltas(ctx context.Context, version uint64, voters []Peer
 	return got, behind
 }
 
-// fetchSnapshot asks voters until one has a version of at least least.
+// fetchSnapshot asks one voter after another until it gets a snapshot of the given version or a newer one.
 func (r *Replica) fetchSnapshot(ctx context.Context, least uint64, voters []Peer) fetched {
 	got := fetched{err: errNoPeers}
 	for _, peer := range voters {

@@ -19,8 +19,8 @@ const (
 	maxAhead = 1024
 	// applyBatch is the maximum number of deltas that lead to one new view.
 	applyBatch = 256
-	// fetchAfter is how long a node waits for gossip to deliver an announced version, plus or
-	// minus half. Most of it arrives within two rounds of 100 ms.
+	// fetchAfter is how long a node waits for gossip to deliver an announced version, plus or minus half. Most gossip arrives
+	// within two rounds of 100 ms.
 	fetchAfter = 150 * time.Millisecond
 	// fetchMin and fetchMax limit the wait after a fetch that brought nothing; it doubles each
 	// time.
@@ -50,7 +50,7 @@ type follower struct {
 	delta   uint64            // the newest forwarded delta, on voters
 
 	next     alarm  // the next fetch
-	goal     uint64 // the newest announced version when next was set
+	goal     uint64 // the newest announced version when the next fetch was scheduled
 	calls    sync.WaitGroup
 	fetching bool
 	fetched  chan fetched
@@ -140,7 +140,7 @@ func (f *follower) announcedHead(d *Delta) {
 		}
 		f.recordAnnounced(d.Version)
 		f.forward(d)
-	case errors.Is(err, ErrSigner): // it may have become a voter since
+	case errors.Is(err, ErrSigner): // the signer may have become a voter in a version that this node lacks
 		f.recordAnnounced(d.Version)
 	default:
 		f.count(resultForged)
@@ -205,7 +205,7 @@ func (f *follower) applyWaiting() {
 			f.forward(d)
 		}
 		for _, d := range run {
-			delete(f.waiting, d.Version) // what comes after an invalid one is fetched
+			delete(f.waiting, d.Version) // the deltas after an invalid delta are fetched instead
 		}
 	}
 
@@ -373,7 +373,7 @@ func (f *follower) applyFetched(got fetched) {
 		f.failures++
 		if got.latest && f.failures >= maxEmptyFetches {
 			f.head = version
-			f.replica.heard.Store(version) // if it was true, it will be announced again
+			f.replica.heard.Store(version) // forget the announced version; if it really exists, it will be announced again
 		}
 	}
 	if got.err != nil {
@@ -382,8 +382,8 @@ func (f *follower) applyFetched(got fetched) {
 	f.applyWaiting()
 }
 
-// addSignatures gives fetched deltas the signatures that gossip has brought for them, so that other
-// members can get them from this node. Voters other than the leader send none.
+// addSignatures gives fetched deltas the signatures that gossip has brought for them, so that other members can get them from
+// this node. Voters other than the leader send their deltas unsigned.
 func (f *follower) addSignatures(deltas []*Delta) {
 	for i, d := range deltas {
 		gossiped := cmp.Or(f.heads[d.Version], f.waiting[d.Version])

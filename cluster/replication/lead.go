@@ -37,7 +37,7 @@ type leader struct {
 	gossiped  uint64        // the newest version that was gossiped, or zero if this node isn't the leader
 	head      *Delta
 	announced time.Time
-	late      bool // nodes haven't heard of the head
+	late      bool // nodes may not know the newest version, so it must be announced soon
 	announce  alarm
 }
 
@@ -50,8 +50,8 @@ func newLeader(r *Replica) *leader {
 	return l
 }
 
-// gossip sends what was committed since the last call. A new leader announces the newest version,
-// because its predecessor may have stopped before it did.
+// gossip sends what was committed since the last call. A new leader announces the newest version, because its predecessor may
+// have stopped before announcing that version.
 func (l *leader) gossip() {
 	term := l.replica.term.Load()
 	first, last := l.replica.deltas.Range()
@@ -112,8 +112,8 @@ func (l *leader) announceHead() {
 	}
 }
 
-// key is short because it is sent with every copy. It is the same for all heads, so that a newer
-// one replaces an older one.
+// key returns the delta's broadcast key, which is short because every copy of the message includes it. All heads share one key,
+// so that a newer head replaces an older head in the queue.
 func (d *Delta) key() string {
 	if d.Command == nil {
 		return "h"

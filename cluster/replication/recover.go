@@ -58,7 +58,7 @@ func (d *disk) recover(recent *Log) error {
 		}
 		d.setAside(e.Name(), aside, err)
 	}
-	var last string // the log that ends with the state, if any
+	var last string // name of the log to continue, which ends at the recovered state; may be empty
 	var size int64  // of its complete records
 	for _, e := range entries {
 		name := e.Name()
@@ -85,7 +85,7 @@ func (d *disk) recover(recent *Log) error {
 	}
 	d.size = size
 	d.log, err = d.files.Append(d.path(last), size)
-	d.changed <- struct{}{} // to replace a long log
+	d.changed <- struct{}{} // wake the writer, so that it replaces a long log with a snapshot
 	return err
 }
 

@@ -1,9 +1,9 @@
 // Package replication brings the catalog to nodes without a vote, and keeps a copy of it on every
 // node's disk.
 //
-// A [Delta] is a command that raft committed, with the version and digest of the catalog after it.
-// The leader signs and gossips small ones. Of large ones and bursts it announces only the newest
-// version, and nodes fetch the deltas, or a snapshot, from a voter. Any member provides signed deltas.
+// A [Delta] is a command that raft committed, with the version and digest of the catalog after it. The leader signs and gossips
+// small ones. For large deltas and bursts, it announces only the newest version, and nodes fetch the deltas, or a snapshot, from
+// a voter. Any member provides signed deltas.
 //
 //   - [Replica] has the catalog that the node serves. On voters, [Replica.Commit] updates it;
 //     other nodes apply deltas strictly in order.
@@ -83,9 +83,9 @@ type message struct {
 	from    string
 }
 
-// Open reads the catalog from disk and makes it the view. OnCommit was called once by then, with nil changes. Damaged files are
-// set aside and logged. The catalog may then be an older one, or empty, until Serve gets the missing changes from peers. Open
-// fails if the disk can't be read or written at all.
+// Open reads the catalog from disk and makes it the view. It calls OnCommit once, with nil changes, before it returns. Damaged
+// files are set aside and logged. The catalog may then be an older one, or empty, until Serve gets the missing changes from
+// peers. Open fails if the disk can't be read or written at all.
 func Open(opts Options) (*Replica, error) {
 	if opts.ClusterID == "" {
 		return nil, errors.New("open replica: ClusterID must be set")
@@ -147,8 +147,8 @@ func (r *Replica) Behind() uint64 {
 	return max(heard, version) - version
 }
 
-// Receive handles a gossiped delta. It copies b and doesn't block. If too many are waiting, the
-// delta is dropped and counted, and fetched later. It has no effect on voters.
+// Receive handles a gossiped delta. It copies b and doesn't block. If too many are waiting, the delta is dropped and counted, and
+// fetched later. A voter that gets its changes from raft may forward the delta, but doesn't apply it.
 func (r *Replica) Receive(b []byte, from string) {
 	if len(b) == 0 || len(b) > MaxDeltaBytes {
 		r.metrics.deltas.WithLabelValues(resultDamaged).Inc()
@@ -238,7 +238,7 @@ func (r *Replica) keep(deltas []*Delta, view *catalog.View) {
 	}
 }
 
-// keepSnapshot stores a view to which the known deltas don't lead. mu is held.
+// keepSnapshot stores a view as a snapshot, for when the deltas that led to it are unknown. mu is held.
 func (r *Replica) keepSnapshot(view *catalog.View) {
 	r.deltas.reset()
 	r.save(view, nil)
@@ -253,7 +253,7 @@ func (r *Replica) save(view *catalog.View, deltas []*Delta) {
 	r.disk.await()
 }
 
-// DiskErr returns why a power failure could take away changes that the node serves, or nil.
+// DiskErr returns an error if changes that the node serves may not be on disk, so that a power failure could lose them.
 func (r *Replica) DiskErr() error { return r.disk.problem() }
 
 // Resume makes the node get changes by gossip and from peers until the next Commit, because it
@@ -284,7 +284,7 @@ func (r *Replica) Lead(term uint64) {
 // Follow stops gossiping changes, because this node is no longer the leader.
 func (r *Replica) Follow() { r.Lead(0) }
 
-// Serve gossips, applies and fetches changes until ctx ends, and returns its error.
+// Serve gossips, applies and fetches changes until ctx ends, and returns ctx's error.
 func (r *Replica) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &follower{replica: r, waiting: make(map[uint64]*Delta), heads: make(map[uint64]*Delta), fetched: make(chan fetched, 1)}

@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// The paths to which the top package binds [Server]'s methods.
+// The paths at which package cluster serves [Server]'s methods.
 const (
 	DeltasPath   = "/v1/replication/deltas"
 	SnapshotPath = "/v1/replication/snapshot"
@@ -71,12 +71,12 @@ func (s *Server) Deltas(_ context.Context, req DeltasRequest) (DeltasAnswer, err
 		answer.Deltas = append(answer.Deltas, b)
 	}
 	if len(answer.Deltas) == 0 && !req.Unsigned {
-		answer.First = 0 // so that it asks for a snapshot
+		answer.First = 0 // so that the requesting node asks for a snapshot
 	}
 	return answer, nil
 }
 
-// Snapshot writes the response to [SnapshotPath]; see [WriteSnapshot]. Errors: [ErrBusy], ctx's,
+// Snapshot writes the response to [SnapshotPath]; see [WriteSnapshot]. Errors: [ErrBusy], ctx's error,
 // and the writer's.
 func (s *Server) Snapshot(ctx context.Context, w io.Writer) error {
 	select {

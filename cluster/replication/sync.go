@@ -10,16 +10,16 @@ import (
 const (
 	// syncTimeout is how long a change waits for a disk that makes no progress.
 	syncTimeout = time.Second
-	// slowShown is how long a slow disk remains a problem after it has caught up. Otherwise, one that
-	// takes slightly too long for every change would hardly ever be seen.
+	// slowShown is how long a slow disk is still reported as a problem after it has caught up. Otherwise, operators would hardly
+	// ever notice a disk that takes slightly too long for every change.
 	slowShown = 30 * time.Second
 )
 
 var errSlow = errors.New("a sync took more than a second")
 
-// await returns when the queued views survive a power failure, so that the node never serves a
-// catalog that it could forget. It returns earlier if the disk fails or makes no progress for
-// syncTimeout, and from then on at once, until the disk keeps up again. One goroutine calls it at a time.
+// await waits until the queued views are synced to disk, so that the node never serves a catalog that a power failure could lose.
+// It gives up if the disk fails or makes no progress for syncTimeout. Later calls then return immediately, until the disk keeps
+// up again. Only one goroutine may call it at a time.
 func (d *disk) await() {
 	if d == nil {
 		return

@@ -35,8 +35,7 @@ const (
 // maxAnswer is the maximum size of a response, in bytes. Larger ones must be streams.
 const maxAnswer = 32 << 20
 
-// rpcHost is the authority of requests. It is never resolved: connections are selected by node
-// ID.
+// rpcHost is the host name in the URLs of requests. It is never resolved: connections are selected by node ID.
 const rpcHost = keys.ServerName
 
 // Peer is a node to call.
@@ -116,10 +115,10 @@ func NewClient(opts ClientOptions) *Client {
 	return c
 }
 
-// Call sends in, encoded as CBOR, to path on peer and decodes the response into out, a pointer.
-// Either may be nil, for an empty body or to ignore the response. The handler has until ctx's
-// deadline. Without one it has Timeout, and the call fails if no data arrives for that long: a
-// large response may take any time on a slow link.
+// Call sends the value "in", encoded as CBOR, to path on peer, and decodes the response into the pointer "out". Either may be
+// nil, to send an empty body or to ignore the response. The handler must finish by ctx's deadline. If ctx has no deadline, the
+// handler gets ClientOptions.Timeout, and the call fails if no data arrives for that long. The transfer has no overall limit,
+// because a large response can take very long on a slow link.
 //
 // Errors: an [Error] returned by the handler; [ErrUnreachable], [ErrWrongNode], [ErrRefused], [ErrTooLarge],
 // [ErrClosed]; ctx's error.
@@ -178,10 +177,9 @@ func (p progress) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Stream sends in like Call and returns the response as a stream of bytes. Its Read returns
-// io.EOF only if the handler finished successfully, and otherwise the error of the handler or
-// the connection. It must always be closed, even after an error. ctx applies to the whole
-// stream; the response must start within Timeout.
+// Stream sends a request as Call does, and returns the response as a stream of bytes. Its Read returns io.EOF only if the handler
+// finished successfully, and otherwise the error of the handler or the connection. It must always be closed, even after an error.
+// ctx applies to the whole stream; the response must start within Timeout.
 func (c *Client) Stream(ctx context.Context, peer Peer, path string, in any) (io.ReadCloser, error) {
 	start := time.Now()
 	s, err := c.stream(ctx, peer, path, in)
@@ -351,7 +349,7 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// transportError converts the error of a request without a response to one of this package.
+// transportError converts the error of a request that got no response into one of this package's errors.
 func transportError(ctx context.Context, err error) error {
 	var stream http2.StreamError
 	switch {

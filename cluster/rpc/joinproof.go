@@ -30,8 +30,8 @@ const (
 	admitTimeout = joinTimeout - 3*time.Second
 )
 
-// joinEnvelope contains an encoded request and its proof, which covers these bytes, because
-// different versions may encode a request differently.
+// joinEnvelope contains an encoded request and its proof. The proof covers the exact bytes that were sent, because different
+// versions may encode the same request differently.
 type joinEnvelope struct {
 	Proof   []byte `json:"proof"`
 	Request []byte `json:"request"`
@@ -41,10 +41,9 @@ type joinEnvelope struct {
 // with [JoinFunc]. Until it is set, joining nodes are asked to retry.
 func (m *Mux) HandleJoin(h http.Handler) { m.Handle(joinPath, h) }
 
-// JoinFunc returns the handler for [Mux.HandleJoin]. fn is only called if the sender has
-// proven, for this connection, that it has the cluster key. If fn returns an [Error], the node
-// receives it; its message should contain the remedy. ctx ends when the node disconnects, or
-// after [joinTimeout].
+// JoinFunc returns the handler for [Mux.HandleJoin]. fn is only called if the sender has proven, for this connection, that it has
+// the cluster key. If fn returns an [Error], the node receives it; its message should contain the remedy. ctx ends when the node
+// disconnects, or after [admitTimeout].
 func JoinFunc(ring *keys.Keyring, fn func(ctx context.Context, in JoinRequest) (JoinAnswer, error)) http.Handler {
 	return Func(maxJoinRequest, func(ctx context.Context, in joinEnvelope) (JoinAnswer, error) {
 		exporter, _ := ctx.Value(exporterKey).([]byte)
@@ -258,7 +257,7 @@ type JoinAnswer struct {
 	Certificate []byte   `json:"certificate"` // the node's, DER
 	Authorities [][]byte `json:"authorities"` // trusted ones, DER
 
-	// OnlyCertificate is true if there is no leader to admit the node. It has to ask again.
+	// OnlyCertificate is true if there is no leader to admit the node. The node has to ask again.
 	OnlyCertificate bool `json:"only_certificate,omitempty"`
 
 	// SealedKey is the current cluster key, encrypted with the generation that the node has. It is
@@ -270,8 +269,8 @@ type JoinAnswer struct {
 	Formats        Formats      `json:"formats"` // that all members can read
 	Clock          time.Time    `json:"clock"`   // the leader's time
 
-	// Replaced is the reason why the node must leave again after the others have its events, or empty.
-	// Until then, it has another Name.
+	// Replaced is set if another node has taken this node's name. It explains why the node must leave again once other nodes have
+	// stored its events. Until then, the node uses the name in Name.
 	Replaced string `json:"replaced,omitempty"`
 	Name     string `json:"name,omitempty"`
 }

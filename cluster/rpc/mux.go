@@ -267,7 +267,7 @@ func (m *Mux) dispatchJoin(conn *tls.Conn) {
 		return
 	}
 	l := m.live.add(&liveConn{conn: conn, protocol: keys.ProtocolJoin, onClose: func() { m.joins.leave(s) }})
-	// Not the *tls.Conn itself, because net/http would close it for its unknown protocol.
+	// Wrap the connection, because net/http would close a bare *tls.Conn whose ALPN protocol it doesn't know.
 	if !m.join.deliver(&ownedConn{Conn: conn, live: l}) {
 		l.close()
 		return
@@ -367,15 +367,14 @@ func (m *Mux) refuse(c net.Conn, outcome string, err error) {
 	c.Close()
 }
 
-// awaitClose gives the peer time to read the alert with the reason for the rejection. Closing a
-// connection with unread data resets it, which may discard the alert, and the node would
-// consider this one unreachable.
+// awaitClose gives the peer time to read the alert with the reason for the rejection. Closing a connection with unread data
+// resets it, which may discard the alert, and the peer would consider this node unreachable.
 func awaitClose(c net.Conn) {
 	half, ok := c.(interface{ CloseWrite() error })
 	if !ok || half.CloseWrite() != nil || c.SetReadDeadline(time.Now().Add(lingerTimeout)) != nil {
 		return
 	}
-	io.Copy(io.Discard, io.LimitReader(c, lingerBytes)) //nolint:errcheck // however it ends
+	io.Copy(io.Discard, io.LimitReader(c, lingerBytes)) //nolint:errcheck // the connection is closed next in any case
 }
 
 const (

@@ -15,9 +15,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
-// pool provides HTTP/2 with the connection to the node in a request's context. It uses x/net's
-// transport instead of net/http's, because that allows one connection for each node ID,
-// independent of its address, which is dialed once for all waiting requests.
+// pool provides HTTP/2 with the connection to the node in a request's context. It uses x/net's transport instead of net/http's,
+// because x/net's allows one connection for each node ID, whatever the node's address. That connection is dialed once for all
+// waiting requests.
 type pool Client
 
 // nodeConn is the connection to one node. Client.mu guards its fields.
@@ -165,8 +165,9 @@ func (c *Client) dial(ctx context.Context, peer Peer, protocol string) (_ *tls.C
 	})
 	conn, err := dialTLS(ctx, address, conf)
 	if isAlert(err) {
-		// In TLS 1.3, a peer sees our certificate only after our handshake has ended. So this is no rejection by
-		// the node that we want. It may be a node with a new disk at the same address, which has no certificate yet.
+		// In TLS 1.3, the peer checks our certificate only after our side of the handshake has ended. So an alert during the
+		// handshake doesn't mean that the intended node rejected us. It may come from a node with a new disk at the same address,
+		// which has no certificate yet.
 		return nil, fmt.Errorf("%w: the node at %s can't accept connections of members: %w", ErrUnreachable, address, err)
 	}
 	if err != nil {

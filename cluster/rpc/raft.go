@@ -30,9 +30,9 @@ const (
 	raftPool = 2
 )
 
-// RaftTransport transports raft between voters on the cluster port. When it is closed, by its
-// owner or by raft, its listener and all its connections are closed, including those opened by
-// other voters, and the mux rejects raft until there is another one.
+// RaftTransport transports raft between voters on the cluster port. When it is closed, by its owner or by raft, its listener and
+// all its connections are closed, including those opened by other voters, and the mux rejects raft connections until a new
+// RaftTransport is opened.
 type RaftTransport struct {
 	*raft.NetworkTransport
 }
@@ -156,9 +156,8 @@ func (s *raftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 // sendChunk is how many bytes have to be sent within sendTimeout.
 const sendChunk = 64 << 10
 
-// raftConn is a connection to another voter. raft sets one deadline for a request and its response,
-// which a large request can't meet on a slow link. raftConn applies it to the response alone, and
-// limits sending by sendTimeout.
+// raftConn is a connection to another voter. raft sets one deadline for a request and its response, which a large request can't
+// meet on a slow link. raftConn applies that deadline to the response alone, and limits sending by sendTimeout.
 type raftConn struct {
 	ownedConn
 	answerTimeout time.Duration // if zero, raft sets the deadline of each response

@@ -87,7 +87,7 @@ func (m *Mux) newRPCServer() *http.Server {
 	}
 }
 
-// connState removes connections from the list that the HTTP servers have closed.
+// connState removes a connection from the list of open connections when an HTTP server has closed it.
 func (m *Mux) connState(c net.Conn, s http.ConnState) {
 	if s != http.StateClosed && s != http.StateHijacked {
 		return
@@ -285,7 +285,7 @@ func (s *streamWriter) Flush() error {
 	return http.NewResponseController(s.w).Flush()
 }
 
-// readRequest decodes a body of limited size into in.
+// readRequest decodes a body of limited size into the value that "in" points to.
 func readRequest(r *http.Request, maxBody int64, in any) error {
 	if maxBody <= 0 {
 		maxBody = DefaultMaxBody
@@ -316,7 +316,7 @@ func clip(s string) string {
 	return text.Clip(s, maxMessage)
 }
 
-// headerSafe removes characters from a code that could end its header field.
+// headerSafe returns code if it is safe to send in a header: 1 to 64 visible ASCII characters. Otherwise, it returns [CodeInternal].
 func headerSafe(code string) string {
 	for _, r := range code {
 		if r < '!' || r > '~' {
@@ -414,8 +414,7 @@ func decode(b []byte, v any) error {
 	return nil
 }
 
-// readBounded reads a body of at most limit bytes. It doesn't allocate more than that for a wrong
-// declared length.
+// readBounded reads a body of at most limit bytes. If the declared length exceeds the limit, it fails without allocating a buffer.
 func readBounded(r io.Reader, length, limit int64) ([]byte, error) {
 	if length > limit {
 		return nil, &http.MaxBytesError{Limit: limit}

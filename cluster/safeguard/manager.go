@@ -171,7 +171,7 @@ func (m *Manager) test(ctx context.Context, propose Propose, c checked, recipien
 	return nil, nil
 }
 
-// store saves values together, unless one of their settings has changed after view.
+// store saves values in one command. It fails if any of these settings has changed since the view was taken.
 func (m *Manager) store(view *catalog.View, propose Propose, values ...Value) error {
 	var ops []catalog.Op
 	for _, value := range values {

@@ -1,8 +1,8 @@
 // Package safeguard stores the settings that keep an unattended cluster safe: its mail server, its archive and its heartbeat.
 // Each is one sealed secret of the catalog. Other packages check and use their values.
 //
-// A setting carries the ID of its cluster, and is paused under any other. A restored catalog gets a new ID, so a copy that
-// somebody only tries neither sends mail, nor writes to the archive, nor tells the monitor that the original is alive.
+// A setting carries the ID of its cluster, and is paused in any other cluster. A restored catalog gets a new ID, so a trial
+// restore neither sends mail, nor writes to the archive, nor tells the monitor that the original is alive.
 package safeguard
 
 import "github.com/tallygate/tallygate/cluster/catalog"

@@ -11,10 +11,10 @@ type Service[V Value] interface {
 	// mistake is a *[FieldError].
 	Check(value V) (V, error)
 
-	// Test really uses a checked value, without storing it. Only mail has a recipient. See also [ErrPublic].
+	// Test tries a checked value against the real service, without storing it. recipient is used only for mail. See also [ErrPublic].
 	Test(ctx context.Context, value V, recipient string) error
 
-	// Status returns how the stored setting works.
+	// Status reports whether the stored setting is working.
 	Status(ctx context.Context) Status
 }
 

@@ -47,8 +47,8 @@ func Load[V Value](view *catalog.View, sealer Sealer) (*Setting[V], error) {
 	return &Setting[V]{Value: stored.Value, Paused: stored.Cluster != clusterID(view)}, nil
 }
 
-// Save returns the operation that stores a value for the catalog's cluster, which also resumes a paused setting. The
-// operation fails if the setting has changed after view.
+// Save returns the operation that stores a value for the catalog's cluster, which also resumes a paused setting. The operation
+// fails if the setting has changed since the view was taken.
 func Save(view *catalog.View, sealer Sealer, value Value) (catalog.Op, error) {
 	sealed, err := seal(view, sealer, clusterID(view), value)
 	if err != nil {

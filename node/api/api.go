@@ -64,7 +64,7 @@ type Options struct {
 	// Origins returns origins that are checked or failing. Nil: their state is unknown.
 	Origins func() []origin.Health
 
-	// Problem returns a problem of this node's work for the cluster, or nil. It may be nil.
+	// Problem returns an error if one of this node's duties as the leader is stuck. It may be nil.
 	Problem func() error
 
 	// Outages are mentioned in summaries.

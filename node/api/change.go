@@ -91,8 +91,8 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 	}
 }
 
-// tryChange proposes operations once, and adds the warnings about their effects to the response. conflicts is true if an object
-// has another version than its operation expects.
+// tryChange proposes operations once, and adds the warnings about their effects to the response. The result "conflicts" is true
+// if an object's version differs from the version that its operation expects.
 func (c *Call) tryChange(ops []catalog.Op) (conflicts bool, err error) {
 	a, before := c.api, c.view
 

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Collection gives each image that matches its pattern a package at the first pull.
+// Collection creates a package for each image that matches its pattern, when the image is first pulled.
 type Collection struct {
 	ID            string `json:"id"`
 	Owner         string `json:"owner"`
@@ -53,8 +53,8 @@ func (a *API) collections() {
 	remove(a, collections, operation{subject: ofOwner, path: path + "/{collection_id}", id: "deleteCollection", summary: "Delete a collection. Its packages and events are kept", tag: tag, conditional: true})
 }
 
-// fillCollection copies the body. It may contain the owner's default host, because responses
-// contain it too.
+// fillCollection copies the request body into col. It accepts the owner's default host as the public domain, because responses
+// show that host and clients may send it back.
 func fillCollection(c *Call, col *catalog.Collection, b *CollectionBody) (claim []catalog.Op, err error) {
 	if b.Type != nil && *b.Type != string(catalog.Docker) {
 		return nil, invalid(catalog.CodeTypeIsInvalid, "type", "must be docker; other types have no collections")

@@ -22,7 +22,7 @@ type Domains interface {
 // checkTime is how long a caller waits for a domain check. The check continues afterwards.
 const checkTime = 20 * time.Second
 
-// domains describes the claims to domain names.
+// domains registers the operations on claims to domain names.
 func (a *API) domains() {
 	if a.opts.Domains == nil {
 		return
@@ -128,7 +128,7 @@ func (c *Call) as(owner string, need catalog.Role) error {
 	return nil
 }
 
-// addDomain claims a domain name. It may be another owner's, because DNS records decide who controls it.
+// addDomain claims a domain name. Another owner may have claimed the same name, because DNS records decide who controls it.
 func addDomain(c *Call, _ string, b *struct {
 	Owner string `json:"owner" doc:"Organization or user"`
 	Name  string `json:"name"`
@@ -291,8 +291,8 @@ func (c *Call) showDomains(p *catalog.Package) []Domain {
 	return out
 }
 
-// claim returns the operations with which the owner can use a domain name: none if the owner
-// has claimed it, otherwise a claim. Claims of operators are asserted.
+// claim returns the operations that let the owner use a domain name, and the name's canonical form. If the owner has already
+// claimed the name, no operation is needed. A claim made by an operator is asserted, which means that it needs no DNS check.
 func (c *Call) claim(name string, inUse, badName, empty catalog.Code) ([]catalog.Op, string, error) {
 	canonical, err := canonicalDomain(name, "domain", badName, empty)
 	if err != nil {

@@ -102,8 +102,8 @@ func (e *Editor) Preview(id access.Identity, ops ...catalog.Op) effects.List {
 	return ended
 }
 
-// command returns the command of an edit. from[i] is the index in ops to which its i-th operation
-// belongs, or -1 for an added claim to a domain.
+// command builds the command for an edit. from[i] is the index in ops from which the command's i-th operation comes, or -1 if
+// that operation is an automatically added domain claim.
 func (e *Editor) command(view *catalog.View, id access.Identity, requestID string, ops []catalog.Op, orphans func() []catalog.Orphan) (cmd *catalog.Command, from []int, err error) {
 	ops = slices.Clone(ops)
 	for i := range ops {

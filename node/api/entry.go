@@ -183,7 +183,8 @@ func (c *Call) planEntry(section string, doc *catalogfile.Document) ([]catalog.O
 	return plan.Ops, nil
 }
 
-// entryError returns the first problem of an entry. Unknown keys come first, because a misspelled key is also missing.
+// entryError returns the first problem of an entry. Unknown keys come first, because a misspelled key also causes a less helpful
+// error about the correct key being missing.
 func entryError(section string, problems []*catalogfile.Problem) error {
 	first, code := problems[0], catalog.Code("invalid-request")
 	for _, p := range problems {

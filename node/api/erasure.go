@@ -100,7 +100,8 @@ func erasablePixel(c *Call, named string) (*catalog.Pixel, error) {
 	return nil, invalidParameter("pixel", "names no pixel of "+c.owner+"; `tallygate get pixels "+c.owner+"` lists them")
 }
 
-// erasedPackage returns the package of an erasure, or nil if it is gone and wasn't the owner's.
+// erasedPackage returns the package of an erasure, from the catalog or else from the owner's former packages. It returns nil if
+// neither has the package, or if the erasure is for a pixel.
 func (c *Call) erasedPackage(e *catalog.Erasure) *catalog.Package {
 	if e.PackageID == "" {
 		return nil
@@ -196,8 +197,8 @@ func createErasure(c *Call, in *struct{ Body ErasureBody }) (*output[Erasure], e
 	return erasures.respond(c, e)
 }
 
-// needPerson admits only the node's socket. A token or a session's cookie may be stolen, so the package's page asks for
-// the password, and changes the catalog itself.
+// needPerson allows only requests through the node's socket, because a token or a session cookie may be stolen. The package's
+// page doesn't use this operation: it asks for the user's password, and then changes the catalog directly.
 func needPerson(c *Call) error {
 	if c.Caller.Local {
 		return nil

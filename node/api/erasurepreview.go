@@ -50,7 +50,7 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 	ctx, cancel := context.WithTimeout(c.Context(), reportTimeout)
 	defer cancel()
 
-	// Unlike the lists of variables, this includes requests that don't count.
+	// Unlike countVariables, find includes requests that don't count in the statistics.
 	find := func(s report.Selection) (report.Preview, error) {
 		s.Owner, s.PackageID, s.PixelID = c.owner, e.PackageID, e.PixelID
 		return c.api.opts.Reports.Preview(ctx, s)
@@ -65,7 +65,7 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 		return nil, c.reportError(err)
 	}
 
-	// stored misses the events in which the variable is empty, while counts includes them.
+	// Take the larger number: the hasVariable filter misses events in which the variable is empty, but countVariables includes them.
 	out := ErasurePreview{Events: max(stored.Total().Requests, counts[variable]), Similar: similarVariables(variable, counts)}
 
 	inURLs, err := find(report.Selection{URLPattern: variables.ParameterPattern(variable)})

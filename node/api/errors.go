@@ -180,7 +180,7 @@ func newError(status int, message string, errs []error) *Error {
 	}
 	switch status {
 	case http.StatusBadRequest:
-		// The reference has a single status for invalid bodies.
+		// The documents in testdata/reference specify a single status for all invalid bodies.
 		e.Status, e.Code = http.StatusUnprocessableEntity, "invalid-request"
 		if len(e.Errors) == 1 && e.Errors[0].Field == "" {
 			e.Errors[0].Message = "the request body is not valid JSON: " + e.Errors[0].Message

@@ -117,7 +117,7 @@ func showExclusion(c *Call, x *catalog.Exclusion) Exclusion {
 		shown.Package = p.Name
 	}
 	if c.role == "" {
-		shown.Reason = "" // it is for members
+		shown.Reason = "" // only the owner's members may see the reason
 	}
 	return shown
 }
@@ -170,7 +170,8 @@ func deleteExclusion(c *Call, _ *none) (*none, error) {
 	return nil, nil
 }
 
-// explainOldNodes rewords the error of a change that some nodes can't read. outcome begins the sentence.
+// explainOldNodes rewords the error for a change that nodes with an older version can't read. The new message begins with the
+// text in "outcome".
 func explainOldNodes(err error, outcome string) error {
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == string(catalog.CodeCommandFormat) {
 		e.Message = outcome + ", because some nodes run an older version. Upgrade or remove them, and repeat this; `tallygate members` lists them."

@@ -24,8 +24,8 @@ func (c *Call) keepBody(schema *huma.Schema) {
 	}{io.TeeReader(text.SkipMark(c.Body), &c.sent), c.Body}
 }
 
-// checkFields finds fields that the operation doesn't have. Updates may contain other fields of the object,
-// because clients send back what they have read. [Call.checkExtraFields] compares them.
+// checkFields finds the fields in the request body that the operation's schema doesn't define. An update may contain such fields,
+// because clients send back the object that they have read. [Call.checkExtraFields] compares them with the current object.
 func (c *Call) checkFields() error {
 	if c.schema == nil || json.Unmarshal(c.sent.Bytes(), &c.repeated) != nil {
 		return nil
@@ -52,8 +52,8 @@ func (a *API) resolve(s *huma.Schema) *huma.Schema {
 	return s
 }
 
-// checkExtraFields rejects fields that the operation can't change, unless they have the object's
-// current value. shown is the object as in responses.
+// checkExtraFields rejects fields that the operation can't change, unless they have the object's current value. The parameter
+// "shown" is the object as responses show it.
 //
 // Unknown fields are ignored and named in the header Warning, because programs also send fields of other
 // services and versions. They are rejected if they may be misspelled, or if the caller asks for that with

@@ -67,8 +67,8 @@ const (
 	minRetry     = 5 * time.Second        // pause before a failed candidate is tried again
 	maxRetry     = 5 * time.Minute
 
-	// keepsUp is the time within which a node must apply the entries committed so far, to get a vote. A slower voter can cost the
-	// leader its majority, because an entry may contain megabytes.
+	// keepsUp is how quickly a node must apply the entries committed so far in order to get a vote. An entry may contain
+	// megabytes, so a slower voter could cost the leader its majority.
 	keepsUp = 2 * time.Second
 
 	// catchUpTimeout limits the total time in which a node must catch up. Meanwhile, no other voter is replaced.
@@ -85,7 +85,7 @@ type Manager struct {
 	// Used only by Run:
 	group    Group
 	began    time.Time           // when this node became the leader
-	changed  time.Time           // when the last step was taken, or began
+	changed  time.Time           // when the last step was taken; initially, when this node became the leader
 	failures map[string]*failure // of candidates, by ID
 	reason   string              // why there was nothing to do, as logged last
 }
@@ -135,7 +135,7 @@ func (m *Manager) Run(ctx context.Context, term uint64) error {
 
 		timer.Reset(planEvery)
 		if m.reason != "" && len(m.group.Servers()) == 1 {
-			m.opts.Cluster.AwaitOthers(ctx) // for a single node, time alone changes no plan
+			m.opts.Cluster.AwaitOthers(ctx) // the plan for a single node can't change until another node joins
 		}
 	}
 }
@@ -195,7 +195,7 @@ func (m *Manager) candidates() []Candidate {
 
 // failed makes the planner skip a candidate for a while. For a future voter, the pause doubles with each failure.
 func (m *Manager) failed(step Step) {
-	if step.Action == Transfer { // changes wait during each attempt, and another voter may respond
+	if step.Action == Transfer { // each attempt blocks catalog changes, so try another voter next
 		m.failures[step.NodeID] = &failure{pause: minRetry, until: m.now().Add(minRetry)}
 		return
 	}
@@ -237,7 +237,7 @@ func (m *Manager) execute(ctx context.Context, term uint64, step Step, members [
 		}
 		return m.group.AddNonvoter(ctx, id, address)
 	case Promote:
-		// First the catalog: as soon as the node can lead, the others must accept its signatures.
+		// Update the catalog first: as soon as the node can become the leader, the other nodes must accept its signatures.
 		if err := m.opts.Cluster.SetVoter(ctx, term, id, true); err != nil {
 			return fmt.Errorf("update the catalog: %w", err)
 		}

@@ -46,7 +46,7 @@ import (
 // are not candidates.
 type Candidate struct {
 	ID      string
-	Name    string // for reasons; default: the ID
+	Name    string // used in Step.Reason; default: the ID
 	Region  string
 	Address string // of its raft transport
 
@@ -73,7 +73,7 @@ const (
 	Demote      Action = "demote"       // remove a live member from the group
 	Remove      Action = "remove"       // remove a dead or former member from the group
 	Transfer    Action = "transfer"     // make another voter the leader
-	Mark        Action = "mark"         // list a voter as one in the catalog
+	Mark        Action = "mark"         // record in the catalog that a node is a voter
 	Unmark      Action = "unmark"       // finish an interrupted demotion
 )
 
@@ -102,8 +102,8 @@ type Planner struct {
 	Settle time.Duration // how long a member must be alive before it may become a voter; 0: DefaultSettle
 }
 
-// Plan returns the next single step. changed is the time of the last one, or zero if it was
-// long ago. It does no I/O, and its result doesn't depend on the order of the lists.
+// Plan returns the next single step. The parameter "changed" is the time of the previous step, or zero if that step was long ago.
+// Plan does no I/O, and its result doesn't depend on the order of the lists.
 func (p Planner) Plan(members []Candidate, servers []consensus.Server, changed, now time.Time) Step {
 	s := p.survey(members, servers, changed, now)
 	if live := s.live(s.voters); live < quorum(len(s.voters)) {
@@ -131,7 +131,7 @@ func Target(members int) int {
 	}
 }
 
-// mark handles voters whose signatures are not accepted yet.
+// mark plans to record a voter in the catalog if it isn't listed as a voter yet. Until then, other nodes reject its signatures.
 func (s *survey) mark() (Step, bool) {
 	for _, v := range s.voters {
 		if v.member != nil && !v.member.Marked {
@@ -183,7 +183,7 @@ func (s *survey) shrink() (Step, bool) {
 	worst := s.worst(s.voters)
 	rest := without(s.voters, worst)
 	if s.live(rest) < quorum(len(rest)) {
-		return Step{}, false // see rest
+		return Step{}, false // too few of the remaining voters are alive to form a majority
 	}
 	return s.takeOut(worst, rest)
 }
@@ -226,7 +226,7 @@ func (s *survey) add(why string) (Step, bool) {
 	return s.step(AddNonvoter, c, why), true
 }
 
-// replace adds a candidate for a voter that is gone, dead or not allowed any more.
+// replace adds a candidate to succeed a voter that is gone, dead, or no longer allowed to vote.
 func (s *survey) replace() (Step, bool) {
 	for _, v := range s.voters {
 		if s.removalReason(v) == none {

@@ -211,8 +211,8 @@ func (s *survey) stable() bool {
 
 // cost rates a set of voters. Fields are compared in order; less is better.
 type cost struct {
-	flaws    [gone + 1]int // by kind
-	majority int           // voters by which regions exceed a minority
+	flaws    [gone + 1]int // number of voters for each removalReason
+	majority int           // how many voters must move so that each region holds only a minority
 	uneven   int           // sum of the squares of the voters in each region
 }
 
@@ -227,8 +227,7 @@ func (a cost) compare(b cost) int {
 
 func (a cost) better(b cost) bool { return a.compare(b) < 0 }
 
-// cost returns the cost of a set after its worst voters were removed down to size. Size 0 removes
-// none.
+// cost rates a set of voters. If size isn't 0, it first drops the worst voters until only that many remain.
 func (s *survey) cost(set []*node, size int) cost {
 	for size > 0 && len(set) > size {
 		set = without(set, s.worst(set))

@@ -3,7 +3,8 @@ package conversion
 
 import "log/slog"
 
-// wayBack is the same for all data, because a backup restores the catalog and the statistics together.
+// wayBack explains how to downgrade. The advice is the same for all data, because a backup restores the catalog and the
+// statistics together.
 const wayBack = "stop all nodes, set their data aside, and restore a backup from before the upgrade with the earlier version; " +
 	"give its archive an empty location; see docs/guides/upgrade.md"
 

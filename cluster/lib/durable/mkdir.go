@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// MkdirAll is [os.MkdirAll], but root gives each directory that it creates to the owner of its parent. So a command
-// with sudo leaves no directory in which the node can't write. Existing ones stay as they are.
+// MkdirAll is like [os.MkdirAll], but when run as root, it gives each new directory the same owner as the parent directory. That
+// way, a command run with sudo creates no directory that the node can't write to. Existing directories are left unchanged.
 func MkdirAll(dir string, mode fs.FileMode) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || os.Geteuid() != 0 {
 		return os.MkdirAll(dir, mode)

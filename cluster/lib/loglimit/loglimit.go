@@ -28,7 +28,7 @@ type Logger struct {
 
 type kind struct {
 	since         time.Time
-	written, held int // since then
+	written, held int // numbers of lines that were written and omitted
 }
 
 // New returns a Logger that writes at most limit lines of each kind in an [Interval].
@@ -36,7 +36,7 @@ func New(log *slog.Logger, limit int) *Logger {
 	return &Logger{log: log, limit: limit, kinds: make(map[string]*kind)}
 }
 
-// Log writes a line, with the number of lines of its kind that were omitted before it, or omits it.
+// Log writes a line, unless its kind has reached the limit. A written line states how many lines of its kind were omitted before it.
 func (l *Logger) Log(level slog.Level, kind, message string, args ...any) {
 	if !l.log.Enabled(context.Background(), level) {
 		return
@@ -80,7 +80,7 @@ func (l *Logger) allow(name string) (omitted int, ok bool) {
 	return omitted, true
 }
 
-// makeRoom reports whether another kind can be kept, and forgets old ones for it.
+// makeRoom reports whether there is room to track another kind of line. If necessary, it first forgets old kinds.
 func (l *Logger) makeRoom(now time.Time) bool {
 	if len(l.kinds) >= MaxKinds {
 		maps.DeleteFunc(l.kinds, func(_ string, k *kind) bool { return now.Sub(k.since) >= Interval })

@@ -13,8 +13,8 @@ import (
 // third of the CPU time.
 const garbageBytes = 64 << 20
 
-// A live heap larger than largeBytes can grow by largeBytes plus an eighth of the rest.
-// By default, Go would let it double, and with a million packages it is always 2 GB.
+// A live heap larger than largeBytes can grow by largeBytes plus an eighth of the rest. By default, Go would let it double, which
+// is costly: with a million packages, the live heap alone is 2 GB.
 const largeBytes = 512 << 20
 
 // PaceCollector adjusts GOGC so that a small heap can grow by garbageBytes between

@@ -26,10 +26,11 @@ type Shares struct {
 	// Small is set if freed memory must return to the system at once. Go, jemalloc and glibc each hold on to freed memory, and
 	// together they would hold more than a small machine has.
 	Small   bool
-	garbage int64 // of a small machine, between two collections
+	garbage int64 // how much a small machine's heap may grow between two collections
 }
 
-// OfMachine returns the shares of what this process can use: the memory of its cgroup or of the machine, whichever is less.
+// OfMachine returns the shares of the memory that this process can use: its cgroup's limit or the machine's memory,
+// whichever is less.
 var OfMachine = sync.OnceValue(func() Shares { return divide(total()) })
 
 func divide(total int64) Shares {

@@ -17,8 +17,9 @@ const (
 	sampleEvery = 15 * time.Second
 	lackShown   = time.Hour // how long a shortage is reported, because the node may not respond until the shortage is over
 
-	// Without free memory, Linux drops a program's code or swaps, and reads the same pages again and again.
-	// An import that just fits into 512 MB needs up to 700 such reads between two samples, and more with less readahead.
+	// mostFaults is the number of major page faults between two samples above which memory counts as short. Without free memory,
+	// Linux drops a program's code or swaps, and reads the same pages again and again. An import that just fits into 512 MB
+	// causes up to 700 such faults between two samples, and more with less readahead.
 	mostFaults = 3000
 
 	mostPercent = 90 // of the machine's memory
@@ -33,7 +34,7 @@ type Watch struct {
 	mu     sync.Mutex // guards the fields below
 	faults uint
 	lack   error
-	seen   time.Time // when lack last applied
+	seen   time.Time // when a shortage was last detected
 }
 
 // NewWatch returns a watch, which works while Serve runs.

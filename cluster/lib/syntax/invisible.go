@@ -35,7 +35,7 @@ var beforeValue = regexp.MustCompile(`^[ \t-]*"?[\w-]*"? *:? *$`)
 func (r *Reader) nameInvisible(text []byte) {
 	number, last := 0, math.MaxInt
 	if r.more > 0 {
-		last = r.Problems[len(r.Problems)-1].Line // later lines are counted already
+		last = r.Problems[len(r.Problems)-1].Line // errors on later lines are only counted, not listed
 	}
 	for line := range bytes.Lines(text) {
 		if number++; number > last {

@@ -47,7 +47,7 @@ func readJSON(data []byte, visit func(Entry)) (offset int, err error) {
 type jsonStream struct {
 	data         []byte
 	dec          *json.Decoder
-	at           int // offset of line and column
+	at           int // the byte offset that line and column refer to
 	line, column int
 }
 

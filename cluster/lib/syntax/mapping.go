@@ -82,7 +82,7 @@ func (m *Mapping) merge(n *Node, depth int) {
 			m.merge(each, depth+1)
 		}
 	case n.Kind == yaml.MappingNode:
-		var merged []*Node // its own keys come first
+		var merged []*Node // nested merges are applied last, so that n's own keys take precedence
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			key, value := Follow(n.Content[i]), n.Content[i+1]
 			switch {
@@ -205,7 +205,7 @@ func (m *Mapping) Bool(key string) *bool {
 	if n == nil || IsNull(n) {
 		return nil
 	}
-	if n.Kind == yaml.ScalarNode { // also with quotes
+	if n.Kind == yaml.ScalarNode { // quoted values are accepted too
 		switch v := strings.ToLower(n.Value); v {
 		case "true", "false":
 			is := v == "true"
@@ -344,7 +344,7 @@ func (m *Mapping) Map(key string) (values map[string]string, keys []*Node) {
 	return values, keys
 }
 
-// Close reports keys that were not read. instead maps common mistakes to the correct keys.
+// Close reports keys that were not read. The parameter "instead" maps common mistakes to the correct keys.
 func (m *Mapping) Close(instead map[string]string) {
 	for _, p := range m.pairs {
 		if p.read {

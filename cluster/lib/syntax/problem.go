@@ -24,7 +24,7 @@ type Problem struct {
 	// UnknownKey is true if the problem is a key that its [Mapping] can't have.
 	UnknownKey bool `json:"-"`
 
-	// More is the number of errors after this one that are left out. Only the last of a list has it.
+	// More is the number of errors after this one that are left out. It is set only on the last Problem in a list.
 	More int `json:"more,omitempty"`
 }
 

@@ -10,8 +10,8 @@ import (
 	"path"
 	"unicode/utf8"
 
-	// Its nodes contain line, column, comments and aliases, which errors need. encoding/json and
-	// decoding into structs don't provide them.
+	// This library's nodes keep the line, column, comments and aliases, which error messages need. encoding/json and decoding
+	// into structs don't provide them.
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
@@ -134,7 +134,7 @@ func (r *Reader) Add(p *Problem) {
 	}
 }
 
-// keepFirst sorts the errors, and only counts those beyond maxProblems.
+// keepFirst sorts the errors and keeps the first maxProblems of them. The rest are dropped and counted.
 func (r *Reader) keepFirst() {
 	SortProblems(r.Problems)
 	kept := min(len(r.Problems), maxProblems)

@@ -27,9 +27,8 @@ func (r *Reader) readYAML(data []byte, visit func(Entry)) {
 	}
 }
 
-// readDocument reads a document in pieces. If that fails, it reads the whole document, and if that
-// fails too, each element, to report all that have errors. It returns false for a document without
-// content.
+// readDocument parses a document in pieces. If that fails, it parses the document as a whole. If that fails too, it parses each
+// list element separately, so that it can report every broken element. It returns false for a document without content.
 func (r *Reader) readDocument(number int, text []byte, line int, visit func(Entry)) bool {
 	all := pieces(text, line)
 	visited, inPieces := 0, len(all) > 0 && !hasDirective(text)
@@ -85,7 +84,7 @@ func (r *Reader) recover(number int, broken []piece, text []byte, line int, whol
 	}
 }
 
-// missesAnchor reports whether an element only fails because its anchor is outside of it.
+// missesAnchor reports whether a list element fails to parse only because it refers to an anchor elsewhere in the document.
 func missesAnchor(err, whole error) bool {
 	return strings.Contains(err.Error(), "unknown anchor") && !strings.Contains(whole.Error(), "unknown anchor")
 }
@@ -169,7 +168,7 @@ func hasDirective(text []byte) bool {
 
 var yamlErrorLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 
-// syntaxError reports an error of the parser in text, which starts at a line.
+// syntaxError reports an error that the parser found in text. line is the number of lines in the file before text.
 func (r *Reader) syntaxError(text []byte, line int, err error) {
 	m := yamlErrorLine.FindStringSubmatch(err.Error())
 	if m == nil {

@@ -19,7 +19,8 @@ const (
 	maxPause = 250 * time.Millisecond
 )
 
-// For waits until check returns nil. After [Timeout], it fails the test with the last error. what names the awaited state.
+// For waits until check returns nil. After [Timeout], it fails the test with the last error. The parameter "what"
+// names the awaited state.
 func For(t testing.TB, what string, check func() error) {
 	t.Helper()
 	poll(t, Timeout, what, check)

@@ -40,7 +40,7 @@ func Clip(s string, limit int) string {
 	return strings.ToValidUTF8(s[:limit], "") + "…"
 }
 
-// ReplaceFunc replaces the characters for which f returns true. If with is negative, it drops them.
+// ReplaceFunc replaces the characters for which f returns true. If the replacement is negative, it drops those characters.
 func ReplaceFunc(s string, f func(rune) bool, with rune) string {
 	return strings.Map(func(r rune) rune {
 		if f(r) {

@@ -50,8 +50,8 @@ func NewReader(r io.Reader, charset string) (io.Reader, error) {
 	return norm.NFC.Reader(r), nil
 }
 
-// SkipMark returns a reader for a text without the byte order mark that Windows programs put before
-// it, as JSON. After the mark of UTF-16, the text is decoded.
+// SkipMark returns a reader that skips the byte order mark that Windows programs put before text such as JSON. If the mark
+// indicates UTF-16, the reader also converts the text to UTF-8.
 func SkipMark(r io.Reader) io.Reader {
 	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
@@ -70,10 +70,9 @@ func Decode(data []byte, charset string) ([]byte, error) {
 	return decoded, Check(decoded)
 }
 
-// Secret returns the text of a file with a password, passphrase or token: decoded, and
-// without its byte order mark and the line breaks at its end, which editors and echo add.
-// Earlier releases kept some of these; where the result doesn't fit, such as for a backup,
-// callers must try the bytes as they were.
+// Secret returns the text of a file with a password, passphrase or token: decoded, and without its byte order mark and the line
+// breaks at its end, which editors and echo add. Earlier releases kept some of these characters, so if the result doesn't work,
+// for example to decrypt a backup, callers must also try the raw bytes.
 func Secret(data []byte) string {
 	decoded, _, err := transform.Bytes(&decoder{declared: transform.Nop}, data)
 	if err != nil || !utf8.Valid(decoded) {
@@ -82,8 +81,8 @@ func Secret(data []byte) string {
 	return strings.TrimRight(strings.TrimPrefix(string(decoded), mark), "\r\n")
 }
 
-// SecretVariable is like [Secret] for an environment variable or argument. It can't contain the
-// zero bytes of UTF-16: a shell that reads such a file drops them and keeps the mark.
+// SecretVariable is like [Secret] for an environment variable or argument. Such a value can't contain zero bytes, so a shell that
+// reads it from a UTF-16 file drops the zero bytes but keeps the byte order mark.
 func SecretVariable(value string) string {
 	for _, utf16 := range []string{"\xFF\xFE", "\xFE\xFF"} {
 		if rest, marked := strings.CutPrefix(value, utf16); marked && utf8.ValidString(rest) {
@@ -103,7 +102,7 @@ func QuotesAround(value string) bool {
 	return hasTwoMultibyteEnds && strings.ContainsRune(opening, first) && strings.ContainsRune(closing, last)
 }
 
-// Message and fix for such a value.
+// The message and the fix for a value in typographic quotes.
 const (
 	Quotes         = "the typographic quotes around this value would be part of it"
 	StraightQuotes = `use straight quotes ("); to keep typographic ones, put straight quotes around them`

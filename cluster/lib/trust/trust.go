@@ -1,5 +1,5 @@
 // Package trust tells operators how to trust their own certificate authority. The remedy is the same for all outgoing
-// connections, because crypto/x509 reads SSL_CERT_FILE, and the system's directories of certificates besides.
+// connections, because crypto/x509 reads SSL_CERT_FILE in addition to the system's certificate directories.
 package trust
 
 import (

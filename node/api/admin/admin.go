@@ -38,7 +38,7 @@ type Options struct {
 	api.Options
 
 	Access *access.Control
-	Routes publish.Checker // also the default of Check
+	Routes publish.Checker // Routes.Check is also the default for api.Options.Check
 	SQL    SQL
 	Status func() wire.Status
 	Ready  func() []wire.Check
@@ -344,9 +344,8 @@ func Limit(perSecond int, proxies []netip.Prefix, h http.Handler) http.Handler {
 	})
 }
 
-// Below serves a handler below the path prefix of --admin-url, with or without the prefix in
-// requests: some proxies remove it. The handler knows only paths without it. An empty prefix
-// changes nothing.
+// Below serves a handler under the path prefix of --admin-url. It accepts requests with or without the prefix, because some
+// proxies strip it. The handler always sees paths without the prefix. An empty prefix changes nothing.
 func Below(prefix string, next http.Handler) http.Handler {
 	if prefix == "" {
 		return next

@@ -33,7 +33,7 @@ const (
 	// maxMistakes is the number of errors of a file that are listed.
 	maxMistakes = 20
 
-	// maxEnded is the number of ended addresses that are listed.
+	// maxEnded is how many addresses are listed that a change stops serving. The same limit applies to collisions.
 	maxEnded = 100
 
 	// uploadTime is the maximum duration of an upload.
@@ -66,7 +66,7 @@ type ApplyOptions struct {
 	Prune    bool
 	DryRun   bool
 	Actor    catalog.Actor
-	Caller   access.Identity // decides what the effects may name
+	Caller   access.Identity // warnings name only the packages and exclusions that this caller may see
 	Now      time.Time       // zero: now
 
 	// Progress, if not nil, is called after each change with the number done and the total.
@@ -154,8 +154,8 @@ func (o *ApplyOptions) refuse(view *catalog.View, cmd *catalog.Command) []*catal
 // maxReplans is how often a file is planned again because of concurrent changes.
 const maxReplans = 5
 
-// apply plans the document against the current catalog and applies it. If behind isn't zero, nothing was
-// applied because this node's catalog was outdated, and the caller has to wait for this version.
+// apply plans the document against the current catalog and applies it. If the result "behind" isn't zero, nothing was applied
+// because this node's catalog was outdated, and "behind" is the version that the caller has to wait for.
 func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, options document.PlanOptions, orphans *effects.OrphanSearch) (_ *Applied, behind uint64, _ error) {
 	view, check := o.Catalog.View(), o.Check
 	switch {
@@ -262,7 +262,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Progress: func(done, total int) {
-			if flags["progress"] { // some clients mistake a 102 for the response
+			if flags["progress"] { // only on request, because some clients mistake a 102 for the final response
 				w.Header().Set(wire.ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))
 				w.WriteHeader(http.StatusProcessing)
 			}
@@ -398,7 +398,7 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 	if len(result.Errors) > 0 {
 		e := api.Rejected(result.Errors)
 		if slices.ContainsFunc(result.Errors, func(e *catalog.Error) bool { return e.Code == catalog.CodeVersionMismatch }) {
-			e.Status = http.StatusConflict // another change was first
+			e.Status = http.StatusConflict // a concurrent change was applied first
 		}
 		return out, e
 	}

@@ -19,14 +19,13 @@ type Cluster interface {
 	Members(ctx context.Context) []cluster.Member
 	Leaderless() error
 	View() *catalog.View
-	// Remove removes another node. lost describes the events that no other node has, which are
-	// lost because of force.
+	// Remove removes another node. If force is set, the result "lost" describes the events that only the removed node had.
 	Remove(ctx context.Context, node string, force bool) (gone *catalog.Node, lost string, err error)
 	RotateKey(ctx context.Context, force bool) error
 
 	// SetDraining drains this node, or makes it accept new clients again.
 	SetDraining(on bool)
-	// Leave removes this node from the cluster and stops the process. lost is as for Remove.
+	// Leave removes this node from the cluster and stops the process. The result "lost" means the same as for Remove.
 	Leave(ctx context.Context, force bool) (lost string, err error)
 }
 

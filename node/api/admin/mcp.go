@@ -26,7 +26,7 @@ const (
 	maxToolBytes = 64 << 10
 )
 
-// reportNames are the reports of the API that the tool report offers.
+// reportNames are the reports of the API that the tool named "report" offers.
 var reportNames = []string{"totals", "series", "top", "breakdown", "coverage", "installations", "variables", "values"}
 
 // arguments of a tool. Numbers are [json.Number].
@@ -66,7 +66,7 @@ func (a *API) mountMCP() {
 		})
 	}
 	text := func(description string) schema { return schema{"type": "string", "description": description} }
-	// The API isn't complete yet, and a.root isn't set.
+	// Look up a.root for each request, because it isn't set yet when mountMCP runs.
 	root := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.root.ServeHTTP(w, r) })
 
 	add("find_packages", "Find packages and tracking pixels that you can see, with their owners. Returns at most 50.",

@@ -88,8 +88,8 @@ func (a *API) getSQL(w http.ResponseWriter, c *api.Call) error {
 	return a.sql(w, c, in)
 }
 
-// withoutCookies hides the session from a handler. Browsers send cookies with a link on any site, and the
-// protection against other sites admits every GET.
+// withoutCookies hides the session cookie from a handler. Browsers send cookies when a user follows a link from any site, and the
+// cross-origin protection lets every GET request through.
 func withoutCookies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r = r.Clone(r.Context())
@@ -128,7 +128,7 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call, in sqlRequest) error {
 		return withoutQuery(queryErr)
 	})
 	if status, _, _ := sql.Describe(queryErr); status != 0 {
-		return sqlError(queryErr) // for the caller only
+		return sqlError(queryErr) // may quote the query, so it goes to the caller but not to the log
 	}
 	if err != nil {
 		return err
@@ -140,8 +140,8 @@ func (a *API) sql(w http.ResponseWriter, c *api.Call, in sqlRequest) error {
 	return nil
 }
 
-// withoutQuery returns an error that may be logged. DuckDB's messages about a statement quote its values, and
-// any message may end with an excerpt of it.
+// withoutQuery returns an error that may be logged. DuckDB's messages about a statement quote its values, and any message may end
+// with an excerpt of the statement.
 func withoutQuery(err error) error {
 	if err == nil {
 		return nil

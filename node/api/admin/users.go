@@ -88,8 +88,8 @@ func (a *API) newUser(w http.ResponseWriter, c *api.Call) error {
 		return err
 	}
 
-	// The name may be a former name of another owner. Taking it ends the default hosts that still serve that owner
-	// under the name.
+	// The name may be a former name of another owner, whose packages are still served at the default hosts for that name. Giving
+	// the name to the new user stops that.
 	named := catalog.Op{User: &catalog.User{ID: catalog.NewID(), Name: in.Name}}
 	found, err := c.Effects(a.opts.Catalog.View(), catalog.NewCommand(a.opts.Now(), c.Actor(), named))
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// closedDays knows, for one upload, which days take no more events: those that have expired, and all days of a month that an
-// archive has sealed. Only the archiving node's store refuses the empty days of such a month. Another node would count new
-// events there, and the archive's table would never get them.
+// closedDays determines, for one upload, which days accept no more events: days that have expired, and all days of a month that
+// an archive has sealed. The import must check this itself, because for a day without events in a sealed month, only the
+// archiving node's store refuses new events. Other nodes would count those events, but the archive's table would never get them.
 type closedDays struct {
 	expired   func(time.Time) bool
 	sealed    func() []string // asks all nodes, once

@@ -73,19 +73,19 @@ func (h *Handler) exportRoutes() {
 	}))
 }
 
-// export returns the handler for one kind of export. selection completes its query.
+// export returns the handler for one kind of export. The function selection fills in the parts of the query that depend on the kind.
 func (h *Handler) export(name string, selection func(view *catalog.View, r *http.Request, q *exports.Query) error) operation {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		view, owner := h.opts.View(), r.PathValue("owner")
 		id, p := identityOf(r.Context()), packageOf(view, owner, r.PathValue("id"))
 		if strings.HasPrefix(r.Pattern, "GET /v2/packages/{owner}/") && r.PathValue("id") == "" && id.User != nil {
 			if shared := view.SharedPackages(id.User.ID, owner); len(shared) > 0 {
-				p = view.Package(shared[0]) // one is enough: onlyPackages leaves out those that aren't shared
+				p = view.Package(shared[0]) // any shared package passes the permission check; onlyPackages then omits unshared packages
 			}
 		}
 		if err := permit(view, id, owner, p, catalog.ScopeExport, catalog.RoleMember); err != nil {
 			if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusForbidden {
-				e.Code = "not-a-pro-member" // the one code that exports have for it
+				e.Code = "not-a-pro-member" // the only error code that exports use for status 403
 			}
 			return err
 		}

@@ -59,7 +59,7 @@ func findOwnColumns(header []string, found map[string]int) (own bool) {
 // confidenceWords maps the numbers that exports write for a confidence back to the stored words.
 var confidenceWords = map[string]string{"0.9": "high", "0.6": "medium", "0.3": "low"}
 
-// keepOwnColumns replaces what was derived for an event by the values of the current row.
+// keepOwnColumns overwrites an event's derived fields with the values of Tallygate's own columns in the current row.
 func (r *rows) keepOwnColumns(e *event.Event, to artifact) {
 	derivedReason := e.Uncounted
 	e.Uncounted = ""
@@ -115,7 +115,7 @@ func (r *rows) keepCounting(e *event.Event, derivedReason string) {
 		e.Exclusion = kind
 	}
 
-	// A further request of a pull stays uncounted, whether or not the file has the first one.
+	// A pull counts only once. Its later requests stay uncounted, whether or not the file contains its first request.
 	counted, err := strconv.ParseBool(r.get("counted"))
 	uncounted := err == nil && !counted
 	switch {

@@ -48,7 +48,7 @@ func (h *Handler) store() lookup.Store {
 	return h.opts.Stores.Lookup()
 }
 
-// keepsRecords reports whether all members have a release that keeps the records of imports.
+// keepsRecords reports whether all members run a release that keeps the records of imports.
 func (h *Handler) keepsRecords() bool { return h.opts.Format() >= event.ImportRecordsFormat }
 
 // catchUp gets the leader's catalog, because an import may have been undone on another node a moment ago. Imports
@@ -101,7 +101,7 @@ func (h *Handler) askForRecords(ctx context.Context, store lookup.Store, q looku
 	return store.ImportRecords(ctx, q)
 }
 
-// addHistory tells a request what was imported and excluded before.
+// addHistory fills in an import request with the owner's earlier imports and current exclusions.
 func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *catalog.View) error {
 	checked := sha256.New()
 	for _, x := range view.ExclusionsInForce(q.Owner) {

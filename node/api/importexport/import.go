@@ -20,7 +20,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-const maxKey = 255 // bytes of a key
+const maxKey = 255 // maximum length of the value of wire.KeyHeader, in bytes
 
 func (h *Handler) importRoutes() {
 	h.handle("POST /v2/packages/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
@@ -84,7 +84,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 	return respondToImport(w, state, reported, err)
 }
 
-// requestOf returns the import that a request asks for, without what depends on its body.
+// requestOf returns the import that a request asks for, without the fields that depend on the request's body.
 func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (imports.Request, error) {
 	owner, query := r.PathValue("owner"), r.URL.Query()
 	q := imports.Request{
@@ -204,9 +204,9 @@ func nodeAway() error {
 		"try again when it runs, or ten minutes after it stopped")
 }
 
-// progressParam is a parameter of imports. If it is true, the response arrives when reports
-// include the events, and responses with status 102 show the progress before. Clients must ask
-// for it, since some take a 102 for the response.
+// progressParam is a query parameter of imports. If it is true, the final response is delayed until reports include
+// the imported events, and interim responses with status 102 show the progress. Clients must opt in, because some
+// mistake a 102 for the final response.
 const progressParam = "progress"
 
 // awaitReports waits until reports include what was imported, and returns whether they do.
