@@ -42,7 +42,7 @@ type Options struct {
 	// Dir is the node's data directory. The spool, store and salts have subdirectories.
 	Dir string
 
-	NodeID   string // stable for the life of the node; names its stream
+	NodeID   string // stable for the life of the node; also names the node's event stream
 	NodeName string // written into events; default: NodeID
 	Region   string
 
@@ -120,7 +120,7 @@ type Analytics struct {
 	retention        *retention.Keeper // nil: no store
 	retentionSetting *time.Duration
 
-	unusedStore bool // the node has a database from before --no-analytics
+	unusedStore bool // the node runs with --no-analytics, but still has a database from earlier
 
 	self     string
 	peers    peers.Peers // nil: no other nodes
@@ -265,8 +265,8 @@ func (a *Analytics) Salts() map[string][]byte { return a.salts.Backup() }
 const flushTimeout = 10 * time.Second
 
 // OpenCopy returns a copy of this node's store, or of another analytics node's store, for a backup. The copy should contain all
-// events acknowledged so far and, if earlier isn't nil, all events of that backup. If it doesn't, its Shortfall describes what is
-// missing. The caller must close the copy.
+// events acknowledged so far and, if an earlier backup is given, all events of that backup. If the copy is incomplete, its
+// Shortfall describes what is missing. The caller must close the copy.
 func (a *Analytics) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*peers.Copy, error) {
 	if a.peers == nil {
 		return nil, peers.ErrNoStore
@@ -341,10 +341,9 @@ func (a *Analytics) EndFeed() { a.feed.Close() }
 // reportedStallTimeout is how long [Analytics.Reported] waits without progress.
 const reportedStallTimeout = time.Minute
 
-// Reported waits until reports include all events that this node has recorded by now.
-// progress gets the number of stored messages, each a batch of events, and their total. It
-// returns false if ctx ends or nothing more is stored, for example because no analytics node
-// is available.
+// Reported waits until reports include all events that this node has recorded by now. The progress callback receives the number
+// of spool messages stored so far and the total; each message is a batch of events. Reported returns false if ctx ends or nothing
+// more is stored, for example because no analytics node is available.
 func (a *Analytics) Reported(ctx context.Context, progress func(done, total uint64)) bool {
 	target, first := a.spool.Status().Last, a.reported()
 	ticker := time.NewTicker(100 * time.Millisecond)
@@ -400,8 +399,8 @@ func (s service) String() string                  { return s.name }
 // Ready returns the reason why events can't be recorded now, or nil if they can.
 func (a *Analytics) Ready() error { return a.spool.Writable() }
 
-// StoreErr returns the reason why this node's store can't be used now, or nil if it can or if
-// there is no store. Until then, events wait in the spool.
+// StoreErr returns the reason why this node's store can't be used now, or nil if it can or if there is no store. While the store
+// is unusable, events wait in the spool.
 func (a *Analytics) StoreErr() error {
 	if a.store == nil {
 		return nil

@@ -128,7 +128,7 @@ var (
 		"or stop it and remove analytics/" + store.HoldFile + " from its data directory to give that archive up")
 )
 
-// ProbeArchive returns why this node can't write its archive with a setting, or nil; see [archive.Probe].
+// ProbeArchive tests whether this node can write an archive with the given setting; see [archive.Probe].
 func (a *Analytics) ProbeArchive(ctx context.Context, setting ArchiveSetting) (isPublic bool, err error) {
 	switch {
 	case a.store == nil:

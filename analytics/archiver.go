@@ -15,26 +15,27 @@ import (
 )
 
 // settingRetry is the pause before a setting that couldn't be applied is read again. Waiting for the next change of the catalog
-// wouldn't do, because the key that decrypts the setting may arrive without one.
+// wouldn't do, because the key that decrypts the setting may arrive without such a change.
 const settingRetry = time.Second
 
-// archiver starts and stops archives as the setting changes. The service follow reads the setting and cancels an outdated archive. The
-// service ship runs one archive after another, so that two archives never use the store at once. The zero value runs no archive.
+// archiver starts and stops archives as the setting changes. It has two services: [archiver.follow] reads the setting and cancels
+// an outdated archive, and [archiver.ship] runs one archive after another, so that two archives never use the store at once. The
+// zero value runs no archive.
 type archiver struct {
 	options   archive.Options // the options that all archives share
 	setting   func() (ArchiveSetting, error)
 	transport http.RoundTripper
 	store     *store.Store
 
-	reread  chan struct{} // wakes follow
-	changed chan struct{} // wakes ship
+	reread  chan struct{} // wakes [archiver.follow]
+	changed chan struct{} // wakes [archiver.ship]
 
 	mu          sync.Mutex // guards the rest
 	applied     ArchiveSetting
 	destination archive.Destination // the bucket of the applied setting; nil for no archive
 	place       string              // identifies the archive of the applied setting, or of [Archive.URL]
 	database    string              // see [archive.Archive.Close]
-	running     *runningArchive     // the archive of the applied setting; nil until ship has started it
+	running     *runningArchive     // the archive of the applied setting; nil until [archiver.ship] has started it
 	err         error               // result of the last attempt to apply the setting
 	errSince    time.Time
 }
@@ -65,8 +66,8 @@ func (r *archiver) status() *status.Archive {
 	return nil
 }
 
-// wantedPlace returns the place that the setting names, even if follow hasn't applied it yet. Without a readable setting, it
-// returns the place in use.
+// wantedPlace returns the [archive.Place] that the setting names, even if [archiver.follow] hasn't applied the setting yet.
+// Without a readable setting, it returns the place in use.
 func (r *archiver) wantedPlace() string {
 	if r.setting != nil {
 		if setting, err := r.setting(); err == nil {
@@ -114,7 +115,7 @@ func (r *archiver) follow(ctx context.Context) error {
 	}
 }
 
-// apply puts a changed setting into effect: it cancels the running archive, and wakes ship to start the new archive.
+// apply puts a changed setting into effect: it cancels the running archive, and wakes [archiver.ship] to start the new archive.
 func (r *archiver) apply(setting ArchiveSetting) (err error) {
 	exists := setting != ArchiveSetting{}
 	r.store.SetHasArchive(exists)
@@ -178,7 +179,7 @@ func (r *archiver) runOne(ctx context.Context) {
 	if running == nil {
 		return
 	}
-	defer r.stop(running) // also after a panic, since the supervisor starts ship again
+	defer r.stop(running) // even after a panic, because the supervisor restarts [archiver.ship]
 
 	_ = running.Serve(running.wanted) // returns only when its context ends
 }

@@ -15,12 +15,12 @@ import (
 type Cluster struct {
 	Peers  peers.Peers
 	Caller peers.Caller
-	// Voters returns the IDs of the nodes that vote now, the leader first if it is known. They
-	// choose the salts, whose hashes are in the catalog.
+	// Voters returns the IDs of the current voters, with the leader first if it is known. The voters choose the salts. SaltHashes
+	// gives access to the salts' hashes in the catalog.
 	Voters     func() []string
 	SaltHashes peers.SaltHashes
-	// ClockAhead returns how far this node's clock is ahead of the median of all nodes. known is false
-	// if no other node responds. It may be nil.
+	// ClockAhead returns how far this node's clock is ahead of the median of all nodes. The second result is false if no other
+	// node responds. ClockAhead may be nil.
 	ClockAhead func(ctx context.Context) (off time.Duration, known bool)
 	// Announce tells the other nodes whether this node's store is complete. It may be called
 	// repeatedly and at any time. If nil, no node is notified.
@@ -57,7 +57,7 @@ func (a *Analytics) shareSalts(o *Options) {
 	maps.Copy(a.handlers, salts.Handlers())
 }
 
-// joinStores lets other nodes query this node's store, and copies from others what it lacks.
+// joinStores lets other nodes query this node's store, and sets up the service that copies missing events from their stores.
 func (a *Analytics) joinStores(o *Options, gaps *peers.Gaps) {
 	c := o.Cluster
 	a.catchUp = peers.NewCatchUp(peers.CatchUpOptions{

@@ -24,7 +24,7 @@ func (a *Analytics) EraseSealed(ctx context.Context, view *catalog.View, dryRun 
 		return status.SealedErasure{}, nil
 	}
 
-	// A change of the setting waits for the erasure, so it must end it.
+	// A change of the archive setting has to wait for the erasure, so cancel the erasure when the setting changes.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(running.wanted, cancel)()

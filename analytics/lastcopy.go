@@ -76,7 +76,7 @@ func (a *Analytics) LastCopy(ctx context.Context) LastCopy {
 	return only
 }
 
-// Unshared reports whether this node may have events that no other node has. [Analytics.LastCopy] finds out.
+// Unshared reports whether this node may have events that no other node has. [Analytics.LastCopy] gives the definite answer.
 func (a *Analytics) Unshared() bool {
 	if a.spool.Status().Messages > 0 || a.spool.Unopened() || a.unusedStore {
 		return true

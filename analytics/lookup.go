@@ -9,7 +9,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 )
 
-// Lookup returns the store that imports ask, which is the one that answers reports. It returns nil if no member has a store.
+// Lookup returns the store in which imports look up their lines. It is the same store that answers reports. It returns nil if no
+// member has a store.
 func (a *Analytics) Lookup() lookup.Store {
 	mayHaveStore := func(p peers.Peer) bool { return (p.Analytics || p.Unheard) && !p.Left && !p.Removed }
 	elsewhere := a.peers != nil && slices.ContainsFunc(a.peers.Nodes(), mayHaveStore)
@@ -33,8 +34,8 @@ func (a *Analytics) AwaitLookup(ctx context.Context) error {
 	return err
 }
 
-// MissingMonths returns the months of which a running analytics node lacks a file. That node would count the lines of
-// an import twice when the file is back.
+// MissingMonths returns the months for which a running analytics node lacks a month file. If lines in that file were imported
+// again, the node would count them twice once the file is restored.
 func (a *Analytics) MissingMonths(ctx context.Context) (months []lookup.Period) {
 	if a.store != nil {
 		months = a.store.MissingMonths()

@@ -26,7 +26,7 @@ var (
 	ErrDamaged = errors.New("the archive is damaged or incomplete")
 )
 
-// Backup reads what an [Archive] has written. It changes nothing there, and the node may still be writing.
+// Backup reads what an [Archive] has written. It never modifies the archive, and works even while the archive's node is still writing.
 type Backup struct {
 	// SkipDamaged skips event files and totals files that are missing or damaged, and adds an error for each to Skipped.
 	// Without it, such files cause [ErrDamaged].
@@ -39,7 +39,8 @@ type Backup struct {
 	// Progress is called with the number of files that a step has processed. It may be nil.
 	Progress func(step string, done, total int)
 
-	// StreamsExist is true if the store will read the spools of the archive's node again; see [store.Copies.Until].
+	// StreamsExist is true if the event streams that the archive's node read still exist, so that the restored store will read
+	// them again; see [store.Copies.Until].
 	StreamsExist bool
 
 	from     Destination
@@ -51,7 +52,7 @@ type Backup struct {
 	catalogs map[string]Object
 }
 
-// OpenBackup reads the list of the archive at an address; see [Open].
+// OpenBackup reads the file list of the archive at an address; see [Open].
 func OpenBackup(ctx context.Context, address, credentialsFile string) (*Backup, error) {
 	from, err := openForReading(address, credentialsFile)
 	if errors.Is(err, ErrURL) {
@@ -210,8 +211,8 @@ func (b *Backup) SuccessionOfMerge() Succession {
 	return s
 }
 
-// Check reads all files of events and totals, and compares them with the list. That includes sealed files, which a restore
-// doesn't need.
+// Check reads all files of events and totals, and compares them with the checksums in the archive's file list. That includes
+// sealed files, which a restore doesn't need.
 func (b *Backup) Check(ctx context.Context) error {
 	if err := b.fetch(ctx, func(_ string, write func(io.Writer) error) error { return write(io.Discard) }); err != nil {
 		return err
@@ -238,7 +239,7 @@ func (b *Backup) KeepsLonger() bool {
 	return b.list.Retention != nil && KeepsLonger(*b.list.Retention, b.list.Seals.Retention)
 }
 
-// ID returns the ID that the archive has if it keeps rows longer.
+// ID returns the archive's ID. An archive gets an ID only once it keeps rows longer than its node.
 func (b *Backup) ID() string { return b.list.Seals.ID }
 
 // damaged combines the errors of damaged files into one [ErrDamaged]. It returns nil if no file is damaged. With SkipDamaged,

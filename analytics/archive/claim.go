@@ -48,7 +48,7 @@ type claim struct {
 	Former   []string `json:"former,omitempty"`   // nodes from which the prefix was taken over
 	// Listed is true if the archive must contain listFile to be complete. Earlier releases wrote no list.
 	Listed bool `json:"listed,omitempty"`
-	// Sealed is true if a month was ever sealed. It tells an archive that lost its seals from an archive that never had any.
+	// Sealed is true if a month was ever sealed. It distinguishes an archive that lost its seals from an archive that never had any.
 	Sealed bool `json:"sealed,omitempty"`
 }
 
@@ -59,9 +59,9 @@ type Succession struct {
 	// list. Otherwise, two nodes restored from one backup would take the prefix from each other forever.
 	Nodes []string `json:"nodes,omitempty"`
 
-	// Merged lists the claim IDs of archives that were restored without their catalog. The node may replace exactly these
-	// claims. Rounds at another prefix don't clear the list, because they begin before the operator can change the archive
-	// setting in the catalog.
+	// Merged lists the claim IDs of archives that were restored without their catalog. The node may replace exactly these claims.
+	// Unlike Nodes, Merged isn't cleared by a round at another prefix, because such rounds start before the operator can point
+	// the catalog's archive setting at the merged archive.
 	Merged []string `json:"merged_claims,omitempty"`
 
 	// Database is the ID of the restored database. Files maps each archive file that the restore has read to its SHA-256.

@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// metadataTimeout limits a request for a machine's role. Outside AWS, often nothing answers it.
+	// metadataTimeout limits a request to the metadata service for the machine's IAM role. Outside AWS, such requests often hang.
 	metadataTimeout = 5 * time.Second
 	stsTimeout      = 30 * time.Second
 
 	// renewalPause is the time between attempts to renew keys that are still valid.
 	renewalPause = time.Minute
 
-	// placeholderKey is what the program mc writes to a new configuration.
+	// placeholderKey is the dummy access key that mc, the MinIO client, writes to a new configuration.
 	placeholderKey = "YOUR-ACCESS-KEY-HERE"
 
 	keysRemedy = "set --archive-credentials or --export-credentials to an AWS credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
@@ -129,14 +129,15 @@ func variableCredentials() *credentials.Credentials {
 	return credentials.NewStaticV4(keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken)
 }
 
-// ambientCredentials returns the keys that the environment offers, in the order of the AWS SDK for Go. MinIO's
+// ambientCredentials returns the keys that the environment offers, searching in the same order as the AWS SDK for Go. MinIO's
 // variables and file come before the machine's role. Nothing is fetched until the first request.
 func ambientCredentials(region string) (*credentials.Credentials, error) {
 	sources := []credentialSource{
 		{"the AWS_ variables", &credentials.EnvAWS{}, isSet("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")},
 	}
 
-	// minio's IAM picks web identity, the container's role or the instance's role by the same variables as here.
+	// minio's IAM provider chooses between web identity, the container's role and the instance's role by itself. The code below
+	// checks the same environment variables as that provider.
 	remote, err := minio.DefaultTransport(true)
 	if err != nil {
 		return nil, err

@@ -7,10 +7,10 @@
 //	_delta_log/, _days/, _names/                 the same as a Delta Lake table: see table.go
 //	_restore/…                                   what else a restore needs: see [OpenBackup]
 //
-// The destination itself holds the state, so a node that was interrupted or replaced lists the destination and continues.
-// Files below _recent are replaced as a whole. A file of a finished day or an old month never gets different content under
-// the same name, because other programs may already have loaded it. Readers of the Hive layout ignore names that start with
-// an underscore, so each event counts once for readers of either part.
+// The destination itself holds the state, so a node that was interrupted or replaced lists the destination and continues. Files
+// below _recent are replaced as a whole. A file of a finished day or an old month never gets different content under the same
+// name, because other programs may already have loaded it. Readers of the Hive layout ignore names that start with an underscore,
+// so they don't count the copies of events in _recent and the other such folders.
 package archive
 
 import (
@@ -160,8 +160,8 @@ func (d directory) Add(ctx context.Context, name string, from io.ReaderAt, size 
 	return err
 }
 
-// linkNew links the file old to name, and fails if name exists. On file systems without hard links, such as many network
-// shares, it checks and then renames, which isn't atomic.
+// linkNew gives a file a second name with a hard link, and fails if that name is taken. On file systems without hard links, such
+// as many network shares, it checks and then renames, which isn't atomic.
 func linkNew(old, name string) error {
 	err := os.Link(old, name)
 	if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EPERM) {

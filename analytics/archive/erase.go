@@ -20,13 +20,13 @@ import (
 
 // Eraser removes erased values from local event files. store.FileEraser implements it.
 type Eraser interface {
-	// Erase returns how many rows of the file from contain erased values. If any rows do and the path to isn't empty, Erase
-	// writes a verified copy without these values to that path.
+	// Erase returns how many rows of the source file contain erased values. If there are such rows and the destination path "to"
+	// isn't empty, Erase writes a verified copy without these values to that path.
 	Erase(ctx context.Context, from, to string) (changed int64, err error)
 }
 
-// EraseSealed rewrites the sealed, spare and kept files that contain erased values. A dry run only counts these files. In both
-// cases, a round runs first.
+// EraseSealed rewrites the sealed and spare files (see seal.go) and the kept files (see kept.go) that contain erased values. A
+// dry run only counts these files. In both cases, a round runs first.
 //
 // Nothing records which erasures were applied to a file. Each call reads all these files, so an interrupted call can simply be
 // repeated. A file that is damaged or can't be rewritten is skipped.

@@ -20,8 +20,8 @@ import (
 // At whatever step the node dies, one of the two files is in use, and later rounds delete the other. Without step 1, rounds
 // would keep both files, because both contain rows that the node has deleted.
 
-// swapFile performs steps 1 to 3 above. The round must be complete. was describes the old file, and local is the
-// path of its replacement.
+// swapFile performs steps 1 to 3 above. The round must be complete. The parameter "was" holds the old file's size and checksum,
+// and "local" is the path of its replacement.
 func (r *round) swapFile(ctx context.Context, old string, was listedFile, local string) error {
 	id, err := uuid.NewV7()
 	if err != nil {
@@ -76,8 +76,8 @@ func (r *round) uploadAndReadBack(ctx context.Context, name, local string) (list
 	return content, nil
 }
 
-// swapSealed replaces the file old with the file name in their month's seal. It changes a copy of the seal, because the status
-// and r.savedSeals still point to the original.
+// swapSealed replaces the old file with the new one in their month's seal. It changes a copy of the seal, because the status and
+// r.savedSeals still point to the original.
 func (r *round) swapSealed(old, name string, content listedFile) {
 	s := *r.seals.Months[monthOf(old)]
 	s.Files, s.Spares = slices.Clone(s.Files), slices.Clone(s.Spares)
@@ -92,8 +92,8 @@ func (r *round) swapSealed(old, name string, content listedFile) {
 	r.seals.Months[monthOf(old)] = &s
 }
 
-// swapKept replaces the kept file old with the file name in the list. If a restore has read the old file, the new file is
-// recorded as read too, so that it doesn't ask for another merge.
+// swapKept replaces an old kept file with the new one in r.list. If a restore has read the old file, the new file is recorded as
+// read too, so that the node doesn't ask the operator for another merge.
 func (r *round) swapKept(old string, was listedFile, name string, content listedFile) error {
 	r.list.Files[name] = content
 	r.list.Kept = slices.DeleteFunc(withNames(r.list.Kept, name), func(kept string) bool { return kept == old })

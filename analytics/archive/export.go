@@ -255,8 +255,8 @@ func (e *Export) write(ctx context.Context, w io.Writer, owner string, day time.
 // planSuffix follows the date in the file name of a plan.
 const planSuffix = ".plan"
 
-// day exports a finished day. owned is an earlier result of [ExportOptions.Ownership]. If wait is true, day returns [ErrAway]
-// while nodes are unreachable.
+// day exports a finished day. The parameter "owned" is an earlier result of [ExportOptions.Ownership], for detecting renames and
+// transfers. If wait is true, day returns [ErrAway] while nodes are unreachable.
 func (e *Export) day(ctx context.Context, day time.Time, owned map[string]string, wait bool) error {
 	to, date := e.opts.Destination, day.Format(time.DateOnly)
 	done, err := e.plan(ctx, day, owned, wait)
@@ -350,7 +350,7 @@ func (e *Export) copyPlanned(ctx context.Context, day time.Time, file *File) err
 		return nil
 	}
 	to, staged := e.opts.Destination, recentDir+file.Name
-	wasCopied := false // true if the staged file is gone; the final file can't tell, as its reader may have deleted it
+	wasCopied := false // true if the staged file is gone; the final file is no evidence, as a consumer may have deleted it
 	rows, size, err := put(ctx, to.Add, e.opts.Dir, file.Name, func(f *os.File) (int64, error) {
 		err := to.Get(ctx, staged, f)
 		wasCopied = errors.Is(err, fs.ErrNotExist)

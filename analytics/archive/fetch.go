@@ -13,8 +13,9 @@ import (
 // keeper receives a fetched file. It calls write with the writer that should get the file's content.
 type keeper func(name string, write func(io.Writer) error) error
 
-// fetch reads the listed files, and passes them to keep. If the list has changed meanwhile, the archive's node is still
-// running, and may have replaced or deleted files. fetch then reads the new and changed files, until the list stays the same.
+// fetch reads the files in the archive's file list, and passes each to the keep callback. If that list has changed meanwhile, the
+// archive's node is still running, and may have replaced or deleted files. fetch then reads the new and changed files, until the
+// list stays the same.
 func (b *Backup) fetch(ctx context.Context, keep keeper) error {
 	for {
 		damage, err := b.fetchListed(ctx, keep)
@@ -34,7 +35,7 @@ func (b *Backup) fetch(ctx context.Context, keep keeper) error {
 	}
 }
 
-// fetchListed reads the listed files that aren't fetched yet. damage contains an error for each missing or damaged file.
+// fetchListed reads the listed files that aren't fetched yet. The first result contains an error for each missing or damaged file.
 func (b *Backup) fetchListed(ctx context.Context, keep keeper) (damage []error, err error) {
 	maps.DeleteFunc(b.fetched, func(name string, f listedFile) bool { return b.list.Files[name] != f })
 

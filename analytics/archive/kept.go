@@ -49,8 +49,8 @@ func (r *round) deletedDays(ctx context.Context) (daySet, error) {
 }
 
 // releaseExpiredDays records that the archive needn't keep the days that the store has deleted so far. Call it only if the
-// archive didn't keep rows longer than the node before this round. It does nothing while the list names kept files, because
-// these files must stay.
+// archive didn't keep rows longer than the node before this round. It does nothing while the archive's file list names kept
+// files, because these files must stay.
 func (r *round) releaseExpiredDays() error {
 	if r.seals.Retention == nil || len(r.earlier.Kept) > 0 {
 		return nil

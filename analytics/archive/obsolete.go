@@ -15,9 +15,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
-// listTheRest sorts out the files that this round hasn't listed yet. It returns the obsolete files, and adds all
-// others to the list. A file isn't obsolete just because the database doesn't know it: a new database knows no
-// files, and the archive may hold the only copy.
+// listTheRest classifies the files that this round hasn't added to r.list yet. It returns the obsolete files, and adds all others
+// to r.list. A file isn't obsolete just because the database doesn't know it: a new database knows no files, and the archive may
+// hold the only copy.
 func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) {
 	superseded, uncopied := r.superseded(), r.uncopiedMonths()
 	whole := !slices.ContainsFunc(r.months, func(f store.MonthFile) bool { return f.Missing })
@@ -71,7 +71,7 @@ func (r *round) listTheRest(ctx context.Context) (obsolete []string, err error) 
 	return obsolete, nil
 }
 
-// retire lists the obsolete files that queries of the table may still read as retired. It returns the files that can be
+// retire adds obsolete files to r.list.Retired if queries of the table may still read them. It returns the files that can be
 // deleted, including retired files that the table no longer needs.
 func (r *round) retire(obsolete []string) (deletable []string) {
 	for _, name := range r.earlier.Retired {
@@ -231,7 +231,7 @@ func (r *round) hasSkipped(p store.Position) bool {
 	})
 }
 
-// removeRestoredCatalog deletes the catalog file from which this cluster was restored, once the list names another catalog file.
+// removeRestoredCatalog deletes the catalog file from which this cluster was restored, once r.list names another catalog file.
 func (r *round) removeRestoredCatalog(ctx context.Context) error {
 	for name := range r.present {
 		if !catalogFile.MatchString(name) || name == r.list.Catalog {

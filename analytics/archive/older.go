@@ -82,8 +82,8 @@ func (r *round) isBehind(ctx context.Context) (bool, error) {
 	return own.coverage().IsBehind(r.list.Written[r.suffix].coverage()), nil
 }
 
-// noteReach records the store's current reach in list.Written. The positions from the start of the round aren't enough, because
-// files may contain later events. noteReach drops the entries of other databases that have no listed files.
+// noteReach records in list.Written how far the store has read the streams. The positions from the start of the round aren't
+// enough, because files may contain later events. noteReach drops the entries of other databases that have no listed files.
 func (r *round) noteReach(ctx context.Context, list *fileList) error {
 	own, err := r.reach(ctx)
 	if err != nil {

@@ -2,8 +2,8 @@ package archive
 
 import "regexp"
 
-// hostedBucket matches the URLs with a bucket's name in the host that Amazon, Backblaze, Wasabi, Scaleway, Hetzner and
-// DigitalOcean show. Its groups are the bucket, the service's host, and the rest.
+// hostedBucket matches URLs whose host includes the bucket's name, as shown by Amazon, Backblaze, Wasabi, Scaleway, Hetzner and
+// DigitalOcean. It captures the bucket, the service's host, and the rest of the URL.
 var hostedBucket = regexp.MustCompile(`^https://([a-z0-9.-]+)\.(` +
 	`s3(?:[.-][a-z0-9-]+)?\.(?:amazonaws\.com|backblazeb2\.com|wasabisys\.com|scw\.cloud)|` +
 	`[a-z0-9]+\.(?:your-objectstorage|digitaloceanspaces)\.com)([/?].*)?$`)

@@ -119,7 +119,7 @@ func probePassphrase(ctx context.Context, o Options, list *fileList) error {
 	switch {
 	case errors.Is(err, keys.ErrPassphrase):
 		return errOtherPassphrase
-	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, backup.ErrDamaged): // no passphrase opens a lost catalog
+	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, backup.ErrDamaged): // no intact catalog to check the passphrase with
 		return nil
 	}
 	return fileError("read", list.Catalog, err)

@@ -72,8 +72,8 @@ func removeRecent(ctx context.Context, to Destination, obsolete func(name string
 	return present, errors.Join(errs...)
 }
 
-// put collects the output of write in a temporary file, because a destination needs the size in
-// advance and must not get incomplete files. Without rows, it stores nothing.
+// put runs the write callback on a temporary file, and passes that file to the store callback. The file is necessary because a
+// destination needs the size in advance and must not get incomplete files. Without rows, nothing is stored.
 func put(ctx context.Context, store func(context.Context, string, io.ReaderAt, int64) error, dir, name string, write func(*os.File) (int64, error)) (rows, size int64, err error) {
 	f, err := os.CreateTemp(dir, "export-*"+path.Ext(name))
 	if err != nil {

@@ -257,8 +257,8 @@ func (r *round) divide(days []store.Day) (added, changed []store.Day) {
 	return added, changed
 }
 
-// isUpToDate reports whether a day is unchanged since its file was written. The list must also be newer than the day's last
-// change, because an old copy of the archive may have been put back with new modification times.
+// isUpToDate reports whether a day is unchanged since its file was written. The archive's file list must also be newer than the
+// day's last change, because an old copy of the archive may have been put back with new modification times.
 func (r *round) isUpToDate(day store.Day, file Object) bool {
 	return file.writtenAfter(day.Changed) && r.earlier.Time.After(day.Changed)
 }

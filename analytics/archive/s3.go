@@ -41,7 +41,7 @@ type s3 struct {
 	secrets   []string          // strings to remove from error texts
 	transport http.RoundTripper // the transport of client; nil: the default
 
-	// anonymous is a client without keys. It is set if client uses the keys in the AWS_ variables, which may be meant for
+	// anonymous is a client without keys. It is set if s3.client uses the keys in the AWS_ variables, which may be meant for
 	// another service. See [s3.do].
 	anonymous       *minio.Client
 	preferAnonymous atomic.Bool
@@ -200,7 +200,7 @@ func (b *s3) get(ctx context.Context, name string, w io.Writer, limit int64) err
 		}
 		defer func() { _ = o.Close() }() // it was only read
 
-		_, err = io.Copy(w, io.LimitReader(o, limit)) // a denial comes before the first byte
+		_, err = io.Copy(w, io.LimitReader(o, limit)) // safe to retry, because a denial comes before the first byte is written
 		return err
 	})
 
@@ -277,8 +277,8 @@ func (b *s3) put(ctx context.Context, name string, from io.ReaderAt, size int64,
 	})
 }
 
-// putParts uploads an object in parts. Client.PutObject would do that too, but it sends
-// the condition when the upload begins, and not when it completes.
+// putParts uploads an object in parts. Client.PutObject would do that too, but it sends the If-None-Match condition when the
+// upload begins, and not when it completes.
 func (b *s3) putParts(ctx context.Context, core minio.Core, key string, from io.ReaderAt, size int64, o minio.PutObjectOptions) (err error) {
 	id, err := core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{ContentType: o.ContentType})
 	if err != nil {

@@ -28,7 +28,8 @@ import (
 // Sealed files stay until the archive's retention ends, and only [Archive.EraseSealed] replaces them. A restore doesn't read
 // them once the totals of their month are in the archive.
 
-// sealsFile stores the seals. The list stores a second copy, so that losing either file doesn't get a sealed month deleted.
+// sealsFile stores the seals. The file list (listFile) stores a second copy, so that losing either file doesn't get a
+// sealed month deleted.
 const sealsFile = restoreDir + "sealed.json.gz"
 
 // seals records how long the archive keeps rows, and which months exist only in the archive.
@@ -89,7 +90,7 @@ func (r *round) hasExpired(month string) bool {
 	return err == nil && doubt == nil && r.retention() > 0 && now.Sub(start.AddDate(0, 1, 0)) > r.retention()
 }
 
-// loadSeals reads the seals and brings them up to date. listErr is why the list couldn't be read, or nil.
+// loadSeals reads the seals and brings them up to date. listErr is why the file list couldn't be read, or nil.
 func (r *round) loadSeals(ctx context.Context, listErr error) error {
 	if err := r.readSeals(ctx, listErr == nil); err != nil {
 		return err
@@ -152,7 +153,7 @@ func (r *round) refuseEmptyPlace(ctx context.Context) error {
 	return fileError("list", restoreDir, err)
 }
 
-// readSeals reads the seals from sealsFile or from the list, whichever holds the higher version.
+// readSeals reads the seals from sealsFile or from the file list, whichever holds the higher version.
 func (r *round) readSeals(ctx context.Context, listFound bool) error {
 	err := readPacked(ctx, r.opts.Destination, sealsFile, &r.savedSeals)
 	isLost := errors.Is(err, errDamagedFile) || errors.Is(err, fs.ErrNotExist)
@@ -182,7 +183,7 @@ func (a *Archive) isUnfulfilled(month string, s *seal) bool {
 	return s.Pending && !a.wasDeleted(month)
 }
 
-// forgetLostFiles removes missing files from the seals. It runs when the list is missing, because operators remove the list to
+// forgetLostFiles removes missing files from the seals. It runs when listFile is missing, because operators remove listFile to
 // accept the loss of files.
 func (r *round) forgetLostFiles() {
 	isLost := func(f tableFile) bool { return r.present[f.Name] == Object{} }
@@ -191,8 +192,8 @@ func (r *round) forgetLostFiles() {
 	}
 }
 
-// settlePendingSeals confirms each pending seal whose month the store has deleted, and drops the other pending seals. The list
-// must already name the store's current totals.
+// settlePendingSeals confirms each pending seal whose month the store has deleted, and drops the other pending seals. The
+// archive's file list must already include the store's current totals.
 func (r *round) settlePendingSeals(ctx context.Context) error {
 	settled := false
 	for month, s := range r.seals.Months {

@@ -80,7 +80,7 @@ type watchedDestination struct {
 	watchdog *watchdog
 }
 
-// watch runs a request, which calls moved whenever it transfers data.
+// watch runs a request, and cancels it if it is idle for idleLimit. The request must call moved() whenever it transfers data.
 func (d watchedDestination) watch(ctx context.Context, request func(ctx context.Context, moved func()) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

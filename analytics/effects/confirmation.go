@@ -12,13 +12,13 @@ import (
 
 // Confirmation is what the user of a page has agreed to. The zero value confirms nothing.
 type Confirmation struct {
-	Digest string // of the [Unconfirmed] that the user has seen
-	All    bool   // the user has typed the name of what is deleted
+	Digest string // the [Unconfirmed.Digest] of the effects that the user has seen
+	All    bool   // confirms all effects: the user has typed the name of the object to delete
 }
 
 // Unconfirmed is the error for a change that wasn't made, because its effects need a confirmation.
 type Unconfirmed struct {
-	Effects List   // all of them
+	Effects List   // all effects, including those that need no confirmation
 	Digest  string // confirms exactly these effects; if they have changed by then, the change is refused again
 }
 

@@ -1,7 +1,7 @@
 // Package effects finds the consequences of a catalog change that its author may not expect.
 //
-// The API, apply and the pages all use [Of] to find the effects. The API and apply make the change, and show its effects as
-// warnings. Pages first ask for a [Confirmation] if an address would no longer be served, or if a transfer would change figures.
+// The API, `tallygate apply` and the admin pages all use [Of] to find the effects. The first two make the change, and show its effects
+// as warnings. Pages first ask for a [Confirmation] if an address would no longer be served, or if a transfer would change figures.
 package effects
 
 import (
@@ -18,13 +18,13 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// lookupTimeout is how long a change of the catalog waits for statistics that it can do without.
+// lookupTimeout limits how long a catalog change waits for optional lookups in the statistics.
 const lookupTimeout = 10 * time.Second
 
 // Change is a valid command, and the state before it.
 type Change struct {
 	Command *catalog.Command // with the operations that [catalog.Transfers] adds
-	Caller  access.Identity  // effects name only the packages and exclusions that it may see
+	Caller  access.Identity  // effects name only the packages and exclusions that the caller may see
 
 	Before  *catalog.View
 	Table   *table.Table   // the routing table for Before; nil if nothing is served yet
@@ -34,7 +34,7 @@ type Change struct {
 	CommonFormat func() int // returns the newest format that all members can read; may be nil
 }
 
-// Of returns the effects of a change, beginning with the addresses that it ends. It changes nothing.
+// Of returns the effects of a change, beginning with the addresses that will no longer be served. It doesn't apply the change.
 func Of(ctx context.Context, c Change) List {
 	cmd := c.Command
 	after := sync.OnceValue(func() *catalog.View {
@@ -52,7 +52,8 @@ func Of(ctx context.Context, c Change) List {
 	)
 }
 
-// Preview returns only the addresses that a change ends, and what a deletion does to withdrawals. It reads no statistics.
+// Preview returns only two kinds of effects: addresses that will no longer be served, and the consequences of deleting a package
+// for its withdrawals. It reads no statistics.
 func Preview(c Change) List {
 	return slices.Concat(c.endedAddresses(), c.deletedDecisions())
 }
@@ -63,7 +64,7 @@ func (c Change) endedAddresses() List {
 	})
 }
 
-// unservedDomains returns an effect for each domain that an object gets, but that isn't served.
+// unservedDomains returns an effect for each unserved domain that the change adds to a package, pixel or collection.
 func (c Change) unservedDomains(after func() *catalog.View) (list List) {
 	seen := map[string]bool{}
 	for i := range c.Command.Ops {
@@ -86,8 +87,8 @@ func (c Change) unservedDomains(after func() *catalog.View) (list List) {
 	return list
 }
 
-// WhyUnserved returns what an owner's domain lacks, and the next step. It returns "" if the domain is served, or
-// if the owner hasn't added it.
+// WhyUnserved returns why an owner's domain isn't served, and what to do about it. It returns "" if the domain is served, or if
+// the owner hasn't added it.
 func WhyUnserved(view *catalog.View, owner, name string) string {
 	claim := view.Claim(owner, name)
 	if claim == nil || claim.State.Serves() {

@@ -63,7 +63,7 @@ func (f *exclusionFinder) transferredPackage(ctx context.Context, p *catalog.Pac
 	name := p.Owner + "/" + p.Name
 
 	var ranges, brought, met []*catalog.Exclusion
-	var needed []*catalog.Exclusion // to keep the figures
+	var needed []*catalog.Exclusion // the copies that the new owner needs so that the package's counts stay the same
 	for _, x := range covering(f.before, from, p.ID) {
 		if x.CIDR != "" {
 			ranges = append(ranges, x)
@@ -129,7 +129,7 @@ func overridesOf(view *catalog.View, owner string) map[string]string {
 	return nil
 }
 
-// relabeled warns of exclusions that select other events after the entries of networks have changed.
+// relabeled warns about exclusions that start or stop matching events because the catalog's entries for the given networks change.
 func (f *exclusionFinder) relabeled(ctx context.Context, networks []string) {
 	changes := sync.OnceValue(func() []judge.Relabeling { return f.relabelings(ctx, networks) })
 
@@ -157,8 +157,8 @@ func (f *exclusionFinder) relabeled(ctx context.Context, networks []string) {
 	f.warn(RelabeledExclusions, begin, "events of the changed networks stop counting, because they begin to match", "to count them, exclude by network_owner instead")
 }
 
-// relabelings returns a change for each name that the networks have in events. If the catalog has no entry for a network, the name
-// in the event decides the company.
+// relabelings returns a [judge.Relabeling] for each network and each owner name that stored events record for it. The name
+// matters because it determines the company of a network that has no catalog entry.
 func (f *exclusionFinder) relabelings(ctx context.Context, networks []string) (all []judge.Relabeling) {
 	var changes []judge.Relabeling
 	var asns []uint32

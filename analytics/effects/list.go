@@ -17,7 +17,7 @@ const (
 	EndedWithdrawals                  // a package is deleted, and only gets its withdrawals back if it is created again
 	LostDecisions                     // a deletion can't keep withdrawals, confirmed files and notes during an upgrade
 	Collision                         // a route hides an installer or a repository, or loses a path to one
-	RestoredCounts                    // a new package or pixel continues restored statistics, or might have
+	RestoredCounts                    // a new package or pixel inherits restored statistics, or only might match them
 	TransferredExclusions             // other exclusions apply after a transfer
 	RelabeledExclusions               // exclusions match other events after a change of networks
 	UnservedDomain                    // an object gets a domain that isn't verified
@@ -51,7 +51,7 @@ type Effect struct {
 	gist              string // Text without generated IDs, which differ on each attempt; empty if Text contains none
 }
 
-// List has the effects of a change.
+// List holds the effects of a change.
 type List []Effect
 
 func listOf(kind Kind, texts []string) List {

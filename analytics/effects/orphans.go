@@ -12,9 +12,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// OrphanSearch finds the restored statistics that the new packages and pixels of one request continue.
+// OrphanSearch finds orphans: restored statistics whose package or pixel isn't in the catalog. The packages and pixels that a
+// request creates may inherit them. Each request uses its own search.
 type OrphanSearch struct {
-	ask   func() ([]catalog.Orphan, error) // nil: done, or not allowed
+	ask   func() ([]catalog.Orphan, error) // nil if the search has already run, or isn't allowed
 	found []catalog.Orphan
 	err   error
 }

@@ -24,7 +24,7 @@ func OfRoutes(view *catalog.View, t *table.Table, caller access.Identity, p *cat
 func (c Change) packages(after func() *catalog.View) List {
 	var former, changed []*catalog.Package
 	var limits []string
-	seen := map[string]bool{} // a transfer puts a package twice
+	seen := map[string]bool{} // a transfer has two operations for the same package
 	for i := range c.Command.Ops {
 		put := c.Command.Ops[i].Package
 		if put == nil || seen[put.ID] || after().Package(put.ID) == nil {
@@ -46,7 +46,7 @@ func (c Change) packages(after func() *catalog.View) List {
 	return slices.Concat(newOverlaps(after(), c.Table, c.Caller, former, changed), newDoubts(former, changed), listOf(SharedLimit, limits))
 }
 
-// newDoubts returns the warnings about the packages' own routes that their former versions lack.
+// newDoubts returns the route warnings for the changed packages, except warnings that already applied before the change.
 func newDoubts(former, changed []*catalog.Package) List {
 	texts := table.RouteWarnings(changed...)
 	if len(texts) == 0 {
@@ -60,7 +60,8 @@ func newDoubts(former, changed []*catalog.Package) List {
 	return listOf(DoubtfulRoute, slices.DeleteFunc(texts, func(text string) bool { return known[text] }))
 }
 
-// newOverlaps returns the overlaps with other packages of view that the packages' former versions lack.
+// newOverlaps returns the overlaps between the routes of the changed packages and other packages, except overlaps that existed
+// before the change.
 func newOverlaps(view *catalog.View, t *table.Table, caller access.Identity, former, changed []*catalog.Package) List {
 	if t == nil {
 		return nil

@@ -1,9 +1,7 @@
-// Package enrich adds what can be derived from the source of a request. It replaces
-// the client's address with two pseudonyms: keyed hashes whose salt
-// exists for one calendar month (UTC) only. Anyone with the salt could try all addresses, so it
-// is kept in a single file that only the node's user can read, is only in backups with a
-// passphrase, and is destroyed when the month ends. Pseudonyms of different months can't be
-// compared by anyone.
+// Package enrich adds what can be derived from the source of a request. It replaces the client's address with two pseudonyms:
+// keyed hashes whose salt exists for one calendar month (UTC) only. Anyone with the salt could try all addresses, so the salt is
+// kept in a single file that only the node's user can read, is included only in backups that have a passphrase, and is destroyed
+// when the month ends. Pseudonyms of different months can't be compared by anyone.
 //
 // Other identifiers are removed elsewhere: click IDs such as fbclid in routing/event/variables/clickids.go, and the
 // client's address in headers and variables in routing/event/privacy.
@@ -30,9 +28,9 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 )
 
-// identifyingHeaders are hashed with the address to distinguish clients that share it. A client
-// sends them unchanged with each request. Accept, for example, differs between the requests of
-// one pull and would split it.
+// identifyingHeaders are hashed with the address to distinguish clients that share it. A client sends them unchanged with each
+// request. The Accept header, for example, isn't included: it differs between the requests of one pull, which would then seem to
+// come from several clients.
 var identifyingHeaders = []string{
 	"User-Agent",
 	"Accept-Language",
@@ -59,8 +57,8 @@ func New(salts *Salts, networks Networks) *Enricher {
 	return &Enricher{salts: salts, networks: networks}
 }
 
-// Enrich sets SourceID, EndpointID, and the fields derived from location and network. Without a
-// valid address or an installation, they stay unknown.
+// Enrich sets SourceID, EndpointID, and the fields derived from location and network. Without a valid address or an installation
+// ID, these fields stay unknown.
 func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 	addr := src.Addr.Unmap().WithZone("")
 	if addr.IsValid() || src.Installation != "" {
@@ -165,8 +163,8 @@ func newKey(salt []byte, until time.Time) *key {
 	return k
 }
 
-// covers reports whether the key may be used at a time. It may not be used long before its month:
-// otherwise, a clock that was wrong once would keep its salt in use.
+// covers reports whether the key may be used at a time. The key isn't valid long before its month. Otherwise, a clock that once
+// jumped ahead would keep a future month's salt in use after being corrected.
 func (k *key) covers(t time.Time) bool { return t.Before(k.until) && !t.Before(k.from) }
 
 // prefix starts the input for a pseudonym's hash, in the hasher's buffer. An event from another month is also hashed with the

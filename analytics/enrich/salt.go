@@ -155,7 +155,7 @@ func (s *Salts) Known(name string) (salts [][]byte, shared bool, err error) {
 	}
 	files, err := list(filepath.Join(s.dir, keptDir), saltPrefix+name)
 	for _, path := range files {
-		// Earlier versions have one file for each month, with more fields.
+		// Earlier releases wrote one file per month, with additional fields that are ignored here.
 		var kept struct{ Salt []byte }
 		if text, err := os.ReadFile(path); err == nil && json.Unmarshal(text, &kept) == nil && len(kept.Salt) == saltBytes {
 			salts = append(salts, kept.Salt)
@@ -274,8 +274,8 @@ func (s *Salts) cleanUp(t time.Time) error {
 
 const (
 	shareRetry = 250 * time.Millisecond
-	// quietFailures is the number of failures before an error is logged. They take 16 s, in which other nodes may be starting or
-	// electing a leader.
+	// quietFailures is the number of failures before an error is logged. That many retries take about 16 s, during which other
+	// nodes may be starting or electing a leader.
 	quietFailures = 6
 	shareTimeout  = 10 * time.Second
 )
@@ -390,8 +390,9 @@ func (s *Salts) Backup() map[string][]byte {
 	return salts
 }
 
-// RestoreSalts writes the salts of a [Salts.Backup] to dir, before a node is started there. It drops the salts of past months, because
-// they should no longer exist, and keeps a salt that is already in dir. current reports whether dir has this month's salt now.
+// RestoreSalts writes the salts of a [Salts.Backup] to dir, before a node is started there. It drops the salts of past months,
+// because they should no longer exist, and keeps a salt that is already in dir. The result reports whether dir contains this
+// month's salt afterwards.
 func RestoreSalts(dir string, salts map[string][]byte, now time.Time) (current bool, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return false, fmt.Errorf("restore salts: %w", err)

@@ -84,8 +84,9 @@ type Aggregate struct {
 	Total  int64 `json:"total"`
 }
 
-// breakdowns describes how each breakdown is computed. first and second are the expressions to group by, rows selects the events, and
-// set copies the two values into a line. summary names the rollup table for expired days, or is empty if no table has this dimension.
+// breakdowns describes how each breakdown is computed. The fields "first" and "second" are the expressions to group by, "rows" is
+// the condition that selects the events, and "set" copies the two grouped values into an output line. "summary" names the rollup
+// table for expired days, or is empty if no table has this dimension.
 var breakdowns = map[Breakdown]struct {
 	first, second string
 	rows          string
@@ -241,7 +242,7 @@ func (x *export) aggregate(ctx context.Context, enc *json.Encoder, r Rollup, b B
 // unknown is exported as the number of unique sources if the daily totals can't provide that number.
 const unknown = report.Unknown
 
-// summarized selects the days of which only rollups are left.
+// summarized is a join that selects the expired days, for which only rollups remain.
 const summarized = " SEMI JOIN (SELECT day FROM rolled_days WHERE expired) USING (day)"
 
 // findExpired checks whether the query includes expired events.

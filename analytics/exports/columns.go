@@ -13,8 +13,8 @@ var eventColumns = slicesx.Map([]string{
 	"origin_company", "origin_domain", "dnt", "confidence", "endpoint_id", "origin_state", "mtc_quota_exceeded",
 }, exportColumn)
 
-// ownColumns follow eventColumns in Parquet and NDJSON. With them, an import brings the rows back as they were, also into another
-// cluster, where packages and pixels have other IDs. Add new columns only at the end.
+// ownColumns follow eventColumns in Parquet and NDJSON. They let an import restore the rows unchanged, even in another cluster,
+// where packages and pixels have different IDs. Add new columns only at the end.
 var ownColumns = slicesx.Map([]string{
 	"package_name", "pixel_name", "counted", "uncounted", "bot", "sender", "arch", "domain", "path", "reference", "digest",
 	"client", "client_version", "client_class", "page", "asn", "network_owner", "status", "origin_host", "node", "region",
@@ -38,8 +38,8 @@ var computedColumns = map[string]column{
 	"uncounted_if_included": {expression: "uncounted_if_included"}, // computed by the view events_exported
 }
 
-// confidence converts the column's three words to a number from 0 to 1, as the hosted service has it. Imported events
-// may already have a number.
+// confidence converts "high", "medium" and "low" to a number from 0 to 1, as in the hosted service's exports. Imported events may
+// already have a number.
 const confidence = "CASE confidence WHEN 'high' THEN 0.9 WHEN 'medium' THEN 0.6 WHEN 'low' THEN 0.3 ELSE try_cast(confidence AS DOUBLE) END"
 
 // exportColumn returns the column with the given export name. It panics if the name is unknown.

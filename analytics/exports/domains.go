@@ -14,8 +14,8 @@ import (
 
 // Imported events include their company's domain, but the free network database provides only names. So that such a company is
 // listed once, a row without a domain gets the latest domain that the row's owner has recorded for the company. That domain
-// doesn't depend on a query's period or packages, so a domain from one export can be used to filter another export. Guests are the
-// exception: they get domains only from the packages that they export.
+// doesn't depend on a query's period or packages, so a domain from one export can be used to filter another export. Users who may
+// see only some of the owner's packages are the exception: they get domains only from the packages that they export.
 
 // Expressions for the domain of an event and of a daily total. They need [export.joinDomains].
 var (

@@ -99,7 +99,8 @@ type Query struct {
 	PixelID    string   `json:"pixel_id,omitempty"`
 	Company    string   `json:"company,omitempty"` // its domain or its name
 
-	// SeesOwner is true if the reader may see all of the owner's packages. If not, domains come only from PackageIDs.
+	// SeesOwner is true if the reader may see all of the owner's packages. If not, missing company domains are filled in only
+	// from the packages in PackageIDs.
 	SeesOwner bool `json:"sees_owner,omitempty"`
 
 	// CountedOnly excludes rows that reports don't count, such as further requests of a pull, blobs
@@ -133,7 +134,7 @@ type Scope string
 // The scopes.
 const (
 	All      Scope = ""
-	Packages Scope = "packages" // events of a package that aren't of a pixel
+	Packages Scope = "packages" // a package's events, excluding pixel views
 	Pixels   Scope = "pixels"
 )
 
@@ -221,7 +222,7 @@ func (e *Exporter) send(ctx context.Context, w io.Writer, q Query, releaseRunnin
 	}
 
 	ctx, finish := out.startSending(ctx, w)
-	defer func() { // also after a panic, because w must not be used once send has ended
+	defer func() { // runs even after a panic, because w must not be used once this function has ended
 		releaseRunning()
 		err = finish(err)
 	}()
@@ -329,8 +330,7 @@ func (s *statement) from(q *Query) {
 	s.Add(" FROM "+q.names.Today(found.Text, "package", "pixel"), found.Args...)
 }
 
-// ownedBy adds the conditions for the current owner of events. For subject, see
-// [report.Names.Owned].
+// ownedBy adds the conditions for the current owner of events. For the parameter "subject", see [report.Names.Owned].
 func (s *statement) ownedBy(q *Query, subject string) {
 	if q.Owner != "" {
 		condition, args := q.names.Owned(q.Owner, subject)
@@ -385,7 +385,8 @@ func (x *export) write(ctx context.Context) error {
 	return fmt.Errorf("%w: %s as %s", ErrQuery, x.q.Kind, x.q.Format)
 }
 
-// text returns a text for the encoder. JSON escapes HTML. In CSV, empty text means unknown.
+// text converts a string to a value for the encoder. For NDJSON, it quotes the string and escapes HTML characters. For CSV, an
+// empty string becomes nil, which means unknown.
 func (x *export) text(s string) any {
 	if x.q.Format == NDJSON {
 		quoted, _ := json.Marshal(s) // encoding a string can't fail

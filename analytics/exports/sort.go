@@ -132,8 +132,8 @@ func appendRecord(b []byte, r *bufio.Reader) ([]byte, error) {
 	}
 }
 
-// appendFields appends the fields of a record from [appendRecord]. An empty field without quotes is
-// NULL. Package encoding/csv doesn't report that, and changes \r\n in values.
+// appendFields appends the fields of a record from [appendRecord]. An empty field without quotes is NULL. Package encoding/csv
+// isn't used because it can't distinguish NULL from "", and changes \r\n in values.
 func appendFields(fields []sql.NullString, record string) []sql.NullString {
 	start, quoted := 0, false
 	for i := range len(record) {

@@ -16,13 +16,14 @@ import (
 const (
 	searchDistance = time.Minute // the shortest time between two searches for one image
 
-	// A restart forgets the schedule. So only digests that were pulled within freshTime count as new.
+	// The search schedule is lost on a restart, so every digest then looks as if it had never been searched for. To avoid
+	// prioritizing all of them, only digests that were pulled within freshTime count as new.
 	freshTime = 10 * time.Minute
 
-	maxLikely = 10 // a release can have a hundred variants
+	maxLikely = 10 // limits image.likely, because a release can have a hundred variants
 )
 
-// image has the unresolved pulls of a package, and the state of the search for their tags.
+// image holds the unresolved pulls of a package, and the state of the search for their tags.
 type image struct {
 	pkg    *catalog.Package
 	wanted []wanted
@@ -79,8 +80,8 @@ func (img *image) update(p *catalog.Package, pulled []Pulled) {
 	img.dropNeedlessTags()
 }
 
-// urgency orders the work at a registry. A nightly build makes a search ask for every tag, which must not delay
-// the new release of another image.
+// urgency orders the work at a registry. A nightly build matches no release, so its search tries every tag. That must not delay
+// finding another image's new release.
 type urgency int
 
 const (
@@ -124,8 +125,9 @@ func (img *image) noteSearch() {
 	}
 }
 
-// chooseTags sets the tags to ask for, the highest release first. The likely tags belong to the releases that the pulled
-// tags usually follow. These may have been rebuilt, so they are asked for even if they are known.
+// chooseTags sets the tags to look up, highest release first. The likely tags belong to the highest release, and to the releases
+// that the pulled moving tags usually point to. These releases may have been rebuilt, so their tags are looked up even if the
+// store already knows them.
 func (img *image) chooseTags(listed, known []string) {
 	all := withdraw.ImageReleases(img.pkg, listed)
 
@@ -154,7 +156,8 @@ func (img *image) chooseTags(listed, known []string) {
 	img.dropNeedlessTags()
 }
 
-// followedBy returns the highest stable version that fits a moving tag, or "": any version for latest, and 1.4.2 for 1.4-alpine.
+// followedBy returns the highest stable version that fits a moving tag, or "". For example, any version fits "latest", and 1.4.2
+// fits "1.4-alpine".
 func followedBy(tag string, all []withdraw.Release) string {
 	line := container.VersionOf(tag)
 	for _, r := range all {

@@ -1,5 +1,6 @@
-// Package imagetags asks registries which releases have the digests that clients have pulled as latest, by another moving
-// tag, or by digest. Each analytics node does this for its own store, in the background. No pull waits for it.
+// Package imagetags finds out which releases clients got when they pulled an image by digest or by a moving tag such as "latest".
+// It asks registries for the digests of release tags, and compares them with the pulled digests. Each analytics node does this
+// for its own store, in the background. No pull waits for it.
 //
 // This package decides what to ask, and in which order. [container.Lookups] limits the rate of the requests.
 package imagetags
@@ -31,9 +32,9 @@ type Pulled struct {
 	Last              time.Time
 }
 
-// Store has the pulls, and keeps the tags that were found.
+// Store provides the recorded pulls, and saves the tags that were found.
 type Store interface {
-	// Unresolved returns the pulls before a time whose digests have no final tag. See [report.IsFinalTag].
+	// Unresolved returns the pulls, up to the given time, of digests that have no final tag. See [report.IsFinalTag].
 	Unresolved(ctx context.Context, before time.Time) ([]Pulled, error)
 
 	// TagsOf returns the tags of a package for which a digest is known.
@@ -49,8 +50,8 @@ type Registries interface {
 }
 
 const (
-	// A platform's manifest counts as the pull until the event of its index arrives, and no tag has that manifest's digest.
-	// So the newest pulls are left out.
+	// Pulls newer than settleTime are ignored. Until the event for the image index arrives, the store counts the request for a
+	// platform's manifest as the pull. No tag points to that manifest's digest, so a search for it would fail.
 	settleTime = 10 * time.Second
 
 	interval = 10 * time.Second // the shortest pause between two turns
@@ -69,7 +70,7 @@ const (
 type Finder struct {
 	Store      Store
 	Registries Registries
-	Package    func(id string) *catalog.Package // nil for a deleted one
+	Package    func(id string) *catalog.Package // returns nil for a deleted package
 	Logger     *slog.Logger
 
 	images map[string]*image // images with unresolved pulls, by package ID
@@ -192,7 +193,8 @@ func (f *Finder) step(ctx context.Context, img *image) error {
 
 // beginSearch lists the tags of an image, and chooses those to ask for.
 func (f *Finder) beginSearch(ctx context.Context, img *image) error {
-	// The owner may have deleted the tags of a withdrawn release, or the whole image. The catalog has their digests.
+	// The owner may have deleted the tags of a withdrawn release, or the whole image. The catalog still records the digests of
+	// withdrawn tags, so use those.
 	var storeErr error
 	for _, w := range img.pkg.Withdrawn {
 		for tag, digest := range w.Digests {

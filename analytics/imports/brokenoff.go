@@ -53,7 +53,7 @@ func (t *responses) add(e *event.Event, sent Response) {
 		return
 	}
 
-	file := maphash.Comparable(hashSeed, [...]string{e.PackageID, sent.Path, e.Version, e.Platform}) // a query may choose the file
+	file := maphash.Comparable(hashSeed, [...]string{e.PackageID, sent.Path, e.Version, e.Platform}) // the query string may select the file
 	size := sentSize{file, sent.Sent}
 	if len(t.sizes) < maxSizes || t.sizes[size] > 0 {
 		t.sizes[size]++
@@ -67,7 +67,8 @@ func (t *responses) brokenOff() map[string]int64 {
 	for size, n := range t.sizes {
 		file := t.files[size.file]
 
-		// Many logs include the headers in the size. And a file may have been replaced, or compressed for some clients.
+		// Allow some tolerance, because many logs include the headers in the size. Also, a size that recurs and isn't tiny is
+		// probably a complete response: the file may have been replaced, or compressed for some clients.
 		isShort := file.largest-size.bytes > max(file.largest/10, 32<<10)
 		isOtherContent := n >= 3 && size.bytes >= file.largest/5
 		if isShort && !isOtherContent {

@@ -23,7 +23,7 @@ func (i *Import) linesBefore(cut bool) int64 {
 	return i.Lines
 }
 
-// earlierSpans builds the spans for the first lines of an import without marks. If again is set, the lines after
+// earlierSpans builds the spans for the first lines of an import without marks. If the parameter "again" is true, the lines after
 // [Import.Settled] are pending, so the run stores them again.
 func (i *Match) earlierSpans(lines int64, again bool) []Span {
 	if !again {
@@ -37,7 +37,7 @@ func (i *Match) earlierSpans(lines int64, again bool) []Span {
 	return spans
 }
 
-// tookOver reports whether i continued the interrupted import other, and finished.
+// tookOver reports whether i finished after taking over the given interrupted import.
 func (i *Match) tookOver(other *Match) bool {
 	finishedLater := i.Status == Done && i.UpdatedAt.After(other.UpdatedAt)
 	sameSeries := i.series() == other.series()

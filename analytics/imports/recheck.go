@@ -18,7 +18,7 @@ type recheck struct {
 	*run
 	followed *Match
 
-	// origin is the import that stored the current line: followed, or one of its bases.
+	// origin is the import that stored the current line: recheck.followed, or one of that import's bases.
 	origin *Match
 
 	batch      []entry

@@ -23,7 +23,7 @@ type related struct {
 	overlap bool
 }
 
-// findRelated sets r.related. It consumes no records. all holds the imports that the run may follow.
+// findRelated sets r.related. It consumes no records. The argument holds the imports that the run may follow.
 func (r *run) findRelated(all knownImports) error {
 	known := maps.Clone(all)
 	maps.Copy(known, r.undone)

@@ -81,8 +81,8 @@ func (r *run) resume() (repeated *Import, err error) {
 	return nil, r.register(all)
 }
 
-// repeat compares the body with same, the finished import with the request's key, and returns that import. If a [recheck] had
-// to store lines again, repeat returns nil and registers the run as the import of these lines.
+// repeat compares the body with the given finished import, which used the request's key, and returns that import. If a [recheck]
+// had to store lines again, repeat returns nil and registers the run as the import of these lines.
 func (r *run) repeat(same *Match, all knownImports) (repeated *Import, err error) {
 	if err := r.followSameKey(same, all); err != nil {
 		return nil, err
@@ -162,8 +162,8 @@ func (r *run) followSameKey(same *Match, all knownImports) error {
 	return r.checkSameEnd(same)
 }
 
-// checkSameEnd returns [ErrOtherBody] unless the body ends where the finished import same ended. The run must
-// already have followed that import.
+// checkSameEnd returns [ErrOtherBody] unless the body ends where the given finished import ended. The run must already have
+// followed that import.
 func (r *run) checkSameEnd(same *Match) error {
 	_, err := r.body.peek(0)
 	if err == nil {
@@ -173,7 +173,7 @@ func (r *run) checkSameEnd(same *Match) error {
 		return err
 	}
 
-	// follow stops without an error at a cut that differs.
+	// [run.follow] returns no error if only the cut (the incomplete last record) differs, so check for that here.
 	stoppedAtCut := same.Marked && r.state.end() < same.Spans[len(same.Spans)-1].Lines
 	if stoppedAtCut {
 		return ErrOtherBody
@@ -364,7 +364,7 @@ func (r *run) awaitInterrupted(i *Match) bool {
 }
 
 // register lists the run as running, and saves its state for the first time. A body that is refused or interrupted earlier,
-// during the comparison, therefore changes no state. before holds the states that the body was compared with.
+// during the comparison, therefore changes no state. The argument holds the states that the body was compared with.
 func (r *run) register(before knownImports) error {
 	// The comparison may have taken long, so look up the imports again: first on other nodes, then on this node under the lock.
 	current := knownImports{}
@@ -413,8 +413,8 @@ func (r *run) announce() error {
 	return nil
 }
 
-// competesWith reports whether i has begun to continue the same lines as this run, after the states in before were read. Both
-// imports would store the following lines, each under its own IDs, so these lines would count twice.
+// competesWith reports whether i has begun to continue the same lines as this run, since this run read the states in the map
+// "before". Both imports would store the following lines, each under its own IDs, so these lines would count twice.
 func (r *run) competesWith(i *Import, before knownImports) bool {
 	was := before[i.ID]
 	if was != nil && !i.UpdatedAt.After(was.UpdatedAt) {
@@ -428,7 +428,7 @@ func (r *run) competesWith(i *Import, before knownImports) bool {
 	}
 
 	// A log has grown, and two clients send it. While this run skipped the old lines, the other import began to store the new
-	// lines. An import that is in before has already been ruled out.
+	// lines. An import that this run knew of when it compared the body has already been ruled out.
 	sameBase := ours.Extends != "" && i.Extends == ours.Extends
 	if sameBase && was == nil {
 		return true

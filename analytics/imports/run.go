@@ -72,8 +72,8 @@ func (r *run) importRest() error {
 const repeatable = "these events count twice if they are sent again, because they have no $unique_id and the import has no key; " +
 	"give `tallygate import` the files instead of a pipe, or add $unique_id"
 
-// importLines stores the events of the next lines, up to line number last or the end of the body. Records in the set stored
-// aren't stored again: they are counted and passed to check, which may be nil.
+// importLines stores the events of the next lines, up to the given last line or the end of the body. Records in the "stored" set
+// aren't stored again: they are counted and passed to the [recheck], which may be nil.
 func (r *run) importLines(series string, last int64, stored bits, check *recheck) error {
 	for n := 0; r.body.last.line < last; n++ {
 		next, err := r.body.peek(0)

@@ -143,7 +143,7 @@ func (r *run) nextRecordsMatch(i *Match, spans []Span) (bool, error) {
 	return true, nil
 }
 
-// matchesMark reports whether this body, up to the record last, matches the body of i up to the end of span s.
+// matchesMark reports whether this body, up to the given record, matches the body of i up to the end of span s.
 func (r *run) matchesMark(i *Match, s Span, last record) bool {
 	return last.line == s.Lines &&
 		tagOf(i.Key, r.body.first) == i.Tag &&

@@ -46,7 +46,7 @@ func (b *bits) add(n int) {
 	(*b)[n/8] |= 1 << (n % 8)
 }
 
-// joined returns the union of b and next as a new set, with the record numbers of next shifted by first.
+// joined returns the union of two sets as a new set. The record numbers in the second set are shifted by the offset "first".
 func (b bits) joined(next bits, first int) bits {
 	b = slices.Clone(b)
 	for n := range 8 * len(next) {
@@ -192,8 +192,8 @@ func (r *run) appendSpan(s Span) {
 	}
 }
 
-// canJoinLast reports whether next may be joined with the last span in own, the spans after the import's base. Joining must not
-// make the head, or a span that may be read again, too long: both are held in memory while they are compared.
+// canJoinLast reports whether a new span may be joined with the last of an import's own spans, which are the spans after its base.
+// Joining must not make the head, or a span that may be read again, too long: both are held in memory while they are compared.
 func canJoinLast(own []Span, next Span) bool {
 	if len(own) == 0 {
 		return false

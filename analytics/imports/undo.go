@@ -12,8 +12,8 @@ import (
 // undoes reports whether an import is among [Request.Undone].
 func (r *Request) undoes(i *Import) bool { return slices.Contains(r.Undone, i.RecordedAs) }
 
-// dropUndone moves undone imports from all to r.undone. It also removes older states of these imports, which a node still holds
-// if the import was repeated on another node.
+// dropUndone moves undone imports from the given map to r.undone. It also removes older states of these imports, which a node
+// still holds if the import was repeated on another node.
 func (r *run) dropUndone(all knownImports) {
 	for id, i := range all {
 		if i.Status != Importing && r.q.undoes(&i.Import) {

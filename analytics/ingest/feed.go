@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// feedLength is the number of events that wait for a slow subscriber before it misses some.
+// feedLength is the number of events buffered for each subscriber. A subscriber whose buffer is full misses further events.
 const feedLength = 256
 
 // Feed sends stored events to subscribers. The zero value is ready to use.
@@ -105,8 +105,8 @@ func (f *Feed) notePull(e *event.Event) (isFirst bool) {
 	return true
 }
 
-// toLatest copies the fields that pages show. The event's strings are parts of a whole batch, which
-// a slow subscriber would keep in memory.
+// toLatest copies the fields that pages show. It clones the strings because they share memory with their whole batch, which a
+// slow subscriber would otherwise keep alive.
 func toLatest(r *store.Row) report.Latest {
 	s := func(v string) string { return strings.Clone(strings.ToValidUTF8(v, "\uFFFD")) }
 	return report.Latest{

@@ -53,7 +53,7 @@ func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, s
 	defer func() {
 		stop()
 		messages.Stop()
-		for range arrived { // ends when the goroutine does
+		for range arrived { // ends when the goroutine above exits
 		}
 	}()
 

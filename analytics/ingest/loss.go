@@ -10,9 +10,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/status"
 )
 
-// Messages can be missing at three places of a stream. At the beginning, the stream starts after the
-// reader's position. In the middle, a message has a higher sequence than expected. At the end, there
-// is no trace in the stream, so its owner lists them as cuts.
+// Messages can be missing at three places of a stream. At the beginning, the stream starts after the reader's position. In the
+// middle, a message has a higher sequence than expected. At the end, there is no trace in the stream, so the node that owns the
+// stream lists the lost ranges as cuts in the stream's history.
 
 // Gap is a range of a stream that was skipped because its messages no longer exist.
 type Gap struct {

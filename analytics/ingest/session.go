@@ -20,7 +20,8 @@ import (
 // errGap ends a session in which messages are missing. The next session checks again.
 var errGap = errors.New("messages are missing")
 
-// errNewIncarnation ends a session that has outlived a start of the spool. The next session reads the history again.
+// errNewIncarnation ends a session if the spool was reopened after the session began. The next session reads the
+// stream's history again.
 var errNewIncarnation = errors.New("the node has opened its spool again")
 
 // Timing of a session.
@@ -163,8 +164,8 @@ func Unread(segments []spool.Segment, first, last uint64, stored map[[16]byte]ui
 	return last + 1 - min(last+1, locate(segments, first, stored).next)
 }
 
-// newest returns the last sequence stored for incarnations that the stream no longer lists, because
-// all their messages were removed.
+// newest returns the highest stored position below the given sequence. Callers use it to find how far the store has read in
+// incarnations that the stream no longer lists, because all their messages were removed.
 func newest(stored map[[16]byte]uint64, before uint64) (last uint64) {
 	for _, sequence := range stored {
 		if sequence < before {

@@ -105,7 +105,8 @@ func (r *Rules) eraseParameter(e *event.Event, owner, name string) {
 	r.keepExclusions(e, &before, owner)
 }
 
-// withPlaceholder appends name={name} to address if the parameter was removed, that is, if address differs from before.
+// withPlaceholder appends name={name} to a URL if the parameter was removed from it, that is, if the URL differs from its
+// original form, "before".
 func withPlaceholder(address, before, name string) string {
 	if address == before {
 		return address
@@ -194,7 +195,7 @@ func (x erasure) clearColumns(e *event.Event, value string) {
 		e.Version = e.Variable(variables.Version)
 	}
 
-	// The page of a stored row may have fewer parameters than its variable.
+	// Ignore the query string, because a stored row's page may have fewer parameters than the variable that it came from.
 	isPage := e.Page == value || x.Column() == variables.Page && withoutQuery(e.Page) == withoutQuery(value)
 	if isPage && filled(variables.Page, e.Referer) {
 		e.Page = e.Variable(variables.Page)

@@ -44,7 +44,7 @@ func (r *Rules) EraseFinal(e *event.Event, owner, recorded string) (stillRecorde
 	return erased.replacedIn(e)
 }
 
-// hasLostValue reports whether a variable that equals value in before was removed or changed in e.
+// hasLostValue reports whether a variable that had the given value in the original event was removed or changed in e.
 func hasLostValue(e, before *event.Event, value string) bool {
 	return slices.ContainsFunc(before.Variables, func(v event.Variable) bool { return v.Value == value && e.Variable(v.Name) != value })
 }

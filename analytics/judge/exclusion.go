@@ -59,7 +59,7 @@ func (r *Rules) exclude(e *event.Event, owner string) {
 	}
 }
 
-// Exclusion is [Rules.exclude] in SQL: it returns the expression for the column exclusion of an owner's stored rows.
+// Exclusion is [Rules.exclude] in SQL: it returns the expression for the "exclusion" column of an owner's stored rows.
 func (r *Rules) Exclusion(owner string, spellings report.Spellings) report.Statement {
 	return r.firstMatch(owner, spellings, event.ByImport, event.ByQuery)
 }

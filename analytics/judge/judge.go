@@ -1,5 +1,5 @@
-// Package judge decides what follows from an event and the catalog: its network's type and company, its sender, a version
-// from a variable, and whether it is excluded. It also erases variables.
+// Package judge applies the catalog's rules to an event, to derive its network's type and company, its sender, a version from a
+// variable, and whether it is excluded. It also erases variables.
 //
 // A judgement depends only on the event as it was recorded and on the present rules, never on earlier rules. So all stores agree,
 // whenever and however often they judge a row. Package store applies the rules to its rows.
@@ -82,8 +82,8 @@ func Concerns(c catalog.Change) bool {
 func (r *Rules) Version() uint64 { return r.version }
 
 // Judge changes an event according to the rules. owner is the event's current owner. Judge returns the original values of the
-// fields that it may replace, as JSON, or "" if it replaced nothing. Pass that result as recorded when the event is judged again,
-// and "" the first time.
+// fields that it may replace, as JSON, or "" if it replaced nothing. Pass that result as the argument "recorded" when the event
+// is judged again, and "" the first time.
 func (r *Rules) Judge(e *event.Event, owner, recorded string) (stillRecorded string) {
 	var facts judged
 	if recorded != "" && json.Unmarshal([]byte(recorded), &facts) == nil {

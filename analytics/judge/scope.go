@@ -20,13 +20,13 @@ type Scope struct {
 	Condition string   `json:"condition,omitempty"`
 	Args      []string `json:"args,omitempty"`
 
-	// OnlyExcludes is true if the rule changes nothing but the column exclusion. [Rules.Exclusion] then decides in SQL.
+	// OnlyExcludes is true if the rule changes nothing but the "exclusion" column. [Rules.Exclusion] then decides in SQL.
 	OnlyExcludes bool `json:"only_excludes,omitempty"`
 
 	// Erases is true if the rule is an erasure, so that the old values must also be removed from the disk.
 	Erases bool `json:"erases,omitempty"`
 
-	// Networks is a digest of the built-in list and of the catalog's entries. Such a scope has no condition:
+	// Networks is a digest of the built-in list of networks and of the catalog's network entries. Such a scope has no condition:
 	// [Rules.Relabels] finds its rows.
 	Networks string `json:"networks,omitempty"`
 }
@@ -35,8 +35,8 @@ func scopeOf(rows report.Statement) Scope {
 	return Scope{Condition: rows.Text, Args: slicesx.Map(rows.Args, func(arg any) string { return fmt.Sprint(arg) })}
 }
 
-// Scopes returns the rules as scopes, in no order. They depend on the names in a store: the exclusions of an owner
-// concern other rows after a transfer.
+// Scopes returns the rules as scopes, in no order. The scopes depend on the store's current names, because an owner's exclusions
+// cover different rows after a package is transferred.
 func (r *Rules) Scopes(names *report.Names) []Scope {
 	scopes := []Scope{
 		{Networks: r.networksDigest()},

@@ -42,7 +42,7 @@ type copySource struct {
 	serve    func(ctx context.Context, w io.Writer) error
 }
 
-// BeginBackup notes which events the stores and streams contain at this moment. own is nil on a node without a store.
+// BeginBackup notes which events the stores and streams contain at this moment. The [CatchUp] is nil on a node without a store.
 func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) *Backup {
 	m.awaitContact(ctx)
 	b := &Backup{nodes: m.opts.Peers.Nodes(), retentions: m.opts.Owner.Retentions()}
@@ -115,7 +115,7 @@ func remoteSource(p Peer, peers Peers, caller Caller) copySource {
 }
 
 // OpenCopy returns a copy of the best store that contains all required events, in the format that analytics nodes send each other. If
-// earlier isn't nil, that backup's events are required too. If no store is complete, the copy's Shortfall describes what is missing.
+// an earlier backup is given, its events are required too. If no store is complete, the copy's Shortfall describes what is missing.
 func (b *Backup) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*Copy, error) {
 	if len(b.sources) == 0 {
 		return nil, ErrNoStore

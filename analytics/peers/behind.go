@@ -92,8 +92,8 @@ func (c *CatchUp) Behind() bool {
 	return awaitsSurvey || c.opts.Manager.behind()
 }
 
-// Incomplete returns the events that the store is known to lack. Unlike [CatchUp.Lacks], it includes
-// those that a stream will provide.
+// Incomplete returns the events that the store is known to lack. Unlike [CatchUp.Lacks], it includes events that are still
+// waiting to be read from a stream.
 func (c *CatchUp) Incomplete() Lack {
 	lack := c.Lacks()
 	for _, s := range c.opts.Manager.Streams() {

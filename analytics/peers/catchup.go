@@ -31,9 +31,10 @@ type CatchUpOptions struct {
 	Logger   *slog.Logger
 }
 
-// CatchUp copies events that this node's store lacks. A node that is new, or was down for longer than streams keep messages, lacks
-// rows that no stream has. It copies the whole database of another analytics node, with rows and positions from the same moment,
-// merges its own store into the copy, and continues reading the streams from there. So a store never loses events by a copy.
+// CatchUp copies events that this node's store lacks. A node that is new, or was down for longer than streams keep messages,
+// lacks rows that no stream has. It copies the whole database of another analytics node, with rows and positions from the same
+// moment, merges its own store into the copy, and continues reading the streams from there. Because of the merge, installing a
+// copy never loses the store's own events.
 type CatchUp struct {
 	opts CatchUpOptions
 	log  *slog.Logger
@@ -129,7 +130,7 @@ func (c *CatchUp) updateStatus(f func(*status.CatchUp)) {
 }
 
 const (
-	unknownFor = 30 * time.Second // how long an unknown node counts as new, and not as removed
+	unknownFor = 30 * time.Second // how long an unknown node is assumed to have just joined, rather than been removed
 	// A reader notices within two heartbeats that its connection is dead, and then reads the stream's history again.
 	unlistedFor = 10 * time.Second // how long an incarnation that a stream doesn't list counts as new, and not as lost
 	awayFor     = 10 * time.Minute // how long the stream of a node that is down is awaited
@@ -290,9 +291,9 @@ func (c *CatchUp) tryCopy(ctx context.Context, from Other, reason string) (copie
 	return true, nil
 }
 
-// needsCopy describes the events that another store contains, and that no stream will deliver to our store. reason is empty if
-// there are no such events. known is false if the answer depends on a stream that can't be read at present. abandoned is
-// [CatchUp.streamAbandoned], and lost is [CatchUp.incarnationLost].
+// needsCopy describes the events that another store contains, and that no stream will deliver to our store. The reason is empty
+// if there are no such events. The second result is false if the answer depends on a stream that can't be read at present. The
+// two callbacks are [CatchUp.streamAbandoned] and [CatchUp.incarnationLost].
 func needsCopy(ours, theirs Coverage, streams []status.Stream, abandoned, lost func(id string) bool) (reason string, known bool) {
 	known = true
 	for _, missing := range ours.missing(theirs) {
@@ -360,7 +361,7 @@ func (c *CatchUp) streamAbandoned(nodes []Peer, node string) bool {
 		return !p.readable() || downTooLong
 	}
 
-	// Another store has events of a node that isn't in our list. That node has either just joined, or was removed.
+	// Another store has events of a node that isn't in our list of peers. That node has either just joined, or was removed.
 	return c.unknownTime(node) > unknownFor
 }
 

@@ -229,7 +229,7 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 		return &Failure{Code: codeCopying, Message: "sending a copy of the database to another node"}
 	}
 
-	before, err := c.Coverage(ctx) // first: gaps that are filled later are still missing from the snapshot
+	before, err := c.Coverage(ctx) // read first: if a gap is filled later, the snapshot may still lack its events
 	if err != nil {
 		return err
 	}

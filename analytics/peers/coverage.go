@@ -48,7 +48,7 @@ func (c Coverage) Contains(other Coverage) bool {
 // IsBehind reports whether a store lacks messages that another one has read.
 func (c Coverage) IsBehind(other Coverage) bool { return len(c.missing(other)) > 0 }
 
-// needsFilesOf reports whether a store lacks month files, and another one doesn't.
+// needsFilesOf reports whether this store lacks month files while the other store has all of its files.
 func (c Coverage) needsFilesOf(other Coverage) bool { return c.Partial && !other.Partial }
 
 // expiryLag is how far apart the last deleted days of two stores may be although their retention is the same.
@@ -99,7 +99,7 @@ func (c Coverage) missing(other Coverage) (list []ingest.Gap) {
 	return list
 }
 
-// holes returns, by node, the gaps of a store and the ranges by which another one is ahead of it.
+// holes returns, by node, this store's gaps and the ranges in which the other store is ahead of this one.
 func (c Coverage) holes(other Coverage) map[string][]ingest.Gap {
 	holes := map[string][]ingest.Gap{}
 	for _, g := range c.Gaps {
@@ -122,7 +122,7 @@ func (c Coverage) holes(other Coverage) map[string][]ingest.Gap {
 	return holes
 }
 
-// commonGaps returns the gaps of a store that is merged from two.
+// commonGaps returns the gaps that remain when two stores are merged.
 func commonGaps(a, b Coverage) (list []ingest.Gap) {
 	others := b.holes(a)
 	for node, holes := range a.holes(b) {
@@ -137,7 +137,7 @@ func commonGaps(a, b Coverage) (list []ingest.Gap) {
 	return joinGaps(list)
 }
 
-// overlap returns the messages that are in both ranges. A range without an incarnation applies to all.
+// overlap returns the messages that are in both ranges. A range without an incarnation applies to all incarnations.
 func overlap(a, b ingest.Gap) (_ ingest.Gap, ok bool) {
 	both := ingest.Gap{
 		Node:        a.Node,

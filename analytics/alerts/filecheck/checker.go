@@ -1,15 +1,15 @@
 // Package filecheck finds files that clients are redirected to but that don't exist. The gateway answers with the redirect and
 // never learns whether the download worked.
 //
-// The leader requests the files that several clients downloaded lately from their origins. It records failures, and their end, as
-// events. So every node can show them, and the next leader continues from there.
+// The leader finds the files that several clients downloaded recently, and requests each from its origin. It records failures and
+// recoveries as events, so that every node can show them and the next leader can pick up where this one stopped.
 //
 // A false alarm is worse than a late one. Only two things count as failures: a repeated 404 or 410, and a long silence from an
 // origin that used to respond. The checks know nothing of a client's request but its path: files whose URL also depends on query
 // parameters are left out.
 //
-// It also finds origins that currently refuse such files, for example because a quota is exceeded, so that clients are sent to the
-// next one.
+// The package also finds origins that currently refuse to serve these files, for example because a quota is exceeded, so that
+// clients are sent to the next origin.
 package filecheck
 
 import (
@@ -61,7 +61,7 @@ const (
 
 	checkInterval   = time.Hour       // between checks of a file that exists
 	confirmInterval = time.Minute     // between the first 404 and the second check
-	recheckInterval = 5 * time.Minute // of a missing file, and of an origin that doesn't answer
+	recheckInterval = 5 * time.Minute // between checks of a missing file, or of an origin that doesn't answer
 	recordInterval  = 6 * time.Hour   // between records of a lasting failure; must be shorter than the period that pages read
 	settled         = 5 * time.Minute // time for a recorded event to appear in reports
 
@@ -85,7 +85,7 @@ type file struct {
 	report.Redirect
 	target
 	next    time.Time // when the next check is due
-	missing time.Time // first 404 in a row, or zero
+	missing time.Time // time of the first of the consecutive 404s or 410s, or zero
 	existed bool      // an earlier check found the file
 
 	status   int       // recorded failure, or zero
@@ -97,7 +97,7 @@ type target struct {
 	location string // URL; empty if unknown
 	host     string
 	failover bool // the route has other origins, which are used while this one is down
-	anything bool // the route matches any path, so clients may have made it up
+	anything bool // the route matches any path, so clients may ask for files that never existed
 }
 
 // host is an origin.

@@ -22,13 +22,13 @@ const (
 	singleInterval = 10 * time.Minute // the same without a failover, where the result only affects messages
 	hostInterval   = 10 * time.Second // between requests to one host, whatever the number of packages
 	confirmPause   = 2 * time.Second  // after an error
-	errorsToRefuse = 3                // consecutive errors, on up to as many files, that count as a refusal
+	errorsToRefuse = 3                // this many consecutive errors, on different files if possible, count as a refusal
 
-	firstPause   = 30 * time.Second // while an origin refuses; doubles up to originInterval
+	firstPause   = 30 * time.Second // first pause between checks of a refusing origin; doubles up to originInterval
 	longestPause = 10 * time.Minute // upper limit of the pause while a quota is exceeded
 	longestWait  = time.Hour        // longest wait that an origin can ask for
 	stable       = 10 * time.Minute // once an origin has served for this long, the next pause is short again
-	confirmTime  = time.Minute      // for errorsToRefuse errors
+	confirmTime  = time.Minute      // how long after an error further files are tried in order to confirm it
 
 	originsAtOnce = 16
 )
@@ -40,7 +40,7 @@ type fileSet struct {
 	files     []string   // URLs, most downloaded first, at most errorsToRefuse
 	others    [][]string // for each file, its URLs at the origins that clients get instead of this one
 	failover  bool       // the route has other origins
-	mirror    bool       // for certain clients only
+	mirror    bool       // the origin is a mirror, which only certain clients are sent to
 
 	next    time.Time
 	running bool
@@ -53,7 +53,7 @@ type fileSet struct {
 	refusal *origin.Refusal
 }
 
-// replaceable reports whether another origin may have a file that this one lacks.
+// replaceable reports whether another origin may have a file that s.origin lacks.
 func (s *fileSet) replaceable() bool {
 	return slices.ContainsFunc(s.others, func(urls []string) bool { return len(urls) > 0 })
 }
@@ -152,8 +152,7 @@ func (o *origins) run(ctx context.Context) {
 	}
 }
 
-// due returns the file set to request a file from, or nil. An error is confirmed without regard to
-// hostInterval.
+// due returns the file set to request a file from, or nil. Requests that confirm an error don't wait for hostInterval.
 func (o *origins) due(now time.Time) (due *fileSet) {
 	for _, s := range o.fileSets {
 		confirms := s.errors > 0 && s.refusal == nil
@@ -208,7 +207,7 @@ func (o *origins) answered(r requested, now time.Time) (changed bool) {
 		s.next = now.Add(max(s.pause, firstPause))
 		return false
 	}
-	// An origin may get new files late, or lose them. Meanwhile, its clients can use the others.
+	// An origin may receive new files late, or lose files. Treat that as a refusal, so that clients use the other origins.
 	missing := r.lacking || s.refusal != nil && s.refusal.Status == a.Status && a.Missing()
 	if !missing && !a.Refused() {
 		return o.served(s, &a, now)
@@ -234,7 +233,7 @@ func (o *origins) answered(r requested, now time.Time) (changed bool) {
 	s.next = now.Add(max(s.pause, min(a.Wait, longestWait)))
 	path := r.url
 	if u, err := url.Parse(r.url); err == nil {
-		path = u.EscapedPath() // without the query, which may have a key
+		path = u.EscapedPath() // without the query, which may contain a secret key
 	}
 	if s.refusal == nil {
 		o.logger.Warn("origin refuses files", "origin", s.origin, "package", o.name(s.packageID), "answer", a.Describe(path), "retry_in", s.next.Sub(now))
@@ -280,7 +279,7 @@ func (o *origins) served(s *fileSet, a *origin.Answer, now time.Time) (changed b
 	return false
 }
 
-// share updates the results of this node, which the others copy.
+// share publishes the current refusals in this node's origin pool, from which the other nodes copy them.
 func (o *origins) share() {
 	checks := origin.FileChecks{Changed: time.Now().UTC()}
 	for _, s := range o.fileSets {

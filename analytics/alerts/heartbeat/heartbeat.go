@@ -44,9 +44,9 @@ type Sender struct {
 
 // failure describes the failed requests since the last one that the monitor accepted.
 type failure struct {
-	length time.Duration // without the time in which heartbeats were withheld
-	reason string        // of the last request
-	last   time.Time     // of that request; zero if a heartbeat was withheld after it
+	length time.Duration // how long requests have failed, excluding time when heartbeats were withheld
+	reason string        // why the last request failed
+	last   time.Time     // time of the last request; zero if a heartbeat was withheld after it
 }
 
 // extend adds a failed request.

@@ -88,10 +88,11 @@ var (
 	unknownCheck = regexp.MustCompile(`^OK \(not found\)`)       // healthchecks.io
 	rateLimited  = regexp.MustCompile(`^OK \(rate[ -]limited\)`) // healthchecks.io
 
-	// Uptime Kuma says this of an unknown or paused monitor. The status depends on its version. The second form is Cronly's.
+	// Uptime Kuma answers "ok": false for an unknown or paused monitor, with an HTTP status that depends on its version. Cronly
+	// answers "status": "error".
 	notOK = regexp.MustCompile(`^\s*\{[^{]*("ok"\s*:\s*false|"status"\s*:\s*"error")`)
 
-	// Uptime Kuma serves its dashboard at unknown paths, and shows the URLs of badges, too.
+	// Uptime Kuma serves its HTML dashboard at unknown paths. An operator may also have copied the URL of an SVG badge.
 	webPage = regexp.MustCompile(`(?i)^\s*<(!doctype html|html|svg)`)
 )
 

@@ -1,6 +1,6 @@
-// Package important finds the changes in the audit log that decide what an owner's users install, or who may decide that.
-// It compares each command with the state before it, so it also finds a change that was undone at once. Package notify
-// sends the messages.
+// Package important searches the audit log for changes that affect what an owner's users install, or who has the right to control
+// that. It compares each command with the catalog's state before the command, so it even finds changes that were undone
+// immediately. Package notify sends the messages.
 package important
 
 import (
@@ -17,7 +17,7 @@ type Change struct {
 	PackageID      string // empty if it concerns the whole owner
 
 	What  string // a sentence
-	By    string // the person, with the token or the inviter
+	By    string // who made the change, including the token used or the inviter, if any
 	Actor catalog.Actor
 	Time  time.Time
 
@@ -34,8 +34,8 @@ func (c *Change) Concerns(userID string) bool {
 	return c.Roles[userID].Includes(catalog.RoleAdmin) && !isOwnChange
 }
 
-// After returns the important changes after an entry of the audit log, oldest first. examined is false if
-// no entry needed a closer look, so that asking again from the same entry costs little.
+// After returns the important changes after the audit entry with the given number, oldest first. examined is false if no entry
+// needed a closer look. The caller then needn't save its position in the log, because repeating the call is cheap.
 func After(view *catalog.View, number uint64) (changes []*Change, examined bool) {
 	commands := commandsAfter(view, number)
 
@@ -51,7 +51,8 @@ func After(view *catalog.View, number uint64) (changes []*Change, examined bool)
 	return slices.DeleteFunc(changes, func(c *Change) bool { return c.What == "" || !isPerson(c.Actor) }), len(commands) > 0
 }
 
-// commandsAfter returns the entries of each command, beginning with the first one that may have an important change.
+// commandsAfter returns the audit entries after the given number, grouped by command. It starts at the first command that may
+// contain an important change.
 func commandsAfter(view *catalog.View, number uint64) (commands [][]*catalog.AuditEntry) {
 	var first uint64
 	for e := range view.AuditAfter(number) {
@@ -81,13 +82,13 @@ func commandsAfter(view *catalog.View, number uint64) (commands [][]*catalog.Aud
 // isPerson reports whether an actor is a user or a user's token, and not a node or its socket.
 func isPerson(a catalog.Actor) bool { return a.Kind == "user" || a.Kind == "token" }
 
-// undo takes one command back, and returns its changes.
+// undo reverts the audit entries of one command in s, and returns the command's potentially important changes.
 func (s *state) undo(entries []*catalog.AuditEntry) (changes []*Change) {
 	for _, e := range entries {
 		s.undoName(e)
 	}
 
-	// Packages come before permissions, whose texts need the name of a deleted package.
+	// Revert packages before permissions, because the description of a permission may need the name of a deleted package.
 	for _, e := range entries {
 		if isSource(e) {
 			changes = append(changes, s.undoSource(e)...)

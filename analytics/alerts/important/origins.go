@@ -43,8 +43,8 @@ func originsOf(p *catalog.Package) map[string]int {
 // urlParts captures the host and the path of a URL or a URL template. Browsers treat a backslash as a slash.
 var urlParts = regexp.MustCompile(`^(?:[^/]*//)?(?:[^/\\?#]*@)?([^/\\?#]*)([^?#]*)`)
 
-// repositories match a host and a path at a forge or a registry. Their groups have the host and the repository. The first one that
-// matches decides. NAME stands for one segment of the path.
+// repositories match a host and a path at a forge or a registry. The capture groups, joined, yield the host and the repository.
+// The first pattern that matches is used. NAME stands for one segment of the path.
 var repositories = slicesx.Map([]string{
 	// Public forges.
 	`(api\.github\.com/repos/NAME/NAME)`,
@@ -67,7 +67,8 @@ var repositories = slicesx.Map([]string{
 	return regexp.MustCompile("^" + strings.ReplaceAll(pattern, "NAME", "[^/]+"))
 })
 
-// fromVersion matches a path from its first folder that is a version. No repository lies below that.
+// fromVersion matches the rest of a path, starting at the first folder named like a version. That part never belongs to a
+// repository's name.
 var fromVersion = regexp.MustCompile(`/v?[0-9]+\.[0-9].*`)
 
 // originOfURL returns the origin of a URL or its template, without credentials, versions and names of files.

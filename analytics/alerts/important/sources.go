@@ -13,14 +13,14 @@ import (
 // source is a package or a collection: something that leads users to origins. It is zero if it doesn't exist.
 type source struct {
 	ownerID string
-	name    string         // of a collection: its pattern
+	name    string         // a package's name, or a collection's pattern
 	origins map[string]int // how often the settings name each origin
 
 	registry string     // of a collection
 	website  websiteUse // of a package
 }
 
-// allOrigins returns the origins, sorted, with the website if users install from there.
+// allOrigins returns the sorted origins. They include the package's website if users install from it.
 func (s source) allOrigins() []string {
 	all := slices.Collect(maps.Keys(s.origins))
 	if origin := s.website.origin(); origin != "" {
@@ -104,7 +104,7 @@ func (s *state) undoSource(e *catalog.AuditEntry) (changes []*Change) {
 	return changes
 }
 
-// sourceBefore returns what a source was before an entry.
+// sourceBefore returns the state of a source before the change that e records.
 func sourceBefore(e *catalog.AuditEntry, after source, ownerID string) source {
 	if e.Action() == "create" {
 		return source{}
@@ -114,7 +114,8 @@ func sourceBefore(e *catalog.AuditEntry, after source, ownerID string) source {
 		return newCollection(ownerID, cmp.Or(was.Registry, after.registry), cmp.Or(was.Pattern, after.name))
 	}
 
-	// The entry has only the routes and mirrors that changed, and the others may name the same origins.
+	// The audit entry lists only the routes and mirrors that changed. Unchanged ones may name the same origins, so adjust each
+	// origin's count instead of removing the origin.
 	was, is := decode[catalog.Package](e.Before), decode[catalog.Package](e.After)
 	origins, added := originsOf(&was), originsOf(&is)
 	for origin, n := range after.origins {
@@ -125,7 +126,8 @@ func sourceBefore(e *catalog.AuditEntry, after source, ownerID string) source {
 	return source{ownerID: ownerID, name: cmp.Or(was.Name, after.name), origins: origins, website: after.website.before(&was, &is)}
 }
 
-// describeNewOrigins gives a text to each change that brings its owner a new origin. The state must be the one before all changes.
+// describeNewOrigins sets What for each change that adds an origin that the owner wasn't using yet. All the changes must already
+// have been reverted in s.
 func (s *state) describeNewOrigins(changes []*Change) {
 	usedBy := map[string]map[string]bool{}
 	for _, c := range changes {
@@ -176,7 +178,7 @@ func (s *state) originsOfOwner(ownerID string) map[string]bool {
 	return origins
 }
 
-// maxNamed is the number of origins in a sentence.
+// maxNamed is the maximum number of origins that one sentence names.
 const maxNamed = 5
 
 func enumerate(origins []string) string {

@@ -6,9 +6,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// state is the catalog at an earlier time, as far as important changes need it. An entry of the audit log has only the
-// fields that changed, so the state begins as a view, and entries are taken back from the newest to the oldest.
-// The maps have what may differ from the view.
+// state reconstructs the catalog at an earlier time, limited to the parts needed to find important changes. An audit entry
+// contains only the fields that changed, so the state starts from the current view, and entries are reverted from newest to
+// oldest. Values in the maps override the view.
 type state struct {
 	view *catalog.View
 
@@ -68,8 +68,8 @@ func (s *state) nameOf(id string) string {
 	return ""
 }
 
-// decode returns the fields in Before or After of an entry.
+// decode parses the JSON in an audit entry's Before or After field.
 func decode[T any](fields string) (object T) {
-	_ = json.Unmarshal([]byte(fields), &object) // the catalog has written them; they are empty if there was no object
+	_ = json.Unmarshal([]byte(fields), &object) // the catalog wrote this JSON, so it is valid, or empty if there was no object
 	return object
 }

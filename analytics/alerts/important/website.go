@@ -9,7 +9,7 @@ import (
 // installers and repositories use the website's releases. See [releases.Products].
 type websiteUse struct {
 	url           string
-	installers    int // the installer and the repositories
+	installers    int // number of installers and package repositories
 	releaseRoutes int
 }
 

@@ -14,8 +14,8 @@ import (
 // maxChangesText is the length in bytes at which a message stops listing changes and only counts the rest. Chats truncate long texts.
 const maxChangesText = 3000
 
-// announceChanges adds messages about the important changes in a view to their recipients. The same command
-// moves the position in the audit log, so a change of leader neither loses nor repeats one.
+// announceChanges queues messages about new important changes for their recipients. The same catalog command saves how far the
+// audit log has been read, so a change of leader neither loses nor repeats a message.
 func (s *Service) announceChanges(ctx context.Context, term uint64, view *catalog.View) error {
 	var recipients []*Subscription
 
@@ -44,7 +44,8 @@ func (s *Service) announceChanges(ctx context.Context, term uint64, view *catalo
 	return s.storeAnnounced(ctx, term, record, newest, recipients)
 }
 
-// dropPendingChanges removes the messages about changes that a backup has brought back, and returns their subscriptions.
+// dropPendingChanges removes pending messages about important changes, which a restored backup may contain. It returns the
+// subscriptions that it modified.
 func (s *Service) dropPendingChanges() (changed []*Subscription) {
 	isAboutChanges := func(m Message) bool { return m.Kind == kindImportantChange }
 	for _, sub := range s.list("") {
@@ -56,7 +57,7 @@ func (s *Service) dropPendingChanges() (changed []*Subscription) {
 	return changed
 }
 
-// addPendingChanges gives each recipient one message for each owner, and returns the subscriptions that have got one.
+// addPendingChanges queues one message per recipient and owner, and returns the subscriptions that received a message.
 func (s *Service) addPendingChanges(view *catalog.View, changes []*important.Change) (recipients []*Subscription) {
 	// A user may have several subscriptions with the same address. The first one carries the message.
 	type destination struct{ ownerID, userID, address string }

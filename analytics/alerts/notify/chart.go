@@ -31,12 +31,12 @@ var summaryMail = template.Must(template.New("").Parse(`<!doctype html>
 type summaryData struct {
 	Title, Text, Measure string
 	Problems             []string
-	Tables               [][]string // the further paragraphs, by line
+	Tables               [][]string // the paragraphs after the first, each split into lines
 	Details, Unsubscribe string     // URLs
 
 	Bars       []bar
 	Width, Gap int    // of a bar, in pixels
-	Highest    string // the highest day of a month, whose bars have no labels
+	Highest    string // the busiest day and its count; set only for a month, whose bars have no labels
 }
 
 type bar struct {

@@ -8,14 +8,14 @@ import (
 	"unicode/utf16"
 )
 
-// Titles and texts contain what users have written, such as the reason of a withdrawal. Chats must show that as it is:
-// as markup, characters would vanish, and words could become a link that hides its address.
+// Titles and texts contain user input, such as the reason for a withdrawal. Chat services must show it literally. If they parsed
+// it as markup, characters would vanish, and words could become a link that hides its address.
 
 // object is an object in JSON.
 type object = map[string]any
 
-// urlEnd matches a character that may end a URL, and urlChar any character of a URL. Both leave out the scripts of languages that
-// put no space after a URL.
+// urlEnd matches a character that may end a URL, and urlChar any character of a URL. Both exclude writing systems such as
+// Chinese, in which text follows a URL without a space.
 const (
 	urlEnd  = `[\p{Latin}\p{Cyrillic}\p{Greek}0-9_/=-]`
 	urlChar = `(?:` + urlEnd + `|[.~:?#@!$&+,;%])`
@@ -45,9 +45,9 @@ func spans(text string) iter.Seq2[string, bool] {
 	}
 }
 
-// slackBody returns a message for Slack. Its markup can't be escaped, but rich text has none. The field "text" is for
-// notifications, and for chats that take Slack's webhooks but ignore blocks.
-// See https://docs.slack.dev/reference/block-kit/blocks/rich-text-block.
+// slackBody returns a message for Slack. Slack's markup can't be escaped, so the message uses a rich text block, which is shown
+// literally. The field "text" is for notifications, and for chats that take Slack's webhooks but ignore blocks. See
+// https://docs.slack.dev/reference/block-kit/blocks/rich-text-block.
 func slackBody(m Message, details, unsubscribe string) object {
 	elements := []object{{"type": "text", "text": m.Title + "\n", "style": object{"bold": true}}}
 	for span, isURL := range spans(m.Text) {
@@ -73,11 +73,11 @@ func slackBody(m Message, details, unsubscribe string) object {
 	}
 }
 
-// slackLimit is how many characters a section may have. The link to a segment with many filters has more.
+// slackLimit is the maximum number of characters in a Slack section block. A link to a segment with many filters can exceed it.
 const slackLimit = 3000
 
-// teamsBody returns a message for a flow that posts the adaptive card of a webhook request. A TextRun has no Markdown,
-// unlike a TextBlock, whose escapes differ between the apps of Teams.
+// teamsBody returns an Adaptive Card for a Teams workflow that is triggered by a webhook. It uses TextRun elements, which are
+// shown literally. A TextBlock would parse Markdown, and the Teams apps differ in how that is escaped.
 func teamsBody(m Message, details, unsubscribe string) object {
 	body := []object{teamsLine(m.Title, object{"weight": "Bolder", "size": "Medium"})}
 	for line := range strings.SplitSeq(m.Text, "\n") {
@@ -125,8 +125,8 @@ func discordBody(m Message, details, unsubscribe string) object {
 // discordLimit is how many characters a message may have.
 const discordLimit = 2000
 
-// discordText returns a message within the limit, with its links. Only the text is shortened, except for very
-// long titles and the link to a segment with many filters.
+// discordText returns a message's title, text and links in at most discordLimit characters. Usually only the text is shortened. A
+// very long title is shortened too, and a very long Details link, as for a segment with many filters, is dropped.
 func discordText(m Message, details, unsubscribe string) string {
 	title := "**" + shorten(escapeDiscord(m.Title), discordLimit/4) + "**\n"
 	links := "\n[Details](<" + details + ">) · [Unsubscribe](<" + unsubscribe + ">)"
@@ -145,8 +145,8 @@ var (
 	discordLineMarkup = regexp.MustCompile(`(?m)^( *)([>#-])|^( *[0-9]+)(\. )`)
 )
 
-// escapeDiscord returns a text that Discord shows as it is. A backslash would break a URL, so those are put in angle
-// brackets, which also keeps Discord from showing a preview of their pages.
+// escapeDiscord escapes text so that Discord shows it literally. A backslash would break a URL, so URLs are put in angle brackets
+// instead, which also turns off link previews.
 func escapeDiscord(text string) string {
 	var escaped strings.Builder
 	for span, isURL := range spans(text) {
@@ -159,7 +159,7 @@ func escapeDiscord(text string) string {
 	return discordLineMarkup.ReplaceAllString(escaped.String(), `${1}${3}\${2}${4}`)
 }
 
-// characters returns the length of a text in UTF-16, which is never less than what chats count.
+// characters returns the length of text in UTF-16 code units. No chat service counts more characters than that.
 func characters(text string) int { return len(utf16.Encode([]rune(text))) }
 
 // shorten returns a text with at most limit characters.

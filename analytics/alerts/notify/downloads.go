@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
-// Unusual has the downloads of a day with many more or fewer than usual.
+// Unusual describes a day with far more or far fewer downloads than usual.
 type Unusual struct {
 	Day     string  `json:"day"` // as 2026-12-14
 	Measure string  `json:"measure"`
@@ -29,8 +29,8 @@ type Moved struct {
 	Previous int64  `json:"previous"` // a week before
 }
 
-// Limits of usual downloads. Small numbers vary by chance, and a growing package isn't unusual. Together, minDifference
-// and minTimes are stricter than the limit of [trend.Chance].
+// Thresholds for reporting a day's downloads as unusual. Small numbers vary by chance, and a growing package isn't unusual.
+// Together, minDifference and minTimes are stricter than the limit of [trend.Chance].
 const (
 	comparedWeeks  = 8
 	minWeeks       = 4  // weeks of history that a new package needs
@@ -98,7 +98,7 @@ func (s *Service) checkDownloads(ctx context.Context, sub *Subscription, about s
 		messages = append(messages, s.unusual(about, yesterday, &Unusual{Count: n, Usual: median, Moved: moved}))
 	}
 
-	// Each unusual day starts the quiet time again, with or without a message.
+	// Each unusual day restarts the unusualQuiet period, whether or not a message is sent.
 	if sub.Unusual == nil {
 		sub.Unusual = make(map[string]time.Time)
 	}

@@ -25,11 +25,10 @@ const (
 	// workingFor is how long an origin must work again before a message is sent.
 	workingFor = 10 * time.Minute
 
-	// failureQuiet is the shortest time between two failures of the same origin or domain that
-	// messages are sent about.
+	// failureQuiet is the minimum time between two failure messages about the same origin or domain.
 	failureQuiet = time.Hour
 
-	// unusualQuiet is how long downloads must be as usual before the next message that they aren't.
+	// unusualQuiet is how long after an unusual day further deviations in the same direction cause no message.
 	unusualQuiet = 7 * day
 
 	// lateEvents is how long messages about past days wait for events that nodes haven't shared yet.
@@ -51,8 +50,8 @@ const (
 type progress struct {
 	nextAttempt time.Time // if the recipient didn't accept a message
 	pause       time.Duration
-	mailer      *mailer // of the last attempt to send e-mail, or nil
-	isWaiting   bool    // it has been logged that messages are waiting for the heartbeat
+	mailer      *mailer // the mailer used in the last attempt to send e-mail, or nil
+	isWaiting   bool    // the log already says that messages are held until the heartbeat is resumed
 
 	workingSince map[string]time.Time // when each failure ended, by its key in Subscription.Failing
 	firstSeen    map[string]time.Time // when each cluster problem was first seen, by Failure.Key
@@ -104,7 +103,7 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 	}
 
 	subscriptions := s.list("")
-	s.watchUsable(subscriptions) // a test may have arrived since the last round
+	s.watchUsable(subscriptions) // a test message may have been delivered since the last round
 
 	known := make(map[string]bool, len(subscriptions))
 	origins := sync.OnceValues(func() (FailuresOf, error) { return s.opts.Failures(ctx) })
@@ -230,8 +229,7 @@ func (s *Service) followCatalog(ctx context.Context, term uint64, sub *Subscript
 	}
 
 	if view.IsDisabled(sub.UserID) {
-		// The subscription stays for when the user is enabled again. Messages from before are
-		// outdated then.
+		// Keep the subscription in case the user is enabled again, but drop its pending messages, which would be outdated by then.
 		if len(sub.Pending) > 0 {
 			sub.Pending = nil
 			s.store(ctx, term, sub)
@@ -242,7 +240,7 @@ func (s *Service) followCatalog(ctx context.Context, term uint64, sub *Subscript
 	return sub.Confirmed
 }
 
-// store saves a subscription. It returns false if that failed, or the user changed it.
+// store saves a subscription. It returns false if saving failed, or if the user has changed the subscription in the meantime.
 func (s *Service) store(ctx context.Context, term uint64, sub *Subscription) bool {
 	cmd, err := s.save(sub)
 	if err != nil {
@@ -265,7 +263,8 @@ func (s *Service) proposeAsLeader(ctx context.Context, term uint64, sub *Subscri
 	return true
 }
 
-// currentFailures returns what fails now. origins reads the failures of all packages once in a round.
+// currentFailures returns the ongoing failures of a kind. The origins function reads the origin failures of all packages, and
+// caches them for the round.
 func (s *Service) currentFailures(ctx context.Context, kind Kind, about subject, origins func() (FailuresOf, error)) ([]Failure, error) {
 	switch kind {
 	case DomainFailure:
@@ -283,7 +282,8 @@ func (s *Service) currentFailures(ctx context.Context, kind Kind, about subject,
 
 // collect adds the messages that are due, and reports whether the subscription has changed.
 func (s *Service) collect(ctx context.Context, sub *Subscription, about subject, origins func() (FailuresOf, error), p *progress) (changed bool) {
-	// Problems wait until messages are resumed, because that ends some of them, such as the pause itself.
+	// Don't collect problems while messages are paused. Resuming resolves some problems, such as the pause itself, so their
+	// messages would be outdated on arrival.
 	isPaused := s.opts.Paused() || sub.Channel == Email && s.mailIsPaused()
 
 	for _, kind := range []Kind{OriginFailure, DomainFailure, ClusterProblem} {
@@ -355,7 +355,8 @@ func (s *Service) collectPeriodic(ctx context.Context, sub *Subscription, about 
 
 func one(m Message, err error) ([]Message, error) { return []Message{m}, err }
 
-// keyPrefixes begin the keys in Subscription.Failing, because an origin may have the name of a domain.
+// keyPrefixes holds each kind's prefix for keys in Subscription.Failing. The prefixes distinguish an origin from a
+// domain with the same name.
 var keyPrefixes = map[Kind]string{OriginFailure: "", DomainFailure: "domain ", ClusterProblem: "cluster "}
 
 // prefixOf returns the entry of keyPrefixes that a key begins with. It relies on an origin's host containing no space.
@@ -389,8 +390,9 @@ func (s *Service) collectFailures(sub *Subscription, kind Kind, about subject, l
 	return changed
 }
 
-// collectRecoveries adds a message for each reported failure of a kind that hasn't been in list for workingFor. It forgets
-// the failure when failureQuiet is over, too. It reports whether the subscription has changed.
+// collectRecoveries adds a recovery message for each reported failure of a kind that has been absent from the given current
+// failures for the duration workingFor. It forgets a recovered failure once failureQuiet has passed since the failure's message.
+// It reports whether the subscription has changed.
 func (s *Service) collectRecoveries(sub *Subscription, kind Kind, about subject, list []Failure, workingSince map[string]time.Time) (changed bool) {
 	now := s.opts.Now().UTC()
 	prefix := keyPrefixes[kind]
@@ -430,9 +432,9 @@ func (s *Service) collectRecoveries(sub *Subscription, kind Kind, about subject,
 // deliver sends the pending messages of a subscription in order.
 func (s *Service) deliver(ctx context.Context, term uint64, sub *Subscription, p *progress) {
 	for len(sub.Pending) > 0 && ctx.Err() == nil {
-		// Earlier messages may have taken minutes.
+		// Check the user's access again, because sending the earlier messages may have taken minutes.
 		if !sub.mayGet(s.opts.View(), sub.Pending[0]) {
-			return // the next round removes them
+			return // the next round removes the messages that may no longer be sent
 		}
 
 		m := sub.Pending[0]

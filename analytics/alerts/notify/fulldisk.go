@@ -16,7 +16,7 @@ type DiskWatch struct {
 
 	since    time.Time            // when the disk was first seen full; zero if it isn't full
 	attempts map[string]*progress // by the ID of the subscription
-	unsent   map[string]Message   // likewise; a repeated message keeps its ID
+	unsent   map[string]Message   // by subscription ID; kept so that a retry uses the same message ID
 }
 
 // WatchDisk returns a DiskWatch. find must return nil unless the disk is full, and a Silent failure while a leader can report the

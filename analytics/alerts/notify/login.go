@@ -31,7 +31,7 @@ type login struct {
 
 	tried      []string
 	hasUntried bool  // the server offers methods that weren't tried
-	err        error // of the first method
+	err        error // the error from the first method that was tried
 	smtp.Auth
 }
 
@@ -110,10 +110,10 @@ func (l *login) record(err error) error {
 	return l.err
 }
 
-// takeRetry reports whether the last attempt was refused and another method is left. It does so once for each attempt.
+// takeRetry reports whether the last attempt was refused and another method is left. It returns true at most once per attempt.
 func (l *login) takeRetry() bool {
 	retry := l.hasUntried
-	l.hasUntried = false // set by the next attempt, if it gets so far
+	l.hasUntried = false // the next attempt sets it again if it reaches the login step
 	return retry
 }
 
@@ -137,7 +137,7 @@ var remedies = []struct {
 	{regexp.MustCompile(`(?i)fully.qualified|helo`), "give this machine a full host name, or set --admin-url"},
 }
 
-// quoted matches addresses and host names in responses. They may contain any word.
+// quoted matches addresses and host names in responses. They are removed before matching remedies, because they may contain any word.
 var quoted = regexp.MustCompile(`<[^>]*>`)
 
 // explain adds the remedy to an error of the mail server.
@@ -201,7 +201,7 @@ func (c *mailer) explain(err error) error {
 // remedy returns what to do about a response of the mail server, or "".
 func (c *mailer) remedy(response string, temporary, atLogin bool) string {
 	for _, r := range remedies {
-		// Servers refuse tokens with the same words as passwords.
+		// Servers refuse tokens with the same words as passwords, so don't advise OAuth if it is already in use.
 		isAlreadyDone := c.tokens != nil && strings.Contains(r.remedy, "--smtp-oauth-token-url")
 		if r.response.MatchString(response) && !isAlreadyDone {
 			return r.remedy

@@ -36,8 +36,8 @@ type Mail struct {
 	Password string
 	From     *mail.Address
 
-	// With a token URL, the user signs in with an access token (XOAUTH2) instead of a password. Without
-	// a refresh token, the application itself gets it (RFC 6749, section 4.4).
+	// With a token URL, the user signs in with an access token (XOAUTH2) instead of a password. Without a refresh token, the
+	// access token is obtained with the client credentials grant (RFC 6749, section 4.4).
 	TokenURL, ClientID, ClientSecret, RefreshToken string
 }
 
@@ -71,8 +71,8 @@ func (m *Mail) tokenSource() oauth2.TokenSource {
 		return config.TokenSource(ctx, &oauth2.Token{RefreshToken: m.RefreshToken})
 	}
 
-	// Only Microsoft lets applications send mail in this way, and it needs the scope. For other providers, the scope can be part
-	// of the URL.
+	// Only Microsoft allows sending mail with client credentials, so default to the scope that it requires. For other providers,
+	// the scope can be part of the URL.
 	config := &clientcredentials.Config{ClientID: m.ClientID, ClientSecret: m.ClientSecret, TokenURL: m.TokenURL}
 	u, err := url.Parse(m.TokenURL)
 	hasScope := err == nil && u.Query().Has("scope")
@@ -82,8 +82,8 @@ func (m *Mail) tokenSource() oauth2.TokenSource {
 	return config.TokenSource(ctx)
 }
 
-// send delivers a message to the mail server. With a password, the connection must be encrypted, except
-// on this machine.
+// send delivers a message to the mail server. With a password, the connection must be encrypted, unless the server
+// runs on this machine.
 func (c *mailer) send(ctx context.Context, sub *Subscription, m Message, details, unsubscribe string) error {
 	to := asciiDomain(sub.Address)
 	msg, err := c.message(to, m, details, unsubscribe)
@@ -101,7 +101,7 @@ func (c *mailer) send(ctx context.Context, sub *Subscription, m Message, details
 		login.token = token.AccessToken
 	}
 
-	// Servers offer methods that don't work for each password, so the next one is tried.
+	// A server may offer login methods that don't work for every password, so try the next method after a refusal.
 	for {
 		err := c.deliver(ctx, msg, to, login)
 		retry := login.takeRetry()
@@ -112,7 +112,7 @@ func (c *mailer) send(ctx context.Context, sub *Subscription, m Message, details
 	}
 }
 
-// asciiDomain returns an address as servers without SMTPUTF8 accept it, unless the name before the @ isn't ASCII either.
+// asciiDomain converts an address's domain to Punycode, for servers without SMTPUTF8. It leaves the part before the @ unchanged.
 func asciiDomain(address string) string {
 	name, domain, _ := strings.Cut(address, "@")
 	ascii, err := idna.Lookup.ToASCII(domain)
@@ -183,7 +183,7 @@ func (c *mailer) deliver(ctx context.Context, msg *gomail.Msg, to string, login 
 		return err
 	}
 
-	_ = client.Quit() // the server has accepted the message, so an error must not repeat it
+	_ = client.Quit() // the server has accepted the message; returning an error would send it again
 	return nil
 }
 
@@ -231,7 +231,7 @@ func (c *mailer) startSession(ctx context.Context, conn net.Conn) (*smtp.Client,
 	return client, nil
 }
 
-// startTLS uses STARTTLS if the server offers it. Without it, a user can sign in only on this machine.
+// startTLS uses STARTTLS if the server offers it. Without STARTTLS, signing in is allowed only if the server runs on this machine.
 func (c *mailer) startTLS(client *smtp.Client, config *tls.Config, isLocal bool) error {
 	signsIn := c.Username != ""
 
@@ -337,7 +337,7 @@ func isDomainName(host string) bool {
 	return err != nil && strings.Contains(host, ".")
 }
 
-// greetingWait is how long a server may be silent before it is checked whether it expects TLS.
+// greetingWait is how long the mailer waits for a server's greeting before it probes whether the server expects TLS.
 const greetingWait = 2 * time.Second
 
 var errExpectsTLS = errors.New("the server expects TLS from the start")

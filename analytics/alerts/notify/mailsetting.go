@@ -35,7 +35,7 @@ func (s *Service) currentMailer() (*mailer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// A mailer remembers the login method that works, and its last result.
+	// Reuse the mailer while the setting is unchanged, because it remembers the working login method and its last result.
 	current := s.newStoredMailer(server)
 	if s.storedMailer == nil || !reflect.DeepEqual(s.storedMailer.Mail, current.Mail) {
 		s.storedMailer = current
@@ -123,7 +123,8 @@ func (s *Service) TestMail(ctx context.Context, server *Mail, recipient string) 
 	return s.newStoredMailer(server).send(ctx, &Subscription{Address: recipient}, m, "", "")
 }
 
-// settingWords rewords remedies for the catalog's setting. OAuth and authorities exist only as flags.
+// settingWords rewords remedies that name flags, for a mail server that is configured in the catalog. OAuth and certificate
+// authorities can only be configured with flags.
 var settingWords = strings.NewReplacer(
 	"set --smtp-url to smtp://USER@HOST and --smtp-password-file", "add a user and password to the mail setting",
 	"user in --smtp-url and --smtp-password-file", "user and password in the mail setting",

@@ -30,7 +30,7 @@ const (
 	clusterRecovery Kind = "cluster-recovery"
 )
 
-// recoveryKinds has the kind of message that ends each kind of failure.
+// recoveryKinds maps each kind of failure message to the kind of its recovery message.
 var recoveryKinds = map[Kind]Kind{OriginFailure: originRecovery, DomainFailure: domainRecovery, ClusterProblem: clusterRecovery}
 
 // Kinds of messages about releases. Every subscription to a package or its owner gets them.
@@ -52,19 +52,19 @@ const (
 	kindMailTest     Kind = "mail-test" // of a mail server, without a subscription
 )
 
-// Kinds returns the kinds that users can subscribe to, in the order of forms.
+// Kinds returns the kinds that users can subscribe to, in the order in which forms list them.
 func Kinds() []Kind {
 	return []Kind{OriginFailure, DomainFailure, ClusterProblem, UnusualDownloads, NewCompany, WeeklySummary, MonthlySummary}
 }
 
-// Preselected reports whether a kind is selected unless users choose others. The rest may be
-// frequent, or repeats another kind.
+// Preselected reports whether a kind is selected by default. NewCompany isn't, because its messages may be frequent, nor is
+// MonthlySummary, which overlaps with the weekly summary.
 func (k Kind) Preselected() bool {
 	return k != NewCompany && k != MonthlySummary
 }
 
-// ofSegments reports whether there are messages of this kind about a segment: failures concern all
-// users.
+// ofSegments reports whether this kind of message is available for a segment. Origin and domain failures aren't, because they
+// affect all of a package's users.
 func (k Kind) ofSegments() bool { return k != OriginFailure && k != DomainFailure }
 
 // Message is one notification. It is also the body of a generic webhook.

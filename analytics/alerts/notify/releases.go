@@ -20,7 +20,8 @@ import (
 // belongs to no subscription, so new subscribers get no old news.
 const announcedPrefix = "announced/"
 
-// newsAge is the age beyond which news isn't announced. The first reading of a project finds advisories that are years old.
+// newsAge is the age beyond which news isn't announced. When a project's releases are read for the first time, they may come with
+// advisories that are years old.
 const newsAge = 30 * day
 
 // news is something that happened to a release.
@@ -29,10 +30,10 @@ type news struct {
 	at          time.Time
 	kind        Kind
 	title, text string
-	replaced    *releases.Replacement // its texts need a report
+	replaced    *releases.Replacement // if set, title and text are filled in later, because they need a statistics query
 }
 
-// newsOf returns what happened to the releases of a package since a time, the decisions of people first.
+// newsOf returns what happened to the releases of a package after the given time. Withdrawals and confirmations come first.
 func (s *Service) newsOf(p *catalog.Package, since time.Time) (list []news) {
 	all := decisionNews(p)
 	for _, known := range s.opts.Releases.Of(p) {
@@ -102,8 +103,8 @@ func advisoryNews(p *catalog.Package, advisories []catalog.Advisory) (list []new
 
 func formatTime(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04 MST") }
 
-// DescribeReplaced returns two texts about a replaced file: what happened, and when and with what effect.
-// Events name a version but no file, so it counts the downloads of the version, if it can.
+// DescribeReplaced returns a title saying that a file was replaced, and details about the time and the effect. Events record a
+// version but no file name, so the details count the downloads of the whole version, if statistics are available.
 func (s *Service) DescribeReplaced(ctx context.Context, p *catalog.Package, r releases.Replacement) (title, detail string) {
 	version := r.Release.Version()
 	title = r.File.Name + " of " + version + " was replaced after its release."
@@ -120,8 +121,8 @@ func (s *Service) DescribeReplaced(ctx context.Context, p *catalog.Package, r re
 	return title, detail + "Install scripts refuse the file until an admin confirms it."
 }
 
-// announce stores the messages about packages and lists of releases that changed after a version of the catalog.
-// It returns the version up to which nothing is left to do.
+// announce queues messages about the packages and release lists that changed after the catalog version "done". It returns the
+// catalog version up to which everything has been announced.
 func (s *Service) announce(ctx context.Context, term, done uint64) uint64 {
 	view := s.opts.View()
 	next := view.Version()
@@ -221,8 +222,8 @@ func (s *Service) storeAnnounced(ctx context.Context, term uint64, record *catal
 	return errors.Join(err, result.Err())
 }
 
-// readAnnounced returns the secret with a package's announced news, and their times by key. If none is stored, it
-// returns a new one.
+// readAnnounced returns the secret that records a package's announced news, and the time of each item by key. If no such secret
+// is stored, it returns a new, empty secret.
 func (s *Service) readAnnounced(view *catalog.View, p *catalog.Package) (record *catalog.Secret, announced map[string]time.Time, err error) {
 	name := announcedPrefix + p.ID
 	announced = map[string]time.Time{}
@@ -251,7 +252,7 @@ func (s *Service) addPendingNews(ctx context.Context, p *catalog.Package, n news
 	}
 }
 
-// recipients returns the subscriptions in among that cover a package, plus an automatic subscription for each unsubscribed owner
+// recipients returns those of the given subscriptions that cover p, plus an automatic subscription for each unsubscribed owner
 // whom e-mail can reach. unreached lists the names of the remaining owners.
 func (s *Service) recipients(view *catalog.View, p *catalog.Package, among []*Subscription) (list []*Subscription, unreached []string) {
 	for _, sub := range among {

@@ -31,15 +31,16 @@ type Options struct {
 	Sealer    Sealer
 	Actor     catalog.Actor // the node, as an operator
 
-	Mail         *Mail                 // of this node's flags; nil: StoredMail applies
-	StoredMail   func() (*Mail, error) // returns the catalog's current server, or nil
-	AllowPrivate bool                  // the catalog's server may have a private address
+	Mail         *Mail                 // the mail server set by this node's flags; if nil, StoredMail is used
+	StoredMail   func() (*Mail, error) // returns the mail server set in the catalog, or nil
+	AllowPrivate bool                  // the mail server set in the catalog may have a private address
 
 	Transport http.RoundTripper // for webhooks; refuses private addresses unless the operator allows them
 	BaseURL   func() string     // of the admin pages, without a trailing slash
 
-	// Paused reports whether a restore has paused the heartbeat. All messages except tests then wait, because this may be a
-	// copy of a running server. If it isn't, the monitor raises the alarm. Nil means never.
+	// Paused reports whether a restore has paused the heartbeat. All messages except tests then wait, because this node may be a
+	// copy of a server that is still running. If the original is gone, the missing heartbeat makes the monitor raise its alarm. A
+	// nil function means never paused.
 	Paused func() bool
 
 	Reports  Reports
@@ -95,17 +96,17 @@ type Failure struct {
 	Silent bool   // send no message, but don't treat an already reported failure as resolved
 }
 
-// Service has the subscriptions, and sends their messages. It is safe for concurrent use.
+// Service manages subscriptions and sends their messages. It is safe for concurrent use.
 type Service struct {
 	opts   Options
 	logger *slog.Logger
 	client *http.Client
-	mailer *mailer // of this node's flags, or nil
+	mailer *mailer // for the mail server set by this node's flags, or nil
 
 	storeFailed atomic.Bool // raft didn't commit the last change that this node made as the leader
 
 	mu           sync.Mutex             // guards the fields below, and the mailers' last results
-	storedMailer *mailer                // of the catalog's setting when it was last read
+	storedMailer *mailer                // for the mail server that was last read from the catalog
 	recentTests  map[string][]time.Time // the times of the last hour's tests and requests for confirmation, by user ID
 
 	unusableSince time.Time // see [Service.Unusable]

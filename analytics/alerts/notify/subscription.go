@@ -31,7 +31,7 @@ const (
 	Teams   Channel = "teams"
 )
 
-// Channels returns all channels in the order of menus.
+// Channels returns all channels in the order in which menus list them.
 func Channels() []Channel { return []Channel{Email, Slack, Discord, Teams, Webhook} }
 
 // Subscription is a user's request for messages about one package, one segment, or all packages of an
@@ -39,7 +39,7 @@ func Channels() []Channel { return []Channel{Email, Slack, Discord, Teams, Webho
 type Subscription struct {
 	ID        string    `json:"id"`
 	UserID    string    `json:"user_id"`
-	PackageID string    `json:"package_id,omitempty"` // one of the three is set
+	PackageID string    `json:"package_id,omitempty"` // exactly one of PackageID, SegmentID and OwnerID is set
 	SegmentID string    `json:"segment_id,omitempty"`
 	OwnerID   string    `json:"owner_id,omitempty"` // of an organization or user
 	Channel   Channel   `json:"channel"`
@@ -48,25 +48,26 @@ type Subscription struct {
 	Key       string    `json:"key"` // authorizes the links in messages
 	CreatedAt time.Time `json:"created_at"`
 
-	// SigningKey signs the requests to a program's webhook. Subscriptions of earlier releases have none.
+	// SigningKey signs the requests to a generic webhook. Subscriptions created by earlier releases have none.
 	SigningKey string `json:"signing_key,omitempty"`
 
-	// Automatic is set if no user asked for it. It carries messages about releases or important changes to an owner who has no
-	// subscription, and is deleted when they are delivered.
+	// Automatic marks a subscription that the service created itself, to carry messages about releases or important changes to an
+	// owner who hasn't subscribed. It is deleted once the messages are delivered.
 	Automatic bool `json:"automatic,omitempty"`
 
-	// Confirmed is set once the recipient has confirmed an e-mail address. Until then, it gets
-	// only the request to do so. A webhook is confirmed until it returns 410 Gone, and again by a
-	// test message that arrives.
+	// Confirmed is set once the recipient has confirmed an e-mail address. Until then, the address gets only confirmation
+	// requests. A webhook starts out confirmed, becomes unconfirmed when it reports that it is gone (see asksToStop), and is
+	// confirmed again by a successful test message.
 	Confirmed bool `json:"confirmed"`
 
-	// Week, Month and the days are the periods in which the last messages of these kinds were due.
+	// These fields hold the start of the period in which each periodic message was last due: the weekly summary, the monthly
+	// summary, and the daily messages about unusual downloads and new companies.
 	Week         time.Time `json:"week"`
 	Month        time.Time `json:"month,omitzero"`
 	DownloadsDay time.Time `json:"downloads_day,omitzero"`
 	CompaniesDay time.Time `json:"companies_day,omitzero"`
 
-	// Failing has the failures that a message was sent about, and when. A key is one of keyPrefixes and a [Failure.Key].
+	// Failing maps each reported failure to the time of its message. A key is a prefix from keyPrefixes followed by a [Failure.Key].
 	Failing map[string]time.Time `json:"failing,omitempty"`
 
 	// Recovered marks the keys of Failing for which a recovery message was sent.
@@ -75,7 +76,7 @@ type Subscription struct {
 	// LastOutage is the beginning of the last outage that a message was sent about.
 	LastOutage time.Time `json:"last_outage,omitzero"`
 
-	// Unusual is when there were last unusually many ("more") or few downloads ("fewer").
+	// Unusual records when unusually many downloads (key "more") and unusually few (key "fewer") were last detected.
 	Unusual map[string]time.Time `json:"unusual,omitempty"`
 
 	// Pending are the messages that were not delivered yet. They are stored before they are sent,
@@ -91,15 +92,15 @@ type Subscription struct {
 // Subscriptions are secrets of the catalog: addresses and URLs of webhooks are encrypted, and nodes
 // of earlier releases replicate them without knowing their contents.
 //
-// Earlier releases drop fields that they don't know when they lead. So they must not find subscriptions
-// that need them: each release with new fields stores these under another prefix.
+// A leader that runs an earlier release drops unknown fields when it saves a subscription. To prevent that, subscriptions that
+// need newer fields are stored under a newer prefix, where earlier releases don't look.
 var secretPrefixes = []string{"notifications/", "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"}
 
 // secretName returns the name of the subscription's secret. It never changes.
 func (sub *Subscription) secretName() string {
 	hasLaterKind := slices.ContainsFunc(sub.Kinds, func(k Kind) bool { return k != OriginFailure && k != WeeklySummary })
 
-	// The newest feature that the subscription uses decides.
+	// The prefix depends on the newest feature that the subscription uses.
 	prefix := secretPrefixes[0]
 	switch {
 	case slices.Contains(sub.Kinds, ClusterProblem):
@@ -217,7 +218,7 @@ func (s *Service) About(sub *Subscription) string {
 	return about.name
 }
 
-// PossibleKinds returns the kinds of messages about the subject, in the order of forms.
+// PossibleKinds returns the kinds of messages that this subscription can get, in the order in which forms list them.
 func (sub *Subscription) PossibleKinds(view *catalog.View) []Kind {
 	return slices.DeleteFunc(Kinds(), func(k Kind) bool { return !sub.allows(view, k) })
 }
@@ -234,7 +235,7 @@ func (sub *Subscription) allows(view *catalog.View, k Kind) bool {
 // awaitsConfirmation reports whether the subscription has an e-mail address that was never confirmed.
 func (sub *Subscription) awaitsConfirmation() bool { return sub.Channel == Email && !sub.Confirmed }
 
-// Recipient returns the address as it may be shown. Only the host of a webhook isn't secret.
+// Recipient returns the address as it may be shown. For a webhook, that is only the host, because the rest of the URL is secret.
 func (sub *Subscription) Recipient() string {
 	if sub.Channel == Email {
 		return sub.Address
@@ -295,7 +296,7 @@ func (s *Service) Get(userID, id string) (*Subscription, error) {
 	return s.read(view, secret(view, userID, id))
 }
 
-// save returns the command that stores a subscription, unless it was changed in the meantime.
+// save returns the command that stores a subscription. The command fails if the subscription has changed since it was read.
 func (s *Service) save(sub *Subscription) (*catalog.Command, error) {
 	return s.seal(sub.ID, sub.secretName(), sub.version, sub)
 }
@@ -318,10 +319,10 @@ func (s *Service) command(op catalog.Op) *catalog.Command {
 	return catalog.NewCommand(s.opts.Now(), s.opts.Actor, op)
 }
 
-// Recipient is the actor of changes through the link in a message. Its holder needn't be a user.
+// Recipient is the actor recorded for changes made through a link in a message. Whoever opens the link needn't have an account.
 var Recipient = catalog.Actor{Kind: "link", Name: "A recipient"}
 
-// propose makes a change that somebody has asked for. Only nodes may write secrets.
+// propose applies a command on behalf of the given actor. It marks the actor as delegated, because only nodes may write secrets.
 func (s *Service) propose(ctx context.Context, by catalog.Actor, cmd *catalog.Command) error {
 	cmd.Actor = by.Delegated()
 	result, err := s.opts.Propose(ctx, cmd)
@@ -469,7 +470,7 @@ func (s *Service) BySecret(secret string) (*Subscription, error) {
 	return sub, nil
 }
 
-// Confirm starts the messages of a subscription, if they are off.
+// Confirm marks a subscription as confirmed, so that it gets messages. It does nothing if the subscription is already confirmed.
 func (s *Service) Confirm(ctx context.Context, by catalog.Actor, sub *Subscription) error {
 	if sub.Confirmed {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
-// Summary has the numbers of a week or month.
+// Summary holds the statistics of a week or month.
 type Summary struct {
 	From     string  `json:"from"` // first day, as 2026-12-14
 	To       string  `json:"to"`   // last day
@@ -41,11 +41,11 @@ type Count struct {
 	Domain string `json:"domain,omitempty"` // of a company
 }
 
-// StageOfCompanies has the companies of one tab of their page.
+// StageOfCompanies lists the companies in one stage, which corresponds to one tab of the Companies page.
 type StageOfCompanies struct {
 	Stage report.Stage `json:"stage"`
 	Count int64        `json:"count"`
-	First []Count      `json:"first"` // as on the page; quiet ones have their previous count
+	First []Count      `json:"first"` // the top rows of the tab; quiet companies show the previous period's count
 }
 
 const day = 24 * time.Hour
@@ -90,8 +90,8 @@ const (
 // problemsUnknown replaces the list of open problems if they can't be read. A summary that lists none would imply that all is well.
 const problemsUnknown = "The cluster couldn’t be checked. Run tallygate health."
 
-// weeklySummary returns the message about the week before now. For those who follow the cluster, it begins with the open
-// problems: each of them is reported only once, and that may have been months ago.
+// weeklySummary returns the message about the week before now. If the subscription includes cluster problems, the message begins
+// with the open problems: each of them is reported only once, and that may have been months ago.
 func (s *Service) weeklySummary(ctx context.Context, sub *Subscription, about subject, now time.Time) (Message, error) {
 	m, err := s.summary(ctx, about, lastWeek(now))
 	if err != nil || !s.followsCluster(sub) {
@@ -105,7 +105,7 @@ func (s *Service) weeklySummary(ctx context.Context, sub *Subscription, about su
 	return m, nil
 }
 
-// openProblems returns a line for each of the cluster's first problems.
+// openProblems returns one line for each open cluster problem, up to topProblems, and then a line that counts the rest.
 func (s *Service) openProblems(ctx context.Context) (lines []string) {
 	found, err := s.opts.Cluster(ctx)
 	if err != nil {
@@ -166,7 +166,7 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 	return m, nil
 }
 
-// withPeriod returns the path of a page for some days in UTC.
+// withPeriod adds a range of UTC dates to the query string of a page's path.
 func withPeriod(path, from, to string) string {
 	separator := "?"
 	if strings.Contains(path, "?") {
@@ -198,7 +198,7 @@ func (s *Service) addCounts(ctx context.Context, sum *Summary, q report.Query, c
 	return err
 }
 
-// addAverages adds sources and installations, and returns their sentence or "".
+// addAverages adds the daily averages of sources and installations to sum, and returns a sentence about them, or "".
 func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (string, error) {
 	sources, err := s.addSources(ctx, sum, q, c)
 	if report.UnlessExpired(err) != nil {
@@ -269,7 +269,7 @@ func (s *Service) addSources(ctx context.Context, sum *Summary, q report.Query, 
 	return ofDownloads, err
 }
 
-// addCompanies adds the first companies of each tab of their page, and returns their paragraph or "".
+// addCompanies adds the top companies of each stage to sum, and returns a paragraph that lists them, or "".
 func (s *Service) addCompanies(ctx context.Context, sum *Summary, q report.Query, c trend.Comparison) (text string, err error) {
 	for _, stage := range report.Stages() {
 		found, err := s.opts.Reports.Companies(ctx, q, c.Companies(report.CompanyList{Stage: stage, Limit: topCompanies}))
@@ -346,8 +346,8 @@ func table(heading string, rows []Count) string {
 	return text
 }
 
-// change returns a clause that compares a count with an earlier count, or "" if they aren't compared. than names the earlier
-// period, such as "the week before".
+// change returns a clause that compares a count with an earlier count, or "" if they aren't compared. The parameter "than" names
+// the earlier period, such as "the week before".
 func change(c trend.Comparison, now, before int64, than string) string {
 	earlier := than + " (" + display.Number(before) + ")"
 	perDay := ""

@@ -31,7 +31,7 @@ func (s *Service) addTop(ctx context.Context, sum *Summary, q report.Query) (str
 	return tableIfKnown("Top versions", versions) + tableIfKnown("Top platforms", platforms), report.UnlessExpired(err)
 }
 
-// hasOnePackage reports whether an owner has exactly one package, and counted includes no other package, such as a deleted one.
+// hasOnePackage reports whether an owner has exactly one package, and the given rows include no other package, such as a deleted one.
 func (s *Service) hasOnePackage(owner string, counted []report.Row) bool {
 	id := ""
 	for p := range s.opts.View().PackagesOf(owner) {

@@ -7,8 +7,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Unusable returns since when no subscription to the cluster's problems has been usable, and the reason for each. The time is
-// zero if one is usable, if none exists, or if this node doesn't lead.
+// Unusable returns the time since which all subscriptions to cluster problems have been unusable, and the reasons. The time is
+// zero if any such subscription is usable, if there are none, or if this node isn't the leader.
 func (s *Service) Unusable() (since time.Time, reasons []string) {
 	s.mu.Lock()
 	since = s.unusableSince
@@ -18,7 +18,7 @@ func (s *Service) Unusable() (since time.Time, reasons []string) {
 		return since, nil
 	}
 
-	// A test or a removal counts at once, not only in the next round.
+	// Check again, so that a successful test message or a removed subscription takes effect before the next round.
 	reasons = s.whyAllUnusable(s.list(""))
 	if len(reasons) == 0 {
 		return time.Time{}, nil
@@ -26,8 +26,8 @@ func (s *Service) Unusable() (since time.Time, reasons []string) {
 	return since, reasons
 }
 
-// watchUsable starts or resets the time that [Service.Unusable] returns. A pause after a restore doesn't count,
-// so that the heartbeat starts when it is resumed.
+// watchUsable starts or resets the time that [Service.Unusable] returns. Time spent paused after a restore doesn't count.
+// Otherwise, the heartbeat could be withheld as soon as it is resumed.
 func (s *Service) watchUsable(subscriptions []*Subscription) {
 	s.setUnusable(!s.opts.Paused() && len(s.whyAllUnusable(subscriptions)) > 0)
 }

@@ -56,8 +56,8 @@ func (e *statusError) Error() string {
 	return text
 }
 
-// plainReason matches a few words without digits. Users choose the URL, so they must not get to read other
-// responses, such as pages, addresses or keys.
+// plainReason matches a few words without digits. Only such responses are shown: users choose the webhook's URL, and must not be
+// able to use it to read web pages, addresses or keys.
 var plainReason = regexp.MustCompile(`^[A-Za-z][A-Za-z _.,'-]{0,79}$`)
 
 // reason returns why a chat refuses a message, or "". Slack sends a code as text, Discord and Mattermost a

@@ -7,13 +7,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/member"
 )
 
-// Absence has the names of the nodes that are away, but not for long enough to be a problem. People see it at once.
-// Metrics, messages and the heartbeat don't, because each restart would raise an alarm.
+// Absence lists the nodes that are away, but not yet for long enough to be a problem. It is shown to people immediately. Metrics,
+// messages and the heartbeat ignore it, because otherwise each restart would raise an alarm.
 type Absence struct {
 	Dead, Stopped []string
 }
 
-// AbsenceOf returns the dead and stopped members, without those that list reports as down.
+// AbsenceOf returns the dead and stopped members, except those that the given problems already report as down.
 func AbsenceOf(members []member.Member, list List) (a Absence) {
 	for i := range members {
 		m := &members[i]

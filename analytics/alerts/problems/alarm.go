@@ -33,7 +33,7 @@ func (s *Findings) Alarm(ctx context.Context, archiveWriter string) (string, err
 
 	isOverdue := func(since time.Time) bool { return !since.IsZero() && s.f.opts.Now().Sub(since) >= archiveGrace }
 	failing := s.nodes.named(func(n *Node) bool {
-		if n.ID == archiveWriter && !n.State.Present() { // it can't report its fault
+		if n.ID == archiveWriter && !n.State.Present() { // an absent node can't report that its archive fails
 			return isOverdue(s.nodes.since(n))
 		}
 		return slices.ContainsFunc(n.Faults, func(f Fault) bool { return f.Kind == ArchiveFails && isOverdue(f.At) })

@@ -5,7 +5,8 @@ import "time"
 // alertingGrace is how long messages or the heartbeat may fail before that is a problem.
 const alertingGrace = time.Hour
 
-// NotificationFaults returns a fault if no notification about the cluster has been usable for an hour. since is zero if one is.
+// NotificationFaults returns a fault if all subscriptions to cluster problems have been unusable for an hour. The parameter
+// "since" is when that began, or zero if a subscription is usable.
 func NotificationFaults(since time.Time, reasons []string, now time.Time) []Fault {
 	if since.IsZero() || now.Sub(since) < alertingGrace {
 		return nil

@@ -11,7 +11,7 @@ import (
 // backupOverdue is the age of the last backup at which daily backups have clearly stopped.
 const backupOverdue = 7 * 24 * time.Hour
 
-// backupProblems returns at most one problem, because one backup solves all kinds.
+// backupProblems returns at most one problem, because one backup fixes every kind of backup problem.
 func (v viewer) backupProblems(c *Cluster) List {
 	state := BackupStateOf(c.Nodes)
 	if list := v.halfBackup(c, state); list != nil {
@@ -86,8 +86,8 @@ func (v viewer) statisticsOnOneDisk(state BackupState) List {
 	}}
 }
 
-// catalogOnOneDisk returns the problem of a cluster's only member that has been in use for more than a week, and whose
-// catalog was never backed up.
+// catalogOnOneDisk returns a problem if the cluster has a single member that has been in use for more than a week. The caller has
+// checked that the catalog was never backed up.
 func (v viewer) catalogOnOneDisk(c *Cluster, state BackupState) List {
 	if len(c.Nodes) != 1 {
 		return nil

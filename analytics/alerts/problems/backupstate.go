@@ -8,8 +8,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/member"
 )
 
-// BackupState describes which copies of the data would survive the loss of a server. Problems, the list of checks and the first
-// steps all use it.
+// BackupState describes which copies of the data would survive the loss of a server. Problems, the list of checks and the setup
+// checklist all use it.
 type BackupState struct {
 	// The times of the latest copies that would survive.
 	catalog, statistics time.Time

@@ -181,10 +181,10 @@ func (f Fault) ofRegistry() bool {
 type sharedFault struct {
 	Fault
 	nodes []string
-	local bool // the asking node has the fault too
+	local bool // this node has the fault too
 }
 
-// faults returns the faults of all nodes, each once.
+// faults returns the faults of all nodes. Identical faults on several nodes are merged into one entry.
 func (c *Cluster) faults() (list []sharedFault) {
 	for i := range c.Nodes {
 		n := &c.Nodes[i]

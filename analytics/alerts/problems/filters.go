@@ -17,7 +17,7 @@ type wrongFilter struct {
 	kind     catalog.Kind
 	id       string
 	owner    string
-	name     string // of a segment, or the query of an exclusion
+	name     string // a segment's name, or an exclusion's query
 	mistakes []filter.Mistake
 }
 

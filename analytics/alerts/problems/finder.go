@@ -19,12 +19,12 @@ import (
 
 // Maximum ages of observations.
 const (
-	// Fresh is for commands, which show what was just done.
+	// Fresh is for CLI commands and the API, whose output must reflect changes that were just made.
 	Fresh time.Duration = 0
 	// Recent is for pages.
 	Recent = 3 * time.Second
 
-	// slowAge is for metrics, and for what changes only with the catalog or over days.
+	// slowAge is for metrics, and for observations that change only when the catalog does, or over the course of days.
 	slowAge = time.Minute
 )
 
@@ -45,7 +45,7 @@ type Options struct {
 	Certificates func() CertificateState
 	Releases     *releases.Lists
 
-	// Table returns the routes, once they include the catalog's last change. Without them, links aren't checked.
+	// Table returns the routing table, once it includes the catalog's last change. If Table is nil, links aren't checked.
 	Table func(ctx context.Context) *table.Table
 
 	Logger *slog.Logger
@@ -104,7 +104,7 @@ func (f *Finder) Close(context.Context) error {
 
 // Findings are the observations at one time. They don't change.
 type Findings struct {
-	Complete bool      // false: some are missing or old, because the caller didn't wait
+	Complete bool      // false if some observations are missing or stale, because the caller didn't wait
 	At       time.Time // when the nodes were asked
 
 	f        *Finder
@@ -253,7 +253,7 @@ func (f *Finder) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// question is what a caller expects of observations.
+// question says how fresh a caller needs the observations to be.
 type question struct {
 	asked   time.Time
 	maxAge  time.Duration
@@ -277,7 +277,7 @@ type cachedCheck[T any] struct {
 	running chan struct{} // closed when the running check ends; nil: none runs
 }
 
-// answers reports whether the value is new enough. Finder.mu is held.
+// answers reports whether the cached value is fresh enough for q. The caller must hold Finder.mu.
 func (s *cachedCheck[T]) answers(q question) bool {
 	age := q.asked.Sub(s.began)
 	switch {
@@ -291,7 +291,8 @@ func (s *cachedCheck[T]) answers(q question) bool {
 	return age <= max(q.maxAge, 5*s.took) // a slow check must not run all the time
 }
 
-// start runs the check unless its value answers q. It returns nil in that case, and after Close.
+// start runs the check unless it is already running, and returns a channel that is closed when the check ends. It does nothing
+// and returns nil if the cached value is fresh enough for q, or after Close.
 func (s *cachedCheck[T]) start(q question) <-chan struct{} {
 	s.f.mu.Lock()
 	defer s.f.mu.Unlock()
@@ -322,7 +323,8 @@ func (s *cachedCheck[T]) run(value T) {
 	value = s.read(ctx, value)
 }
 
-// get returns a value that answers q, or else the last one and false.
+// get waits for a value that is fresh enough for q. If ctx ends first, it returns the cached value and false. Unless q asks for
+// [Fresh] values, a cached value younger than slowAge is also accepted after waiting for refreshTimeout.
 func (s *cachedCheck[T]) get(ctx context.Context, q question) (value T, ok bool) {
 	s.f.mu.Lock()
 	usable := q.maxAge != Fresh && !s.began.IsZero() && q.asked.Sub(s.began) < slowAge

@@ -7,7 +7,7 @@ import (
 
 const storeGitHubToken = "`tallygate credential set --registry github.com --username NAME --password-stdin < FILE`"
 
-// ForgeFaults returns what keeps the leader from reading releases. Each fault has its own title and remedy, so that
+// ForgeFaults returns the faults that keep the leader from reading releases. Each fault has its own title and remedy, so that
 // nodes that don't know its kind can show it.
 func ForgeFaults(token releases.TokenStatus, backlogs []releases.Backlog) (faults []Fault) {
 	if isRefused(token) {

@@ -26,7 +26,7 @@ const (
 type linkFacts struct {
 	stale map[string][]staleLink // by package ID, most downloaded first
 
-	// used is kept across changes of the catalog, because querying it reads a whole day of events.
+	// used lists the recently downloaded links. It is kept across catalog changes, because its query reads a whole day of events.
 	used      []report.Redirect
 	nextQuery time.Time
 }
@@ -34,7 +34,7 @@ type linkFacts struct {
 type staleLink struct {
 	latest.Behind
 	path    string
-	isShort bool // it has a route of its own
+	isShort bool // a route exists for exactly this path
 }
 
 func (f *Finder) readLinks(ctx context.Context, facts linkFacts) linkFacts {
@@ -44,7 +44,7 @@ func (f *Finder) readLinks(ctx context.Context, facts linkFacts) linkFacts {
 
 	if began := time.Now(); !began.Before(facts.nextQuery) {
 		used, err := f.opts.Reports.Redirects(ctx, report.Query{From: f.opts.Now().Add(-linkPeriod)}, maxLinks)
-		if err == nil { // the check of failed downloads reports unreadable statistics
+		if err == nil { // ignore the error: the check of failed downloads already reports unreadable statistics
 			facts.used = used
 		}
 		facts.nextQuery = began.Add(min(100*time.Since(began), countsAge))
@@ -66,7 +66,8 @@ func (f *Finder) knowsReleases() bool {
 	return false
 }
 
-// staleLinks follows the used links through the current routes, and returns those that are left behind, by package ID.
+// staleLinks resolves recently downloaded links with the current routes, and returns the links that are stuck at an
+// old release, by package ID.
 func (f *Finder) staleLinks(routes *table.Table, used []report.Redirect) map[string][]staleLink {
 	stale := map[string][]staleLink{}
 	clients := sync.OnceValue(useragent.New)

@@ -29,16 +29,16 @@ const (
 type Cluster struct {
 	Nodes      []Node
 	Leaderless error     // see Leaderless of cluster.Cluster
-	Started    time.Time // of the node that asked
+	Started    time.Time // when the node that collected this state started
 }
 
-// Node is a member with what it and others have observed.
+// Node is a cluster member, with its own observations and other nodes' observations about it.
 type Node struct {
 	member.Member
 	Observed
 	Origins []origin.Health
 
-	// Gateway is why the last request to its gateway failed, or nil. It has failed since GatewaySince.
+	// Gateway is the error of the last request to the node's gateway, or nil. GatewaySince is when the requests began to fail.
 	Gateway      error
 	GatewaySince time.Time
 }
@@ -51,7 +51,7 @@ type Observed struct {
 	// statistics.
 	Backup           time.Time `json:"backup,omitzero"`
 	StatisticsBackup time.Time `json:"statistics_backup,omitzero"`
-	// LocalBackup and LocalStatisticsBackup are the same for copies on the disk of the original.
+	// LocalBackup and LocalStatisticsBackup are the same for copies on the same disk as the original data.
 	LocalBackup           time.Time `json:"local_backup,omitzero"`
 	LocalStatisticsBackup time.Time `json:"local_statistics_backup,omitzero"`
 	// Disks identifies the file systems that hold the node's data.
@@ -75,9 +75,9 @@ type Observed struct {
 type nodeFacts struct {
 	Cluster
 	at   time.Time
-	uses map[string]*Use // of the origins that fail, by [hostOf]
+	uses map[string]*Use // what uses each failing origin, by [hostOf]
 
-	elsewhere map[string]reach // of the origins that are down for some nodes
+	elsewhere map[string]reach // for origins that are down for some nodes: whether another node reaches them
 }
 
 func (f *Finder) readNodes(ctx context.Context, last nodeFacts) nodeFacts {
@@ -120,7 +120,7 @@ func (n *Node) responds() bool {
 // serves reports whether the node accepts new clients.
 func (n *Node) serves() bool { return n.State == member.StateAlive && n.Gateway == nil }
 
-// since returns when the node got its state. Nothing is known of the time before the asking node started.
+// since returns when n entered its current state. If that is unknown, it returns when the observing node started.
 func (c *Cluster) since(n *Node) time.Time {
 	if n.Since == nil {
 		return c.Started

@@ -82,8 +82,8 @@ type reach struct {
 	at time.Time
 }
 
-// tryElsewhere finds out which origins are only down for some nodes. A node without failures may just not have
-// tried, and sending all clients to it wouldn't help then.
+// tryElsewhere finds out which origins are only down for some nodes. A node without failures may simply not have contacted the
+// origin, so it is asked to try. If it fails too, sending all clients to that node wouldn't help.
 func (f *Finder) tryElsewhere(ctx context.Context, c *nodeFacts, last map[string]reach) map[string]reach {
 	const most, keep = 8, 30 * time.Second // requests at a time, and how long their results hold
 	outages := c.outages()
@@ -263,7 +263,7 @@ func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) L
 	switch {
 	case f.Owner == "" && !v.seesCluster(), f.Owner != "" && len(ids)+collections == 0:
 		return nil
-	case f.Kind == PasswordRefused && (cr == nil || cr.UpdatedAt.After(f.At)): // nodes remember a refused password for an hour
+	case f.Kind == PasswordRefused && (cr == nil || cr.UpdatedAt.After(f.At)): // outdated: nodes remember a refusal for an hour
 		return nil
 	case f.Kind == RegistryLimit:
 		return v.limitProblem(f, ids)
@@ -293,7 +293,7 @@ func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) L
 	return List{p}
 }
 
-// credentialCommand returns the command that stores a credential of an owner, or of the operator for "".
+// credentialCommand returns the command that stores a credential of an owner, or the operator's credential if owner is empty.
 func credentialCommand(owner string) string {
 	if owner == "" {
 		return "`tallygate credential set`"
@@ -301,7 +301,8 @@ func credentialCommand(owner string) string {
 	return "`tallygate credential set --owner " + owner + "`"
 }
 
-// limitProblem returns the problem of a registry's limit that some packages have nearly used up, unless they got a new credential since.
+// limitProblem returns a problem for a registry's rate limit that the given packages have nearly used up. It returns nothing if
+// their credential was updated after the fault was last seen.
 func (v viewer) limitProblem(f sharedFault, ids []string) List {
 	cr := cmp.Or(v.credential(f.Owner, f.Host), v.credential("", f.Host))
 	if cr != nil && cr.UpdatedAt.After(f.At) {
@@ -348,7 +349,7 @@ func (v viewer) outageProblem(o outage, all []outage, c *nodeFacts, failed *fail
 	p := about("origin-down", o.host, own)
 	p.Since = cmp.Or(p.Since, o.since)
 	p.Title, p.Cause = p.Host+" has been unavailable since "+v.moment(p.Since), "The gateway’s requests to it fail."
-	if v.operator() { // the error may have addresses of the nodes' network
+	if v.operator() { // the error may reveal addresses in the nodes' network
 		p.Cause, p.Nodes = sentence(o.err), o.nodes
 	}
 	cut := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !stranded(v.view.Package(id), o.host, all) })
@@ -433,7 +434,7 @@ func (v viewer) failureProblem(failed failures) Problem {
 	return p
 }
 
-// Example returns a problem with an origin that doesn't exist, for previews of messages. packageID may be empty.
+// Example returns a problem about a made-up origin, for previews of messages. packageID may be empty.
 func Example(view *catalog.View, packageID string, now time.Time) Problem {
 	failed := failures{{PackageID: packageID, Origin: "registry.example.org", Status: http.StatusBadGateway, Requests: 4, Since: now.Add(-10 * time.Minute)}}
 	return viewer{view: view, now: now}.failureProblem(failed)

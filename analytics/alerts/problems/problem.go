@@ -1,7 +1,7 @@
-// Package problems makes the one list of problems that pages, commands, notifications and metrics
-// show. Other packages observe; this one decides what is a problem, who may see it, and what to do.
+// Package problems builds the single list of problems that pages, commands, notifications and metrics show. Other packages gather
+// observations. This package decides which of them are problems, who may see each problem, and what remedy to suggest.
 //
-// Nothing runs in the background. A [Finder] looks when it is asked, and keeps the result briefly.
+// Nothing runs in the background. A [Finder] runs its checks on demand, and caches the results briefly.
 package problems
 
 import (
@@ -31,7 +31,7 @@ const (
 	Backups      Check = "backups" // and other copies of data
 )
 
-// Checks returns all checks in the order of pages.
+// Checks returns all checks in the order in which pages list them.
 func Checks() []Check {
 	return []Check{Downloads, Certificates, Domains, Origins, Releases, Changes, Statistics, Disks, Clocks, Backups}
 }
@@ -88,7 +88,7 @@ type Action struct {
 	Obvious bool `json:"-"`
 }
 
-// Key identifies a problem of the cluster while its texts change, such as "node-down on eu2".
+// Key returns an identifier for a cluster problem, such as "node-down on eu2". It stays the same when the problem's texts change.
 func (p Problem) Key() string {
 	switch {
 	case p.node != "":
@@ -107,7 +107,7 @@ func (p Problem) Detail() string {
 	return strings.Join(strings.Fields(p.Cause+" "+p.Effect+" "+p.Action.Text), " ")
 }
 
-// List has problems, the critical ones first.
+// List is a list of problems, with the critical ones first.
 type List []Problem
 
 // Critical reports whether any problem is critical.
@@ -162,7 +162,7 @@ func (v viewer) mayAll() bool { return v.User == nil || v.User.Operator }
 // operator reports whether to use the texts and actions that are meant for operators.
 func (v viewer) operator() bool { return v.mayAll() && !v.Public }
 
-// seesCluster reports whether the scope has all problems of nodes.
+// seesCluster reports whether the scope includes all node problems.
 func (v viewer) seesCluster() bool { return v.Cluster && v.operator() }
 
 // sees reports whether a package exists, and is in the scope.
@@ -220,7 +220,7 @@ func some(names []string) string {
 	return display.Enumerate(names, "and")
 }
 
-// verb returns the form of a word for the number of things.
+// verb returns the singular form of a word if the slice has exactly one element, and the plural form otherwise.
 func verb[T any](things []T, one, many string) string {
 	if len(things) == 1 {
 		return one

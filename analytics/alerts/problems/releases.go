@@ -50,10 +50,10 @@ func (facts releaseFacts) describe() (text string, unchecked bool) {
 type packageFacts struct {
 	p        *catalog.Package
 	replaced []releases.Replacement
-	trimmed  []string           // tags of latest releases whose files don't fit into their list
-	unread   []releases.Project // above the limit of a package
+	trimmed  []string           // tags of latest releases that have too many files for the stored release list
+	unread   []releases.Project // projects that aren't read because the package exceeds [releases.MaxProjects]
 
-	lists     []*releases.List // with the advisories
+	lists     []*releases.List // the release lists that the advisories came from
 	countedAt time.Time        // zero: not counted
 	versions  []string         // vulnerable and downloaded, as they were recorded
 	downloads int64
@@ -73,7 +73,7 @@ func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts rel
 		known, advised := f.opts.Releases.Of(p), false
 		if display.HasReleases(p) {
 			facts.withReleases++
-			_, complete := known[0].Advisories() // the first decides, as in [releases.Lists.Security]
+			_, complete := known[0].Advisories() // only the first project counts, as in [releases.Lists.Security]
 			if complete {
 				facts.checked++
 			}

@@ -18,7 +18,7 @@ type Summary struct {
 	Unused   bool // there is nothing to check
 }
 
-// Summaries returns the results of all checks. list has all problems of these findings.
+// Summaries returns the results of all checks. The given list must contain all problems of these findings.
 func (s *Findings) Summaries(list List) (all []Summary) {
 	for _, check := range Checks() {
 		sum := Summary{Check: check, Problems: list.Of(check)}

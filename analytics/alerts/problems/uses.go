@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
-// Use has the packages and collections that use an origin.
+// Use lists the packages and collections that use an origin.
 type Use struct {
 	Packages    []*catalog.Package
 	Collections []*catalog.Collection
@@ -44,7 +44,7 @@ func Uses(packages iter.Seq[*catalog.Package], collections iter.Seq[*catalog.Col
 	return found
 }
 
-// originsOf returns the URLs of a package's origins. Those in one list can replace each other.
+// originsOf returns the URLs of a package's origins, in groups. The URLs in a group are alternatives for each other.
 func originsOf(p *catalog.Package) (lists [][]string) {
 	for i := range p.Routes {
 		r := &p.Routes[i]

@@ -2,9 +2,9 @@ package delta
 
 import "slices"
 
-// The Delta Lake type timestamp requires Parquet columns that are marked as adjusted to UTC. DuckDB's TIMESTAMP columns lack
-// this mark, so their type is timestamp_ntz, which needs a table feature. A log that was begun without the feature keeps the
-// type timestamp: changing the type would break the views on the table, and shut out older readers.
+// The Delta Lake type "timestamp" requires Parquet columns that are marked as adjusted to UTC. DuckDB's TIMESTAMP columns lack
+// this mark, so their type is "timestamp_ntz", which needs a table feature. A log that was begun without the feature keeps the
+// type "timestamp": changing the type would break the views on the table, and shut out older readers.
 
 // timestampNTZ is the feature for timestamps without a time zone.
 const timestampNTZ = "timestampNtz"

@@ -113,8 +113,8 @@ func (t *Table) Needs(path string, now time.Time) bool {
 // wrong clock, and counts as over too.
 func (r *remove) isOver(now time.Time) bool { return now.Sub(time.UnixMilli(r.Deleted)).Abs() >= Grace }
 
-// Commit atomically makes files the whole content of the table. For a file that is in the table already, only Path needs to be
-// set. If nothing changes, no commit is written.
+// Commit atomically replaces the table's content with the given files. For a file that is in the table already, only Path needs
+// to be set. If nothing changes, no commit is written.
 func (t *Table) Commit(ctx context.Context, files []File, now time.Time) error {
 	actions := slices.Concat(t.definition(now), t.changes(files, now))
 	if len(actions) > 0 {
@@ -157,7 +157,7 @@ func (t *Table) definition(now time.Time) (actions []action) {
 	return append(actions, action{Metadata: &m})
 }
 
-// changes returns the add and remove actions that make files the content of the table.
+// changes returns the add and remove actions that replace the table's content with the given files.
 func (t *Table) changes(files []File, now time.Time) (actions []action) {
 	wanted := map[string]bool{}
 	for _, f := range files {

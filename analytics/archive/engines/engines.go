@@ -1,5 +1,5 @@
-// Package engines writes the statements that give other query engines the views events and downloads on an archive. They
-// are made from the same columns and definitions as a node's views, so the same query gives the same answer.
+// Package engines generates the SQL statements that create the views "events" and "downloads" over an archive in other query
+// engines. The views are built from the same columns and definitions as a node's views, so the same query gives the same answer.
 package engines
 
 import (
@@ -30,10 +30,11 @@ const schema = "tallygate"
 type dialect struct {
 	prepare func(at Location) []string // statements before the views
 	table   func(at Location, name, folder string) string
-	uuid    string // converts the 16 bytes in %s
+	uuid    string // format of the SQL expression that converts the 16 bytes in %s to a UUID
 }
 
-// trinoSchema is schema in the catalog "delta", which is how Trino's manual names the catalog of the Delta Lake connector.
+// trinoSchema is the schema's full name in Trino. It assumes that the Delta Lake connector's catalog is called
+// "delta", as in Trino's manual.
 const trinoSchema = "delta." + schema
 
 var dialects = map[Engine]dialect{
@@ -111,7 +112,7 @@ func Views(engine Engine, recorded, names string) []string {
 	}
 }
 
-// selected returns the expression for a column of the view events.
+// selected returns the expression for a column of the "events" view.
 func (d dialect) selected(c *event.Column) string {
 	value := "e." + c.Name
 	switch {

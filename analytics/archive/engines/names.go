@@ -32,7 +32,8 @@ func NameColumns() []string {
 		slicesx.Map(renamedColumns, func(name string) string { return currentPrefix + name }))
 }
 
-// NameRows returns the rows of the table of names, in a fixed order. today maps each subject as it was recorded to its current names.
+// NameRows returns the rows of the table of names, in a fixed order. The argument maps each subject as it was
+// recorded to its current names.
 func NameRows(today map[report.Subject]report.Subject) (rows []map[string]string) {
 	byIDs := func(a, b report.Subject) int {
 		return cmp.Or(cmp.Compare(a.PackageID, b.PackageID), cmp.Compare(a.PixelID, b.PixelID),

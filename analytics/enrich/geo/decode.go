@@ -48,7 +48,7 @@ var (
 		{"traits", "isp"},
 		{"isp"},
 	}
-	domainPaths   = [][]any{{"domain"}} // IPinfo; MaxMind's "traits.domain" is of the host, not of its owner
+	domainPaths   = [][]any{{"domain"}} // IPinfo; MaxMind's "traits.domain" describes the host, not the network's owner
 	userTypePaths = [][]any{{"traits", "user_type"}, {"user_type"}, {"type"}}
 
 	// IPinfo's fields for the holder of an autonomous system. They don't describe the holder's customers.
@@ -99,8 +99,8 @@ func (d *decoder) get(v any, path []any) {
 	}
 }
 
-// passesText reports whether the path leads through a text instead of a map, which the library
-// reports as damage.
+// passesText reports whether the path's first element holds a string where a map is expected. The maxminddb library reports that
+// as a damaged database.
 func (d *decoder) passesText(path []any) bool {
 	if len(path) < 2 {
 		return false

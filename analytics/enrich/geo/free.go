@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// FreeOrigins returns where to download the free databases for the files country and asn. If a file contains another kind of
-// database, which may be paid for or more detailed, FreeOrigins leaves the file out and returns an error for it.
+// FreeOrigins returns where to download the free databases for the given country file and ASN file. If a file contains another
+// kind of database, which may be paid for or more detailed, FreeOrigins leaves the file out and returns an error for it.
 func FreeOrigins(country, asn string) ([]Origin, error) {
 	if country == asn {
 		return nil, fmt.Errorf("%s can't hold both free databases: set --geo-country-url to update it", country)

@@ -69,7 +69,7 @@ func (o Origin) replace(resp *http.Response) (err error) {
 // process may still be writing them.
 func (o Origin) removeAbandonedParts() {
 	dir := filepath.Dir(o.File)
-	entries, _ := os.ReadDir(dir) // the download reports what is wrong with the directory
+	entries, _ := os.ReadDir(dir) // if the directory is unusable, the download reports that
 	for _, entry := range entries {
 		info, err := entry.Info()
 		isPart := strings.HasPrefix(entry.Name(), filepath.Base(o.File)+partSuffix)

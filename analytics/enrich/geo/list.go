@@ -16,16 +16,16 @@ import (
 //go:embed networks.tsv
 var networksFile string
 
-// listTypes maps the codes in the list to network types. The codes are short to keep the binary small.
+// listTypes maps the codes in networks.tsv to network types. The codes are short to keep the binary small.
 var listTypes = map[string]string{"biz": Business, "edu": Education, "gov": Government, "isp": ISP, "host": Hosting, "none": Other}
 
-// listedNetwork is a line of the list.
+// listedNetwork is a line of networks.tsv.
 type listedNetwork struct {
 	asn  uint32
 	kind string
 }
 
-// listedNetworks returns the valid lines of the list, sorted by ASN.
+// listedNetworks returns the valid lines of networks.tsv, sorted by ASN.
 var listedNetworks = sync.OnceValue(func() []listedNetwork {
 	list := make([]listedNetwork, 0, strings.Count(networksFile, "\n"))
 	for line := range strings.Lines(networksFile) {

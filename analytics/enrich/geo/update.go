@@ -18,10 +18,9 @@ import (
 
 // Origin is where a database is downloaded from, and the file where it is stored.
 type Origin struct {
-	// URL returns the database uncompressed, compressed with gzip, or in a tar archive. [Month]
-	// in it is replaced by the current month, such as 2026-11, or by the previous one until
-	// there is a new file. A username and password in it are sent with HTTP Basic
-	// authentication.
+	// URL serves the database uncompressed, compressed with gzip, or in a tar archive. The placeholder [Month] is replaced by the
+	// current month, such as 2026-11, or by the previous month if the current file isn't published yet. A username and password
+	// in the URL are sent with HTTP Basic authentication.
 	URL  string
 	File string // path of the database
 }
@@ -49,8 +48,8 @@ var client = &http.Client{CheckRedirect: func(next *http.Request, via []*http.Re
 // ErrStatus is returned for a response that is neither a database nor "not modified".
 var ErrStatus = errors.New("unexpected response")
 
-// Update downloads the database unless the file is its current version, verifies it, and replaces the file. A
-// node that uses the file reads it within seconds. changed is false if there was nothing newer.
+// Update downloads the database unless the local file is up to date, verifies the download, and replaces the file. A node that
+// uses the file reads it within seconds. changed is false if there was nothing newer.
 func (o Origin) Update(ctx context.Context, now time.Time) (d Database, changed bool, err error) {
 	return o.update(ctx, now, func(int64, int64) {})
 }
@@ -156,14 +155,14 @@ func (o Origin) installedVersion() (time.Time, bool) {
 	return info.ModTime(), err == nil
 }
 
-// requestNewer requests the database, unless the file is its current version.
+// requestNewer requests the database, unless the local file is up to date.
 func (o Origin) requestNewer(ctx context.Context, address string) (*http.Response, error) {
 	installed, ok := o.installedVersion()
 	if !ok {
 		return o.request(ctx, http.MethodGet, address, time.Time{})
 	}
 
-	// MaxMind limits the downloads per day, and doesn't count HEAD requests.
+	// Check with HEAD first, because MaxMind limits the downloads per day, but doesn't count HEAD requests.
 	if resp, err := o.request(ctx, http.MethodHead, address, installed); err == nil {
 		_ = resp.Body.Close() // the response to HEAD has no body
 		modified, err := http.ParseTime(resp.Header.Get("Last-Modified"))
@@ -177,8 +176,8 @@ func (o Origin) requestNewer(ctx context.Context, address string) (*http.Respons
 	return o.request(ctx, http.MethodGet, address, installed)
 }
 
-// request sends a request for a database that is newer than since, if that isn't zero. Errors contain
-// only the host of the URL, because the rest may contain keys.
+// request sends a request for a database, with If-Modified-Since unless the given time is zero. Errors contain only the host of
+// the URL, because the rest may contain keys.
 func (o Origin) request(ctx context.Context, method, address string, since time.Time) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, address, nil)
 	if err != nil || req.URL.Host == "" {

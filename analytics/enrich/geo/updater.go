@@ -51,8 +51,7 @@ type Download struct {
 	Err      error  // why a database could not be downloaded; nil if there is no such problem
 }
 
-// NewUpdater returns an updater whose downloads are used by databases immediately. The logger
-// may be nil.
+// NewUpdater returns an updater that reloads the given [Databases] right after each download. The logger may be nil.
 func NewUpdater(log *slog.Logger, databases *Databases, country, asn Origin) *Updater {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &Updater{
