@@ -47,7 +47,7 @@ func releaseArchive(version, platform string) ([]byte, error) {
 	return compress(archive)
 }
 
-// registerReleases serves the list of releases of a year that ends at a time.
+// registerReleases serves the list of releases for the made-up year, which ends at the given time.
 func registerReleases(mux *http.ServeMux, end time.Time) {
 	releases := sample.Releases(end)
 	mux.Handle("GET /demo/hello/releases/latest", http.RedirectHandler("/demo/hello/releases/tag/v"+releases[0].Version, http.StatusFound))

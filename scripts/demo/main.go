@@ -24,8 +24,8 @@ type options struct {
 	tallygate string
 	nodes     int
 	dataDir   string
-	makeUp    bool // events, if dataDir doesn't exist yet
-	sparse    bool // only a few of them, for quick tests
+	makeUp    bool // generate made-up events if dataDir doesn't exist yet
+	sparse    bool // generate only a few events, for quick tests
 	address   string
 	port      int // 0: the default ports, or free ones if those are in use
 }
@@ -47,7 +47,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	defer stop()
 
-	// In the background of a shell, reading Enter would suspend the demo and its origin.
+	// If the demo runs as a background job, reading from the terminal would suspend it, and with it the origin server.
 	signal.Ignore(syscall.SIGTTIN)
 
 	code, err := 0, o.chooseDirectory()
@@ -65,8 +65,8 @@ func main() {
 	os.Exit(code)
 }
 
-// chooseDirectory checks the number of nodes, and sets their default directory. Only that one gets made-up events:
-// any other directory may be a real node's, now or later.
+// chooseDirectory validates the number of nodes and, unless a data directory was given, picks the default one. Only the default
+// directory gets made-up events, because any other may belong to a real node, now or later.
 func (o *options) chooseDirectory() error {
 	isCluster := o.nodes == len(regions)
 	switch {

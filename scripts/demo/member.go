@@ -12,7 +12,7 @@ type member struct {
 	*node
 	name, region string
 	at           addresses
-	logFile      *os.File // in the terminal, warnings about a killed node would hide the instructions
+	logFile      *os.File // receives the node's log; in the terminal, warnings about a killed node would bury the instructions
 }
 
 // newMember returns the node of a region. Its data directory is inside the demo's folder.
@@ -38,7 +38,7 @@ func (m *member) join(members []*member) error {
 	return m.start(m.at, seeds...)
 }
 
-// copyKey gives the node the cluster key of another one, unless it has a key.
+// copyKey copies another member's cluster key to m, unless m already has a key.
 func (m *member) copyKey(from *member) error {
 	if !isNew(m.keyFile()) {
 		return nil

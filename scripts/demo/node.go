@@ -38,7 +38,8 @@ type status struct {
 	Listeners  []welcome.Listener
 }
 
-// start starts the node with these listeners and further flags. At the log level warn, it prints no welcome text itself.
+// start starts the node with the given listen addresses and extra flags. It sets the log level to "warn", so that the node doesn't
+// print its own welcome text.
 func (n *node) start(at addresses, flags ...string) error {
 	args := []string{
 		"run", "--allow-private-origins", "--log-level", "warn",

@@ -22,8 +22,8 @@ type origin struct {
 	server *http.Server
 }
 
-// startOrigin starts an origin. If the address is in use, it takes another port, unless fixed is
-// set because an existing catalog has this address. until is the end of the made-up events, or zero.
+// startOrigin starts an origin at addr. If the address is in use, it picks another port, unless "fixed" is set, which means that
+// an existing catalog refers to addr. The parameter "until" is the time at which the made-up events end, or zero.
 func startOrigin(addr string, fixed bool, until time.Time) (*origin, error) {
 	listener, err := net.Listen("tcp", addr)
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -42,7 +42,7 @@ func startOrigin(addr string, fixed bool, until time.Time) (*origin, error) {
 	}
 	mux.Handle("/v2/", registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	mux.HandleFunc("GET /demo/hello/releases/download/{version}/{file}", serveRelease)
-	mux.HandleFunc("GET /releases/{version}/{file}", serveRelease) // in the catalogs of older demos
+	mux.HandleFunc("GET /releases/{version}/{file}", serveRelease) // the path used by the catalogs of older demos
 	registerReleases(mux, cmp.Or(until, released))
 
 	o := &origin{

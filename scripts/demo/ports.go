@@ -54,7 +54,8 @@ func (o *options) clusterPorts() (all []addresses, err error) {
 	return all, err
 }
 
-// clusterPortsFrom returns the addresses of nodes whose gateways have this port and the next ones, if all are free.
+// clusterPortsFrom returns the addresses of all nodes, giving their gateways consecutive ports starting at port. It fails if any
+// of the addresses is in use.
 func (o *options) clusterPortsFrom(port int) (all []addresses, err error) {
 	for i := range regions {
 		at := o.addressesFrom(port + i)

@@ -45,7 +45,7 @@ func wheelOf(version string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// registerPython serves a simple index (PEP 503 and 691) with the releases of a year that ends at a time.
+// registerPython serves a simple index (PEP 503 and 691) with the releases of the made-up year, which ends at the given time.
 func registerPython(mux *http.ServeMux, end time.Time) error {
 	var links strings.Builder
 	var files []map[string]any

@@ -171,13 +171,13 @@ func (c *cluster) welcomeText(leader, survivor *member, link string) string {
 	return b.String()
 }
 
-// downloadHost returns the host of the demo's download URLs at a gateway's address.
+// downloadHost returns the host and port for the demo's download URLs, given the address that a gateway listens on.
 func downloadHost(gateway string) string {
 	_, port, _ := net.SplitHostPort(gateway)
 	return strings.TrimSuffix(demoHost+":"+port, ":80")
 }
 
-// program returns the binary as the reader runs it.
+// program returns the binary's path as the user would type it in a shell.
 func (o *options) program() string {
 	if filepath.Base(o.tallygate) == o.tallygate {
 		return "./" + o.tallygate

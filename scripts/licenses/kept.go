@@ -13,8 +13,9 @@ import (
 	"strings"
 )
 
-// keptFolder holds a file for each part whose notices are checked in. Its first line is the part's name, and a note follows. Each
-// notice begins with a line "-- NAME --". If it has no text, NAME is a file of this repository.
+// keptFolder holds a file for each part whose notices are checked in. Each file has the part's name on its first line, followed by
+// a note and then the notices. A notice begins with a line "-- NAME --". If no text follows that line, the text is read from the
+// file NAME in this repository.
 const keptFolder = "scripts/licenses/kept"
 
 // duckDBModule contains DuckDB as compiled libraries, without the notices of their parts.

@@ -95,7 +95,7 @@ func moduleParts(modules map[string]*module) ([]part, error) {
 
 		origin := m
 		if m.Replace != nil && m.Replace.Version != "" {
-			origin = m.Replace // a fork; a folder has no version
+			origin = m.Replace // a fork; a replacement by a local folder would have no version
 		}
 		notices, err := libraryNotices(os.DirFS(m.Dir), m.files)
 		if err != nil {

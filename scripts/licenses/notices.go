@@ -22,8 +22,8 @@ var (
 // grants begin the MIT, BSD, ISC and zlib licenses.
 var grants = []string{"Permission is hereby granted", "Redistribution and use", "Permission to use, copy", "Permission is granted to anyone"}
 
-// libraryNotices returns the notices that apply to some files of a library: those in their comments, in their folders
-// and in the folders above. It fails if the library's root has no license.
+// libraryNotices returns the notices that apply to the given files of a library. It looks in the files' comments, in their folders
+// and in all parent folders. It fails if the library's root has no license.
 func libraryNotices(library fs.FS, files []string) ([]notice, error) {
 	folders := []string{"."}
 	for _, file := range files {

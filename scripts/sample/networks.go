@@ -69,7 +69,7 @@ func pickNetwork(r *rand.Rand) *network {
 	return pickEarly(r, providers)
 }
 
-// isActive reports whether the network sends requests a number of days before the year's end.
+// isActive reports whether the network sends requests on a given day. The day's age is the number of days until the year's end.
 func (n *network) isActive(age int) bool {
 	hasBegun := n.firstAge == 0 || age <= n.firstAge
 	return hasBegun && age >= n.lastAge

@@ -18,7 +18,7 @@ type Release struct {
 	Published time.Time
 }
 
-// Releases returns the releases of a year that ends at a time, newest first.
+// Releases returns the releases of the year that ends at the given time, newest first.
 func Releases(end time.Time) (list []Release) {
 	for i := range newestMinor + 1 {
 		list = append(list, Release{fmt.Sprint("1.", newestMinor-i), midnight(end).AddDate(0, 0, -newestAge-i*releaseEvery)})

@@ -32,7 +32,8 @@ type Year struct {
 	Project
 	End time.Time
 
-	// Sparse is for quick tests. It leaves a tenth of the requests of every 14th day, and of the first and last days.
+	// Sparse is for quick tests. It generates requests only on every 14th day and on the first and last four days, and only a
+	// tenth of the usual number.
 	Sparse bool
 }
 

@@ -10,8 +10,8 @@ import (
 
 const (
 	days       = 365
-	growth     = 3    // factor of the traffic in a year
-	atWeekends = 0.45 // of a working day's traffic
+	growth     = 3    // factor by which traffic grows over the year
+	atWeekends = 0.45 // as a fraction of a working day's traffic
 )
 
 // times yields the times of requests in order, each with its age in days. perDay is their number on a working day at the

@@ -15,14 +15,14 @@ import (
 	"github.com/tallygate/tallygate/scripts/browser"
 )
 
-// variants are the sizes and color schemes for each page. Screenshots are cut off at this height.
+// variants are the sizes and color schemes for each page. Screenshots are cut off at the variant's height.
 var variants = []struct {
 	name          string
 	width, height int64
 	scheme        string
 }{{"light", 1280, 1012, "light"}, {"dark", 1280, 800, "dark"}, {"narrow", 390, 900, "light"}}
 
-// page is a page to take screenshots of. do is a script to run first.
+// page is a page to take screenshots of. The field "do" is a script to run first.
 type page struct{ name, path, do string }
 
 // operatorPages returns all pages for operators.

@@ -67,7 +67,7 @@ func insertEvents(dir, owner string, events, days, packages, companies, from, to
 	if _, err := os.Stat(path); err != nil {
 		return fmt.Errorf("%w: start and stop a node with this directory first", err)
 	}
-	// A day is a single task, so a second thread would only wait.
+	// DuckDB inserts each day as a single task, so a second thread would only wait.
 	db, err := sql.Open("duckdb", path+"?memory_limit=2GB&preserve_insertion_order=false&threads=1")
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func insertEvents(dir, owner string, events, days, packages, companies, from, to
 			fmt.Printf("%d events, %v\n", (day+1-from)*perDay, time.Since(start).Round(time.Second))
 		}
 	}
-	// The node computes totals only for listed days.
+	// The node computes totals only for the days that are listed in unrolled_days.
 	_, err = db.ExecContext(ctx, `INSERT INTO unrolled_days SELECT time::DATE FROM events_raw EXCEPT (SELECT day FROM rolled_days UNION SELECT day FROM unrolled_days);
 		CHECKPOINT`)
 	return err

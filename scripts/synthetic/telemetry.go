@@ -1,7 +1,8 @@
 package main
 
-// telemetryStatement inserts the events of one day for one event package, from 50,000 installations. Of the ten variables, uptime
-// and run have a million different values. Its parameters are the day's number, its events, its start, the events before it, and the owner.
+// telemetryStatement inserts the events of one day for one event package, from 50,000 installations. Two of the ten variables,
+// "uptime" and "run", have a million different values. The statement's parameters are the day's index, the number of events per
+// day, the day's start time, the number of events on earlier days, and the owner.
 const telemetryStatement = `INSERT INTO events_raw BY NAME
 WITH n AS (SELECT i, $4::BIGINT + i AS number, hash(i, $1::BIGINT) AS h FROM range($2::BIGINT) t(i)),
 e AS (SELECT *, make_timestamp($3::BIGINT + (i * 86400000000 // $2::BIGINT)) AS time, h % 50000 AS o, '1.' || o % 9 AS version FROM n)

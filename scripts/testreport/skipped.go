@@ -41,7 +41,7 @@ var remedies = map[string]string{
 type skipGroup struct {
 	tests    int
 	reason   string
-	programs []string // if they are the reason
+	programs []string // the missing programs, if the tests were skipped for lack of them
 	remedy   string
 }
 
@@ -58,7 +58,7 @@ func writeSkipped(w io.Writer, results []result) {
 	}
 }
 
-// groupSkipped returns the largest group first.
+// groupSkipped groups the skipped tests by reason, largest group first.
 func groupSkipped(results []result) []skipGroup {
 	byReason := map[string]skipGroup{}
 	for _, r := range results {

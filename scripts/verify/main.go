@@ -30,7 +30,8 @@ func main() {
 	}
 }
 
-// verify runs the steps that haven't passed. A step is the arguments of make. One that fails doesn't stop the others.
+// verify runs the steps that haven't passed yet. Each step is a string of arguments for make. A failing step doesn't
+// stop the others.
 func verify(ctx context.Context, out io.Writer, logs string, steps []string) error {
 	commit, err := cleanCommit(ctx)
 	if err != nil {

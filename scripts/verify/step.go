@@ -20,7 +20,7 @@ type step struct {
 	args []string
 
 	Passed   bool
-	Failures int           // of finished attempts
+	Failures int           // number of attempts that ran to the end and failed
 	Took     time.Duration // duration of the last attempt
 }
 

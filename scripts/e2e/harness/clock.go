@@ -46,8 +46,8 @@ type clockOffset struct {
 	monotonic bool // whether its other clocks are ahead, too
 }
 
-// startWithClock starts a command, and traces it until it executes a program. That program's clock has an offset from its
-// first instruction on.
+// startWithClock starts cmd and traces it until it executes the given program, possibly through wrappers such as env. It then
+// applies the clock offset, before the program runs its first instruction.
 func startWithClock(cmd *exec.Cmd, program string, offset clockOffset) error {
 	wanted, err := os.Stat(program)
 	if err != nil {
@@ -77,7 +77,7 @@ func startWithClock(cmd *exec.Cmd, program string, offset clockOffset) error {
 		}
 
 		signal := status.StopSignal()
-		if signal == syscall.SIGTRAP { // it only tells the tracer of an exec
+		if signal == syscall.SIGTRAP { // don't forward SIGTRAP, which only notifies the tracer of an exec
 			signal = 0
 		}
 		if err := syscall.PtraceCont(pid, int(signal)); err != nil {

@@ -71,7 +71,7 @@ func Needs(t *testing.T, commands ...string) {
 	}
 }
 
-// Long skips the test in `make test-integration`. The reason completes "it ...".
+// Long skips the test in `make test-integration`. In the skip message, the reason follows the word "it", so start with a verb.
 func Long(t *testing.T, reason string) {
 	t.Helper()
 	if testing.Short() {

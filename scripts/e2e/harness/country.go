@@ -27,7 +27,8 @@ func ASNDatabase(t *testing.T, networks map[string]uint32) string {
 	})
 }
 
-// FreeDatabase writes a database with one network, and returns its path. kind is a type of DB-IP, such as DBIP-ASN-Lite.
+// FreeDatabase writes a database with one network, and returns its path. The parameter "kind" is one of DB-IP's database types,
+// such as DBIP-ASN-Lite.
 func FreeDatabase(t *testing.T, kind string) string {
 	t.Helper()
 	return writeDatabase(t, kind, map[string]string{"192.0.2.0/24": "DE"}, func(country string) mmdbtype.Map {

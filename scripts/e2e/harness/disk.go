@@ -113,8 +113,8 @@ func (d *Disk) Repair() {
 	d.mount()
 }
 
-// detach unmounts the disk. Another mount namespace may still hold the file system, and mounting the
-// same image would return that one, so detach replaces the image by a copy.
+// detach unmounts the disk and replaces its image with a copy. Another mount namespace may still hold the old file system, and
+// mounting the original image again would reuse that file system.
 func (d *Disk) detach() {
 	d.t.Helper()
 	Command(d.t, "umount", d.Dir)

@@ -52,8 +52,8 @@ func NewNetwork(t *testing.T, names map[string]string) *Network {
 	return n
 }
 
-// Listen adds the address of a name to the sandbox and returns it. Servers of the test process and
-// programs without a host can use it.
+// Listen assigns the IP address of the given host name to the bridge, and returns the address. Servers in the test process, and
+// programs that don't run on a [Host], can then listen on it.
 func (n *Network) Listen(name string) (address string) {
 	n.t.Helper()
 	address = n.names[name]

@@ -68,7 +68,7 @@ func StartNodeWith(t *testing.T, opts NodeOptions) *Node {
 	return n
 }
 
-// Start starts the node, also again after [Node.Stop] or [Node.Kill], with the same data directory.
+// Start starts the node, or restarts it with the same data directory after [Node.Stop] or [Node.Kill].
 func (n *Node) Start() {
 	n.t.Helper()
 	require.NoError(n.t, n.TryStart())
@@ -169,7 +169,7 @@ func (n *Node) Stop() {
 	}
 }
 
-// Kill ends the node with SIGKILL, also while it is paused.
+// Kill ends the node with SIGKILL, even if it is paused.
 func (n *Node) Kill() {
 	n.process.Kill()
 	n.paused = false

@@ -15,10 +15,11 @@ const (
 	ext4NoLogFlush = 2
 )
 
-// CutPower ends nodes at the same moment, and leaves only what has reached the disk of each. Afterwards,
-// the disks are mounted again and the nodes can start.
+// CutPower simulates a power failure: it kills the nodes at the same moment, and discards all writes that haven't reached their
+// disks. It then mounts the disks again, so that the nodes can be restarted.
 func CutPower(disks map[*Node]*Disk) {
-	// After SIGKILL, a node can't react to its failing disk, but a sync in progress is still cut short.
+	// Kill the nodes first, so that they can't react to their failing disks. Don't wait for them to exit, so that shutting down a
+	// disk can still interrupt a sync in progress.
 	for n := range disks {
 		n.process.signal(syscall.SIGKILL)
 	}

@@ -26,7 +26,7 @@ type Gitea struct {
 	mu       sync.Mutex
 	releases []giteaRelease // newest first
 	files    map[string][]byte
-	requests map[string]int // of nodes, by the name of the file
+	requests map[string]int // number of requests from nodes, by file name
 }
 
 type giteaRelease struct {
@@ -65,7 +65,7 @@ func (g *Gitea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Release publishes a version with files by their names.
+// Release publishes a version with the given files, which are keyed by name.
 func (g *Gitea) Release(version string, files map[string][]byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -84,7 +84,7 @@ func (g *Gitea) Requests(name string) int {
 	return g.requests[name]
 }
 
-// ReleaseDebs publishes a version with the package rocket for amd64 and arm64, in a compression of dpkg-deb.
+// ReleaseDebs publishes a version with Debian packages of "rocket" for amd64 and arm64. The compression is passed to dpkg-deb -Z.
 func (g *Gitea) ReleaseDebs(t *testing.T, version, compression string) {
 	t.Helper()
 	files := map[string][]byte{}
@@ -95,7 +95,8 @@ func (g *Gitea) ReleaseDebs(t *testing.T, version, compression string) {
 	g.Release(version, files)
 }
 
-// Deb returns a package with some fields of a control file. It installs one file, whose content [Apt.Installed] returns.
+// Deb builds a Debian package with the given control fields. The package installs one file with the given content, which
+// [Apt.Installed] reads back.
 func Deb(t *testing.T, control, content, compression string) []byte {
 	t.Helper()
 	dir, deb := t.TempDir(), filepath.Join(t.TempDir(), "rocket.deb")
@@ -155,7 +156,8 @@ func (a *Apt) Get(args ...string) error {
 	return nil
 }
 
-// Await updates until apt offers a version of rocket, and installs it once. No update may fail.
+// Await repeats `apt-get update` until apt offers the given version of rocket, and then installs it. The test fails
+// if any update fails.
 func (a *Apt) Await(t *testing.T, version string) {
 	t.Helper()
 	WaitFor(t, "rocket "+version, func() error {
@@ -168,7 +170,7 @@ func (a *Apt) Await(t *testing.T, version string) {
 	}
 }
 
-// AwaitText polls a URL until it responds successfully with a body that differs from not, and returns that body.
+// AwaitText polls a URL until it responds successfully with a body other than the argument "not", and returns that body.
 func AwaitText(t *testing.T, url, not string) (text string) {
 	t.Helper()
 	WaitFor(t, url, func() (err error) {

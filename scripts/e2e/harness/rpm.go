@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// RPM describes a package for all architectures. It installs the file /NAME-version, which has its version and release.
+// RPM describes a noarch package. It installs the file /NAME-version, which contains the package's version and release.
 type RPM struct {
 	Name, Version, Release string
 	Requires               string // may be empty
@@ -68,7 +68,7 @@ func (p RPM) Build(t *testing.T, tool string) []byte {
 
 // RPMSystem is this machine's dnf or zypper with a root directory of its own.
 type RPMSystem struct {
-	Release string // of its distribution; 9 at first
+	Release string // the distribution's release; initially 9
 
 	tool, root string
 }

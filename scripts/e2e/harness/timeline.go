@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// Timeline lets time pass at once for several programs. Unlike [Node.StepClock], it also advances their monotonic clocks, so
-// timers fire and requests in progress time out. File times don't change.
+// Timeline moves the clocks of several programs forward together. Unlike [Node.StepClock], it also advances their monotonic
+// clocks, so timers fire and requests in progress time out. File times don't change.
 type Timeline struct {
 	t         *testing.T
-	ahead     atomic.Int64 // of the machine's clock, in nanoseconds
+	ahead     atomic.Int64 // how far the timeline is ahead of the machine's clock, in nanoseconds
 	processes []*Process
 }
 
@@ -35,8 +35,8 @@ func (l *Timeline) offset() clockOffset {
 // Add includes a running program, from the next [Timeline.Pass] on.
 func (l *Timeline) Add(p *Process) { l.processes = append(l.processes, p) }
 
-// Start is [Host.Start] for a program that is on the timeline from its first instruction on. argv may begin with other
-// commands, such as env, if each replaces itself with the next. program is the file of the last one.
+// Start is like [Host.Start], but the program sees the timeline's time from its first instruction on. argv may begin with
+// wrappers, such as env, as long as each one execs the next. The parameter "program" is the path of the final executable.
 func (l *Timeline) Start(host *Host, name, program string, argv ...string) *Process {
 	l.t.Helper()
 	cmd := host.command(context.Background(), argv...)

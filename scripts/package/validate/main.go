@@ -40,7 +40,7 @@ func check(document []byte) error {
 	}
 	var object any
 	switch kind.Kind {
-	case "", "ServiceMonitor": // only comments; from the Prometheus operator
+	case "", "ServiceMonitor": // a document with only comments, or the Prometheus operator's custom resource
 		return nil
 	case "StatefulSet":
 		object = &apps.StatefulSet{}
