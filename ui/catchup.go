@@ -7,8 +7,8 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// localForms are the patterns of forms that plan no change of the catalog, or that must work without a leader.
-// Signing in and out gets the changes that it needs itself.
+// localForms are the route patterns of forms that skip [catchUp], because they don't change the catalog or must work without a
+// leader. The handlers for signing in and out fetch the catalog changes that they need themselves.
 var localForms = []string{
 	"POST /sign-in", "POST /sign-in/code", "POST /sign-in/link", "POST /sign-out", "POST /theme",
 	"POST /sql", "POST /panel/sql", "POST /sql/file", "POST /packages/outlook",
@@ -21,8 +21,8 @@ var keptForms = []string{
 	"POST /releases/withdraw", "POST /releases/installer",
 }
 
-// catchUp gives forms the leader's catalog before they run. They decide by this node's copy what to
-// change. On an old one, they would find nothing to do, and report success.
+// catchUp brings this node's copy of the catalog up to date with the leader's before a form is handled. Form handlers use that
+// copy to decide what to change. With a stale copy, they could find nothing to do and wrongly report success.
 func catchUp(s *page.Site, mux *http.ServeMux) http.Handler {
 	if s.CatchUp == nil {
 		return mux

@@ -49,8 +49,8 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 	return h
 }
 
-// navigation returns the main menu. statistics holds the URL parameters for pages with statistics, and others the parameters for
-// all other pages.
+// navigation returns the main menu. Links to pages with statistics get the URL parameters in "statistics", and links to other
+// pages get the parameters in "others".
 func navigation(user *catalog.User, terms page.Terms, statistics, others [][2]string) []page.Destination {
 	packages := []page.Destination{
 		{Here: "package-list", Label: "Packages", Href: display.URL("/packages", statistics)},
@@ -64,7 +64,7 @@ func navigation(user *catalog.User, terms page.Terms, statistics, others [][2]st
 	}
 	if user.Operator {
 		cluster := page.Destination{Here: "cluster", Label: terms.Cluster, Href: display.URL("/cluster", others)}
-		settings = slices.Insert(settings, 0, cluster) // it lists the problems that the menu counts
+		settings = slices.Insert(settings, 0, cluster) // first, because this page lists the problems that the menu counts
 		settings = append(settings,
 			page.Destination{Here: "safeguards", Label: "Safeguards", Href: display.URL("/safeguards", others)},
 			page.Destination{Here: "backup", Label: "Backup", Href: display.URL("/backup", others)},
@@ -82,7 +82,8 @@ func navigation(user *catalog.User, terms page.Terms, statistics, others [][2]st
 	}
 }
 
-// shownOwner returns the owner that a page is about; empty: all. Addresses name it, or one of its packages.
+// shownOwner returns the owner that a page is about, or "" for all owners. The URL names either the owner or one of
+// the owner's packages.
 func shownOwner(cat *catalog.View, r *http.Request, user *catalog.User, filters [][2]string) string {
 	v := r.URL.Query()
 	if slices.Contains(filters, [2]string{"package", v.Get("package")}) {

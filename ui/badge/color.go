@@ -164,8 +164,8 @@ func fromHSL(hue, saturation, lightness float64) rgb {
 	return out
 }
 
-// channel rounds a number to an integer from 0 to 255. Like the reference implementation, it
-// reads the digits of JavaScript's notation up to the first other character: 5e-15 becomes 5.
+// channel truncates a number to an integer from 0 to 255. Like the reference implementation, it uses only the leading digits of
+// the number as JavaScript would print it, so 5e-15 becomes 5.
 func channel(v float64) float64 {
 	if a := math.Abs(v); a != 0 && (a < 1e-6 || a >= 1e21) {
 		digits := strconv.FormatFloat(a, 'e', -1, 64)

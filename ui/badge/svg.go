@@ -16,7 +16,7 @@ import (
 // Elements and attributes are written in the order of the calls.
 type svg struct{ b []byte }
 
-// tag starts an element. Attributes follow, then open or empty.
+// tag starts an element. Write its attributes next, and then call [svg.open] or [svg.empty].
 func (s *svg) tag(name string) *svg {
 	s.b = append(append(s.b, '<'), name...)
 	return s

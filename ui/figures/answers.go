@@ -12,7 +12,8 @@ import (
 
 type answersKey struct{}
 
-// answers are the reports of one page. They have their own context, so that a panel that gives up doesn't cancel the report of another.
+// answers holds the reports that the panels of one page share. The reports run in their own context, so that a panel that gives up
+// doesn't cancel a report that another panel needs.
 type answers struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -31,12 +32,13 @@ type reportCall struct {
 // newAnswers returns answers whose reports get the values of ctx, and run until the limit or until they are canceled.
 func newAnswers(ctx context.Context, limit time.Duration) *answers {
 	a := &answers{calls: map[any]*reportCall{}}
-	ctx = context.WithValue(context.WithoutCancel(ctx), answersKey{}, a) // an answer may need others
+	ctx = context.WithValue(context.WithoutCancel(ctx), answersKey{}, a) // one report may call [once] for other reports
 	a.ctx, a.cancel = context.WithTimeout(ctx, limit)
 	return a
 }
 
-// once returns the answer to a query, which a comparable key identifies. Panels share the answer, and must not change it.
+// once runs a query only once for all panels of a page, and returns its result. The key identifies the query and must be
+// comparable. Panels share the result, so they must not modify it.
 func once[T any](ctx context.Context, key any, read func(context.Context) (T, error)) (T, error) {
 	a, ok := ctx.Value(answersKey{}).(*answers)
 	if !ok || ctx.Err() != nil || a.ctx.Err() != nil {

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// maxKeptPages limits the pages whose reports continue. The late panels of further pages start their own.
+	// maxKeptPages limits the number of pages whose reports keep running after the page was sent. Beyond this limit, late panels
+	// start their reports from scratch.
 	maxKeptPages = 8
 
 	// maxIdle is how long reports continue while no panel waits for them.
@@ -31,15 +32,16 @@ func (st state) viewer() viewer {
 	return viewer{user: st.user.Name}
 }
 
-// keptPages are the pages that were sent with late panels, and whose reports continue.
+// keptPages tracks the pages that were sent before all their panels were ready. Their reports keep running, so that the browser's
+// requests for these late panels can use the results.
 type keptPages struct {
-	live Live // ends its subscriptions when the node stops
+	live Live // used only to detect shutdown, which closes its subscriptions
 
-	mu    sync.Mutex // guards pages, and their tickets, waiting and idle
+	mu    sync.Mutex // guards pages, and the fields tickets, waiting and idle of each page
 	pages map[*keptPage]bool
 }
 
-// keptPageKey is in the context of panels while their page loads.
+// keptPageKey is the context key under which panels find their [keptPage] during the initial page load.
 type keptPageKey struct{}
 
 type keptPage struct {

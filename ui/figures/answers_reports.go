@@ -14,7 +14,7 @@ import (
 // The latest events aren't shared, because the live list continues from the time of its panel's request.
 type pageReports struct{ Reports }
 
-// listsKey is the key of the dimensions that the page has lists of, with the same filters.
+// listsKey is the context key for the dimensions whose lists on the page use the same filters, and can therefore be read together.
 type listsKey struct{}
 
 // reportKey identifies a report. It quotes the filters, whose values may contain spaces. It also sorts them,
@@ -75,8 +75,8 @@ func (r pageReports) Stack(ctx context.Context, q report.Query, step report.Buck
 	return found, err
 }
 
-// Changes reads all lists of the page when the first panel needs one of them. They may be longer than
-// limit. If that fails, it reads only the requested one, which may need less memory or no expired events.
+// Changes reads all of the page's lists together when the first panel asks for one, so a list may have more rows than limit. If
+// the combined query fails, Changes reads only the requested list, which may need less memory or may not depend on expired events.
 func (r pageReports) Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error) {
 	type changes = map[report.Dimension]report.Changes
 
@@ -86,7 +86,7 @@ func (r pageReports) Changes(ctx context.Context, q report.Query, from, to time.
 		all, err := once(ctx, reportKey("lists", q, from, to, lists, longest), func(ctx context.Context) (changes, error) {
 			all, err := r.Reports.Changes(ctx, q, from, to, lists, longest)
 			if err != nil {
-				all = nil // this counts as an answer, so that late panels don't try it again
+				all = nil // cache the failure as an empty result, so that late panels don't repeat the query
 			}
 			return all, nil
 		})

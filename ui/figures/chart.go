@@ -71,7 +71,7 @@ type line struct {
 	Share  string       `json:"-"`
 	Change trend.Change `json:"-"` // from the previous period
 
-	IsLevel bool   `json:"-"`                // it shows a state, such as installations, so its end has the last value instead of the mean
+	IsLevel bool   `json:"-"`                // the line shows a level, such as installations, so its label gives the last value, not the mean
 	Dashed  bool   `json:"dashed,omitempty"` // the line shows the earlier period
 	Began   int    `json:"-"`                // the bucket in which counting began; those before it aren't averaged
 	Mean    string `json:"-"`                // text at the line's end; empty: the mean of the whole buckets
@@ -119,7 +119,8 @@ type chartData struct {
 	Picture  picture `json:"picture"`
 }
 
-// newChart returns the chart of some lines. With all, which are the counts of all values, it can show shares.
+// newChart returns a chart of the given lines. The parameter "all" holds each bucket's total, which is needed to show shares. If
+// it is nil, the chart shows counts.
 func newChart(st state, lines []line, all []int64, label string) *chart {
 	c := newAxis(st)
 	c.Label, c.Data.All = label, all
@@ -160,7 +161,7 @@ func newChart(st state, lines []line, all []int64, label string) *chart {
 	return c
 }
 
-// newCountLines returns a chart with the counts of those lines that have a slot.
+// newCountLines returns a chart of counts. It omits the lines that weren't assigned a color, that is, whose Slot is zero.
 func newCountLines(st state, lines []line, label string) *chart {
 	return newChart(st, slices.DeleteFunc(slices.Clone(lines), func(l line) bool { return l.Slot == 0 }), nil, label)
 }
@@ -237,8 +238,8 @@ func (c *chart) setLevels(top int64, shares bool) {
 // y returns the position of a value in percent of the height.
 func (c *chart) y(n int64) float64 { return 100 - 100*float64(n)/float64(c.Data.Top) }
 
-// draw sets the paths and the end of a line. A bucket that isn't whole is a dot: a line to it would look
-// like a fall.
+// draw sets a line's paths and its end label. A partial bucket is drawn as a separate dot, because connecting it to the line would
+// look like a drop.
 func (c *chart) draw(l *line, step report.Bucket, shares bool) {
 	whole, last := slices.Clone(l.Values), -1
 	for i, n := range l.Values {
@@ -267,8 +268,8 @@ func (c *chart) draw(l *line, step report.Bucket, shares bool) {
 	l.End = lineEnd{Name: clipTo(l.Label, maxEndName), Value: value, Y: c.y(l.Values[last]), Dot: dot(l.Values, last, c.Data.Top)}
 }
 
-// lastShare returns a line's share of the last seven whole days, because a single day's share is mostly chance.
-// If the chart doesn't have those days, it returns the share in the bucket with the index last.
+// lastShare returns a line's share of the last seven whole days, because a single day's share is mostly chance. If the chart
+// doesn't have those days, it returns the share in one bucket, whose index is the parameter "last".
 func (c *chart) lastShare(l *line, step report.Bucket, last int) string {
 	end := min(c.past, len(l.Counts))
 	if c.Data.Partial[end-1] != "" {

@@ -58,7 +58,7 @@ func (s *handler) addReleases(ctx context.Context, st state, c *chart, releases 
 	version := st.release
 	if named != nil && st.pkg != nil {
 		releases = slices.Insert(slices.Clone(releases), 0, *named)
-		if !st.framed { // a frame has no room
+		if !st.framed { // a page that is embedded in another site has no room for the comparison
 			version = cmp.Or(version, named.Version)
 		}
 	}
@@ -101,7 +101,7 @@ type around struct {
 	Per      report.Bucket
 	Rows     []aroundRow
 	Where    string      // "Where automation fell most"; empty: no networks
-	Networks []page.Link // Name is the difference
+	Networks []page.Link // each link's Name holds the change in the network's count
 }
 
 type aroundRow struct {
@@ -154,7 +154,7 @@ func (s *handler) around(ctx context.Context, st state, c *chart, r explain.Rele
 		p.Missing = "The days before the release weren’t recorded, or can’t be counted with these filters."
 		return p, err
 	}
-	var all, most report.Change // most is the sender that changed most
+	var all, most report.Change // "most" is for the sender with the largest change
 	for _, key := range []string{report.Person, report.Automation, ""} {
 		rows := slices.Concat(senders.Rows, senders.Moved)
 		if i := slices.IndexFunc(rows, func(c report.Change) bool { return c.Key == key }); i >= 0 {

@@ -99,7 +99,7 @@ func (s *handler) chooseLines(ctx context.Context, st *state, limit time.Duratio
 	defer cancel()
 	rows, err := s.opts.Reports.Top(ctx, st.additive().query(), st.split.By, firstLines+2)
 	if err != nil {
-		return // panels are late, and choose again when they are loaded
+		return // the panels will be late too, and the lines are chosen again when the browser loads them
 	}
 	for _, row := range rows {
 		st.split.addFirst(row.Key)
@@ -155,15 +155,15 @@ func (s *split) add(value string) {
 	}
 }
 
-// addFirst adds a known value if it is among the first lines.
+// addFirst adds a line for a value, unless the chart already has [firstLines] lines. It ignores "" and [report.Others].
 func (s *split) addFirst(value string) {
 	if value != "" && value != report.Others && s.count() < firstLines {
 		s.add(value)
 	}
 }
 
-// toggled returns the URL of the page with a line added or removed, or "" if there is no free
-// slot. Without its last line, the chart isn't divided.
+// toggled returns the URL of the page with a line added or removed, or "" if there is no free slot. Removing the last line leads
+// back to the undivided chart.
 func (st state) toggled(by report.Dimension, value string) string {
 	if st.split.By != by {
 		st.split = split{By: by, Shares: st.split.Shares}

@@ -94,8 +94,8 @@ func isDrawable(v float64) bool { return math.Abs(v) < 1e300 }
 // maxSampleName is the number of letters that fit at the end of a line on a phone. The legend has the whole label.
 const maxSampleName = 10
 
-// line draws the series. A missing sample is a gap, because it may as well be zero, unchanged or
-// filtered out. The end shows the last known value.
+// line draws the series, and labels its end with the last known value. A missing sample leaves a gap, because there is no telling
+// whether the value was zero, unchanged or filtered out.
 func (s *sampleSeries) line(c *chart, axis valueAxis, slot int) line {
 	heights := slices.Repeat([]int64{report.Unknown}, len(c.starts))
 	l := line{Slot: slot, Label: s.label, Counts: heights, Values: heights, Texts: make([]string, len(c.starts))}

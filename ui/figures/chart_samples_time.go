@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// maxSampleBuckets allows ten years of days. Times that need more buckets were hardly grouped by a unit.
+// maxSampleBuckets is enough for ten years of days. Samples that need more buckets probably weren't grouped by a unit of time.
 const maxSampleBuckets = 3700
 
 // sampleBuckets returns evenly spaced times, using the longest unit that puts every sample on one of them. It returns nil if there
@@ -17,7 +17,7 @@ func sampleBuckets(samples []Sample) (starts []time.Time) {
 		return nil
 	}
 
-	// Times are numbered in seconds, or in months, because those differ in length.
+	// Convert the times to numbers: normally seconds, but months for monthly samples, because months differ in length.
 	number := time.Time.Unix
 	timeOf := func(n int64) time.Time { return time.Unix(n, 0).UTC() }
 	units := []int64{7 * 24 * 3600, 24 * 3600, 3600}
@@ -39,7 +39,8 @@ func sampleBuckets(samples []Sample) (starts []time.Time) {
 		step = gcd(step, n-first)
 	}
 
-	// Samples that are ten days apart are days with gaps between them.
+	// Use the longest standard unit that divides the step. For example, samples that are ten days apart get daily
+	// buckets with gaps.
 	for _, unit := range units {
 		if step >= unit && step%unit == 0 {
 			step = unit

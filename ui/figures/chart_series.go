@@ -67,7 +67,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	p.Measure, p.Shares = st.measure, st.split.Shares && st.split.By != ""
 	var lines []line
 	var all []int64
-	var total int64 // if all is nil
+	var total int64 // replaces the sum of the slice "all" when that slice is nil
 	var change explain.Result
 	var releases []explain.Release
 	var began int
@@ -163,13 +163,13 @@ func (s *handler) bySender(ctx context.Context, st state) (lines []line, all []i
 			lines = append(lines, l)
 		}
 	}
-	if len(lines) > 0 && sum(unknown) > 0 { // or the lines wouldn't add up to the total
+	if len(lines) > 0 && sum(unknown) > 0 { // unknown senders need a line too, so that the lines add up to the total
 		lines = append(lines, line{Slot: greySlot, Label: display.Name(string(report.BySender), ""), Counts: unknown})
 	}
 	return lines, all, nil
 }
 
-// undivided returns a line with the counts of the period, and one for the period to compare with, if it has any.
+// undivided returns a line with the period's counts, and a second line for the comparison period if anything was counted in it.
 func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *series) ([]line, error) {
 	lines := []line{{Slot: totalSlot, Label: "Total", Counts: counts}}
 	if sender := st.sender(); sender != "" {
@@ -204,7 +204,8 @@ func (s *handler) undivided(ctx context.Context, st state, counts []int64, p *se
 	return lines, nil
 }
 
-// describeSources gives the lines of sources the means that their card has, and adds the counts of calendar months.
+// describeSources labels the lines of a chart of sources with the same daily averages that the sources card shows. It also adds
+// the unique sources of each calendar month to p. It does nothing for hourly and monthly charts.
 func (s *handler) describeSources(ctx context.Context, st state, p *series, lines []line) error {
 	if st.period.Step == report.Hour || st.period.Step == report.Month {
 		return nil

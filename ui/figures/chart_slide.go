@@ -38,7 +38,7 @@ func (s *handler) picture(st state, heading string, total int64, change explain.
 		counted = display.Number(total) + " " + st.measure.Noun(total)
 	}
 	headline := change.Headline
-	if change.Dimension == explain.Network && change.Sender == "" { // it may name a customer
+	if change.Dimension == explain.Network && change.Sender == "" { // this headline may name a customer
 		headline = change.Overall
 	}
 
@@ -88,7 +88,8 @@ func (c *chart) HasPrivateNames() bool {
 	return p.HasPrivateLines || p.Detail != p.PrivateDetail
 }
 
-// HasPrivateNotes is the same for notes.
+// HasPrivateNotes reports whether the chart has notes that aren't marked as shared. The slide omits them unless the
+// user asks for them.
 func (c *chart) HasPrivateNotes() bool {
 	return slices.ContainsFunc(c.Data.Notes, func(n note) bool { return !n.Shared })
 }

@@ -62,7 +62,8 @@ func (s *handler) correctedNetworks(w http.ResponseWriter, r *http.Request, user
 	return s.Render(w, r, http.StatusOK, "corrected.gohtml", data)
 }
 
-// addOwners names the networks that have stored events. Without statistics, the rows have only their numbers.
+// addOwners fills in the owner's name for each network that has stored events. If statistics are unavailable, the
+// rows show only ASNs.
 func (s *handler) addOwners(ctx context.Context, rows []correctedRow) {
 	const searched = 10_000
 	if len(rows) == 0 {

@@ -110,7 +110,8 @@ func (e *erasable) newErasure(cat *catalog.View, variable string) *catalog.Erasu
 	return cat.NewErasure(catalog.NewID(), e.pkg, variable)
 }
 
-// statistics returns the parameters of a page with its events of all time. For a pixel, that page has all views of the owner.
+// statistics returns the URL parameters of the page that shows all-time statistics for e. For a pixel, that page covers the views
+// of all of the owner's pixels.
 func (e *erasable) statistics() [][2]string {
 	switch {
 	case e.pixel != nil:
@@ -157,7 +158,7 @@ func (s *handler) eraseForm(w http.ResponseWriter, r *http.Request, user *catalo
 	return s.Render(w, r, page.StatusOf(no), "erase.gohtml", data)
 }
 
-// previewErasure returns sentences with the number of stored events that have a variable, and with similar variable names.
+// previewErasure returns sentences that say how many stored events have the variable, and which variables have similar names.
 func (s *handler) previewErasure(r *http.Request, from *erasable, variable string) []string {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
@@ -176,7 +177,8 @@ func (s *handler) previewErasure(r *http.Request, from *erasable, variable strin
 	return preview.Notes
 }
 
-// erasableChoices returns the first packages and pixels of an owner, or of all for "", whose variables the user may erase.
+// erasableChoices returns the owner's packages, deleted packages and pixels whose variables the user may erase, up to a limit. An
+// empty owner means all owners.
 func (s *handler) erasableChoices(user *catalog.User, owner string) (choices []page.Choice) {
 	for p := range s.visible(user, owner) {
 		if s.MayEdit(user, p.Owner) {
@@ -211,7 +213,7 @@ func (s *handler) erase(w http.ResponseWriter, r *http.Request, user *catalog.Us
 		return "", &page.Refused{Part: "erase", Wrong: "typed", Message: "Type the variable’s name, " + variable + ", to confirm. Nothing was erased."}
 	}
 
-	// The API refuses this, because a session may be stolen. Approve checks the password.
+	// The API doesn't accept an erasure from a session alone, because the session may be stolen. Approve also checks the password.
 	op := catalog.Op{Erasure: from.newErasure(s.Catalog(), variable)}
 	err = s.Access.Approve(r.Context(), access.Visit{Source: s.opts.Address(r)}, s.Session(r), r.PostFormValue("current"), op)
 	if err != nil {

@@ -49,7 +49,8 @@ func (st state) excludeURL() string {
 	return st.excluding().href()
 }
 
-// excludeRowURL is [state.excludeURL] for the events that also have a value. It returns "" if no filter can select them.
+// excludeRowURL is like [state.excludeURL], but narrows the events to those with the given value for dimension d. It returns "" if
+// an exclusion's filters can't select those events.
 func (st state) excludeRowURL(d report.Dimension, value string) string {
 	// Filters beyond the limits are dropped from URLs, and the remaining filters would exclude more than this row.
 	isFilter := d != report.ByVariable && page.Readable(value) && len(st.filters) < filter.MaxFilters
@@ -59,7 +60,8 @@ func (st state) excludeRowURL(d report.Dimension, value string) string {
 	return st.withFilters(with(st.filters, d, value)).excludeURL()
 }
 
-// pinned returns the state with dates for its period, so that its URLs include today on every page.
+// pinned returns the state with explicit dates instead of a preset period, after extending the period with [state.untilNow]. Its
+// URLs then include today even on pages where the preset would end earlier.
 func (st state) pinned() state {
 	st = st.untilNow()
 	st.period.Key = customPeriod
@@ -135,8 +137,8 @@ func (s *handler) excludeForm(w http.ResponseWriter, r *http.Request, user *cata
 	return s.Render(w, r, page.StatusOf(no), "exclude.gohtml", data)
 }
 
-// withFilteredPackage returns the state of a package if the filters select exactly one. An exclusion that names
-// its package follows it to another owner.
+// withFilteredPackage returns the state of a package's page if the filters select exactly one package. The new exclusion then
+// names the package itself, and so moves with the package if it is transferred to another owner.
 func (s *handler) withFilteredPackage(st state) state {
 	filters := slices.DeleteFunc(slices.Clone(st.filters), func(f report.Filter) bool { return f.Dimension != report.ByPackage })
 	if st.pkg != nil || len(filters) != 1 || filters[0].Exclude || len(filters[0].Values) != 1 {
@@ -150,8 +152,8 @@ func (s *handler) withFilteredPackage(st state) state {
 	return st.inside(p)
 }
 
-// withOneOwner is for operators who look at all owners. It returns the state of the only owner with packages, or else
-// links to the page of each.
+// withOneOwner picks an owner when an operator is viewing all owners. If only one owner has packages, it returns that owner's
+// state. Otherwise, it returns st unchanged, with a link for each owner to choose from.
 func (s *handler) withOneOwner(st state) (state, []page.Link) {
 	if st.owner != "" {
 		return st, nil
@@ -181,7 +183,7 @@ func (s *handler) withOneOwner(st state) (state, []page.Link) {
 	return st, links
 }
 
-// packageChoices returns links to the same page for all packages of the owner, and for each.
+// packageChoices returns links to the current page: one for all of the owner's packages together, and one for each package.
 func (s *handler) packageChoices(st state) []page.Link {
 	all := st
 	all.pkg, all.measure = nil, defaultMeasure(nil)
@@ -264,7 +266,7 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 		x.PackageID = st.pkg.ID
 	}
 
-	// Ending with the present second keeps later downloads of the same day.
+	// End the period at the current second rather than at midnight, so that downloads later today still count.
 	from, to := st.period.From, st.now.Truncate(time.Second).Add(time.Second)
 	switch {
 	case during == duringAll:
@@ -294,8 +296,8 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 	return x, problem
 }
 
-// limitText formats a time for [catalog.Exclusion.From] or To. Midnight UTC is written as a date, shifted by days. Pass -1 for To,
-// where a date includes its whole day.
+// limitText formats a time for [catalog.Exclusion.From] or To. Midnight UTC is written as a date, after adding the given number of
+// days. Pass -1 for To, because an end date includes its whole day.
 func limitText(t time.Time, days int) string {
 	switch t = t.UTC(); {
 	case t.IsZero():
@@ -325,7 +327,8 @@ func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
 		return err
 	})
 
-	// A longer period would also cover what the preview can't show, such as history that is imported later.
+	// By default, narrow the period to the events that were found. A longer period would also cover events that the preview can't
+	// show, such as history that is imported later.
 	if isDefault := len(st.extra) == 0; isDefault && !found.Seen.To.IsZero() {
 		data.Exclusion.From, data.Exclusion.To = limitText(found.Seen.From, 0), limitText(found.Seen.To, -1)
 		selection = judge.Selection(&data.Exclusion)

@@ -164,7 +164,7 @@ func DescribeExclusion(cat *catalog.View, x *catalog.Exclusion) string {
 		return subject + " · All events"
 	}
 
-	// The filters are read as the analytics read them, without the limits of URLs.
+	// Parse the filters the way analytics does, without the limits that apply to filters in a page's URL.
 	names := namer{cat: cat, user: &catalog.User{}, owner: x.Owner}
 	var chips []chip
 	for _, f := range filter.OfExclusion(x.Query) {
@@ -218,8 +218,8 @@ func (s *handler) exclusionsURL(st state) string {
 	return display.URL(exclusionsPath, st.ownerAndZone())
 }
 
-// appliedExclusions returns a link that counts the exclusions of the page's period and packages. Its label is empty if no
-// exclusion applies, and on shared links.
+// appliedExclusions returns a link whose label says how many exclusions apply to the page's period and packages. The label is
+// empty if none applies, and on shared links.
 func (s *handler) appliedExclusions(st state) page.Link {
 	if st.link != nil {
 		return page.Link{}
@@ -279,7 +279,8 @@ func exclusionLink(cat *catalog.View, x *catalog.Exclusion) page.Link {
 	return page.Link{Label: label, Href: display.URL(exclusionsPath, [][2]string{{"owner", x.Owner}})}
 }
 
-// transferNotice names the exclusions that apply to a package at its new owner.
+// transferNotice lists the exclusions that apply to a package after its transfer. Brought holds the package's own exclusions, and
+// Met the new owner's other exclusions that cover the package.
 type transferNotice struct{ Brought, Met []page.Link }
 
 // transferNotice returns nil unless the page follows a transfer, and the user may read the exclusions.

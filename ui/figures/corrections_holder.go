@@ -45,7 +45,8 @@ func holderIn(v url.Values) (holder, error) {
 // IsCompany reports whether the holder was chosen as a company, and not as a network.
 func (h holder) IsCompany() bool { return h.By == report.ByCompany }
 
-// Company returns the company that all networks name, or "".
+// Company returns the holder's name if it is a company. Otherwise, it returns the company that all its networks are labeled with,
+// or "" if they disagree.
 func (h holder) Company() string {
 	if h.IsCompany() {
 		return h.Name
@@ -84,7 +85,8 @@ func (h holder) query() report.Query {
 
 func sameCompany(a, b string) bool { return a != "" && b != "" && company.Key(a) == company.Key(b) }
 
-// loadNetworks adds the networks of the holder's events, and those that the catalog gives to a company.
+// loadNetworks fills in the networks that the holder's events came from. For a company, it also includes the networks that the
+// catalog assigns to that company.
 func (s *handler) loadNetworks(ctx context.Context, h *holder) error {
 	found, err := s.opts.Reports.Networks(ctx, h.query(), maxHeld+1)
 	if err != nil {
@@ -105,8 +107,8 @@ func (s *handler) loadNetworks(ctx context.Context, h *holder) error {
 		wanted := catalog.Network{Number: n.ASN}
 		held := withEntry(n, cat.NetworkByName(wanted.Name()))
 
-		// A range of addresses, an import or a database can name a company within its provider's network. An entry for
-		// that ASN would give the label to all customers of the provider.
+		// An address range, an import or a database can attribute events from a provider's network to the company. Such a network
+		// must not be corrected: a catalog entry for its ASN would relabel all of the provider's customers.
 		isOwn := !h.IsCompany() || sameCompany(n.Owner, h.Name) || held.Entry != nil && sameCompany(held.Entry.Company, h.Name)
 		if isOwn {
 			h.Networks = append(h.Networks, held)
@@ -117,7 +119,8 @@ func (s *handler) loadNetworks(ctx context.Context, h *holder) error {
 	return nil
 }
 
-// withEntry returns a network with the label of its entry, which may be nil. Stored events get that label only later.
+// withEntry returns n with the label from its catalog entry, if entry isn't nil. The label in n comes from stored events, and may
+// be outdated because events are relabeled with a delay.
 func withEntry(n report.Network, entry *catalog.Network) heldNetwork {
 	if entry != nil {
 		n.Type, n.Company = string(entry.Type), ""
@@ -138,8 +141,8 @@ func entriesOf(cat *catalog.View, name string) (entries []*catalog.Network) {
 	return entries
 }
 
-// knownCompany returns the name and the domain of a company in any spelling. The name is empty if neither the catalog
-// nor the statistics have it.
+// knownCompany looks up a company by any spelling of its name, and returns its known name and domain. The name is empty if the
+// company is neither in the catalog nor in the statistics.
 func (s *handler) knownCompany(ctx context.Context, spelling string) (name, domain string, err error) {
 	for _, entry := range entriesOf(s.Catalog(), spelling) {
 		name, domain = entry.Company, cmp.Or(domain, entry.Domain)
@@ -164,7 +167,7 @@ func (s *handler) successor(ctx context.Context, st state, name string) string {
 	}
 
 	q := report.Query{Owner: st.owner, PackageID: st.query().PackageID, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByNetworkOwner, Contains: name}}}
-	found, _ := s.opts.Reports.Networks(ctx, q, maxHeld) // without them, the page is not found
+	found, _ := s.opts.Reports.Networks(ctx, q, maxHeld) // on an error, report no successor
 	for _, n := range found {
 		if sameCompany(n.Owner, name) && n.Company != "" && !sameCompany(n.Company, name) {
 			return n.Company

@@ -27,7 +27,7 @@ const (
 const (
 	correctedParameter = "corrected" // the ASNs, with commas
 	undoneParameter    = "undone"
-	affectedParameter  = "affects" // the ID of an exclusion that selects other events; may be repeated
+	affectedParameter  = "affects" // the ID of an exclusion whose matching events the correction changes; may be repeated
 )
 
 func (s *handler) mountRelabeling(mux *http.ServeMux) {
@@ -63,7 +63,7 @@ func (st state) relabelNetworkURL() string {
 // relabelOffer has the links that correct a company, if a correction would change it.
 type relabelOffer struct {
 	frame
-	Href string // empty: its name doesn't come from a network of its own
+	Href string // empty: the company's name doesn't come from a network that it owns
 }
 
 // relabelOffer returns nil if the user may not correct companies.
@@ -273,7 +273,8 @@ func (s *handler) namedLabel(ctx context.Context, h holder, name string, kind ca
 	return label, err
 }
 
-// joinedLabel returns the label of another company.
+// joinedLabel returns the label of the existing company that h is to be merged with. The user may have typed any
+// spelling of its name.
 func (s *handler) joinedLabel(ctx context.Context, h holder, spelling string) (label catalog.Network, err error) {
 	refuse := func(message string) (catalog.Network, error) {
 		return label, &page.Refused{Part: "join", Wrong: "other", Message: message}
@@ -302,7 +303,7 @@ func (s *handler) joinedLabel(ctx context.Context, h holder, spelling string) (l
 	return label, err
 }
 
-// undoRelabeling deletes the entries for the form's ASNs. Those that are gone already are no error.
+// undoRelabeling deletes the catalog entries for the form's ASNs. It ignores entries that were already deleted.
 func (s *handler) undoRelabeling(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	if !user.Operator {
 		return "", page.ErrOperatorsOnly
@@ -337,7 +338,7 @@ func joinASNs(entries []*catalog.Network) string {
 	return strings.Join(numbers, ",")
 }
 
-// entriesFor returns the catalog's entries for ASNs with commas, each once.
+// entriesFor returns the catalog's entries for a comma-separated list of ASNs, without duplicates.
 func entriesFor(cat *catalog.View, asns string) (entries []*catalog.Network) {
 	for number := range strings.SplitSeq(asns, ",") {
 		if entry := cat.NetworkByName("AS" + number); entry != nil && !slices.Contains(entries, entry) {

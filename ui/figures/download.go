@@ -126,8 +126,8 @@ func (t *table) addNames() {
 	}
 }
 
-// localTime returns a time of an export in a zone, without fractions of a second, which spreadsheets
-// show in place of the day.
+// localTime converts an exported UTC time to the given zone. It drops fractions of a second, because with them spreadsheets choose
+// a format that hides the date.
 func localTime(utc string, zone *time.Location) string {
 	t, err := time.Parse(time.DateTime, utc)
 	if err != nil {
@@ -142,13 +142,13 @@ func withZone(column string, zone *time.Location) string { return column + " (" 
 // numbers are the columns of events that spreadsheets may read as numbers.
 var numbers = []string{"asn", "status", "confidence"}
 
-// forSheets completes the CSV file of events that write writes: with the columns of [table.addNames],
-// times in a zone, and texts that spreadsheets don't change.
+// forSheets adapts the CSV file of events that the callback writes for use in spreadsheets, and copies it to w. It adds the same
+// columns as [table.addNames], converts times to the given zone, and escapes text so that spreadsheets don't reinterpret it.
 func forSheets(w io.Writer, zone *time.Location, write func(io.Writer) error) error {
 	r, pipe := io.Pipe()
 	var writer sync.WaitGroup
 	defer writer.Wait()
-	defer func() { _ = r.Close() }() // ends write if w fails
+	defer func() { _ = r.Close() }() // unblocks the callback if writing to w fails
 	writer.Go(func() { pipe.CloseWithError(write(pipe)) })
 
 	in, out := csv.NewReader(r), csv.NewWriter(w)
@@ -178,7 +178,7 @@ func forSheets(w io.Writer, zone *time.Location, write func(io.Writer) error) er
 				case name == "time":
 					row[i] = localTime(row[i], zone)
 				case !slices.Contains(numbers, name):
-					row[i] = report.SheetText(report.FromSheet(row[i])) // the export has escaped formulas
+					row[i] = report.SheetText(report.FromSheet(row[i])) // first undo the export's own escaping of formulas
 				}
 			}
 		}
@@ -277,7 +277,8 @@ func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
 
 var senderColumns = map[int]string{peopleSlot: "people", automationSlot: "automation", greySlot: "unknown"}
 
-// sourcesTable has the unique sources of each bucket. Weeks also have the chart's means, because a week of two months counts a source twice.
+// sourcesTable returns the unique sources of each bucket. For weeks, it adds the daily averages that the chart shows, because a
+// week that spans two months can count the same source twice.
 func (s *handler) sourcesTable(ctx context.Context, st state) (*table, error) {
 	charted, err := s.sourcesByBucket(ctx, st)
 	if err != nil {
@@ -321,7 +322,7 @@ func (s *handler) topTable(r *http.Request, st state) (*table, error) {
 		return nil, err
 	}
 	t := &table{name: st.fileName(columnOf(d)), columns: append(valueColumns(d), columns("BIGINT", string(st.measure.Key))...)}
-	sources := !st.measure.Key.CountsSources() // in a second column
+	sources := !st.measure.Key.CountsSources() // whether to add a column of unique sources
 	if sources {
 		t.columns = append(t.columns, columns("BIGINT", string(report.UniqueSources))...)
 	}

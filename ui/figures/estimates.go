@@ -27,8 +27,9 @@ func estimatesLine(c report.Company) string {
 func (s *handler) describe(ctx context.Context, st state, q report.Query, known report.Part) (domain, estimates string) {
 	estimates = estimatesLine(report.Company{Name: known.Key, Domain: known.Domain})
 
-	// Only the company list knows a domain that was recorded for another package, or a namesake's own domain that its group's
-	// domain hides.
+	// Query the company list in the two cases where known.Domain may not be enough. The domain may have been recorded only for
+	// another package. Or known.Domain may belong to the company's group, while the company's own domain would show that the
+	// estimates are about a different company with the same name.
 	mayBeElsewhere := known.Domain == "" && q.PackageID != ""
 	mayBeNamesake := known.Domain != "" && estimates != ""
 	if !mayBeElsewhere && !mayBeNamesake {

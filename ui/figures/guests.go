@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// sharedWith returns the packages that a user sees only because they are shared, by name.
+// sharedWith returns the packages that a user can see only because they were shared with that user, sorted by name.
 func (s *handler) sharedWith(user *catalog.User) (shared []*catalog.Package) {
 	cat := s.Catalog()
 	for perm := range cat.PermissionsOfUser(user.ID) {
@@ -41,7 +41,8 @@ func (s *handler) guestState(ctx context.Context, v url.Values, user *catalog.Us
 	return s.panelState(ctx, v, user)
 }
 
-// guestToolbar returns the toolbar of those pages, with a menu of the shared packages if it is about the user's account.
+// guestToolbar returns the toolbar for the Companies and Events pages. If the page shows the user's own account or a package
+// shared with the user, the toolbar includes a menu of the shared packages.
 func (s *handler) guestToolbar(st state) toolbar {
 	bar := st.toolbar(s)
 	shared := s.sharedWith(st.user)

@@ -91,7 +91,7 @@ type companiesPage struct {
 	Definition string
 	Missing    string      // why the tab has no companies, if it can't have any
 	Keep       [][2]string // hidden fields of the search
-	Ever       string      // URL of the same search in all periods, those that left first at the top
+	Ever       string      // URL of the same search over all time, with the longest-inactive companies first
 	Clear      string      // URL without the search
 
 	Columns  map[string]*column // nil: not shown
@@ -298,7 +298,8 @@ func (p *companiesPage) addTabs(st state, found report.Companies) {
 	}
 }
 
-// recency returns the column stage of the file. Unlike the column tab, it doesn't depend on the period.
+// recency returns the value of the "stage" column in the downloaded file. Unlike the "tab" column, it doesn't depend
+// on the period.
 func recency(c report.Company, now time.Time) string {
 	const newDays, quietDays, goneDays = 28, 28, 90
 

@@ -17,10 +17,11 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// nameInQuery is in the path of a company's page instead of a name that doesn't fit there. The parameter company has the name.
+// nameInQuery is a placeholder in the path of a company's page, for names that can't be a path segment. The URL parameter
+// "company" then holds the name.
 const nameInQuery = "-"
 
-// fitsPath reports whether a name can be a segment of a path. Browsers and the router give some a meaning, even if
+// fitsPath reports whether a name can be a path segment. Browsers and the router treat names such as ".." specially, even when
 // they are escaped.
 func fitsPath(name string) bool { return !slices.Contains([]string{".", "..", "/", nameInQuery}, name) }
 
@@ -70,7 +71,7 @@ func (s *handler) company(w http.ResponseWriter, r *http.Request, user *catalog.
 		s.Logger.Warn("cannot show a company", "err", err)
 	}
 
-	// After a correction, stored events get the company's name only later.
+	// Stored events are relabeled with a delay, so a company that a correction has just named may have no events yet.
 	isExpected := user.Operator && len(entriesOf(s.Catalog(), name)) > 0
 	data := companyPage{Known: err == nil && len(parts) > 0}
 	switch {

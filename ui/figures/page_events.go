@@ -31,11 +31,11 @@ type eventsPage struct {
 	Older   string // URL of the page with older events; empty: none
 	Newest  string // URL of the first page; empty: this is it
 
-	Exclusions string // URL of their list; may be empty
+	Exclusions string // URL of the list of exclusions; may be empty
 	KeptFrom   string // the first day with events, if days of the period have expired
 
 	ShowsReasons bool   // reasonColumn is among the columns
-	WithReasons  string // URL of the same rows with it
+	WithReasons  string // URL of the same rows with reasonColumn
 }
 
 // columnChoice is a column of events. Files and queries use its name, people read its label.
@@ -177,7 +177,8 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 	return s.Render(w, r, http.StatusOK, "events.gohtml", data)
 }
 
-// hiddenColumns are read with each event: to show its package as owner/name with a filter, and whether it is excluded.
+// hiddenColumns are read for each event in addition to the chosen columns. They are needed to show the package as owner/name, to
+// link it to a filter, and to mark excluded events.
 var hiddenColumns = []string{"owner", "package_id", "uncounted"}
 
 func newSingleEvent(st state, columns []string, e report.Event) singleEvent {

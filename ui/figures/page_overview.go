@@ -25,7 +25,7 @@ type overviewPage struct {
 	FirstDay  *firstDay      // nil: there are enough days for charts, or the user chose what to see
 	Presence  page.Presence
 	Deleted   string // name of the package that was just deleted
-	MoreLists string // URL of the page with all lists; empty: it has them
+	MoreLists string // URL of the page with all lists; empty: this page already shows them
 	Share     string // URL of the preview of a link to these statistics; empty: the user may not share them
 
 	Suggestions []suggestion // commands to try if there are no downloads yet
@@ -36,10 +36,10 @@ type overviewPage struct {
 type packageLink struct {
 	Package *catalog.Package
 	Href    string
-	Owner   bool // the owner is shown, because it isn't the page's
+	Owner   bool // show the owner, who differs from the page's owner
 }
 
-// firstDay has the counts of an owner until there are two whole days.
+// firstDay holds the counts that the overview shows instead of a chart, until the owner has two whole days of statistics.
 type firstDay struct {
 	frame
 	Measure          measure
@@ -116,7 +116,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 			func(ctx context.Context) { data.FirstDay = s.firstDay(ctx, st) },
 			func(ctx context.Context) { data.Latest = s.latest(ctx, st) })...)
 		known := data.Latest.ready() || data.Latest.Late && !own // without packages, no events are expected
-		excluded := own && data.FirstDay.Excluded.Label != ""    // a download to try might not count
+		excluded := own && data.FirstDay.Excluded.Label != ""    // a test download might be excluded, so suggest none
 		data.Bare = known && !excluded && len(data.Latest.Rows) == 0 && data.FirstDay.Today+data.FirstDay.Yesterday == 0
 		data.Suggestions, data.MayAdd = s.suggestions(st), len(s.EditableOwners(user)) > 0
 	default:
@@ -125,7 +125,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		s.loadOverview(ctx, st, &data, jobs)
 	}
 
-	if data.Off && data.Only != nil { // without statistics, the list is all that there is to show
+	if data.Off && data.Only != nil { // without statistics, only the list of packages is left to show
 		data.Only = nil
 		s.loadPage(r.Context(), st, loadBoard)
 	}
@@ -193,7 +193,7 @@ func (st state) counting(p *catalog.Package) state {
 	return st
 }
 
-// hasPackages reports whether the page's owner has packages, and whether others share some with them.
+// hasPackages reports whether the page's owner has packages of their own, and whether other owners share packages with them.
 func (s *handler) hasPackages(st state) (own, shared bool) {
 	for p := range s.visible(st.user, st.owner) {
 		if st.owner != "" && p.Owner != st.owner {
@@ -206,7 +206,7 @@ func (s *handler) hasPackages(st state) (own, shared bool) {
 	return own, false
 }
 
-// isYoung reports whether the page shows everything, and there is nothing before yesterday.
+// isYoung reports whether nothing was counted before yesterday. It returns false if the user chose a period or a filter.
 func (s *handler) isYoung(ctx context.Context, st state) bool {
 	if st.period.Key != defaultPeriod || len(st.filters) > 0 {
 		return false

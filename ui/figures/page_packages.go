@@ -58,7 +58,7 @@ type PackageHead struct {
 	InstallLines                   string          // URL of the commands that install the package or send its events; empty: it has none
 	Statistics, Releases, Settings string          // URLs of the tabs; Releases may be empty
 	InstallerTab, RepositoriesTab  string          // URLs of the tabs of a file package; may be empty
-	Tab                            string          // the page's: releases, installer, apt or settings; empty: statistics
+	Tab                            string          // the current tab: releases, installer, apt or settings; empty: statistics
 }
 
 func (s *handler) packageHead(st state, saved string) PackageHead {
@@ -93,7 +93,7 @@ type ForReleases struct {
 	ByVersion func(*http.Request, *catalog.User, *catalog.Package) ByVersion
 }
 
-// tabHead returns the head of a package's page that another package serves.
+// tabHead returns the head of a package's page, for tabs whose handlers are in another Go package.
 func (s *handler) tabHead(r *http.Request, user *catalog.User, p *catalog.Package, tab string) PackageHead {
 	h := s.packageHead(s.readState(r.Context(), unpacked(r.URL.Query()), user, p), "")
 	h.Tab = tab
@@ -126,7 +126,7 @@ func (b *ByVersion) AddFile(label string, by report.Dimension, filters [][2]stri
 	b.Bar.Files = append(b.Bar.Files, st.file(label, "/download/top/"+string(by)))
 }
 
-// At returns the URL of the page with another value of a parameter; empty: without it.
+// At returns the page's URL with a parameter set to the given value. An empty value removes the parameter.
 func (b ByVersion) At(key, value string) string {
 	st := b.state
 	if st.extra = slices.DeleteFunc(slices.Clone(st.extra), func(p [2]string) bool { return p[0] == key }); value != "" {
@@ -135,8 +135,8 @@ func (b ByVersion) At(key, value string) string {
 	return st.href()
 }
 
-// byVersion shows the shares of versions, or of minor versions if there are too many for a line each. Images always get
-// their releases, because minor versions don't include the pulls of latest.
+// byVersion charts the share of each version, or of each minor version if there are too many versions to give each a line. Images
+// are charted by resolved version instead, because minor versions would omit pulls of the tag "latest".
 func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Package) (b ByVersion) {
 	v := r.URL.Query()
 	b.PackageHead = s.tabHead(r, user, p, "releases")

@@ -125,7 +125,7 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 	})
 	data.Found = append(append(data.Found, companies...), versions...)
 
-	// Sections of the manual would replace the answer to a URL in the suggestions.
+	// Skip the manual if the query is a URL or an install command: in the suggestions, its sections would displace the answer.
 	if data.Answer == nil {
 		sections, err := manual.Search(data.Query, maxFound)
 		if err != nil {

@@ -91,7 +91,7 @@ func (s *handler) withLink(h stateHandler) http.Handler {
 		secret, framed := r.PathValue("secret"), r.URL.Query().Get("embed") == "1"
 
 		st, ok := s.sharedState(r, &sharedLink{Share: s.Catalog().ShareByHash(access.Hash(secret)), path: sharedPath + secret})
-		if ok || framed { // otherwise, browsers show their own error
+		if ok || framed { // allow framing of our error page too, or browsers would show their own
 			page.AllowFrames(w.Header())
 		}
 		if !ok {
@@ -202,7 +202,7 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 	return s.Render(w, r, http.StatusOK, "shared.gohtml", data)
 }
 
-// withOppositeInstallations returns the state of a preview with the other choice.
+// withOppositeInstallations returns the state of a link's preview with installations toggled between shown and hidden.
 func (st state) withOppositeInstallations() state {
 	link, share := *st.link, *st.link.Share
 	share.Installations = !share.Installations

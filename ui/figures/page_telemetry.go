@@ -106,7 +106,7 @@ func (s *handler) telemetryForm(w http.ResponseWriter, r *http.Request, user *ca
 	// Until there is a choice, the form suggests the variables that look harmless.
 	data.Choices = s.variableChoices(r.Context(), p, data.Variables, !data.Declared && no == nil)
 
-	// The links of a warning suggest what to do.
+	// Warnings about variables link here with URL parameters that prefill the suggested settings.
 	suggested := r.URL.Query()
 	data.Declared = data.Declared || suggested.Get("record") == recordDeclared
 	if name := suggested.Get("installation_id"); name != "" && page.Readable(name) {

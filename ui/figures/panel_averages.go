@@ -10,15 +10,16 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 )
 
-// Sources and installations are counted in the days of UTC, whatever the page's zone, and shown under the same dates.
+// Sources and installations are always counted by UTC day. A page in another time zone shows each count under its UTC date.
 
-// sameDate returns the start of the day in a zone that has the date of a day in UTC.
+// sameDate takes the UTC date of day, and returns the start of that date in the given zone.
 func sameDate(day time.Time, zone *time.Location) time.Time {
 	day = day.UTC()
 	return report.StartOfDay(day.Year(), day.Month(), day.Day(), zone)
 }
 
-// byUTCDate returns the count of each bucket, from points whose buckets are the same in UTC.
+// byUTCDate returns the count of each of the period's buckets. The points were grouped in UTC, so each point goes to the bucket
+// that starts on the same date in the period's zone.
 func (p period) byUTCDate(points []report.Point) []int64 {
 	starts := p.buckets()
 	counts := make([]int64, len(starts))
@@ -30,8 +31,8 @@ func (p period) byUTCDate(points []report.Point) []int64 {
 	return counts
 }
 
-// means returns the mean of the daily counts (UTC) in each bucket, using only the days within whole. A bucket without such days
-// gets -1, unless it is unfinished: it then gets its only day's count, because charts mark it as partial.
+// means returns the mean of the daily counts (UTC) in each bucket, using only the days in the span "whole". A bucket without such
+// days gets -1. The exception is an unfinished bucket, which charts mark as partial: it gets the count of its only day.
 func (p period) means(daily []report.Point, whole report.Span, now time.Time) []int64 {
 	starts := p.buckets()
 	sums, days := make([]int64, len(starts)), make([]int64, len(starts))

@@ -57,7 +57,7 @@ func (s *handler) backlogPanel(w http.ResponseWriter, r *http.Request, st state)
 	})
 }
 
-// loadBacklog starts to load the notices for a page that has no other panels. The function waits for them.
+// loadBacklog starts loading the notices for a page that has no other panels. The returned function waits for the notices.
 func (s *handler) loadBacklog(ctx context.Context, st state) func() *backlog {
 	loaded := make(chan *backlog, 1)
 	go s.loadPanels(ctx, func(ctx context.Context) { loaded <- s.backlog(ctx, st) })

@@ -24,7 +24,7 @@ const (
 	perPage    = 50
 	searchFrom = 20 // packages
 
-	failingWait = 100 * time.Millisecond // for the problems; then the last known ones are used
+	failingWait = 100 * time.Millisecond // how long to wait for the packages' problems before using the last known ones
 )
 
 // listing is how a page shows its packages.
@@ -98,7 +98,7 @@ type boardRow struct {
 	Day        string // of the latest release
 	Failing    bool
 	Events     bool // events are counted, unlike in other rows
-	Owner      bool // the owner is shown, because it isn't the page's
+	Owner      bool // show the owner, who differs from the page's owner
 }
 
 // Spark is the data of the template "spark": a line that starts at zero, and the area below it.
@@ -128,7 +128,7 @@ type packagesPage struct {
 
 func (s *handler) packages(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	v := r.URL.Query()
-	maps.Copy(v, unpacked(v))                // as pages without statistics pass filters on
+	maps.Copy(v, unpacked(v))                // pages without statistics pass their filters on in one packed parameter
 	v.Set("q", v.Get("q")+" "+v.Get("type")) // the search also finds types
 	l := readListing(v)
 	l.Alone = true
@@ -147,10 +147,10 @@ func (s *handler) boardPanel(w http.ResponseWriter, r *http.Request, st state) e
 	return s.servePanel(w, r, st.viewer(), "board", func(ctx context.Context) panel { return s.board(ctx, st, l) })
 }
 
-// board returns a page of the list. If the counts are late or missing, it has the names.
+// board returns one page of the package list. If the counts are late or unavailable, it still lists the packages' names.
 func (s *handler) board(ctx context.Context, st state, l listing) *board {
 	b := s.newBoard(st, l)
-	st.extra, st.split = nil, split{} // of links to packages
+	st.extra, st.split = nil, split{} // links to packages don't keep these parameters
 	reader := s.ranking(st)
 	counts, compared, err := reader.Count(ctx, s.visible(st.user, st.owner))
 	s.settle(ctx, &b.frame, err)
@@ -160,7 +160,7 @@ func (s *handler) board(ctx context.Context, st state, l listing) *board {
 	defer cancel()
 	problems := s.Attention(short, st.user, st.owner, nil)
 
-	// Sorting comes before paging, so that the first page has the first of all packages.
+	// Sort before paging, so that the order holds across all pages and not only within each.
 	var active, idle []*ranking.Row
 	matches := ranking.Matcher(l.Query)
 	for p := range s.visible(st.user, st.owner) {

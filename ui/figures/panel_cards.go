@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// cards are the figures at the top of a page: at most one for each measure, which it selects.
+// cards are the figures at the top of a page, at most one per measure. Clicking a card selects its measure.
 type cards struct {
 	frame
 	Cards   []card
@@ -92,8 +92,8 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 	return p
 }
 
-// meantLine returns a link to 1.5.* if the page filters by the version 1.5, and there are counts for versions such as 1.5.2.
-// Otherwise, it is zero.
+// meantLine suggests the release line that the user probably meant. For example, if the page filters by version 1.5 and there are
+// counts for versions such as 1.5.2, it returns a link that filters by 1.5.*. Otherwise, it returns the zero Link.
 func (s *handler) meantLine(ctx context.Context, st state) page.Link {
 	by := st.byRelease()
 	i := slices.IndexFunc(st.filters, func(f report.Filter) bool { return f.Dimension == by && !f.Exclude && len(f.Values) == 1 })
@@ -163,7 +163,7 @@ func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err
 	return f, err
 }
 
-// card returns the card of a measure. than is the name of the earlier period.
+// card returns the card of a measure. The parameter "than" is the name of the earlier period.
 func (f *cardFigures) card(m measure, than string) card {
 	c := card{measure: m}
 	earlier := "" // the short form of the earlier figure; empty: unknown

@@ -34,7 +34,7 @@ type publicRow struct {
 	Counter *publiccounts.Counter // nil: the gateway
 	Known   bool                  // Count is known for at least one day of the period
 	Read    string                // date of the last reading; empty: never
-	Waits   string                // until when the service accepts no requests; empty: it does
+	Waits   string                // when the service will accept requests again; empty: it accepts them already
 }
 
 // Versions returns the counts of the most downloaded versions, as text.

@@ -28,7 +28,7 @@ type installations struct {
 	More    int64  // versions that are not in Rows
 
 	Plain    bool           // without advice, which is only on the package's own page
-	Events   bool           // they send events, instead of checking for updates
+	Events   bool           // the installations send events instead of checking for updates
 	Variable string         // the variable with the installation ID; may be empty
 	Queued   bool           // see [variable]
 	Snippets []page.Command // to add the check to a program
@@ -139,7 +139,7 @@ func (s *handler) installations(ctx context.Context, st state) *installations {
 		p.addVersions(found.Versions)
 	}
 
-	// Versions replace each other, so they alone would look like a fall.
+	// Keep the total next to the versions. Without it, users upgrading from a version would look like a loss of installations.
 	if !p.Plain && len(p.Rows) > 1 {
 		lines[0].Slot = sumSlot
 		lines = append(lines, p.Rows...)
@@ -227,7 +227,8 @@ func (s *handler) installedByBucket(ctx context.Context, st state, c trend.Compa
 	return average, found, nil
 }
 
-// installationsTable has the different installations of each version in each bucket. Weeks also have the chart's means.
+// installationsTable returns the unique installations of each version in each bucket. For weeks, it adds the
+// averages that the chart shows.
 func (s *handler) installationsTable(r *http.Request, st state) (*table, error) {
 	q, step := st.query(), st.period.Step
 	if step != report.Hour {

@@ -57,7 +57,7 @@ func (st state) shareLinks() []page.Link {
 	return links
 }
 
-// addShares adds the columns total and share to a table with a row for each of rows.
+// addShares adds the columns "total" and "share". The table's rows must correspond one to one to the given rows.
 func (t *table) addShares(rows []report.Row) {
 	t.columns = slices.Concat(t.columns, columns("BIGINT", "total"), columns("DOUBLE", "share"))
 	for i, row := range rows {

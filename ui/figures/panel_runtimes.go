@@ -16,8 +16,8 @@ import (
 // runtime is the interpreter that the packages of a type run on.
 type runtime struct {
 	name     string
-	variable string         // has its full version
-	line     *regexp.Regexp // its group is the part of a version that projects support or drop
+	variable string         // name of the variable that holds the runtime's full version
+	line     *regexp.Regexp // captures the part of a version that projects support or drop, such as 3.9
 }
 
 var runtimeOf = map[catalog.PackageType]*runtime{

@@ -60,7 +60,7 @@ const (
 	fullList  = 500
 )
 
-// minMapped is the number of countries from which the map is shown.
+// minMapped is the minimum number of countries for showing the map.
 const minMapped = 5
 
 // listLength returns the number of rows on a page with other lists.
@@ -98,7 +98,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	}
 	err := parallel(ctx, questions...)
 
-	// Pixels have pages, and most downloads have none.
+	// Pixel views record a web page, but most downloads don't. If no download has one, list the pages by views instead.
 	if err == nil && d.Key == report.ByPage && st.measure.Key == report.Downloads && !list.hasValues() {
 		ofViews := st.withMeasure(measureOf(string(report.Views), nil))
 		var views topList
@@ -113,7 +113,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	}
 	rows := list.Rows
 	p.Changed = list.Compared
-	if d.Key == report.ByCountry && limit > briefList && (len(rows) >= minMapped || p.Chosen) { // a click on the map keeps it
+	if d.Key == report.ByCountry && limit > briefList && (len(rows) >= minMapped || p.Chosen) { // the map stays when a click selects one country
 		p.World = s.newWorld(st, list)
 	}
 	if len(rows) == 1 && rows[0].Key == "" {
@@ -441,7 +441,7 @@ func (st state) groups() []group {
 	return append([]group{st.versionGroup()}, overviewGroups...)
 }
 
-// groupOf returns the list that contains a dimension, or a new one.
+// groupOf returns the group that contains dimension d, or a group of d alone if there is none.
 func (st state) groupOf(d report.Dimension) group {
 	for _, g := range st.groups() {
 		if slices.Contains(g, d) {

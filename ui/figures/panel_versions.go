@@ -19,8 +19,9 @@ type Release struct {
 	Latest, Withdrawn, Vulnerable bool
 }
 
-// versionGroup returns the dimensions of the page's list of versions. Without images, recorded and resolved versions are the same,
-// and only recorded versions can be excluded. A list whose row was clicked stays first, which also lets daily totals answer.
+// versionGroup returns the dimensions of the page's list of versions; the first is shown initially. Without images, recorded and
+// resolved versions are the same, so it offers the recorded ones, which exclusions support. If the page filters by one of the two
+// dimensions, that dimension comes first: the list stays in place when a row is clicked, and can be answered from daily totals.
 func (st state) versionGroup() group {
 	switch {
 	case st.filtersBy(report.ByResolvedVersion), st.hasImages && !st.filtersBy(report.ByVersion):
@@ -34,8 +35,8 @@ func (st state) versionGroup() group {
 // byRelease returns the dimension by which the page lists versions at first.
 func (st state) byRelease() report.Dimension { return st.versionGroup()[0] }
 
-// listed returns the releases of a package, which may be nil, the highest first. Images have none here:
-// their tags have no dates, and each visit would be a request to the registry.
+// listed returns the releases that p's host lists, highest version first. p may be nil. It returns none for images, because their
+// tags have no dates, and each page view would cause a request to the registry.
 func (s *handler) listed(ctx context.Context, p *catalog.Package) []Release {
 	if p == nil || !display.HasReleases(p) || p.Type == catalog.Docker {
 		return nil
@@ -68,7 +69,7 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 	pkg := s.onlyPackage(st)
 
 	all := s.listed(ctx, pkg)
-	selectsVersions := slices.ContainsFunc(versions, st.filtersBy) // the highest releases may not be among them
+	selectsVersions := slices.ContainsFunc(versions, st.filtersBy) // the filter may not match the highest releases
 	if selectsVersions || len(all) == 0 && ctx.Err() == nil {
 		p.Versions = s.top(ctx, st, labeled(st.byRelease()), shortList)
 		return p
@@ -105,7 +106,7 @@ func (st state) releasesURL(p *catalog.Package) string {
 	return display.URL("/releases", append([][2]string{{"package", p.ID}}, st.periodPairs()...))
 }
 
-// pulled is [recent] for the overview of an image, whose releases aren't [handler.listed].
+// pulled replaces the [recent] panel on the overview of an image, for which [handler.listed] returns no releases.
 type pulled struct {
 	frame
 	Rows   []*adoption.Pulled
@@ -142,5 +143,5 @@ func (s *handler) downloadsByVersion(ctx context.Context, st state) ([]report.Ro
 	}
 
 	shares, err := adoption.ReadShares(ctx, s.opts.Reports, st.pkg, q, st.now)
-	return downloads, shares, report.UnlessExpired(err) // the week may begin before the period
+	return downloads, shares, report.UnlessExpired(err) // the shares cover a week, which may reach back to expired events
 }

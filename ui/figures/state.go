@@ -70,7 +70,7 @@ type state struct {
 	pkg     *catalog.Package // on a package's page
 	list    string           // path of a page that shows one list; empty on others
 	owner   string           // empty: all owners
-	home    string           // owner that links needn't name
+	home    string           // the default owner, which links can omit
 	admin   bool             // the user may correct the owner's statistics
 	period  period
 	compare trend.With
@@ -82,10 +82,10 @@ type state struct {
 	per     report.Unit      // what the variables of a package count
 	notices []string
 
-	hasImages bool // among the packages of the page; see [state.versionGroup]
+	hasImages bool // the page's packages include images; see [state.versionGroup]
 
 	ranges    filter.Ranges // of versions, in the filters
-	rangesErr error         // why they are unknown
+	rangesErr error         // why the ranges couldn't be resolved
 
 	wrongFilter string // the notice about a value that no event can have; may be empty
 
@@ -176,8 +176,8 @@ func (st state) query() report.Query {
 	return q
 }
 
-// additive returns the state with a measure whose counts can be added up and divided. A source can have
-// several versions, so unique sources can't.
+// additive returns the state with a measure whose counts can be added up and split by dimension. Unique sources are no such
+// measure, because one source can use several versions, so they are replaced with the default measure.
 func (st state) additive() state {
 	if st.measure.Key.CountsSources() {
 		st.measure = defaultMeasure(st.pkg)
@@ -245,7 +245,7 @@ func (st state) pairs() [][2]string {
 	return append(append(v, filters...), st.extra...)
 }
 
-// filtersParameter has the filters on pages whose own parameters have the same names.
+// filtersParameter carries all filters in one URL parameter, on pages whose own parameters would clash with the filters' names.
 const filtersParameter = "filters"
 
 func packed(filters [][2]string) [][2]string {
@@ -258,9 +258,9 @@ func packed(filters [][2]string) [][2]string {
 // keptParameters are the parameters that stay on all pages, except filters.
 var keptParameters = []string{"period", "from", "to", "step", "tz", "compare", "bots"}
 
-// Kept returns the parameters of a URL that stay when users go to another page: the period, with the
-// time zone and the comparison, and the filters. It returns them for pages with statistics, and for
-// other pages, which only pass them on.
+// Kept returns the URL parameters that carry over when users go to another page: the period, time zone, comparison and filters.
+// The first result is for links to pages with statistics. The second is for other pages, which only pass the parameters on, and
+// has the filters packed into a single parameter.
 func Kept(u *url.URL) (statistics, others [][2]string) {
 	v := u.Query()
 	if !hasFilters(u.Path) {
@@ -275,7 +275,7 @@ func Kept(u *url.URL) (statistics, others [][2]string) {
 	return append(slices.Clip(statistics), filters...), append(slices.Clip(statistics), packed(filters)...)
 }
 
-// hasFilters reports whether the parameters of a page are filters: it shows statistics.
+// hasFilters reports whether the page at path shows statistics, and therefore reads its URL parameters as filters.
 func hasFilters(path string) bool {
 	switch path {
 	case "/", packagesPath, "/events":
@@ -291,9 +291,10 @@ func isListPath(path string) bool {
 	return strings.HasPrefix(path, "/top/") || strings.HasPrefix(path, valuesPath)
 }
 
-// unpacked returns what other pages pass on as the parameters of a page with statistics.
+// unpacked converts the parameters that a page without statistics passes on into the form that pages with statistics
+// read. See [Kept].
 func unpacked(v url.Values) url.Values {
-	out, _ := url.ParseQuery(v.Get(filtersParameter)) // has what is valid
+	out, _ := url.ParseQuery(v.Get(filtersParameter)) // after an error, this still holds the valid parameters
 	for _, key := range append([]string{"owner"}, keptParameters...) {
 		out.Del(key)
 		if v.Has(key) {
@@ -331,7 +332,7 @@ func (st state) at(path string, more ...[2]string) string {
 	if st.link != nil {
 		return display.URL(st.base()+path, append(st.pairs(), more...))
 	}
-	st.company = "" // there, the company is only a filter
+	st.company = "" // outside its own page, the company is an ordinary filter
 	pairs := st.pairs()
 	if st.pkg != nil && st.list == "" {
 		pairs = append([][2]string{{"in", st.pkg.ID}}, pairs...)
@@ -416,7 +417,7 @@ func (s *handler) panelState(ctx context.Context, v url.Values, user *catalog.Us
 		}
 	}
 	st := s.readState(ctx, v, user, pkg)
-	if pkg == nil && v.Has("view") { // the links of a late panel stay in that view
+	if pkg == nil && v.Has("view") { // a late panel's links must keep the overview's view with all lists
 		st = st.listed(listing{AllLists: true})
 	}
 	s.chooseLines(ctx, &st, wait)

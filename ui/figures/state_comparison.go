@@ -14,7 +14,8 @@ func (s *handler) trends(st state) trend.Reader {
 	return trend.Reader{Reports: s.opts.Reports, Now: st.now, CountedBefore: s.countedBefore}
 }
 
-// comparison returns whether and how the page's period is compared. Every change on a page comes from it.
+// comparison returns whether and how the page's period is compared with an earlier one. Every rise or fall that a page shows is
+// based on this comparison.
 func (s *handler) comparison(ctx context.Context, st state) (trend.Comparison, error) {
 	return s.trends(st).Compare(ctx, st.query(), st.period.rule(st.compare))
 }
@@ -31,13 +32,14 @@ func (st state) thanInSentence() explain.PeriodName {
 	return explain.PeriodName{Preposition: name.preposition, Name: "the " + name.text}
 }
 
-// recording is the finding that events were recorded before a time.
+// recording is a cached result of [handler.countedBefore]: a query at the time "found" showed that events were counted earlier
+// than the time "before".
 type recording struct{ before, found time.Time }
 
 // correctionTime is how long a new exclusion may take to show in all reports.
 const correctionTime = time.Hour
 
-// countedBefore is [trend.CountedBefore], and remembers if there were counts.
+// countedBefore calls [trend.CountedBefore], and caches positive results.
 func (s *handler) countedBefore(ctx context.Context, q report.Query) (bool, error) {
 	if len(q.OfPackages().Filters) > 0 { // there are too many combinations to remember
 		return trend.CountedBefore(ctx, s.opts.Reports, q)

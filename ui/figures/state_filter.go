@@ -26,14 +26,14 @@ func dimensionOf(key string) (dimension, bool) {
 	if name, ok := strings.CutPrefix(key, variablePrefix); ok && name != "" {
 		return dimension{Key: report.Dimension(key), One: "Variable " + name, Many: "Values of " + name}, true
 	}
-	if key == string(report.ByVariable) { // a list, but no filter
+	if key == string(report.ByVariable) { // the variable names can be listed, but not filtered by
 		return dimension{Key: report.ByVariable, One: "Variable", Many: "Variables"}, true
 	}
 	d := slicesx.Find(report.LabeledDimensions, func(d dimension) bool { return string(d.Key) == key })
 	return d, d.Key != ""
 }
 
-// labeled returns a dimension that is known to exist with its labels.
+// labeled returns the dimension for a key, with its labels. The key must be valid.
 func labeled(key report.Dimension) dimension {
 	d, _ := dimensionOf(string(key))
 	return d

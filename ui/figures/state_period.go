@@ -124,8 +124,8 @@ func parsePeriod(v url.Values, now time.Time) (period, []string) {
 	return presetOf(key).ending(now, zone).in(step, now), notices
 }
 
-// ending returns a preset's period. It ends with the last whole day or earlier, except for today, the last
-// 24 hours, 12 months, all time, and on the first day of the current month, quarter or year.
+// ending returns the preset's period as of now. Most periods end with the last whole day or earlier. The presets for today, the
+// last 24 hours, 12 months and all time include today, and so does the current month, quarter or year on its first day.
 func (p preset) ending(now time.Time, zone *time.Location) period {
 	now = now.In(zone)
 	today, month := report.DaysAfter(now, 0), report.Month.Start(now)
@@ -171,7 +171,8 @@ func (p preset) whole(step report.Bucket, now time.Time) period {
 	return q
 }
 
-// in returns the period with the buckets that the user chose, if any. Only periods such as “Last 28 days” move to fit them.
+// in returns the period with the bucket size that the user chose, if any. Rolling periods such as “Last 28 days” are adjusted to
+// cover whole buckets; other periods keep their bounds.
 func (p period) in(step report.Bucket, now time.Time) period {
 	if step == "" || step == p.Step && p.Key != allTime {
 		return p
@@ -424,12 +425,13 @@ func (p period) buckets() []time.Time {
 	return starts
 }
 
-// bucket returns the part of the period that is in the bucket with a start.
+// bucket returns the part of the period that lies in the bucket beginning at start.
 func (p period) bucket(start time.Time) period {
 	return period{Key: customPeriod, From: timex.Latest(start, p.From), To: timex.Earliest(p.Step.Next(start), p.To), Zone: p.Zone}
 }
 
-// partial returns why the bucket with a start has less than a whole one, or "".
+// partial returns a label for the bucket beginning at start: "so far" if it is still in progress, "in part" if the period covers
+// only some of it, and "" if it is whole.
 func (p period) partial(start, now time.Time) string {
 	switch part, end := p.bucket(start), p.Step.Next(start); {
 	case part.To.After(now):

@@ -81,9 +81,9 @@ type toolbar struct {
 	Files    []file
 
 	Exclude    string    // URL of the page that excludes these events; empty: the user may not
-	Filtered   bool      // a filter or the page's company selects them
+	Filtered   bool      // a filter or the page's company narrows the events
 	Relabel    string    // URL of the page that corrects the selected network; may be empty
-	Exclusions string    // URL of their list; may be empty
+	Exclusions string    // URL of the list of exclusions; may be empty
 	Excluded   page.Link // see [handler.appliedExclusions]
 
 	Shares []page.Link // see [state.shareLinks]
@@ -161,7 +161,7 @@ func (st state) toolbar(s *handler) toolbar {
 	plain.period = period{Key: defaultPeriod, Zone: time.UTC}
 	t.Keep = plain.pairs()
 	if st.link == nil {
-		if st.list != "" { // other pages have a bar that leads there
+		if st.list != "" { // other pages have these links in the bar of senders below the cards
 			t.Senders = st.senders(names)
 		}
 		t.Shares = st.shareLinks()
@@ -218,7 +218,7 @@ func (n namer) pkg(id string) *catalog.Package {
 	return nil
 }
 
-// visible returns the packages that a user may see, of one owner or, for "", of the default.
+// visible returns an owner's packages that the user may see. For an empty owner, it uses the default of [page.ChosenOwner].
 func (s *handler) visible(user *catalog.User, owner string) iter.Seq[*catalog.Package] {
 	cat := s.Catalog()
 	owner = page.ChosenOwner(cat, user, owner)

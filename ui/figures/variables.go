@@ -56,8 +56,8 @@ func (s *handler) mountVariables(mux *http.ServeMux) {
 	mux.Handle("GET "+valuesPath+"{dimension}", s.withState(s.variablePage))
 }
 
-// eventsInPeriod returns the number of events that event packages got, and 0 for other packages. It reads daily totals, which is fast.
-// If they fail, the panels show why.
+// eventsInPeriod returns the number of events that event packages received in the period, or 0 on the page of any other type of
+// package. It reads daily totals, which is fast. It ignores errors, because the panels report them.
 func (s *handler) eventsInPeriod(ctx context.Context, st state) int64 {
 	if st.pkg != nil && st.pkg.Type != catalog.Event {
 		return 0
@@ -78,7 +78,8 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 
 	p := &variables{frame: frame{ID: "variables", URL: st.at("/panel/variables")}, Units: st.unitLinks()}
 
-	// Without filters, so that panels keep their places, and with today, so that admins learn of a mistake at once.
+	// Ignore the filters, so that the panels keep their places when filters change. Include today, so that admins are warned about
+	// a mistakenly sent variable at once.
 	sent, err := s.opts.Reports.Variables(ctx, st.untilNow().withFilters(nil).query())
 	if s.settle(ctx, &p.frame, err); err != nil {
 		return p
@@ -114,7 +115,7 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	if isEvents {
 		load(func() {
 			p.Versions = s.top(ctx, st, labeled(report.ByVersion), shortList)
-			p.Versions.Refresh = false // with the others
+			p.Versions.Refresh = false // the enclosing panel refreshes it together with the variables
 		})
 	}
 	for _, g := range p.Groups {

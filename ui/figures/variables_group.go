@@ -10,7 +10,8 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// variableGroup has the panels of variables that are read together. If it is late, the browser loads it when one of them is seen.
+// variableGroup holds the panels of variables that are read together. If the group is late, the browser loads it when one of its
+// panels scrolls into view.
 type variableGroup struct {
 	frame
 	Panels []*variable
@@ -20,7 +21,7 @@ const (
 	// withParameter adds further dimensions to the URL of a variable's panel, so that the URL requests a whole group.
 	withParameter = "with"
 
-	// A group's time and memory grow with its panels and with its values, which are panels times events.
+	// The time and memory that a group needs grow with its number of panels, and with its number of values (panels times events).
 	maxGroupPanels = 12
 	maxGroupValues = 64_000_000
 )
@@ -54,8 +55,8 @@ func (g *variableGroup) postpone() {
 	}
 }
 
-// loadTogether adds the figures to all panels, and reports whether it could. If not, each may still succeed alone: it needs
-// less memory and time, and analytics nodes of earlier releases know no groups.
+// loadTogether loads all of the group's panels with one report, and reports whether that succeeded. If not, the panels may still
+// load one by one: a single panel needs less memory and time, and analytics nodes of earlier releases don't support groups.
 func (s *handler) loadTogether(ctx context.Context, st state, g *variableGroup) bool {
 	var share report.Dimension
 	if st.showsShares() {

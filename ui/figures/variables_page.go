@@ -30,8 +30,8 @@ func variableName(d dimension) string {
 	return d.Many
 }
 
-// variable describes one variable of events and update checks: words by their most frequent values, numbers by figures and
-// a distribution. A page of its own has both.
+// variable is the panel for one variable of events or update checks. For text, it lists the most frequent values. For numbers, it
+// shows summary figures and a distribution. The variable's own page shows both.
 type variable struct {
 	top
 	Name    string
@@ -90,7 +90,8 @@ func (s *handler) fillVariable(st state, p *variable, found report.Values) {
 		p.Numbers = newQuantity(found.Numbers, p.Measure)
 	}
 
-	// A few numbers say more than ranges around them, and can be clicked.
+	// If there are only a few distinct numbers, list them instead of ranges: they are more precise, and each can be
+	// clicked to filter.
 	hasFewNumbers := found.Numbers != nil && found.Distinct <= shortList && !p.Alone
 	if found.Numbers == nil || hasFewNumbers || p.Alone {
 		p.Rows = s.bars(st, p.Dimension.Key, found.Results)
@@ -115,12 +116,13 @@ func (s *handler) fillVariable(st state, p *variable, found report.Values) {
 	p.End = newPeriodEnd(found.End, st.period)
 }
 
-// Folded is [top.Folded]. Figures say nothing about a single number.
+// Folded is like [top.Folded], but never collapses a panel that shows a distribution. A panel with a single number is collapsed,
+// because its summary figures add nothing.
 func (p *variable) Folded() bool {
 	return p.top.Folded() && (p.Numbers == nil || p.Numbers.Ranges == nil)
 }
 
-// numberIn returns the number that labels a bar. Words come last.
+// numberIn parses a bar's label as a number, for sorting. It returns +Inf for other labels, so that they sort last.
 func numberIn(b bar) float64 {
 	x, err := strconv.ParseFloat(b.Label, 64)
 	if err != nil {
@@ -166,7 +168,7 @@ func rangeLabel(r report.Range, whole bool) string {
 	return from + " to " + display.Decimal(*r.To-1)
 }
 
-// variableOf returns the dimension in the URL, unless that is the list of names.
+// variableOf returns the dimension in the URL. Unlike [topOf], it rejects [report.ByVariable], the list of variable names.
 func variableOf(r *http.Request) (dimension, error) {
 	d, err := topOf(r)
 	if err == nil && !d.Key.Known() {
@@ -225,7 +227,7 @@ func (s *handler) valuesTable(r *http.Request, st state) (*table, error) {
 		return nil, err
 	}
 
-	// The variable may have the name of any other column.
+	// Name the column "value", because the variable's own name could clash with another column.
 	t := &table{name: st.fileName(columnOf(d)), columns: slices.Concat(columns("VARCHAR", "value"), columns("BIGINT", string(st.unit().Key)))}
 	for _, row := range found.Results {
 		t.rows = append(t.rows, []string{row.Key, countCell(row.Count)})

@@ -50,7 +50,7 @@ const (
 
 	pulledDays = 90
 	checkTime  = 40 * time.Second // proxies often give up after a minute
-	moveTime   = 55 * time.Second // longer, so that a check that finished in time also does when the move repeats it
+	moveTime   = 55 * time.Second // longer, so that a check that just finished in time doesn't time out when the move repeats it
 	maxForm    = 1 << 20
 )
 
@@ -58,7 +58,7 @@ const (
 func Register(mux *http.ServeMux, site *page.Site, editor manage.Editor, opts Options) {
 	s := &handler{site, opts.Reports, editor, imagemove.NewChecker(opts.Registries)}
 	mux.Handle("GET /packages/registry", s.SignedIn(s.start))
-	mux.Handle("POST /packages/registry", s.WithScope(catalog.ScopeWrite, s.submit)) // a link must not make the node ask a server for images
+	mux.Handle("POST /packages/registry", s.WithScope(catalog.ScopeWrite, s.submit)) // POST, so that a link can't make the node query a registry
 	mux.Handle("GET /packages/moved", s.Show(s.moved))
 	mux.Handle("GET /panel/moved", s.SignedIn(s.movedPanel))
 	mux.Handle("POST /packages/moved", s.Form(s.undo, s.moved))
@@ -71,7 +71,7 @@ type movePage struct {
 	Prefixes        []imagemove.Prefix
 	Recent          []*imagemove.Move
 	Until           time.Time // end of the time to undo a move that is made now
-	Wrong           string    // about To
+	Wrong           string    // error message for the field To
 	Refused         string
 
 	Checked bool
@@ -92,7 +92,8 @@ func (p *movePage) New() string { return imagemove.RegistryName(p.plan.To) }
 // Stay returns the number of images that aren't chosen.
 func (p *movePage) Stay() int64 { return p.Total - int64(len(p.Chosen)) }
 
-// Images returns a number of images in words, with a verb if there is one.
+// Images returns a phrase such as "3 images". It appends the suffix "one" to the singular and "many" to the plural,
+// for example to add a verb.
 func (p *movePage) Images(n int, one, many string) string {
 	return display.Plural(int64(n), "image"+one, "images"+many)
 }
@@ -102,7 +103,7 @@ func (p *movePage) Logins() bool {
 	return slices.ContainsFunc(p.Chosen, func(p *catalog.Package) bool { return p.Image.AllowPrivatePulls })
 }
 
-// layout returns the frame of a page about an owner, whom the header names even if the address doesn't.
+// layout returns the frame of a page about an owner. The header names that owner even if the request's URL doesn't.
 func (s *handler) layout(r *http.Request, user *catalog.User, owner string, parameters ...[2]string) page.Layout {
 	r = r.Clone(r.Context())
 	r.Method, r.URL.RawQuery = http.MethodGet, display.EncodeQuery(append(parameters, [2]string{"owner", owner}))
@@ -175,7 +176,7 @@ func (s *handler) submit(w http.ResponseWriter, r *http.Request, user *catalog.U
 		return catalog.Op{Package: data.plan.Moved(p), IfVersion: &p.Version}
 	})
 	id, _ := s.Access.Session(s.Session(r))
-	if refusal, ok := errors.AsType[catalog.Refusal](s.editor.Refused(id, ops...)); ok { // such as plain HTTP, before any request uses it
+	if refusal, ok := errors.AsType[catalog.Refusal](s.editor.Refused(id, ops...)); ok { // such as plain HTTP; refuse it before contacting the registry
 		data.Wrong = page.Sentence(display.Capital(refusal[0].Field), refusal[0].Message)
 		return refuse(http.StatusUnprocessableEntity, "")
 	}
@@ -222,7 +223,7 @@ func (s *handler) edit(r *http.Request, request string, ops []catalog.Op) error 
 	return &page.Refused{Status: http.StatusUnprocessableEntity, Message: "Nothing was moved. " + page.Sentence("", refusal[0].Error())}
 }
 
-// pulled returns what was pulled of some images from a time on.
+// pulled returns the pulls of the given images since the given time, by package ID.
 func (s *handler) pulled(ctx context.Context, owner string, ids []string, from time.Time) (map[string][]report.Pulled, error) {
 	q := report.Query{Owner: owner, From: from, Filters: []report.Filter{{Dimension: report.ByPackage, Values: ids}}}
 	return s.reports.Pulled(ctx, q, imagemove.MaxTags)

@@ -91,8 +91,8 @@ func (s *handler) toProvider(w http.ResponseWriter, r *http.Request) error {
 		next, packed = "/", "/"
 	}
 
-	// The cookie must be set on the host to which the browser returns. A proxy may replace the Host header, so
-	// the browser is sent there only once.
+	// The cookie must be set on the host that the provider sends the browser back to, so redirect to that host first. Redirect
+	// only once, because behind a proxy that rewrites the Host header, the hosts would never match.
 	back, err := url.Parse(s.Access.ProviderReturnURL())
 	if err != nil {
 		return err
@@ -128,7 +128,8 @@ func providerCookie(query url.Values) string {
 	return page.ProviderCookie + access.Hash(query.Get("state"))[:12]
 }
 
-// limitSignIns makes room for the cookie of a new sign-in. Browsers send the oldest first (RFC 6265, section 5.4).
+// limitSignIns deletes the oldest sign-in cookies to make room for a new one of the given size. It relies on browsers sending
+// cookies oldest first (RFC 6265, section 5.4).
 func (s *handler) limitSignIns(w http.ResponseWriter, r *http.Request, size int) {
 	count := 1
 	for _, c := range slices.Backward(r.Cookies()) {
@@ -177,7 +178,7 @@ func (s *handler) providerFailed(w http.ResponseWriter, r *http.Request, next st
 		return page.Unavailable(err)
 	}
 	data := s.newSignInPage(r, page.LocalPath(next))
-	data.Path, data.Message = "/sign-in", field.Message // the address may hold a code
+	data.Path, data.Message = "/sign-in", field.Message // the request's own URL may contain an authorization code
 	return s.Render(w, r, http.StatusForbidden, "sign-in.gohtml", data)
 }
 

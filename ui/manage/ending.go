@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// ending has the addresses that submitting a form would end.
+// ending lists the public addresses that would stop working if a form were submitted.
 type ending struct {
 	First effects.List
 	More  int
@@ -36,7 +36,7 @@ func (s *handler) previewEffects(r *http.Request, op catalog.Op) effects.List {
 	return s.opts.Editor.Preview(id, op)
 }
 
-// endingOf returns the ended addresses among some effects, or nil.
+// endingOf returns the addresses that would stop working according to a list of effects, or nil if there are none.
 func endingOf(list effects.List) *ending {
 	all := list.Only(effects.EndedAddress)
 	if len(all) == 0 {

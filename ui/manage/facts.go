@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 )
 
-// factsOf returns two versions of a package or collection as text, for [differences]. The facts are the keys of
-// catalog files, so that a new key can't be forgotten here.
+// factsOf returns the fields of two versions of a package or collection as text, for [differences]. It takes the fields from the
+// catalog file format, so that new settings are included automatically.
 func factsOf[T any](saved, edited *T) (now, yours []fact) {
 	var keys []string
 	textsOf := func(object *T) map[string]string {
@@ -29,7 +29,7 @@ func factsOf[T any](saved, edited *T) (now, yours []fact) {
 		label := cmp.Or(keyLabels[key], strings.ToUpper(key[:1])+strings.ReplaceAll(key[1:], "_", " "))
 		was, is := savedTexts[key], editedTexts[key]
 
-		// Files leave out a flag that is off.
+		// Catalog files omit boolean settings that are false.
 		switch {
 		case was == "true" && is == "":
 			was, is = "yes", "no"

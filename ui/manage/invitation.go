@@ -103,7 +103,8 @@ func (s *handler) join(w http.ResponseWriter, r *http.Request, secret, name stri
 	return opened, err
 }
 
-// askForName leads a person who has signed in at the identity provider, but has no user, back to the invitation.
+// askForName redirects back to the invitation, so that a person who has signed in at the identity provider but has no account here
+// can choose a user name.
 func (s *handler) askForName(w http.ResponseWriter, r *http.Request, secret string, signIn *access.NewcomerError) error {
 	proof, expires, err := s.Access.BeginJoin(secret, signIn)
 	switch {

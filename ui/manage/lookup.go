@@ -121,7 +121,8 @@ func (s *handler) answer(ctx context.Context, user *catalog.User, e table.Explan
 		return a
 	}
 
-	// This node's own request doesn't show origins that other nodes can't reach, or the host's certificate and DNS records.
+	// Also look at the known problems. This node's test request can't reveal that other nodes can't reach the origin, or that the
+	// host's certificate or DNS records are wrong.
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for _, p := range s.Attention(ctx, user, "", e.Package).List {

@@ -83,8 +83,8 @@ type Editor interface {
 	Preview(id access.Identity, ops ...catalog.Op) effects.List
 }
 
-// Origins checks whether the origins of a package have it. sample is the tag of an image or the
-// path of a file; empty: any.
+// Origins checks whether a package is available at its origins. The parameter "sample" is the image tag or file path to check; if
+// it is empty, any will do.
 type Origins interface {
 	Check(ctx context.Context, p *catalog.Package, sample string) ([]draft.Finding, error)
 }
@@ -161,13 +161,14 @@ type PackageLinks struct {
 	Access     string // URL of the page with the people who have access; empty: the user may not change the package
 	History    string // URL of its changes; empty: the user may not read them
 	Saved      string // message after saving; may be empty
-	Hidden     bool   // Saved warns that a route may not serve its URLs
+	Hidden     bool   // the message in Saved is a warning that a route may not serve its URLs
 }
 
 // maxWarnings limits the message after saving.
 const maxWarnings = 3
 
-// LinksOf returns the links for a user. saved is the parameter of the URL after saving. routes may be nil.
+// LinksOf returns the package's links for a user. The argument "saved" is the value of the URL parameter that is set after saving.
+// The routing table may be nil.
 func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.Package, saved string) PackageLinks {
 	links := PackageLinks{
 		Notify: display.URL("/notifications", [][2]string{{"package", p.ID}}),
@@ -234,8 +235,8 @@ func withCurrent(owners []string, present string) []string {
 // pager has the links to the pages before and after one page of a list; empty: none.
 type pager struct{ Prev, Next string }
 
-// pageOf returns the items of the page with a number, counted from 1, or of the nearest one. Its links
-// are the path with the parameters and another number.
+// pageOf returns the items on the given page, counted from 1. A number out of range selects the nearest page. The links to the
+// previous and next pages consist of path, the given parameters and the page number.
 func pageOf[T any](all []T, number, size int, path string, parameters ...[2]string) (items []T, links pager) {
 	at := func(number int) string {
 		return display.URL(path, append(slices.Clip(parameters), [2]string{"page", strconv.Itoa(number)}))

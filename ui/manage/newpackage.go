@@ -321,7 +321,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	}
 
 	saved := s.Catalog().PackageByName(p.Owner, p.Type, p.Name)
-	rejected := errors.As(err, new(catalog.Refusal)) // after other errors, the catalog may be outdated
+	rejected := errors.As(err, new(catalog.Refusal)) // after any other error, this node's catalog may be too stale to detect a duplicate
 	sentTwice := rejected && f.Version == 0 && saved != nil && isCreatedFrom(saved, p)
 	if isSetupForm(r) && (err == nil || sentTwice) {
 		return page.SeeOther(w, r, s.nextInSetup(f, cmp.Or(saved, p)))
@@ -383,7 +383,7 @@ const Transferred = "transferred"
 // savedAs returns the URL parameter "saved" for the package of a form. base may be nil.
 func (s *handler) savedAs(base, p *catalog.Package, isNew bool) string {
 	switch {
-	case isNew && s.Catalog().Package(p.ID) == nil: // it got the ID of earlier events
+	case isNew && s.Catalog().Package(p.ID) == nil: // the package was saved under an earlier ID, whose events it continues
 		return "continued"
 	case base != nil && base.Owner != p.Owner:
 		return Transferred
@@ -469,8 +469,8 @@ func (s *handler) deletePackage(w http.ResponseWriter, r *http.Request, user *ca
 	return s.showPackageForm(w, r, user, refused.Status, &data)
 }
 
-// mayAddOwner reports whether the form of a new package can create an organization. It can for
-// users without one: otherwise their own name would become part of the install commands.
+// mayAddOwner reports whether the form for a new package may also create an organization. This is offered to users who can't add
+// packages to any organization, because their user name would otherwise become part of the install commands.
 func (s *handler) mayAddOwner(user *catalog.User) bool {
 	owners := s.EditableOwners(user)
 	return len(owners) == 1 && owners[0] == user.Name

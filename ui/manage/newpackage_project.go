@@ -23,7 +23,8 @@ type projectForm struct {
 	Program         string // the command that the installer installs; empty: the package's name
 	Notice          string // why the releases are unknown; may be empty
 
-	// Files travels with the form, so that typing doesn't use up the host's rate limit. Only the preview relies on it.
+	// Files is sent back and forth in a hidden field, so that updating the preview while the user types doesn't use up the release
+	// host's rate limit. Only the preview relies on it.
 	Files page.LatestFiles
 }
 
@@ -60,7 +61,7 @@ func (s *handler) readProject(ctx context.Context, found *paste.Found) (*paste.F
 	}
 
 	f.Newest, f.Offered = project.Offers(listed)
-	f.Chosen.Installer = f.Offered.Installer // the others need keys that the user must keep
+	f.Chosen.Installer = f.Offered.Installer // apt and rpm stay off, because they need keys that the user must keep safe
 	f.Program = project.Command(listed)
 
 	proposal := project.Propose(listed)
@@ -68,7 +69,7 @@ func (s *handler) readProject(ctx context.Context, found *paste.Found) (*paste.F
 	return proposal, f
 }
 
-// latestFiles returns what the listed releases have for a proposed package.
+// latestFiles returns the files that the latest of the listed releases would provide for the proposed package.
 func (f projectForm) latestFiles(p catalog.Package, listed []releases.Release) page.LatestFiles {
 	products := releases.Products(&p)
 	if len(products) == 0 {
@@ -90,7 +91,7 @@ func readProjectForm(v url.Values) projectForm {
 	return f
 }
 
-// applyTo turns on in a new package what the user has chosen.
+// applyTo enables the features that the user chose for the new package p.
 func (f projectForm) applyTo(p *catalog.Package) {
 	if f.Chosen.Installer {
 		p.Installer = &catalog.Installer{Program: f.Program}

@@ -24,7 +24,7 @@ type setupFormPage struct {
 	Adjusting bool   // the fields behind "Adjust" are shown
 	Continue  string // URL of the next page if the package exists, as it does after the browser's back button
 
-	NameRefused bool // the form was sent with the name of that package
+	NameRefused bool // the form was submitted with the name of an existing package
 }
 
 func (s *handler) showSetupForm(w http.ResponseWriter, r *http.Request, status int, form *packageEditPage) error {
@@ -34,7 +34,8 @@ func (s *handler) showSetupForm(w http.ResponseWriter, r *http.Request, status i
 	// The response to the form keeps its URL, so that reopening the URL doesn't lose the pasted text.
 	data.Action, data.Pasted = r.URL.RequestURI(), r.URL.Query().Get("paste")
 
-	// One notice reports a name that is taken. Conflicts of paths and public names mostly follow from it.
+	// If the name is taken, show a single notice instead of the field errors. Conflicts of paths and public names
+	// usually have the same cause.
 	f := &form.Form
 	if saved := s.Catalog().PackageByName(f.Owner, f.Type, f.Name); saved != nil {
 		data.Continue = s.nextInSetup(f, saved)
@@ -76,7 +77,7 @@ func hasMistakeInDetails(m mistakes) bool {
 // nextInSetup returns the URL of the page that follows the creation of a package.
 func (s *handler) nextInSetup(f *packageForm, p *catalog.Package) string {
 	q := [][2]string{{"package", p.ID}}
-	if len(p.Repositories()) > 0 { // they aren't served until that page has created their keys
+	if len(p.Repositories()) > 0 { // repositories aren't served until their keys are created on the README page
 		return display.URL("/releases/readme/setup", q)
 	}
 
@@ -87,7 +88,7 @@ func (s *handler) nextInSetup(f *packageForm, p *catalog.Package) string {
 	return display.URL(firststeps.At(firststeps.Package).Next, q)
 }
 
-// servesSaved reports whether the current routes lead a path to a file package.
+// servesSaved reports whether p is a file package that serves the given path under the current routes.
 func (s *handler) servesSaved(p *catalog.Package, path string) bool {
 	if p.Type != catalog.File || !strings.HasPrefix(path, "/") {
 		return false

@@ -204,7 +204,7 @@ func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request, user *catalo
 	if !sub.Confirmed {
 		done = "confirm"
 	}
-	// The same messages are often sent to a second place.
+	// Keep the subject selected, because users often add a second recipient for the same messages.
 	kind, subject, _ := strings.Cut(r.PostFormValue("about"), ":")
 	return display.URL("/notifications", [][2]string{{"done", done}, {kind, subject}}), nil
 }

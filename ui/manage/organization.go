@@ -26,7 +26,7 @@ type organizationPage struct {
 	Org          *catalog.Organization
 	Role         catalog.Role // the user's role; operators count as owners
 	Members      []personRow
-	Count        int64 // of them
+	Count        int64 // number of members
 	Invitations  []*catalog.Invitation
 	Guests       []guest        // people with access to single packages
 	Grantable    []catalog.Role // roles that the user can give to new members
@@ -277,7 +277,7 @@ type settingsPage struct {
 	ByHand []page.ByHand
 }
 
-// aliases lists the variables that are counted as a default one.
+// aliases holds a default variable, such as "version", and the names of other variables that are counted as that variable.
 type aliases struct{ Variable, Names string }
 
 // defaultVariables are those that reports know.

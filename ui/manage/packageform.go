@@ -76,7 +76,8 @@ func formOf(p *catalog.Package) packageForm {
 		ID: p.ID, Version: p.Version, Owner: p.Owner, Type: p.Type, Name: p.Name,
 		Description: p.ShortDescription, About: p.LongDescription, Website: p.Website, FirstMatch: p.FirstMatch,
 
-		// A new package has no published URLs to keep, and would compete with others for paths such as /install.sh.
+		// The default host is off for a new package: it has no published URLs to preserve there, and would compete with other
+		// packages for paths such as /install.sh.
 		DefaultHost: p.Version != 0 && p.UsesDefaultHost(),
 	}
 	for _, d := range p.Domains {
@@ -323,7 +324,7 @@ func (f *packageForm) routes() []catalog.Route {
 		}
 		r.RedirectStatus, _ = strconv.Atoi(row.Status) // the form offers numbers
 
-		// The path type may have changed after the form was shown with the fields of another one.
+		// The user may have changed the route's path type, so the form can still contain fields that belong to the previous type.
 		if r.Kind != catalog.CheckRoute {
 			r.LatestVersion = ""
 			if counts, err := strconv.ParseBool(row.Counts); err == nil {
@@ -351,7 +352,7 @@ func readPlatformURLs(text string) (urls map[string]string) {
 			urls = map[string]string{}
 		}
 		platform := strings.ToLower(strings.TrimSuffix(words[0], ":"))
-		urls[platform] = strings.Join(words[1:], " ") // the catalog reports what is wrong with either
+		urls[platform] = strings.Join(words[1:], " ") // the catalog validates both the platform and the URL
 	}
 	return urls
 }

@@ -26,7 +26,7 @@ type packagePreview struct {
 	NeedsProof bool     // they also need a TXT record
 	Base       string   // host that domains must point to
 	Target     string   // default host of the owner
-	Wildcard   bool     // Target is below the gateway's address, whose own record doesn't cover it
+	Wildcard   bool     // Target is a subdomain of the gateway's address, whose DNS record doesn't cover it
 	Ending     *ending  // may be nil
 
 	Tried  string // tested URL; may be empty

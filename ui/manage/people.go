@@ -152,7 +152,8 @@ func (s *handler) convert(_ http.ResponseWriter, r *http.Request, user *catalog.
 
 func organizationPath(name string) string { return "/organizations/" + url.PathEscape(name) }
 
-// AuditTabs returns links to the pages next to the audit log of an organization, or of "".
+// AuditTabs returns the tabs around an organization's audit log. If organization is empty, it returns the tabs of
+// the pages about people.
 func AuditTabs(user *catalog.User, organization string) []page.Link {
 	if organization != "" {
 		return organizationTabs(organization, catalog.RoleAdmin, "/audit")

@@ -182,7 +182,8 @@ func (s *handler) signInLink(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	next := "/"
-	// Users without a password should set one. Operators can create another link.
+	// Send users without a password to their account page to set one. Operators are exempt, because they can create another
+	// sign-in link for themselves.
 	a, err := s.Access.Account(opened.Secret)
 	needsPassword := err == nil && !a.User.Operator && !a.HasPassword && a.Provider == ""
 	if needsPassword {

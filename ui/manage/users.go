@@ -104,9 +104,9 @@ func (row *userRow) describe(view *catalog.View) {
 // userFields are the subjects of messages about fields.
 var userFields = map[string]string{"email": "The e-mail address"}
 
-// confirmOperator checks the password in a form that creates a sign-in link, with which a stolen session could become any user. A
-// token's session needs none: the API requires the scope cluster, which can create links anyway. failureText is the first sentence
-// of the error message.
+// confirmOperator checks the password in a form that creates a sign-in link, because such a link would let the thief of a session
+// become any user. A session that was started with a token needs no password: the API requires the "cluster" scope, with which the
+// token could create links anyway. failureText is the first sentence of the error message.
 func (s *handler) confirmOperator(w http.ResponseWriter, r *http.Request, part, failureText string) error {
 	if s.Presence(r).ByToken {
 		return nil

@@ -62,8 +62,8 @@ var markdown = goldmark.New(goldmark.WithExtensions(
 	extension.Linkify,
 ))
 
-// accessible lets the keyboard scroll tables and code, and keeps screen readers from announcing empty headers.
-// It can't match text, in which the renderer has escaped the brackets.
+// accessible rewrites the rendered HTML so that tables and code can be scrolled with the keyboard, and screen readers don't
+// announce empty headers. It only matches real tags, because the renderer escapes angle brackets in text.
 var accessible = strings.NewReplacer(
 	"<table>", `<div class="scroll" tabindex="0" role="group" aria-label="Table"><table>`,
 	"</table>", "</table></div>",

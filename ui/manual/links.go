@@ -10,10 +10,10 @@ import (
 	"unicode"
 )
 
-// repository shows the files that aren't part of the manual.
+// repository is the base URL for links to files that aren't part of the manual.
 const repository = "https://github.com/tallygate/tallygate/blob/HEAD/"
 
-// hrefOf returns the path on a node of a file below docs.
+// hrefOf returns the URL path at which a node serves a file. The file's name is relative to the docs folder.
 func hrefOf(file string) string {
 	if file == indexFile {
 		return root
@@ -21,7 +21,7 @@ func hrefOf(file string) string {
 	return root + strings.TrimSuffix(file, ".md")
 }
 
-// resolve returns where a link in a file leads on a node.
+// resolve converts a link in a Markdown file to its URL in the served manual. Links to files outside the manual go to GitHub.
 func resolve(files fs.FS, file, link string) string {
 	u, err := url.Parse(link)
 	if err != nil || u.Scheme != "" || u.Host != "" {

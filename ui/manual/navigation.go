@@ -11,8 +11,9 @@ type chapter struct {
 	Articles []*article
 }
 
-// arrange returns the navigation: the index, then the articles under the headings where the index first links
-// to them, then all others. Links in the introduction of the index count only for articles that no heading has.
+// arrange groups the articles into chapters for the navigation. The index comes first. Each of its headings becomes a chapter with
+// the articles that are first linked under that heading. Articles linked only from the index's introduction directly follow the
+// index, and articles that it doesn't link to come last.
 func arrange(articles []*article) []chapter {
 	unlisted := slices.Clone(articles)
 	take := func(links []string) (taken []*article) {

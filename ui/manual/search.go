@@ -112,7 +112,7 @@ func score(a *article, s *section, phrase string, terms []string) (total int) {
 
 	isQuoted := strings.Contains(heading, phrase) || strings.Contains(s.words, phrase)
 	if len(terms) > 1 && isQuoted {
-		total += headingScore // such as a question, the name of a flag, or a pasted message
+		total += headingScore // bonus for an exact phrase, such as a question, a flag's name or a pasted message
 	}
 	return total
 }

@@ -64,7 +64,7 @@ const (
 	auditPerPage    = 50
 	auditRowBytes   = 150       // of the HTML around a change or a field
 	auditValueBytes = 2000      // longer values are shortened
-	auditPageBytes  = 400 << 10 // of values as HTML; the page ends with the change that reaches it
+	auditPageBytes  = 400 << 10 // total size of the values as HTML; the change that reaches this limit is the page's last
 )
 
 // auditKinds are the kinds of objects to choose from.
@@ -180,7 +180,7 @@ func (p *auditPage) flags(q catalog.AuditQuery) string {
 	return strings.Join(flags, " ")
 }
 
-// prepositions join a kind and the name of an object, if both alone don't read well.
+// prepositions go between an object's kind and its name where English needs one, as in "invitation for NAME".
 var prepositions = map[catalog.Kind]string{
 	catalog.KindMembership: " of", catalog.KindInvitation: " for", catalog.KindPermission: " of",
 	catalog.KindLogin: " of", catalog.KindSession: " of", catalog.KindSignInLink: " for",
@@ -291,7 +291,7 @@ func (s *handler) describeCorrection(view *catalog.View, row *auditRow) {
 		return
 	}
 
-	// An update has only the changed fields.
+	// The audit entry of an update contains only the changed fields, so start from the stored exclusion.
 	var x catalog.Exclusion
 	if stored := view.Exclusion(row.ID); stored != nil && row.Action() == "update" {
 		x = *stored

@@ -113,7 +113,8 @@ func passphraseMistake(passphrase, repeated string) string {
 	return ""
 }
 
-// refuseIncomplete turns the API's warnings into a question, because a download can't show them.
+// refuseIncomplete returns a refusal with the API's warnings, or nil if there are none. A file download can't show warnings, so
+// the page shows them instead.
 func refuseIncomplete(warnings []string) error {
 	if len(warnings) == 0 {
 		return nil

@@ -62,7 +62,7 @@ type clusterState struct {
 	Checked   time.Time // zero: never
 
 	Terms      page.Terms
-	Absence    string // names the nodes that are away, but no problem yet
+	Absence    string // names the nodes that are absent, but aren't reported as a problem yet
 	Lead       string
 	Notes      []string
 	Versions   string
@@ -83,7 +83,7 @@ func (s *handler) clusterState(r *http.Request) (st clusterState) {
 	ctx, cancel := context.WithTimeout(r.Context(), checksWait)
 	defer cancel()
 	found := s.opts.Problems.Find(ctx, problems.Recent)
-	list, _ := found.List(ctx, problems.Scope{Cluster: true}) // only the scope of an owner can fail
+	list, _ := found.List(ctx, problems.Scope{Cluster: true}) // List can only fail if the scope names an owner
 	asking.Wait()
 	st.Attention, st.Checks, st.Complete, st.Checked = page.Attention{List: list, All: true}, found.Summaries(list), found.Complete, found.At
 
@@ -179,8 +179,8 @@ type nodeState struct {
 	Gone      bool // the node was removed after the page was opened
 }
 
-// findNode returns a node by its name or ID. One that has left is the last choice, because its name may
-// have been reused.
+// findNode returns the node whose name or ID is in the URL. It prefers a current member to a node that has left,
+// because names can be reused.
 func (s *handler) findNode(r *http.Request) (row memberRow, found bool) {
 	name := r.PathValue("node")
 	for _, m := range s.opts.Cluster.Cluster(r.Context()).Members {

@@ -71,7 +71,7 @@ func (s *handler) history(w http.ResponseWriter, r *http.Request, user *catalog.
 		return errAuditForAdmins(owner)
 	}
 	if user.Operator && here != "people" {
-		owner = "" // also under earlier owners
+		owner = "" // include the changes made under earlier owners
 	}
 	data.Layout = s.Layout(r, user, "History of "+data.Name, here)
 	before, _ := strconv.ParseUint(v.Get("before"), 10, 64) // none: from the newest

@@ -61,8 +61,9 @@ func (at seriesColumns) samples(result *sql.Page, layouts []string) []figures.Sa
 		times[s.Time], labels[s.Label] = true, true
 	}
 
-	// "day, status, requests" has a label, but "day, downloads, views" and "day, downloads, weekday" don't: their times
-	// never repeat. "company, last_day, downloads" is a list.
+	// "day, status, requests" is a set of labeled series, but other results only look like one. In "day, downloads, views" and
+	// "day, downloads, weekday", no time repeats, so there is just one series. In "company, last_day, downloads", no label
+	// repeats, so the result is a plain list.
 	isDoubtful := sql.Numeric(result.Columns[at.label].Type) || at.label > at.number
 	isOneSeries := isDoubtful && len(times) == len(samples)
 	isList := at.time > 0 && len(labels) == len(samples)

@@ -50,7 +50,8 @@ type Options struct {
 	// Confirm only checks the password.
 	Confirm func(w http.ResponseWriter, r *http.Request, failureText string) error
 
-	// AuditTabs returns links to the pages next to the audit log of an organization, or of "".
+	// AuditTabs returns the tabs around an organization's audit log. If organization is empty, it returns the tabs
+	// of the pages about people.
 	AuditTabs func(user *catalog.User, organization string) []page.Link
 
 	// DescribeExclusion returns a description of the events that an exclusion selects.

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// This file has the pages that actions of problems lead to.
+// This file has the pages that the suggested actions in the list of problems link to.
 
 type drainPage struct {
 	page.Layout
@@ -98,7 +98,7 @@ func (s *handler) setPassword(_ http.ResponseWriter, r *http.Request, _ *catalog
 func (s *handler) operatorsOnly(scope catalog.Scope, next http.Handler) http.Handler {
 	return s.Handler(func(w http.ResponseWriter, r *http.Request) error {
 		switch user, ok := s.User(r); {
-		case !ok: // next asks to sign in
+		case !ok: // the wrapped handler asks the user to sign in
 		case !user.Operator:
 			return page.ErrOperatorsOnly
 		case !s.Access.May(s.Session(r), scope):

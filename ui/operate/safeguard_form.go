@@ -17,7 +17,8 @@ import (
 
 // safeguardForm serves the page of one setting. It confirms who the user is, and leaves all other rules to the API.
 //
-// No response contains a secret. So that a mistake doesn't empty those fields, htmx submits the form and replaces only its result.
+// Responses never contain secrets, so reloading the form after a mistake would empty its secret fields. To avoid that, htmx
+// submits the form and replaces only the part of the page that shows the result.
 type safeguardForm struct {
 	*handler
 	kind    safeguard.Kind
@@ -98,7 +99,7 @@ func (f safeguardForm) render(w http.ResponseWriter, r *http.Request, user *cata
 
 	status := page.StatusOf(no)
 	if isInPlace(r) {
-		status = http.StatusOK // htmx shows no other response
+		status = http.StatusOK // htmx doesn't display error responses
 	}
 	return f.Render(w, r, status, "safeguard.gohtml", data)
 }
@@ -168,7 +169,7 @@ func (f safeguardForm) submit(w http.ResponseWriter, r *http.Request, user *cata
 	return "", f.render(w, r, user, nil, warnings)
 }
 
-// update saves the unchanged setting, which wakes the archive.
+// update requests an update of the archive by saving its setting unchanged.
 func (f safeguardForm) update(w http.ResponseWriter, r *http.Request) (string, error) {
 	row, err := f.row(r)
 	if err != nil {
@@ -182,7 +183,7 @@ func (f safeguardForm) update(w http.ResponseWriter, r *http.Request) (string, e
 	return f.finish(w, r, resultURL(f.path(), "update", warnings), err)
 }
 
-// finish loads the page at next after a change, unless that has failed with err.
+// finish completes a change. If err is nil, it sends the browser to the URL "next". Otherwise, it returns the error for the form.
 func (f safeguardForm) finish(w http.ResponseWriter, r *http.Request, next string, err error) (string, error) {
 	if err != nil || !isInPlace(r) {
 		return next, safeguardRefused(err, nothingChanged)

@@ -22,12 +22,12 @@ type setupPage struct {
 	Presence page.Presence
 	Sequence *firststeps.Sequence
 
-	ShowForm bool   // shows the question
-	Typed    string // in its field
-	AskTerms bool   // no flag names an issuer
-	Seen     string // identifies the checks that the browser has
+	ShowForm bool   // show the form that asks for the address
+	Typed    string // value of the form's address field
+	AskTerms bool   // ask to accept Let's Encrypt's terms, because no flag configures an issuer
+	Seen     string // checksum of the displayed checks, which the browser sends back when it polls
 
-	OpensAdmin bool // no flag keeps the admin pages elsewhere
+	OpensAdmin bool // the admin pages will be public at the address, because no flag gives them another URL
 }
 
 func (s *handler) setupPage(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
@@ -46,7 +46,7 @@ func (s *handler) setupPage(w http.ResponseWriter, r *http.Request, user *catalo
 		case seen != data.Seen:
 			return s.Render(w, r, http.StatusOK, "_setup-checks.gohtml", data)
 		}
-		w.WriteHeader(http.StatusNoContent) // screen readers would read the same text again
+		w.WriteHeader(http.StatusNoContent) // don't resend unchanged text, which screen readers would announce again
 		return nil
 	}
 	data.ShowForm = data.Name == "" || r.URL.Query().Has("change") || no.At("name")

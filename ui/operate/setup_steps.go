@@ -72,7 +72,7 @@ func (s *handler) networksStep(w http.ResponseWriter, r *http.Request, _ *catalo
 	return s.Render(w, r, page.StatusOf(no), "setup-networks.gohtml", data)
 }
 
-// switchDatabases lets the nodes download the free databases and keep them up to date, or ends that.
+// switchDatabases turns the automatic download and updating of the free network databases on or off.
 func (s *handler) switchDatabases(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	agrees := r.PostFormValue("switch") != "off"
 	if agrees { // this also works while the cluster can't store the consent
@@ -122,9 +122,10 @@ func (s *handler) downloadStep(w http.ResponseWriter, r *http.Request, user *cat
 	return s.Render(w, r, http.StatusOK, "setup-download.gohtml", data)
 }
 
-// ofPackage narrows the finished download step, which any package can finish, to one package.
+// ofPackage checks the finished download step again for package p. A download of any package finishes the step, but the result
+// counts as done only if p itself was downloaded.
 func (s *handler) ofPackage(ctx context.Context, step firststeps.Step, p *catalog.Package) firststeps.Step {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // reports wait for a store that catches up
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // reports block while the store is catching up
 	defer cancel()
 
 	q := report.Query{Owner: p.Owner, PackageID: p.ID, To: s.Now().Add(time.Hour), Zone: time.UTC, Measure: report.Downloads}

@@ -112,7 +112,7 @@ func (s *handler) sqlPage(w http.ResponseWriter, r *http.Request, user *catalog.
 	return s.showSQL(w, r, user, query, err)
 }
 
-// showSQL is [handler.sqlPage] for the results of [readSQLForm].
+// showSQL renders the page of [handler.sqlPage], given the query and the error that [readSQLForm] returned.
 func (s *handler) showSQL(w http.ResponseWriter, r *http.Request, user *catalog.User, query string, refused error) error {
 	data := sqlPage{Layout: s.Layout(r, user, "SQL", "sql"), SQLScript: s.AssetURL("sql.js"), Views: s.opts.SQL.Schema()}
 	data.Files = []page.Choice{{Value: "csv", Text: "CSV"}, {Value: "json", Text: "JSON"}, {Value: "parquet", Text: "Parquet"}}
@@ -142,7 +142,7 @@ func (s *handler) showSQL(w http.ResponseWriter, r *http.Request, user *catalog.
 		data.OtherOwner = linked != "" && owner != "" && owner != data.Owner
 	}
 
-	// The URL has the query, and proxies log the referrer of each request that follows.
+	// The page's URL can contain the SQL query. Keep it out of the Referer header of later requests, which proxies log.
 	w.Header().Set("Referrer-Policy", "strict-origin")
 	return s.Render(w, r, status, "sql.gohtml", data)
 }

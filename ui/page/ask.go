@@ -25,8 +25,8 @@ type APIError struct {
 func (e *APIError) Error() string { return strings.TrimPrefix(e.Field+": ", ": ") + e.Message }
 
 // Ask sends a request to the node's API as the signed-in user, so that changes get the same checks
-// and audit log entries as changes by programs. The request has in as its body (nil: none), and the
-// response is decoded into out (nil: ignored). If the API refuses the request, the error is an
+// and audit log entries as changes by programs. The parameter "in" is the request body (nil: none), and the
+// response is decoded into "out" (nil: ignored). If the API refuses the request, the error is an
 // *[APIError]. If the user has yet to confirm its effects, it is an *[effects.Unconfirmed].
 //
 // Pages make changes in three ways:
@@ -134,9 +134,9 @@ func apiError(status int, body []byte) error {
 	return out
 }
 
-// RefusedAt converts an error of the API to a *[Refused] for a part of the page. subject is the name of the
-// changed object, for messages that continue after a name; fields has other subjects by field. Nil and
-// errors that the user didn't cause are returned as they are.
+// RefusedAt converts an API error to a *[Refused] for a part of the page. Messages such as "is taken" need a subject to become a
+// sentence: the maps in "fields" provide it by field name, and "subject" is the default. Nil stays nil, and errors that the user
+// didn't cause don't become a *[Refused].
 func RefusedAt(err error, part, subject string, fields ...map[string]string) error {
 	e, ok := errors.AsType[*APIError](err)
 	switch {

@@ -26,8 +26,8 @@ type Attention struct {
 	All  bool   // no rows are folded, and the heading is hidden
 }
 
-// Attention returns the problems that a user may see: of a package if it isn't nil, or else of an owner, or
-// else all. It waits for the checks until ctx ends.
+// Attention returns the problems that a user may see. It limits them to package p if p isn't nil, and otherwise to the owner if
+// one is given. It waits for the checks until ctx ends.
 func (s *Site) Attention(ctx context.Context, user *catalog.User, owner string, p *catalog.Package) (a Attention) {
 	if s.Problems == nil || user == nil {
 		return a

@@ -34,7 +34,7 @@ type Gateway struct {
 	Port       string // empty: default port of the scheme
 
 	Table func() *table.Table // the current routes; it returns nil until they are ready
-	Lists *releases.Lists     // give commands the names of real files; may be nil
+	Lists *releases.Lists     // lets commands name real release files; may be nil
 }
 
 // address returns the gateway's address, or nil.
@@ -108,15 +108,16 @@ const maxCommands = 3
 // Commands returns commands that install a package through the gateway, the best first.
 func (g Gateway) Commands(p *catalog.Package) []Command { return g.savedCommands(p, p) }
 
-// savedCommands returns the commands of shown, which is the saved package or a copy with fewer domains and routes.
-// Installers use the releases of the saved package on every host.
+// savedCommands returns the commands for the package "shown", which is either the saved package or a copy with fewer domains and
+// routes. It checks installers against the saved package's releases, because installers use those on every host.
 func (g Gateway) savedCommands(saved, shown *catalog.Package) []Command {
 	installers := g.workingInstallers(shown, g.Lists.Of(saved)[0])
 	return g.commands(shown, installers, LatestFilesOf(g.Lists.Of(shown)[0]))
 }
 
-// DraftCommands is [Gateway.Commands] for a form, whose installers need a build in the latest release. Only the form knows
-// the files of a new package. files may be zero.
+// DraftCommands is like [Gateway.Commands], but for the preview in a form. It omits installers that have no build in the latest
+// release. No releases are stored for a new package yet, so the form passes in the files. If that argument is zero, the stored
+// releases are used.
 func (g Gateway) DraftCommands(p *catalog.Package, files LatestFiles) []Command {
 	if !files.areKnown() {
 		files = LatestFilesOf(g.Lists.Of(p)[0])
@@ -178,8 +179,8 @@ func (g Gateway) commands(p *catalog.Package, installers []Command, files Latest
 // latestLabel is the label of a command that downloads the newest release.
 const latestLabel = "Download the latest version"
 
-// InstallCommand returns the one command for visitors, who may not know any version. shown is the saved package with
-// the domain and routes of one host. It must have a command besides its installers.
+// InstallCommand returns the single best command for visitors, who may not know any version. The package "shown" is a copy of the
+// saved package with only one host's domain and routes. It must have at least one command other than its installers.
 func (g Gateway) InstallCommand(saved, shown *catalog.Package) Command {
 	cs := g.savedCommands(saved, shown)
 	if len(cs) > 1 && cs[1].Label == latestLabel {
@@ -238,8 +239,8 @@ func exampleEvent(p *catalog.Package) string {
 	return "{" + id + `"version": "1.0.0", "platform": "linux"}`
 }
 
-// Installer returns the commands of a package's installer, if it has one, and the paths of its scripts at which a
-// route answers instead.
+// Installer returns the commands that run a package's installer, if it has one. It also returns the script paths that can't be
+// used because a route serves them instead.
 func (g Gateway) Installer(p *catalog.Package) (cs []Command, taken []string) {
 	if p.Installer == nil {
 		return nil, nil
@@ -263,7 +264,8 @@ func (g Gateway) Installer(p *catalog.Package) (cs []Command, taken []string) {
 	return cs, taken
 }
 
-// curl returns the command for a download that must be trusted.
+// curl returns the start of a curl command for files that users must trust, such as scripts. If the gateway uses HTTPS, the
+// command refuses all other protocols.
 func (g Gateway) curl() string {
 	if g.URLScheme() == "https" {
 		return "curl --proto '=https' -fsSL"
@@ -311,7 +313,8 @@ func (g Gateway) RPM(p *catalog.Package, name string, byDistribution bool) []Com
 	}}
 }
 
-// FileURL returns the URL at which a route of a package leads to a released file, or else the file's own.
+// FileURL returns the gateway URL that leads to the release file at location. If none of the package's routes leads there, it
+// returns location unchanged.
 func (g Gateway) FileURL(p *catalog.Package, location string) string {
 	for i := range p.Routes {
 		if path := releases.PathOf(&p.Routes[i], location); path != "" {
@@ -363,7 +366,7 @@ func (g Gateway) UpdateChecks(p *catalog.Package) []Command {
 	}
 	path, hint := example(route, map[string]string{"version": versionMark, "platform": platformMark})
 	url := g.routeBase(p, route) + path
-	// in returns the URL with expressions of a language for the variables.
+	// The helper "in" returns source code that builds the URL from a language's expressions for the version and the platform.
 	in := func(version, platform string) string {
 		quoted := strings.NewReplacer(versionMark, `" + `+version+` + "`, platformMark, `" + `+platform+` + "`).Replace(strconv.Quote(url))
 		return strings.TrimSuffix(quoted, ` + ""`)
@@ -459,8 +462,8 @@ func (g Gateway) routeBase(p *catalog.Package, route catalog.Route) string {
 	return g.URLScheme() + "://" + g.Host(p)
 }
 
-// example returns an escaped path that matches a route, and a hint that names its placeholders. A variable without a value in
-// given appears as its name in capitals.
+// example returns an escaped path that matches a route, and a hint that names its placeholders. Variables take their values from
+// the given map; any others appear as their names in capitals.
 func example(route catalog.Route, given map[string]string) (path, hint string) {
 	switch route.Kind.For(route.IncomingPath) {
 	case catalog.RegexpRoute:

@@ -97,8 +97,8 @@ func (g Gateway) workingInstallers(p *catalog.Package, k releases.Known) []Comma
 	})
 }
 
-// typicalDownload returns the command for a typical file of a package's latest release. If possible, it also follows later
-// releases; otherwise its label names the version. ok is false if no route leads to such a file.
+// typicalDownload returns the command that downloads a typical file of a package's latest release. It prefers a URL that always
+// leads to the newest release; otherwise, the command's label names the version. ok is false if no route leads to such a file.
 func (g Gateway) typicalDownload(p *catalog.Package, files LatestFiles) (c Command, ok bool) {
 	if !files.areKnown() {
 		return c, false
@@ -114,8 +114,8 @@ func (g Gateway) typicalDownload(p *catalog.Package, files LatestFiles) (c Comma
 	return Command{ID: "download", Label: "Download version " + files.Version, Text: download(url)}, url != files.Typical
 }
 
-// latestExample is [example] for the latest version. Visitors can fill in a platform, but can't guess the whole name of a
-// file, so that is a real one if the releases are known.
+// latestExample is like [example], but for the latest version. Visitors can fill in a platform, but can't guess a whole file name,
+// so the path names a real file if the releases are known.
 func (files LatestFiles) latestExample(route catalog.Route) (path, hint string) {
 	if hasVariable(route, "file") {
 		if path = files.lastingPath(route); path != "" {

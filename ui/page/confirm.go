@@ -85,7 +85,7 @@ func (s *Site) askToConfirm(w http.ResponseWriter, r *http.Request, user *catalo
 	data.Fields.Del(passwordField)
 
 	from, err := url.Parse(r.Referer())
-	followsQuestion := r.PostForm.Has(confirmationField) // a link can't open that page again
+	followsQuestion := r.PostForm.Has(confirmationField) // the previous page then answered a POST, so a link can't reopen it
 	if err == nil && !followsQuestion {
 		data.Back = LocalPath(strings.TrimPrefix(from.RequestURI(), s.Prefix))
 	}

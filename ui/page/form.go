@@ -21,7 +21,7 @@ const MaxForm = 16 << 10
 // Link is a link to a page.
 type Link struct {
 	Label   string
-	Name    string // said aloud
+	Name    string // a second text, such as a longer name or a hint; its use depends on the template
 	Href    string
 	Current bool
 }
@@ -67,7 +67,7 @@ func Sentence(subject, message string) string {
 	return cmp.Or(text.Sentence(message), ".")
 }
 
-// FormPage shows a page with forms, and the reason why one was refused, if no isn't nil.
+// FormPage renders a page with forms. If a submitted form was refused, the parameter "no" holds the reason; otherwise it is nil.
 type FormPage func(w http.ResponseWriter, r *http.Request, user *catalog.User, no *Refused) error
 
 // Show is [Site.SignedIn] for a page with forms.
@@ -75,9 +75,9 @@ func (s *Site) Show(show FormPage) http.Handler {
 	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error { return show(w, r, user, nil) })
 }
 
-// Form is [Site.SignedIn] for forms. After a change it redirects to the URL that change returns, so that
-// reloading the page doesn't repeat it. An empty URL means that change has written the response. If the
-// error is a *[Refused], it shows the page with the reason.
+// Form is like [Site.SignedIn], but for submitted forms. It calls the function "change" and redirects to the URL that it returns,
+// so that reloading the page doesn't submit the form again. An empty URL means that the function has written the response itself.
+// If the function returns a *[Refused], Form shows the page again with the reason.
 func (s *Site) Form(change func(http.ResponseWriter, *http.Request, *catalog.User) (then string, err error), show FormPage) http.Handler {
 	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 		r.Body = http.MaxBytesReader(w, r.Body, MaxForm)
@@ -99,7 +99,8 @@ func (s *Site) Form(change func(http.ResponseWriter, *http.Request, *catalog.Use
 	})
 }
 
-// RememberVersion makes the browser's next page wait for a change: a load balancer may send it to a node that doesn't have it yet.
+// RememberVersion stores the catalog's version in a cookie, so that the browser's next request waits for that version. A load
+// balancer may send the request to a node that hasn't applied the user's change yet.
 func (s *Site) RememberVersion(w http.ResponseWriter, r *http.Request) {
 	s.SetCookie(w, r, VersionCookie, strconv.FormatUint(s.Catalog().Version(), 10), s.Now().Add(versionLifetime))
 }
@@ -124,8 +125,8 @@ func WithOutdated(r *http.Request, err error) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), outdatedKey{}, err))
 }
 
-// Outdated returns why the catalog may be too old for the form of a request, or nil. Only forms that
-// show their input again are submitted in that case. They must change nothing.
+// Outdated returns the reason why this node's catalog may be too stale to handle the request's form, or nil. With a stale catalog,
+// only the handlers that can show the user's input again are called, and they must not change anything.
 func Outdated(r *http.Request) error {
 	err, _ := r.Context().Value(outdatedKey{}).(error)
 	return err

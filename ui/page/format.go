@@ -53,7 +53,7 @@ var funcs = template.FuncMap{
 	"join":     func(s []string) string { return display.Enumerate(s, "and") },
 }
 
-// prose returns a sentence that is also printed in terminals as HTML: what is between backticks becomes code.
+// prose converts a message that is also printed in terminals to HTML. Text between backticks becomes a code element.
 func prose(text string) template.HTML {
 	return template.HTML(quoted.ReplaceAllString(template.HTMLEscapeString(text), "<code>$1</code>"))
 }

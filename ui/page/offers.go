@@ -25,7 +25,7 @@ type scopeRule struct {
 	scope           catalog.Scope
 }
 
-// scopeRules are the exceptions to the rule that links need the scope read, and forms that post need write.
+// scopeRules lists the exceptions to the default, which is that links need the "read" scope and POST forms the "write" scope.
 var scopeRules = []scopeRule{
 	{http.MethodGet, "/credentials", catalog.ScopeWrite},
 	{http.MethodGet, "/download/events", catalog.ScopeExport},
@@ -97,7 +97,7 @@ func (s *Site) fitOffers(r *http.Request, body *bytes.Buffer) *bytes.Buffer {
 func (s *Site) disableOffers(body *bytes.Buffer, scopes []catalog.Scope) *bytes.Buffer {
 	out := new(bytes.Buffer)
 	tokens := html.NewTokenizer(body)
-	var form html.Token // the one that is open
+	var form html.Token // start tag of the enclosing form
 
 	for tokens.Next() != html.ErrorToken {
 		raw := string(tokens.Raw()) // Token changes these bytes

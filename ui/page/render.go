@@ -117,7 +117,7 @@ func (s *Site) Layout(r *http.Request, user *catalog.User, title, here string) L
 	return c
 }
 
-// minZip is the size in bytes from which responses are compressed.
+// minZip is the minimum size in bytes of a response that gets compressed.
 const minZip = 1 << 10
 
 // RenderSecret sends a page that contains a secret. It isn't compressed, because compressing

@@ -26,7 +26,7 @@ const (
 	ZoneCookie     = "tallygate-zone"      // time zone of the statistics, unless it is UTC
 )
 
-// versionLifetime is how long a change of the browser may take to reach all nodes.
+// versionLifetime is the lifetime of [VersionCookie]: the time that a user's change may take to reach all nodes.
 const versionLifetime = time.Minute
 
 // UsesTLS reports whether cookies are only sent over TLS: if the request used it, or if a proxy
@@ -153,8 +153,7 @@ func (s *Site) Session(r *http.Request) string {
 	return s.CookieSession(r)
 }
 
-// SetCookie sets a cookie that scripts can't read. Its lifetime is also relative, because the
-// browser's clock may be wrong.
+// SetCookie sets a cookie that scripts can't read. It sets Max-Age as well as Expires, because the browser's clock may be wrong.
 func (s *Site) SetCookie(w http.ResponseWriter, r *http.Request, name, value string, expires time.Time) {
 	s.sendCookie(w, r, name, value, expires, max(int(expires.Sub(s.Now()).Seconds()), 1))
 }
@@ -346,8 +345,8 @@ func (s *Site) MayChangeAddresses(user *catalog.User, p *catalog.Package) bool {
 	return s.MayEdit(user, p.Owner) || s.Catalog().Organization(p.Owner) == nil
 }
 
-// EditableOwners returns the owners for whom a user may create objects, the default first. For
-// operators, the list is limited to maxListed organizations.
+// EditableOwners returns the owners for whom a user may create objects, the default first. For operators, the list is limited to
+// [MaxListed] organizations.
 func (s *Site) EditableOwners(user *catalog.User) []string {
 	cat := s.Catalog()
 	if only := cat.OnlyOrganization(); only != "" && s.MayEdit(user, only) {

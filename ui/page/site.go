@@ -168,8 +168,8 @@ func (s *Site) Operators(scope catalog.Scope, h func(http.ResponseWriter, *http.
 	})
 }
 
-// IsInSetup reports whether the user is an operator, and the gateway's first package is less than a day old. Its pages then
-// lead to the next step.
+// IsInSetup reports whether the user is an operator, and no package is more than a day old. Package pages then link to the next
+// step of the setup.
 func (s *Site) IsInSetup(user *catalog.User) bool {
 	for p := range s.Catalog().Packages() {
 		if s.Now().Sub(p.CreatedAt) > 24*time.Hour {

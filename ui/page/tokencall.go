@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 )
 
-// TokenCall returns a first call of the API with a new token, or nil if its scopes allow none that only reads.
+// TokenCall returns an example API call for trying out a new token, or nil if the token lacks the "read" scope.
 func (s *Site) TokenCall(r *http.Request, token string, scopes []catalog.Scope) *Command {
 	if !slices.Contains(scopes, catalog.ScopeRead) {
 		return nil

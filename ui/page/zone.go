@@ -15,8 +15,9 @@ const (
 	zoneLifetime  = 365 * 24 * time.Hour
 )
 
-// withZone remembers the time zone in the URL of a page, or returns the request with the remembered one if it has
-// none. Panels and files are left alone: they belong to a page that may have been opened before the last choice.
+// withZone stores the time zone from a page's URL in a cookie. If the URL has no zone, it returns the request with
+// the cookie's zone added. Requests for panels and files are left alone, because their page may have been opened
+// before the user last chose a zone.
 func (s *Site) withZone(w http.ResponseWriter, r *http.Request) *http.Request {
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	isPart := r.Header.Get("HX-Request") != "" || slices.Contains([]string{"panel", "download", "live"}, first)

@@ -21,7 +21,7 @@ type installerPage struct {
 	JustSaved bool
 	Commands  []page.Command
 	Taken     []string // paths of the scripts at which a route answers
-	Latest    string   // version of the table
+	Latest    string   // version of the release that the table of systems shows
 	Missing   string   // why there is no table
 	Systems   []systemRow
 	Formula   formula
@@ -29,8 +29,8 @@ type installerPage struct {
 
 type systemRow struct {
 	install.System
-	Automatic string // the file without a correction; empty: none
-	Chosen    string // the correction, or ""
+	Automatic string // the file that is chosen automatically; empty: none
+	Chosen    string // the user's override of that choice, or ""
 	Choices   []page.Choice
 }
 
@@ -79,7 +79,8 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 	return s.Render(w, r, page.StatusOf(no), "installer.gohtml", data)
 }
 
-// readInstaller returns an installer with the changes of a form. Corrections for systems that the form lacks stay.
+// readInstaller returns an installer with the form's changes applied. It keeps the file overrides of systems that
+// the form has no field for.
 func readInstaller(r *http.Request, before *catalog.Installer) *catalog.Installer {
 	in := &catalog.Installer{Program: strings.TrimSpace(r.PostFormValue("program")), Main: new(r.PostForm.Has("main")), Files: map[string]string{}}
 	in.Programs = strings.Fields(strings.ReplaceAll(r.PostFormValue("programs"), ",", " "))

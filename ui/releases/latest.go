@@ -9,7 +9,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
-// latest returns the versions that clients get if they name none: one for each product. Images have a tag for it.
+// latest returns the versions that clients get if they don't ask for a specific one: one for each product. It returns none for
+// images, where the tag "latest" decides.
 func (s *Pages) latest(p *catalog.Package, all []withdraw.Release) (versions []string) {
 	switch p.Type {
 	case catalog.Python:

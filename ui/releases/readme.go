@@ -26,8 +26,8 @@ type readmePage struct {
 	Self     string               // path of the page
 	Sequence *firststeps.Sequence // nil: the page has the usual menus
 
-	LackKeys []catalog.Repository // are turned on, but aren't served
-	Unread   []catalog.Repository // have no files yet, from which their commands follow
+	LackKeys []catalog.Repository // enabled, but not served, because they have no signing key
+	Unread   []catalog.Repository // these have no files yet, so their commands are unknown
 }
 
 func (s *Pages) readme(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {

@@ -41,7 +41,7 @@ type Pages struct {
 
 	figures.ForReleases
 
-	Wait time.Duration // for reports; then a page is shown without its figures
+	Wait time.Duration // how long to wait for reports before showing a page without its figures
 }
 
 // Register registers the pages.
@@ -113,7 +113,8 @@ func (s *Pages) recent(p *catalog.Package) report.Query {
 	return report.Query{Owner: p.Owner, PackageID: p.ID, From: end.AddDate(0, 0, -days), To: end, Measure: report.Downloads}
 }
 
-// ofVersions returns a filter for some values of a dimension of versions, and the same as parameters of a URL.
+// ofVersions returns a filter that selects the given versions in a dimension, and the equivalent URL parameters. The parameters
+// cover at most [maxLinked] versions.
 func ofVersions(by report.Dimension, versions []string) (filters []report.Filter, pairs [][2]string) {
 	for _, v := range versions[:min(len(versions), maxLinked)] {
 		pairs = append(pairs, [2]string{string(by), v})
@@ -184,7 +185,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	p, data := f.Package, listPage{frame: f, ByVersion: s.ByVersion(r, user, f.Package), Columns: 2}
 	all, err := s.Finder.Releases(r.Context(), p)
 	data.Missing = whyMissing(p, len(all), err)
-	for _, stop := range p.Withdrawn { // its host may have deleted it
+	for _, stop := range p.Withdrawn { // list withdrawn releases even if the host has deleted them
 		if stop.UndoneAt.IsZero() && !slices.ContainsFunc(all, func(r withdraw.Release) bool { return withdraw.Covers(p, stop.Version, r.Version) }) {
 			all = append(all, withdraw.Release{Version: stop.Version})
 		}

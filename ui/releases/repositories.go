@@ -28,7 +28,7 @@ type repositoryPart struct {
 	Entries  []repository.Entry
 	Omitted  []repository.Omission
 	Keys     repository.Keys
-	KeysURL  string // of their public halves
+	KeysURL  string // URL of the public keys
 
 	ByDistribution bool // some files of the repository are built for certain distributions
 }
@@ -87,7 +87,7 @@ func (s *Pages) repository(kind catalog.Repository, p *catalog.Package) (reposit
 type repositoryForms struct {
 	*Pages
 	kind catalog.Repository
-	page string // that has the forms; see [link]
+	page string // path of the page with the forms; see [link]
 }
 
 func (s repositoryForms) switchOnOrOff(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {

@@ -37,7 +37,8 @@ type userRow struct {
 	Moved          string // see [adoption.User.MovedTo]
 }
 
-// users returns who has downloaded the versions of data's package. Versions below established are old.
+// users returns the companies that downloaded versions of the given release line or, without a line, old versions. A version
+// counts as old if it is vulnerable, withdrawn, or lower than the version in the parameter "established".
 func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Row, established, line string) (u users) {
 	p, q := data.Package, data.Query()
 	concern := func(version string) adoption.Concern {

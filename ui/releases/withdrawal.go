@@ -120,7 +120,8 @@ func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 	by := report.ReleaseDimension(p)
 	parts, err := s.Reports.Breakdown(ctx, q, by, maxVersions)
 
-	// The pulls of a commit or a date may count for a release with the same digest.
+	// Pulls of a build tag, such as a commit or a date, may be attributed to a release with the same digest. So if such a tag was
+	// withdrawn, count by recorded version instead.
 	isBuild := withdraw.Builds(p, slicesx.Map(parts, func(part report.Part) string { return part.Key }))
 	if isBuild(data.Withdrawal.Version) {
 		by = report.ByVersion
@@ -165,7 +166,8 @@ func (s *Pages) undo(w http.ResponseWriter, r *http.Request, user *catalog.User)
 	return s.approve(w, r, user, catalog.Approval{Version: r.FormValue("version")}, "The version is still withdrawn.")
 }
 
-// confirm accepts the content that the page showed, so a file that was replaced again stays held back.
+// confirm approves a replaced file with the digest that the page showed. If the file has been replaced again in the meantime, it
+// stays held back.
 func (s *Pages) confirm(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	a := catalog.Approval{Version: r.FormValue("version"), File: r.FormValue("file"), SHA256: r.FormValue("sha256")}
 	if a.File == "" { // an approval without a file would undo a withdrawal

@@ -51,7 +51,7 @@ type figure struct {
 	key    key
 	latest atomic.Pointer[reading] // nil: unknown
 	asked  atomic.Int64            // Unix seconds of the last request
-	retry  atomic.Int64            // Unix seconds until the next attempt after an error
+	retry  atomic.Int64            // Unix time before which a failed or partial query isn't repeated
 	queued atomic.Bool             // already in the actor's queue or being updated
 
 	tried     chan struct{} // closed after the first query
@@ -198,7 +198,7 @@ func (f *figures) refresh(ctx context.Context, fig *figure) {
 		return // keep the older reading, which is complete
 	}
 	fig.latest.Store(&reading{Count: count, At: now, Partial: partial})
-	if !partial { // otherwise a complete one is queried soon
+	if !partial { // after a partial reading, keep the delay before the next query
 		fig.retry.Store(0)
 	}
 	f.dirty.Store(true)

@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
-// Backups implements admin.Backups with faults. scripts/e2e/golive restores a real backup from the page.
+// Backups is a fake admin.Backups that can simulate faults. scripts/e2e/golive restores a real backup from the page.
 type Backups struct {
 	Lacks   string // the events that the statistics lack
 	Failure error  // after a part was written

@@ -37,7 +37,7 @@ const passwordHash = "$argon2id$v=19$m=64,t=1,p=1$c2l4dGVlbiBieXRlcyBvaw$rogE7y4
 
 func ref(s string) *string { return &s }
 
-// cluster is the actor for the sample's changes. Most of them have the time made.
+// nodeActor is the actor of the sample's changes. Most of them are dated with the variable "made".
 var (
 	nodeActor = catalog.Actor{Kind: "node"}
 	made      = Now.AddDate(0, -7, 0)

@@ -28,7 +28,7 @@ type Operations struct {
 	Fail    error             // of every change, if set
 	Refusal string            // why nothing can be removed; empty: it can
 	Loses   string            // the events that are lost with any node; empty: none
-	First   []firststeps.Step // Steps
+	First   []firststeps.Step // returned by Steps
 
 	Faults  map[string][]problems.Fault // by the name of the node
 	Origins map[string][]origin.Health

@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/routing/tools/imagemove"
 )
 
-// Images has what registries have, and what was pulled.
+// Images fakes both the contents of registries and the statistics of pulls.
 type Images struct {
 	Digests map[string]map[string]string // by location and tag
 	Pulls   map[string][]report.Pulled   // by package ID

@@ -26,7 +26,8 @@ func Record(events func() []event.Event) *Reports {
 			panic(err)
 		}
 
-		// Without transactions, the reader skips rollups. For so few events, planning with them takes longer than counting.
+		// Hide the store's support for transactions, which makes the reader skip rollups. For so few events, planning a query with
+		// rollups takes longer than counting the events.
 		return report.New(struct{ report.Querier }{s})
 	})
 

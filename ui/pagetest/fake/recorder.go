@@ -17,8 +17,8 @@ type Recorder struct {
 	queries []string
 }
 
-// Take returns the queries since the last call, sorted. Those about the time before a period are left out: pages
-// remember their answers, so whether they are sent depends on which panel is first.
+// Take returns the queries since the last call, sorted. It omits the queries that check for events before a period: pages cache
+// those answers, so whether such a query is sent depends on which panel runs first.
 func (r *Recorder) Take() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

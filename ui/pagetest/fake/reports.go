@@ -50,7 +50,7 @@ func (r *Reports) After(edit func(answer any) any) *Reports {
 	}}
 }
 
-// Until returns reports that read r until changed is set, and then next.
+// Until returns reports that answer from r until the flag "changed" is set, and from "next" after that.
 func (r *Reports) Until(changed *atomic.Bool, next *Reports) *Reports {
 	return &Reports{func(ctx context.Context, c Call) (any, error) {
 		if changed.Load() {

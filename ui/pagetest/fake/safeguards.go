@@ -7,10 +7,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
 
-// Safeguard implements safeguard.Service with faults. It connects to nothing.
+// Safeguard is a fake safeguard.Service that can simulate faults. It connects to nothing.
 type Safeguard[V safeguard.Value] struct {
 	State   safeguard.Status
-	Failure error // of tests
+	Failure error // returned by Test
 	Tested  []V
 }
 
@@ -35,7 +35,7 @@ func Safeguarded(w *World) {
 	w.Heartbeat.State.Problem = "the monitor responded with 404 Not Found"
 }
 
-// Restored stores these settings as a restore leaves them.
+// Restored stores the same settings as [Safeguarded], in the state that they have after a restore.
 func Restored(w *World) {
 	w.Store.Must(clusterNamed("restored"))
 	w.saveSafeguards(people())

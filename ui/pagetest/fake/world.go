@@ -1,5 +1,5 @@
-// Package fake has the options of the pages for tests: a real catalog in memory with
-// access control and API, and samples of what needs other nodes and the analytics store.
+// Package fake provides the pages' dependencies for tests: a real in-memory catalog with access control and the API, and sample
+// data for everything that would need other nodes or the analytics store.
 package fake
 
 import (
@@ -223,7 +223,7 @@ func Sample() *World {
 		Logger:       slog.Default(), Now: func() time.Time { return Now },
 	})
 	w.Problems = func(ctx context.Context, scope problems.Scope) (problems.List, bool) {
-		return w.Operate.Problems.List(context.WithoutCancel(ctx), scope, problems.Fresh) // however busy the machine is
+		return w.Operate.Problems.List(context.WithoutCancel(ctx), scope, problems.Fresh) // ignore deadlines, so that a busy machine gets the same result
 	}
 	serve := sync.OnceValue(w.newAPI) // few pages need it
 	w.API = func(session string) http.Handler { return serve().Session(session) }
