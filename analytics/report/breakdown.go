@@ -28,8 +28,8 @@ type Part struct {
 	Last  time.Time `json:"last"`
 }
 
-// Breakdown returns at most limit values of a dimension with the highest counts of the query's
-// measure, highest first, each with all counts. It returns ErrQuery for unique sources.
+// Breakdown returns at most limit values of a dimension with the highest counts of the query's measure, highest first, each with
+// all counts. It returns ErrQuery if the measure counts sources.
 func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int) ([]Part, error) {
 	q.names = r.names(ctx)
 	measure, err := q.additive(by)
@@ -45,7 +45,7 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 		p.parts(&s,
 			func() {
 				s.Add("SELECT key, label, labelled, package_id, downloads, views, events, day AS first, day AS last")
-				p.rolledRows(&s, rollupTable(by)) // the totals by owner have no packages
+				p.rolledRows(&s, rollupTable(by)) // rollup_owners can't be used: it has no package IDs
 			},
 			func(q Query) {
 				s.Add("SELECT ")
@@ -68,7 +68,7 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 			return err
 		}
 		if q.From.IsZero() {
-			return nil // such a query is about the first and last days, and needs no sources
+			return nil // a query without a start is used to find the first and last days, so skip the sources
 		}
 
 		uniques := make(map[string]*int64, len(list))
@@ -80,7 +80,8 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 	return list, err
 }
 
-// named replaces the recorded label of a part, which for a company is its domain, by what reports show.
+// named returns the part with the label that reports show. A company's recorded label is its domain, so that label moves to the
+// Domain field.
 func (part Part) named(by Dimension, names *Names) Part {
 	switch by {
 	case ByCompany:
@@ -94,8 +95,8 @@ func (part Part) named(by Dimension, names *Names) Part {
 	return part
 }
 
-// Coverage counts the part of the query's measure that has a company, and the rest by the
-// reason why it has none. Together they are the total.
+// Coverage splits the total of the query's measure into the requests that are attributed to a company and those that aren't. The
+// latter are divided further by the reason why no company is known.
 type Coverage struct {
 	Company int64 `json:"company"` // from a known business, school or authority
 	Hosting int64 `json:"hosting"` // from clouds and data centres
@@ -103,7 +104,7 @@ type Coverage struct {
 	Unknown int64 `json:"unknown"` // from unknown networks, and from networks of the type "other"
 }
 
-// Coverage returns the counts with and without a company. It returns ErrQuery for unique sources.
+// Coverage returns the counts with and without a company. It returns ErrQuery if the measure counts sources.
 func (r *Reader) Coverage(ctx context.Context, q Query) (c Coverage, err error) {
 	q.names = r.names(ctx)
 	if _, err := q.additive(); err != nil {
@@ -142,12 +143,12 @@ func (r *Reader) Coverage(ctx context.Context, q Query) (c Coverage, err error) 
 // ValueSeries is one value of a dimension over time.
 type ValueSeries struct {
 	Key    string  `json:"key"`
-	Counts []int64 `json:"counts"` // of the buckets, oldest first
+	Counts []int64 `json:"counts"` // one count per bucket, oldest first
 }
 
-// Stack divides a series by a dimension. It returns at most limit values with the highest counts in
-// the whole period, highest first, each with a count for every bucket of [Reader.Series]. It
-// returns ErrQuery for unique sources, and for a period without an end.
+// Stack divides a series by a dimension. It returns at most limit values with the highest counts in the whole period, highest
+// first, each with a count for every bucket of [Reader.Series]. It returns ErrQuery if the measure counts sources, or if the
+// period lacks a start or an end.
 func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, limit int) ([]ValueSeries, error) {
 	q.names = r.names(ctx)
 	measure, err := q.additive(by)

@@ -23,8 +23,8 @@ func (pointsError) Error() string {
 
 func (pointsError) Unwrap() error { return ErrQuery }
 
-// buckets divides a period by the calendar of a time zone. Rows have times in UTC. The statement
-// contains the zone's offsets in the period, because DuckDB's time zones take ten times as long.
+// buckets divides a period by the calendar of a time zone. Rows have times in UTC. The zone's UTC offsets during the period are
+// put into the SQL statement, because DuckDB's own time zone conversion takes ten times as long.
 type buckets struct {
 	step    Bucket
 	zone    *time.Location
@@ -61,7 +61,7 @@ func newBuckets(q Query, step Bucket) (*buckets, error) {
 	return b, nil
 }
 
-// zoneOffsets returns the offsets that the zone of from has in [from, to). There is at least one.
+// zoneOffsets returns the UTC offsets that apply in from.Location() during [from, to). It returns at least one offset.
 func zoneOffsets(from, to time.Time) []zoneOffset {
 	var list []zoneOffset
 	for t := from; ; {
@@ -132,7 +132,7 @@ func (b *buckets) localTime(s *Statement, utc string) {
 	s.Add(" ELSE ?::BIGINT END)", b.offsets[last].offset)
 }
 
-// start returns the start of the bucket with a number.
+// start returns the start of the bucket with the number n; see [buckets.expression].
 func (b *buckets) start(n int64) time.Time {
 	switch b.step {
 	case Hour:
@@ -182,8 +182,9 @@ func (s Span) Contains(t time.Time) bool { return !t.Before(s.From) && t.Before(
 // Days is [WholeDays] of the period.
 func (s Span) Days() int { return WholeDays(s.From, s.To) }
 
-// UTCDays returns the days of UTC that have the dates of a period. Sources and installations are counted in these, because a
-// day of another zone can have the pseudonyms of two months. If the period contains now, so does the result.
+// UTCDays returns the span of UTC days with the same calendar dates as the period. Sources and installations are counted in UTC
+// days, because their pseudonyms change with each UTC month, and a day in another zone can straddle that change. If the period
+// contains the current time, so does the result.
 func UTCDays(s Span, now time.Time) Span {
 	sameDate := func(t time.Time) time.Time { return StartOfDay(t.Year(), t.Month(), t.Day(), time.UTC) }
 	days := Span{From: sameDate(s.From), To: DaysAfter(sameDate(s.To.Add(-1)), 1)}
@@ -196,7 +197,8 @@ func UTCDays(s Span, now time.Time) Span {
 	return days
 }
 
-// inUTCDays returns the query with [UTCDays] of its period, if that consists of whole days in its zone.
+// inUTCDays returns the query with its period converted by [UTCDays]. The query is unchanged unless the period consists of whole
+// days in the query's zone.
 func (q Query) inUTCDays(now time.Time) Query {
 	if q.From.IsZero() || q.To.IsZero() {
 		return q
@@ -212,7 +214,7 @@ func (q Query) inUTCDays(now time.Time) Query {
 // MaxPeriod is the longest period that users can ask for: ten years.
 const MaxPeriod = 10 * 366 * 24 * time.Hour
 
-// ParseZone returns the time zone with a name, or UTC for "". For an unknown name it returns UTC and false.
+// ParseZone returns the time zone with the given name, or UTC for "". For an unknown name it returns UTC and false.
 func ParseZone(name string) (zone *time.Location, ok bool) {
 	zone, err := time.LoadLocation(name)
 	if err != nil || name == "Local" { // Local would be the zone of this machine
@@ -221,8 +223,8 @@ func ParseZone(name string) (zone *time.Location, ok bool) {
 	return zone, true
 }
 
-// ParseTime parses the start or end of a period in a zone: a date, or a time with the layout. A date as
-// the end includes the whole day.
+// ParseTime parses the start or end of a period in the given zone. The text is either a date, or a time in the given layout. If
+// the parameter "end" is true, a date stands for the end of that day.
 func ParseTime(s, layout string, zone *time.Location, end bool) (time.Time, error) {
 	t, err := time.Parse(time.DateOnly, s)
 	if err != nil {
@@ -264,16 +266,16 @@ func WholeDays(from, to time.Time) int {
 		return 0
 	}
 
-	// Count from noon to noon, because days can have 23 or 25 hours.
+	// Round to the nearest whole day, because days can have 23 or 25 hours.
 	return int((to.Sub(from) + 12*time.Hour).Hours() / 24)
 }
 
 // SoFar returns where to cut off the previous period so that it compares fairly with the current, unfinished period: a morning is
-// compared with a morning. The previous period starts at before, and the current one at from.
+// compared with a morning. The parameters "before" and "from" are the starts of the previous and the current period.
 //
-// If more than a week has passed, the result is a full hour, so that the totals of expired days can be used. After more than two
-// months, it is the nearest midnight: the events of half a day are often in files, and reading them takes longer than everything
-// else.
+// If more than a week has passed, the result is rounded down to the hour, so that the totals of expired days can be used. After
+// more than two months, it is the nearest midnight: counting part of such an old day often means reading its events from month
+// files, which takes longer than everything else.
 func SoFar(before, from, now time.Time) time.Time {
 	end := before.Add(now.Sub(from))
 	days := now.Sub(from).Hours() / 24
@@ -287,8 +289,7 @@ func SoFar(before, from, now time.Time) time.Time {
 	return end
 }
 
-// Start returns the start of the bucket that t is in, in its zone. Weeks begin on Monday
-// (ISO 8601).
+// Start returns the start of the bucket that t is in, in t's time zone. Weeks begin on Monday (ISO 8601).
 func (b Bucket) Start(t time.Time) time.Time {
 	switch b {
 	case Hour:

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// Change is a value of a dimension in two periods.
+// Change holds the counts for one value of a dimension in two periods.
 type Change struct {
 	Row
 	Before int64 `json:"before"` // count in the earlier period; Unknown if Changes.Compared is false
 }
 
-// Changes are the values of a dimension in two periods.
+// Changes compares the values of a dimension between two periods.
 type Changes struct {
 	Rows  []Change `json:"rows"`  // as from [Reader.Top]
 	Moved []Change `json:"moved"` // values whose count changed most, largest difference first
@@ -28,9 +28,9 @@ type Changes struct {
 // maxMoved is the number of values in [Changes.Moved].
 const maxMoved = 10
 
-// Changes returns for each dimension the rows of [Reader.Top] without their sources, compared with the earlier
-// period [from, to). Several dimensions take hardly longer than one. It can't compare unique
-// sources or the names of variables: that is an ErrQuery.
+// Changes returns for each dimension the rows of [Reader.Top] without the counts of unique sources, compared with the earlier
+// period [from, to). Several dimensions take hardly longer than one. Changes returns ErrQuery if the measure counts sources, or
+// if a dimension is unknown.
 func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []Dimension, limit int) (map[Dimension]Changes, error) {
 	q.names = r.names(ctx)
 	if _, err := q.additive(by...); err != nil {
@@ -62,8 +62,7 @@ func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []
 	return out, nil
 }
 
-// earlier returns the plan for another period of the same query in the same transaction, or nil if
-// it can't be counted.
+// earlier returns the plan for another period of the same query in the same transaction, or nil if that period can't be counted.
 func (p *plan) earlier(ctx context.Context, from, to time.Time, kind summaries) (*plan, error) {
 	tooMany, err := p.tooManyRows(ctx, from, to, kind)
 	if err != nil || tooMany {
@@ -91,11 +90,12 @@ func (p *plan) tooManyRows(ctx context.Context, from, to time.Time, kind summari
 	return scanned > maxScannedRows, err
 }
 
-// changes adds the lists of some dimensions to out. before may be nil. withSources adds the unique sources of each row.
+// changes stores the [Changes] of each given dimension in the map "out". The parameter "before" is the plan for the earlier
+// period, and may be nil. If withSources is true, the unique sources of each row are counted too.
 func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit int, withSources bool, out map[Dimension]Changes) error {
 	limit = rowLimit(limit)
 
-	// The lists of rollups have no sources, so these need a second statement.
+	// Rollups don't record the sources of each value, so a plan that reads rollups counts the sources in a second statement.
 	sourcesInLists := withSources && !p.rolled()
 	sourcesAfterwards := withSources && p.rolled()
 

@@ -33,12 +33,12 @@ const (
 func Stages() []Stage { return []Stage{AnyStage, NewStage, Growing, Declining, Quiet} }
 
 const (
-	minChangePercent = 25 // of a company that is growing or declining; the difference must also be beyond chance
-	minBeforeQuiet   = 5  // count in the earlier period
+	minChangePercent = 25 // for Growing and Declining; the change must also exceed chance
+	minBeforeQuiet   = 5  // for Quiet: the minimum count in the earlier period
 )
 
-// ChanceDeviations is the number of standard deviations up to which a difference is put down to chance. For independent
-// downloads, one deviation is the square root of both counts together. Two would be too few, because downloads come in bursts.
+// ChanceDeviations is the number of standard deviations up to which a difference is put down to chance. For independent downloads,
+// one deviation is the square root of the sum of both counts. Two deviations would be too few, because downloads come in bursts.
 const ChanceDeviations = 3
 
 // Label returns the name of a stage.
@@ -46,8 +46,8 @@ func (s Stage) Label() string {
 	return map[Stage]string{AnyStage: "All", NewStage: "New", Growing: "Growing", Declining: "Declining", Quiet: "Gone quiet"}[s]
 }
 
-// Definition returns the sentence that defines a stage for a query. earlier names the period to compare with, such as "the previous 28 days".
-// perDay is true if that period has another length.
+// Definition returns the sentence that defines a stage for a query. The parameter "earlier" names the period to compare with,
+// such as "the previous 28 days". perDay is true if that period differs in length from the query's period.
 func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 	switch s {
 	case NewStage:
@@ -87,11 +87,11 @@ type CompanyList struct {
 
 	Stage  Stage  `json:"stage"`  // empty: all
 	Search string `json:"search"` // part of a name or domain, or an industry
-	Sort   string `json:"sort"`   // a key of companyOrders, after "-" for the opposite order; empty: see [Stage.DefaultSort]
+	Sort   string `json:"sort"`   // a key of companyOrders; a leading "-" reverses it; empty: see [Stage.DefaultSort]
 	Offset int    `json:"offset"`
 	Limit  int    `json:"limit"`
 
-	// SeesOwner is true if the reader may see all of the owner's packages. A company's domain may then come from any of them.
+	// SeesOwner is true if the user may see all of the owner's packages. A company's domain may then come from any of them.
 	SeesOwner bool `json:"sees_owner,omitempty"`
 }
 
@@ -104,7 +104,7 @@ type Companies struct {
 	HasPast  bool `json:"has_past" doc:"Anything was counted before the period. If not, no company is new"`
 }
 
-// CompanyCounts has the number of companies in each stage.
+// CompanyCounts holds the number of companies in each stage.
 type CompanyCounts struct {
 	All       int64 `json:"all"`
 	New       int64 `json:"new"`
@@ -124,7 +124,8 @@ type Company struct {
 	Domain string `json:"domain,omitempty"`
 	Stage  Stage  `json:"stage,omitempty" enum:"new,growing,declining,quiet" doc:"Absent: none of these"`
 
-	// OwnDomain is the recorded domain of a company whose Domain is its group's. Only [Company.Estimate] needs it.
+	// OwnDomain is the company's own recorded domain. It is set only if Domain holds the domain of the company's group instead.
+	// Only [Company.Estimate] needs it.
 	OwnDomain string `json:"own_domain,omitempty" hidden:"true"`
 
 	Count    int64 `json:"count" doc:"The measure in this period"`
@@ -144,19 +145,20 @@ type Company struct {
 	Last  time.Time `json:"last" doc:"Day (UTC) on which it was last seen, likewise"`
 }
 
-// CompanySources has the sources of one measure of a company.
+// CompanySources counts a company's sources for one measure, such as the sources that downloaded something.
 type CompanySources struct {
 	PerDay float64 `json:"per_day" doc:"On an average day (UTC)"`
 	Unique int64   `json:"unique" doc:"Each counted once in each calendar month"`
 }
 
-// companyOrder is an order of the list.
+// companyOrder is a sort order for the list of companies.
 type companyOrder struct {
 	expression string
 	descending bool
 }
 
-// Changes are sorted by their difference, or tiny companies would lead.
+// companyOrders maps each sort key to its order. The key "change" sorts by the difference in counts, because tiny companies would
+// lead if it sorted by percentage.
 var companyOrders = map[string]companyOrder{
 	"name":     {"lower(strip_accents(name))", false},
 	"count":    {"count", true},
@@ -186,8 +188,8 @@ func (s Stage) DefaultSort() string {
 	return cmp.Or(map[Stage]string{Growing: "change", Declining: "-change", Quiet: "previous"}[s], "count")
 }
 
-// Companies returns a part of the list of the companies that were seen in the query's period or in an earlier one. It
-// sorts all of them first. It returns ErrQuery for unique sources, and for an unknown stage or order.
+// Companies returns one page of the companies that were seen in the query's period or in list.Earlier. It sorts all companies
+// before it selects the page. It returns ErrQuery if the measure counts sources, or if the stage or order is unknown.
 func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (found Companies, err error) {
 	q.names = r.names(ctx)
 	if _, err := q.additive(); err != nil {
@@ -234,7 +236,7 @@ func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (foun
 }
 
 // companyTable begins a statement that defines the tables "companies", with the companies that match the search, and "history".
-// earlier may be nil.
+// The plan for the earlier period may be nil.
 func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, list CompanyList) error {
 	measure := measures[p.query.Measure].column
 
@@ -249,7 +251,8 @@ func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, li
 		return err
 	}
 
-	// No estimate may replace a domain that was recorded in another period or package.
+	// Also look for a domain that was recorded in another period or, if the user may see it, in another package. Otherwise, an
+	// estimated domain would be shown although the real one is known.
 	ofDomains := p.query
 	if list.SeesOwner && p.query.Owner != "" {
 		ofDomains = Query{Owner: p.query.Owner, names: p.query.names}
@@ -293,7 +296,7 @@ func (p *plan) companyActivity(s *Statement) {
 	p.parts(s,
 		func() {
 			s.Add("SELECT key, label, labelled, package_id, downloads, views, events")
-			p.rolledRows(s, rollupTable(ByCompany)) // the totals by owner have no packages
+			p.rolledRows(s, rollupTable(ByCompany)) // rollup_owners can't be used: it has no package IDs
 		},
 		func(q Query) {
 			s.Add("SELECT ")
@@ -304,8 +307,9 @@ func (p *plan) companyActivity(s *Statement) {
 		})
 }
 
-// companyHistory adds a table with the first and the last day of each company, and whether it is known from before the period.
-// It has a row for the requests without a company, too. Only filters on packages apply: others would need the rows of all time.
+// companyHistory adds a table with the first and the last day of each company, and whether the company was seen before the
+// period. The table has a row for the requests without a company, too. Only filters on packages apply: other filters would
+// require reading every event ever stored.
 func (p *plan) companyHistory(ctx context.Context, s *Statement) error {
 	scope, _ := p.query.splitFilters()
 	packages, table := scope.Filters, scope.recordedCompanies()
@@ -387,7 +391,7 @@ func selectCompanies(s *Statement, list CompanyList) {
 // maxNamedCompanies is the number of companies up to which a filter by their names is quicker than counting all.
 const maxNamedCompanies = 500
 
-// addCompanySources counts the sources of some companies, unless that needs too many rows or expired ones.
+// addCompanySources counts the sources of some companies, unless that would read too many rows, or the rows have expired.
 func (p *plan) addCompanySources(ctx context.Context, list []Company, days Span) error {
 	length := WholeDays(days.From, days.To)
 	hasDays := !days.To.IsZero() && length != 0

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Daily has the counts of one value of a dimension from one sender.
+// Daily holds the daily counts for one value of a dimension and one sender (people or automation).
 type Daily struct {
 	Dimension Dimension `json:"dimension"`
 	Key       string    `json:"key"`
@@ -17,11 +17,12 @@ type Daily struct {
 	Counts    []int64   `json:"counts"` // for each day of the query, oldest first
 }
 
-// maxDaily is the number of largest values, and of values that changed most, for each dimension and sender.
+// maxDaily limits the result of [Reader.Days]. For each dimension and sender, it selects this many of the largest values, and
+// this many of the values that changed most.
 const maxDaily = 5
 
-// Days returns daily counts by several dimensions in one pass: of the largest values, and of those that changed
-// most between two spans of whole days within the query's period. It returns nothing if daily totals can't answer
+// Days returns daily counts by several dimensions in one pass. It selects the largest values, and the values that changed most
+// between the two given spans, which are whole days within the query's period. It returns nothing if daily totals can't answer
 // the query and there are too many events to read, and ErrQuery as [Reader.Stack] does.
 func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Dimension) (list []Daily, err error) {
 	q.names = r.names(ctx)
@@ -67,7 +68,7 @@ func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Di
 			" QUALIFY row_number() OVER (PARTITION BY dimension, sender ORDER BY abs(n - was) DESC, key) <= ?"+
 			" OR row_number() OVER (PARTITION BY dimension, sender ORDER BY was DESC, key) <= ?)", maxDaily, maxDaily)
 
-		// The days are joined to one text, because reading a row for each would take longer than the query.
+		// The days are joined into one string, because reading one row per day would take longer than the query.
 		s.Add(" SELECT dimension, coalesce(key, ''), coalesce(sender, ''), string_agg(bucket || ':' || n, ' ') FROM (SELECT dimension, key, sender, bucket, sum(n) AS n" +
 			" FROM cells SEMI JOIN chosen ON dimension = d AND key IS NOT DISTINCT FROM k GROUP BY ALL) GROUP BY ALL ORDER BY 1, 2, 3")
 
@@ -92,7 +93,7 @@ func (b *buckets) dayNumber(t time.Time) int64 {
 	return time.Date(y, m, d, 0, 0, 0, 0, time.UTC).UnixMicro() / microDay
 }
 
-// parseDailyCounts returns the counts of length days from firstDay on. cells is "DAY:COUNT DAY:COUNT …".
+// parseDailyCounts parses a string of the form "DAY:COUNT DAY:COUNT …" into a slice of the given length, which begins at firstDay.
 func parseDailyCounts(cells string, firstDay int64, length int) []int64 {
 	counts := make([]int64, length)
 	for cell := range strings.FieldsSeq(cells) {

@@ -14,9 +14,8 @@ import (
 // and the store marks the first request of a pull as counted. This includes pulls of bots,
 // which reports exclude by default.
 const (
-	// Counted and Uncounted are expressions for columns of the view events: whether a row counts,
-	// and the reason if it doesn't. Rows from before reasons were stored get the usual reason for
-	// their type.
+	// Counted and Uncounted are expressions for columns of the "events" view: whether a row counts, and the reason if it doesn't.
+	// Rows from before reasons were stored get the usual reason for their type.
 	Counted   = `(counted AND uncounted IS NULL AND ` + included + `)`
 	Uncounted = `CASE WHEN exclusion IS NOT NULL THEN 'excluded' ELSE ` + UncountedIfIncluded + ` END`
 
@@ -24,25 +23,26 @@ const (
 	UncountedIfIncluded = `CASE WHEN countable AND NOT counted THEN 'same-pull' WHEN countable OR uncounted IS NOT NULL THEN uncounted
 		WHEN type = 'blob-fetch' THEN 'blob' WHEN type = 'index-fetch' THEN 'index' ELSE 'head' END`
 
-	// included selects the rows that no exclusion covers. Only lists of single events show others.
+	// included selects the rows that no exclusion covers. Only lists of single events show excluded rows.
 	included = `exclusion IS NULL`
 
 	// isView selects fetches of tracking pixels, including imported ones.
 	isView = `(counted AND (type = 'pixel-fetch' OR pixel_id IS NOT NULL))`
 	// isCollected selects collected events. In an event package, they can have any type.
 	isCollected = `(counted AND pixel_id IS NULL AND type <> 'pixel-fetch' AND (type = 'event' OR package_type IS NOT DISTINCT FROM 'event'))`
-	// isDownload selects all other counted rows: pulls, files, Python distributions, installations,
-	// and types of imports.
+	// isDownload selects all other counted rows: pulls, files, Python distributions, installations, and any other event types
+	// that were imported.
 	isDownload = `(counted AND pixel_id IS NULL AND type NOT IN ('pixel-fetch', 'event') AND package_type IS DISTINCT FROM 'event')`
 )
 
-// The counts of rows. Pseudonyms of sources change each month, so over several months, a source
-// counts once in each.
+// SQL aggregates that count distinct sources and endpoints. Pseudonyms of sources change each month, so over a longer period, a
+// source counts once per month.
 const (
 	uniqueSources   = `count(DISTINCT origin_id)`
 	uniqueEndpoints = `count(DISTINCT endpoint_id)`
 
-	// Rows without a source are left out. A count of pairs would include them.
+	// sourceDays counts distinct pairs of source and day. It hashes each pair, because counting the pairs directly would include
+	// rows without a source.
 	sourceDays = `count(DISTINCT if(origin_id IS NULL, NULL, hash(origin_id, time::DATE)))`
 )
 
@@ -50,7 +50,7 @@ const (
 type measure struct {
 	condition string // selects its rows
 	aggregate string // counts them
-	column    string // has the count in rollups; empty if counts can't be added up
+	column    string // the rollup column that holds the count; empty if counts can't be added up
 }
 
 // addsUp reports whether the measure's counts can be summed over parts. Counts of sources can't, because a source may be in
@@ -73,7 +73,8 @@ var measures = map[Measure]measure{
 // without a required end of the period.
 var ErrQuery = errors.New("query not understood")
 
-// check returns [ErrQuery] if by or a filter names an unknown dimension. Statements are built only after this check.
+// check returns [ErrQuery] if any of the given dimensions, or the dimension of a filter, is unknown. Statements are built only
+// after this check.
 func check(filters []Filter, by ...Dimension) error {
 	for _, f := range filters {
 		if !f.isEmpty() {
@@ -99,10 +100,10 @@ func (q *Query) additive(by ...Dimension) (measure, error) {
 	return m, check(nil, by...)
 }
 
-// variablePrefix begins the dimension of a variable.
+// variablePrefix is the prefix of a dimension that refers to a variable.
 const variablePrefix = "variable:"
 
-// OfVariable returns the dimension that has the values of a variable.
+// OfVariable returns the dimension that groups and filters by the named variable.
 func OfVariable(name string) Dimension { return Dimension(variablePrefix + name) }
 
 // Statement is SQL with its parameters. Values of a query are passed as parameters only.
@@ -130,7 +131,8 @@ func (s *Statement) dimension(d Dimension) {
 	s.Add(columns[d])
 }
 
-// owned adds the condition for the current owner of events. For subject, see [Names.Owned].
+// owned adds a condition that selects the events that currently belong to q.Owner, if it is set. For the parameter "subject", see
+// [Names.Owned].
 func (q *Query) owned(s *Statement, subject string) {
 	if q.Owner != "" {
 		condition, args := q.names.Owned(q.Owner, subject)
@@ -166,8 +168,8 @@ func (s *Statement) filter(f Filter, known knownSpellings) {
 	s.filterOn(f, known, column)
 }
 
-// filterOn adds a filter's condition. The function column writes the expression to compare. A company may be given by its recorded
-// name or by the name that reports show.
+// filterOn adds a filter's condition. The callback writes the expression to compare. A company may be given by its recorded name
+// or by the name that reports show.
 func (s *Statement) filterOn(f Filter, known knownSpellings, column func()) {
 	if f.Contains != "" {
 		s.Add(" AND contains(lower(")

@@ -26,8 +26,8 @@ const (
 	ByState    Dimension = "state"
 	ByCity     Dimension = "city"
 
-	// ByNetworkOwner is the organization behind the network, ByNetworkType what it
-	// is: hosting, isp, education, government, business.
+	// ByNetworkOwner is the organization behind the network, and ByNetworkType is the kind of network: hosting, isp, education,
+	// government, business.
 	ByNetworkOwner Dimension = "network_owner"
 	ByNetworkType  Dimension = "network_type"
 
@@ -35,23 +35,23 @@ const (
 	ByMajorVersion Dimension = "major_version"
 	ByMinorVersion Dimension = "minor_version"
 
-	// ByResolvedVersion is the version, except that a pull by a moving tag or a digest has the tag of the release that it
-	// delivered, once that is known. No event has this value, so a [Selection] can't filter by it.
+	// ByResolvedVersion is like ByVersion, except that a pull by a moving tag or a digest counts under the tag of the release
+	// that it delivered, once that release is known. The value isn't stored with events, so a [Selection] can't filter by it.
 	ByResolvedVersion Dimension = "resolved_version"
 
 	// BySender is who made the request: event.Person, event.Automation, or unknown.
 	BySender Dimension = "sender"
 )
 
-// LabeledDimension is a dimension with the words that pages have for it.
+// LabeledDimension is a dimension with its singular and plural labels for pages.
 type LabeledDimension struct {
 	Key  Dimension
 	One  string // "Country"
 	Many string // "Countries"
 }
 
-// LabeledDimensions has all dimensions except variables, in the order of menus and URLs. Adding an entry named after a text column
-// makes the column available as a filter and as a list. Add the dimension to the catalog's filterFormats too.
+// LabeledDimensions lists all dimensions except variables, in the order of menus and URLs. Adding an entry named after a text
+// column makes the column available as a filter and as a list. Add the dimension to the catalog's filterFormats too.
 var LabeledDimensions = []LabeledDimension{
 	{ByPackage, "Package", "Packages"},
 	{ByVersion, "Version", "Versions"},
@@ -74,7 +74,7 @@ var LabeledDimensions = []LabeledDimension{
 	{ByType, "Type", "Types"},
 }
 
-// columns has the expressions by which dimensions group and filter.
+// columns maps each dimension to the SQL expression that is used to group and filter by it.
 var columns = dimensionColumns()
 
 func dimensionColumns() map[Dimension]string {
@@ -100,7 +100,7 @@ func shortVersion(d Dimension, column string) string {
 	return "coalesce(nullif(regexp_extract(" + column + ", '" + versionPatterns[d].String() + "', 1), ''), " + column + ")"
 }
 
-// versionPatterns have the major and the minor version as their first group.
+// versionPatterns capture the major or minor version in their first group.
 var versionPatterns = map[Dimension]*regexp.Regexp{
 	ByMajorVersion: regexp.MustCompile(`^[vV]?([0-9]+)([.+-]|$)`),
 	ByMinorVersion: regexp.MustCompile(`^[vV]?([0-9]+\.[0-9]+)`),
@@ -117,8 +117,8 @@ func (d Dimension) Known() bool {
 	return columns[d] != ""
 }
 
-// IgnoresCase reports whether filters by a dimension ignore upper and lower case. In versions (which
-// are tags of images, too), paths and variables, it makes a difference.
+// IgnoresCase reports whether filters by a dimension ignore upper and lower case. Case matters in package IDs, versions
+// (including image tags), pages and variables.
 func (d Dimension) IgnoresCase() bool {
 	switch d {
 	case ByPackage, ByVersion, ByResolvedVersion, ByMinorVersion, ByMajorVersion, ByPage:

@@ -5,8 +5,8 @@ import (
 	"database/sql"
 )
 
-// RecordedDomains returns the latest domain of each company that has one, by all recorded spellings of its name. It reads
-// the counted events of all time, of the query's owner and packages. conn must be in a transaction of [ReadOnly].
+// RecordedDomains maps each recorded spelling of a company's name to the company's most recently recorded domain, if there is one. It
+// reads the counted events of the query's owner and packages, regardless of the period. conn must be in a transaction of [ReadOnly].
 func RecordedDomains(ctx context.Context, conn *sql.Conn, names *Names, q Query) (map[string]string, error) {
 	q.names = names
 	p := newPlan(conn, q)

@@ -7,8 +7,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/company"
 )
 
-// Estimates is what the built-in table adds to a company. The node that shows a report adds them, so they don't depend
-// on the version of the analytics node.
+// Estimates holds the estimated facts about a company from the built-in table of profiles. They are added by the node that shows
+// a report, so they don't depend on the version of the analytics node.
 type Estimates struct {
 	Industry string `json:"industry,omitempty" doc:"Estimated industry, such as Finance"`
 	Size     string `json:"size,omitempty" enum:"1-999,1000-9999,10000+" doc:"Estimated number of employees"`
@@ -33,8 +33,8 @@ func (c Company) Estimate() (domain string, e Estimates) {
 	return cmp.Or(c.Domain, p.Domain), e
 }
 
-// orEstimatesMatch extends a condition of [plan.companyTable] to the companies whose estimates match a search.
-// As in [company.Describe], a line of the table applies to a company without a domain, or with the same one.
+// orEstimatesMatch extends a condition of [plan.companyTable] to the companies whose estimates match a search. As in
+// [company.Describe], a profile applies only if the company has no known domain, or the same domain as the profile.
 func (s *Statement) orEstimatesMatch(search string) {
 	keys, domains := company.SearchProfiles(search)
 	if len(keys) == 0 {

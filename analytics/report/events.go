@@ -21,7 +21,7 @@ var menuOrder = []string{
 	"domain", "path", "status", "origin_host", "region", "node", "id",
 }
 
-// eventColumns are the columns of the view events with which single events are shown and exported.
+// eventColumns lists the columns of the "events" view that are available when single events are shown or exported.
 var eventColumns = func() []string {
 	names := slices.Clone(menuOrder)
 	for _, c := range event.Columns {
@@ -61,7 +61,7 @@ type Event struct {
 	Values  []string  `json:"values"` // of the requested columns; empty if unknown
 }
 
-// Cursor is the position directly before the event with this time and ID. Zero is the end.
+// Cursor is the position directly before the event with this time and ID. The zero value is the position after the newest event.
 type Cursor struct {
 	Time time.Time `json:"time,omitzero"`
 	ID   string    `json:"id,omitempty"`
@@ -83,7 +83,7 @@ func (r *Reader) Events(ctx context.Context, q Query, columns []string, before C
 	}
 
 	if !before.Time.IsZero() {
-		// Include the microsecond of the event, which others may share.
+		// Include the cursor's own microsecond, because other events may have the same time.
 		end := before.Time.Add(time.Microsecond)
 		if q.To.IsZero() || end.Before(q.To) {
 			q.To = end
@@ -135,8 +135,8 @@ func (p *plan) events(ctx context.Context, q Query, expressions []string, before
 	return list, err
 }
 
-// Where returns filters as a condition on rows of the view events, with its parameters. Exports
-// use it to select the rows that reports count. It starts with " AND ", or is empty.
+// Where returns filters as a condition on rows of the "events" view, with its parameters. Exports use it to select the rows that
+// reports count. The condition starts with " AND ", or is empty.
 func Where(filters []Filter) (condition string, args []any, err error) {
 	var s Statement
 	for _, f := range filters {
@@ -161,9 +161,8 @@ func Cell(s string) string {
 	return s
 }
 
-// SheetText is like [Cell], and keeps spreadsheets from changing a text that looks like a number or
-// a date. They would show version 1.10 as 1.1, and 1-2 as a day in January. Imports remove what
-// both functions add.
+// SheetText is like [Cell], and keeps spreadsheets from changing a text that looks like a number or a date. They would show
+// version 1.10 as 1.1, and 1-2 as a day in January. Imports undo the escaping of both functions.
 func SheetText(s string) string {
 	changesAsNumber := likeNumber.MatchString(s) && !integer.MatchString(s) && !companySize.MatchString(s)
 	if changesAsNumber || likeDate.MatchString(s) {
@@ -185,8 +184,8 @@ func FromSheet(s string) string {
 	return s
 }
 
-// Texts that spreadsheets convert, in any language: numbers, dates, times and fractions, and dates
-// with the name of a month. They show short integers as they are.
+// Texts that spreadsheets convert, in any language: numbers, dates, times and fractions, and dates with the name of a month.
+// Spreadsheets show short integers as they are.
 var (
 	integer    = regexp.MustCompile(`^-?(0|[1-9]\d{0,14})$`)
 	likeNumber = regexp.MustCompile(`^[-+]?[.,]?\d[-+\d.,:/'% ]*([eE][-+]?\d+)?( ?[aApP][mM]?)?$`)

@@ -17,25 +17,25 @@ type Failure struct {
 	Since     time.Time `json:"since"`
 	Last      time.Time `json:"last"`
 
-	// Pulls is the number of clients whose pulls of an image failed, whatever their layers and retries.
-	// It is zero for other packages, and in the answers of older nodes.
+	// Pulls is the number of clients whose pulls of an image failed, however many layers and retries were involved. It is zero
+	// for other packages, and in the answers of older nodes.
 	Pulls int64 `json:"pulls,omitempty"`
 	Layer bool  `json:"layer,omitempty"` // the latest failed request was for a layer
 
-	// Domain and Path are the URL of a file to whose origin clients are redirected. Empty: the
+	// Domain and Path form the gateway URL of a file for which clients are redirected to the origin. They are empty if the
 	// gateway itself requested the package from the origin.
 	Domain string `json:"domain,omitempty"`
 	Path   string `json:"path,omitempty"`
 
-	// Answer is set if the origin currently refuses files of the package, for example because a quota
-	// is exceeded: such as "answered 429 to /1.2/linux.tgz".
+	// Answer is set if the origin currently refuses files of the package, for example because a quota is exceeded. It holds a
+	// text such as "answered 429 to /1.2/linux.tgz".
 	Answer   string    `json:"answer,omitempty"`
 	Retry    time.Time `json:"retry,omitzero"`     // when the next file is requested
 	Failover bool      `json:"failover,omitempty"` // clients are sent to another origin
 }
 
-// failureWindow is how long a failure is reported while other versions of the package work: the
-// gateway may have copies of them.
+// failureWindow is how long a failure is reported even though other versions of the package work. Those versions don't prove that
+// the origin is healthy, because the gateway may be serving cached copies.
 const failureWindow = 10 * time.Minute
 
 // Failures returns the packages of the query that failed to download in its period and haven't
@@ -73,8 +73,8 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 	return list, err
 }
 
-// anyFailure reports whether a download or a check of a file has failed. Usually none has, and
-// notifications ask several times a minute: planning the other queries would keep an idle node busy.
+// anyFailure reports whether a download or a check of a file has failed. It is a cheap first test. Usually nothing has failed,
+// and notifications ask several times a minute, so just planning the full queries would keep an idle node busy.
 func anyFailure(ctx context.Context, p *plan, q Query) (found bool, err error) {
 	var s Statement
 	s.Add("SELECT 1")
@@ -117,12 +117,12 @@ func failedPackages(s *Statement, p *plan, q Query) {
 		GROUP BY f.package_id ORDER BY count(*) DESC, f.package_id`, time.Now().Add(-failureWindow).UnixMicro())
 }
 
-// Since is the variable of an [event.FileCheck] with the time of the first failed check in a row,
-// in the format [time.DateTime] and UTC.
+// Since is the name of a variable of an [event.FileCheck]. The variable holds the time when the current run of failed checks
+// began, in UTC and in the format [time.DateTime].
 const Since = "since"
 
-// missingFiles adds the query for downloaded files whose latest check failed, and the number of
-// downloads that were redirected to them since the first failed one.
+// missingFiles adds the query for downloaded files whose latest check failed, and the number of downloads that were redirected to
+// them since the first failed check.
 func missingFiles(s *Statement, p *plan, q Query) {
 	s.Add(`WITH missing AS MATERIALIZED (SELECT package_id, path, arg_max(domain, time) AS domain, arg_max(origin_host, time) AS origin_host,
 		arg_max(coalesce(status, 0), time) AS status, arg_max(try_cast(variables['` + Since + `'] AS TIMESTAMP), time) AS since, max(time) AS last`)
@@ -139,7 +139,7 @@ func missingFiles(s *Statement, p *plan, q Query) {
 // redirected selects counted downloads that the gateway answered with a redirect.
 const redirected = " AND type = '" + event.BinaryDownload + "' AND package_id IS NOT NULL AND status BETWEEN 300 AND 399 AND " + Counted
 
-// Redirect is a file to whose origin clients are redirected.
+// Redirect is a file for which the gateway redirects clients to the origin.
 type Redirect struct {
 	PackageID string `json:"package_id"`
 	Path      string `json:"path"`
@@ -150,8 +150,8 @@ type Redirect struct {
 	UserAgent string   `json:"user_agent"`
 }
 
-// Redirects returns the files of the query to which several clients were redirected, most
-// downloads first. A path that only one client knows may be personal.
+// Redirects returns the files of the query to which several clients were redirected, most downloads first. It leaves out paths
+// that only one client requested, because they may be personal.
 func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redirect, err error) {
 	q.names = r.names(ctx)
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {

@@ -13,11 +13,11 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// Installations are the active installations of a package: the different clients that checked for updates, or sent events with an
+// Installations are the active installations of a package: the distinct clients that checked for updates, or sent events with an
 // installation ID.
 //
-// Pseudonyms change with the month (UTC), so an installation would count twice in a week of two months. Each figure is therefore
-// counted within a single month.
+// Pseudonyms change with the month (UTC), so an installation would count twice in a week that spans two months. Each figure is
+// therefore counted within a single month.
 type Installations struct {
 	Count    int64              `json:"count" doc:"Different installations in that month of the period which has the most"`
 	Points   []Point            `json:"points" nullable:"false" doc:"One point per hour, day, week or month, at its start. They can't be added up, because most installations are in several"`
@@ -35,15 +35,15 @@ func (i Installations) AtEnd() (total int64) {
 	return total
 }
 
-// InstalledVersion is one version of the installations.
+// InstalledVersion counts the installations of one version.
 type InstalledVersion struct {
 	Version string  `json:"version" doc:"Empty: unknown"`
 	Count   int64   `json:"count" doc:"Installations at the end of the period"`
 	Counts  []int64 `json:"counts" nullable:"false" doc:"One number for each of points"`
 }
 
-// PeriodEnd is the part of a period that is in its last month (UTC) with installations. Within it, each
-// installation has one pseudonym.
+// PeriodEnd is the part of a period that is in its last month (UTC) with installations. Within that month, each installation has
+// one pseudonym.
 type PeriodEnd struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to" doc:"Exclusive"`
@@ -51,7 +51,8 @@ type PeriodEnd struct {
 }
 
 const (
-	// isCheck selects update checks. Those by HEAD, for example, have other reasons.
+	// isCheck selects update checks, by the reason in the column "uncounted". It leaves out checks that were given another
+	// reason, such as HEAD requests.
 	isCheck = "uncounted = '" + event.Update + "'"
 
 	// isTelemetry selects what running programs report.
@@ -65,16 +66,15 @@ const (
 )
 
 const (
-	// maxVersions is the maximum number of versions in a report. Clients can make them up.
+	// maxVersions is the maximum number of versions in a report. The limit is needed because clients can report any version.
 	maxVersions = 1000
 
 	// leadDays is the number of days searched before a period, to find out whether counting began during the period.
 	leadDays = 31
 )
 
-// Installations returns the active installations of the query: of its whole period, and for each
-// bucket. It needs a period with a beginning and an end. An empty step means no buckets. Filters
-// select installations by their last values.
+// Installations returns the active installations of the query, for its whole period and for each bucket. It needs a period with a
+// beginning and an end. An empty step means no buckets. Filters apply to the values that each installation reported last.
 func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found Installations, err error) {
 	q.names = r.names(ctx)
 	found = Installations{Points: []Point{}, Versions: []InstalledVersion{}}
@@ -128,7 +128,8 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 	return found, err
 }
 
-// addBuckets sets the counts of the points and of each version in them. It adds the versions that only earlier buckets have.
+// addBuckets sets each point's count, and each version's count per point. Versions that occur in a bucket but not at the end of
+// the period are added to the map.
 func (p *plan) addBuckets(ctx context.Context, b *buckets, points []Point, versions map[string]*InstalledVersion) error {
 	indexes := indexesByTime(points)
 
@@ -150,7 +151,8 @@ func (p *plan) addBuckets(ctx context.Context, b *buckets, points []Point, versi
 	return err
 }
 
-// sortVersions returns the versions with the most installations at the end, and then those that once had the most.
+// sortVersions returns at most maxVersions versions, sorted by their installations at the end of the period, highest first. Ties
+// are broken by each version's peak count.
 func sortVersions(versions map[string]*InstalledVersion) []InstalledVersion {
 	list := []InstalledVersion{}
 	peaks := map[string]int64{}
@@ -167,10 +169,10 @@ func sortVersions(versions map[string]*InstalledVersion) []InstalledVersion {
 	return list[:min(len(list), maxVersions)]
 }
 
-// installedInMonth has the installations of one month.
+// installedInMonth counts the installations of one month.
 type installedInMonth struct {
 	all      int64            // regardless of filters
-	versions map[string]int64 // of those that pass the filters
+	versions map[string]int64 // installations that pass the filters, by version
 }
 
 // passing returns the number of installations that pass the filters.
@@ -181,7 +183,7 @@ func (m installedInMonth) passing() (total int64) {
 	return total
 }
 
-// installedByMonth has the installations of a bucket by the start of each of its months.
+// installedByMonth holds a bucket's installations for each month that the bucket overlaps. The key is the start of the month.
 type installedByMonth map[time.Time]installedInMonth
 
 // largest returns the month with the most installations, or the latest of them in a tie.
@@ -194,7 +196,8 @@ func (months installedByMonth) largest() (most installedInMonth) {
 	return most
 }
 
-// installed counts installations by bucket and by their last version in it. If b is nil, all are in the bucket 0.
+// installed counts installations by bucket and by the version that they last reported in that bucket. If b is nil, all
+// installations are in bucket 0.
 func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]installedByMonth, error) {
 	var s Statement
 	s.Add("SELECT bucket, month, coalesce(key0, '') AS version, count(*), count(*) FILTER (passes) FROM (")
@@ -228,8 +231,8 @@ func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]in
 	return counts, err
 }
 
-// lastValues adds a table with a row for each installation in each month and bucket. b may be nil. The columns key0, key1
-// and so on have the last values of the dimensions, and passes is true if the last values pass the query's filters.
+// lastValues adds a table with a row for each installation in each month and bucket. b may be nil. The columns key0, key1 and so
+// on hold the last values of the dimensions, and the column "passes" is true if the last values pass the query's filters.
 func (p *plan) lastValues(s *Statement, q Query, by []Dimension, b *buckets) {
 	scope, filters := q.splitFilters()
 
@@ -252,7 +255,7 @@ func (p *plan) lastValues(s *Statement, q Query, by []Dimension, b *buckets) {
 	s.Add(") GROUP BY bucket, month, origin_id)")
 }
 
-// splitFilters returns the query with only its filters on packages, and the others.
+// splitFilters returns a copy of the query that keeps only the package filters, and a list of the remaining filters.
 func (q Query) splitFilters() (scope Query, others []Filter) {
 	scope = q
 	scope.Filters = nil
@@ -295,8 +298,8 @@ func (p *plan) installationsBegan(ctx context.Context, q Query) (time.Time, erro
 	return Day.Start(first), nil
 }
 
-// periodEnd returns the days that describe the end of a query's period. Filters don't change them, so that a part
-// and its whole are of the same days.
+// periodEnd returns the days that describe the end of a query's period. Only package filters affect the result, so that a
+// filtered count and its unfiltered total cover the same days.
 func (p *plan) periodEnd(ctx context.Context, q Query) (PeriodEnd, error) {
 	_, last, err := p.seen(ctx, q)
 	if err != nil || last.IsZero() {
@@ -309,7 +312,8 @@ func (p *plan) periodEnd(ctx context.Context, q Query) (PeriodEnd, error) {
 		knownUntil = timex.Earliest(q.To, now)
 	}
 
-	// The first hours of a month would show a part of the installations as if it were all.
+	// In the first hours of a month, only some installations have reported, so the count would be too low. Use the previous month
+	// instead, if it has any installations.
 	month := Month.Start(last)
 	inMonth := knownUntil.Sub(month)
 	beforeMonth := month.Sub(q.From)

@@ -12,8 +12,9 @@ type KeptLists interface {
 	Backlog(ctx context.Context, q Query) (Backlog, error)
 }
 
-// TopOfKept is [Reader.Top] for a list without daily totals. If days of the period have expired, the list covers the rest,
-// and from is the first day of that rest. It returns [ErrExpired] if no day is left, or if an older node can't name the first.
+// TopOfKept is like [Reader.Top], for a query that daily totals can't answer. If some days of the period have expired, the result
+// covers the remaining days, and the returned time is the first of those days. It returns [ErrExpired] if no day remains, or if
+// the node that answers is too old to report the first remaining day.
 func TopOfKept(ctx context.Context, r KeptLists, q Query, by Dimension, limit int) (rows []Row, from time.Time, err error) {
 	rows, topErr := r.Top(ctx, q, by, limit)
 	if !errors.Is(topErr, ErrExpired) {

@@ -18,8 +18,8 @@ type Subject struct {
 // id returns the ID that determines the current owner of an event: the package ID, or else the pixel ID.
 func (s *Subject) id() string { return cmp.Or(s.PackageID, s.PixelID) }
 
-// Names are the owners and names in stored rows that have changed since. It is immutable.
-// Nil means that nothing has changed.
+// Names maps the owners and names in stored rows to today's, where they have changed since the rows were recorded. It is
+// immutable. A nil *Names means that nothing has changed.
 type Names struct {
 	// Renamed owners.
 	owners map[string]string   // today's name, by a former one
@@ -36,8 +36,8 @@ type Names struct {
 	pixels   map[string]string
 }
 
-// NewNames finds the names that have changed. today maps each subject as recorded in rows to the same subject today. owners maps
-// each recorded owner name to today's name.
+// NewNames finds the names that have changed. The first argument maps each subject as recorded in rows to the same subject today.
+// The second maps each recorded owner name to today's name.
 func NewNames(today map[Subject]Subject, owners map[string]string) *Names {
 	n := &Names{
 		owners:         map[string]string{},
@@ -79,7 +79,7 @@ func NewNames(today map[Subject]Subject, owners map[string]string) *Names {
 	return n
 }
 
-// addTransfer notes that a package or pixel has another owner. from and to are today's names of both.
+// addTransfer notes that a package or pixel was transferred between two owners. Both owners are given by their current names.
 func (n *Names) addTransfer(s Subject, from, to string) {
 	n.transferred[s.id()] = to
 	n.gained[to] = append(n.gained[to], s.id())
@@ -123,8 +123,8 @@ func (n *Names) Pixel(id, recorded string) string {
 	return cmp.Or(n.pixels[id], recorded)
 }
 
-// hasTransfers reports whether an owner gave away or got packages or pixels that have events. Totals
-// by recorded owner are wrong for it.
+// hasTransfers reports whether an owner gave away or got packages or pixels that have events. Totals by recorded owner are wrong
+// for such an owner.
 func (n *Names) hasTransfers(owner string) bool {
 	if n == nil {
 		return false
@@ -143,15 +143,14 @@ func (n *Names) hasSeveralOwners(q *Query) bool {
 	return n.transferred[q.PackageID] != "" || n.hasTransfers(q.Owner) || len(n.former[q.Owner]) > 0
 }
 
-// Owned returns a condition for the recorded columns of rows that belong to an owner today,
-// and its parameters. It begins with " AND ". subject lists the columns of ids that the rows
-// have, such as [RowSubject].
+// Owned returns an SQL condition, and its parameters, that selects the stored rows that belong to an owner today. The condition
+// begins with " AND ". The parameter "subject" lists the table's ID columns, such as [RowSubject].
 func (n *Names) Owned(owner, subject string) (condition string, args []any) {
 	if n == nil {
 		n = new(Names)
 	}
 
-	// in adds the values to args, so its results must be used in the order of the calls.
+	// Each call of this function appends its values to args, so the results must appear in the SQL in the order of the calls.
 	in := func(values []string) string {
 		args = append(args, toAny(values)...)
 		return " IN (?" + strings.Repeat(", ?", len(values)-1) + ")"
@@ -186,9 +185,8 @@ func (n *Names) Owned(owner, subject string) (condition string, args []any) {
 // RowSubject lists the ID columns of events and of most rollups.
 const RowSubject = "package_id, pixel_id"
 
-// Today wraps a table, view or subquery so that it shows the current owners, and the current
-// names of packages and pixels in the given columns. An empty column name means that there is
-// none.
+// Today wraps a table, view or subquery so that it shows the current owners, and the current names of packages and pixels in the
+// given columns. An empty column name means that the table has no such column.
 func (n *Names) Today(table, packageColumn, pixelColumn string) string {
 	if n == nil || len(n.owners)+len(n.transferred)+len(n.packages)+len(n.pixels) == 0 {
 		return table
@@ -220,7 +218,8 @@ func (n *Names) Today(table, packageColumn, pixelColumn string) string {
 	return "(SELECT r.* REPLACE (" + owner + " AS owner" + replaced + ") FROM " + table + " r" + joins + ")"
 }
 
-// joinChanged returns a join with the table name (id, today), on the expression key. changed has its rows, at least one.
+// joinChanged returns a LEFT JOIN with an inline table that has the given name and the columns (id, today). The map supplies the
+// rows, and must not be empty. The parameter "key" is the SQL expression that id must equal.
 func joinChanged(name, key string, changed map[string]string) string {
 	rows := make([]string, 0, len(changed))
 	for _, id := range slices.Sorted(maps.Keys(changed)) {

@@ -16,9 +16,9 @@ type Pair struct {
 	Last  time.Time `json:"last"`
 }
 
-// Pairs returns at most limit combinations of the values of two dimensions, the highest count of the
-// query's measure first. It leaves out unknown values. Only pairs that begin with [ByPackage] have daily
-// totals; others need the events. It returns ErrQuery for unique sources.
+// Pairs returns at most limit combinations of the values of two dimensions, the highest count of the query's measure first. It
+// leaves out unknown values. Only pairs that begin with [ByPackage] have daily totals; others need the events. It returns
+// ErrQuery if the measure counts sources.
 func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int) (list []Pair, err error) {
 	q.names = r.names(ctx)
 	measure, err := q.additive(by[:]...)
@@ -26,7 +26,8 @@ func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int)
 		return nil, err
 	}
 
-	// Every rollup has the package, so filters on it don't need another one.
+	// Every rollup has a package_id column, so package filters don't affect which rollup can be used. Set them aside, and apply
+	// them at the end.
 	var packages []Filter
 	others := q
 	others.Filters = nil

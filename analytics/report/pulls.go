@@ -16,8 +16,8 @@ type Pulled struct {
 	Failed    int64  `json:"failed"` // requests that failed because of the registry
 }
 
-// Pulled returns what was asked of the query's images, by package ID: for each at most limit references,
-// most pulls first. Tags whose events have all expired are taken from the daily totals.
+// Pulled returns the tags and digests that clients requested from the query's images, by package ID. Each image gets at most
+// limit references, most pulls first. Tags whose events have all expired are taken from the daily totals.
 func (r *Reader) Pulled(ctx context.Context, q Query, limit int) (map[string][]Pulled, error) {
 	q.names = r.names(ctx)
 	limit = rowLimit(limit)
@@ -52,14 +52,15 @@ func (r *Reader) Pulled(ctx context.Context, q Query, limit int) (map[string][]P
 	return out, err
 }
 
-// addExpiredTags adds the versions in the daily totals that are missing from out, up to limit for each package.
+// addExpiredTags adds to the map any further versions that the daily totals contain, until a package has limit entries.
 func (r *Reader) addExpiredTags(ctx context.Context, q Query, limit int, out map[string][]Pulled) error {
 	packages, err := r.Top(ctx, q, ByPackage, maxRows)
 	if err != nil {
 		return err
 	}
 
-	// Daily totals have the versions of one package, but not of a list.
+	// Daily totals can list the versions for one PackageID, but not for a filter on packages. So drop that filter, and query each
+	// package separately.
 	q.Filters = slices.DeleteFunc(slices.Clone(q.Filters), func(f Filter) bool { return f.Dimension == ByPackage })
 	for _, p := range packages {
 		q.PackageID = p.Key

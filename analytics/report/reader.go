@@ -16,7 +16,7 @@ var ErrDisabled = errors.New("analytics is disabled on this node")
 // reached.
 var ErrUnreachable = errors.New("no analytics node can be reached")
 
-// ErrBehind is returned instead of a part of the figures while a node catches up.
+// ErrBehind is returned instead of incomplete figures while a node catches up.
 var ErrBehind = errors.New("the analytics node is still reading the events that were recorded while it was away; try again in a minute")
 
 // Querier runs read-only SQL on the views of the store. *store.Store and *sql.DB implement it. If
@@ -32,7 +32,7 @@ type Reader struct{ db Querier }
 // New returns a reader for db. If db is nil, the reader returns [ErrDisabled].
 func New(db Querier) *Reader { return &Reader{db: db} }
 
-// names returns the names of the store's rows that have changed.
+// names returns the renames and transfers that apply to the store's rows, or nil.
 func (r *Reader) names(ctx context.Context) *Names {
 	db, ok := r.db.(interface{ Names(context.Context) *Names })
 	if !ok {
@@ -44,11 +44,11 @@ func (r *Reader) names(ctx context.Context) *Names {
 // maxRows is the maximum length of a list.
 const maxRows = 10_000
 
-// rowLimit returns a requested length of a list, brought into the range from 0 to maxRows.
+// rowLimit clamps a requested list length to the range from 0 to maxRows.
 func rowLimit(limit int) int { return min(max(limit, 0), maxRows) }
 
-// latestWindows are the periods in which Latest searches, one after the other, until it has enough
-// events. So it only sorts the whole table if there are very few. Zero is the whole period of the query.
+// latestWindows are the periods in which Latest searches, one after the other, until it has enough events. So it only sorts the
+// whole table if there are very few events. Zero is the whole period of the query.
 var latestWindows = []time.Duration{time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 0}
 
 // Latest returns at most limit recent events, newest first. It includes events that don't count.
@@ -77,7 +77,8 @@ func (r *Reader) noneExpired(ctx context.Context, q Query) error {
 	return r.planned(ctx, q, noSummaries, func(*plan) error { return nil })
 }
 
-// newest calls read for longer and longer periods, until it has returned limit rows or all.
+// newest runs the callback for longer and longer periods, until the callback finds limit rows or has searched the query's whole
+// period.
 func (r *Reader) newest(ctx context.Context, q Query, limit int, read func(p *plan, q Query) (int, error)) error {
 	from, to := q.From, q.To
 	if to.IsZero() {
@@ -130,8 +131,8 @@ func (p *plan) latest(ctx context.Context, q Query, limit int) ([]Latest, error)
 // for users.
 var ErrMemory = errors.New("this needs more memory than the node has for analytics: choose a shorter period or fewer columns, or ask an operator to increase --analytics-memory")
 
-// MemoryLimited is a [Querier] that can run out of memory. *store.Store implements it. Only the driver's
-// error type identifies that failure, and this package doesn't import the driver: the API shares its types with clients.
+// MemoryLimited is a [Querier] that can run out of memory. *store.Store implements it. Only the driver's error type identifies
+// that failure, and this package doesn't import the driver, because API clients use this package's types too.
 type MemoryLimited interface {
 	// MemoryError returns err, marked as [ErrMemory] if the database ran out of memory.
 	MemoryError(err error) error
@@ -154,7 +155,7 @@ func ReadOnly(ctx context.Context, db Connector, f func(*sql.Conn) error) error 
 	defer conn.Close()
 
 	defer func() {
-		// ctx may have ended. A connection that can't end its transaction is closed.
+		// Roll back even if ctx has ended. If that fails, discard the connection instead of returning it to the pool.
 		if _, err := conn.ExecContext(context.WithoutCancel(ctx), "ROLLBACK"); err != nil {
 			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 		}

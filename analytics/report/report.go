@@ -44,7 +44,7 @@ type Query struct {
 	// MustResolve makes a report with [ByResolvedVersion] fail if an older node answers it. By default, that node is asked for [ByVersion].
 	MustResolve bool `json:"-"`
 
-	names        *Names // of the store that is queried
+	names        *Names // renames and transfers in the store that is queried
 	withExcluded bool   // also select the rows that exclusions cover
 }
 
@@ -59,8 +59,8 @@ const (
 	Events        Measure = "events"
 	UniqueSources Measure = "unique_origins"
 
-	// SourceDays counts each source once on each day (UTC), and is only for lists. Unlike unique sources, it doesn't
-	// depend on the ends of months.
+	// SourceDays counts each source once on each day (UTC), and is only for lists. Unlike unique sources, it isn't affected by
+	// the monthly change of pseudonyms.
 	SourceDays Measure = "origin_days"
 
 	// DownloadSources and DownloadSourceDays leave out the sources that only view pages or send events. [Totals] lacks them.
@@ -93,16 +93,16 @@ type Filter struct {
 	Values    []string
 	Exclude   bool
 
-	// Contains includes values that contain this text, ignoring case. It only works in [Reader.Top]
-	// by the same dimension, which then doesn't count unique sources. Values must be empty.
+	// Contains selects the values that contain this text, ignoring case. It only works in [Reader.Top] by the same dimension,
+	// which then doesn't count unique sources. Values must be empty.
 	Contains string
 }
 
 // isEmpty reports whether the filter has no condition, and so lets all rows pass.
 func (f Filter) isEmpty() bool { return len(f.Values) == 0 && f.Contains == "" }
 
-// AddFilter returns the filters with another value for a dimension to include or exclude. Values of one
-// dimension are alternatives. The given filters stay as they are.
+// AddFilter returns the filters with another value for a dimension to include or exclude. Several values for one dimension are
+// combined with OR. The given filters aren't modified.
 func AddFilter(filters []Filter, d Dimension, value string, exclude bool) []Filter {
 	out := slices.Clone(filters)
 	i := slices.IndexFunc(out, func(f Filter) bool { return f.Dimension == d && f.Exclude == exclude })
@@ -144,7 +144,7 @@ func (q Query) During(s Span) Query {
 // because the events have expired and the daily totals don't contain it.
 const Unknown = -1
 
-// Totals has the total counts of a query.
+// Totals holds the total counts of a query.
 type Totals struct {
 	Downloads       int64 `json:"downloads"`
 	Views           int64 `json:"views"`
@@ -213,8 +213,7 @@ type Latest struct {
 	Bot       bool      `json:"bot"`
 }
 
-// IsDownload is the condition for downloads in the view events. Exports use it to count like
-// reports.
+// IsDownload is the condition for downloads in the "events" view. Exports use it to count like reports.
 func IsDownload() string { return isDownload }
 
 // IsView is the condition for views of tracking pixels. See [IsDownload].

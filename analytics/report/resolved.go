@@ -12,15 +12,15 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// A pull of latest is recorded with that tag as its version, and with the digest that it delivered. The store's table
-// image_tags has the tags of releases that each digest has had. Reports look the digest up when they read rows or
-// totals, so a tag that becomes known later also names the earlier pulls.
+// A pull of "latest" is recorded with that tag as its version, and with the digest that it delivered. The store's table
+// image_tags records the release tags that have pointed to each digest. Reports look the digest up when they read rows or totals,
+// so a tag that becomes known later also names the earlier pulls.
 
 // ErrOlderNode is returned if a query must resolve versions, and the node that answers it can't.
 var ErrOlderNode = errors.New("an analytics node is too old for resolved_version; upgrade all analytics nodes, or use version")
 
-// ReleaseDimension returns the dimension that tells the releases of a package apart. p is nil for a deleted package.
-// Except for images, both dimensions have the same values, and [ByVersion] is quicker to read.
+// ReleaseDimension returns the dimension that tells the releases of a package apart. p is nil for a deleted package. Only images
+// need [ByResolvedVersion]. For other packages, [ByVersion] has the same values and is quicker to read.
 func ReleaseDimension(p *catalog.Package) Dimension {
 	if p == nil || p.Type == catalog.Docker {
 		return ByResolvedVersion
@@ -66,7 +66,7 @@ func HasFullVersion(column string) string {
 	return "coalesce(regexp_matches(" + column + ", " + literal(fullVersion.String()) + ") AND NOT starts_with(" + column + ", 'latest'), false)"
 }
 
-// NamesDigest reports whether an event shows which digest the tag of a release has.
+// NamesDigest reports whether an event shows which digest a release's tag points to.
 func NamesDigest(e *event.Event) bool {
 	return e.Type == event.ManifestFetch && e.PackageID != "" && e.Digest != "" && IsFullVersion(e.Reference)
 }
@@ -77,7 +77,8 @@ var RowNamesDigest = "type = '" + event.ManifestFetch + "' AND package_id IS NOT
 // plainVersion matches a tag that is a full version and nothing else.
 var plainVersion = regexp.MustCompile(`^v?[0-9]+([.][0-9]+){2,}$`)
 
-// IsFinalTag reports whether a tag is of the kind that reports prefer, so that no other one need be looked for.
+// IsFinalTag reports whether a tag is a plain version such as 1.4.2. Reports prefer such a tag, so there is no need to look for
+// more tags of the same digest.
 func IsFinalTag(tag string) bool { return plainVersion.MatchString(tag) }
 
 // HasFinalTag is [IsFinalTag] for a row of image_tags. It is false for NULL.
@@ -92,7 +93,7 @@ var preferredTag = "arg_min(image_tag, (" + strings.Join([]string{
 	"regexp_matches(image_tag, " + literal(releases.PreReleasePattern()) + ")",
 	"NOT " + HasFullVersion("image_tag"),
 
-	// The lowest version, so that giving an old image a new tag doesn't move its history.
+	// Then prefer the lowest version, so that giving an old image a new tag doesn't move its past pulls to the new release.
 	"TRY_CAST(string_split(regexp_extract(image_tag, '(^|[-_])v?([0-9]+([.][0-9]+)*)', 2), '.') AS DOUBLE[])",
 	"length(image_tag)",
 	"image_tag",
@@ -104,10 +105,11 @@ func resolvedVersion(column string) string {
 		" AND NOT " + HasFullVersion(column) + "), " + column + ")"
 }
 
-// The table rollup_digest is rollup_version with the digest as a second key. It has either all of a package's counts of a
-// day or none: none if no digest needs to be looked up, or if the day expired before the table existed.
+// The table rollup_digest is rollup_version with the digest as a second key. For each package and day, it holds either all counts
+// or none. It holds none if no digest needs to be looked up, or if the day expired before the table existed.
 
-// DigestRollupTables creates rollup_digest, and the list of the days whose totals are older than that table.
+// DigestRollupTables creates rollup_digest, and rollup_lacks_digest, which lists the days that were rolled up before
+// rollup_digest existed.
 const DigestRollupTables = `CREATE TABLE IF NOT EXISTS rollup_digest (day DATE NOT NULL, version VARCHAR, digest VARCHAR,
 	owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR, bot BOOLEAN NOT NULL, sender VARCHAR,
 	downloads BIGINT NOT NULL, views BIGINT NOT NULL, events BIGINT NOT NULL);

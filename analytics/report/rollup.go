@@ -11,15 +11,12 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Rollups are totals of full days (UTC), computed from the rows of the view events with the
-// definitions of this package. The store maintains them: the rollups of a day in rolled_days
-// agree with its rows, and a change of the rows removes the day from that table in the same
-// transaction. So a report reads rollups for the days in the table and rows for all others,
-// with the same result as from rows alone. When a day expires, its rows are deleted and the
-// rollups are kept.
+// Rollups are totals of full days (UTC), computed from the rows of the "events" view with the definitions of this package. The
+// store maintains them: the rollups of a day in rolled_days agree with its rows, and a change of the rows removes the day from
+// that table in the same transaction. So a report reads rollups for the days in the table and rows for all others, with the same
+// result as from rows alone. When a day expires, its rows are deleted and the rollups are kept.
 
-// rolledDimensions are the dimensions that have rollups. Variables have none, because they can have
-// another value in each event.
+// rolledDimensions are the dimensions that have rollups. Variables have none, because they can have a different value in each event.
 var rolledDimensions = []Dimension{
 	ByType, ByPackage, ByVersion, ByPlatform, ByArch, ByClient, ByCountry, ByCompany, ByRegion, ByDomain, ByPage, ByNetworkOwner, ByNetworkType,
 }
@@ -42,7 +39,7 @@ func storedRollup(d Dimension) string { return "rollup_" + string(d) }
 // rollupTable returns the table from which reports read a dimension's rollup, or "" if there is none.
 func rollupTable(d Dimension) string {
 	switch {
-	case d == BySender: // every table contains it
+	case d == BySender: // every rollup has a sender column
 		return "(SELECT * REPLACE (sender AS key) FROM rollup_type)"
 	case d.combinesVersions():
 		return "(SELECT * REPLACE (" + shortVersion(d, "key") + " AS key) FROM rollup_version)"
@@ -85,7 +82,8 @@ func (q *Query) rollup(d Dimension) string {
 	}
 }
 
-// rollup is a table with the rollups of a dimension, or of several: dimension is an expression.
+// rollup is a table with the rollups of one or more dimensions. The field "dimension" is an SQL expression that gives each row's
+// dimension.
 type rollup struct{ dimension, table string }
 
 // rollups returns the tables that answer the query by some dimensions.
@@ -119,11 +117,11 @@ func (q *Query) hourRollup() string {
 // the counts.
 const (
 	rollupGroup = "owner, package_id, pixel_id, bot, sender"
-	// With FILTER instead of if, DuckDB would filter the rows again for each grouping set.
+	// rollupFigures uses if(), because with FILTER, DuckDB would filter the rows again for each grouping set.
 	rollupFigures = "count(if(" + isDownload + ", 1, NULL)) AS downloads, count(if(" + isView + ", 1, NULL)) AS views, count(if(" + isCollected + ", 1, NULL)) AS events"
 )
 
-// RollupTables creates missing tables for rollups.
+// RollupTables returns the SQL that creates missing tables for rollups.
 func RollupTables() string {
 	const (
 		who     = ", owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR, bot BOOLEAN NOT NULL"
@@ -141,8 +139,8 @@ func RollupTables() string {
 
 	var b strings.Builder
 
-	// excluded is the number of rows that would count without exclusions, if there are any. judged is the version of
-	// the catalog by which the rows of an expired day were judged last.
+	// The column "excluded" is the number of the day's rows that would count if they weren't excluded, if there are any. The
+	// column "judged" is the catalog version whose corrections were last applied to the rows of an expired day.
 	b.WriteString("CREATE TABLE IF NOT EXISTS rolled_days (day DATE NOT NULL, built TIMESTAMP NOT NULL, expired BOOLEAN NOT NULL, excluded BIGINT, judged UBIGINT);\n")
 
 	b.WriteString("CREATE TABLE IF NOT EXISTS rollup_hours" + hour + who + figures + "CREATE TABLE IF NOT EXISTS rollup_owner_hours" + hour + ofOwner + figures)
@@ -152,8 +150,7 @@ func RollupTables() string {
 	}
 	b.WriteString("CREATE TABLE IF NOT EXISTS rollup_uniques (day DATE NOT NULL, " + uniques)
 
-	// A month in rolled_months has the uniques of its days merged, and no rows outside of
-	// days that have rollups.
+	// A month is in rolled_months if its daily uniques have been merged, and all of its days with rows are rolled up.
 	b.WriteString("CREATE TABLE IF NOT EXISTS rolled_months (month DATE NOT NULL);\nCREATE TABLE IF NOT EXISTS rollup_month_uniques (month DATE NOT NULL, " + uniques)
 	b.WriteString(DigestRollupTables)
 	return b.String()
@@ -170,17 +167,16 @@ func AddSender() string {
 	return slicesx.Join(rollupTables(), "", func(table string) string { return "ALTER TABLE " + table + " ADD COLUMN sender VARCHAR;\n" })
 }
 
-// RerollEvents upgrades from version 8 of the schema, which counted events of event packages
-// with a type of their own as downloads. Days with such types are rolled up again.
+// RerollEvents upgrades from version 8 of the schema, which counted an event package's events with a custom type as downloads.
+// Days with such types are rolled up again.
 const RerollEvents = `DELETE FROM rolled_months WHERE month IN (SELECT date_trunc('month', day) FROM rollup_type WHERE key NOT IN (` + ownTypes + `));
 	DELETE FROM rolled_days WHERE NOT expired AND day IN (SELECT day FROM rollup_type WHERE key NOT IN (` + ownTypes + `));
 `
 
 const ownTypes = `'manifest-fetch', 'binary-download', 'package-install', 'pixel-fetch', 'event'`
 
-// RerollUniques upgrades from version 8 of the schema, which lacks an owner's unique counts
-// outside of packages. It marks the days that have any, and still have rows, to be rolled up
-// again.
+// RerollUniques upgrades from version 8 of the schema, which lacks an owner's unique counts for events without a package. It
+// marks the days with such events to be rolled up again, unless they have expired.
 const RerollUniques = `DELETE FROM rolled_months WHERE month IN (SELECT date_trunc('month', day) FROM rollup_type WHERE package_id IS NULL);
 	DELETE FROM rolled_days WHERE NOT expired AND day IN (SELECT day FROM rollup_type WHERE package_id IS NULL);
 `
@@ -222,13 +218,13 @@ func RollupStatements(first, end int64) []Statement {
 	return append(list, Statement{Text: "DROP TABLE rolling"}, DigestRollupStatement(first, end))
 }
 
-// rollingGroup has the columns by which all rows of the table rolling are grouped.
+// rollingGroup lists the columns by which all rows of the temporary table "rolling" are grouped.
 const rollingGroup = "day, " + rollupGroup
 
-// createRolling returns the statement that counts the rows of the days [first, end) into the table rolling.
+// createRolling returns the statement that counts the rows of the days [first, end) into the table "rolling".
 func createRolling(first, end int64) Statement {
-	// Each set groups by one dimension, and the others are NULL. The set for packages has none,
-	// because the package is in rollupGroup.
+	// Each grouping set groups by one dimension, and leaves the other dimensions NULL. The set for packages needs no extra
+	// column, because package_id is already in rollupGroup.
 	var names, keys []string
 	sets := []string{"(" + rollingGroup + ")", "(" + rollingGroup + ", hour)"}
 	for _, d := range rolledDimensions {
@@ -253,7 +249,7 @@ func createRolling(first, end int64) Statement {
 	}
 }
 
-// combineRareValues returns the statements that replace the rare values of clientDimensions in the table rolling by [Others].
+// combineRareValues returns the statements that replace the rare values of clientDimensions in the table "rolling" with [Others].
 func combineRareValues() []string {
 	dimensions := slicesx.Map(clientDimensions, func(d Dimension) string { return "'" + string(d) + "'" })
 	return []string{
@@ -266,7 +262,7 @@ func combineRareValues() []string {
 	}
 }
 
-// insertRollups returns the statements that copy the table rolling into the tables of rollups.
+// insertRollups returns the statements that copy the table "rolling" into the tables of rollups.
 func insertRollups() (list []string) {
 	const (
 		figures = ", downloads, views, events"
@@ -289,8 +285,8 @@ func insertRollups() (list []string) {
 // dayOf is the expression for a date. Its parameter is the number of days since 1970.
 const dayOf = "(DATE '1970-01-01' + ?::INTEGER)"
 
-// UniquesStatement selects (day since 1970, owner, package_id, origin_id, endpoint_id, is a download) of the rows
-// that the uniques of the days [first, end) are made of.
+// UniquesStatement selects the data from which the [Uniques] of the days [first, end) are built. The columns are the day since
+// 1970, owner, package_id, origin_id, endpoint_id, and whether the event is a download.
 func UniquesStatement(first, end int64) Statement {
 	return Statement{
 		"SELECT DISTINCT (time::DATE - DATE '1970-01-01')::BIGINT, owner, package_id, origin_id, endpoint_id, " + isDownload + " IS TRUE FROM events_all" +
@@ -310,7 +306,7 @@ type Backlog struct {
 	First time.Time `json:"first"` // start of the oldest one
 	Last  time.Time `json:"last"`  // start of the newest one
 
-	// Corrected has the days whose events are being judged again, so that their figures may still change.
+	// Corrected describes the days to which corrections are still being applied, so their figures may still change.
 	Corrected Corrected `json:"corrected,omitzero"`
 
 	// KeptFrom is the first day whose events are kept, if days of the period have expired. Nodes up to 0.7.0 leave it zero.
@@ -327,8 +323,8 @@ type Corrected struct {
 // dayOverlaps selects the days that overlap a period. Its parameters are the start and the end, in microseconds.
 const dayOverlaps = "epoch_us(day + 1) > ?::BIGINT AND epoch_us(day) < ?::BIGINT"
 
-// Backlog returns the days without rollups that overlap the query's period, whatever their owners, and the owner's
-// days that are being corrected.
+// Backlog describes the days in the query's period that have no rollups yet, regardless of the query's owner. It also describes
+// the days on which that owner's events are being corrected.
 func (r *Reader) Backlog(ctx context.Context, q Query) (b Backlog, err error) {
 	q.names = r.names(ctx)
 	period := q.span()

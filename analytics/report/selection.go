@@ -27,7 +27,8 @@ type Selection struct {
 	URLPattern string `json:"url_pattern,omitempty"`
 }
 
-// HasMatchingURL is the condition that the referrer, the page or a variable of a row matches its parameter, a regular expression.
+// HasMatchingURL is an SQL condition that takes a regular expression as its parameter. It is true if a row's referrer, page or
+// any variable matches.
 const HasMatchingURL = `regexp_matches(concat_ws(chr(10), referer, page, array_to_string(map_values(variables), chr(10))), ?)`
 
 // OfImport is [event.HasImport] for a row. Its parameter is the ID of the import.
@@ -42,7 +43,7 @@ func (s Selection) Rows(names *Names) Statement {
 	return rows
 }
 
-// unfiltered returns the condition without the filters. owned is empty, or the result of [Names.Owned].
+// unfiltered returns the condition without the filters. The arguments are either empty or the results of [Names.Owned].
 func (s Selection) unfiltered(owned string, args []any) Statement {
 	var rows Statement
 	rows.Add("type IS DISTINCT FROM '" + event.FileCheck + "'") // checks of files aren't requests
@@ -62,8 +63,9 @@ func (s Selection) unfiltered(owned string, args []any) Statement {
 // Spellings returns the names that stored rows have for a company, which may be given in any spelling.
 type Spellings func(company string) []string
 
-// Matches returns the condition under which a row of the owner is selected. One statement can have many of these.
-// With [Selection.Rows], each company and each long list of values would be a join with memory of its own.
+// Matches returns the condition for the selected rows, but leaves the owner for the caller to check. It uses no joins, so one
+// statement can contain many such conditions. With [Selection.Rows], each company and each long list of values would become a
+// join that needs its own memory.
 func (s Selection) Matches(spellings Spellings) Statement {
 	rows := s.unfiltered("", nil)
 	for _, f := range s.Filters {
@@ -102,7 +104,8 @@ func (s *Statement) hasAnyValue(f Filter, spellings Spellings) {
 	s.Add(fold+"(coalesce("+column.Text+", '')))", column.Args...)
 }
 
-// isNeverStored reports whether no row can have a text. The catalog may, but the database would reject it.
+// isNeverStored reports whether a text can't occur in any row, because it is invalid UTF-8 or contains a NUL byte. The catalog
+// may hold such a text, but the database would reject it.
 func isNeverStored(text string) bool {
 	return !utf8.ValidString(text) || strings.Contains(text, "\x00")
 }
@@ -123,7 +126,8 @@ func (s *Selection) Has(e *event.Event) bool {
 	return !slices.ContainsFunc(s.Filters, func(f Filter) bool { return !f.passes(e) })
 }
 
-// RestoreFiltered copies values from before back into e, for each filter that would otherwise treat the two events differently.
+// RestoreFiltered undoes any change to e that alters whether it passes one of the filters. The parameter "before" is the
+// unchanged event, from which the values are copied back.
 func (s *Selection) RestoreFiltered(e, before *event.Event) {
 	for _, f := range s.Filters {
 		if f.passes(e) == f.passes(before) {
@@ -177,7 +181,7 @@ func (d Dimension) Of(e *event.Event) string {
 
 // Preview is what an exclusion would take out of the reports.
 type Preview struct {
-	// Days has the days (UTC) with selected requests that no exclusion covers yet, the oldest first.
+	// Days lists the days (UTC) with selected requests that no exclusion covers yet, the oldest first.
 	Days []PreviewDay `json:"days"`
 
 	// KeptFrom is the first day that can be corrected, if earlier days of the period have only totals. Otherwise it is zero.
@@ -187,14 +191,14 @@ type Preview struct {
 	Seen Span `json:"seen,omitzero"`
 }
 
-// PreviewDay has the selected events of one day. Like reports, the figures leave out bots, except for Requests.
+// PreviewDay counts the selected events of one day. Like reports, the figures leave out bots, except for Requests.
 type PreviewDay struct {
 	Day          time.Time `json:"day"`
 	Downloads    int64     `json:"downloads"`
 	Views        int64     `json:"views"`
 	Events       int64     `json:"events"`
 	UpdateChecks int64     `json:"update_checks"`
-	Requests     int64     `json:"requests"` // all rows, also those that don't count
+	Requests     int64     `json:"requests"` // all rows, including those that don't count
 }
 
 // Total returns the sums of all days.

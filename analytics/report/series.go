@@ -162,7 +162,8 @@ func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points 
 			return err
 		}
 
-		// Stored counts can't be added up, so a bucket with several of them needs their IDs.
+		// The stored counts of unique sources can't be added up. So if a bucket covers several days or owners, merge the stored
+		// source IDs instead.
 		severalPerBucket := b.step != Day || q.names.hasSeveralOwners(&q)
 		if len(p.days) > 0 && severalPerBucket {
 			points, err = p.mergedSeries(ctx, b)
@@ -193,7 +194,8 @@ func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points 
 	return points, err
 }
 
-// sourcesByRows calls scan with the number and the unique sources of each bucket that has rows in a span.
+// sourcesByRows counts unique sources from the events in a span. It calls scan once for each bucket with events; the columns are
+// the bucket's number and the count.
 func (p *plan) sourcesByRows(ctx context.Context, b *buckets, sp span, scan func(*sql.Rows) error) error {
 	var s Statement
 	s.Add("SELECT ")

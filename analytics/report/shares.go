@@ -12,7 +12,7 @@ import (
 // AllFilters stands for the dimensions of all filters in [TopWithShares].
 const AllFilters Dimension = "all"
 
-// ErrShare is returned for a query without the filter whose share is asked for.
+// ErrShare is returned if shares are requested, but the query has no filter to compute them from. See [Query.HasShare].
 var ErrShare = errors.New("needs a filter on a dimension other than the list's, such as variable:status=failed with by=version")
 
 // TopReader has the method [Reader.Top].
@@ -24,8 +24,8 @@ type TopReader interface {
 // dimension "of". For example, "variable:status=failed" by version gives each version's failure rate. Filters on other dimensions
 // apply to both counts. If "of" is empty, the rows have no shares.
 //
-// Values are chosen by their number of passing events, so that a value with one event doesn't displace important ones. Other
-// values fill the remaining places. The list is sorted by share, highest first.
+// Values are chosen by their number of passing events, so that a value with one event doesn't displace important ones. Values
+// without passing events fill the remaining places. The list is sorted by share, highest first.
 func TopWithShares(ctx context.Context, r TopReader, q Query, by, of Dimension, limit int) ([]Row, error) {
 	if of != "" && !q.HasShare(by, of) {
 		return nil, ErrShare
@@ -49,7 +49,8 @@ type ValueReader interface {
 	Values(ctx context.Context, q Query, by Dimension, per Unit, limit int) (Values, error)
 }
 
-// ValuesWithShares is [Reader.Values] with the list of [TopWithShares]. If of is empty, the list has no shares.
+// ValuesWithShares is like [Reader.Values], but adds shares to the rows as [TopWithShares] does. If the parameter "of" is empty,
+// the rows have no shares.
 func ValuesWithShares(ctx context.Context, r ValueReader, q Query, by Dimension, per Unit, of Dimension, limit int) (Values, error) {
 	if of != "" && !q.HasShare(by, of) {
 		return Values{}, ErrShare
@@ -83,7 +84,8 @@ func ValuesOfEachWithShares(ctx context.Context, r EachValueReader, q Query, by 
 		return found, err
 	}
 
-	// Totals are read together if they have the same query, and may fit into a list.
+	// Read the unfiltered totals of as many dimensions as possible in one call. A dimension is read separately if it needs
+	// different filters, or is known to have at least maxRows values.
 	common := q.withoutShare("", of)
 	withShares := slices.DeleteFunc(slices.Clone(by), func(d Dimension) bool { return !q.HasShare(d, of) })
 	together := slices.DeleteFunc(slices.Clone(withShares), func(d Dimension) bool {
@@ -125,7 +127,8 @@ func valueLister(ctx context.Context, r ValueReader, by Dimension, per Unit) lis
 	}
 }
 
-// addShares completes rows with the counts of their values without the filter.
+// addShares sets each row's Total and Share from the unfiltered totals, and sorts the rows by share. While there are fewer than
+// limit rows, it adds values that occur only in the totals.
 func addShares(rows, totals []Row, limit int) []Row {
 	indexes := make(map[string]int, len(rows))
 	for i, row := range rows {
@@ -150,8 +153,8 @@ func addShares(rows, totals []Row, limit int) []Row {
 	return rows
 }
 
-// totalsOf returns the counts that the query whole gives for the values in rows. If withOthers is true, it returns the counts of
-// all values, provided that they fit into a list.
+// totalsOf runs the query "whole", which lacks the filters that define the share, and returns its counts for the values of the
+// given rows. If withOthers is true, it returns the counts of all values, provided that there are fewer than maxRows.
 func totalsOf(list lister, whole Query, by Dimension, rows []Row, withOthers bool) ([]Row, error) {
 	if !withOthers {
 		keys := slicesx.Map(rows, func(row Row) string { return row.Key })
@@ -165,8 +168,8 @@ func totalsOf(list lister, whole Query, by Dimension, rows []Row, withOthers boo
 	return completeTotals(list, whole, by, rows, totals)
 }
 
-// completeTotals returns totals, which is the list for the query whole. If that list was truncated, it queries the counts of just
-// the values in rows instead.
+// completeTotals returns the given totals, which are the result of the query "whole", unless they were cut off at maxRows. In
+// that case, it runs the query again for just the values of the given rows.
 func completeTotals(list lister, whole Query, by Dimension, rows, totals []Row) ([]Row, error) {
 	if len(totals) < maxRows || len(rows) == 0 {
 		return totals, nil
@@ -174,7 +177,8 @@ func completeTotals(list lister, whole Query, by Dimension, rows, totals []Row) 
 	return totalsOf(list, whole, by, rows, false)
 }
 
-// HasShare reports whether a list by a dimension can show the share of the filters on another.
+// HasShare reports whether a list grouped by the dimension "by" can show shares. That requires a filter on the dimension "of",
+// which must be a different dimension or [AllFilters].
 func (q Query) HasShare(by, of Dimension) bool {
 	return by.Known() && len(q.withoutShare(by, of).Filters) < len(q.Filters)
 }

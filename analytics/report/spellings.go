@@ -12,8 +12,8 @@ import (
 // A filter may name a company in any spelling. It compares the stored column with all spellings of that company,
 // because looking up the shown name of each row would take longer than the rest of a report.
 
-// selectSpellings returns a statement that selects the recorded and the shown names of companies, some of them twice. It
-// also selects the given names, which may be "" or missing from company_names. There must be at least one.
+// selectSpellings returns a statement that selects all recorded and shown names of the given companies, possibly with duplicates.
+// It also selects the given names, which may be "" or missing from company_names. At least one name must be given.
 func selectSpellings(names []string) (s Statement) {
 	list := placeholders("?", len(names))
 	s.Add("SELECT unnest([recorded_name, shown_name]) FROM company_names")
@@ -26,11 +26,11 @@ func selectSpellings(names []string) (s Statement) {
 // foundSpellings is the result of [selectSpellings] for the values of a filter.
 type foundSpellings struct{ values, spellings []string }
 
-// knownSpellings has the spellings that a transaction has looked up. It may be nil.
+// knownSpellings holds the spellings that a transaction has looked up. It may be nil.
 type knownSpellings []foundSpellings
 
-// listOf returns the content of "IN (…)" for some companies. Known spellings are constants, which DuckDB can apply while
-// it scans. For others it is a subquery, which stays right when new spellings arrive.
+// listOf returns the content of "IN (…)" for some companies. If their spellings have been looked up, the result is a list of
+// constants, which DuckDB can apply while it scans. Otherwise, it is a subquery, which stays correct when new spellings arrive.
 func (known knownSpellings) listOf(names []string) Statement {
 	for _, found := range known {
 		if slices.Equal(found.values, names) {
@@ -65,7 +65,8 @@ func (p *plan) findSpellings(ctx context.Context) error {
 	return nil
 }
 
-// namesCompanies reports whether the filter has companies as its values. A search has none, and applies to shown names.
+// namesCompanies reports whether the filter's values are company names. It is false for a search with [Filter.Contains], which is
+// matched against the names that reports show.
 func (f Filter) namesCompanies() bool {
 	return f.Dimension == ByCompany && f.Contains == "" && len(f.Values) > 0
 }

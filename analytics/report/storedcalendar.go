@@ -12,7 +12,7 @@ import (
 type storedCalendar struct {
 	days    []storedDay // with rows or rollups, ascending
 	months  []dayRange  // with merged uniques, ascending
-	inFiles span        // of the oldest to the newest row in files
+	inFiles span        // from the oldest to the newest row in month files
 }
 
 // storedDay is a day with rows or rollups.
@@ -32,8 +32,8 @@ const (
 	monthFiles  entryKind = "files" // one entry for all files, if there are any
 )
 
-// selectCalendar selects the kind and the start of each entry, and the end of the files. It has no parameters and no
-// order, which would take DuckDB longer than the rest.
+// selectCalendar selects the kind and the start of each entry, and for the month files also the time of their newest row. It uses
+// neither parameters nor ORDER BY, because those would take DuckDB longer than the rest of the query.
 const selectCalendar = string(`SELECT '` + unrolledDay + `', epoch_us(day), 0::BIGINT FROM unrolled_days
 	UNION ALL SELECT CASE WHEN expired THEN '` + expiredDay + `' ELSE '` + rolledDay + `' END, epoch_us(day), 0 FROM rolled_days
 	UNION ALL SELECT '` + rolledMonth + `', epoch_us(month), 0 FROM rolled_months
@@ -94,7 +94,7 @@ func (c *storedCalendar) rolledDays(period span) (list []dayRange) {
 	return list
 }
 
-// expiredDays returns the expired days that overlap a period, and the day after the last of all expired ones.
+// expiredDays returns the expired days that overlap a period, and the day after the store's last expired day.
 func (c *storedCalendar) expiredDays(period span) (list []int64, keptFrom int64) {
 	for _, d := range c.days {
 		if d.kind != expiredDay {

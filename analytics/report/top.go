@@ -54,8 +54,8 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 	return list, err
 }
 
-// lists adds a table of the query's measure by several dimensions. Its columns are dimension,
-// key, label, labelled, n and origins. The last has the unique sources of rows if withSources is true, and is otherwise NULL.
+// lists adds a table of the query's measure by several dimensions. Its columns are dimension, key, label, labelled, n and origins. If
+// withSources is true, origins holds the number of unique sources in the parts that are read from events. Otherwise, it is NULL.
 func (p *plan) lists(s *Statement, by []Dimension, withSources bool) {
 	measure := measures[p.query.Measure]
 	figures := measure.aggregate + " AS n, NULL::BIGINT AS origins"
@@ -68,7 +68,7 @@ func (p *plan) lists(s *Statement, by []Dimension, withSources bool) {
 		func(q Query) {
 			labels := "NULL AS label, NULL::TIMESTAMP AS labelled"
 			if slices.Contains(by, ByPackage) {
-				labels = label(ByPackage) // in the rows of other dimensions, it has no meaning
+				labels = label(ByPackage) // the label is meaningless in the rows of other dimensions
 			}
 			p.groupingSets(s, q, by, labels+", "+figures, measure.condition)
 		})
@@ -89,8 +89,8 @@ func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, cond
 	s.Add(" AND " + condition + ") GROUP BY " + sets)
 }
 
-// groupings returns the parts of a statement that groups by each dimension: an expression for the name of a
-// row's dimension, the names of their columns, and the grouping sets.
+// groupings returns the parts of a statement that groups by each dimension: an expression for the name of a row's dimension, the
+// names of the dimensions' key columns, and the grouping sets.
 func groupings(by []Dimension) (name string, keys []string, sets string) {
 	for i, d := range by {
 		keys = append(keys, "d"+strconv.Itoa(i))
@@ -112,8 +112,8 @@ func (row Row) named(by Dimension, names *Names) Row {
 	return row
 }
 
-// label returns the expressions for label and labelled: the latest name of a value and its time.
-// Packages can be renamed, and companies have a domain.
+// label returns the SQL for the columns "label" and "labelled". The label is a package's latest name or a company's latest
+// domain, and "labelled" is the time when it was recorded. Both are NULL for other dimensions.
 func label(by Dimension) string {
 	column := map[Dimension]string{ByPackage: "package", ByCompany: "company_domain"}[by]
 	if column == "" {
@@ -142,8 +142,9 @@ func (p *plan) topSources(ctx context.Context, by Dimension, limit int, list *[]
 	})
 }
 
-// countUniques counts the unique sources of some values of dimensions, if there are few enough rows to read them
-// again. uniques has the place for each result. counted is the number of rows that count, and condition selects them.
+// countUniques counts the unique sources of some values of dimensions, if there are few enough rows to read them again. It stores
+// each result through the pointer in uniques[dimension][value]. The SQL condition selects the rows to read, and the parameter
+// "counted" is the number of those rows.
 func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[string]*int64, counted int64, condition string) error {
 	var by []Dimension
 	for d, values := range uniques {
@@ -224,7 +225,8 @@ func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
 	})
 }
 
-// rolledLists adds the rollups of several dimensions that have counts, with dimension, key and further columns.
+// rolledLists adds a UNION ALL over the rollups of several dimensions, limited to rows where the query's measure is above zero.
+// It selects dimension, key and the given further columns.
 func (p *plan) rolledLists(s *Statement, by []Dimension, columns string) {
 	for i, from := range p.query.rollups(by) {
 		if i > 0 {

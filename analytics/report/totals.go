@@ -26,8 +26,8 @@ func (r *Reader) Totals(ctx context.Context, q Query) (Totals, error) {
 	return t, err
 }
 
-// summedTotals adds up rollups and rows for a query that stored uniques can't answer. It counts unique sources and
-// endpoints from rows. What needs expired rows is [Unknown].
+// summedTotals adds up rollups and rows for a query that stored uniques can't answer. It counts unique sources and endpoints from
+// rows. A figure that would need expired rows is set to [Unknown].
 func (p *plan) summedTotals(ctx context.Context, t *Totals) (err error) {
 	by, _ := p.query.filteredBy()
 	table := p.query.rollup(cmp.Or(by, ByType)) // without a filter any table will do, and the table by type is the smallest
@@ -114,8 +114,8 @@ func (p *plan) companies(ctx context.Context) (n int64, err error) {
 	return n, err
 }
 
-// mergedTotals adds up rollups and rows. Unique sources and endpoints are exact up to
-// [exactUniques]; above it, they are estimated from the sketches of the days that have them.
+// mergedTotals adds up rollups and rows. Unique sources and endpoints are exact up to [exactUniques]; larger numbers are
+// estimated with HyperLogLog sketches.
 func (p *plan) mergedTotals(ctx context.Context, t *Totals) error {
 	var s Statement
 	s.Add("SELECT coalesce(sum(downloads), 0)::BIGINT, coalesce(sum(views), 0)::BIGINT, coalesce(sum(events), 0)::BIGINT, count(DISTINCT key) FROM (")
@@ -175,8 +175,8 @@ func (p *plan) addStoredIDs(ctx context.Context, sources, endpoints *Uniques) er
 	})
 }
 
-// addIDsOfRows adds the IDs of the rows in a span. It reads them as text, many at once, which takes half the time of
-// a row for each.
+// addIDsOfRows adds the source and endpoint IDs of the events in a span. It fetches many IDs at once, concatenated as text, which
+// takes half as long as fetching a result row for each pair.
 func (p *plan) addIDsOfRows(ctx context.Context, sp span, sources, endpoints *Uniques) error {
 	const length = 36 // of an ID as text
 
@@ -191,7 +191,7 @@ func (p *plan) addIDsOfRows(ctx context.Context, sp span, sources, endpoints *Un
 			return err
 		}
 
-		// The text has pairs of a source and an endpoint.
+		// The text alternates between a source ID and an endpoint ID.
 		for ; len(ids) > 0; ids = ids[2*length:] {
 			for i, uniques := range []*Uniques{sources, endpoints} {
 				id, err := uuid.ParseBytes(ids[i*length : (i+1)*length])

@@ -16,18 +16,17 @@ import (
 // standard error of 0.41 % (HyperLogLog with 2^16 registers, 1.04/√m).
 const exactUniques = 10_000
 
-// listedIDs is the number of IDs of a day and scope up to which they are stored as a list, which is
-// smaller than a sketch. So packages with few sources each day have exact numbers for any period,
-// without reading rows.
+// listedIDs is the maximum number of IDs that are stored as a plain list for one day and scope. Up to this size, a list is
+// smaller than a sketch. So packages with few sources each day have exact numbers for any period, without reading rows.
 const listedIDs = 8192
 
 // The formats of stored uniques, by their first byte. Of each ID, which is a keyed hash, the first
 // 5 bytes are stored. Among 10,000 IDs, two have the same 5 bytes with a probability of 1 in
 // 20,000.
 const (
-	formLongIDs = 0 // then 8 bytes an id, as earlier versions wrote
-	formSketch  = 1 // then a HyperLogLog sketch
-	formIDs     = 2 // then 5 bytes an id, ascending
+	formLongIDs = 0 // followed by 8 bytes per ID, as earlier versions wrote
+	formSketch  = 1 // followed by a HyperLogLog sketch
+	formIDs     = 2 // followed by 5 bytes per ID, ascending
 )
 
 // idBytes is the number of stored bytes of an ID.
@@ -36,7 +35,7 @@ const idBytes = 5
 var errUniques = errors.New("cannot read stored unique counts")
 
 // DayUniques counts the different IDs of one day exactly. The zero value is empty.
-type DayUniques struct{ ids []uint64 } // without the bits that aren't kept; may have duplicates
+type DayUniques struct{ ids []uint64 } // shortened by shortID; may have duplicates
 
 // Add adds an ID.
 func (d *DayUniques) Add(id [16]byte) { d.ids = append(d.ids, shortID(id)) }
@@ -73,7 +72,8 @@ func (d *DayUniques) Encode() ([]byte, error) {
 	return encodeSketch(sketch)
 }
 
-// shortID returns the bits of an ID that are kept. Short pseudonyms use only one half of it.
+// shortID returns the bits of an ID that are stored. It takes them from the ID's second half if the first half is zero, because
+// short pseudonyms fill only one half.
 func shortID(id [16]byte) uint64 {
 	const droppedBits = 1<<(64-8*idBytes) - 1
 
@@ -101,8 +101,8 @@ func encodeSketch(sketch *hyperloglog.Sketch) ([]byte, error) {
 
 // Uniques counts the different IDs of several days, from their stored form and from rows.
 type Uniques struct {
-	ids    map[uint64]struct{} // without the bits that aren't kept; nil if there is only a sketch
-	sketch *hyperloglog.Sketch // nil while there are few
+	ids    map[uint64]struct{} // shortened by shortID; nil if there is only a sketch
+	sketch *hyperloglog.Sketch // nil while there are few IDs
 }
 
 // NewMerged returns a collection for several days, which is exact up to exactUniques.
@@ -123,8 +123,8 @@ func (u *Uniques) add(id uint64) {
 	}
 }
 
-// toSketch converts the IDs to a sketch with all registers. Merging into a list of registers, as
-// the sketch of a day may be, takes five times as long.
+// toSketch converts the IDs to a dense sketch. A single day's sketch may be sparse, but merging into a sparse sketch takes five
+// times as long.
 func (u *Uniques) toSketch() {
 	u.sketch = hyperloglog.New16NoSparse()
 	for id := range u.ids {
@@ -141,7 +141,7 @@ func (u *Uniques) Count() (n int64, exact bool) {
 	return int64(u.sketch.Estimate()), false
 }
 
-// Encode returns the stored form: a list up to exactUniques, so that a sketch always has more.
+// Encode returns the stored form: a list of IDs while the count is exact, and otherwise a sketch.
 func (u *Uniques) Encode() ([]byte, error) {
 	if u.ids != nil {
 		return encodeIDs(slices.Sorted(maps.Keys(u.ids))), nil
@@ -198,8 +198,8 @@ func (u *Uniques) mergeSketch(data []byte) error {
 	return nil
 }
 
-// maxUncertain is the count up to which a sketch may represent fewer than [exactUniques], because
-// of its error of some percent. The rows are counted in that case.
+// maxUncertain is [exactUniques] plus a margin of 5% for a sketch's error. If an estimate is below it, the true number may be
+// small enough to require an exact count, so the rows are counted instead.
 const maxUncertain = exactUniques * 21 / 20
 
 // isNearExactLimit reports whether a result of [Uniques.Count] is an estimate whose true number may be
@@ -241,8 +241,8 @@ func (p *plan) uniquesScope(s *Statement) {
 	}
 }
 
-// storedUniques adds a selection of stored unique counts by day, and by month for full months. columns
-// writes the start of both parts, and receives the name of the date column.
+// storedUniques adds a selection of stored unique counts by day, and by month for full months. The callback writes the SELECT
+// clause of each part, and receives the name of the date column.
 func (p *plan) storedUniques(s *Statement, columns func(date string)) {
 	columns("day")
 	s.Add(" FROM rollup_uniques WHERE ")
@@ -263,7 +263,7 @@ func (p *plan) storedUniques(s *Statement, columns func(date string)) {
 // if all sources have downloaded something.
 const DownloadSourceIDs = "coalesce(download_origin_ids, origin_ids)"
 
-// storedSources has the expressions for the number and the IDs of sources in the tables of uniques.
+// storedSources holds the expressions for the number and the IDs of sources in the tables of uniques.
 var storedSources = map[Measure]struct{ count, ids string }{
 	UniqueSources:   {"origins", "origin_ids"},
 	DownloadSources: {"download_origins", DownloadSourceIDs},

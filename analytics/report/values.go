@@ -54,8 +54,8 @@ type Range struct {
 	Count int64    `json:"count"`
 }
 
-// Values returns at most limit of the most frequent values of a variable or another dimension, and describes its numbers. All
-// figures are exact. It ignores the query's measure.
+// Values returns at most limit of the most frequent values of a variable or another dimension, and statistics about the values
+// that are numbers. All figures are exact. It ignores the query's measure.
 func (r *Reader) Values(ctx context.Context, q Query, by Dimension, per Unit, limit int) (Values, error) {
 	found, err := r.ValuesOfEach(ctx, q, []Dimension{by}, per, limit)
 	return found[by], err
@@ -76,11 +76,12 @@ func (p *plan) describe(ctx context.Context, s Statement, by Dimension, limit in
 	return result.values(by, p.query.names), err
 }
 
-// describeValues ends a statement with the table counts (key, n), and selects a [valuesResult] as JSON. Its parameters are whether
-// to look for numbers, and the length of the list.
+// describeValues ends a statement that defines the table counts (key, n), and selects a [valuesResult] as JSON. Its parameters
+// are whether to look for numbers, and the length of the list.
 //
-// The distribution has about eight ranges up to the 95th percentile, and one for the rest, so that outliers don't squeeze
-// all others into the first. Their width is 1, 2 or 5 times a power of ten. Numbers of 19 digits are IDs, and could overflow the sum.
+// The distribution has about eight ranges up to the 95th percentile, and one for the rest, so that outliers don't squeeze all
+// other values into the first range. The width of the ranges is 1, 2 or 5 times a power of ten. Numbers of 19 digits are IDs, and
+// could overflow the sum.
 var describeValues = `numbers AS MATERIALIZED (
 		SELECT x, n, sum(n) OVER (ORDER BY x ROWS UNBOUNDED PRECEDING) AS upto
 		FROM (SELECT try_cast(key AS DOUBLE) AS x, n FROM counts WHERE ?) WHERE abs(x) < 1e18),
@@ -99,9 +100,10 @@ var describeValues = `numbers AS MATERIALIZED (
 		ranges: (SELECT list(ranges ORDER BY index) FROM ranges)
 	})::VARCHAR FROM counts`
 
-// quantile returns the expression for a quantile of the table numbers, between the two that are nearest to its rank.
+// quantile returns the SQL expression for a quantile of the table "numbers". It interpolates between the two values nearest to
+// the quantile's rank.
 func quantile(q float64) string {
-	rank := fmt.Sprintf("(totals.count - 1) * %v", q) // from 0; a decimal, so it is exact
+	rank := fmt.Sprintf("(totals.count - 1) * %v", q) // zero-based; SQL computes it as a DECIMAL, so it is exact
 	return fmt.Sprintf(`(SELECT low + (high - low) * (%[1]s - floor(%[1]s))
 		FROM (SELECT min(x) FILTER (upto > floor(%[1]s)) AS low, min(x) FILTER (upto > ceil(%[1]s)) AS high FROM numbers))`, rank)
 }
@@ -114,7 +116,7 @@ type valuesResult struct {
 		Start, Width float64
 		Open         int // the index of the range without an end
 	}
-	Ranges []struct { // those with a count, in their order
+	Ranges []struct { // only the ranges that aren't empty, in ascending order
 		Index int
 		Count int64
 	}
@@ -160,7 +162,7 @@ func rounded(x float64) float64 {
 	if x == float64(int64(x)) {
 		return x
 	}
-	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 14, 64), 64) // it was just formatted
+	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 14, 64), 64) // can't fail: FormatFloat made the text
 	return x
 }
 

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// ValuesOfEach is [Reader.Values] for several dimensions, and reads the events once. It may need as much memory as all
-// of them together.
+// ValuesOfEach is [Reader.Values] for several dimensions, and reads the events once. It may need as much memory as the separate
+// calls would need in total.
 func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per Unit, limit int) (map[Dimension]Values, error) {
 	by = slices.Compact(slices.Sorted(slices.Values(by)))
 	if err := check(nil, by...); err != nil {
@@ -53,7 +53,7 @@ func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per 
 	return found, err
 }
 
-// countValues returns for each dimension the beginning of a statement, with the table counts (key, n).
+// countValues returns, for each dimension, a WITH clause that defines the table counts (key, n).
 func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit) ([]Statement, error) {
 	counts := make([]Statement, len(by))
 
@@ -67,7 +67,8 @@ func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit) ([]Sta
 		return counts, nil
 	}
 
-	// The end of the transaction removes the table. A row of one grouping set has NULL for the keys of all others.
+	// Count all dimensions in one pass into a temporary table, which disappears when the transaction ends. In each grouping set,
+	// the keys of the other dimensions are NULL, so coalesce picks the right key.
 	keys := eachKey(by, "key%d")
 	var s Statement
 	s.Add("CREATE TEMP TABLE value_counts AS SELECT list_position([" + eachKey(by, "grouping(key%d)") + "], 0) - 1 AS dimension,")
@@ -99,7 +100,7 @@ func (p *plan) units(s *Statement, by []Dimension, per Unit) {
 
 // keyedEvents adds a table of the events that meet a condition, with the keys of [plan.units].
 func (p *plan) keyedEvents(s *Statement, q Query, by []Dimension, condition string) {
-	// nullif evaluates its argument twice, so the search for a variable is a step of its own.
+	// nullif evaluates its argument twice, so the variables are looked up in an inner query.
 	s.Add("SELECT time, origin_id, " + eachKey(by, "nullif(sent%[1]d, '') AS key%[1]d") + " FROM (SELECT time, origin_id")
 	for i, d := range by {
 		s.Add(", ")

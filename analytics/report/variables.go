@@ -23,11 +23,12 @@ type SentVariable struct {
 }
 
 const (
-	// maxExamined limits the events in which variables are looked for. Reading the variables of five million takes over a second.
+	// maxExamined limits the events in which variables are looked for. Reading the variables of five million events takes over a
+	// second.
 	maxExamined = 20_000
 
 	maxVariables      = 128
-	maxExaminedValues = 100 // different ones of a variable
+	maxExaminedValues = 100 // distinct values per variable
 )
 
 // Variables returns the names of the variables that programs send, and which of them seem to identify someone.
@@ -35,7 +36,8 @@ func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
 	q.names = r.names(ctx)
 	found := Variables{Results: []SentVariable{}}
 
-	// Read one extra event to detect whether there are more. Their times are much quicker to read than their variables.
+	// Read one extra event to detect whether there are more. This first pass reads only the events' times, which is much quicker
+	// than reading their variables.
 	var count int
 	var oldest sql.NullTime
 	err := r.newest(ctx, q, maxExamined+1, func(p *plan, q Query) (int, error) {
@@ -65,7 +67,8 @@ func (p *plan) examineVariables(ctx context.Context, found *Variables) error {
 	s.from(p, p.query)
 	s.Add(" AND "+isTelemetry+" ORDER BY time DESC LIMIT ?),", maxExamined)
 
-	// One e-mail address is enough for a warning, so these come first. The others are a random choice.
+	// When sampling a variable's values, take those with an "@" first, because one e-mail address is enough for a warning. Pick
+	// the rest by hash, which is as good as random.
 	s.Add(` counts AS (SELECT name, value, count(*) AS n
 			FROM (SELECT unnest(map_keys(variables)) AS name, unnest(map_values(variables)) AS value FROM examined) WHERE value <> '' GROUP BY ALL)
 		SELECT name, sum(n)::BIGINT AS events, to_json(arg_min(value, if(contains(value, '@'), 0, hash(value)), ?))::VARCHAR

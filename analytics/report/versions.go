@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// Versions returns the versions that were ever recorded for the query's owner or package, also by requests that don't count. It
-// combines the 10,000 most frequent versions of all requests with the top 10,000 of each measure. It also includes the resolved
-// versions if the query filters by them.
+// Versions returns the versions that were ever recorded for the query's owner or package, including by requests that don't count.
+// It combines the 10,000 most frequent versions of all requests with the top 10,000 of each measure. It also includes the
+// resolved versions if the query filters by them.
 func (r *Reader) Versions(ctx context.Context, q Query) ([]string, error) {
 	resolves := q.FiltersBy(ByResolvedVersion)
 	q = Query{Owner: q.Owner, PackageID: q.PackageID}

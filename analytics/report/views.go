@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// SQLView is a view in addition to events. It uses the definitions of this package: bots are
-// excluded, and counts match those in reports. Days that have rollups are read from these, even
-// if their rows have expired; other days are read from rows.
+// SQLView is one of the views that SQL users can query besides "events". It uses the definitions of this package: bots are
+// excluded, and counts match those in reports. Days that have rollups are read from the rollups, even if their rows have expired;
+// other days are read from rows.
 type SQLView struct {
 	Name, Doc, Example string
 	SQL                string // the SELECT
@@ -17,16 +17,18 @@ type SQLView struct {
 // SQLColumn is a column of a view.
 type SQLColumn struct{ Name, Type, Doc string }
 
-// InDownloads selects the rows of the view events that the view downloads has.
+// InDownloads is the condition under which a row of the "events" view also appears in the "downloads" view.
 const InDownloads = isDownload + " AND NOT bot"
 
-// NotInDownloads returns the columns of events that the view downloads lacks, because they would be the same in all rows.
+// NotInDownloads returns the columns of the "events" view that the "downloads" view omits, because they would be the same in all
+// rows.
 func NotInDownloads() []string { return []string{"bot", "counted", "uncounted"} }
 
-// countsOfRow has the expressions for the counts of one row, 1 or 0.
+// countsOfRow selects the columns downloads, views and events for a single row. Each is 1 or 0.
 const countsOfRow = isDownload + "::INTEGER AS downloads, " + isView + "::INTEGER AS views, " + isCollected + "::INTEGER AS events"
 
-// viewInput selects the data for the views: the view events, and rows of the rollup tables and of names.
+// viewInput says where the views get their data. The field "events" is the name of the view with the events. The function "rows"
+// returns the SQL for the visible rows of a rollup table or of the table "names".
 type viewInput struct {
 	names  *Names
 	events string
@@ -38,34 +40,34 @@ func (s viewInput) unrolled() string {
 	return " FROM " + s.events + " WHERE counted AND NOT bot AND time::DATE NOT IN (SELECT day FROM rolled_days)"
 }
 
-// perDay selects counts by day, owner, package and pixel, from a rollup table and from rows. The
-// arguments have further columns for each.
+// perDay selects counts by day, owner, package and pixel, from a rollup table and from rows. ofTable and ofRows list further
+// columns to select from each of the two.
 func (s viewInput) perDay(table, ofTable, ofRows string) string {
 	return "SELECT day, owner, package_id, pixel_id" + ofTable + ", downloads, views, events FROM " + s.names.Today(s.rows(table), "", "") + " SEMI JOIN rolled_days USING (day) WHERE NOT bot" +
 		" UNION ALL SELECT time::DATE, owner, package_id, pixel_id" + ofRows + ", " + countsOfRow + s.unrolled()
 }
 
-// withPackageName adds the column package_name to a query. The store's table names has one for every package with
-// counts, also if the package was deleted or its events have expired.
+// withPackageName adds the column package_name to a query. The store's table "names" has a name for every package with counts,
+// even if the package was deleted or its events have expired.
 //
-// The column isn't called package, because that would be ambiguous in queries that join the view packages.
+// The column isn't called "package", because that would be ambiguous in queries that join the "packages" view.
 func (s viewInput) withPackageName(query string) string {
 	current := "SELECT package_id, max(package_today) AS package_name FROM " + s.rows("names") + " GROUP BY package_id"
 	return "SELECT counts.*, package_name FROM (" + query + ") counts LEFT JOIN (" + current + ") USING (package_id)"
 }
 
-// SQLViews returns the views in addition to events, with current names.
+// SQLViews returns the views other than "events". They show the current names of owners and packages.
 func (n *Names) SQLViews() []SQLView {
 	return viewInput{n, "events", func(table string) string { return table }}.views()
 }
 
-// barrier ends a view. DuckDB moves no condition below a LIMIT. Otherwise it could evaluate one
-// on rows that the view leaves out, and the error of a failed cast would show their values.
+// barrier is appended to a view to keep a user's conditions out of it: DuckDB never pushes a condition below a LIMIT. Otherwise,
+// DuckDB could evaluate the condition on rows that the view hides, and the error of a failed cast would reveal their values.
 const barrier = " LIMIT 9223372036854775807"
 
-// OwnedViews returns the views events and [Names.SQLViews] with only the rows of one owner and,
-// unless packages is nil, only of these packages. They are for the schema temp, where they hide
-// the views with all rows. Rows belong to the same owner as in reports.
+// OwnedViews returns the "events" view and the [Names.SQLViews], restricted to the rows of one owner. If the list of packages
+// isn't nil, they are also restricted to those packages. The views are meant for the schema "temp", where they shadow the
+// unrestricted views. Ownership is decided as in reports.
 func (n *Names) OwnedViews(owner string, packages []string) []SQLView {
 	condition, args := n.Owned(owner, RowSubject)
 	if packages != nil {

@@ -29,7 +29,7 @@ const (
 	year = 52 * week
 
 	maxVersions  = 500
-	minDownloads = 20   // in a week, for a share that means something
+	minDownloads = 20   // fewest downloads in a week for which a share is meaningful
 	minLead      = 0.05 // shares with a smaller difference count as equal
 	oldAfter     = 90   // days since a version was replaced
 )
@@ -55,8 +55,8 @@ func isStable(r withdraw.Release) bool {
 	return hasMinor && !r.Pre && !releases.IsPreRelease(r.Version)
 }
 
-// Spread returns a sentence about how fast the newest minor version is adopted, or "". It compares that version's share at the end
-// of the query's period with the previous version's share at the same age. listed are the releases, highest first.
+// Spread returns a sentence about how fast the newest minor version is adopted, or "". It compares that version's share at the end of
+// the query's period with the previous version's share at the same age. The releases must be sorted with the highest version first.
 func Spread(ctx context.Context, reports Reports, p *catalog.Package, q report.Query, listed []withdraw.Release, now time.Time) (string, error) {
 	q.To = lastWeek(q.Period(), now).To
 	q.From = report.DaysAfter(q.To, -year)
@@ -85,12 +85,12 @@ func minorSeries(ctx context.Context, reports Reports, p *catalog.Package, q rep
 	}), err
 }
 
-// history has the downloads of a year. Days are counted from its start.
+// history holds one year of daily downloads. Days are numbered from the start of that year.
 type history struct {
 	all     []int64            // by day
 	byMinor map[string][]int64 // by minor version and day
 
-	minors     []string       // the stable ones with downloads, highest first
+	minors     []string       // stable minor versions with downloads, highest first
 	releasedOn map[string]int // the day of a minor version's first release, if known; it may be before the year
 }
 
@@ -108,8 +108,8 @@ func newHistory(series []report.ValueSeries) *history {
 	return h
 }
 
-// addReleases sets minors and releasedOn. listed is sorted highest first, so the first release of a minor version overwrites the
-// day of its later ones. start is the first day of the history.
+// addReleases sets h.minors and h.releasedOn. The releases are sorted highest first, so each minor version's earliest release is
+// visited last and determines its release day. The parameter "start" is the first day of the history.
 func (h *history) addReleases(listed []withdraw.Release, start time.Time) {
 	for _, r := range listed {
 		minor := Minor(r.Version)
@@ -121,7 +121,8 @@ func (h *history) addReleases(listed []withdraw.Release, start time.Time) {
 			h.minors = append(h.minors, minor)
 		}
 
-		// Without a date, the first download stands for the release, unless counting had only just begun.
+		// If the release has no date, use the day of the first download. Don't do so in the first week of counting, when the
+		// version may already have been out for a long time.
 		firstDownload := firstDay(h.byMinor[minor])
 		if !r.Published.IsZero() {
 			h.releasedOn[minor] = int(report.DaysAfter(r.Published.UTC(), 0).Sub(start).Hours() / 24)
@@ -195,9 +196,9 @@ func formatAge(days int) string {
 // EstablishedWeeks is the number of weeks that [Established] needs.
 const EstablishedWeeks = 13
 
-// Established returns the highest version that has been out for 90 days, or "". Lower versions count as old. weeks holds each
-// version's weekly downloads for the last [EstablishedWeeks] weeks. A release without a date qualifies if it was downloaded in the
-// first of these weeks.
+// Established returns the highest version that has been out for 90 days, or "". Lower versions count as old. The parameter
+// "weeks" holds each version's weekly downloads for the last [EstablishedWeeks] weeks. A release without a date qualifies if it
+// was downloaded in the first of these weeks.
 func Established(listed []withdraw.Release, weeks []report.ValueSeries, now time.Time) string {
 	for _, r := range listed {
 		if isStable(r) && isOutLongEnough(r, weeks, now) {
@@ -207,7 +208,7 @@ func Established(listed []withdraw.Release, weeks []report.ValueSeries, now time
 	return ""
 }
 
-// isOutLongEnough reports whether a release is older than oldAfter. weeks is as for [Established].
+// isOutLongEnough reports whether a release is more than oldAfter days old. See [Established] for the parameter "weeks".
 func isOutLongEnough(r withdraw.Release, weeks []report.ValueSeries, now time.Time) bool {
 	if !r.Published.IsZero() {
 		return r.Published.Before(now.AddDate(0, 0, -oldAfter))
@@ -229,7 +230,7 @@ func Lines(downloads []report.Row) (lines []string, of func(version string) stri
 	return downloadedLines(downloads, Minor), Minor
 }
 
-// MinorLines returns the downloaded minor versions of a major one, the highest first.
+// MinorLines returns the downloaded minor versions of a major version, the highest first.
 func MinorLines(downloads []report.Row, major string) []string {
 	return slices.DeleteFunc(downloadedLines(downloads, Minor), func(line string) bool { return !strings.HasPrefix(line, major+".") })
 }
@@ -249,8 +250,8 @@ func downloadedLines(downloads []report.Row, lineOf func(version string) string)
 
 func highestFirst(a, b string) int { return releases.Compare(b, a) }
 
-// Notable returns downloaded versions in the order in which a chart should show them: the n highest, and then the
-// others as given. Very rare ones may be typing errors, so they don't count as the highest.
+// Notable returns downloaded versions in the order in which a chart should show them: the n highest, and then the others in their
+// original order. Rarely downloaded versions may be typos, so they are never among the n highest.
 func Notable(downloads []report.Row, n int) (list []string) {
 	for _, d := range downloads {
 		isRare := d.Count*200 < downloads[0].Count
@@ -270,7 +271,7 @@ func Notable(downloads []report.Row, n int) (list []string) {
 	return list
 }
 
-// Concern is why a version shouldn't be used any more. Higher ones are graver.
+// Concern is why a version shouldn't be used any more. Higher values are more serious.
 type Concern int
 
 // The concerns.
@@ -284,11 +285,11 @@ const (
 // User is a company that has downloaded some versions.
 type User struct {
 	Company   string
-	Version   string // the one of most concern, or else the most downloaded
+	Version   string // the version with the most serious concern; in a tie, the most downloaded
 	Concern   Concern
-	Others    int // further versions
+	Others    int // number of other versions that it downloaded
 	Downloads int64
-	Last      time.Time // day
+	Last      time.Time // day of its last download
 }
 
 // Users combines pairs of company and version, which are sorted by count, and returns the companies with the

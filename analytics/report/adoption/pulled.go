@@ -15,7 +15,8 @@ type Pulled struct {
 	InWeek, InPeriod int64
 }
 
-// Pulled returns the versions of an image, those with the highest share first. period has the downloads of each tag.
+// Pulled returns the versions of an image, those with the highest share first. The argument holds each tag's downloads over the
+// whole period.
 func (s Shares) Pulled(period []report.Row) []*Pulled {
 	byVersion := map[string]*Pulled{}
 	ofTag := func(tag string) *Pulled {

@@ -19,7 +19,7 @@ type Lists interface {
 // maxRecorded is the number of versions whose downloads count toward shares.
 const maxRecorded = 1000
 
-// Shares has the downloads of seven days by version. A longer period would understate a new release.
+// Shares holds seven days of downloads, by version. A longer period would understate a new release.
 type Shares struct {
 	Dates     string // "25–31 Dec"
 	IsCurrent bool   // the days end with yesterday or today
@@ -28,14 +28,14 @@ type Shares struct {
 	versions []report.Row
 }
 
-// lastWeek returns the seven whole days (UTC) that end with a period, or with yesterday if that is earlier.
+// lastWeek returns the last seven whole days (UTC) up to the end of the period, or up to the end of yesterday if that is earlier.
 func lastWeek(period report.Span, now time.Time) report.Span {
 	end := timex.Earliest(report.UTCDays(period, now).To, report.DaysAfter(now.UTC(), 0))
 	return report.Span{From: report.DaysAfter(end, -week), To: end}
 }
 
-// ReadShares returns the shares of the same days as [Spread], with the query's filters. If those days have no downloads
-// and the period includes today, as on a project's first day, the seven days end with today.
+// ReadShares returns each version's share in the same seven days that [Spread] looks at, with the query's filters. If those days
+// have no downloads and the period includes today, as on a project's first day, the seven days end with today.
 func ReadShares(ctx context.Context, lists Lists, p *catalog.Package, q report.Query, now time.Time) (Shares, error) {
 	read := func(days report.Span) (Shares, error) {
 		q := q
@@ -74,8 +74,8 @@ func (s Shares) Percent(rows withdraw.Rows, version string) string {
 	return display.Percent(s.Count(rows, version), s.Total)
 }
 
-// Headline returns a sentence about the highest stable release that was downloaded in the seven days and isn't withdrawn.
-// It is empty if there are too few downloads. listed are the releases, highest first.
+// Headline returns a sentence about the highest stable release that was downloaded in the seven days and isn't withdrawn. It is
+// empty if there are too few downloads. The releases must be sorted with the highest version first.
 func (s Shares) Headline(p *catalog.Package, listed []withdraw.Release) string {
 	if s.Total < minDownloads {
 		return ""

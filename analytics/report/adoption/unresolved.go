@@ -11,8 +11,9 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
-// Unresolved returns the number of an image's pulls whose release is unknown. pulls is grouped by resolved version, so unresolved
-// pulls still appear under a tag such as latest. A version of fewer than three numbers is a release only if it is listed.
+// Unresolved returns the number of an image's pulls whose release is unknown. The rows are grouped by resolved version, so
+// unresolved pulls still appear under a tag such as latest. A short version such as 1.4 counts as a release only if it is among
+// the listed releases.
 func Unresolved(p *catalog.Package, listed []withdraw.Release, pulls []report.Row) (n int64) {
 	if p.Type != catalog.Docker {
 		return 0
@@ -31,8 +32,8 @@ func Unresolved(p *catalog.Package, listed []withdraw.Release, pulls []report.Ro
 	return n
 }
 
-// MayBelongTo reports whether pulls with a resolved version may have delivered a release, although they don't count for it.
-// Pulls of latest, 1.4 or a commit may belong to 1.4.2, but pulls of 1.3 or 1.4.1 can't.
+// MayBelongTo reports whether pulls with the given resolved version may have delivered the release, even though they aren't
+// counted toward that release. Pulls of latest, 1.4 or a commit may belong to 1.4.2, but pulls of 1.3 or 1.4.1 can't.
 func MayBelongTo(p *catalog.Package, release, resolved string) bool {
 	if p.Type != catalog.Docker || report.IsFullVersion(resolved) || withdraw.Covers(p, release, resolved) {
 		return false
@@ -43,7 +44,7 @@ func MayBelongTo(p *catalog.Package, release, resolved string) bool {
 	return line == "" || isBuild(line) || strings.HasPrefix(catalog.BareVersion(release), line+".")
 }
 
-// WithoutBuilds returns downloads by version without the tags of commits and dates. See [withdraw.Builds].
+// WithoutBuilds filters a list of downloads by version, dropping tags that name a commit or a date. See [withdraw.Builds].
 func WithoutBuilds(p *catalog.Package, downloads []report.Row) []report.Row {
 	isBuild := withdraw.Builds(p, slicesx.Map(downloads, func(r report.Row) string { return r.Key }))
 	return slices.DeleteFunc(slices.Clone(downloads), func(r report.Row) bool { return isBuild(r.Key) })

@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// clean removes handles, legal forms and their quotes from a name. It never removes all of it, and a second call
-// removes nothing.
+// clean removes network handles (such as AS64500), legal forms (such as LLC) and quotes from a name. It never removes the whole
+// name, and cleaning the result again changes nothing.
 func clean(name string) string {
 	name = strings.Join(strings.Fields(name), " ")
 	for {
@@ -47,7 +47,8 @@ var (
 	// sureHandle matches words that can only be the name of a network: AS64500, FMR-AS4, ASN-EXAMPLE.
 	sureHandle = regexp.MustCompile(`^ASN?(\d{3,}|-)|-ASN?\d*(-|$)|-AP$`)
 
-	// likelyHandle matches words in capitals with a hyphen or a final number. Before a dash, they are handles.
+	// likelyHandle matches words in capitals with a hyphen or a final number. Such a word counts as a handle only if " - "
+	// follows it.
 	likelyHandle = regexp.MustCompile(`^[A-Z0-9_]+(-[A-Z0-9_-]+|[A-Z]\d+)$`)
 
 	// handleEnd matches the suffix that turns a name into a network handle, as in EXAMPLE-AS-AP.
@@ -97,7 +98,7 @@ const quotes = `"«»“”„`
 
 func beginsWithQuote(s string) bool { return strings.IndexAny(s, quotes) == 0 }
 
-// withoutQuotes removes the quotes from a name that begins with one, or lacks the closing one.
+// withoutQuotes removes the quotes from a name that begins with a quote, or lacks a closing quote.
 func withoutQuotes(name string) string {
 	name = strings.ReplaceAll(name, "''", `"`)
 	if strings.HasPrefix(name, "'") && strings.HasSuffix(name, "'") {

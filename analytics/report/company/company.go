@@ -1,5 +1,5 @@
-// Package company turns the names that registries have for networks into the names of companies. Events and totals keep
-// the recorded name. So a better rule here also applies to days whose events have expired.
+// Package company turns the names under which networks are registered into company names. Events and totals keep the recorded
+// name. So a better rule here also applies to days whose events have expired.
 package company
 
 import (
@@ -31,7 +31,8 @@ func Key(name string) string {
 	return cmp.Or(keyOf(words(name)), name)
 }
 
-// keyOf joins the words of a cleaned name, without those that only some spellings have: "The Boeing Company".
+// keyOf joins the words of a cleaned name. It drops words that appear in only some spellings, such as "The" and "Company" in
+// "The Boeing Company".
 func keyOf(all []string) string {
 	if len(all) > 1 && all[0] == "the" {
 		all = all[1:]
@@ -44,7 +45,7 @@ func keyOf(all []string) string {
 
 var companyWords = setOf("company co corporation corp")
 
-// Domain returns the domain of a large group, or "".
+// Domain returns the domain of the large group that the named company belongs to, or "".
 func Domain(name string) string {
 	g := groupOf(clean(name))
 	if g == nil {
@@ -53,8 +54,8 @@ func Domain(name string) string {
 	return g.domain
 }
 
-// Better reports whether a is a better name to show than b, which has the same key. Registries often have names in
-// capitals only.
+// Better reports whether a is a better name to show than b, which has the same key. It prefers mixed case, because registries
+// often spell names in all capitals.
 func Better(a, b string) bool {
 	if isMixedCase(a) != isMixedCase(b) {
 		return isMixedCase(a)
@@ -64,10 +65,10 @@ func Better(a, b string) bool {
 
 func isMixedCase(s string) bool { return s != strings.ToUpper(s) && s != strings.ToLower(s) }
 
-// rulesVersion must be increased with each change of this package's code that gives a name another key.
+// rulesVersion must be increased whenever a change to this package's code changes the [Key] of any name.
 const rulesVersion = 1
 
-// Digest returns a text that changes when names get other keys.
+// Digest returns a fingerprint of the rules and the table of groups. It changes whenever the [Key] of a name may have changed.
 var Digest = sync.OnceValue(func() string {
 	return fmt.Sprintf("%d-%.8x", rulesVersion, sha256.Sum256([]byte(groupsFile)))
 })
@@ -94,7 +95,7 @@ func words(name string) []string {
 // fold returns the words of a name without spaces between them.
 func fold(name string) string { return strings.Join(words(name), "") }
 
-// appendFolded appends what fold makes of one character.
+// appendFolded appends the result of [fold] for one character to buf.
 func appendFolded(buf []byte, r rune) []byte {
 	switch {
 	case r == '&':

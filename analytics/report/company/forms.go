@@ -22,7 +22,8 @@ const (
 		federalstatebudgetaryinstitution federalstatebudgetaryscientificinstitution
 		federalstatebudgetaryinstitutionofscience`
 
-	// formsAfter only come after a name, or before one in quotes: "SAS Institute" and "AB Sciex" have no form.
+	// formsAfter count as legal forms only after a name, or before a quoted name. So "SAS Institute" and "AB Sciex" keep their
+	// first words.
 	formsAfter = `inc incorporated corp corporation co andco andcompany undco andcie etcie ecia ycia cialtda
 		llp lllp lp pllc plc pc ulc incorporation nationalassociation limited ltee pty pvt pte pvtltd pvtlimited pltd plimited opc privatelimited privateltd ptyltd pteltd
 		proprietarylimited coltd colimited companylimited companyltd limitedcompany publiccompanylimited publiclimitedcompany
@@ -48,7 +49,8 @@ var (
 	// exactForms are forms only in this spelling: CA is also California, and NA North America.
 	exactForms = []string{" - ME", " C.A.", " C.A", " N.A.", " K/S", "-Inc"}
 
-	// connectives neither begin nor end a name. A form next to one is a part of the name: "Resort & Spa".
+	// connectives are words that can't begin or end a name. What looks like a legal form next to a connective is part of the
+	// name, as "Spa" is in "Resort & Spa".
 	connectives = setOf("of and & + the for in at de del da do dos das di du des der und et y por")
 
 	// institutions are words after which a legal form is part of the name: "Australian Broadcasting Corporation".
@@ -107,13 +109,13 @@ func withoutLastForm(name string) string {
 	}
 
 	var buf [2 * longestForm]byte
-	form := buf[:0] // of the name from i on
+	form := buf[:0] // the folded text of name[i:]
 	for _, r := range name {
 		form = appendFolded(form, r)
 	}
 
 	var skipped [8]byte
-	length := 0 // of the previous character in form
+	length := 0 // bytes that the previous character takes up in form
 	for i, r := range name {
 		form = form[length:]
 		length = len(appendFolded(skipped[:0], r))
@@ -163,7 +165,8 @@ func isPartOfName(rest, form string) bool {
 	return states[form] && slices.ContainsFunc(all, func(word string) bool { return placeWords[word] })
 }
 
-// withoutRomanianPrefix removes the first half of "S.C. Example S.R.L.". Without the second, SC can be a name.
+// withoutRomanianPrefix removes the "S.C." from a name such as "S.C. Example S.R.L.". It does so only if the legal form at the
+// end is Romanian, because SC may otherwise be part of the name.
 func withoutRomanianPrefix(name, form string) string {
 	first, rest, _ := strings.Cut(name, " ")
 	isRomanianForm := form == "srl" || form == "sa"

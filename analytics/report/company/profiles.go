@@ -13,7 +13,7 @@ import (
 //go:embed profiles.tsv
 var profilesFile string
 
-// Profile has the model-labelled estimates of a business. Any field may be empty.
+// Profile describes a business with estimates that a language model made. Any field may be empty.
 type Profile struct {
 	Domain   string // of its main website
 	Industry string
@@ -21,8 +21,9 @@ type Profile struct {
 	Country  string // of its headquarters, as an ISO 3166-1 alpha-2 code
 }
 
-// Describe returns the profile of a company, by any spelling of its name. knownDomain is the domain that reports have
-// for it, or "". If that isn't the table's domain, the line may be about a namesake, and the profile is empty.
+// Describe returns the profile of a company, by any spelling of its name. knownDomain is the domain already known for the
+// company, or "". If the table lists a different domain, its entry may describe another company of the same name, so Describe
+// returns an empty profile.
 func Describe(name, knownDomain string) Profile {
 	_, p := parseProfile(profileLines()[Key(name)])
 	if knownDomain != "" && BareDomain(knownDomain) != p.Domain {
@@ -31,7 +32,7 @@ func Describe(name, knownDomain string) Profile {
 	return p
 }
 
-// NamesWithDomain returns the names to which the table gives a domain. Compare them with others by [Key].
+// NamesWithDomain returns the names that the table lists with the given domain. Use [Key] to compare them with other names.
 func NamesWithDomain(domain string) (names []string) {
 	domain = BareDomain(domain)
 	if domain == "" {
@@ -47,8 +48,9 @@ func NamesWithDomain(domain string) (names []string) {
 	return names
 }
 
-// SearchProfiles returns the keys of the businesses whose domain contains a text, or whose industry has a word that
-// begins with it. It returns their domains in the same order. A search for the bank ING doesn't find Manufacturing.
+// SearchProfiles returns the keys of the businesses whose domain contains the text, or whose industry has a word that begins with
+// the text. It returns their domains in the same order. Matching only the start of a word keeps a search for the bank ING from
+// finding Manufacturing.
 func SearchProfiles(text string) (keys, domains []string) {
 	text = strings.ToLower(text)
 	for key, line := range profileLines() {
@@ -64,7 +66,8 @@ func SearchProfiles(text string) (keys, domains []string) {
 // BareDomain returns a domain as the table spells it: in lower case, without "www.".
 func BareDomain(domain string) string { return strings.TrimPrefix(strings.ToLower(domain), "www.") }
 
-// profileLines has the lines of the table by the keys of their names. Unparsed lines need no memory of their own.
+// profileLines maps the [Key] of each name to its line in the table. The lines stay unparsed, so that they share the memory of
+// the embedded file.
 var profileLines = sync.OnceValue(func() map[string]string {
 	byKey := make(map[string]string, strings.Count(profilesFile, "\n"))
 	for line := range dataLines(profilesFile) {

@@ -42,7 +42,7 @@ func ExclusionNotes(x *catalog.Exclusion, preview report.Preview) (notes []strin
 // change. It returns nil if the period has no sealed month. A zero time means no limit.
 func SealedNotes(sealed []string, from, to time.Time) []string {
 	missed := slices.DeleteFunc(slices.Clone(sealed), func(month string) bool {
-		start, _ := time.Parse(monthLayout, month) // invalid: long ago
+		start, _ := time.Parse(monthLayout, month) // an invalid month gives the zero time
 		beforePeriod := !start.AddDate(0, 1, 0).After(from)
 		afterPeriod := !to.IsZero() && !start.Before(to)
 		return beforePeriod || afterPeriod
@@ -53,7 +53,7 @@ func SealedNotes(sealed []string, from, to time.Time) []string {
 	return []string{"This doesn't change the archive's sealed files of " + Months(missed) + "."}
 }
 
-// SealedErasureNotes is [SealedNotes] for an erasure, which an operator can apply to these months afterward.
+// SealedErasureNotes is like [SealedNotes], but for an erasure, which an operator can apply to the sealed months afterward.
 func SealedErasureNotes(sealed []string) []string {
 	if len(sealed) == 0 {
 		return nil
@@ -66,7 +66,7 @@ const monthLayout = "2006-01"
 // Months formats a sorted list of months such as 2026-03, and joins consecutive months into ranges.
 func Months(months []string) string {
 	follows := func(i int) bool {
-		before, _ := time.Parse(monthLayout, months[i-1]) // invalid: no month follows
+		before, _ := time.Parse(monthLayout, months[i-1]) // an invalid month gives the zero time, which ends the range
 		return before.AddDate(0, 1, 0).Format(monthLayout) == months[i]
 	}
 
@@ -87,13 +87,13 @@ func Months(months []string) string {
 	return Enumerate(ranges, "and")
 }
 
-// Ranges that are wider than these, in bits, usually have more than one organization's machines.
+// Address ranges with a shorter prefix than these, in bits, usually cover the machines of more than one organization.
 const (
 	wideIPv4 = 16
 	wideIPv6 = 40
 )
 
-// RangeNotes is [ExclusionNotes] for a range of addresses. For an invalid one, it returns the notes that apply to all ranges.
+// RangeNotes is [ExclusionNotes] for a range of addresses. For an invalid range, it returns the notes that apply to all ranges.
 func RangeNotes(cidr string) []string {
 	notes := []string{"This applies only to new events, because addresses aren't kept. They stay excluded if the exclusion is deleted."}
 

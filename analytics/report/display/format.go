@@ -26,13 +26,13 @@ func withCommas(digits string) string {
 	return digits
 }
 
-// Compact formats a number in at most five characters: 9,999, 12.3k, 2.21M. It rounds to the nearest, and halves up.
+// Compact formats a number in at most five characters: 9,999, 12.3k, 2.21M. It rounds half away from zero.
 func Compact(n int64) string {
 	if n < 10_000 && n > -10_000 {
 		return Number(n)
 	}
 
-	// Rounding to three digits comes first, because it can lead to the next unit.
+	// Round to three digits before choosing the unit, because rounding can carry over into the next unit: 999,999 becomes 1M.
 	digits := len(strconv.FormatFloat(math.Abs(float64(n)), 'f', 0, 64))
 	step := math.Pow10(digits - 3)
 	rounded := math.Round(float64(n)/step) * step
@@ -128,10 +128,11 @@ func Bytes(n uint64) string {
 	return strconv.FormatFloat(v, 'f', digits, 64) + " " + unit
 }
 
-// Decimal formats a number that may have a fraction, with at most three decimals, or three digits if it is small: 1,234.5, 0.000123.
+// Decimal formats a number that may have a fraction, with at most three decimals, or three significant digits if it is small:
+// 1,234.5, 0.000123.
 func Decimal(x float64) string {
 	if x != 0 && math.Abs(x) < 0.1 {
-		x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 3, 64), 64) // it was just formatted
+		x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 3, 64), 64) // can't fail: FormatFloat made the text
 		return strings.Replace(strconv.FormatFloat(x, 'f', -1, 64), "-", "−", 1)
 	}
 
@@ -143,7 +144,7 @@ func Decimal(x float64) string {
 	return strings.TrimSuffix(whole+"."+strings.TrimRight(fraction, "0"), ".")
 }
 
-// Mean formats a mean of counts. Small ones have a decimal: 0.4, 7.5, 156, 12.3k.
+// Mean formats a mean of counts. Values below ten get one decimal place: 0.4, 7.5, 156, 12.3k.
 func Mean(x float64) string {
 	switch {
 	case x > 0 && x < 0.05:

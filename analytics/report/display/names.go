@@ -9,9 +9,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// vocabulary has the words that people read for codes, by the column that holds the codes: a
-// dimension of reports, a column of events or a field of the catalog. [Name] also
-// knows countries.
+// vocabulary maps a column, and then a code in that column, to the code's display name. A column is a dimension of reports, a
+// column of events or a field of the catalog. Countries aren't listed here; [Name] looks them up in the catalog.
 var vocabulary = map[string]map[string]string{
 	"type": {
 		"manifest-fetch":  "pull",
@@ -66,11 +65,10 @@ var vocabulary = map[string]map[string]string{
 	},
 }
 
-// YesOrNo has the words for true and false.
+// YesOrNo holds the display names for true and false.
 var YesOrNo = map[string]string{"true": "yes", "false": "no"}
 
-// Name returns what people read for a code of a column. Codes without another name
-// are returned unchanged.
+// Name returns the display name of a code in the given column. A code without a display name is returned unchanged.
 func Name(column, code string) string {
 	if column == "country" {
 		return cmp.Or(catalog.CountryNames()[code], code)
@@ -78,8 +76,8 @@ func Name(column, code string) string {
 	return cmp.Or(vocabulary[column][code], code)
 }
 
-// CodeOf returns the code of a column for a name that people read, in any case, or for the
-// code itself. Other texts are returned unchanged.
+// CodeOf is the inverse of [Name]: it returns the code for a display name, ignoring case. It also accepts the code itself. Any
+// other text is returned unchanged.
 func CodeOf(column, text string) string {
 	if column == "country" {
 		code := strings.ToUpper(text)
@@ -116,7 +114,7 @@ const Unknown = "Unknown"
 // PackageName returns the name of a package with its owner.
 func PackageName(p *catalog.Package) string { return p.Owner + "/" + p.Name }
 
-// HasReleases reports whether a package has a page of releases: whether its downloads pass the gateway.
+// HasReleases reports whether a package has a page of releases, which is true for the types whose downloads go through the gateway.
 func HasReleases(p *catalog.Package) bool {
 	return p.Type == catalog.File || p.Type == catalog.Python || p.Type == catalog.Docker
 }

@@ -1,8 +1,7 @@
 // Package explain says in a few sentences how downloads changed between two periods, and where.
 //
-// [Explain] is a pure function of daily counts and release dates. [Reader] gets those from the store.
-// It would rather name no cause than a wrong one. Package trend decides whether the periods are compared, and how large
-// a change is called.
+// [Explain] is a pure function of daily counts and release dates. [Reader] gets those from the store. The package would rather name
+// no cause than a wrong one. Package trend decides whether the periods can be compared, and how the size of a change is described.
 //
 // # Input
 //
@@ -23,7 +22,7 @@
 //
 // # Rules
 //
-// A change of the total under 2% is steady, and has no cause. Neither has a difference that chance explains: see
+// A change of the total under 2% is steady, and has no cause. A difference that chance explains has no cause either: see
 // [trend.Between]. Otherwise, a value is a cause if
 //
 //   - it rose or fell by the same rule,
@@ -34,16 +33,15 @@
 //   - no other value gained two thirds of what it lost, or the other way around: that is a move, as from
 //     one client to another. People and automation don't replace each other.
 //
-// Senders are compared first. Packages, networks, countries and clients follow, among the downloads of the
-// sender if one is a cause; they must then make up half of its change, too. After a move between networks,
-// countries and clients aren't compared. The first of these causes is named, unless a later one makes up
-// clearly more of the change, or as much with far fewer downloads. If other senders of that value changed too,
-// it is named without a sender.
+// Senders are compared first. Packages, networks, countries and clients follow. If a sender is a cause, they are compared within
+// that sender's downloads, and a value must also make up half of the sender's change. After a move between networks, countries
+// and clients aren't compared. The first of these causes is named, unless a later one makes up clearly more of the change, or as
+// much with far fewer downloads. If that value changed for other senders too, it is named without a sender.
 //
-// A release is named if the cause (without one, the total) made a step between the day before the release
-// and two days after it, stayed there until the end of the period, and the step makes up half of its
-// change. That needs a week of counts on each side. The return from a dip or a peak is no step. If there are
-// several packages, only releases of a package that is a cause count.
+// A release is named if the cause (or the total, if there is no cause) made a step between the day before the release and two
+// days after it, stayed there until the end of the period, and the step makes up half of its change. That needs a week of counts
+// on each side. The return from a dip or a peak doesn't count as a step. If there are several packages, only releases of a
+// package that is a cause count.
 //
 // # Output
 //

@@ -10,14 +10,15 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
-// notableDowntime is the share of a period above which downtime is mentioned. A smaller loss would be called steady.
+// notableDowntime is the share of a period above which downtime is mentioned. A smaller drop in downloads would be reported as
+// steady anyway.
 const notableDowntime = 0.02
 
 // Outages returns the times in which the gateway was down. They don't overlap. A nil Outages means that there were no outages.
 type Outages func() []report.Span
 
-// Describe returns a sentence about the downtime in a period and in the one that it is compared with, whose name is than.
-// It returns "" if neither has enough to matter.
+// Describe returns a sentence about the downtime in a period and in the earlier period that it is compared with. The parameter
+// "than" is the name of the earlier period. Describe returns "" if neither period had enough downtime to matter.
 func (o Outages) Describe(period report.Span, c trend.Comparison, than string, now time.Time) string {
 	var parts []string
 	add := func(span report.Span, name string) {

@@ -50,7 +50,7 @@ type Series struct {
 	Dimension report.Dimension
 	Key       string  // empty: unknown
 	Name      string  // for the text; default Key
-	Sender    string  // People, Automation, or empty if unknown; ignored for the dimension Sender, whose Key it is
+	Sender    string  // People, Automation, or empty if unknown; the dimension Sender uses Key instead
 	Counts    []int64 // from Input.First on; missing days are zero
 }
 
@@ -70,7 +70,7 @@ type Result struct {
 	Dimension report.Dimension
 	Key       string
 
-	Release *Release // at which the change happened; may be nil
+	Release *Release // the release at which the change happened; may be nil
 
 	Headline, Details Text // Details may be empty
 	Overall           Text // the change of the total alone, if the headline also has a cause
@@ -78,7 +78,7 @@ type Result struct {
 	Downtime string // a sentence after Details; usually empty
 
 	releasesOf string // the package whose releases may be named
-	stepped    bool   // a release could be named, because there is a step
+	stepped    bool   // the counts made a step, which a release might explain
 }
 
 // String returns the whole text.
@@ -89,12 +89,12 @@ func (r Result) String() string {
 
 // Limits of the rules in the package comment.
 const (
-	minShare       = 0.5     // of the change
-	minRateFactor  = 3       // times the rate of the other values
-	minDeviations  = 4       // standard deviations
-	minMovedShare  = 2.0 / 3 // of a value's change, in the other direction
-	clearLead      = 0.2     // of the change, between two causes
-	narrowerFactor = 1.5     // times the downloads, between two causes
+	minShare       = 0.5     // share of the change that a cause must make up
+	minRateFactor  = 3       // how many times faster than the other values a cause must change
+	minDeviations  = 4       // standard deviations by which a cause must exceed the noise
+	minMovedShare  = 2.0 / 3 // share of a value's change that another value must offset in a move
+	clearLead      = 0.2     // extra share of the change that makes one cause better than another
+	narrowerFactor = 1.5     // a cause is narrower if the other has this many times its downloads
 )
 
 // Explain returns the change from in.Before to in.Period, with its cause if there is a single one.
@@ -141,7 +141,8 @@ func Explain(in Input) Result {
 	return f.worded(in)
 }
 
-// findSender makes a sender the subject if it is a cause. It returns its key, or anySender.
+// findSender checks whether one sender caused the change. If so, it sets f.subject to that sender and returns the sender's key.
+// Otherwise, it returns anySender.
 func (f *finding) findSender(d *data) string {
 	v, found := cause(d.values(Sender, anySender), f.total, f.total.change())
 	f.tooFew = found == isTooSmall
@@ -155,8 +156,8 @@ func (f *finding) findSender(d *data) string {
 	return v.key
 }
 
-// findValue returns the value of [Dimensions] that is the best cause among the downloads of a sender, or nil. within is
-// the sum of these downloads. It sets f.tooFew and f.releasesOf.
+// findValue returns the value of [Dimensions] that is the best cause among the downloads of a sender, or nil. The parameter
+// "within" is the sum of these downloads. findValue also sets f.tooFew and f.releasesOf.
 func (f *finding) findValue(d *data, sender string, within value) (best *value) {
 	// A cause must explain both the change of the total and the sender's change, so use the larger of the two.
 	change := math.Copysign(max(math.Abs(f.total.change()), math.Abs(within.change())), f.total.change())
@@ -183,7 +184,8 @@ func (f *finding) findValue(d *data, sender string, within value) (best *value) 
 	return best
 }
 
-// setCause makes a value of a sender the subject. If its other senders changed too, the subject is the value without a sender.
+// setCause records v, which counts only the given sender's downloads, as the cause and as f.subject. If the same value changed
+// for other senders too, the subject is the value's downloads from all senders.
 func (f *finding) setCause(d *data, sender string, v value) {
 	f.Dimension, f.Key = v.dimension, v.key
 	f.subject = v
@@ -199,7 +201,7 @@ func (f *finding) setCause(d *data, sender string, v value) {
 	}
 }
 
-// releasesOfPackage returns the releases of the package with a key. It returns nil for an empty key.
+// releasesOfPackage returns the releases of the package with the given key. It returns nil for an empty key.
 func releasesOfPackage(releases []Release, key string) []Release {
 	if key == "" {
 		return nil
@@ -207,7 +209,7 @@ func releasesOfPackage(releases []Release, key string) []Release {
 	return slices.DeleteFunc(slices.Clone(releases), func(r Release) bool { return r.Package != key })
 }
 
-// verdict is what a value has to do with a change.
+// verdict says whether a value is the cause of a change.
 type verdict int
 
 const (
@@ -217,7 +219,8 @@ const (
 	isCause
 )
 
-// cause returns the value that has most of a change, and whether it is a cause. The values are parts of whole.
+// cause returns the value that contributes most to a change, and a verdict on whether it is the cause. The parameter "whole" is
+// the total that the values are part of.
 func cause(values []value, whole value, change float64) (value, verdict) {
 	if len(values) == 0 {
 		return value{}, isNoCause
@@ -267,14 +270,14 @@ func cause(values []value, whole value, change float64) (value, verdict) {
 	return v, isNoCause
 }
 
-// replaces reports whether v gained most of what other lost, or the other way around. People and automation don't
+// replaces reports whether v gained most of what the other value lost, or the other way around. People and automation don't
 // replace each other, but unknown senders can replace both.
 func (v value) replaces(other value) bool {
 	canReplace := other.dimension != Sender || v.key == ""
 	return canReplace && -v.change()/other.change() >= minMovedShare
 }
 
-// medianRate returns the rate of change of the typical download of the earlier period.
+// medianRate returns the median of the values' rates of change, weighted by their downloads in the earlier period.
 func medianRate(values []value) float64 {
 	values = slices.DeleteFunc(values, func(v value) bool { return v.before <= 0 })
 	slices.SortFunc(values, func(a, b value) int { return cmp.Compare(a.rate(), b.rate()) })
@@ -293,9 +296,10 @@ func medianRate(values []value) float64 {
 	return 0
 }
 
-// explainsBetter reports whether v is a clearly better cause of a change than other.
+// explainsBetter reports whether v is a clearly better cause of a change than the other value.
 func (v value) explainsBetter(other value, change float64) bool {
-	// Each value also has its part of the general trend, so more than all of the change isn't better.
+	// Cap each share at 100%. A value's change includes its part of the general trend, so exceeding the whole change doesn't make
+	// the value a better cause.
 	lead := min(v.change()/change, 1) - min(other.change()/change, 1)
 	if lead >= clearLead {
 		return true

@@ -39,8 +39,8 @@ type Reader struct {
 // Lead is the number of days that are read before the earlier period, to know what is usual.
 const Lead = 4 * week
 
-// Explain explains the change of a query's measure, which must be additive. than is the name of the earlier period. The
-// result is zero if there is nothing to say, as when the events of a period have expired.
+// Explain explains the change of a query's measure, which must be additive. The parameter "than" is the name of the earlier
+// period. The result is zero if there is nothing to say, as when the events of a period have expired.
 func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison, than PeriodName) (Result, error) {
 	if c.Verdict == trend.NotAsked {
 		return Result{}, nil
@@ -69,8 +69,8 @@ func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison,
 	return Total(string(q.Measure), than, now.Of(q.Measure), before.Of(q.Measure), c.Scale), nil
 }
 
-// byDays explains the change between periods of whole days. It takes one report, and another if a package made a step
-// and its releases have no dates. The result is zero if the days can't be counted: see [report.Reader.Days].
+// byDays explains the change between periods of whole days. It runs one report, and a second one if a package's downloads made a
+// step and its releases have no dates. The result is zero if the days can't be counted: see [report.Reader.Days].
 func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, than PeriodName) (Result, error) {
 	before := c.Earlier
 	in := Input{
@@ -117,7 +117,7 @@ func (r Reader) Releases(ctx context.Context, q report.Query) ([]Release, error)
 		return listed, nil
 	}
 
-	// Read days of UTC, as daily totals have them, and without filters: a version comes out for everyone.
+	// Read UTC days, so that the daily totals can be used. Drop the filters, because a release date doesn't depend on them.
 	zone := q.From.Location()
 	q.From = utcDay(q.From)
 	q.To = utcDay(q.To.Add(-1)).AddDate(0, 0, 1)
@@ -159,5 +159,5 @@ func utcDay(t time.Time) time.Time { return report.StartOfDay(t.Year(), t.Month(
 // maxVersions is the number of most downloaded versions among which releases are looked for.
 const maxVersions = 40
 
-// numbered matches versions, but no tags such as latest.
+// numbered matches versions, but not tags such as latest.
 var numbered = regexp.MustCompile(`^[vV]?[0-9]+\.[0-9]`)

@@ -8,12 +8,13 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
-// WeeksFrom is the length in days from which a period is shown and compared in weeks.
+// WeeksFrom is a number of days. Periods at least this long are shown and compared in weeks.
 const WeeksFrom = 60
 
-// Around returns two equally long spans to compare, one before and one after a release. With inWeeks, each span is up to three
-// whole weeks, and the week of the release is left out. Otherwise, or if no whole week fits into known, they are the seven days on
-// each side of the release day. ok is false if even these don't fit into known. Days are in known's time zone.
+// Around returns two equally long spans to compare, one before and one after a release. Both must fit into the parameter "known",
+// the period for which counts exist. If inWeeks is true, each span is up to three whole weeks, and the week of the release is
+// left out. Otherwise, or if no whole week fits, the spans are the seven days on each side of the release day. ok is false if
+// even these don't fit. Days are in the time zone of known.From.
 func Around(release time.Time, known report.Span, inWeeks bool) (before, after report.Span, ok bool) {
 	release = release.In(known.From.Location())
 	areKnown := func(before, after report.Span) bool {
@@ -33,7 +34,7 @@ func Around(release time.Time, known report.Span, inWeeks bool) (before, after r
 	return before, after, areKnown(before, after)
 }
 
-// sides returns length days on each side of the day or week that contains t.
+// sides returns two spans of the given length in days, one on each side of the day or week that contains t.
 func sides(t time.Time, gap report.Bucket, length int) (before, after report.Span) {
 	start := gap.Start(t)
 	end := gap.Next(start)
@@ -43,10 +44,11 @@ func sides(t time.Time, gap report.Bucket, length int) (before, after report.Spa
 // step is a lasting change at a release.
 type step struct {
 	release       Release
-	before, after float64 // sums of the days of Around
+	before, after float64 // downloads in the two spans that Around returns
 }
 
-// stepAt returns the release at which a value changed, or nil, and whether it made a step at all.
+// stepAt returns the step that a value made at one of the releases, or nil. It also reports whether the value made any step, even
+// one that no release explains.
 func (d *data) stepAt(v value, releases []Release) (found *step, stepped bool) {
 	day, ok := d.stepOf(v)
 	if !ok {
@@ -62,7 +64,7 @@ func (d *data) stepAt(v value, releases []Release) (found *step, stepped bool) {
 			continue
 		}
 		if delay < 0 {
-			delay = 3 // a release before the step is the likelier one
+			delay = 3 // rank it last: a release before the step is the likelier cause
 		}
 
 		before, after, ok := Around(r.Time, known, d.inWeeks())
@@ -116,14 +118,14 @@ func (d *data) stepOf(v value) (day int, ok bool) {
 		return 0, false
 	}
 
-	// The return from a holiday or a peak follows a jump in the other direction.
+	// If there was a jump in the other direction in the three weeks before, this is only the return from a holiday or a peak.
 	for i := day - 3*week; i < day; i++ {
 		if jump(i) < -height/2 {
 			return 0, false
 		}
 	}
 
-	// A peak of a few days is over before the first week is.
+	// Rule out a peak of a few days: the gain must still show in the last three days of the first week.
 	gainAtEndOfWeek := sign * (v.sum(days{day + 4, day + week}) - v.sum(days{day + 4 - week, day}))
 	if gainAtEndOfWeek < height/week {
 		return 0, false

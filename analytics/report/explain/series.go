@@ -15,10 +15,10 @@ const week = 7
 // days is a range of indexes of a series, [from, to).
 type days struct{ from, to int }
 
-// since returns the number of days of the range from a day on.
+// since returns how many days of the range fall on or after the given day.
 func (r days) since(day int) int { return max(r.to-max(r.from, day), 0) }
 
-// length returns the number of days of the range that the series have.
+// length returns the number of days in the range, not counting days before the series begin.
 func (r days) length() int { return r.since(0) }
 
 // data is an input with its periods as indexes.
@@ -47,7 +47,7 @@ type value struct {
 	key, name   string
 	counts      []float64
 	before, now float64 // sums of the two periods, as if they were equally long
-	length      int     // days of both periods
+	length      int     // total number of days in the two periods
 }
 
 // anySender selects the series of all senders.
@@ -126,16 +126,16 @@ func (v value) change() float64 { return v.now - v.before }
 // trend returns the change as package trend judges it.
 func (v value) trend() trend.Change { return trend.Between(v.now, v.before) }
 
-// counted returns the earlier period's sum without the scale.
+// counted returns the earlier period's sum as it was counted, before it was multiplied by [Input.Scale].
 func (v value) counted(scale float64) int64 { return int64(math.Round(v.before / scale)) }
 
-// rate returns the change as a share of the earlier count, which is at least 1.
+// rate returns the change as a share of the earlier count. An earlier count below 1 is treated as 1.
 func (v value) rate() float64 { return v.change() / max(v.before, 1) }
 
-// noise returns the standard deviation of the change by chance.
+// noise returns the standard deviation of the change that chance alone would produce.
 func (v value) noise() float64 { return v.noiseOf(v.length, v.before+v.now) }
 
-// fewPerDay is the number of downloads a day below which most days are equal, so that they don't show the noise.
+// fewPerDay is a number of downloads per day. Below it, most days have the same count, so the daily counts understate the noise.
 const fewPerDay = 5
 
 // noiseOf returns the standard deviation of a sum of some days. With few downloads, the daily counts show too little noise, so the
@@ -146,8 +146,8 @@ func (v value) noiseOf(length int, sum float64) float64 {
 	return max(observed, ifIndependent)
 }
 
-// dailyNoise estimates the standard deviation of a day. Differences to the week before remove weekends,
-// their differences from day to day remove trends, and the median ignores steps and single peaks.
+// dailyNoise estimates the standard deviation of one day's count. Subtracting the same weekday of the previous week removes the
+// weekly pattern. Subtracting consecutive results from each other removes trends. Taking the median ignores steps and single peaks.
 func (v value) dailyNoise() float64 {
 	var jumps []float64
 	c := v.counts
@@ -158,7 +158,8 @@ func (v value) dailyNoise() float64 {
 		return 0
 	}
 
-	// The median of a normal distribution's absolute values is 0.6745 deviations, and four days double the deviation.
+	// In a normal distribution, the median absolute value is 0.6745 standard deviations. Each jump combines the counts of four
+	// days, so its standard deviation is twice a single day's.
 	slices.Sort(jumps)
 	return jumps[len(jumps)/2] / 0.6745 / 2
 }

@@ -36,17 +36,17 @@ func plain(words string) Text { return Text{{Words: words}} }
 
 // PeriodName is how a text refers to the earlier period.
 type PeriodName struct {
-	Preposition string // places a figure in the period, such as "at" or "on"; default "in"
+	Preposition string // the word before Name, such as "at" or "on"; default "in"
 	Name        string // such as "the same time a week earlier"
 }
 
-// during returns the words that place a figure in the period: " in the previous 28 days".
+// during returns the period's name with its preposition: " in the previous 28 days".
 func (p PeriodName) during() string {
 	return " " + cmp.Or(p.Preposition, "in") + " " + cmp.Or(p.Name, "the previous period")
 }
 
-// Total returns only the headline about a total, for counts that can't be divided by days and values.
-// noun, than and scale are as in [Input].
+// Total returns only the headline about a total, for counts that can't be broken down by day and value. For the parameters, see
+// [Input.Noun], [Input.Than] and [Input.Scale].
 func Total(noun string, than PeriodName, now, before int64, scale float64) Result {
 	noun = cmp.Or(noun, "downloads")
 	change := trend.Between(float64(now), float64(before)*scale)
@@ -59,7 +59,8 @@ func Total(noun string, than PeriodName, now, before int64, scale float64) Resul
 	return headline(subject(noun, scale), change, float64(now))
 }
 
-// Rate returns only the headline about a mean, such as "sources per day". than is as in [Input].
+// Rate returns only the headline about a mean, such as "sources per day". The parameter "than" names the earlier period; see
+// [Input.Than].
 func Rate(noun string, than PeriodName, mean trend.Average) Result {
 	change := mean.Change()
 	switch change.Kind {
@@ -72,12 +73,13 @@ func Rate(noun string, than PeriodName, mean trend.Average) Result {
 	}
 }
 
-// headline returns a result that only states a change. now is the later figure.
+// headline returns a result that only states a change. The parameter "now" is the later figure.
 func headline(noun string, change trend.Change, now float64) Result {
 	return Result{Steady: change.Kind == trend.Steady, Headline: plain(display.Capital(noun) + inWords(change, now) + ".")}
 }
 
-// bothCounts names two counts without judging them: "26 downloads by people, compared with 20". whose may be empty.
+// bothCounts names two counts without judging them: "26 downloads by people, compared with 20". The parameter "whose" is a phrase
+// such as " by people", and may be empty.
 func bothCounts(noun, whose string, now, before int64) string {
 	later := "No " + noun
 	if now > 0 {
@@ -99,9 +101,9 @@ func subject(noun string, scale float64) string {
 	return noun
 }
 
-// Incomplete returns the text that replaces a comparison with a period in which counting began. See [trend.Incomplete]. than is
-// the name of that period, and before its count. If that count is zero, the result is empty, because it is obvious that nothing
-// can be compared.
+// Incomplete returns the text that replaces a comparison with a period in which counting began. See [trend.Incomplete]. The
+// arguments are the name of that period and its count. If that count is zero, the result is empty, because it is obvious that
+// nothing can be compared.
 func Incomplete(than string, before int64) Result {
 	if before <= 0 {
 		return Result{}
@@ -109,10 +111,10 @@ func Incomplete(than string, before int64) Result {
 	return Result{Headline: plain("No comparison yet."), Details: plain("Counting began during " + than + ", so its numbers may be incomplete.")}
 }
 
-// moved returns the predicate for the change between two counts. See [inWords].
+// moved returns the verb phrase for the change between two counts. See [inWords].
 func moved(now, before float64) string { return inWords(trend.Between(now, before), now) }
 
-// inWords returns the predicate for a change other than [trend.Chance]: " fell by 7%". now is the later figure.
+// inWords returns the verb phrase for a change other than [trend.Chance]: " fell by 7%". The parameter "now" is the later figure.
 func inWords(change trend.Change, now float64) string {
 	switch change.Kind {
 	case trend.Stopped:
@@ -149,7 +151,7 @@ const (
 	againstTotal = -1
 )
 
-// peopleMoved reports whether the downloads by people changed in a direction.
+// peopleMoved reports whether the downloads by people changed in the given direction, withTotal or againstTotal.
 func (f finding) peopleMoved(direction float64) bool {
 	return f.people.trend().Moved() && direction*f.people.change()*f.total.change() > 0
 }
@@ -233,7 +235,7 @@ func (f finding) aboutPeople(noun, than string, in Input) string {
 
 // shareWords returns the words between the change of the total and its cause.
 func (f finding) shareWords() string {
-	// If people changed too, "all of it automation" would deny that.
+	// If people changed too, "all of it automation" would be misleading.
 	switch {
 	case f.Sender == Automation && f.peopleMoved(againstTotal):
 		return " because of"

@@ -1,12 +1,11 @@
-// Package filter reads the filters of pages, reports, segments, exclusions and notifications. They have one
-// language: "client=pip&client=uv" selects either, "client!=pip" all others, and an empty value means unknown.
+// Package filter reads the filters of pages, reports, segments, exclusions and notifications. All of them use the same syntax:
+// "client=pip&client=uv" selects either, "client!=pip" all others, and an empty value means unknown.
 //
-// A [Reader] reads new input. It translates values into those that events have, and returns an error for a value
-// that no event can have: as an exclusion, "sender!=human" would take out everything. Callers only decide whether
-// to refuse or to warn.
+// A [Reader] reads new input. It translates values into the spelling that events use, and returns an error for a value that no
+// event can have: as an exclusion, "sender!=human" would exclude everything. Callers only decide whether to refuse or to warn.
 //
-// [OfExclusion] and [OfSegment] read what the catalog has stored. They never learn new spellings, because
-// that would change figures and shared links with an upgrade.
+// [OfExclusion] and [OfSegment] read what the catalog has stored. They must never be extended to translate more spellings,
+// because an upgrade would then change figures and shared links.
 package filter
 
 import (
@@ -24,16 +23,16 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
-// Limits of filters in URLs and segments. The pages create no URLs beyond them, so the rest is ignored.
+// Limits of filters in URLs and segments. The pages never create URLs that exceed these limits, so anything beyond them is ignored.
 const (
 	MaxFilters = 24
 	MaxValues  = 50  // of one filter
 	MaxBytes   = 512 // of a name or a value
 )
 
-// Reader reads new filters. The zero value leaves packages as they are.
+// Reader reads new filters. The zero value doesn't translate package names into IDs.
 type Reader struct {
-	Packages *Packages // that filters may name
+	Packages *Packages // the packages that filters may name
 }
 
 // Terms reads filters that aren't percent-encoded, such as "client!=pip".
@@ -90,7 +89,8 @@ func notAFilter(d report.Dimension) error {
 	return fmt.Errorf("%.60q is not a filter; %s", d, syntax.DidYouMean(string(d), append(dimensionNames(), "variable:NAME")))
 }
 
-// collect returns the filters among the parameters, ordered by key. read returns the values for a text.
+// collect returns the filters among the parameters, ordered by key. The callback translates the text of each parameter into
+// filter values.
 func collect(parameters url.Values, read func(key, text string) []string) (filters []report.Filter) {
 	for _, key := range slices.Sorted(maps.Keys(parameters)) {
 		d, exclude := parseKey(key)
@@ -134,7 +134,7 @@ func limited(parameters url.Values) url.Values {
 	return out
 }
 
-// forPages puts filters into the order of pages, and cuts them to the limits.
+// forPages sorts filters into the order in which pages show them, and truncates them to [MaxFilters] and [MaxValues].
 func forPages(filters []report.Filter) []report.Filter {
 	slices.SortStableFunc(filters, func(a, b report.Filter) int {
 		return cmp.Or(position(a.Dimension)-position(b.Dimension), cmp.Compare(a.Dimension, b.Dimension))

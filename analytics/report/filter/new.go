@@ -19,7 +19,7 @@ var (
 	errOthers   = fmt.Errorf("%q combines many rare values, and can't be excluded; filter by the values themselves", report.Others)
 )
 
-// Exclusion returns the query that the catalog stores for a new exclusion. The catalog refuses unknown names.
+// Exclusion returns the query that the catalog stores for a new exclusion. Unknown dimensions are left for the catalog to refuse.
 func (r Reader) Exclusion(query string) (string, error) {
 	query, err := r.rewrite(query)
 	if err != nil {
@@ -37,15 +37,16 @@ func (r Reader) Exclusion(query string) (string, error) {
 // IsResolved reports whether a filter is on the resolved version, which exclusions refuse.
 func IsResolved(f report.Filter) bool { return f.Dimension == report.ByResolvedVersion }
 
-// HasOthers reports whether a filter has the row that combines rare values. No single event has that value.
+// HasOthers reports whether a filter's values include [report.Others], which stands for many rare values. No single event has
+// that value.
 func HasOthers(f report.Filter) bool { return slices.Contains(f.Values, report.Others) }
 
-// Segment returns the query that the catalog stores for a new segment. It may be copied from a page's URL, so other
-// parameters are only returned as ignored, unless strict is set. A misspelled filter is an error, because
-// a link to the segment would show more than was meant.
+// Segment returns the query that the catalog stores for a new segment. The query may have been copied from a page's URL, so
+// parameters that aren't filters are merely listed in the result "ignored". In strict mode, they are errors. A misspelled filter
+// is always an error, because a link to the segment would show more than was meant.
 func (r Reader) Segment(query string, strict bool) (stored string, ignored []string, err error) {
 	stored, err = r.rewrite(query)
-	if err != nil || stored == "" { // the catalog reports that it is missing
+	if err != nil || stored == "" { // the catalog reports an empty query
 		return "", nil, err
 	}
 
@@ -57,7 +58,7 @@ func (r Reader) Segment(query string, strict bool) (stored string, ignored []str
 		}
 
 		isMistake := strict || syntax.Nearest(string(d), dimensionNames()) != ""
-		if isMistake && d != "compare" { // a parameter of pages, which resembles "company"
+		if isMistake && d != "compare" { // "compare" is a page parameter, not a misspelling of "company"
 			return "", nil, notAFilter(d)
 		}
 		ignored = append(ignored, key)
@@ -80,7 +81,8 @@ func countValues(filters []report.Filter) (n int) {
 	return n
 }
 
-// rewrite translates the values in a query. It keeps the order and all other text, because that identifies an exclusion.
+// rewrite translates the values in a query. It keeps the order and all other text, because the exact text of the query is part of
+// an exclusion's identity.
 func (r Reader) rewrite(query string) (string, error) {
 	parameters, err := url.ParseQuery(query)
 	if err != nil {

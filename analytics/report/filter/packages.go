@@ -20,7 +20,7 @@ type Packages struct {
 	ids *catalog.IDs // read when first needed
 }
 
-// ID returns the ID of the visible package with an ID, a unique name, or TYPE/NAME.
+// ID returns the ID of the visible package that the text refers to. The text may be an ID, a unique name, or TYPE/NAME.
 func (ps *Packages) ID(text string) (string, error) {
 	if ps.has(ps.View.Package(text)) {
 		return text, nil
@@ -41,7 +41,8 @@ func (ps *Packages) ID(text string) (string, error) {
 	return "", fmt.Errorf("%q is the name of several packages; use the ID of one, or TYPE/NAME if their types differ", text)
 }
 
-// filterID is [Packages.ID] for filters. They may have the ID of a deleted package, because its events stay.
+// filterID is like [Packages.ID], but also accepts the ID of a deleted package. Filters may refer to such a package, because its
+// events remain.
 func (ps *Packages) filterID(text string) (string, error) {
 	if ps == nil || uuid.Validate(text) == nil {
 		return text, nil
@@ -73,7 +74,7 @@ func (ps *Packages) has(p *catalog.Package) bool {
 	return isOfOwner && ps.Visible(p)
 }
 
-// named returns the visible packages with a name and one of the types.
+// named returns the visible packages that have the given name and one of the given types.
 func (ps *Packages) named(name string, types ...catalog.PackageType) (found []*catalog.Package) {
 	if ps.Owner == "" {
 		for p := range ps.View.Packages() {

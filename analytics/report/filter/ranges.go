@@ -11,17 +11,17 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
-// A range is "1.*", or bounds such as ">=1.2 <1.6". Only the numbers that a bound names are compared, because people
-// ask about whole lines: "<=1.5" has 1.5.3, and "<1.6" doesn't have 1.6.0-rc.1.
+// A range is "1.*", or bounds such as ">=1.2 <1.6". Only the numbers that a bound names are compared, because people ask about
+// whole release lines: "<=1.5" includes 1.5.3, and "<1.6" doesn't include 1.6.0-rc.1.
 var (
 	meantAsRange = regexp.MustCompile(`^[<>^~≤≥][>=]?\s*v?\d|^v?\d[\d.]*(\*| - )`)
 	boundText    = regexp.MustCompile(`([<>]=?)\s*v?(\d+(?:\.\d+)*)[\s,]*`)
 	lineText     = regexp.MustCompile(`^v?(\d+(?:\.\d+)*)(?:\.\*)+$`)
 
-	// tagOfLine matches 1.x, which is no range, because images have such tags.
+	// tagOfLine matches a version such as 1.x. That isn't treated as a range, because images have tags of this form.
 	tagOfLine = regexp.MustCompile(`^v?(\d+(?:\.\d+)*)(?:\.[xX])+$`)
 
-	// versionNumbers doesn't match a commit such as 4f2a9c1.
+	// versionNumbers captures the leading numbers of a version. It doesn't match a commit such as 4f2a9c1.
 	versionNumbers = regexp.MustCompile(`^[vV]?(\d+(?:\.\d+)+|\d+\b)`)
 )
 
@@ -31,7 +31,7 @@ type bound struct {
 	version  string
 }
 
-// parseRange returns the bounds of a filter's value, or nil if it is no range.
+// parseRange returns the bounds of a filter's value, or nil if the value isn't a range.
 func parseRange(d report.Dimension, text string) (bounds []bound) {
 	if !takesRanges(d) {
 		return nil
@@ -57,7 +57,7 @@ func isVersion(d report.Dimension) bool {
 	return takesRanges(d) || d == report.ByMinorVersion || d == report.ByMajorVersion
 }
 
-// isMeantAsRange reports whether a value is clearly no single version.
+// isMeantAsRange reports whether a value looks like an attempt at a range, even if its syntax is invalid.
 func isMeantAsRange(d report.Dimension, text string) bool {
 	return isVersion(d) && meantAsRange.MatchString(text)
 }
@@ -70,7 +70,7 @@ func (b bound) admits(version string) bool {
 	}
 
 	has, named := strings.Split(m[1], "."), strings.Split(b.version, ".")
-	standsForWholeLine := len(has) == 1 && len(named) > 1 && has[0] == named[0] // as the tag 1 does, which isn't before 1.6
+	standsForWholeLine := len(has) == 1 && len(named) > 1 && has[0] == named[0] // the tag 1 is neither before nor after 1.6
 	if standsForWholeLine {
 		return false
 	}
@@ -79,7 +79,8 @@ func (b bound) admits(version string) bool {
 	return strings.Contains(b.operator, map[int]string{-1: "<", 0: "=", 1: ">"}[order])
 }
 
-// RefuseRanges returns an error if the filters of an exclusion or a segment have a range. These compare values literally.
+// RefuseRanges returns an error if the filters of an exclusion or a segment contain a range. Exclusions and segments compare
+// values literally.
 func RefuseRanges(filters []report.Filter) error {
 	for _, f := range filters {
 		for _, text := range f.Values {
@@ -95,10 +96,10 @@ func storedRange(text string) error {
 	return fmt.Errorf("exclusions and segments can't have a range such as %.60q; list the versions, or filter by minor_version or major_version", text)
 }
 
-// Ranges has the recorded values that ranges stand for. The zero value leaves all filters as they are.
+// Ranges maps the text of each range to the recorded versions within it. The zero value leaves all filters as they are.
 type Ranges map[string][]string
 
-// UnknownTagError is a version such as 1.x, which was probably meant as a range.
+// UnknownTagError reports a version such as 1.x that was never recorded, and was probably meant as a range.
 type UnknownTagError string
 
 func (e UnknownTagError) Error() string {
@@ -110,8 +111,8 @@ type Versions interface {
 	Versions(ctx context.Context, q report.Query) ([]string, error)
 }
 
-// ReadRanges resolves the ranges in a query's filters. Without any, it reads nothing. It returns an
-// [UnknownTagError] for a version such as 1.x that was never recorded.
+// ReadRanges resolves the ranges in a query's filters. If there are no ranges, it reads nothing. It returns an [UnknownTagError]
+// for a version such as 1.x that was never recorded.
 func ReadRanges(ctx context.Context, reports Versions, q report.Query) (Ranges, error) {
 	ranges := Ranges{}
 	for _, f := range q.Filters {
@@ -150,8 +151,8 @@ func within(bounds []bound, versions []string) []string {
 	return versions
 }
 
-// Apply returns filters with the values of their ranges added. The ranges stay, so that one without versions selects
-// nothing instead of everything.
+// Apply returns filters with the values of their ranges added. The text of each range stays among the values. Otherwise, a range
+// that matches no version would leave the filter empty, and an empty filter selects everything.
 func (r Ranges) Apply(filters []report.Filter) []report.Filter {
 	if len(r) == 0 {
 		return filters

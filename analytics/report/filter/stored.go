@@ -17,7 +17,7 @@ func OfExclusion(query string) []report.Filter {
 	return readStored(parameters)
 }
 
-// OfSegment returns the filters of a stored segment, in the order of pages. An invalid query has none.
+// OfSegment returns the filters of a stored segment, in the order in which pages show them. It returns nil for an invalid query.
 func OfSegment(query string) []report.Filter {
 	parameters, err := url.ParseQuery(query)
 	if err != nil {
@@ -27,7 +27,7 @@ func OfSegment(query string) []report.Filter {
 }
 
 // readStored reads stored filters, and translates only the names that pages show, such as Germany. So "type=install" alone means
-// package-install. If the query also lists the name's code, which is how a [Reader] writes it, the name is taken literally.
+// package-install. If the query also lists the name's code, as queries written by a [Reader] do, the name is taken literally.
 func readStored(parameters url.Values) []report.Filter {
 	return collect(parameters, func(key, text string) []string {
 		d, _ := parseKey(key)
@@ -57,7 +57,8 @@ func ExclusionMistakes(query string) []Mistake {
 	return list
 }
 
-// ExportWarnings returns a warning if another installation would refuse the exported exclusions of these owners, or of all.
+// ExportWarnings returns a warning if another installation would refuse the exported exclusions of these owners, or of all owners
+// if none are given.
 func ExportWarnings(view *catalog.View, owners ...string) []string {
 	for x := range view.Exclusions() {
 		isExported := len(owners) == 0 || slices.Contains(owners, x.Owner)

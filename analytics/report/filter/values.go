@@ -15,8 +15,8 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
-// Values returns the values that events have for a text, or an error if they can't have any. There are two if
-// events can have the text itself as well as its translation.
+// Values translates the text of a filter into the value that events store. It returns an error if no event can have that value.
+// It returns two values if events can contain the text itself as well as its translation.
 func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 	switch {
 	case !d.Known() || !utf8.ValidString(string(d)):
@@ -52,7 +52,7 @@ func isWord(d report.Dimension) bool {
 	return d == report.ByPlatform || d == report.ByArch || d == report.ByClient
 }
 
-// translate returns a text as events spell it. A dimension with free text needs no case here.
+// translate returns a text as events spell it. A dimension with free text needs no entry in the switch.
 func (r Reader) translate(d report.Dimension, text string) (string, error) {
 	value := display.CodeOf(string(d), text)
 	switch d {
@@ -76,8 +76,8 @@ func (r Reader) translate(d report.Dimension, text string) (string, error) {
 	return value, nil
 }
 
-// synonym returns the translation of a value that events can also have untranslated, or else "". A program may send the
-// type "install", which is also the name of package-install. Clients report solaris, but a file for it counts as sunos.
+// synonym returns the translation of a value that events can also have untranslated, or else "". A program may send the type
+// "install", which is also the name of package-install. Clients report solaris, but a file built for Solaris counts as sunos.
 func synonym(d report.Dimension, value string) string {
 	isSunOS := value == "solaris" || value == "illumos"
 	switch {
@@ -104,8 +104,8 @@ func oneOf(d report.Dimension, text string, valid []string) (string, error) {
 	return value, nil
 }
 
-// country accepts any two letters, because databases and imports have codes that aren't assigned to a country.
-// It refuses those that people mistake for a code, such as UK, as mirrors do.
+// country translates a country's name or code into the code. It accepts unassigned two-letter codes, because databases and imports
+// contain some. But it refuses abbreviations that people mistake for a code, such as UK, just as the configuration of mirrors does.
 func country(text string) (string, error) {
 	code := strings.ToUpper(display.CodeOf(string(report.ByCountry), text))
 	isMistakenCode := len(text) == 2 && !strings.EqualFold(text, code)

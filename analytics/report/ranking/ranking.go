@@ -1,5 +1,5 @@
-// Package ranking compares packages by their downloads, for the overview. It needs seven queries on daily totals,
-// however many packages there are. The caller decides who may see which.
+// Package ranking compares packages by their downloads, for the overview. It needs seven queries on daily totals, however many
+// packages there are. The caller decides which packages a user may see.
 package ranking
 
 import (
@@ -35,23 +35,23 @@ type Row struct {
 	Package       *catalog.Package
 	Count, Before int64
 	Change        trend.Change
-	Gain          int64 // how far Count is above what Before would be in an equally long period; zero: not compared
+	Gain          int64 // Count minus Before, with Before scaled to the same length; zero: not compared
 
 	// Set by [Reader.Describe].
 	People   int64
 	Unknown  int64     // part of Count whose sender is unknown
-	Counts   []int64   // of the period's whole days, weeks or months; nil: no counts, or they can't be read quickly
+	Counts   []int64   // one per whole day, week or month; nil: no counts, or they can't be read quickly
 	Version  string    // the latest; may be empty
-	Released time.Time // its release, or else its first download; zero: unknown
+	Released time.Time // when Version was released, or else first downloaded; zero: unknown
 }
 
-// Reader counts packages.
+// Reader reads the counts of packages.
 type Reader struct {
 	Reports Reports
 	Lists   *releases.Lists // may be nil
 	Query   report.Query    // its measure must be additive
 	Now     time.Time
-	Step    report.Bucket // of [Row.Counts]
+	Step    report.Bucket // bucket size of [Row.Counts]
 
 	// Compare decides how the period of a query is compared.
 	Compare func(context.Context, report.Query) (trend.Comparison, error)
@@ -68,13 +68,14 @@ func (r Reader) Measure(p *catalog.Package) report.Measure {
 	return r.Query.Measure
 }
 
-// group is packages that one query counts.
+// group is a set of packages that a single query can count.
 type group struct {
 	report.Query
 	packages []*catalog.Package
 }
 
-// groups returns a group for each measure, and more for packages that other owners share.
+// groups divides packages by the query that counts them. There is one group per measure. If the query is limited to an owner,
+// packages that other owners have shared get separate groups for each of those owners.
 func (r Reader) groups(packages iter.Seq[*catalog.Package]) (list []group) {
 	for p := range packages {
 		q := r.Query
@@ -93,8 +94,8 @@ func (r Reader) groups(packages iter.Seq[*catalog.Package]) (list []group) {
 	return list
 }
 
-// Count returns a row for each package with a count in the period or in the earlier one, by ID, and whether the
-// earlier one could be counted.
+// Count returns rows, keyed by package ID, for the packages that have a count in the current or the earlier period. It also
+// reports whether the earlier period could be counted.
 func (r Reader) Count(ctx context.Context, packages iter.Seq[*catalog.Package]) (rows map[string]*Row, compared bool, err error) {
 	rows = map[string]*Row{}
 	for _, g := range r.groups(packages) {
@@ -160,7 +161,7 @@ func (r Reader) Describe(ctx context.Context, page []*Row) error {
 	return nil
 }
 
-// describeGroup completes the rows of a group's packages. rows has them by ID.
+// describeGroup completes the rows of a group's packages. The map is keyed by package ID.
 func (r Reader) describeGroup(ctx context.Context, g group, rows map[string]*Row) error {
 	only := report.Filter{Dimension: report.ByPackage}
 	for _, p := range g.packages {
@@ -218,8 +219,8 @@ func (r Reader) describeGroup(ctx context.Context, g group, rows map[string]*Row
 	return nil
 }
 
-// wholeBuckets returns the period without the buckets that are cut or not over, which would look like a fall. Buckets are in UTC,
-// like daily totals.
+// wholeBuckets returns the period without the buckets that it covers only in part or that haven't ended, because those would look
+// like a drop in downloads. Buckets are in UTC, like daily totals.
 func (r Reader) wholeBuckets() report.Span {
 	days := report.UTCDays(r.Query.Period(), r.Now)
 	return report.Span{
@@ -257,14 +258,14 @@ func (r Reader) latest(p *catalog.Package, downloads []report.Pair) (version str
 		}
 	}
 
-	if day.Sub(began) < 7*24*time.Hour { // it may be older than the downloads that were read
+	if day.Sub(began) < 7*24*time.Hour { // the version may predate the downloads that were read
 		day = time.Time{}
 	}
 	return version, day
 }
 
-// Sort sorts rows by "name", by "change" or else by count, and in the opposite order after "-". Changes are sorted by
-// their difference, or tiny packages would lead.
+// Sort sorts rows by "name", by "change" or else by count. A leading "-" reverses the order. Changes are sorted by the difference
+// in counts, because tiny packages would lead if they were sorted by percentage.
 func Sort(rows []*Row, by string) {
 	by, reversed := strings.CutPrefix(by, "-")
 	slices.SortStableFunc(rows, func(a, b *Row) int {
@@ -306,8 +307,8 @@ func matchesWord(p *catalog.Package, word string) bool {
 	return strings.Contains(word, "/") && strings.Contains(strings.ToLower(display.PackageName(p)), word)
 }
 
-// Busiest returns the owner with the most downloads in the last four weeks. Without any, or without
-// statistics, it is the first one with packages, or else the first.
+// Busiest returns the owner with the most downloads in the last four weeks. If there are no downloads or no statistics, it
+// returns the first owner that has packages, or else owners[0].
 func Busiest(ctx context.Context, reports Reports, cat *catalog.View, owners []string, now time.Time) string {
 	best := owners[0]
 	most := int64(-1)

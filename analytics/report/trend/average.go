@@ -12,17 +12,19 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
-// Average is the number of sources or installations on an average day (UTC). The end of a month can't distort it.
+// Average is the number of sources or installations on an average day (UTC). Unlike a count of unique sources, it isn't distorted
+// by the monthly change of pseudonyms.
 type Average struct {
 	PerDay   float64  `json:"per_day"`
 	Previous *float64 `json:"previous,omitempty" doc:"The same in the previous period. Absent: not compared"`
 
 	Days report.Span `json:"days" doc:"The days (UTC) of the mean: the period's dates, without today and without those before counting began. If none are left, it is today"`
 
-	previousDays int // the days of Previous, if counting began during that period; otherwise zero
+	previousDays int // days that Previous averages, if counting began during that period; otherwise zero
 }
 
-// Change returns the change since the previous period. Means are judged by their sums over the days.
+// Change returns the change since the previous period. Both means are multiplied by the number of days first, because the test
+// for chance needs counts.
 func (a Average) Change() Change {
 	if a.Previous == nil {
 		return Change{}
@@ -30,7 +32,7 @@ func (a Average) Change() Change {
 
 	days := cmp.Or(a.previousDays, a.Days.Days(), 1)
 	sum := func(mean float64) float64 {
-		const precision = 1e6 // undoes the rounding error of the division, which matters at the limit of chance
+		const precision = 1e6 // undoes the division's rounding error, which could tip the test for chance
 		return math.Round(mean*float64(days)*precision) / precision
 	}
 
@@ -57,8 +59,8 @@ func (r Reader) InUTC(q report.Query) report.Query {
 	return q
 }
 
-// finishedDays narrows days to the finished days on or after began, which may be zero. If no such day has finished, it returns
-// only the first day.
+// finishedDays narrows a span to the days that have ended, starting no earlier than the day when counting began. That day may be
+// the zero time. If no such day has ended, the result is just the first day.
 func (r Reader) finishedDays(days report.Span, began time.Time) report.Span {
 	today := report.Day.Start(r.Now.UTC())
 
@@ -71,8 +73,8 @@ func (r Reader) finishedDays(days report.Span, began time.Time) report.Span {
 	return days
 }
 
-// earlierDays returns the earlier days to compare with days, which is a part of the query's period. ok is false if no comparison
-// was asked for, or if days hasn't ended yet.
+// earlierDays returns the earlier days to compare with the given span, which is a part of the query's period. ok is false if no
+// comparison was asked for, or if that span hasn't ended yet.
 func (r Reader) earlierDays(q report.Query, c Comparison, days report.Span) (earlier report.Span, ok bool) {
 	if c.Verdict == NotAsked || days.To.After(r.Now) {
 		return earlier, false
@@ -80,21 +82,21 @@ func (r Reader) earlierDays(q report.Query, c Comparison, days report.Span) (ear
 
 	earlier = report.UTCDays(c.Earlier, r.Now)
 	all := r.InUTC(q)
-	if days.To.Before(all.To) { // so that both have the same weekdays
+	if days.To.Before(all.To) { // shorten the earlier span too, so that the weekdays match
 		earlier.To = timex.Earliest(earlier.To, report.DaysAfter(earlier.From, report.WholeDays(all.From, days.To)))
 	}
 	return earlier, true
 }
 
-// SourceDays returns the days over which the sources of a query are averaged. Only filters on packages change them.
+// SourceDays returns the days over which the sources of a query are averaged. Only filters on packages affect these days.
 func (r Reader) SourceDays(ctx context.Context, q report.Query) (report.Span, error) {
 	q = r.InUTC(q)
 	began, err := r.sourcesBegan(ctx, q)
 	return r.finishedDays(q.Period(), began), report.UnlessExpired(err)
 }
 
-// sourcesBegan returns the first day with sources of a query's measure. It is zero unless that day is in the period, which
-// must consist of UTC days. The sources of downloads begin with the first download, even if a pixel had readers before.
+// sourcesBegan returns the first day with sources of a query's measure. It is zero unless that day is in the period, which must
+// consist of UTC days. The sources of downloads begin with the first download, even if a pixel had views before that.
 func (r Reader) sourcesBegan(ctx context.Context, q report.Query) (time.Time, error) {
 	q = q.OfPackages()
 	if q.Measure.Sources() == report.DownloadSources {
@@ -108,7 +110,8 @@ func (r Reader) sourcesBegan(ctx context.Context, q report.Query) (time.Time, er
 	return r.firstDayWith(ctx, q, report.UniqueSources)
 }
 
-// downloadsBegan is [Reader.sourcesBegan] for downloads. It reads the whole history only if the period starts without any.
+// downloadsBegan is [Reader.sourcesBegan] for downloads. It reads the whole history only if the period's first download comes
+// after its first day.
 func (r Reader) downloadsBegan(ctx context.Context, q report.Query) (time.Time, error) {
 	first, err := r.firstDayWith(ctx, q, report.Downloads)
 	if err != nil || !first.After(q.From) {
@@ -134,9 +137,9 @@ func (r Reader) firstDayWith(ctx context.Context, q report.Query, m report.Measu
 	return points[first].Time.UTC(), err
 }
 
-// KnownSources returns the query for the sources to show next to q's measure. It uses [report.Measure.Sources], but falls back to
-// all sources if the store doesn't know which sources downloaded. This happens for days that expired in version 0.5.0 or earlier,
-// and on nodes of such a version. The only sign of it is that they refuse the measure, so KnownSources probes with a cheap series.
+// KnownSources returns the query for the sources to show next to q's measure. It uses [report.Measure.Sources], but falls back to all
+// sources if the store doesn't know which sources downloaded. This happens for days that expired in version 0.5.0 or earlier, and on
+// nodes of such a version. The only way to tell is that a report with the measure fails, so KnownSources probes with a cheap series.
 func (r Reader) KnownSources(ctx context.Context, q report.Query) (report.Query, error) {
 	q.Measure = q.Measure.Sources()
 	if q.Measure == report.UniqueSources {
@@ -194,8 +197,8 @@ type MonthlySources struct {
 	Approximate bool  `json:"approximate,omitempty"`
 }
 
-// SourcesByMonth returns the sources of each calendar month that a query's period touches, from the month's first day. The
-// last one ends with the period.
+// SourcesByMonth returns the sources of each calendar month that a query's period touches, from the month's first day. The last
+// month ends with the period.
 func (r Reader) SourcesByMonth(ctx context.Context, q report.Query) (months []MonthlySources, err error) {
 	q = r.InUTC(q)
 	q.From = report.Month.Start(q.From)
@@ -226,7 +229,7 @@ func (r Reader) Installations(ctx context.Context, q report.Query, c Comparison)
 	a.Days = r.finishedDays(inUTC.Period(), daily.Began.UTC())
 	a.PerDay = Mean(daily.Points, a.Days)
 
-	// The comparison's verdict is about downloads and events. Installations may have been counted for longer, or not as long.
+	// Don't rely on c.OK() here: it is about downloads, views and events. Counting of installations may have begun earlier or later.
 	earlier, ok := r.earlierDays(q, c, a.Days)
 	if !ok || !daily.Began.IsZero() {
 		return a, daily, nil
@@ -245,7 +248,7 @@ func (r Reader) Installations(ctx context.Context, q report.Query, c Comparison)
 	return a, daily, nil
 }
 
-// Companies returns a part of the list of companies, compared as c says and with their sources.
+// Companies returns one page of the list of companies. It compares the periods according to c, and counts each company's sources.
 func (r Reader) Companies(ctx context.Context, q report.Query, c Comparison, list report.CompanyList) (found report.Companies, err error) {
 	list.Days, err = r.SourceDays(ctx, q)
 	if err != nil {
@@ -254,7 +257,8 @@ func (r Reader) Companies(ctx context.Context, q report.Query, c Comparison, lis
 	return r.Reports.Companies(ctx, q, c.Companies(list))
 }
 
-// Companies returns a selection of companies with the periods of the comparison.
+// Companies returns a copy of list with Earlier and Scale set from the comparison. If the periods aren't compared, the copy is
+// unchanged.
 func (c Comparison) Companies(list report.CompanyList) report.CompanyList {
 	if c.OK() {
 		list.Earlier, list.Scale = c.Earlier, c.Scale

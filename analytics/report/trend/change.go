@@ -17,7 +17,7 @@ const (
 	Steady                 // by less than 2%
 	Chance                 // by no more than chance explains, so only Before is stated
 	Rose                   // by Percent
-	Multiplied             // to Times as many, which is at least ten
+	Multiplied             // by the factor Times, which is at least ten
 	Started                // from zero
 	Fell                   // by Percent
 	Stopped                // to zero
@@ -27,7 +27,7 @@ const (
 type Change struct {
 	Kind           Kind
 	Percent, Times int64
-	Before         float64 // the earlier figure as its own period shows it
+	Before         float64 // the earlier figure, not scaled to the later period's length
 }
 
 // steadyBelow is the relative change below which a figure is called steady.

@@ -29,8 +29,8 @@ func ByPackage(ctx context.Context, reports StackReader, q report.Query) (map[st
 	return sums, err
 }
 
-// Packages is a comparison for a list of packages. As on its own page, a package isn't compared with the period in
-// which its counting began.
+// Packages is a comparison for a list of packages. A package shows no change if its counting began during the earlier period. The
+// package's own page follows the same rule.
 type Packages struct {
 	comparison Comparison
 	past       map[string]int64 // counts before [Comparison.countingDeadline]

@@ -28,7 +28,7 @@ type Rule struct {
 	// It is 0 for periods that aren't measured in months.
 	Months int
 
-	// Weeks is the distance to the earlier period, if today was added to a number of whole weeks.
+	// Weeks is how many weeks back the earlier period lies. It is set if the period consists of whole weeks plus today.
 	Weeks int
 }
 
@@ -49,8 +49,9 @@ func (r Rule) Earlier(p report.Span, now time.Time) report.Span {
 	return Previous(p)
 }
 
-// ByMonths reports whether p is compared with the same dates of earlier months. The beginning of a month, a quarter or a year
-// isn't: those dates have other weekdays, so one that begins with a weekend would look like a fall.
+// ByMonths reports whether p is compared with the same dates of earlier months. That is the case if p consists of finished
+// months, or if more than a quarter of a year of it has passed. Shorter, unfinished periods are compared by weekday instead,
+// because a month that begins with a weekend would otherwise look like a drop.
 func (r Rule) ByMonths(p report.Span, now time.Time) bool {
 	const quarter = 92 // days, after which weekdays hardly matter
 
@@ -71,7 +72,8 @@ func daysPassed(p report.Span, now time.Time) int {
 	return max(int(end.Sub(p.From).Round(24*time.Hour)/(24*time.Hour)), 0)
 }
 
-// LastDays returns the last n whole days, in the time zone of now. Today would look like a fall.
+// LastDays returns the last n whole days, in the time zone of now. It leaves out today, whose incomplete count would look like a
+// drop.
 func LastDays(now time.Time, n int) report.Span {
 	return report.Span{From: report.DaysAfter(now, -n), To: report.DaysAfter(now, 0)}
 }
@@ -104,13 +106,13 @@ func WeeksBefore(p report.Span, n int) report.Span {
 	return report.Span{From: earlier(p.From), To: earlier(p.To)}
 }
 
-// MonthsBefore returns the same dates n months earlier. p begins with a month.
+// MonthsBefore returns the same dates n months earlier. p must begin at the start of a month.
 func MonthsBefore(p report.Span, n int) report.Span {
 	month := func(t time.Time, back int) time.Time {
 		return report.StartOfDay(t.Year(), t.Month()-time.Month(back), 1, t.Location())
 	}
 
-	// If the last month isn't over, the earlier one may have fewer days.
+	// If p ends within a month, the earlier month may be too short to have the same date. Then stop at the end of that month.
 	end := report.DaysAfter(month(p.To, n), p.To.Day()-1)
 	return report.Span{From: month(p.From, n), To: timex.Earliest(end, month(p.To, n-1))}
 }
@@ -120,8 +122,8 @@ type SeriesReader interface {
 	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
 }
 
-// CountedBefore reports whether a query's owner or package has any count before its period, regardless of filters on
-// anything but packages. If not, counting may have begun in the period, and a comparison with it would show growth that never happened.
+// CountedBefore reports whether a query's owner or package has any count before its period, regardless of filters on anything but
+// packages. If not, counting may have begun in the period, and a comparison with that period would show growth that never happened.
 func CountedBefore(ctx context.Context, reports SeriesReader, q report.Query) (bool, error) {
 	return hasCountsBefore(ctx, reports, q, report.Downloads, report.Views, report.Events)
 }

@@ -1,5 +1,5 @@
-// Package trend decides whether and how a period is compared with an earlier one. Tiles, lists, sentences, slides, the API's
-// summary and messages all use it, so that they agree. A difference that chance can explain is no change: see [Between].
+// Package trend decides whether and how a period is compared with an earlier one. Tiles, lists, sentences, slides, the API's summary
+// and messages all use it, so that they agree. A difference that chance can explain doesn't count as a change: see [Between].
 //
 // The end of a month must not look like a change. Months differ in length, so their counts are compared per day. Pseudonyms
 // change with the month, so sources and installations are compared by their number on an average day (UTC).
@@ -52,7 +52,7 @@ const (
 type Comparison struct {
 	Verdict Verdict
 
-	// Earlier is the period to compare with. While the later one isn't over, it ends at the corresponding time.
+	// Earlier is the period to compare with. While the later period isn't over, Earlier ends at the corresponding time.
 	Earlier report.Span
 
 	// Scale is the length of the later period divided by the length of Earlier. It is 1 unless the periods differ by days, as
@@ -64,8 +64,8 @@ type Comparison struct {
 	isLong bool // the later period has at least longDays
 }
 
-// longDays is the length from which a period is compared even if counting began on the first day of the earlier one.
-// The missing part of that day is less than steadyBelow of the period.
+// longDays is the number of days from which a period counts as long. A long period is compared even if counting began partway
+// through the first day of the earlier period, because the missing hours make up less than steadyBelow of the period.
 const longDays = 60
 
 // countingDeadline returns the time before which counting must have begun for an earlier period to be complete.
@@ -89,7 +89,7 @@ func (r Reader) Compare(ctx context.Context, q report.Query, rule Rule) (Compari
 		c.Earlier.To = timex.Earliest(c.Earlier.To, report.SoFar(c.Earlier.From, q.From, r.Now))
 	}
 
-	// Clock changes and the rounding of SoFar make less of a difference.
+	// Ignore differences of up to 14 hours, which can come from clock changes and from the rounding in SoFar.
 	earlierLength := c.Earlier.To.Sub(c.Earlier.From)
 	differsByDays := (length - earlierLength).Abs() > 14*time.Hour
 	if differsByDays {
@@ -125,7 +125,7 @@ func (c Comparison) PerDay() bool { return c.OK() && c.Scale != 1 }
 // Before returns a query for the earlier period.
 func (c Comparison) Before(q report.Query) report.Query { return q.During(c.Earlier) }
 
-// Change returns the change between the counts of the two periods. It is zero if they aren't compared, or if one is unknown.
+// Change returns the change between the counts of the two periods. It is zero if they aren't compared, or if either count is unknown.
 func (c Comparison) Change(now, before int64) Change {
 	if !c.OK() || now < 0 || before < 0 {
 		return Change{}
