@@ -15,13 +15,14 @@ import (
 // A write can change stored rows in two ways: a late request of a pull changes which rows count, or a new row replaces the stored
 // row with the same unique ID.
 
-// storedRow identifies a stored row that a write changes or removes. counted is the new value of the row's column counted.
+// storedRow identifies a stored row that a write changes or removes. The field "counted" is the new value for the column of that
+// name.
 type storedRow struct {
 	order   order
 	counted bool
 }
 
-// mark writes the positions of rows to the temporary table marked, which later statements join. It notes the rows' days as
+// mark writes the positions of rows to the temporary table "marked", which later statements join. It notes the rows' days as
 // changed, and returns their earliest and latest time.
 func (w *write) mark(ctx context.Context, tx *sql.Tx, rows []storedRow) (lo, hi int64, err error) {
 	const create = `CREATE OR REPLACE TEMP TABLE marked (time TIMESTAMP, incarnation UUID, sequence UBIGINT, position INTEGER, counted BOOLEAN)`
@@ -42,7 +43,7 @@ func (w *write) mark(ctx context.Context, tx *sql.Tx, rows []storedRow) (lo, hi 
 	return lo, hi, err
 }
 
-// recountStored changes the column counted of stored rows. With the time range, DuckDB can skip
+// recountStored updates the column "counted" of stored rows. The statement includes the rows' time range, so that DuckDB can skip
 // most of the table.
 func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
 	w.changed = slices.DeleteFunc(w.changed, func(r storedRow) bool { return w.monthFiles.expired.contains(r.order.time) })
@@ -66,8 +67,8 @@ func (w *write) recountStored(ctx context.Context, tx *sql.Tx) error {
 	return err
 }
 
-// takeMarkedFromFiles hides the marked rows that are in month files, by listing them in archive_gone. If keep is set, it inserts
-// them into events_raw with their new value of counted. Later statements of the transaction see the change.
+// takeMarkedFromFiles hides the marked rows that are in month files, by listing them in archive_gone. If the parameter "keep" is
+// true, it inserts them into events_raw with their new value of "counted". Later statements of the transaction see the change.
 func (w *write) takeMarkedFromFiles(ctx context.Context, tx *sql.Tx, lo, hi int64, keep bool) error {
 	if !w.monthFiles.has(lo, hi) {
 		return nil
@@ -96,8 +97,8 @@ func (w *write) takeMarkedFromFiles(ctx context.Context, tx *sql.Tx, lo, hi int6
 	return w.noteGone(ctx, tx, files...)
 }
 
-// noteGone records that archive_gone lists rows of the given files. If that is new for any file, it recreates the views, so that
-// they hide those rows.
+// noteGone records that archive_gone lists rows of the given files. If any of the files had no such rows before, it recreates the
+// views, so that they hide those rows.
 func (w *write) noteGone(ctx context.Context, tx *sql.Tx, files ...string) error {
 	gone := maps.Clone(w.monthFiles.gone)
 	for _, name := range files {

@@ -10,13 +10,15 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// tableColumn is a column of events_raw with its place in a [Row]. Each can be written and read without the others.
+// tableColumn is a column of events_raw with the accessor for its value in a [Row]. Each column can be written and read without
+// the others.
 type tableColumn struct {
 	*event.Column
 	accessor
 }
 
-// accessor gets and sets one column's value in a [Row]. Text columns set only the field text; all other columns set write and read.
+// accessor gets and sets one column's value in a [Row]. Text columns set only the field "text"; all other columns set "write" and
+// "read".
 type accessor struct {
 	text func(*Row) *string
 

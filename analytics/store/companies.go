@@ -27,7 +27,7 @@ type companies struct {
 	shown map[string]string // by key
 }
 
-// add adds a recorded name, and returns its key. respelled is true if it is a better spelling of a known company.
+// add adds a recorded name, and returns its key. The second result is true if the name is a better spelling of a known company.
 func (c *companies) add(recorded string) (key string, respelled bool) {
 	key, name := company.Key(recorded), company.Name(recorded)
 	c.keys[recorded] = key

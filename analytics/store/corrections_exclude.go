@@ -16,13 +16,14 @@ import (
 // All statements use the rules and names from the start of the pass. If rules or names change meanwhile, the scopes of the
 // affected rows are queued for the next pass.
 
-// conditionMemory is the memory that a thread must have for each of [judge.Rules.Conditions], because DuckDB gives every
-// part of an expression a buffer. The rows of an owner with more conditions are judged in Go.
+// conditionMemory is the memory that a DuckDB thread needs for each of an owner's conditions (see [judge.Rules.Conditions]),
+// because DuckDB gives every part of an expression a buffer. If an owner's conditions need more memory than a thread has, that
+// owner's rows are judged in Go.
 const conditionMemory = 1 << 20
 
 // verdict is an owner's exclusions as SQL, for the rows of a pass.
 type verdict struct {
-	value report.Statement // the correct value of the column exclusion
+	value report.Statement // the correct value of the column "exclusion"
 
 	rows    report.Statement // selects the owner's rows in the pass
 	pulls   report.Statement // selects the subset that joins or leaves a chain of pulls, which must be recounted in Go
@@ -105,7 +106,7 @@ func (s *Store) exclude(ctx context.Context, p *pass, owner string) error {
 	return nil
 }
 
-// excludeInTable updates the column exclusion in a slice of events_raw. It runs in a transaction of the writer, so it can't
+// excludeInTable updates the column "exclusion" in a slice of events_raw. It runs in a transaction of the writer, so it can't
 // conflict with other changes to these rows.
 func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner string) error {
 	return s.correct(ctx, p, func(w *write, tx *sql.Tx, _ map[pullKey]*span) error {
@@ -122,8 +123,8 @@ func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner s
 	})
 }
 
-// noteCorrected counts corrected rows, and marks their days for new totals. days maps each day to its number of corrected rows. An
-// expired day keeps its totals, although a month file may still contain its rows.
+// noteCorrected counts corrected rows, and marks their days for new totals. The argument maps each day to its number of corrected
+// rows. An expired day keeps its totals, although a month file may still contain its rows.
 func (w *write) noteCorrected(days map[int64]int64) {
 	for day, rows := range days {
 		if !w.monthFiles.expired.contains(day * microDay) {

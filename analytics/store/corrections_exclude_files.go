@@ -71,7 +71,7 @@ func (s *Store) correctedRows(f file, v verdict) report.Statement {
 	return compose("(SELECT * REPLACE (corrected AS exclusion) FROM %s POSITIONAL JOIN (%s))", rows, column)
 }
 
-// replaceFile records corrected in place of old. Both files must contain the same rows at the same positions.
+// replaceFile records the corrected file in place of the old one. Both files must contain the same rows at the same positions.
 func (w *write) replaceFile(ctx context.Context, tx *sql.Tx, old, corrected file) error {
 	if err := w.store.folder.markDeletable(old); err != nil { // so that the next start deletes it after a crash
 		return err

@@ -17,12 +17,12 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// A pass takes some scopes from the table unjudged, judges their rows again, and then deletes the scopes. It finds the rows
+// A pass takes some scopes from the table "unjudged", judges their rows again, and then deletes the scopes. It finds the rows
 // without blocking the writer, and judges them in small transactions between other writes. Rows whose judgement is already right
 // aren't written, so after a crash, the pass simply starts again.
 //
-// If nothing but the column exclusion can change, SQL sets it where the row is (corrections_exclude.go). All other rows are read, judged
-// in Go and written again (corrections_rewrite.go).
+// If nothing but the column "exclusion" can change, SQL updates it in the table or in a copy of the month file
+// (corrections_exclude.go). All other rows are read, judged in Go and written again (corrections_rewrite.go).
 
 const (
 	// maxPassScopes limits the size of a pass's condition.
@@ -31,7 +31,7 @@ const (
 	scopeMemory = 32 << 20
 )
 
-// threadMemory returns the share of [Options.MemoryLimit] of one of DuckDB's threads.
+// threadMemory returns each DuckDB thread's share of [Options.MemoryLimit].
 func (s *Store) threadMemory() int64 { return s.opts.MemoryLimit / int64(max(1, s.opts.Threads)) }
 
 // errReloaded ends a pass if the database has failed or was replaced meanwhile. The next pass starts from the beginning.
@@ -82,7 +82,8 @@ func (s *Store) Rejudge(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 
-	// The rewrite slot keeps moves out. A move could put rows that aren't judged yet into new files, where the pass would miss them.
+	// Holding the rewrite slot prevents moves to month files during the pass. A move could put rows that aren't judged yet into
+	// new files, where the pass would miss them.
 	start := time.Now()
 	err = s.engine.admit(ctx, needsRewrite, func() error {
 		if err := s.runPass(ctx, p); err != nil {
@@ -178,7 +179,7 @@ func compose(format string, parts ...report.Statement) (whole report.Statement) 
 }
 
 // correction changes stored rows, as part of a write that has no messages. If it removes a row from a chain of pulls, it adds the
-// chain to touched.
+// chain to the map "touched".
 type correction func(w *write, tx *sql.Tx, touched map[pullKey]*span) error
 
 // correct runs one transaction of a pass.

@@ -12,7 +12,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// A row that gets another judgement in Go is removed, from the table or from its file, and appended to the table again.
+// If judging a row in Go changes it, the row is removed from the table or from its month file, and the new version is appended to
+// the table.
 
 // rewrite judges the selected rows in Go.
 func (s *Store) rewrite(ctx context.Context, p *pass, selected report.Statement) error {
@@ -40,8 +41,8 @@ func (s *Store) rewrite(ctx context.Context, p *pass, selected report.Statement)
 	return nil
 }
 
-// judgeStale judges stored rows again, and rewrites those that change. Rows that join or leave a chain of pulls become
-// the new rows of the write, so that it decides again which requests count. The chains that rows leave are added to touched.
+// judgeStale judges stored rows again, and rewrites those that change. Rows that join or leave a chain of pulls become the new rows
+// of the write, so that the write decides again which requests count. The chains that rows leave are added to the map "touched".
 func (w *write) judgeStale(ctx context.Context, tx *sql.Tx, part slice, selected report.Statement, touched map[pullKey]*span) error {
 	number := "row"
 	if part.file == "" {

@@ -20,8 +20,8 @@ import (
 //
 // That also holds for a copy of the database on a node with another catalog. corrections_pass.go empties unjudged.
 
-// judgingTables creates the tables for corrections. unjudged_days lists the days that a running pass may change, for reports.
-// erased lists the times of erasures whose values may still be in the database file (corrections_scrub.go).
+// judgingTables creates the tables for corrections. unjudged_days lists the days that a running pass may change, for reports. The
+// table "erased" lists the times of erasures whose values may still be in the database file (corrections_scrub.go).
 const judgingTables = `CREATE TABLE IF NOT EXISTS judged_by (scope VARCHAR NOT NULL);
 CREATE TABLE IF NOT EXISTS unjudged (scope VARCHAR NOT NULL);
 CREATE TABLE IF NOT EXISTS unjudged_days (day DATE NOT NULL, owner VARCHAR, package_id VARCHAR, pixel_id VARCHAR);
@@ -29,16 +29,16 @@ CREATE TABLE IF NOT EXISTS erased (time TIMESTAMP NOT NULL);
 `
 
 // judging mirrors the tables judged_by and unjudged in memory. The keys of its maps are [judge.Scope] values as JSON. engine.mu
-// guards all fields except wanted and wake.
+// guards all fields except "wanted" and "wake".
 type judging struct {
 	wanted atomic.Pointer[judge.Rules] // nil until the catalog is known
 	wake   chan struct{}               // capacity 1
 
-	rules *judge.Rules  // the rules in use; nil until adoptRules has adopted wanted
+	rules *judge.Rules  // the rules in use; nil until adoptRules has adopted the wanted rules
 	names *report.Names // the names from which the scopes in judgedBy were built
 
 	judgedBy map[string]bool
-	unjudged map[string]int // for each scope, the value of changes when it was last queued
+	unjudged map[string]int // for each scope, the value of the counter below when it was last queued
 	changes  int
 
 	leftFiles bool // a late pull has moved rows from files to the table
@@ -113,7 +113,7 @@ func (s *Store) adoptRules(ctx context.Context) error {
 	return nil
 }
 
-// missingIn returns the scopes that are in others but not in set.
+// missingIn returns the scopes that are in the second map but not in the first.
 func missingIn(set, others map[string]bool) (list []string) {
 	for scope := range others {
 		if !set[scope] {

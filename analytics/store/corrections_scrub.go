@@ -42,8 +42,8 @@ func noteErasure(ctx context.Context, tx *sql.Tx) error {
 		WHERE EXISTS (FROM rolled_days WHERE expired AND day BETWEEN oldest::DATE AND newest::DATE)`)
 }
 
-// Scrub replaces the file of the database if it may contain erased values. Writes wait meanwhile. It returns false if there
-// was nothing to do at now. [Store.Serve] calls it.
+// Scrub replaces the file of the database if it may contain erased values. Writes wait meanwhile. It returns false if there was
+// nothing to do at the given time. [Store.Serve] calls it.
 func (s *Store) Scrub(ctx context.Context, now time.Time) (scrubbed bool, err error) {
 	db := s.engine.instance()
 	if db == nil {

@@ -28,11 +28,11 @@ type FileEraser struct {
 	Rules *judge.Rules
 }
 
-// Erase returns how many rows the erasures change in the file at from. If any row changes and to isn't empty, Erase writes a copy
-// without the erased values to that path, and verifies the copy against the original.
+// Erase returns how many rows the erasures change in the file at the path "from". If any row changes and the path "to" isn't
+// empty, Erase writes a copy without the erased values to that path, and verifies the copy against the original.
 //
-// Both paths must be below [Store.ExportDir], and must not have been used before. Like a month file, from must be in folders that
-// name its owner and month.
+// Both paths must be below [Store.ExportDir], and must not have been used before. Like a month file, the original must be in
+// folders that name its owner and month.
 func (e FileEraser) Erase(ctx context.Context, from, to string) (changed int64, err error) {
 	s := e.Store
 	x := &fileErasure{FileEraser: e, from: from, patch: from + ".patch", names: s.Names(ctx), patched: map[string]bool{}}

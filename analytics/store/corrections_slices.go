@@ -12,10 +12,11 @@ import (
 // slice is a part of the stored rows that one transaction judges.
 type slice struct {
 	file     string // path of a month file, or "" for the table events_raw
-	from, to int64  // [from, to): times in microseconds or, in a file, numbers of rows
+	from, to int64  // [from, to): times in microseconds or, in a file, row numbers
 	rows     int64  // number of rows that the pass selects
 
-	// If one hour of the table has too many rows, they are divided by hash into several slices. This slice is number part of parts.
+	// If one hour of the table has too many rows, they are divided by hash into several slices. These fields hold this slice's
+	// index and the number of slices.
 	part, parts int64
 }
 
@@ -62,8 +63,8 @@ func (sl slice) inTable() string {
 		timestamp(sl.from), timestamp(sl.to), sl.parts, sl.part)
 }
 
-// numberedRows returns a subquery for all rows of a file, with each row's position in the column row. It reads the file directly,
-// because the views would join the file with all of archive_gone.
+// numberedRows returns a subquery for all rows of a file, with each row's position in the column "row". It reads the file
+// directly, because the views would join the file with all of archive_gone.
 func (m *monthFolder) numberedRows(f file) string {
 	return "(SELECT file_row_number AS row, " + fromFile(f.version) + " FROM " + parquetFile(m.fileName(f.path)) + ")"
 }

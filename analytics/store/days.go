@@ -38,7 +38,7 @@ func readDays(ctx context.Context, conn *sql.Conn) (days, error) {
 		{"SELECT (year(month) * 12 + month(month) - 1)::BIGINT FROM rolled_months", func(month int64) { d.months[month] = true }},
 		{"SELECT (day - DATE '1970-01-01')::BIGINT FROM rolled_days", func(day int64) { d.rolled[day] = true }},
 		{"SELECT (day - DATE '1970-01-01')::BIGINT FROM unrolled_days", addWaiting},
-		// Add each day in the period of a month file that isn't rolled up. If such a day has no rows, it gets empty rollups.
+		// Add each day that a month file covers, unless the day is rolled up. If such a day has no rows, it gets empty rollups.
 		{`SELECT DISTINCT d FROM (SELECT unnest(range((oldest::DATE - DATE '1970-01-01')::BIGINT, (newest::DATE - DATE '1970-01-01')::BIGINT + 1)) AS d FROM archive_files)
 			WHERE DATE '1970-01-01' + d::INTEGER NOT IN (SELECT day FROM rolled_days)`, addWaiting},
 	}
@@ -114,7 +114,7 @@ func (w *write) invalidateRollups(ctx context.Context, tx *sql.Tx) error {
 	return run(ctx, tx, statements...)
 }
 
-// countByDay returns the number of rows for each day since 1970. from is a FROM clause without the keyword.
+// countByDay returns the number of rows for each day since 1970. The parameter "from" is a FROM clause without the keyword.
 func countByDay(ctx context.Context, db database, from report.Statement) (map[int64]int64, error) {
 	days := map[int64]int64{}
 	err := each(ctx, db, "SELECT (time::DATE - DATE '1970-01-01')::BIGINT, count(*) FROM "+from.Text+" GROUP BY 1", func(rows *sql.Rows) error {

@@ -182,7 +182,7 @@ func (e *engine) reopen(ctx context.Context) error {
 	return nil
 }
 
-// install closes the database, calls replace, and opens whichever file is there then. The caller holds mu.
+// install closes the database, lets the callback replace its file, and opens whichever file is there afterwards. The caller holds mu.
 func (e *engine) install(ctx context.Context, replace func() error) error {
 	db := e.db.Swap(nil)
 	if db != nil {

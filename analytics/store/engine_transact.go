@@ -15,8 +15,8 @@ func (e *engine) isReady() bool { return e.writerIsReady() && e.instance() != ni
 // isCurrent reports whether work that began in the given epoch may still commit. The caller holds mu.
 func (e *engine) isCurrent(epoch int) bool { return e.writerIsReady() && e.epoch == epoch }
 
-// transact changes the database in a transaction of the writer, and then calls remember to make the same change in memory. After
-// an error or a panic, the database and memory may differ, so the engine stays marked as dirty. The caller holds mu.
+// transact changes the database in a transaction of the writer, and then calls the function "remember" to make the same change in
+// memory. After an error or a panic, the database and memory may differ, so the engine stays marked as dirty. The caller holds mu.
 func (e *engine) transact(ctx context.Context, change func(tx *sql.Tx) error, remember func()) (err error) {
 	e.dirty = true
 	defer func() {

@@ -19,8 +19,8 @@ import (
 const imageTagsTable = `CREATE TABLE IF NOT EXISTS image_tags (image_id VARCHAR NOT NULL, image_digest VARCHAR NOT NULL, image_tag VARCHAR NOT NULL);
 `
 
-// addTagsOfRows returns the statement that fills image_tags from the rows with a release tag and a digest. rows is a table or a
-// subquery.
+// addTagsOfRows returns the statement that fills image_tags from the rows with a release tag and a digest. The argument is a
+// table or a subquery.
 func addTagsOfRows(rows string) string {
 	return `INSERT INTO image_tags SELECT DISTINCT package_id, digest, reference FROM ` + rows + ` WHERE ` + report.RowNamesDigest + ` EXCEPT FROM image_tags;`
 }

@@ -14,7 +14,7 @@ import (
 // The record of an import follows the import's events through the same stream. So if a store contains the record, it also contains
 // the events, and every copy of the store includes both.
 
-// importsTable creates the table imports, with a column for each field of [lookup.Record].
+// importsTable creates the table "imports", with a column for each field of [lookup.Record].
 const importsTable = `CREATE TABLE IF NOT EXISTS imports (id VARCHAR NOT NULL, owner VARCHAR NOT NULL, target VARCHAR NOT NULL,
 	key_id VARCHAR, subjects VARCHAR[] NOT NULL, updated TIMESTAMP NOT NULL, finished BOOLEAN NOT NULL, resumable BOOLEAN NOT NULL, state VARCHAR NOT NULL);
 `

@@ -73,8 +73,8 @@ func (s *Store) FindRows(ctx context.Context, events []*event.Event) (found []lo
 				return err
 			}
 
-			// A row with the same unique ID, plain or hashed, is the best match. Its event skips the remaining searches, unless
-			// the ID has a line number, which may also occur in another series.
+			// A row with the same unique ID, plain or hashed, is the best match. An event with such a match is left out of the
+			// remaining searches, unless the ID has a line number, which may also occur in another series.
 			settled := map[int64]bool{}
 			for _, r := range rows {
 				e := events[r.Event]

@@ -20,8 +20,8 @@ import (
 
 const restoredFolder = monthFilesFolder + ".restored"
 
-// Install moves a restored store to the directory to, which must be on the same file system. A store that is already there must
-// have been closed properly. After a crash, that directory contains either the old rows or the restored rows.
+// Install moves a restored store from one directory to another on the same file system. A store that is already in the
+// destination must have been closed properly. After a crash, the destination contains either the old rows or the restored rows.
 func Install(from, to string) error {
 	if _, err := os.Stat(filepath.Join(from, DatabaseFile+".wal")); err == nil {
 		return fmt.Errorf("the restored database in %s has changes outside its file", from)
@@ -74,7 +74,7 @@ func useRestoredFiles(dir string) error {
 	return durable.SyncDir(dir)
 }
 
-// recoverInstall completes or undoes an interrupted [Install]. set lists the files that the database records.
+// recoverInstall completes or undoes an interrupted [Install]. The argument lists the files that the database records.
 func (m *monthFolder) recoverInstall(set *monthFileSet) error {
 	restored := filepath.Join(m.opts.Dir, restoredFolder)
 	entries, err := os.ReadDir(restored)
@@ -99,7 +99,7 @@ func (m *monthFolder) recoverInstall(set *monthFileSet) error {
 	return os.RemoveAll(restored)
 }
 
-// replaceDatabase installs the file copied as the database in dir, and deletes the month files there. The copy must keep all its
+// replaceDatabase installs the copied file as the database in dir, and deletes the month files there. The copy must keep all its
 // rows in the table events_raw.
 func replaceDatabase(copied, dir string) error {
 	if err := renameDatabase(copied, dir); err != nil { // first, because the previous database needs its month files
@@ -109,7 +109,7 @@ func replaceDatabase(copied, dir string) error {
 	return errors.Join(os.RemoveAll(files), os.Mkdir(files, 0o700))
 }
 
-// renameDatabase installs the file copied as the database in dir, and syncs the directory.
+// renameDatabase installs the copied file as the database in dir, and syncs the directory.
 func renameDatabase(copied, dir string) error {
 	path := filepath.Join(dir, DatabaseFile)
 	if err := os.RemoveAll(path + ".wal"); err != nil { // DuckDB would apply the old log to the new file

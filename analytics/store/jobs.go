@@ -6,8 +6,8 @@ import (
 	"errors"
 )
 
-// job derives something from the rows of one moment, such as totals or month files, while new rows are being written. It
-// has its own state, and takes no locks: [Store.runJob] admits it, and stops the writer for plan and commit.
+// job derives something from the rows of one moment, such as totals or month files, while new rows are being written. It has its
+// own state, and takes no locks: [Store.runJob] admits it, and stops the writer during its plan and commit methods.
 type job interface {
 	// needs returns the slots that each step of the job needs.
 	needs() needs
@@ -15,7 +15,7 @@ type job interface {
 	plan() bool
 	// work does the next step, in a transaction that sees the rows as they were during plan.
 	work(ctx context.Context, conn *sql.Conn) error
-	// commit puts the result of a step into use, unless it depends on a day that has changed since plan.
+	// commit puts the result of a step into use, unless it depends on a day that has changed since the call of plan.
 	commit(ctx context.Context, conn *sql.Conn, changed daySet) (more bool, err error)
 }
 

@@ -56,7 +56,8 @@ type ticket struct {
 	admitted chan struct{} // closed once the slots are granted
 }
 
-// run calls work once its needs are met. A wait ends with ctx, or with [ErrUnavailable] when closing is closed.
+// run calls the function once the slots that it needs are free. While waiting, run returns the context's error if ctx ends, or
+// [ErrUnavailable] if the channel "closing" is closed.
 func (r *runner) run(ctx context.Context, closing <-chan struct{}, n needs, work func() error) error {
 	t := &ticket{needs: n, admitted: make(chan struct{})}
 	mustWait := r.enter(t)

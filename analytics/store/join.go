@@ -10,8 +10,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// A package that was created again on a new server has another ID than in the old server's backup. A restore joins the
-// two histories: the rows of one ID move to the table surplus, get the other ID there, and are written as in a merge.
+// A package that was created again on a new server has a different ID than in the old server's backup. A restore joins the two
+// histories: the rows of one ID move to the table "surplus", get the other ID there, and are written as in a merge.
 //
 // The join runs after the merge, because either store may contain rows with both IDs, as after a restore of the statistics alone.
 // It needn't be crash-safe, because an interrupted restore starts again.
@@ -61,7 +61,7 @@ func Join(ctx context.Context, o Options, newIDs map[string]string) (joined map[
 // expiredTotals is a FROM clause, without the keyword, for the packages' totals of expired days.
 const expiredTotals = `rollup_package WHERE day IN (SELECT day FROM rolled_days WHERE expired)`
 
-// listJoins creates the table joins.
+// listJoins creates the table "joins", which maps old package IDs to new ones.
 func (s *Store) listJoins(ctx context.Context, newIDs map[string]string) error {
 	statements := []string{`CREATE TABLE joins (package_id VARCHAR, new_id VARCHAR)`}
 	for from, to := range newIDs {
@@ -86,7 +86,7 @@ func (s *Store) countJoined(ctx context.Context) (map[string]Joined, error) {
 	return joined, err
 }
 
-// joinRows removes the rows of the packages in joins, and writes them again with their new IDs.
+// joinRows removes the rows of the packages in the table "joins", and writes them again with their new IDs.
 func (s *Store) joinRows(ctx context.Context) error {
 	if err := run(ctx, s.engine.instance(), `CREATE TABLE surplus AS FROM events_all SEMI JOIN joins USING (package_id)`); err != nil {
 		return err
@@ -140,8 +140,8 @@ func UnknownPackages(ctx context.Context, o Options, ids *catalog.IDs) (unknown 
 }
 
 // EarlierJoins finds out which new IDs an earlier [Join] in o.Dir gave to some packages, and returns them by old ID. The store in
-// the directory other is a copy from before that join. EarlierJoins looks for rows that both stores contain at the same position,
-// but with different package IDs. Call it after [AddTo], which keeps the other store's version of such rows.
+// the directory "other" is a copy from before that join. EarlierJoins looks for rows that both stores contain at the same
+// position, but with different package IDs. Call it after [AddTo], which keeps the other store's version of such rows.
 func EarlierJoins(ctx context.Context, o Options, other string, packages []catalog.Orphan) (map[string]string, error) {
 	// Sample one row per package, day and import. One row per package wouldn't do, because all rows of an import may have been
 	// removed as twins.

@@ -35,8 +35,8 @@ var _ report.MemoryLimited = (*Store)(nil)
 // MemoryError implements [report.MemoryLimited].
 func (*Store) MemoryError(err error) error { return MemoryError(err) }
 
-// repeatAlone runs work. If it runs out of memory, it is retried with all slots of [Store.Heavy] held. When one
-// query takes all memory, DuckDB fails whichever statement asks for more next.
+// repeatAlone calls a function, and if that runs out of memory, calls it again while holding all slots of [Store.Heavy]. The first
+// failure may not be the function's fault: when another query takes all memory, DuckDB fails whichever statement asks for more next.
 func (e *engine) repeatAlone(ctx context.Context, work func() error) error {
 	err := work()
 	if !errors.Is(MemoryError(err), report.ErrMemory) {

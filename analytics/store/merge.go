@@ -48,8 +48,8 @@ func (s *Store) mergeInto(ctx context.Context, path string) error {
 	return nil
 }
 
-// addTo adds this store's data to the copy at path. Rows that the copy lacks only go into its table surplus, from which finishCopy
-// writes them.
+// addTo adds this store's data to the copy at path. Rows that the copy lacks only go into its table "surplus", from which
+// finishCopy writes them.
 func (s *Store) addTo(ctx context.Context, path string) error {
 	conn, err := s.Conn(ctx)
 	if err != nil {
@@ -96,7 +96,8 @@ func (s *Store) addTables(ctx context.Context, conn *sql.Conn, dir string) error
 		// The added rows were judged by this store's rules, so the copy must judge the scopes of these rules again.
 		`INSERT INTO merged.unjudged FROM (FROM judged_by UNION FROM unjudged) EXCEPT FROM merged.unjudged`,
 
-		// Deleted packages keep their last names. If the copy has events but no names, the table is filled from the rows and totals later.
+		// Add this store's names, so that deleted packages keep their last names. Skip that if the copy has events but an empty
+		// table "names": readNames fills that table from the rows and totals later, but only if it is still empty.
 		`INSERT INTO merged.names FROM names n WHERE (EXISTS (FROM merged.names) OR NOT (
 				EXISTS (FROM merged.events_raw) OR EXISTS (FROM merged.archive_files) OR EXISTS (FROM merged.rollup_package)))
 			AND NOT EXISTS (FROM merged.names o
@@ -127,9 +128,9 @@ func (s *Store) chooseExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	return replaceChosenDays(ctx, conn)
 }
 
-// compareExpiredDays creates the temporary table choices, with a row for each day of this store that has expired in either
-// database. The column expired is true if the day has expired here, and ours if this store's version wins. In the statements, o is
-// this store and t is the copy.
+// compareExpiredDays creates the temporary table "choices", with a row for each day of this store that has expired in either
+// database. The column "expired" is true if the day has expired here, and the column "ours" is true if this store's version wins.
+// In the statements, o is this store and t is the copy.
 func compareExpiredDays(ctx context.Context, conn *sql.Conn) error {
 	// events returns a query for one database's number of events, including excluded events, on each day in expired_days.
 	events := func(prefix, rows string) string {
@@ -185,8 +186,8 @@ func replaceChosenDays(ctx context.Context, conn *sql.Conn) error {
 	return run(ctx, conn, statements...)
 }
 
-// findSurplus puts the local rows that the copy lacks into the copy's table surplus. To save memory, it compares one period at a
-// time, and skips periods whose hashes match.
+// findSurplus puts the local rows that the copy lacks into the copy's table "surplus". To save memory, it compares one period at
+// a time, and skips periods whose hashes match.
 func (s *Store) findSurplus(ctx context.Context, conn *sql.Conn) error {
 	periods, err := s.comparePeriods(ctx, conn)
 	if err != nil {
@@ -246,7 +247,7 @@ func (s *Store) comparePeriods(ctx context.Context, conn *sql.Conn) (periods []c
 func (s *Store) finishCopy(ctx context.Context, path string) error {
 	o := Options{Dir: filepath.Dir(path), MemoryLimit: s.opts.MemoryLimit, Threads: s.opts.Threads}
 	return withStore(ctx, o, func(merged *Store) error {
-		// merged is opened without rules, so writing to it moves all scopes from judged_by to unjudged.
+		// The merged store is opened without rules, so writing to it moves all scopes from judged_by to unjudged.
 		if err := merged.writeSurplus(ctx); err != nil {
 			return err
 		}
@@ -259,7 +260,7 @@ func (s *Store) finishCopy(ctx context.Context, path string) error {
 	})
 }
 
-// writeSurplus writes the rows of the table surplus like late events, and drops it.
+// writeSurplus writes the rows of the table "surplus" like late events, and then drops the table.
 func (s *Store) writeSurplus(ctx context.Context) error {
 	err := s.applySurplus(ctx, func(w *write, rows []Row) {
 		w.result.Rows = rows
@@ -280,7 +281,7 @@ func (s *Store) writeSurplus(ctx context.Context) error {
 	return run(ctx, s.engine.instance(), "DROP TABLE surplus")
 }
 
-// applySurplus calls [Store.apply] for each batch of rows in the table surplus.
+// applySurplus calls [Store.apply] for each batch of rows in the table "surplus".
 func (s *Store) applySurplus(ctx context.Context, fill func(*write, []Row)) error {
 	db := s.engine.instance()
 	var end int64

@@ -18,8 +18,9 @@ const exportedTwins = `SELECT i.incarnation, i.sequence, i.position FROM events_
 		AND o.unique_id IS DISTINCT FROM i.unique_id
 	WHERE starts_with(i.unique_id, '` + event.RowPrefix + `') AND i.unique_id = '` + event.RowPrefix + `' || i.id::VARCHAR`
 
-// twinLines returns a query for imported lines that are in both tables surplus and theirs, but under different series. From each
-// pair, the query selects the row that was received first. It ignores rows in theirs that are also in the table allOurs.
+// twinLines returns a query for imported lines that are in both of the tables "surplus" and "theirs", but under different series
+// (see [event.LineID]). From each pair, the query selects the row that was received first. It ignores rows in "theirs" that are
+// also in the table allOurs.
 //
 // Two series count as the same file if a matching line has a precise time (see [lookup.TellsFilesApart]), and most lines in their
 // common range match. Lines still match if some variables were erased from one of them.
@@ -74,7 +75,7 @@ func (s *Store) removeImportedTwins(ctx context.Context) error {
 	return run(ctx, s.engine.instance(), "DROP TABLE twin_lines")
 }
 
-// removeTwins removes the rows in w.twins. If a row belongs to a chain of pulls, it adds the chain to touched.
+// removeTwins removes the rows in w.twins. If a row belongs to a chain of pulls, it adds the chain to the map "touched".
 func (w *write) removeTwins(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
 	var gone []storedRow
 	for _, r := range w.twins {

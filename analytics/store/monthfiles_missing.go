@@ -43,8 +43,7 @@ func (m *monthFolder) filesWhere(matches func(file) bool) (list []file) {
 	return list
 }
 
-// MissingMonths returns the calendar months of which a file is missing, in order. It looks at every file, and doesn't
-// wait for writes.
+// MissingMonths returns the calendar months that have a missing file, in order. It looks at every file, and doesn't wait for writes.
 func (s *Store) MissingMonths() []Period { return monthsOf(s.folder.missingFiles()) }
 
 // monthsOf returns the calendar months of files, in order.

@@ -48,9 +48,8 @@ type ownerMonth struct {
 	month int64
 }
 
-// MoveMonth moves an owner's month to files if it is old enough at now, or rewrites its files if
-// enough of their rows have changed. It returns false if there was nothing to do. [Store.Serve]
-// calls it.
+// MoveMonth moves an owner's month to files if it is old enough at the given time, or rewrites its files if any of their rows
+// have changed. It returns false if there was nothing to do. [Store.Serve] calls it.
 func (s *Store) MoveMonth(ctx context.Context, now time.Time) (moved bool, err error) {
 	j := &move{store: s, now: now}
 	err = s.engine.admit(ctx, needsRewrite, func() (err error) {
@@ -143,8 +142,8 @@ func (j *move) commit(ctx context.Context, _ *sql.Conn, changed daySet) (more bo
 	return false, nil
 }
 
-// monthsToMove returns the owners' months that are old enough at now and still have rows in the table, or whose files have entries
-// in archive_gone. It doesn't block the writer. In a database that has no files yet, it reads all rows.
+// monthsToMove returns the owners' months that are old enough at the given time and still have rows in the table, or whose files
+// have entries in archive_gone. It doesn't block the writer. In a database that has no files yet, it reads all rows.
 func (s *Store) monthsToMove(ctx context.Context, now time.Time) (list []ownerMonth, err error) {
 	db := s.engine.instance()
 	if db == nil {
@@ -164,7 +163,7 @@ func (s *Store) monthsToMove(ctx context.Context, now time.Time) (list []ownerMo
 	return list, err
 }
 
-// moveBefore returns a time in microseconds. At now, all older rows are due to move to month files.
+// moveBefore returns the cutoff for moves, in microseconds since 1970. Rows older than the cutoff are due to move to month files.
 func (s *Store) moveBefore(now time.Time) int64 {
 	limit, _ := monthBounds(monthOf(now.UnixMicro()) - int64(s.opts.MonthsInDatabase))
 	if s.opts.MonthsInDatabase < 0 {

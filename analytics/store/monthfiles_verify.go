@@ -94,7 +94,7 @@ func (s *Store) VerifyFiles(ctx context.Context) error {
 }
 
 // VerifyFile is [Store.VerifyFiles] for one file. A file from an older release may have no recorded checksum. VerifyFile then
-// records listed, the checksum from an archive's list, or computes the checksum if listed is empty.
+// records the given checksum, which comes from an archive's list of files, or computes one if none is given.
 func (s *Store) VerifyFile(ctx context.Context, path, listed string) error {
 	if listed != "" {
 		if err := s.recordChecksum(ctx, path, listed); err != nil {
@@ -104,9 +104,9 @@ func (s *Store) VerifyFile(ctx context.Context, path, listed string) error {
 	return s.verify(ctx, s.folder.filesWhere(func(f file) bool { return f.path == path }), true)
 }
 
-// verify checks files, and brings the views up to date. If adopt is true, it records the current checksum of each readable file
-// that has no checksum yet. A store with an archive waits for the archive's checksum instead, which reveals any damage since the
-// file was archived.
+// verify checks files, and brings the views up to date. If the parameter "adopt" is true, it records the current checksum of each
+// readable file that has no checksum yet. A store with an archive waits for the archive's checksum instead, which reveals any
+// damage since the file was archived.
 func (s *Store) verify(ctx context.Context, files []file, adopt bool) error {
 	for _, f := range files {
 		sum, err := s.folder.checkFile(ctx, f)

@@ -24,8 +24,8 @@ const (
 	presenceInterval = 15 * time.Second
 )
 
-// NextToVerify returns the next files to verify. They follow last in the order of names, wrapping around at the end, and add up to
-// a thirtieth of all bytes, but at least 64 MB. So daily calls cover every file within a month.
+// NextToVerify returns the next files to verify. It continues in name order after the file that was verified last, and wraps around
+// at the end. The files add up to a thirtieth of all bytes, but at least 64 MB. So daily calls cover every file within a month.
 func NextToVerify(sizes map[string]int64, last string) (next []string) {
 	var total int64
 	for _, size := range sizes {

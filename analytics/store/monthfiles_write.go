@@ -29,7 +29,7 @@ func (p ownerMonth) dir() string {
 	return owner + "/month=" + monthName(p.month)
 }
 
-// OwnerDir returns the name of an owner's directory. Query engines derive the column owner from this name.
+// OwnerDir returns the name of an owner's directory. Query engines derive the column "owner" from this name.
 func OwnerDir(owner string) string { return "owner=" + escape(owner) }
 
 // where returns the condition for the rows of a chunk.
@@ -101,8 +101,8 @@ func (m *monthFolder) writeChunk(ctx context.Context, conn *sql.Conn, p ownerMon
 	return m.writeFile(ctx, conn, f, report.Statement{Text: from + " ORDER BY package_id, time"})
 }
 
-// writeFile writes the rows that f describes to a new file, and makes it durable. from is a FROM clause without the keyword. It
-// returns f with the new path, size, checksum and version.
+// writeFile writes the rows that f describes to a new file, and makes it durable. The parameter "from" is a FROM clause without
+// the keyword. writeFile returns f with the new path, size, checksum and version.
 func (m *monthFolder) writeFile(ctx context.Context, conn *sql.Conn, f file, from report.Statement) (_ file, err error) {
 	f.path, err = m.newPath(f)
 	if err != nil {

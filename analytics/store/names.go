@@ -16,10 +16,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Rows are not rewritten after a rename or a transfer. Instead, the table names lists each combination of owner, package and pixel
-// in the rows, with today's names from the catalog. Reports and views translate the names that have changed.
+// Rows are not rewritten after a rename or a transfer. Instead, the table "names" lists each combination of owner, package and
+// pixel in the rows, with today's names from the catalog. Reports and views translate the names that have changed.
 
-// namesTable creates the table names.
+// namesTable creates the table "names".
 const namesTable = `CREATE TABLE IF NOT EXISTS names (owner VARCHAR, package_id VARCHAR, package VARCHAR, pixel_id VARCHAR, pixel VARCHAR,
 	owner_today VARCHAR, package_today VARCHAR, pixel_today VARCHAR);
 `
@@ -27,7 +27,7 @@ const namesTable = `CREATE TABLE IF NOT EXISTS names (owner VARCHAR, package_id 
 // subjects maps recorded owners and names to today's. Deleted packages keep their last owner and name.
 type subjects map[report.Subject]report.Subject
 
-// identities collects changes of the catalog that aren't in the table names yet.
+// identities collects changes of the catalog that aren't in the table "names" yet.
 type identities struct {
 	mu      sync.Mutex
 	view    *catalog.View   // nil if not known yet
@@ -74,7 +74,8 @@ func (c *identities) take() (view *catalog.View, changed map[string]bool, all bo
 	return c.view, changed, all
 }
 
-// done ends the update that take began. Until then, waiting stays set, so that other readers wait for the new names too.
+// done ends the update that [identities.take] began. Until then, c.waiting stays set, so that other readers wait for the new
+// names too.
 func (c *identities) done() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -181,8 +182,8 @@ func (s *Store) updateNames(ctx context.Context) error {
 	return nil
 }
 
-// currentSubject returns today's owner and names for the recorded subject was. The argument is holds the last known owner and
-// names. Calling ids is costly, so it is called only for packages and pixels that the catalog lacks.
+// currentSubject returns today's owner and names for a subject. The parameter "was" is the subject as recorded, and "is" holds its
+// last known owner and names. The function "ids" is costly, so it is called only for packages and pixels that the catalog lacks.
 func currentSubject(view *catalog.View, ids func() *catalog.IDs, was, is report.Subject) report.Subject {
 	if view == nil {
 		return is
@@ -209,8 +210,8 @@ func currentSubject(view *catalog.View, ids func() *catalog.IDs, was, is report.
 	return is
 }
 
-// lastNames returns the owner and name of a package or pixel that the catalog lacks. Unless ids knows of its deletion, they are
-// derived from knownOwner and knownName.
+// lastNames returns the owner and name of a package or pixel that the catalog lacks. If the catalog remembers its deletion, they
+// come from that record. Otherwise, they are derived from knownOwner and knownName.
 func lastNames(ids *catalog.IDs, id, knownOwner, knownName string) (owner, name string) {
 	owner, name = ids.Deleted(id)
 	if owner == "" {
@@ -305,8 +306,7 @@ func (w *write) cacheNames() {
 	}
 }
 
-// readNames reads the table names. If it is empty, as after an upgrade, it is first filled from
-// the rows.
+// readNames reads the table "names". If it is empty, as after an upgrade, it is first filled from the rows.
 func (s *Store) readNames(ctx context.Context) error {
 	var hasNames bool
 	if err := s.engine.writer.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM names)`).Scan(&hasNames); err != nil {

@@ -20,7 +20,7 @@ import (
 // ErrUnreadable is returned by [AddTo] if the store can't be opened, or its rows can't be read.
 var ErrUnreadable = errors.New("the event database can't be read")
 
-// withStore opens a store, calls f, and closes it. Unlike [Open], it fails if the database isn't available.
+// withStore opens a store, calls f, and closes the store. Unlike [Open], it fails if the database isn't available.
 func withStore(ctx context.Context, o Options, f func(*Store) error) error {
 	s, err := Open(o)
 	if err != nil {
@@ -56,12 +56,12 @@ func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.
 	})
 }
 
-// AddTo merges the store in o.Dir into the store that [Unpack] or [Rebuild] has created in the directory other. Both directories
-// must be on the same file system. If a day has expired in either store, the version with more events is kept. After an error
-// other than [ErrUnreadable], the store in other is lost.
+// AddTo merges the store in o.Dir into the store that [Unpack] or [Rebuild] has created in the directory "other". Both
+// directories must be on the same file system. If a day has expired in either store, the version with more events is kept. After
+// an error other than [ErrUnreadable], the store in the directory "other" is lost.
 func AddTo(ctx context.Context, o Options, other string) error {
-	// Use the shortest retention, and stop holding rows below. Otherwise, the merge would keep this store's rows even on days for
-	// which the other store's totals are greater.
+	// Use the shortest retention, and, further down, stop holding rows for the archive. Otherwise, the merge would keep this
+	// store's rows even on days for which the other store's totals are greater.
 	o.Retention = time.Nanosecond
 
 	isReadable := false
@@ -110,7 +110,8 @@ type Loss struct {
 	Files []string
 }
 
-// GivenUp returns which events from the missing month files in o.Dir the store in other still lacks. Call it after [AddTo].
+// GivenUp returns the events that were in the missing month files of o.Dir, and that the store in the directory "other" still
+// lacks. Call it after [AddTo].
 func GivenUp(ctx context.Context, o Options, other string) (loss Loss, err error) {
 	var expected map[ownerMonth]int64
 	var files []file

@@ -21,7 +21,7 @@ func (set *monthFileSet) hidesRowsOf(f file) bool {
 	return set.gone[f.path] || len(set.expired.within(f.oldest, f.newest+1)) > 0
 }
 
-// keepFile moves the file at name, which f describes, to the month files. Call [Store.useRecordedFiles] afterwards.
+// keepFile moves the named file, which f describes, into the directory of month files. Call [Store.useRecordedFiles] afterwards.
 func (s *Store) keepFile(ctx context.Context, name string, f file) error {
 	// Even a file with the right checksum may have been damaged before it was copied.
 	if err := run(ctx, s.engine.writer, readAllOf(name, f.version)); err != nil {

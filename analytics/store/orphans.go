@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Orphans returns the packages and pixels in the table names that the catalog doesn't know, ordered by ID and without types.
+// Orphans returns the packages and pixels in the table "names" that the catalog doesn't know, ordered by ID and without types.
 func (s *Store) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
 	s.refreshNames(ctx)
 	if err := s.engine.mu.LockContext(ctx); err != nil {

@@ -88,7 +88,7 @@ type pull struct {
 	order
 	version unique.Handle[string]
 	counted bool
-	stored  bool // the row is in the database; otherwise, the field row is set
+	stored  bool // the row is in the database; if not, the field "row" is set
 	fixed   bool // the row's day has expired, so counted can't change
 	row     *Row
 }
@@ -98,8 +98,8 @@ func newPull(r *Row) pull { return pull{order: r.order, version: asStored(r.Vers
 // chain is a sorted list of the rows with one key.
 type chain []pull
 
-// recentPulls keeps the rows of all pulls from floor-pullWindow on in memory. That is enough to decide whether a row at or after
-// floor counts.
+// recentPulls keeps in memory the rows of all pulls, starting one pullWindow before the time "floor". That is enough to decide
+// whether a row at or after the floor counts.
 type recentPulls struct {
 	chains map[pullKey]chain
 	floor  int64
@@ -113,8 +113,8 @@ func newRecentPulls(floor int64) *recentPulls {
 	return &recentPulls{chains: map[pullKey]chain{}, floor: floor}
 }
 
-// add adds new rows of one key, in any order, and sets their Counted. It returns the stored rows
-// whose counted has changed.
+// add adds new rows of one key, in any order, and sets their Counted fields. It returns the stored rows whose value of "counted"
+// has changed.
 func (m *recentPulls) add(key pullKey, rows []*Row) (changed []storedRow) {
 	before := m.chains[key]
 	merged, first, last := merge(before, rows)
@@ -132,7 +132,7 @@ func (m *recentPulls) set(key pullKey, before, after chain) {
 	m.chains[key] = after
 }
 
-// merge inserts new rows into a chain, and returns the indexes of the first and the last new row. It sorts rows.
+// merge inserts new rows into a chain, and returns the indexes of the first and the last new row. It sorts the new rows in place.
 func merge(c chain, rows []*Row) (merged chain, first, last int) {
 	slices.SortFunc(rows, func(a, b *Row) int { return a.order.compare(b.order) })
 
@@ -161,9 +161,9 @@ func merge(c chain, rows []*Row) (merged chain, first, last int) {
 	return append(merged, c...), first, last
 }
 
-// recount decides which rows count, beginning at index first. until is the time of the last row that was added or removed. When
-// nothing has changed for a whole window after that, later decisions are still correct, and recount stops. It returns the stored
-// rows that have changed, and whether it stopped before the end.
+// recount decides which rows count, beginning at c[first]. The parameter "until" is the time of the last row that was added or
+// removed. When nothing has changed for a whole window after that, later decisions are still correct, and recount stops. It
+// returns the stored rows that have changed, and whether it stopped before the end.
 func recount(c chain, first int, until int64) (changed []storedRow, stoppedEarly bool) {
 	if first == len(c) {
 		return nil, false
@@ -291,8 +291,8 @@ func touch(touched map[pullKey]*span, key pullKey, t int64) {
 	touched[key].include(t)
 }
 
-// countPulls decides which new rows count and which stored rows change. touched lists the chains from which this write has already
-// removed rows.
+// countPulls decides which new rows count and which stored rows change. The map "touched" lists the chains from which this write
+// has already removed rows.
 func (w *write) countPulls(ctx context.Context, tx *sql.Tx, touched map[pullKey]*span) error {
 	chains := map[pullKey][]*Row{}
 	for _, r := range w.rows {

@@ -12,9 +12,9 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// lookaheads lists how long after a change stored rows are read. If the decisions for a chain still
-// differ from the old ones at the end of one range, the next range is read. The first is enough for
-// most chains, and a program can make thousands of pulls per minute.
+// lookaheads lists how far past a change the stored rows of a chain are read. If the change may still affect rows beyond one
+// range, the next longer range is read. Starting small pays off: the first range is enough for most chains, and long ranges can
+// be large, because a program can make thousands of pulls per minute.
 var lookaheads = []time.Duration{2 * time.Minute, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 20_000 * 24 * time.Hour}
 
 // countFromDatabase decides which rows count in the chains of spans, reading their stored rows from the database.
@@ -55,8 +55,8 @@ func (w *write) countFromDatabase(ctx context.Context, tx *sql.Tx, spans map[pul
 	return fmt.Errorf("%d chains without an end", len(spans)) // not expected: the last lookahead spans decades
 }
 
-// mayAffectRowsAfter reports whether later rows may depend on a chain that was read up to end. After a gap
-// longer than the window, nothing changes.
+// mayAffectRowsAfter reports whether rows after the given time may depend on a chain that was read up to that time. They can't if
+// the chain's last row is more than pullWindow earlier.
 func (c chain) mayAffectRowsAfter(end int64) bool {
 	if len(c) == 0 || end == maxTime {
 		return false

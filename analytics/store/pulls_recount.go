@@ -26,7 +26,8 @@ func (s *Store) RecountPulls(ctx context.Context) (corrected int, err error) {
 		return 0, err
 	}
 
-	// The rewrite slot keeps moves out: while a move's transaction is open, DuckDB keeps all changed rows in memory.
+	// Hold the rewrite slot to prevent moves to month files: while a move's transaction is open, DuckDB keeps all changed rows in
+	// memory.
 	err = s.engine.admit(ctx, needsRewrite, func() (err error) {
 		corrected, err = s.recountDays(ctx, db)
 		return err
@@ -70,7 +71,7 @@ func (s *Store) markRecounted(ctx context.Context) error {
 }
 
 // recountDay recounts each chain in which a row is uncounted although no counted row of the same version precedes it within
-// pullWindow. day is the start of the day, in microseconds since 1970.
+// pullWindow. The argument is the start of the day, in microseconds since 1970.
 func (s *Store) recountDay(ctx context.Context, day int64) (corrected int, err error) {
 	end := day + microDay
 	query := fmt.Sprintf(`SELECT package_id, origin_id, epoch_us(min(time)), epoch_us(max(time)) FROM (

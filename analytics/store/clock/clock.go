@@ -26,7 +26,7 @@ const (
 	// operator time to correct the clock.
 	doubtPeriod = 24 * time.Hour
 	// After the clock jumps forward or back by more than maxShift, no day counts as finished until the node has run for the
-	// duration settling. Otherwise, a clock that is hours ahead would end the current day early.
+	// settling time. Otherwise, a clock that is hours ahead would end the current day early.
 	maxShift = time.Hour
 	settling = time.Hour
 
@@ -43,8 +43,8 @@ type Options struct {
 	File string
 	// Last is when the node last ran, in case the file doesn't exist yet. Zero: unknown.
 	Last time.Time
-	// Ahead returns how far this node's clock is ahead of the other nodes' median. known is false if no
-	// other node responds. It may be nil.
+	// Ahead returns how far this node's clock is ahead of the other nodes' median. The second result is false if no other node
+	// responds. Ahead may be nil.
 	Ahead func(ctx context.Context) (off time.Duration, known bool)
 
 	Logger *slog.Logger // nil: discarded
@@ -69,7 +69,7 @@ type Guard struct {
 // doubtPeriod.
 type state struct {
 	Time   time.Time     `json:"time"`   // what the clock should show
-	Waited time.Duration `json:"waited"` // running time since the clock is in doubt
+	Waited time.Duration `json:"waited"` // how long the node has run with the clock in doubt
 }
 
 // Open returns a guard with the saved state. If there is neither a saved state nor [Options.Last], it trusts the clock.
@@ -116,9 +116,9 @@ func (g *Guard) compareWithOthers(ctx context.Context) {
 	}
 }
 
-// Time returns the time to use when deciding which data is old enough to delete. That is now, or the other nodes' time if this
-// clock is more than an hour ahead. After a jump of more than two days, Time returns an [ErrDoubt] until the clock is corrected or
-// the node has run for a day.
+// Time returns the time to use when deciding which data is old enough to delete. That is the given time, or the other nodes' time
+// if this clock is more than an hour ahead. After a jump of more than two days, Time returns an [ErrDoubt] until the clock is
+// corrected or the node has run for a day.
 func (g *Guard) Time(now time.Time) (time.Time, error) { return g.after(time.Since(g.start), now) }
 
 // Settled is like [Guard.Time], for data that can't be changed once a day is over. It also returns an
@@ -149,7 +149,7 @@ func (g *Guard) Doubt() error {
 	return g.doubt
 }
 
-// after implements [Guard.Time]. running is the time since the guard was opened.
+// after implements [Guard.Time]. The parameter "running" is the time since the guard was opened.
 func (g *Guard) after(running time.Duration, now time.Time) (time.Time, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package lookup defines what an import asks a store: which imports came before, and which of its lines are stored.
-// It doesn't import DuckDB, so the client can be built with it.
+// Package lookup defines what an import asks a store: which imports came before, and which of its lines are stored. It doesn't
+// import DuckDB, so the client can use this package without linking DuckDB.
 package lookup
 
 import (
