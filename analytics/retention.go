@@ -15,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// openRetention opens the keeper of the retention. Call it before the store is opened, because it recognizes a new store by the
+// openRetention opens the [retention.Keeper]. Call it before the store is opened, because it recognizes a new store by the
 // absence of the database file.
 func (a *Analytics) openRetention(o *Options, storeDir string) *retention.Keeper {
 	_, err := os.Stat(filepath.Join(storeDir, store.DatabaseFile))
@@ -29,8 +29,8 @@ func (a *Analytics) openRetention(o *Options, storeDir string) *retention.Keeper
 	})
 }
 
-// Retention returns how long events are kept now; zero means forever. A node without a store returns the longest
-// retention of the analytics nodes or, until they have reported one, its own setting.
+// Retention returns how long events are kept now; zero means forever. A node without a store returns the longest retention of the
+// analytics nodes or, until any of them has reported its retention, its own setting.
 func (a *Analytics) Retention() time.Duration {
 	if a.retention != nil {
 		return a.retention.InForce()

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// Expired asks the analytics nodes which days they have deleted, and caches the answer. A node without a readable store learns
-// from it which new events would be dropped.
+// Expired asks the analytics nodes which days they have deleted, and caches the answer. A node without a readable store uses the
+// answer to tell which new events would be dropped.
 type Expired struct {
 	Self   string
 	Peers  Peers

@@ -45,8 +45,8 @@ func (r RemoteExports) Write(ctx context.Context, w io.Writer, q exports.Query) 
 	return result, err
 }
 
-// With returns exports that a store writes only if it contains all the given events. Each export checks that again, because
-// another node may answer after a crash. Nodes of older versions skip the check.
+// With returns a copy of r whose exports succeed only on a store that contains all the given events. Each export checks the store
+// again, because another node may answer after a crash. Nodes of older versions skip the check.
 func (r RemoteExports) With(events Recorded) RemoteExports {
 	r.events = &events
 	return r

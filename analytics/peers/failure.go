@@ -45,7 +45,7 @@ var codes = []struct {
 	{"no_import", imports.ErrNotFound},
 }
 
-// failureOf returns the form in which an error is sent.
+// failureOf converts an error to a Failure, which can be sent to another node.
 func failureOf(err error) *Failure {
 	if known, ok := errors.AsType[*Failure](err); ok {
 		return known
@@ -75,7 +75,7 @@ func codeOf(err error) string {
 	return "internal"
 }
 
-// resolve finds the error that a received failure stands for.
+// resolve makes a received failure wrap the local error that its code stands for, and returns f.
 func (f *Failure) resolve() *Failure {
 	switch f.Code {
 	case "refused":

@@ -31,7 +31,7 @@ type Gaps struct {
 // GapsFile is the name of the file in a store's directory that lists its gaps.
 const GapsFile = "gaps.json"
 
-// OpenGaps reads the files, if they exist.
+// OpenGaps loads the gaps from the file at path, and the [IncompleteFile] next to it. Neither file has to exist.
 func OpenGaps(path string) (*Gaps, error) {
 	g := &Gaps{path: path}
 
@@ -114,7 +114,7 @@ func (g *Gaps) setLacks(lacks string) (err error) {
 	return nil
 }
 
-// Set replaces all gaps after a copy.
+// Set replaces all gaps. It is used when a copy of another node's store is installed.
 func (g *Gaps) Set(list []ingest.Gap) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

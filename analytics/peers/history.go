@@ -28,12 +28,13 @@ type history struct {
 	Expired   []store.Period `json:"expired,omitempty"`
 	Retention time.Duration  `json:"retention"` // zero means forever
 
-	// Months maps each month with rows or totals to whether any of its events counts. Unlike LastRows, it also covers the time
-	// beyond the retention.
+	// Months has an entry for each month with rows or totals. The value is true if the month has at least one counted event.
+	// Unlike LastRows, Months also covers the time beyond the retention.
 	Months map[string]bool `json:"months"`
 }
 
-// historyOf describes a snapshot of the store. before is the store's coverage from before the snapshot.
+// historyOf returns the encoded history of a snapshot of the store. The parameter "before" is the coverage that the store had
+// before the snapshot was taken.
 func (c *CatchUp) historyOf(ctx context.Context, before Coverage) (json.RawMessage, error) {
 	lastRows, err := c.opts.Store.LastRows(ctx, before.KeptSince)
 	if err != nil {
@@ -68,7 +69,8 @@ func (c *CatchUp) historyOf(ctx context.Context, before Coverage) (json.RawMessa
 	})
 }
 
-// isMissingFrom reports whether a store lacks events that the backup contains, and that are still within both retentions.
+// isMissingFrom reports whether the store with the given coverage lacks events that the backup contains. It ignores events that
+// are too old for the store's retention, or for the retention that applied when the backup was made.
 func (h history) isMissingFrom(has Coverage, now time.Time) bool {
 	limits := []time.Time{h.KeptSince, has.RetainsFrom}
 	if h.Retention > 0 {
@@ -98,7 +100,7 @@ func (h history) isMissingFrom(has Coverage, now time.Time) bool {
 func (h history) hasMonthsMissingFrom(later json.RawMessage) bool {
 	var has history
 	if err := json.Unmarshal(later, &has); err != nil || has.Months == nil {
-		return false // a node of an earlier release has made the copy
+		return false // the later backup came from a node of an earlier release
 	}
 
 	for month, counts := range h.Months {
@@ -119,7 +121,8 @@ const (
 		"or give them up: stop the analytics nodes, and delete analytics/" + GapsFile + " in their data directories"
 )
 
-// lostHistory describes the events that the store of a copy has lost, or returns "". earlier may be nil.
+// lostHistory describes the events that the copied store has lost, or returns "". If an earlier backup is given, the store is
+// also compared with that backup.
 func (h copyHead) lostHistory(earlier *status.EarlierBackup) (string, error) {
 	if earlier != nil && h.Coverage != nil {
 		var had history

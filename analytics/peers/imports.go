@@ -54,8 +54,8 @@ func askImports[Out any](ctx context.Context, m *Imports, q importRequest) (resu
 	return askAll[Out](ctx, importsTimeout, m.Caller, m.liveNodes(), PathImports, q)
 }
 
-// notFoundError returns the error for an import that no node has returned. It is [imports.ErrNotFound] only if all
-// nodes said so, because one that didn't respond may have it.
+// notFoundError returns the error for an import that no node has returned. It is [imports.ErrNotFound] only if all nodes said so,
+// because a node that didn't respond may have the import.
 func notFoundError(errs []error) error {
 	for _, err := range errs {
 		if !errors.Is(err, imports.ErrNotFound) {
@@ -80,8 +80,9 @@ func (m *Imports) Get(ctx context.Context, owner, id string) (imports.Import, er
 	return slices.MaxFunc(found, func(a, b imports.Import) int { return a.UpdatedAt.Compare(b.UpdatedAt) }), nil
 }
 
-// List returns every node's states of an owner's imports; see [imports.Latest]. names are the owner's current and former names. If
-// a node doesn't respond, List returns the other nodes' states together with [imports.ErrAway].
+// List returns an owner's imports as each node knows them, so an import may appear more than once; see [imports.Latest]. The
+// parameter "names" holds the owner's current and former names. If a node doesn't respond, List returns the other nodes' states
+// together with [imports.ErrAway].
 func (m *Imports) List(ctx context.Context, names []string) (list []imports.Import, away error) {
 	const all = 1 << 20
 
@@ -127,7 +128,7 @@ func (m *Imports) Matching(ctx context.Context, q imports.Request, first []byte)
 	return slices.Concat(found...), m.awayError(errs)
 }
 
-// awayError returns [imports.ErrAway] if there are errors of live nodes, or a node has just stopped.
+// awayError returns [imports.ErrAway] if errs, the errors from asking the live nodes, isn't empty, or if a node has just stopped.
 //
 // For example, node B imports half of a file and stops. The client sends the file again, to A. Only B knows which lines are
 // stored, so A would count them twice.

@@ -37,7 +37,7 @@ func (l Lack) WithoutFiles() Lack {
 	return l
 }
 
-// lacksFiles describes [Lack.Months].
+// lacksFiles is the text that [Lack.String] uses if [Lack.Months] isn't empty.
 const lacksFiles = "files of old events"
 
 // String returns the object of a sentence such as "The node lacks …", or "" for nothing.
@@ -85,9 +85,9 @@ const (
 	SettleTime = 2*pollInterval + time.Second
 )
 
-// Await polls look until a store lacks nothing or stops making progress, and returns the last result. look should leave out
-// whatever the caller doesn't need. While batches are unread, Await gives up after [StallTime] without progress. Once all batches
-// are read, it waits at most settle for anything else.
+// Await calls the look function repeatedly until a store lacks nothing or stops making progress, and returns the last result.
+// That function should leave out whatever the caller doesn't need. While batches are unread, Await gives up after [StallTime]
+// without progress. Once all batches are read, the parameter "settle" is the timeout for anything else that is missing.
 func Await(ctx context.Context, settle time.Duration, look func() (Lack, error)) (Lack, error) {
 	var fewest uint64 = math.MaxUint64
 	var progressed time.Time

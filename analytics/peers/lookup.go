@@ -60,7 +60,7 @@ func MissingMonths(ctx context.Context, caller Caller, nodes []Peer, self string
 	return slices.Concat(found...)
 }
 
-// LookupHandlers returns the handlers with which the imports of other nodes ask this node's store.
+// LookupHandlers returns the handlers that let imports running on other nodes query this node's store.
 func LookupHandlers(own *Queries, s *store.Store) map[string]http.Handler {
 	return map[string]http.Handler{
 		PathLookup: handleUpTo(event.MaxBatchBytes, func(ctx context.Context, in lookupRequest, w io.Writer) (any, error) {

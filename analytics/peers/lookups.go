@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Orphans implements [report.Lookups]. A cluster without statistics has none.
+// Orphans implements [report.Lookups]. A cluster without statistics has no orphans.
 func (r *Remote) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
 	if r.Own == nil && !slices.ContainsFunc(r.Peers.Nodes(), func(p Peer) bool { return p.Analytics }) {
 		return nil, nil

@@ -31,7 +31,7 @@ type Options struct {
 	Peers Peers        // nil: there is no other node
 	Owner *spool.Spool // the spool with this node's stream
 
-	// Shared is true if the spool is on an operator's own servers, which have all streams.
+	// Shared is true if the spool uses the operator's own NATS servers, which hold the streams of all nodes.
 	Shared bool
 	// TLS returns the configuration to connect to a node's stream. It must accept only that node. If
 	// nil, other streams can't be read.
@@ -40,8 +40,8 @@ type Options struct {
 	// Store writes the events. If nil, this node has no analytics and reads nothing.
 	Store *ingest.Writer
 	Feed  *ingest.Feed // nil: none
-	Gaps  *Gaps        // nil: gaps are counted only
-	// Retention keeps the store's retention. It is required if Store is set.
+	Gaps  *Gaps        // nil: gaps are counted, but not saved
+	// Retention tracks how long the store keeps events. It is required if Store is set.
 	Retention *retention.Keeper
 
 	Logger  *slog.Logger    // nil: discarded
@@ -72,14 +72,14 @@ type runningReader struct {
 
 const (
 	dialTimeout = 5 * time.Second
-	// aheadBudget is the number of messages to prefetch from all streams, of up to 90 kB each.
+	// aheadBudget is the total number of messages to prefetch across all streams. A message takes up to 90 kB.
 	aheadBudget = 512
 	// Each stream gets its share of the budget, within these limits.
 	minAhead = 8
 	maxAhead = 128
 )
 
-// NewManager returns a manager with a reader for this node's own stream. It adds others when it runs.
+// NewManager returns a manager with a reader for this node's own stream. [Manager.Serve] adds the readers for other nodes' streams.
 func NewManager(o Options) *Manager {
 	if o.Peers == nil {
 		o.Peers = List{{ID: o.Self, Analytics: o.Store != nil, Alive: true}}

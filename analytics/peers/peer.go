@@ -1,7 +1,6 @@
-// Package peers connects the analytics nodes of a cluster: which streams a node reads, what it
-// copies from another node's store, and which node it asks if it has no store itself. It
-// doesn't depend on gossip or certificates: [Peers] lists the nodes, and [Caller] and TLS
-// configurations, which are passed in, reach them.
+// Package peers connects the analytics nodes of a cluster: which streams a node reads, what it copies from another node's store,
+// and which node it asks if it has no store itself. It doesn't depend on gossip or certificates: [Peers] lists the nodes, and the
+// package reaches them through a [Caller] and TLS configurations that are passed in.
 //
 // Every analytics node reads every node's stream and keeps everything, so they don't have to
 // agree on anything. Package store produces the same result from the same events in any order.
@@ -16,21 +15,21 @@ import (
 	"time"
 )
 
-// Peer is a node of the cluster as another one sees it.
+// Peer describes a node of the cluster, as seen by this node.
 type Peer struct {
 	ID     string // the ID of the node's data directory; also names its stream
-	Name   string // for people
+	Name   string // display name
 	Region string
 
-	// NATSAddress is the address of its stream as host:port, or empty if unknown.
+	// NATSAddress is the address of the node's stream as host:port, or empty if unknown.
 	NATSAddress string
 	// Analytics is true if the node has a store: it reads all streams, and answers reports and
 	// SQL.
 	Analytics bool
 	// Unheard is true if nothing is known about a node that is down, so it may have a store.
 	Unheard bool
-	// Complete is true if its store has all events, Incomplete if it lacks some. Both are false
-	// until it has announced this.
+	// Complete is true if the node's store has all events, and Incomplete is true if it lacks some. Both are false until the node
+	// has announced the state of its store.
 	Complete, Incomplete bool
 	Alive                bool          // the node responded recently
 	Since                time.Time     // when Alive changed; zero if unknown
@@ -52,7 +51,7 @@ func (p Peer) gone() bool { return p.Left || p.Removed }
 // readable reports whether the node's stream is to be read.
 func (p Peer) readable() bool { return !p.Removed && (!p.Left || p.Alive) }
 
-// findPeer returns the node with an ID.
+// findPeer returns the node with the given ID.
 func findPeer(nodes []Peer, id string) (_ Peer, ok bool) {
 	for _, p := range nodes {
 		if p.ID == id {
@@ -62,7 +61,7 @@ func findPeer(nodes []Peer, id string) (_ Peer, ok bool) {
 	return Peer{}, false
 }
 
-// labelOf returns the name of the node with an ID, or the ID if the name is unknown.
+// labelOf returns the name of the node with the given ID, or the ID if the name is unknown.
 func labelOf(nodes []Peer, id string) string {
 	p, _ := findPeer(nodes, id)
 	return cmp.Or(p.Name, id)
@@ -83,7 +82,7 @@ type Caller interface {
 	Stream(ctx context.Context, node, path string, in any) (io.ReadCloser, error)
 }
 
-// pollInterval is how often the list of nodes is read again, and their stores are compared.
+// pollInterval is how often the list of nodes is read again, and the nodes' stores are compared.
 const pollInterval = 2 * time.Second
 
 // List is a fixed list of nodes.

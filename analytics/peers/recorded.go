@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
-// Recorded is what the nodes had written to their streams at one time.
+// Recorded is a snapshot of how far each node had written its stream at one moment.
 type Recorded struct {
 	Away    []string         `json:"-"` // nodes whose streams couldn't be reached
 	Streams []RecordedStream `json:"streams"`
@@ -54,7 +54,7 @@ func (m *Manager) Recorded(ctx context.Context) (all Recorded) {
 
 	all.nodes = m.opts.Peers.Nodes()
 
-	var mu sync.Mutex // guards all
+	var mu sync.Mutex // guards the result, "all"
 	var looking sync.WaitGroup
 	for _, p := range all.nodes {
 		if !p.readable() && p.ID != m.opts.Self {
@@ -96,15 +96,15 @@ func (m *Manager) RecordedBy(ctx context.Context, node string) (RecordedStream, 
 	}, err
 }
 
-// Lack returns the recorded batches that a store hasn't read yet, plus anything else that its coverage reports as missing. Older
-// releases don't report that, so announced is used instead.
+// Lack returns the recorded batches that a store hasn't read yet, plus anything else that its coverage reports as missing. The
+// coverage of an older release doesn't say what is missing, so the parameter "announced", which comes from gossip, is used instead.
 func (r *Recorded) Lack(has Coverage, announced Lack) Lack {
 	lack := announced
 	if has.Lack != nil {
 		lack = *has.Lack
 	}
 
-	lack.Unread = nil // later batches don't matter
+	lack.Unread = nil // batches written after the snapshot don't matter
 	for _, s := range r.Streams {
 		lack.addUnread(labelOf(r.nodes, s.Node), s.Unread(has.Positions))
 	}
@@ -131,7 +131,7 @@ func (r *Recorded) check(ctx context.Context, own *Queries) error {
 	return nil
 }
 
-// Hurry makes this node's store, if it has one, write at once what it has read.
+// Hurry tells this node's writer, if there is one, to store the events read so far without its usual pause.
 func (m *Manager) Hurry() {
 	if m.opts.Store != nil {
 		m.opts.Store.Hurry()

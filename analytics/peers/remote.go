@@ -26,8 +26,8 @@ type Queries struct {
 	Behind func() bool
 }
 
-// ErrNoAnalytics is returned if this node has no analytics, or can't read them now, and no node that
-// has them can be reached. It is also a [report.ErrUnreachable] and a [store.ErrUnavailable].
+// ErrNoAnalytics is returned if this node has no readable store, and no other analytics node can be reached. It wraps
+// [report.ErrUnreachable] and [store.ErrUnavailable].
 var ErrNoAnalytics = fmt.Errorf("%w: %w", report.ErrUnreachable, store.ErrUnavailable)
 
 // Remote answers queries from this node's store if possible. It asks the nearest analytics node that responds if the local store
@@ -48,7 +48,8 @@ type request interface {
 	run(ctx context.Context, own *Queries, w io.Writer) (any, error)
 }
 
-// answer runs a request on the store that is best for it. Once something has been written to w, it asks no other node.
+// answer runs a request on this node's store or on another node's, as described at [Remote]. Once output has been written to w,
+// the request isn't retried on another node.
 func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (Out, error) {
 	written := &countingWriter{w: w}
 	if r.Own == nil {
@@ -82,7 +83,7 @@ func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (Ou
 	return out, err
 }
 
-// askNearest sends a request to one analytics node after the other. It returns [ErrNoAnalytics] if none can answer.
+// askNearest sends a request to each analytics node in turn, until one answers. It returns [ErrNoAnalytics] if none can answer.
 func askNearest[Out any](ctx context.Context, r *Remote, w *countingWriter, q request) (Out, error) {
 	failures := ErrNoAnalytics
 	for _, p := range Nearest(r.Peers.Nodes(), r.Self) {
@@ -100,8 +101,8 @@ func askNearest[Out any](ctx context.Context, r *Remote, w *countingWriter, q re
 	return none, failures
 }
 
-// tryNext reports whether another node may succeed: this one couldn't be reached, or can't read
-// its store.
+// tryNext reports whether a failed request is worth sending to the next node. It is if the node that failed couldn't be reached,
+// can't read its store, or has the feature disabled.
 func tryNext(err error) bool {
 	f, answered := errors.AsType[*Failure](err)
 	if !answered {

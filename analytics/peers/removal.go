@@ -3,7 +3,7 @@ package peers
 import "context"
 
 // A node that is down can't be asked whether it holds the last copy of some events. So before it is removed, the running stores
-// compare themselves with its last answer to a survey.
+// compare themselves with the coverage that the node last reported to a [Survey].
 
 // lastAnswer is another store's coverage when it last answered a survey.
 type lastAnswer struct {
@@ -18,7 +18,8 @@ type lastAnswer struct {
 	accountedFor map[string]bool
 }
 
-// recordSurvey keeps the answers of a survey for [CatchUp.HasStoreOf]. The nodes must have been listed before the survey.
+// recordSurvey keeps the answers of a survey for [CatchUp.HasStoreOf]. The caller must have obtained the list of nodes before
+// starting the survey.
 func (c *CatchUp) recordSurvey(nodes []Peer, others []Other) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -38,7 +39,8 @@ func (c *CatchUp) recordSurvey(nodes []Peer, others []Other) {
 		}
 	}
 
-	// A node that still runs after a store has stopped can't rely on that store when it leaves.
+	// If a node is still running after another node's store has stopped, it can't hand its events over to that store when it
+	// leaves. So its departure won't invalidate the stopped store's last answer.
 	for _, node := range nodes {
 		last, answered := c.lastAnswers[node.ID]
 		storeRuns := node.Alive && node.Analytics

@@ -153,7 +153,7 @@ func (r *Remote) Series(ctx context.Context, q report.Query, step report.Bucket)
 	return points, err
 }
 
-// inZone restores the zone of points, because an encoded time has only its offset.
+// inZone converts the times of the points back to the given zone. Encoding a time keeps only its UTC offset.
 func inZone(points []report.Point, zone *time.Location) {
 	for i := range points {
 		if zone != nil {

@@ -10,15 +10,15 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Nodes of version 0.7.0 don't know resolved_version. They are asked for version instead, so that pages and messages keep
-// their figures during an upgrade. That answer is the same as if no digest were known.
+// Nodes of release 0.7.0 don't know the dimension resolved_version. They are asked for the dimension "version" instead, so that
+// pages and messages keep their figures during an upgrade. The answer is the same as if no digest could be resolved to a version.
 
 // lacksResolvedVersion reports whether err is an older node's refusal of the dimension resolved_version.
 func lacksResolvedVersion(err error) bool {
 	return errors.As(err, new(*Failure)) && strings.Contains(err.Error(), "dimension "+strconv.Quote(string(report.ByResolvedVersion)))
 }
 
-// withRecordedVersions returns the request with version in place of resolved_version.
+// withRecordedVersions returns the request with the dimension "version" in place of "resolved_version".
 func (q reportRequest) withRecordedVersions() reportRequest {
 	recorded := func(d report.Dimension) report.Dimension {
 		if d == report.ByResolvedVersion {
@@ -44,8 +44,8 @@ func (q reportRequest) withRecordedVersions() reportRequest {
 	return q
 }
 
-// addResolvedList copies the list for version to the key resolved_version, where the caller expects it. It ignores answers that
-// aren't maps by dimension.
+// addResolvedList copies an answer's entry for "version" to the key "resolved_version", where the caller expects it. It ignores
+// answers that aren't maps by dimension.
 func addResolvedList(answer any) {
 	switch lists := answer.(type) {
 	case map[report.Dimension]report.Changes:

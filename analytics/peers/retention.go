@@ -14,19 +14,19 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
-// A store's position also advances past events that it drops or deletes as too old, but that a store with a longer retention would
-// keep. So the position of a store with a shorter retention doesn't prove that an event is safe. It is accepted only if no member
-// with a longer retention can supply the event. This file applies that rule to nodes that leave, and to copies, which take over
-// the positions of their source.
+// A store's position also advances past events that it drops or deletes as too old, but that a store with a longer retention
+// would keep. So the position of a store with a shorter retention doesn't prove that an event is safe. Such a position is
+// accepted as proof only if no member with a longer retention can supply the event. This file applies that rule to nodes that
+// leave, and to copies, which take over the positions of their source.
 
-// reportedRetention returns the retentions that this node's readers report with their positions. Nodes that want to leave use
-// planned, so they already take a pending shorter retention into account.
+// reportedRetention returns the retentions that this node's readers report with their positions. Nodes that want to leave use the
+// planned retention, so they already take a pending shorter retention into account.
 func (m *Manager) reportedRetention() (planned, inForce time.Duration) {
 	return cmp.Or(m.opts.Retention.Planned(), spool.Forever), cmp.Or(m.opts.Retention.InForce(), spool.Forever)
 }
 
-// Planned returns the coverage as if a pending shorter retention already applied. Departures use it, because the store that
-// remains is about to delete those rows.
+// Planned returns the coverage as if a pending shorter retention already applied. It is used to decide whether a node may leave,
+// because the remaining store is about to delete the rows beyond that retention.
 func (c Coverage) Planned() Coverage {
 	if c.WillRetainFrom.IsZero() {
 		return c
@@ -38,7 +38,8 @@ func (c Coverage) Planned() Coverage {
 	return c
 }
 
-// retention returns the store's retention in force, also for older versions.
+// retention returns the retention that is in force for the store. Older versions don't report it, so for them it is derived from
+// the first day that the store retains.
 func (o Other) retention() time.Duration {
 	switch {
 	case o.Retention != nil:
@@ -49,11 +50,11 @@ func (o Other) retention() time.Duration {
 	return time.Since(o.retainsFrom()).Truncate(24 * time.Hour)
 }
 
-// Longer returns the IDs of the members that this node knows to have a longer retention than a store.
+// Longer returns the IDs of the members that this node knows to have a longer retention than the node whose ID is given.
 func (m *Manager) Longer(store string) []string { return m.opts.Owner.Longer(store) }
 
-// Awaited returns "" if a store's position proves that the events in a leaving node's spool are kept. Otherwise, it
-// returns the name of a remaining member with a longer retention. longer is the store's [Coverage.Longer].
+// Awaited returns "" if a store's position proves that the events in a leaving node's spool are kept. Otherwise, it returns the
+// name of a remaining member with a longer retention. The parameter "longer" is the store's [Coverage.Longer].
 //
 // For example, node A keeps a year, B a month, and the spool of C has imported events of last spring. B reads them and drops them.
 // If C left on the strength of B's position, A would never get them. See TestShorterRetentionIsNoCopyOfASpool in analytics.
@@ -68,7 +69,7 @@ func (m *Manager) Awaited(store string, longer []string, leaving string) string 
 	return ""
 }
 
-// retainsFrom returns the first day within the store's retention, also for older versions.
+// retainsFrom returns the first day within the store's retention. It also works with the coverage that older versions report.
 func (c Coverage) retainsFrom() time.Time {
 	if len(c.Expired) == 0 {
 		return c.DeletesUntil
@@ -76,19 +77,19 @@ func (c Coverage) retainsFrom() time.Time {
 	return c.RetainsFrom
 }
 
-// keepsLonger reports whether a store or its archive keeps rows that another one deletes, or would if it had them.
+// keepsLonger reports whether this store or its archive keeps rows that the other store deletes, or would delete if it had them.
 func (c Coverage) keepsLonger(other Coverage) bool {
 	archivesDeletedDays := c.holdsRows && len(other.Expired) > 0
 	return archivesDeletedDays || c.outlasts(other) || c.retainsFrom().Add(expiryLag).Before(other.retainsFrom())
 }
 
-// longestFirst is the order in which stores are copied.
+// longestFirst sorts stores by retention, the longest first. Stores are copied in this order.
 func longestFirst(a, b Other) int {
 	return cmp.Or(a.retainsFrom().Compare(b.retainsFrom()), a.DeletesUntil.Compare(b.DeletesUntil))
 }
 
-// checkLastResort returns an error if a store has a shorter retention than ours, and a member may have events that a
-// copy of it would skip. reading is true if our readers are still getting such events from streams.
+// checkLastResort returns an error if the store to be copied has a shorter retention than ours, and a member may have events that
+// we would skip by copying that store. The result "reading" is true if our readers are still getting such events from streams.
 //
 // For example, we keep a year, and B a month. A copy of B moves our positions past messages whose events B has deleted. From then
 // on our readers skip these messages, although a stream may still have them. So we first get all that we can elsewhere. See
@@ -133,7 +134,7 @@ func (c *CatchUp) checkLastResort(ours Coverage, from Other, nodes []Peer, other
 	return reading, nil
 }
 
-// awaitLastResort repeats [CatchUp.checkLastResort] for a received copy, until the readers have passed its positions.
+// awaitLastResort repeats [CatchUp.checkLastResort] for a received copy, until our readers have passed the copy's positions.
 func (c *CatchUp) awaitLastResort(ctx context.Context, from Other) error {
 	for {
 		nodes, streams := c.opts.Peers.Nodes(), c.opts.Manager.Streams()
@@ -156,8 +157,8 @@ func (c *CatchUp) awaitLastResort(ctx context.Context, from Other) error {
 }
 
 // Unproven returns the messages whose events the store may lack although its positions have passed them. These are its gaps, and
-// the messages that it has skipped since the start by copying a store with a shorter retention. An archive may contain more events
-// of these messages than the store does.
+// the messages that it has skipped since the node started, by copying a store with a shorter retention. An archive may contain
+// more events from these messages than the store does.
 func (c *CatchUp) Unproven() []ingest.Gap {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -34,7 +34,7 @@ type Salts struct {
 type SaltHashes struct {
 	// Hash returns the hash of the month's salt. version is 0 if no hash is recorded.
 	Hash func(month string) (hash []byte, version uint64)
-	// SetHash records the hash of the month's salt, unless the entry has changed since version.
+	// SetHash records the hash of the month's salt, unless the catalog entry no longer has the given version.
 	SetHash func(ctx context.Context, month string, hash []byte, version uint64) error
 }
 
@@ -171,8 +171,8 @@ func (s *Salts) saveOnMajority(ctx context.Context, voters, otherVoters []string
 	return nil
 }
 
-// findLocal returns this node's salt with the given hash, or nil. If hash is nil, it returns the salt in use, provided that it is
-// the cluster's salt.
+// findLocal returns this node's salt with the given hash, or nil. If hash is nil, it returns the salt in use, provided that this
+// salt is shared with the cluster.
 func (s *Salts) findLocal(month string, hash []byte) []byte {
 	salts, shared, _ := s.Local.Known(month)
 	if hash == nil && shared && len(salts) > 0 {

@@ -18,7 +18,7 @@ type Statements interface {
 
 // sqlRequest is a call of a method of [Statements].
 type sqlRequest struct {
-	Method string     `json:"method"` // begins with scoped if Scope isn't [sql.All]
+	Method string     `json:"method"` // has the prefix [scoped] unless Scope is [sql.All]
 	Scope  sql.Scope  `json:"scope"`
 	Query  string     `json:"query"`
 	Format sql.Format `json:"format"`

@@ -23,7 +23,8 @@ func Survey(ctx context.Context, caller Caller, nodes []Peer, self string) []Oth
 	return survey(ctx, caller, nodes, self, positionsRequest{})
 }
 
-// SurveyVerified is [Survey] for a node whose store is to be given up. The others verify their month files first.
+// SurveyVerified is like [Survey], but the other nodes verify their month files before they answer. It is used before a node's
+// store is given up.
 func SurveyVerified(ctx context.Context, caller Caller, nodes []Peer, self string) []Other {
 	return survey(ctx, caller, nodes, self, positionsRequest{Verifies: true})
 }

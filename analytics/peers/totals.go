@@ -9,10 +9,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
-// Stores with the same messages can differ in days that have expired: one may have dropped late events of such a day, or
-// copied the day from a node with a shorter retention. Positions don't show that, so the totals of these days are compared.
+// Two stores that have read the same messages can still have different totals for an expired day: one store may have dropped late
+// events of such a day, or copied the day from a node with a shorter retention. Positions don't show that, so the totals of these
+// days are compared.
 
-// compareEvery is how often a store compares its expired days with another store. It reads all their totals.
+// compareEvery is how often a store compares its expired days with another store. Each comparison reads the totals of all those days.
 const compareEvery = 10 * time.Minute
 
 // comparison is the last result of [CatchUp.needsExpiredDays].
@@ -21,11 +22,11 @@ type comparison struct {
 	reason string
 }
 
-// dayPair is a day in this store and in another one.
+// dayPair holds the totals of the same day in this store and in another store.
 type dayPair struct{ ours, theirs store.DayTotal }
 
-// compareDays returns the days that have expired in at least one of the two stores. A day is zero for a store that doesn't have
-// it. The list is empty if the other node runs an older version.
+// compareDays returns the days that have expired in at least one of the two stores. If a store doesn't have the day, its side of
+// the pair is the zero value. The list is empty if the other node runs an older version.
 func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (pairs []dayPair, err error) {
 	if !other.Totals || len(ours.Expired)+len(other.Expired) == 0 {
 		return nil, nil
@@ -64,8 +65,8 @@ func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (
 	return pairs, nil
 }
 
-// TotalsAreIn reports whether another store counts at least as many events as this one on each day that has expired
-// in either. ours is this store's coverage.
+// TotalsAreIn reports whether another store counts at least as many events as this one on each day that has expired in either
+// store. The parameter "ours" is this store's coverage.
 func (c *CatchUp) TotalsAreIn(ctx context.Context, ours Coverage, other Other) bool {
 	pairs, err := c.compareDays(ctx, ours, other)
 	for _, p := range pairs {
@@ -76,7 +77,7 @@ func (c *CatchUp) TotalsAreIn(ctx context.Context, ours Coverage, other Other) b
 	return err == nil
 }
 
-// needsExpiredDays describes what a copy of another store would add to the days that have expired in either, or returns "".
+// needsExpiredDays describes what a copy of another store would add to the days that have expired in either store, or returns "".
 func (c *CatchUp) needsExpiredDays(ctx context.Context, ours Coverage, other Other) string {
 	last := c.compared[other.ID]
 	if len(ours.Expired)+len(other.Expired) == 0 || time.Since(last.at) < compareEvery {
@@ -97,8 +98,8 @@ func (c *CatchUp) needsExpiredDays(ctx context.Context, ours Coverage, other Oth
 	return reason
 }
 
-// unknownTotals describes an expired day of the other store that ours doesn't have at all, or returns "". Positions
-// don't always show that: a store that was restored from an archive has none for a stream whose rows have all expired.
+// unknownTotals describes an expired day of the other store that our store doesn't have at all, or returns "". Positions don't
+// always show that: a store that was restored from an archive has no position for a stream whose rows have all expired.
 func unknownTotals(pairs []dayPair) string {
 	for _, p := range pairs {
 		if p.ours.Day.IsZero() && p.theirs.Events > 0 {
@@ -108,8 +109,9 @@ func unknownTotals(pairs []dayPair) string {
 	return ""
 }
 
-// mergeGain describes what a merge with the other store would gain for the days that have expired in our store, or returns "". A
-// gain is rows of a day after retainsFrom or, if totals is true, greater or corrected totals.
+// mergeGain describes what a merge with the other store would gain for the days that have expired in our store, or returns "".
+// Getting back the rows of a day after retainsFrom is a gain. If the parameter "totals" is true, so is getting higher or
+// corrected totals.
 func mergeGain(pairs []dayPair, retainsFrom time.Time, totals bool) string {
 	for _, p := range pairs {
 		theyHaveAsMany := !p.theirs.Day.IsZero() && p.theirs.Events >= p.ours.Events
@@ -117,8 +119,8 @@ func mergeGain(pairs []dayPair, retainsFrom time.Time, totals bool) string {
 			continue
 		}
 
-		// We copied the day from a store that had deleted its rows, but would keep them ourselves.
-		retained := p.ours.Day.After(retainsFrom) // not that day itself, because clocks differ
+		// We copied the day from a store that had deleted its rows, although our own retention would keep those rows.
+		retained := p.ours.Day.After(retainsFrom) // excludes the first retained day, because clocks differ
 		if retained && !p.theirs.Expired {
 			return "events of " + p.ours.Day.Format(time.DateOnly)
 		}
@@ -128,7 +130,7 @@ func mergeGain(pairs []dayPair, retainsFrom time.Time, totals bool) string {
 			return "late events in the totals of " + p.ours.Day.Format(time.DateOnly)
 		}
 
-		// The day expired here before we knew of an exclusion, or of its deletion.
+		// The day expired here before we learned that an exclusion had been added or deleted.
 		if totals && p.theirs.Judged > p.ours.Judged && p.theirs.Excluded != p.ours.Excluded {
 			return "corrected totals of " + p.ours.Day.Format(time.DateOnly)
 		}

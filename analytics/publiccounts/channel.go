@@ -17,12 +17,12 @@ import (
 
 // Channel is a service that publishes download counts.
 type Channel struct {
-	Key    string // in the IDs of counters
+	Key    string // the prefix of the IDs of this channel's counters
 	Name   string
 	Counts string // what the service counts, as sentences
-	Totals bool   // it publishes totals instead of the counts of days
+	Totals bool   // the service publishes an all-time total
 
-	page string // URL of public pages, without the name
+	page string // URL prefix of the service's public pages; [Source.Of] is appended
 	api  string // URL of the API
 	read func(ctx context.Context, c *client, of string, h *History, now time.Time) error
 }
@@ -65,16 +65,16 @@ var (
 
 const brewCounts = "Installs by people who let Homebrew collect analytics. Homebrew publishes sums of 30, 90 and 365 days, which are divided evenly among the days."
 
-// channels are all channels.
+// channels lists every supported channel.
 var channels = []*Channel{gitHub, dockerHub, pypi, npm, homebrew, homebrewCask, crates}
 
-// maxParts is the number of files whose last count is stored. The downloads of older ones are no longer counted.
+// maxParts is the maximum number of release files whose last count is stored. Downloads of older files are no longer counted.
 const maxParts = 20_000
 
 var errEmpty = errors.New("nothing to count")
 
-// countGitHub counts the downloads of all files of releases. A file that is replaced gets a new ID and
-// starts at zero, and a deleted one is no longer listed, so each is compared with its own last count.
+// countGitHub counts the downloads of all release files. It compares each file with that file's last count instead of comparing
+// totals, because a replaced file gets a new ID and starts at zero, and a deleted file is no longer listed.
 func countGitHub(ctx context.Context, c *client, of string, h *History, now time.Time) error {
 	list, err := c.releases(ctx, c.Client, releases.Project("https://github.com/"+of))
 	if err != nil {
@@ -130,15 +130,16 @@ func countGitHub(ctx context.Context, c *client, of string, h *History, now time
 	return nil
 }
 
-// isDownload reports whether the gateway would count a file of a release. GitHub also counts the checks for
-// updates that read a .zsync file, and the parts of the file that it describes.
+// isDownload reports whether the gateway would count a request for this release file as a download. It makes an exception for
+// .zsync files, which it leaves out: GitHub's count for them includes mere checks for updates, and GitHub already counts the
+// requests for parts of the file that a .zsync file describes.
 func isDownload(name string) bool {
-	// A release is a version, whatever its tag.
+	// Classify the file under a made-up version, so that the result doesn't depend on what the release's tag looks like.
 	_, audience := variables.Classify(variables.File{Path: "/releases/download/1.0/" + url.PathEscape(name), Chosen: true})
 	return name == "" || audience != variables.Nobody && !strings.HasSuffix(name, ".zsync")
 }
 
-// readDockerHub reads the total of a repository.
+// readDockerHub reads a repository's total number of pulls.
 //
 // https://docs.docker.com/reference/api/hub/latest/
 func readDockerHub(ctx context.Context, c *client, of string, h *History, now time.Time) error {
@@ -146,7 +147,7 @@ func readDockerHub(ctx context.Context, c *client, of string, h *History, now ti
 		Pulls *int64 `json:"pull_count"`
 	}
 	_, err := c.Get(ctx, "/v2/repositories/"+of+"/", &repository)
-	if errors.Is(err, webapi.ErrMissing) { // that path is deprecated
+	if errors.Is(err, webapi.ErrMissing) { // the path above is deprecated, so try its replacement
 		_, err = c.Get(ctx, "/v2/namespaces/"+strings.Replace(of, "/", "/repositories/", 1), &repository)
 	}
 	if err == nil && repository.Pulls == nil {
@@ -181,11 +182,11 @@ func readPyPI(ctx context.Context, c *client, of string, h *History, _ time.Time
 	return nil
 }
 
-// npmDays is how far back npm answers: 18 months.
+// npmDays is how many days of counts npm provides: 18 months.
 const npmDays = 540
 
-// readNPM reads the days up to yesterday. The count of a day is published after its end, and is zero
-// before, in rare cases for weeks, so the last month is read again.
+// readNPM reads the daily counts up to yesterday. npm reports zero for a day until it publishes the count, which in rare cases
+// takes weeks. So the 30 days before the last reading are read again.
 //
 // https://github.com/npm/registry/blob/main/docs/download-counts.md
 func readNPM(ctx context.Context, c *client, of string, h *History, now time.Time) error {
@@ -251,8 +252,8 @@ func readHomebrew(ctx context.Context, c *client, of string, h *History, now tim
 	return nil
 }
 
-// readCrates reads the total, the counts of versions, and the last 90 days, which is all that crates.io
-// publishes. Days without downloads are left out there, and the present one isn't complete.
+// readCrates reads the total, the counts of versions, and the last 90 days, which is all that crates.io publishes. The response
+// omits days without downloads, so those are set to zero. Today is skipped, because its count isn't complete.
 //
 // https://crates.io/data-access
 func readCrates(ctx context.Context, c *client, of string, h *History, now time.Time) error {
@@ -277,7 +278,7 @@ func readCrates(ctx context.Context, c *client, of string, h *History, now time.
 		Downloads int64  `json:"downloads"`
 	}
 	var recent struct {
-		Latest []dated `json:"version_downloads"` // of the latest five versions, one by one
+		Latest []dated `json:"version_downloads"` // separate daily counts for each of the latest five versions
 		Meta   struct {
 			Others []dated `json:"extra_downloads"`
 		} `json:"meta"`

@@ -7,16 +7,17 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
-// History is what a public counter has shown.
+// History holds the counts that have been read from a public counter over time.
 type History struct {
 	// Read is the time of the last successful reading, or zero.
 	Read time.Time `json:"read,omitzero"`
 
-	// Tried is the time of the last reading, and Problem explains why it failed, or is empty.
+	// Tried is the time of the last attempt to read the counter, not counting failures that are retried early.
+	// Problem explains why reading failed, or is empty.
 	Tried   time.Time `json:"tried,omitzero"`
 	Problem string    `json:"problem,omitempty"`
 
-	// Total is the count since the counter exists. It never falls. Zero: the channel has none.
+	// Total is the all-time count, which never decreases. It is zero if the channel doesn't publish a total.
 	Total int64 `json:"total,omitempty"`
 
 	// Days are the downloads of each day (UTC) from First on, or -1 where they are unknown.
@@ -75,7 +76,7 @@ func (h *History) spread(n int64, from, to time.Time, replace bool) {
 	}
 }
 
-// count adds downloads since the last reading. They are spread evenly over the time until now.
+// count adds n downloads that happened since the last reading, and spreads them evenly over the time between that reading and now.
 func (h *History) count(n int64, now time.Time) {
 	h.Total += n
 	span, counted := now.Sub(h.Read), int64(0)
@@ -108,7 +109,7 @@ func (h *History) version(name string, n int64) {
 	}
 }
 
-// Between returns the known downloads of the days in [from, to), and whether there are any.
+// Between returns the sum of the downloads on the days in [from, to), and whether any of those days has a known count.
 func (h *History) Between(from, to time.Time) (n int64, known bool) {
 	for i, d := range h.Days {
 		if t := h.First.Add(time.Duration(i) * day); d >= 0 && !t.Before(from) && t.Before(to) {

@@ -1,10 +1,10 @@
-// Package publiccounts reads the public download counts of packages from the services that publish them:
-// GitHub, Docker Hub, PyPI, npm, Homebrew and crates.io. They are never added to the gateway's own
-// counts, because each service counts something else, and a redirected download counts in both places.
+// Package publiccounts reads the public download counts of packages from the services that publish them: GitHub, Docker Hub,
+// PyPI, npm, Homebrew and crates.io. These counts are never added to the gateway's own counts, because each service counts
+// something else, and a redirected download counts in both places.
 //
-// The leader reads each counter once a day and stores its history in the catalog, as a secret, which
-// nodes of earlier releases replicate without knowing its contents. So every node can show it, it
-// outlives --retention and the package, and the next leader continues from there.
+// The leader reads each counter once a day and stores its history in the catalog, as a secret, which nodes of earlier releases
+// replicate without knowing its contents. As a result, every node can show the history, neither --retention nor deleting the
+// package removes it, and the next leader can continue it.
 package publiccounts
 
 import (
@@ -43,11 +43,11 @@ const (
 	interval = day       // between readings of a counter
 	retry    = time.Hour // after an error that may not last
 
-	// pace keeps within the lowest known limits: 30 requests per minute at pypistats.org, and at npm
-	// some 40 in a row.
+	// pace is the default pause between requests to a service. It stays within the strictest known rate limits: 30 requests per
+	// minute at pypistats.org, and a burst of about 40 requests at npm.
 	pace = 2 * time.Second
 
-	manyRequests = 45 // of the 60 that GitHub allows per hour without a token
+	manyRequests = 45 // most of the 60 requests per hour that GitHub allows without a token
 
 	minPause = 5 * time.Second // between two updates of the list of counters
 )
@@ -89,7 +89,7 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	// A cluster that starts may change its leader a few times.
+	// Wait a little, because the leader may change a few times while a cluster starts.
 	if err := loop.Sleep(ctx, 5*r.opts.Pace); err != nil {
 		return err
 	}
@@ -108,7 +108,8 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 	return ctx.Err()
 }
 
-// begin forgets what this node knew when it was the leader before. Limits are still valid.
+// begin resets the state left over from this node's last term as leader. It reloads the channels' stored rate limits, which still
+// apply.
 func (r *Reader) begin() {
 	r.sources, r.version, r.after, r.last = nil, 0, map[string]time.Time{}, map[string]time.Time{}
 	for _, c := range channels {
@@ -118,7 +119,7 @@ func (r *Reader) begin() {
 	}
 }
 
-// update lists the counters of all packages. New ones are first, because someone may wait for them.
+// update lists the counters of all packages. New counters come first, because a user may be waiting to see them.
 func (r *Reader) update() {
 	view := r.opts.Store.View()
 	if view.Version() == r.version {
@@ -198,7 +199,8 @@ func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 		if c.Token != "" || c.Requests < manyRequests {
 			return
 		}
-		// The next attempt would use up the limit again, and no other counter would be read.
+		// This repository alone used most of the rate limit. Record the attempt as failed: an early retry would use up the limit
+		// again, and no other counter would ever be read.
 		h.Problem = "This repository needs more requests than GitHub allows without a token. Ask an operator to set one."
 	case err == nil:
 		h.Read, h.Problem = now, ""
@@ -257,7 +259,8 @@ func (r *Reader) save(ctx context.Context, term uint64, id string, h *History) {
 	}
 }
 
-// history returns the history of a counter, or the limit of a channel. It is empty if none is stored.
+// history returns the stored history for a counter's ID. For a channel's key, it returns the record of the channel's rate limit.
+// The result is empty if nothing is stored.
 func (r *Reader) history(id string) (*History, error) {
 	h := new(History)
 	if err := r.opts.Store.Load(catalog.PublicCounts+id, h); err != nil {
@@ -266,17 +269,18 @@ func (r *Reader) history(id string) (*History, error) {
 	return h, nil
 }
 
-// Counter is a source of a package with its history.
+// Counter is one of a package's sources, together with that source's history.
 type Counter struct {
 	Source
 	*History
 	Hidden bool // a user has hidden the counter, so it is no longer read
 
-	// Waits is when the service accepts requests again, if the counter was never read because of a limit.
+	// Waits is when the service accepts requests again, if the counter was never read because of a rate limit.
 	Waits time.Time
 }
 
-// Of returns the counters of a package, without those that are never read. It is safe for concurrent use.
+// Of returns the counters of a package. If [Options.Off] is set, it omits counters that were never read. It is safe for
+// concurrent use.
 func (r *Reader) Of(p *catalog.Package) (list []Counter) {
 	for _, s := range all(p) {
 		h, err := r.history(s.ID())

@@ -28,7 +28,7 @@ func (s Source) service() string { return strings.TrimSuffix(s.Name, " releases"
 // Page returns the URL of the public page of what is counted.
 func (s Source) Page() string { return s.page + s.Of }
 
-// find returns the source with an ID, or false if this release doesn't know its channel.
+// find returns the source with the given ID, or false if this release doesn't know its channel.
 func find(id string) (Source, bool) {
 	key, of, _ := strings.Cut(id, ":")
 	i := slices.IndexFunc(channels, func(c *Channel) bool { return c.Key == key })
@@ -44,7 +44,7 @@ func Sources(p *catalog.Package) []Source {
 	return slices.DeleteFunc(all(p), func(s Source) bool { return slices.Contains(p.HiddenPublicCounts, s.ID()) })
 }
 
-// all returns the sources of a package, with the hidden ones.
+// all returns the sources of a package, including the hidden ones.
 func all(p *catalog.Package) []Source {
 	list := derived(p)
 	for _, id := range p.PublicCounts {
@@ -77,8 +77,8 @@ func Add(p *catalog.Package, text string) (Source, error) {
 // ErrListed is returned when adding a source that the package already shows.
 var ErrListed = errors.New("the package already shows this source")
 
-// Remove removes a source from a package. One that follows from its configuration is hidden. It returns
-// false if the package doesn't show the source.
+// Remove removes a source from a package. A source that is derived from the package's configuration is hidden instead. Remove
+// returns false if the package doesn't show the source.
 func Remove(p *catalog.Package, id string) bool {
 	if !slices.ContainsFunc(Sources(p), func(s Source) bool { return s.ID() == id }) {
 		return false

@@ -42,7 +42,7 @@ func pullKeyOf(e *event.Event) pullKey { return pullKey{e.SourceID, e.PackageID,
 
 type platform struct{ os, arch string }
 
-// heldPulls is the state that the held indexes with one key share.
+// heldPulls is the state shared by all held indexes that have the same pullKey.
 type heldPulls struct {
 	indexes int
 	fetched map[platform]uint64 // the value of heldIndexes.serial at the platform's last request
@@ -79,8 +79,8 @@ func (h *heldIndexes) notePlatform(e *event.Event) {
 	}
 }
 
-// release calls record for each held event that is due at or before by. It returns a timer for the next held event, or nil if no
-// event is left.
+// release calls record for each held event that is due at or before the given time. It returns a timer for the next held event,
+// or nil if no event is left.
 func (h *heldIndexes) release(by time.Time, record func(*event.Event)) <-chan time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -108,7 +108,7 @@ func (h *heldIndexes) release(by time.Time, record func(*event.Event)) <-chan ti
 	return nil
 }
 
-// fetchedAfter returns the platforms whose manifests were requested after an index.
+// fetchedAfter returns the platforms whose manifests were requested after the index with the given serial number.
 func (p *heldPulls) fetchedAfter(index uint64) (list []platform) {
 	for fetched, serial := range p.fetched {
 		if serial >= index {

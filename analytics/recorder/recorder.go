@@ -1,9 +1,9 @@
 // Package recorder accepts events of requests and stores them durably in batches. It doesn't
 // depend on the meaning of events or on their transport.
 //
-// Record encodes an event in the caller's goroutine, and adds it to one queue under a short lock. So a waiting event is a few
-// hundred bytes without pointers, and the queue's limit is in bytes. Store bypasses the queue: its callers keep their events until
-// they are durable. One goroutine combines the events from both methods into batches.
+// Record encodes an event in the caller's goroutine, and adds it to one queue under a short lock. A waiting event therefore takes
+// a few hundred bytes without pointers, and the queue's limit is in bytes. Store bypasses the queue: its callers keep their
+// events until they are durable. One goroutine combines the events from both methods into batches.
 package recorder
 
 import (
@@ -40,9 +40,8 @@ type Options struct {
 	Node   string // fills Event.Node
 	Region string // fills Event.Region
 
-	// Format returns the newest format of catalog commands that all members of the cluster read.
-	// Events get no fields that older members don't know. It is called for each event. If nil, all
-	// members have this release.
+	// Format returns the newest format of catalog commands that all members of the cluster can read. It is called for each event,
+	// to clear the fields that older members don't know. If Format is nil, all members are assumed to run this release.
 	Format func() int
 
 	// Erase removes what must not be recorded from an event. It may be nil.
@@ -74,18 +73,19 @@ const (
 	// maxBatchBytes is the size at which a batch is full. Even with one more event of the largest size, a batch stays below 1 MiB,
 	// the default limit of NATS servers.
 	maxBatchBytes = 512 << 10
-	// queueBytes is the memory that the queue has from the start, so that it grows only during an outage.
+	// queueBytes is the initial capacity of the queue. It is large enough that the queue grows only during an outage.
 	queueBytes = 1 << 20
-	// maxTries is how often a batch is tried before callers of Store get an error. Events from Record are retried until they are stored.
+	// maxTries is how many times a batch is tried before callers of Store get an error. Events from Record are retried until they
+	// are stored.
 	maxTries = 3
-	// A batch is dropped after so many panics.
+	// A batch is dropped after this many panics.
 	maxPanics = 3
 
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = time.Second
 
-	// pace is the minimum time between batches for several callers. A message costs as much as ten events: if each caller's event
-	// were appended immediately, most messages would carry a single event.
+	// pace is the minimum time between a batch that served several callers of Store and the next batch. Each message to the spool
+	// costs as much as ten events, and without this pause most messages would carry a single event.
 	pace = time.Millisecond
 )
 
@@ -95,7 +95,7 @@ type Recorder struct {
 	log     *slog.Logger
 	metrics *metrics
 	scratch sync.Pool     // of *[]byte: events are encoded outside the lock
-	wake    chan struct{} // capacity 1; a batch may be due earlier
+	wake    chan struct{} // capacity 1; tells Serve that a batch may be due sooner
 	held    heldIndexes
 
 	turn   chan struct{} // capacity 1; guards the fields below
@@ -136,7 +136,7 @@ type batch struct {
 	events   int    // number of events in recorded
 	calls    []*call
 	tries    int
-	panics   int // attempts that haven't returned
+	panics   int // attempts that panicked, plus the one in progress
 }
 
 // New returns a recorder; it publishes while [Recorder.Serve] runs.
@@ -272,7 +272,8 @@ func (r *Recorder) release(buf *[]byte) {
 	r.scratch.Put(buf)
 }
 
-// complete fills in the fields that the caller left out, and clears those that are erased or that not all members know.
+// complete fills in the event's fields that the caller left out. It then removes erased data, and fields that some members of the
+// cluster don't know.
 func (r *Recorder) complete(e *event.Event) {
 	if e.ImportRecord != "" {
 		return
@@ -321,7 +322,7 @@ func (r *Recorder) Serve(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// step tries to append a batch, or waits until one may be due. The caller holds turn.
+// step tries to append a batch, or waits until one may be due. The caller holds the r.turn lock.
 func (r *Recorder) step(ctx context.Context) {
 	indexDue := r.held.release(time.Now(), r.enqueue)
 
@@ -488,8 +489,8 @@ func (r *Recorder) Flush(ctx context.Context) error {
 	return r.await(ctx, c)
 }
 
-// stepRecovered recovers from panics: without a supervisor, they would end the process before
-// everything else is stored.
+// stepRecovered calls step, and recovers from any panic. Flush runs without a supervisor, so a panic would otherwise end the
+// process before the remaining events are stored.
 func (r *Recorder) stepRecovered(ctx context.Context) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -519,7 +520,7 @@ func (r *Recorder) Close() {
 
 // Stats returns the current counts.
 func (r *Recorder) Stats() Stats {
-	held := r.held.count() // first, or an event that moves to the queue in between would be missed
+	held := r.held.count() // read this first, so that an event that moves to the queue meanwhile isn't missed
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

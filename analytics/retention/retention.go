@@ -107,8 +107,8 @@ func (k *Keeper) planned() time.Duration {
 	return Longer(Default, k.state.InForce)
 }
 
-// OfArchive returns the archive's retention in force. stored is the retention that is saved in the archive. Nil means that the
-// archive keeps events as long as the node does.
+// OfArchive returns the archive's retention in force. The argument is the retention that is saved in the archive. Nil means that
+// the archive keeps events as long as the node does.
 func (k *Keeper) OfArchive(stored *time.Duration) *time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -180,7 +180,8 @@ func (k *Keeper) update() {
 	k.save()
 }
 
-// advance returns the retention in force: wanted, or had while a shortening waits for its delay. It starts or cancels that wait in w.
+// advance returns the retention that applies now. That is the wanted retention, unless it is shorter than the previous one and
+// its delay hasn't passed yet. advance starts or cancels that delay in w.
 func (k *Keeper) advance(w *wait, had, wanted time.Duration) time.Duration {
 	if !IsLonger(had, wanted) || k.opts.Delay == 0 {
 		*w = wait{}

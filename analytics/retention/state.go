@@ -32,8 +32,8 @@ type wait struct {
 	Since time.Time     `json:"since,omitzero"` // zero until the clock is trusted
 }
 
-// readState reads the saved state, and falls back on reported; see [Options.Reported]. The result is usable even with an error: if
-// the file is damaged and reported is nil, the retention is [Forever].
+// readState reads the saved state, and falls back on the retention that the node last reported; see [Options.Reported]. The
+// result is usable even with an error: if the file is damaged and no retention was reported, the retention is [Forever].
 func readState(dir string, reported *time.Duration) (s state, err error) {
 	err = durable.ReadJSON(filepath.Join(dir, File), &s)
 	if err != nil || (s.Format == 0 && reported != nil) {

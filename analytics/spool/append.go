@@ -56,7 +56,7 @@ func (s *Spool) checkRoom(size int) error {
 	}
 	s.written.Store(0)
 
-	// Only half of MinFree, because Serve may be freeing space.
+	// Require only half of MinFree, because Serve may be freeing space.
 	err := s.checkSpace(s.opts.MinFree / 2)
 	if err != nil {
 		s.block(err)

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// The number of failed checks after which the server is restarted, and of timeouts after which
-	// writes are rejected.
+	// maxSilence is the number of failed checks in a row after which the server is restarted. After the same number of timeouts
+	// in a row, writes are rejected.
 	maxSilence = 3
 	// The number of failed starts after which the files are treated as damaged and set aside, if
 	// the disk has space.
@@ -166,8 +166,8 @@ func (s *Spool) inspect(ctx context.Context, run *session) error {
 	return nil
 }
 
-// markDamagedEnd appends an empty batch if readers wait for a last message that can't be read. They
-// notice a gap only at the message after it.
+// markDamagedEnd appends an empty batch if readers are waiting for the stream's last message, and that message can't be read.
+// Readers notice a gap only when a later message arrives.
 func (s *Spool) markDamagedEnd(ctx context.Context, run *session, stream jetstream.Stream, state jetstream.StreamState) {
 	s.mu.Lock()
 	stored, _ := s.slowest()

@@ -9,8 +9,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// History is the record of a stream's messages in its metadata. It lets a reader detect messages that damage has destroyed at
-// either end of the stream, where they leave no visible gap.
+// History is what a stream's metadata records about the stream's messages. It lets a reader detect messages that damage has
+// destroyed at either end of the stream, where they leave no visible gap.
 type History struct {
 	Segments []Segment
 	// Deleted is the last sequence that the spool has deleted on purpose. Later messages that are
@@ -39,8 +39,8 @@ const (
 // maxCuts keeps the metadata below the server's limit, together with maxSegments.
 const maxCuts = 100
 
-// ReadHistory reads the metadata of a stream that begins at the sequence first. It returns an error
-// if another program created the stream.
+// ReadHistory reads the metadata of a stream, given the sequence of its first message. It returns an error if another program
+// created the stream.
 func ReadHistory(metadata map[string]string, first uint64) (History, error) {
 	segments, err := Segments(metadata)
 	if err != nil {
@@ -70,7 +70,8 @@ func (h History) metadata() map[string]string {
 	return metadata
 }
 
-// cutsAfter returns the acknowledged messages that a stream lacks if it ends at the sequence last.
+// cutsAfter returns the ranges of acknowledged messages that are missing from the end of a stream. The arguments are the stream's
+// last sequence, and the last sequence that was acknowledged.
 func (h History) cutsAfter(last, acknowledged uint64) (cuts []Cut) {
 	for i, seg := range h.Segments {
 		cut := Cut{Incarnation: seg.Incarnation, From: max(seg.First, last+1, h.Deleted+1), To: acknowledged + 1, Next: last + 1}

@@ -8,11 +8,10 @@ import (
 	"time"
 )
 
-// With an index of its files, the server starts without verifying them. When it then loads a file, it
-// believes the sequence of a message before it checks the checksum, and allocates memory for every
-// sequence up to that one (indexCacheBuf in nats-server 2.15). So one wrong bit can take all memory,
-// after each start. Without the index, the server reads all files at its start, and cuts off the
-// damaged part.
+// If the server finds an index of its files, it starts without verifying them. When it later loads a file, it trusts each
+// message's sequence number before it checks the checksum, and allocates memory for every sequence up to that number
+// (indexCacheBuf in nats-server 2.15). So one flipped bit can exhaust the memory, again after every restart. Without the index,
+// the server reads all files when it starts, and cuts off the damaged part.
 
 // runningPath is a file that exists while the server runs, and after it has crashed.
 func (s *Spool) runningPath() string { return filepath.Join(s.opts.Dir, "running") }
@@ -56,8 +55,7 @@ func (s *Spool) unreadFileIsDoubtful(files *blocks) bool {
 	return false
 }
 
-// A record in a file begins with its length in 32 bits and its sequence in 64, both little-endian and
-// with flags in their highest bits.
+// A record in a file begins with a 32-bit length and a 64-bit sequence. Both are little-endian, and their highest bits are flags.
 const (
 	recordHead   = 12
 	lengthMask   = 1<<31 - 1

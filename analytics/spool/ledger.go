@@ -18,8 +18,8 @@ import (
 // file off at the damage, and then doesn't know that there was more.
 //
 // The first line contains the last acknowledged sequence and a checksum of the file. It is overwritten after each message, but
-// synced only by [Spool.Serve], so that a message needs one sync. After a power failure, it may be a second behind. The rest of
-// the file is a [ledgerBody].
+// synced only by [Spool.Serve], so that a message doesn't cost a second sync. After a power failure, the line may be a second
+// behind. The rest of the file is a [ledgerBody].
 type ledger struct {
 	file     *os.File
 	bodySum  uint32

@@ -16,7 +16,7 @@ func HasStream(dir string) bool {
 	return err == nil
 }
 
-// OpenToRead opens the spool of a stopped node. The node's limits are unknown, so it sets none that would delete messages.
+// OpenToRead opens the spool of a stopped node. The node's limits are unknown, so it sets limits so high that no message is deleted.
 func OpenToRead(ctx context.Context, dir, node string) (*Spool, error) {
 	const petabyte, century = 1 << 50, 100 * 365 * 24 * time.Hour
 
@@ -38,7 +38,7 @@ func Discard(dir string) error {
 		return err
 	}
 
-	// An interruption must not leave a part of the stream.
+	// Rename the directory before deleting it, so that an interruption can't leave a partial stream in place.
 	if err := os.Rename(s.storeDir(), discarded); err != nil {
 		return err
 	}

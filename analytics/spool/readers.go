@@ -41,7 +41,7 @@ type Position struct {
 	// to messages that no longer exist.
 	Incarnation string `json:"incarnation"`
 	Sequence    uint64 `json:"sequence"`
-	// Retention is how long the reader keeps events, or [Forever]. It is zero from older versions.
+	// Retention is how long the reader keeps events, or [Forever]. Older versions send zero.
 	Retention time.Duration `json:"retention,omitempty"`
 	// InForce is the retention that applies at present. It is longer than Retention while a shorter setting is pending. Older
 	// versions send zero.
@@ -149,9 +149,8 @@ func (s *Spool) SetPosition(id string, sequence uint64) {
 	s.unsaved = true
 }
 
-// slowest returns the position up to which all known readers have the messages, and fastest the
-// position that at least one has reached. known is false if there are no readers. The caller
-// holds mu.
+// slowest returns the sequence up to which all known readers have stored the messages. The second result is false if there are no
+// readers. The caller holds mu.
 func (s *Spool) slowest() (sequence uint64, known bool) {
 	for _, r := range s.readers {
 		if !known || r.Stored < sequence {
@@ -195,8 +194,8 @@ func (s *Spool) Unshipped() uint64 {
 	return s.pendingAfter(s.fastest())
 }
 
-// Unopened reports whether the spool may have messages of an earlier run, but couldn't be opened. Its counts are
-// zero until then.
+// Unopened reports whether the spool may have messages of an earlier run, but couldn't be opened. Its counts are zero until it
+// has been opened.
 func (s *Spool) Unopened() bool {
 	if s.opened.Load() {
 		return false
@@ -229,8 +228,8 @@ func (s *Spool) Status() Status {
 	return st
 }
 
-// clampReaders lowers positions to the end of a stream that has lost its tail: the readers have
-// the remaining messages, but not future ones. The caller holds mu.
+// clampReaders lowers positions to the end of a stream that has lost its tail. New messages will reuse the lost sequences, and
+// must not count as already stored. The caller holds mu.
 func (s *Spool) clampReaders(last uint64) {
 	for _, r := range s.readers {
 		if r.Stored > last {
@@ -248,8 +247,8 @@ const (
 	externalReadersFile = "readers-external.json"
 )
 
-// readersPath returns a separate file for external servers. Positions in their stream don't apply
-// to the embedded one, which may still have unread messages.
+// readersPath returns the path of the file with the readers' positions. External servers get a separate file, because positions
+// in their stream don't apply to the embedded server's stream, which may still have unread messages.
 func (s *Spool) readersPath() string {
 	if s.opts.URL != "" {
 		return filepath.Join(s.opts.Dir, externalReadersFile)

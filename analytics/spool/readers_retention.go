@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
-// Readers report their retention with their position, so it is known while they are down.
+// setRetention records the retention that a reader reported with its position, so that it is known even while the reader is down.
 
 func (s *Spool) setRetention(id string, p Position) {
 	s.mu.Lock()

@@ -27,7 +27,7 @@ const (
 	fullMargin = 1 << 20
 	// How often messages are removed by age.
 	ageInterval = 10 * time.Minute
-	// Removing messages takes several syncs, so a slow disk needs longer than for a check.
+	// Removing messages takes several syncs, so it gets a longer timeout than a health check, to allow for slow disks.
 	removeTimeout = 20 * time.Second
 )
 
@@ -118,7 +118,8 @@ func (s *Spool) remove(ctx context.Context, run *session, stream jetstream.Strea
 	return nil
 }
 
-// olderThan returns the sequence of the last message that is older than before, but at most upTo. It uses binary search.
+// olderThan returns the sequence of the last message that is older than the given time, but no sequence higher than upTo. It uses
+// binary search.
 func olderThan(ctx context.Context, stream jetstream.Stream, state jetstream.StreamState, before time.Time, upTo uint64) (uint64, error) {
 	lo, hi := state.FirstSeq, min(upTo, state.LastSeq)+1 // the first message that isn't older is in [lo, hi]
 	for lo < hi {

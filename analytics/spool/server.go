@@ -30,7 +30,7 @@ import (
 
 func (s *Spool) storeDir() string { return filepath.Join(s.opts.Dir, "nats") }
 
-// start runs the server and opens the stream. The caller holds lifecycle.
+// start runs the server and opens the stream. The caller holds s.lifecycle.
 func (s *Spool) start(ctx context.Context) (err error) {
 	if s.closed {
 		return ErrClosed
@@ -53,8 +53,7 @@ func (s *Spool) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// Start the timeout only now, because the server may need long to read the files of a large
-	// stream.
+	// Start the timeout only now, because the server may take a long time to read the files of a large stream.
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if err := s.connect(run); err != nil {
@@ -90,7 +89,7 @@ func (s *Spool) startServer(run *session) error {
 		JetStream:  true,
 		StoreDir:   s.storeDir(),
 		MaxPayload: maxPayload,
-		// Only the stream's limit matters. A server can't open a stream with a higher limit than
+		// Make the server's limit huge, so that only the stream's limit applies. A server can't open a stream whose limit exceeds
 		// its own.
 		JetStreamMaxStore:  math.MaxInt64 / 2,
 		JetStreamMaxMemory: 64 << 20,
@@ -151,8 +150,8 @@ func (s *Spool) connect(run *session) (err error) {
 	return err
 }
 
-// The oldest version of external servers. Older ones drop the metadata of streams without an error, so analytics nodes
-// would read all events again.
+// The oldest supported version of external servers. Older servers drop the metadata of streams without an error, so analytics
+// nodes would read all events again.
 const leastMajor, leastMinor = 2, 10
 
 // supported reports whether an external server's version is new enough.
@@ -188,8 +187,8 @@ func (s *Spool) dial(run *session, name string, options ...nats.Option) (*nats.C
 // the client's handshake, so the connection may be reset before the alert is read.
 var refusedClient = regexp.MustCompile(`remote error: tls:|after TLS handshake|broken pipe|connection reset`)
 
-// credentials is nats.UserCredentials for a file in any encoding and with any line breaks. It
-// is read again for each connection.
+// credentials is nats.UserCredentials for a file in any encoding and with any line breaks. The file is read again for each
+// connection.
 func credentials(path string) nats.Option {
 	load := func() (o nats.Options, err error) {
 		data, err := os.ReadFile(path)
@@ -237,7 +236,7 @@ func (s *Spool) listen(opts *server.Options) error {
 	return nil
 }
 
-// stop ends the current session. The caller holds lifecycle.
+// stop ends the current session. The caller holds s.lifecycle.
 func (s *Spool) stop() {
 	if run := s.running.Swap(nil); run != nil {
 		s.stopSession(run)
@@ -266,13 +265,13 @@ func (s *Spool) Connect(name string) (*nats.Conn, error) {
 	return s.dial(run, name, nats.NoReconnect())
 }
 
-// asyncError logs what a connection can't return to a caller.
+// asyncError logs errors that a connection can't return to a caller.
 func (s *Spool) asyncError(conn *nats.Conn, _ *nats.Subscription, err error) {
 	s.log.Warn("nats connection", "consumer", conn.Opts.Name, "err", err)
 }
 
-// minStartSpace returns the disk space in bytes that the server needs to run. It is less than
-// MinFree, because only a running server can delete stored messages and deliver the others.
+// minStartSpace returns the disk space in bytes that the server needs to run. It is less than MinFree, because only a running
+// server can delete the messages that readers have stored, and deliver the rest.
 func (s *Spool) minStartSpace() int64 { return min(s.opts.MinFree, 8<<20) }
 
 // checkSpace returns an error if fewer than needed bytes are free on the spool's disk.
@@ -343,9 +342,8 @@ func freeBytes(dir string) (int64, error) {
 	return int64(st.Bavail) * int64(st.Bsize), nil
 }
 
-// authenticator decides which nodes may connect to the embedded server, and their permissions. The
-// certificate identifies the node. It may only read the stream and report its own position; it
-// can't add or delete messages.
+// authenticator decides which nodes may connect to the embedded server, and their permissions. The certificate identifies the
+// node. That node may only read the stream and report its own position; it can't add or delete messages.
 //
 // Each reader has a separate account, which only contains the allowed requests. Permissions are not sufficient: they don't apply
 // to the reply subject of a request, and an empty reply sent to the subject for purging streams would purge the stream.

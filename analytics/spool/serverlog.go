@@ -16,10 +16,10 @@ import (
 // could fill the disk.
 const quietInterval = time.Minute
 
-// maxQuietKinds limits the number of kinds to remember.
+// maxQuietKinds limits the number of kinds of log entries to remember.
 const maxQuietKinds = 256
 
-// serverLog forwards the server's log without client addresses. It drops notices, which don't help
+// serverLog forwards the server's log without client addresses. It logs notices only at debug level, because they don't help
 // operators.
 type serverLog struct {
 	log    *slog.Logger
@@ -29,7 +29,7 @@ type serverLog struct {
 	// that file until the server is restarted.
 	lacksFile atomic.Bool
 
-	mu   sync.Mutex // guards said
+	mu   sync.Mutex // guards the map below
 	said map[string]*lineLimit
 }
 

@@ -37,8 +37,7 @@ var (
 	// ErrFull is returned if the stream has reached MaxBytes, or the disk has less than MinFree
 	// left. Writing resumes when readers have stored events or the disk has space.
 	ErrFull = errors.New("the spool is full")
-	// ErrBroken is returned if the server doesn't run or doesn't respond. [Spool.Serve] restarts it,
-	// or waits for its disk.
+	// ErrBroken is returned if the server isn't running or doesn't respond. [Spool.Serve] restarts it, or waits for its disk.
 	ErrBroken = errors.New("the spool is not working")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("the spool is closed")
@@ -58,16 +57,14 @@ type Options struct {
 	// Clock returns the time from which the age of events is measured, or an error while the clock may be wrong. The default
 	// trusts the system clock.
 	Clock func(now time.Time) (time.Time, error)
-	// MinFree is the disk space that the stream leaves free, so that the catalog's files can still
-	// grow; default 256 MiB. To keep it free, stored messages are removed, and then writes are
-	// rejected.
+	// MinFree is the disk space that the stream leaves free, so that the catalog's files can still grow; default 256 MiB. To keep
+	// it free, messages that readers have stored are removed, and then writes are rejected.
 	MinFree int64
 	Sync    Sync
 
-	// Listen is the address at which readers on other nodes reach the server, such as
-	// "10.0.0.1:7948"; port 0 selects a free one. If empty, the server can only be reached in
-	// this process. Otherwise TLS is required and must request client certificates, because a
-	// client can read everything, but write only its own position.
+	// Listen is the address at which readers on other nodes reach the server, such as "10.0.0.1:7948"; port 0 selects a free one.
+	// If empty, the server can only be reached in this process. Otherwise TLS is required and must request client certificates,
+	// because a client can read all events, although it can write only its own position.
 	Listen string
 	TLS    *tls.Config
 	// Identify returns the ID of the connected node from its certificate. If it returns an error,
@@ -124,7 +121,8 @@ type Spool struct {
 	written atomic.Int64            // bytes since the disk was checked
 	check   chan struct{}           // capacity 1; check the health now
 
-	// pause is held while the server is stopped on purpose, so that its users wait instead of failing. It is locked before lifecycle.
+	// pause is held while the server is stopped on purpose, so that its users wait instead of failing. It is locked before the
+	// lifecycle mutex.
 	pause sync.RWMutex
 
 	lifecycle sync.Mutex // guards starting and stopping the server

@@ -34,8 +34,8 @@ func (s *Spool) openStream(ctx context.Context, run *session) (jetstream.StreamS
 	return state, nil
 }
 
-// findStream returns the state of the stream, and creates it without a history if the server doesn't
-// know it. If only the metadata was damaged, the server then finds the messages again.
+// findStream returns the state of the stream. If the server doesn't know the stream, findStream creates it without a [History].
+// If only the stream's metadata was damaged, the server then finds the messages again.
 func (s *Spool) findStream(ctx context.Context, run *session) (*jetstream.StreamInfo, error) {
 	stream, err := run.js.Stream(ctx, s.stream)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
@@ -112,8 +112,8 @@ func (s *Spool) lastLedger() (h History, acknowledged uint64, ok bool) {
 	return h, acknowledged, err == nil
 }
 
-// reportDamage logs the messages that the stream lacks although the spool hasn't deleted them. Only
-// readers know which of them they need, so they count the loss.
+// reportDamage logs the messages that the stream lacks although the spool hasn't deleted them. Counting the loss is left to the
+// readers, because only they know which of these messages they still needed.
 func (s *Spool) reportDamage(state jetstream.StreamState, deleted uint64, cuts []Cut) {
 	missing := state.LastSeq - min(state.LastSeq, deleted+state.Msgs)
 	for _, cut := range cuts {

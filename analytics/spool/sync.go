@@ -93,8 +93,8 @@ func (s *Spool) newBlocks() *blocks {
 	return &blocks{dir: filepath.Join(s.storeDir(), "jetstream", "$G", "streams", s.stream, "msgs"), syncDir: durable.SyncDir}
 }
 
-// syncName makes sure that the name of the file with the last message is on disk. The message has
-// at least size bytes.
+// syncName makes sure that the name of the file with the last message is on disk. The argument is a lower bound for that
+// message's size in bytes.
 func (b *blocks) syncName(size int) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -119,7 +119,7 @@ func (b *blocks) syncName(size int) error {
 		return err
 	}
 
-	// To delete all messages, the server replaces the directory itself.
+	// Sync the parent directory too, because the server replaces b.dir itself when it deletes all messages.
 	if err := errors.Join(b.syncDir(b.dir), b.syncDir(filepath.Dir(b.dir))); err != nil {
 		return err
 	}

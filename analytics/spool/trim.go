@@ -17,7 +17,8 @@ import (
 // overwrite a message, but rewrites the whole file each time. So the spool stops the server for a moment, and cuts the deleted
 // messages off the beginning of the file. The server does the same, but only once they take up megabytes.
 
-// trimDelay is how much longer than MaxAge a deleted message may stay in its file, and so the least time between two stops.
+// trimDelay is how much longer than MaxAge a deleted message may stay in its file. It is therefore also the minimum time between
+// two stops of the server for trimming.
 const trimDelay = 23 * time.Hour
 
 const (
@@ -26,8 +27,8 @@ const (
 	markerBits = ^uint64(sequenceMask)
 )
 
-// deletedHead returns the size of the records that precede the message with the sequence first, and the time of the oldest message
-// among them. The size is zero if that message isn't in the file, no message precedes it, or the file is damaged.
+// deletedHead returns the size of the records that precede the message with the given sequence, and the time of the oldest
+// message among them. The size is zero if that message isn't in the file, no message precedes it, or the file is damaged.
 func deletedHead(data []byte, first uint64) (size int, oldest time.Time) {
 	for len(data)-size >= timedHead {
 		record := data[size:]
@@ -58,7 +59,7 @@ func (s *Spool) trim(ctx context.Context, run *session) error {
 	}
 	now, err := s.opts.Clock(time.Now())
 	if err != nil {
-		return nil // the clock logs its own doubt
+		return nil // the clock may be wrong, which Options.Clock logs itself
 	}
 	s.trimChecked = time.Now()
 
@@ -83,7 +84,7 @@ func (s *Spool) trim(ctx context.Context, run *session) error {
 	return s.whileStopped(ctx, run, func() error { return trimFile(path, first) })
 }
 
-// trimFile rewrites a file so that it begins at the message with the sequence first. The server must be stopped.
+// trimFile rewrites a file so that it begins at the message with the given sequence. The server must be stopped.
 func trimFile(path string, first uint64) error {
 	leftByCrash, _ := filepath.Glob(filepath.Join(filepath.Dir(path), ".*.blk.*"))
 	for _, name := range leftByCrash {
@@ -100,7 +101,7 @@ func trimFile(path string, first uint64) error {
 	return durable.WriteFile(path, data[size:])
 }
 
-// whileStopped stops the server, calls f, and starts it again. Appends wait meanwhile, and readers reconnect.
+// whileStopped stops the server, calls f, and starts the server again. Appends wait meanwhile, and readers reconnect.
 func (s *Spool) whileStopped(ctx context.Context, run *session, f func() error) error {
 	s.pause.Lock()
 	defer s.pause.Unlock()

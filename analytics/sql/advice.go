@@ -13,7 +13,7 @@ import (
 var (
 	errNotReadOnly = refuse("only read-only statements are allowed: SELECT, FROM, WITH, VALUES, DESCRIBE, SUMMARIZE")
 
-	// Without a list, DuckDB first creates a type for the values, which is a write.
+	// For a PIVOT without an IN list, DuckDB first creates a type for the values, which is a write.
 	errPivotWithoutList = refuse("PIVOT needs a list of constant values with IN for each column after ON, such as: " +
 		"PIVOT downloads ON platform IN ('linux', 'macos', 'windows') USING count(*) GROUP BY version")
 )

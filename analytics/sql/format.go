@@ -41,7 +41,7 @@ var contentTypes = map[Format]string{
 // ErrFormat is returned by [ParseFormat].
 var ErrFormat = errors.New("unknown format")
 
-// ParseFormat returns the format with a name. The empty name is [Table].
+// ParseFormat returns the format with the given name. The empty name is [Table].
 func ParseFormat(name string) (Format, error) {
 	if name == "" {
 		return Table, nil
@@ -76,7 +76,7 @@ func NewEncoder(f Format, w io.Writer) (Encoder, error) {
 	return nil, fmt.Errorf("%w %q", ErrFormat, f)
 }
 
-// jsonEncoder writes objects, as an array or one a line.
+// jsonEncoder writes objects, as an array or one per line.
 type jsonEncoder struct {
 	out     *bufio.Writer
 	lines   bool
@@ -292,11 +292,11 @@ func (e *pageEncoder) Row(values []any) error {
 
 func (e *pageEncoder) End() error { return nil }
 
-// CopyParquet writes the rows of a statement to w as Parquet. DuckDB writes them to a temporary
-// file in dir; run executes the statement for that.
+// CopyParquet writes the rows of a statement to w as Parquet. DuckDB writes them to a temporary file in dir first; the callback
+// must execute the COPY statement that it is given.
 func CopyParquet(w io.Writer, dir, statement string, run func(text string) (sql.Result, error)) (rows int64, err error) {
 	path := filepath.Join(dir, uuid.NewString()+".parquet")
-	defer func() { _ = os.Remove(path) }() // else the next start removes it
+	defer func() { _ = os.Remove(path) }() // if this fails, the next start removes the file
 	res, err := run("COPY (" + statement + ") TO '" + strings.ReplaceAll(path, "'", "''") + "' (FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE 20480)")
 	if err != nil {
 		return 0, err

@@ -21,8 +21,8 @@ import (
 // MaxQuery is the maximum length of a statement in bytes.
 const MaxQuery = 64 << 10
 
-// maxDepth is the maximum nesting of expressions. DuckDB allows 1,000 levels, but takes many seconds to
-// plan them: twice as many take eight times as long.
+// maxDepth is the maximum nesting of expressions. DuckDB allows 1,000 levels, but takes many seconds to plan them: twice as many
+// levels take eight times as long.
 const maxDepth = 256
 
 // ErrTooLong is the [*Refused] for a statement longer than [MaxQuery]. Callers return it if a request is
@@ -53,11 +53,11 @@ func refuse(format string, args ...any) error {
 // table functions. Everything else is refused.
 type guard struct {
 	views map[string]bool
-	taken map[string]bool // names of the catalog, which WITH must not hide
-	bare  bool            // views have no schema: see restrict
+	taken map[string]bool // tables and views in DuckDB's catalog, which WITH must not hide
+	bare  bool            // views must be named without a schema: see restrict
 }
 
-// newGuard reads the names of the catalog.
+// newGuard returns a guard that allows the given views. It reads the names of all tables and views from DuckDB's catalog.
 func newGuard(ctx context.Context, conn *sql.Conn, views []View) (*guard, error) {
 	g := &guard{views: map[string]bool{}, taken: map[string]bool{}}
 	for _, v := range views {
@@ -100,8 +100,8 @@ func (g *guard) check(ctx context.Context, conn *sql.Conn, query string) (statem
 		if query[i] != ';' {
 			continue
 		}
-		// If the semicolon was in a string or a comment, the rest is a different statement or can't
-		// be parsed.
+		// The semicolon ends the statement if the text before it has the same syntax tree as the whole query. If the semicolon is
+		// inside a string, or in a comment within the statement, that text parses differently or not at all.
 		if before, err := parse(ctx, conn, query[:i]); err != nil {
 			return "", err
 		} else if before == tree {
@@ -158,8 +158,9 @@ func (g *guard) checkTree(text []byte, query string) error {
 	return w.walk(root)
 }
 
-// walker collects the names defined by WITH anywhere in the statement. None of them may exist
-// in the catalog. So a reference to one is either to a WITH or fails, and scopes don't matter.
+// walker checks a syntax tree. It first collects the names defined by WITH anywhere in the statement, and refuses any that exist
+// in DuckDB's catalog. A reference to a collected name can then only resolve to a WITH clause or fail, so the walker needn't
+// track scopes.
 type walker struct {
 	guard *guard
 	ctes  map[string]bool
@@ -253,9 +254,9 @@ func (w *walker) walk(node any) error {
 	return nil
 }
 
-// node checks one node. It returns in skip the name of a child that it has already checked.
+// node checks one node. If it has also checked one of the node's children, it returns that child's name.
 func (w *walker) node(n map[string]any) (skip string, err error) {
-	// The tree has a type by its ID or by its name, depending on the store's storage_compatibility_version.
+	// The tree identifies a type by its ID or by its name, depending on the store's storage_compatibility_version.
 	isVariant := n["id"] == "VARIANT" || strings.EqualFold(str(n["type_name"]), "variant")
 	if isVariant { // converting JSON to VARIANT is recursive, so a deep value could overflow the stack
 		return "", refuse("the type VARIANT is not allowed")
@@ -361,7 +362,7 @@ func (w *walker) table(n map[string]any) error {
 //   - are recursive for each level of a value (json_structure, json_contains, json_merge_patch,
 //     from_json, ...): a deep value overflows the stack, which ends the process.
 //
-// Functions added by a later DuckDB are rejected until they were reviewed and added.
+// Functions added by a later DuckDB are rejected until they have been reviewed and added.
 var functions = set(`
 !__postfix !~~ !~~* % & && * ** + - ->> / // <-> << <=> <@ >> @ @> ^ ^@ | || ~ ~~ ~~* ~~~
 abs acos acosh add age aggregate ago any_value apply approx_count_distinct approx_quantile
@@ -426,8 +427,8 @@ uuid_extract_version var_pop var_samp variance wavg week weekday weekofyear weig
 yearweek
 `)
 
-// patterns are functions that match with one level of recursion for each wildcard. Their pattern
-// must be a constant in the statement, whose length is limited.
+// patterns lists the functions behind LIKE, ILIKE and GLOB, which recurse once for each wildcard. Their pattern must be a
+// constant, so that the limit on a statement's length also limits the recursion.
 var patterns = set(`~~ !~~ ~~* !~~* ~~~ like_escape ilike_escape not_like_escape not_ilike_escape`)
 
 // tableFunctions are allowed after FROM. They produce rows one after the other.
@@ -443,8 +444,8 @@ const (
 	shownAfter  = 40
 )
 
-// withPosition adds the position to the parser's message: the line and a caret, as in DuckDB's other
-// messages. position counts bytes from the start.
+// withPosition adds the position to the parser's message: the line and a caret, as in DuckDB's other messages. The position is a
+// byte offset into the query.
 func withPosition(message, query, position string) string {
 	at, err := strconv.Atoi(position)
 	if err != nil || at < 0 || at > len(query) {

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// views are what statements may read: events, and the views of package report.
+// views returns the views that statements may read: "events", and the views of package report.
 func views() []View {
 	events := eventsView()
 	list := []View{events}
@@ -16,7 +16,7 @@ func views() []View {
 		for _, c := range v.Columns {
 			view.Columns = append(view.Columns, Column{Name: c.Name, Type: c.Type, Doc: c.Doc})
 		}
-		if v.Name == "downloads" { // rows of events
+		if v.Name == "downloads" { // this view takes its columns from "events"
 			view.Columns = slices.DeleteFunc(slices.Clone(events.Columns), func(c Column) bool { return c.Name == "bot" || c.Name == "counted" || c.Name == "uncounted" })
 		}
 		list = append(list, view)

@@ -18,7 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Scope is which rows a statement can read. The zero value allows none.
+// Scope determines which rows a statement can read. The zero value allows none.
 type Scope struct {
 	All      bool     `json:"all"`      // all rows; only for operators
 	Owner    string   `json:"owner"`    // organization or user whose rows these are
@@ -47,9 +47,9 @@ func ScopeOf(view *catalog.View, caller access.Identity, owner string) (scope Sc
 	return Scope{}, false
 }
 
-// restrict hides the views behind temporary ones with the same names until the transaction ends.
-// DuckDB looks for a name without a schema in the schema temp first, so the guard allows no
-// other. The statement is not changed, because a rewritten one could miss a table.
+// restrict hides the views behind temporary ones with the same names until the transaction ends. DuckDB looks for a name without
+// a schema in the schema "temp" first, so the guard refuses names that include a schema. The user's statement isn't rewritten
+// instead, because a rewrite could miss a table.
 func (g *guard) restrict(ctx context.Context, conn *sql.Conn, views []report.SQLView) error {
 	hidden := map[string]bool{}
 	for _, v := range views {
@@ -64,9 +64,9 @@ func (g *guard) restrict(ctx context.Context, conn *sql.Conn, views []report.SQL
 	return nil
 }
 
-// explain replaces the database's message about missing memory with a remedy, and removes the path
-// of the store's directory. Members see only errors in their statement, because other errors may
-// contain the path of a file, which includes an owner.
+// explain replaces the database's message about missing memory with a remedy, and removes the path of the store's directory.
+// Unless the scope is [All], users see only errors that their statement caused. Other errors may contain a file's path, which
+// includes the name of an owner.
 func (r *Runner) explain(scope Scope, err error) error {
 	var failed *Failed
 	if !errors.As(err, &failed) {

@@ -1,5 +1,5 @@
-// Package sql runs read-only SQL statements on the views of the store. It limits their time, rows and number. Operators can read
-// all rows, and other users only the rows of one owner.
+// Package sql runs read-only SQL statements on the views of the store. It limits how long they run, how many rows they return,
+// and how many run at once. Operators can read all rows, and other users only the rows of one owner.
 package sql
 
 import (
@@ -65,7 +65,7 @@ func Describe(err error) (status int, title, detail string) {
 // Store provides connections to the database. *store.Store implements it.
 type Store interface {
 	Conn(ctx context.Context) (*sql.Conn, error)
-	// Names returns the names and owners that differ from those in rows.
+	// Names returns the mapping from the names and owners recorded in rows to the current ones.
 	Names(ctx context.Context) *report.Names
 	// Heavy runs a statement that may need much memory, once there is enough.
 	Heavy(ctx context.Context, statement func() error) error
@@ -99,7 +99,7 @@ type Options struct {
 type Result struct {
 	Rows      int64         // written
 	Truncated bool          // there were more rows than allowed
-	Elapsed   time.Duration // in the database and writing
+	Elapsed   time.Duration // time spent running the statement and writing its rows
 }
 
 // Column is one column of a result or a view.
@@ -188,8 +188,8 @@ func (r *Runner) Page(ctx context.Context, scope Scope, query string, limit int)
 	return &p.page, nil
 }
 
-// run waits in the queue, checks the statement, and calls f with it in a read-only transaction.
-// Each call of progress gives f another Timeout.
+// run waits in the queue, checks the statement, and calls f with it in a read-only transaction. f can call its progress argument
+// to restart [Options.Timeout].
 func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx context.Context, conn *sql.Conn, statement string, progress func()) error) (err error) {
 	if r.opts.Store == nil {
 		return ErrDisabled
@@ -245,11 +245,10 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 	})
 }
 
-// first returns a statement for the first rows of another one. The limit must be in the
-// statement, because the driver loads a whole result into memory before it returns a row. This
-// also makes column names unique.
+// first wraps a statement so that it returns at most the given number of rows. The limit must be in the statement, because the
+// driver loads a whole result into memory before it returns a row. Wrapping also makes column names unique.
 func first(ctx context.Context, conn *sql.Conn, statement string, rows int64) (string, error) {
-	// Report errors with their position in the original statement.
+	// Prepare the original statement on its own first, so that the positions in error messages refer to the user's text.
 	prepared, err := conn.PrepareContext(ctx, statement)
 	if err != nil {
 		return "", &Failed{err}
@@ -257,7 +256,7 @@ func first(ctx context.Context, conn *sql.Conn, statement string, rows int64) (s
 	if err := prepared.Close(); err != nil {
 		return "", err
 	}
-	// The line break ends a comment.
+	// The line break ends any trailing comment, which would otherwise swallow the closing parenthesis.
 	return fmt.Sprintf("SELECT * FROM (%s\n) LIMIT %d", statement, rows), nil
 }
 
@@ -391,7 +390,7 @@ func (r *Runner) parquet(ctx context.Context, conn *sql.Conn, w io.Writer, state
 		return err
 	}
 	result.Rows, err = CopyParquet(w, r.opts.Dir, rows, func(text string) (sql.Result, error) { return r.exec(ctx, conn, text) })
-	// A file can't show that it was truncated. It contains one row more than allowed.
+	// A Parquet file has no way to say that it was truncated. A truncated file contains one row more than MaxRows.
 	result.Truncated = result.Rows > r.opts.MaxRows
 	return err
 }

@@ -17,10 +17,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// appendJSON writes a value of a column with the given type as JSON. Numbers of any size are
-// numbers. Times are in RFC 3339 format in UTC, dates and times of day unchanged. UUIDs and binary
-// data are text, maps and structs are objects. NaN and infinities, which JSON doesn't support, are
-// strings.
+// appendJSON writes a value of a column with the given type as JSON. Numbers of any size become JSON numbers. Timestamps are in
+// RFC 3339 format in UTC. Dates and times of day keep their own formats. UUIDs and binary data are text, maps and structs are
+// objects. NaN and infinities, which JSON doesn't support, are strings.
 func appendJSON(b []byte, v any, kind string) []byte {
 	switch v := v.(type) {
 	case nil:
@@ -199,7 +198,7 @@ func appendMap[K comparable](b []byte, m map[K]any) []byte {
 func appendString(b []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < 0x20 || c == '"' || c == '\\' || c >= utf8.RuneSelf {
-			quoted, _ := json.Marshal(s) // strings don't fail
+			quoted, _ := json.Marshal(s) // encoding a string can't fail
 			return append(b, quoted...)
 		}
 	}

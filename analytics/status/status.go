@@ -35,7 +35,7 @@ type Store struct {
 
 	FirstDay time.Time `json:"first_day,omitzero"` // the first day with events or totals
 
-	// Files of old events, and their rows. MissingFiles are recorded, but don't exist or are
+	// The month files, which hold old events. MissingFiles counts those that the database records, but that don't exist or are
 	// damaged.
 	Files        int   `json:"files,omitempty"`
 	FileEvents   int64 `json:"file_events,omitempty"`
@@ -107,9 +107,9 @@ type Archive struct {
 
 	Retention *time.Duration `json:"retention,omitempty"` // set if it is longer than the node's; zero: forever
 
-	TableError string   `json:"table_error,omitempty"`     // why the table wasn't updated in the last complete round
+	TableError string   `json:"table_error,omitempty"`     // why the archive's table wasn't updated in the last complete round
 	Sealed     []string `json:"sealed_months,omitempty"`   // months such as 2026-03, whose events only the archive has
-	Unmerged   []string `json:"unmerged_months,omitempty"` // months with files that the database and the table lack
+	Unmerged   []string `json:"unmerged_months,omitempty"` // months with files that the database and the archive's table lack
 
 	NewerCatalog string `json:"newer_catalog,omitempty"` // file with the catalog from before the node went back to an old disk image
 }
