@@ -19,7 +19,7 @@ import (
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
-// api is a place where a host may describe a repository.
+// api is a possible location of a repository in its host's API.
 type api struct {
 	base string // URL
 	path string // of the repository, below base
@@ -31,7 +31,7 @@ const (
 	giteaAPI      = "/api/v1" // also of Forgejo
 	gitLabAPI     = "/api/v4"
 
-	// maxRootDepth limits the segments of the path below which a GitLab is looked for.
+	// maxRootDepth is the maximum number of path segments in the root URL of a GitLab installation that we look for.
 	maxRootDepth = 3
 )
 
@@ -45,7 +45,7 @@ func (p Project) apis() []api {
 	root := func(depth int) string {
 		return strings.Join(append([]string{u.Scheme + "://" + u.Host}, segments[:depth]...), "/")
 	}
-	deepest := max(len(segments)-2, 0) // an owner and a name follow
+	deepest := max(len(segments)-2, 0) // the last two segments are the owner and the repository
 
 	if p.OnGitLab() {
 		if u.Host == "gitlab.com" {
@@ -101,8 +101,8 @@ func (g gitHubRelease) release() Release {
 	return r
 }
 
-// giteaRelease is a release at Gitea or Forgejo. If its tag was pushed before, published_at is the date of the tag
-// or its commit (https://github.com/go-gitea/gitea/issues/31789). The first upload is closer to the truth.
+// giteaRelease is a release at Gitea or Forgejo. If the tag was pushed before the release was created, published_at is the date of
+// the tag or its commit (https://github.com/go-gitea/gitea/issues/31789). The first upload is closer to the truth.
 type giteaRelease struct{ gitHubRelease }
 
 func (g giteaRelease) release() Release {
@@ -148,7 +148,7 @@ type gitLabLink struct {
 	Direct string `json:"direct_asset_url"` // a URL below the release if the link has a path there; otherwise the same as URL
 }
 
-// file returns the file to which a link of a release leads. It has no name if it can't be downloaded.
+// file returns the file that a release's link points to. The file's Name is empty if it can't be downloaded.
 func (link gitLabLink) file(tag string) File {
 	target, err := url.Parse(link.URL)
 	onWeb := err == nil && (target.Scheme == "https" || target.Scheme == "http")
@@ -156,7 +156,8 @@ func (link gitLabLink) file(tag string) File {
 	project, directTag, name := Locate(link.Direct)
 	if project.OnGitLab() && directTag == tag && name != "" {
 		f := File{ID: link.ID, Name: name}
-		// GitLab redirects only to itself. For other hosts, it sends a page with a warning.
+		// GitLab's direct URL redirects only to files on the same host. For other hosts, it shows a warning page, so use the link's
+		// target.
 		elsewhere := onWeb && !strings.EqualFold(target.Host, project.host())
 		if elsewhere || link.Direct == link.URL {
 			f.URL = link.URL
@@ -175,8 +176,8 @@ func (link gitLabLink) file(tag string) File {
 	return File{ID: link.ID, Name: name, URL: link.URL}
 }
 
-// readReleases reads releases, newest first, until enough returns true for a page, or else all. whole reports whether the list is
-// complete.
+// readReleases reads pages of releases, newest first, until the callback "enough" returns true for a page or no pages are left. The
+// result "whole" reports whether the list is complete.
 func readReleases(ctx context.Context, c *webapi.Client, p Project, enough func([]Release) bool) (list []Release, whole bool, err error) {
 	return readReleasesBy(ctx, c, p, fullPage, enough)
 }
@@ -247,7 +248,8 @@ type gitHubAdvisory struct {
 	} `json:"vulnerabilities"`
 }
 
-// maxAdvisories limits the entries of a project. With more, no version is known to be safe.
+// maxAdvisories limits the number of advisory entries per project. If a project exceeds it, the list is incomplete, so no version
+// is known to be safe.
 const maxAdvisories = 1000
 
 // readAdvisories reads the published advisories of a project. complete is false if the host doesn't support advisories, or if not

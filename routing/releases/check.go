@@ -21,8 +21,8 @@ func normalSystem(text string) (string, error) {
 	return s.String(), err
 }
 
-// NormalSystems returns the files of an installer with the usual names of their systems, such as darwin/arm64 for
-// macos/aarch64. It leaves invalid and repeated ones for [Check].
+// NormalSystems returns a copy of an installer's files, keyed by canonical system names, such as darwin/arm64 for macos/aarch64.
+// Invalid and duplicate system names stay unchanged, so that [Check] reports them.
 func NormalSystems(files map[string]string) map[string]string {
 	normal := maps.Clone(files)
 	for _, system := range slices.Sorted(maps.Keys(files)) {
@@ -34,7 +34,7 @@ func NormalSystems(files map[string]string) map[string]string {
 	return normal
 }
 
-// lacksListForSeries reports whether a route asks for the newest of a series at a host without a list of releases.
+// lacksListForSeries reports whether a route asks for the newest version of a series, although its host provides no list of releases.
 func lacksListForSeries(r *catalog.Route) bool {
 	isSeries := catalog.IsSeries(r.Version) || r.SeriesVariable() != ""
 	if !isSeries || r.OutgoingURL == nil {
@@ -48,7 +48,8 @@ func lacksListForSeries(r *catalog.Route) bool {
 	return lacksList(*r.OutgoingURL) || slices.ContainsFunc(slices.Collect(maps.Values(r.PlatformURLs)), lacksList)
 }
 
-// Check returns errors for the systems of installers, the ranges of advisories and the series of routes, which the catalog can't read.
+// Check validates the fields that the catalog can't interpret itself: the systems of installers, the version ranges of advisories,
+// and the series of routes.
 func Check(cmd *catalog.Command) (errs []*catalog.Error) {
 	for op := range cmd.Ops {
 		p := cmd.Ops[op].Package

@@ -40,8 +40,8 @@ func (k Known) described(companion func(version string) string, suffix string) f
 	return func(version string) string { return stem(version) + extension }
 }
 
-// extensionOf returns what the name of a package or archive adds to stem, such as ".tar.gz". It returns "" if the release has no
-// such file, or if a file is named exactly stem.
+// extensionOf returns the extension of the release's package or archive whose name is stem plus an extension, such as ".tar.gz". It
+// returns "" if the release has no such file, or if a file is named exactly stem.
 func (r *Release) extensionOf(stem string) string {
 	if r.File(stem) != nil {
 		return ""

@@ -20,7 +20,7 @@ type repair struct {
 	explained     bool // the affected range has a bound in this release line, and excludes this version
 }
 
-// candidate is a version that is matched with entries.
+// candidate is a version that is checked against advisory entries.
 type candidate struct {
 	version, line string
 	clear         bool
@@ -78,14 +78,15 @@ func (e *entry) match(c candidate) (verdict Verdict, fixed string) {
 
 	switch {
 	case verdict == Affected && r.pastInRange && (r.pastInLine || fixed == ""):
-		verdict = Unknown // the range ignores the repair of its line, or is open
+		verdict = Unknown // the range ignores the fix in this release line, or is open-ended
 	case verdict == NotAffected && r.nextInLine && !r.next.explained:
 		verdict = Unknown // its release line got a fix, although the range excludes it
 	case verdict == NotAffected && at.past && fixed != "" && !r.past:
 		verdict = Unknown // the range ends before the repair
 	}
 
-	// One range rarely describes several lines well, but a line gets a repair only if it is affected.
+	// A single range rarely describes several release lines well, but a line gets a fix only if it is affected. So a version that
+	// precedes its own line's fix counts as affected.
 	awaitsOwnRepair := len(e.repairs) > 1 && r.nextInLine && !r.pastInLine
 	if verdict == Unknown && awaitsOwnRepair {
 		verdict = Affected

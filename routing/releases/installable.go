@@ -43,7 +43,7 @@ func (k Known) correction(s install.System) (name string, ok bool) {
 // releaseBuilds holds the builds that a release's file names describe, both without and with the files that were added later.
 type releaseBuilds struct {
 	released install.Builds
-	all      install.Builds // nil if the files are the same
+	all      install.Builds // nil if it would cover the same files as the field above
 }
 
 // buildsKey is everything that releaseBuilds depend on. Nothing in it comes from a request, so the cache is bounded.
@@ -52,7 +52,7 @@ type buildsKey struct {
 	packageName, program string
 }
 
-// builds reads the names of a release's files, once for each list.
+// builds parses the names of a release's files. The result is cached in k.List.
 func (k Known) builds(r *Release) releaseBuilds {
 	key := buildsKey{release: r, packageName: k.Package.Name}
 	if in := k.Package.Installer; in != nil {
@@ -151,8 +151,8 @@ func (k Known) noLatestFor(s install.System) Refusal {
 	return Refusal(fmt.Sprintf("No release of %s has a file for %s. See %s", k.Package.Name, s, k.Project.Page()))
 }
 
-// OutdatedNote returns a sentence for a person who asked for the latest version and gets r, because the latest has no
-// file for their system. Otherwise, it returns "".
+// OutdatedNote returns a notice for a user who asked for the latest version but gets the older release r, because the latest
+// release contains no file for their system. In all other cases, it returns "".
 func (k Known) OutdatedNote(version string, r *Release, s install.System) string {
 	latest := k.Latest(nil)
 	if !meansLatest(version) || latest == nil || latest == r {
@@ -165,7 +165,7 @@ func (k Known) OutdatedNote(version string, r *Release, s install.System) string
 // meansLatest reports whether the version that an install script sends asks for the latest.
 func meansLatest(version string) bool { return version == "" || version == "latest" }
 
-// Refusal is why a file isn't installed, in whole sentences.
+// Refusal is an error that tells the user, in whole sentences, why a file can't be installed.
 type Refusal string
 
 func (r Refusal) Error() string { return string(r) }

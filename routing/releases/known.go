@@ -15,9 +15,9 @@ import (
 type Known struct {
 	Package *catalog.Package
 	Product       // zero if the package has no product
-	List    *List // nil until it was read
+	List    *List // nil until the project's releases have been read
 
-	// Series limits [Known.Latest] to the versions that begin with some numbers, such as 1.4. Empty: all.
+	// Series limits [Known.Latest] to the versions that begin with the given numbers, such as 1.4. If it is empty, all versions qualify.
 	Series string
 
 	withSuffixes bool // see [Known.ForFile]
@@ -46,8 +46,9 @@ func (k Known) Releases() (list []*Release) {
 	return list
 }
 
-// OwnReleases is [Known.Releases] without the repository's other products, such as chart-1.2 or v1.2-ui among plain versions.
-// A prefix that ended before the first plain version is only a former spelling of the product's tags.
+// OwnReleases is [Known.Releases] without the repository's other products, such as chart-1.2 or v1.2-ui among plain versions. A tag
+// prefix that was last used before the first plain version doesn't count as another product: it is just how this product's tags
+// used to be spelled.
 func (k Known) OwnReleases() []*Release {
 	all := k.withoutSuffixProducts(k.Releases())
 	if k.List == nil || !k.List.hasBareTags(k.Product) {
@@ -68,7 +69,7 @@ func (k Known) OwnReleases() []*Release {
 	})
 }
 
-// Release returns the release with a version, or nil.
+// Release returns the release with the given version, or nil.
 func (k Known) Release(version string) *Release {
 	if r := k.List.Release(k.Before + version + k.After); r != nil && !r.Gone {
 		return r
@@ -80,7 +81,8 @@ func (k Known) Release(version string) *Release {
 	return cmp.Or(slicesx.Find(candidates, isPlain), slicesx.Find(candidates, isServed))
 }
 
-// Latest returns the release to which "latest" leads among those that fit, or nil. fits may be nil.
+// Latest returns the release that "latest" resolves to, or nil. If the filter "fits" isn't nil, only the releases that it accepts
+// are considered.
 func (k Known) Latest(fits func(*Release) bool) *Release {
 	if k.List == nil {
 		return nil
@@ -131,7 +133,7 @@ func (k Known) Withdrawal(r *Release) *catalog.Withdrawal {
 }
 
 // LatestWith returns the release to which "latest" leads for a file, or nil. name returns the file's name for a given version. A
-// checksum or signature follows the file that it describes, so that they always fit.
+// checksum or signature resolves to the same release as the file that it describes, so that the two always match.
 func (k Known) LatestWith(name func(version string) string) *Release {
 	if suffix := CompanionSuffix(name("1.0")); suffix != "" {
 		if r := k.LatestWith(k.described(name, suffix)); r != nil {
@@ -151,8 +153,8 @@ func Withdrawn(p *catalog.Package, w *catalog.Withdrawal) string {
 	return fmt.Sprintf("%s %s was withdrawn: %s", p.Name, w.Version, w.Reason)
 }
 
-// WithdrawalOf returns the withdrawal that stops a tag or a spelling of a version, or nil. covers reports whether
-// a withdrawn version includes it.
+// WithdrawalOf returns the withdrawal that applies to text, which is a tag or any spelling of a version, or nil. The callback
+// "covers" reports whether a withdrawn version includes text.
 func WithdrawalOf(p *catalog.Package, covers func(version, text string) bool, text string) *catalog.Withdrawal {
 	for i, w := range p.Withdrawn {
 		if w.UndoneAt.IsZero() && covers(w.Version, text) {

@@ -59,8 +59,9 @@ func (l *Lists) VersionBehind(p *catalog.Package, link string) string {
 	return marked.Version()
 }
 
-// behindLatestLink returns the package's products in the project of a host's latest link, the release that the host has marked,
-// and the name of the file. marked is nil if it is unknown. The list is refreshed for later requests.
+// behindLatestLink resolves a host's own link to a file of its latest release. It returns the package's products in the link's
+// project, the release that the host marks as latest (nil if unknown), and the file's name. It also starts a refresh of the list of
+// releases, for later requests.
 func (l *Lists) behindLatestLink(p *catalog.Package, link string) (products []Known, marked *Release, name string) {
 	project, name, ok := CutLatestLink(link)
 	if !ok {

@@ -24,7 +24,7 @@ type List struct {
 	Advisories     []Advisory `json:"advisories,omitempty"`
 	AdvisoriesRead bool       `json:"advisories_read,omitempty"`
 
-	// Seen is a hash of the host's redirect and feed before the releases were read.
+	// Seen is a hash of the host's "latest" redirect and its feed, taken before the releases were read. It is used to detect changes.
 	Seen string `json:"seen,omitempty"`
 
 	// These fields cache values that are derived from the list.
@@ -37,7 +37,7 @@ type List struct {
 // Release is a published release.
 type Release struct {
 	Tag       string    `json:"tag"`
-	Published time.Time `json:"published"`     // the first time, if the tag was released again
+	Published time.Time `json:"published"`     // the first publication, even if the tag was released again
 	Pre       bool      `json:"pre,omitempty"` // the host calls it a pre-release
 	Files     []File    `json:"files,omitempty"`
 
@@ -45,7 +45,7 @@ type Release struct {
 	Appeared time.Time `json:"appeared,omitzero"`
 
 	Unmarked  bool `json:"unmarked,omitempty"`  // the maintainer didn't mark it as latest, and then marked a lower version
-	Uploading bool `json:"uploading,omitempty"` // it is new, and lacks files of the release before
+	Uploading bool `json:"uploading,omitempty"` // it is new, and lacks files that the previous release has
 	Trimmed   bool `json:"trimmed,omitempty"`   // its files didn't fit into the list
 	Gone      bool `json:"gone,omitempty"`      // deleted; kept in case it returns with other files
 
@@ -59,7 +59,7 @@ type File struct {
 	ID     int64  `json:"id,omitempty"`
 	Size   int64  `json:"size,omitempty"`   // in bytes; zero for GitLab, which reports no sizes
 	SHA256 string `json:"sha256,omitempty"` // reported by the host, or else computed when first needed
-	URL    string `json:"url,omitempty"`    // only if the file isn't below its release
+	URL    string `json:"url,omitempty"`    // set only if the URL isn't the usual one below the release's URL
 	Gone   bool   `json:"gone,omitempty"`   // deleted; kept in case it returns with other content
 	Late   bool   `json:"late,omitempty"`   // added after the first hour
 
@@ -87,7 +87,7 @@ type Advisory struct {
 	Package string `json:"package,omitempty"` // as the advisory names it
 }
 
-// uploadTime is how long after its publication the files of a release may change. Build jobs upload twice.
+// uploadTime is how long after its publication the files of a release may change. Build jobs may upload the same file more than once.
 const uploadTime = time.Hour
 
 // withVersion returns the releases of all products with the given version, newest first. l may be nil.
@@ -108,7 +108,7 @@ func (l *List) withVersion(version string) []*Release {
 	return (*l.versions.Load())[key(version)]
 }
 
-// Release returns the release with a tag, or nil. l may be nil.
+// Release returns the release with the given tag, or nil. l may be nil.
 func (l *List) Release(tag string) *Release {
 	if l == nil {
 		return nil
@@ -119,7 +119,7 @@ func (l *List) Release(tag string) *Release {
 	return nil
 }
 
-// File returns the file with a name, or nil if the release has none. r may be nil.
+// File returns the file with the given name, or nil if the release has none. r may be nil.
 func (r *Release) File(name string) *File {
 	if f := r.formerFile(name); f != nil && !f.Gone {
 		return f
@@ -151,7 +151,7 @@ func (r *Release) Names() (names []string) {
 // Stable reports whether the release is neither flagged as a pre-release by its host nor named like one.
 func (r *Release) Stable() bool { return !r.Pre && !IsPreRelease(r.Version()) }
 
-// start returns when the first hour of a release began.
+// start returns when the release's first hour began, during which its files may still change (see [uploadTime]).
 func (r *Release) start() time.Time { return timex.Latest(r.Published, r.Appeared) }
 
 // settled returns when the first hour of a release ends. After that, its files must keep their content.
@@ -215,8 +215,8 @@ func (l *List) merge(read []Release, whole bool, now time.Time) {
 	l.Releases = merged
 }
 
-// firstOfEachName returns a copy of files with one for each name. Gitea accepts a name twice, and serves the file
-// that was uploaded first.
+// firstOfEachName returns a copy of files without duplicate names. Gitea accepts the same name twice, and serves the file that was
+// uploaded first.
 func firstOfEachName(files []File) (list []File) {
 	position := map[string]int{}
 	for _, f := range files {
@@ -232,7 +232,8 @@ func firstOfEachName(files []File) (list []File) {
 
 // follow carries over what was known about a release, and notes the files that were replaced.
 func (r *Release) follow(old *Release, now time.Time) {
-	// Releasing a tag again gives it no second first hour. Only the first file corrects the date of a tag.
+	// Keep the earlier date, so that releasing a tag again doesn't restart the hour in which files may change. The exception is a
+	// release that had no files and was dated by its tag: its first upload gives a better date.
 	hadFiles := len(old.Files) > 0 || old.Trimmed
 	if hadFiles || !r.datedByTag {
 		r.Published = timex.Earliest(r.Published, old.Published)
@@ -274,8 +275,8 @@ func (r *Release) follow(old *Release, now time.Time) {
 	}
 }
 
-// changed notes that a file may have changed its content at the given time. was is its previous digest, or "". inPlace is set if
-// the host doesn't know that the content was uploaded again.
+// changed notes that a file may have changed its content at the given time. The parameter "was" is the file's previous digest, or
+// "". inPlace is set if the host doesn't know that the content was uploaded again.
 func (r *Release) changed(f *File, was string, at time.Time, inPlace bool) {
 	switch {
 	case f.SHA256 != "" && f.SHA256 == f.First:
@@ -301,7 +302,7 @@ var (
 	buildID   = regexp.MustCompile(`[0-9a-f]{7,}|[0-9]{6,}`)
 )
 
-// lacksFiles reports whether a release lacks a file of the highest stable one before it.
+// lacksFiles reports whether a release lacks any file that the highest stable release below it contains.
 func (l *List) lacksFiles(r *Release) bool {
 	_, names := l.Lacking(r)
 	return len(names) > 0
@@ -331,7 +332,7 @@ func (l *List) Lacking(r *Release) (before *Release, names []string) {
 		return nil, nil
 	}
 	shape := func(name, version string) string {
-		dots := strings.NewReplacer("-", ".", "~", ".").Replace // a .deb of 1.0-rc1 has 1.0~rc1, which GitHub makes 1.0.rc1
+		dots := strings.NewReplacer("-", ".", "~", ".").Replace // a .deb of 1.0-rc1 is named 1.0~rc1, which GitHub changes to 1.0.rc1
 		return buildID.ReplaceAllString(withoutVersion(dots(name), dots(version)), "")
 	}
 	has := map[string]bool{}
@@ -358,7 +359,8 @@ func withoutVersion(name, version string) string {
 	return strings.Join(parts, "")
 }
 
-// settle decides which releases are still being uploaded. The next call may be an interval later.
+// settle decides which releases are still being uploaded. It clears the Uploading flag one [interval] before a release's first hour
+// ends, because the next call may come that much later.
 func (l *List) settle(now time.Time) {
 	for i := range slices.Backward(l.Releases) {
 		r := &l.Releases[i]
@@ -366,7 +368,7 @@ func (l *List) settle(now time.Time) {
 	}
 }
 
-// Version returns the version as people write it, without the product and "v", or the tag if it has none.
+// Version returns the version as people write it, without the product and "v", or the whole tag if the tag contains no version.
 func (r *Release) Version() string {
 	_, version := SplitTag(r.Tag)
 	return cmp.Or(version, r.Tag)

@@ -11,8 +11,8 @@ import (
 // page after ten seconds.
 var peekSizes = []int{5, 20, fullPage}
 
-// Peek returns the newest releases of a project that no package uses yet, newest first. It asks for a few, and for more until
-// enough accepts them. It stores nothing, and works on every node. Without public releases, the error is [webapi.ErrMissing].
+// Peek returns the newest releases of a project that no package uses yet, newest first. It requests larger and larger pages until the
+// callback "enough" returns true. It stores nothing, and works on every node. Without public releases, the error is [webapi.ErrMissing].
 func (r *Reader) Peek(ctx context.Context, p Project, enough func([]Release) bool) ([]Release, error) {
 	if err := r.requirePublic(ctx, p); err != nil {
 		return nil, err

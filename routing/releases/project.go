@@ -95,8 +95,8 @@ func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath(
 
 func (p Project) secretName() string { return catalog.ReleaseLists + string(p) }
 
-// releaseFiles match the paths of files that belong to a release: the project, then the tag and name of an
-// uploaded file, or the tag of an archive of the sources.
+// releaseFiles match the paths of files that belong to a release. The groups are the project (1), and either the tag and name of an
+// uploaded file (2 and 3) or the tag of a source archive (4).
 var releaseFiles = []*regexp.Regexp{
 	regexp.MustCompile(`^(/.+/-)/(?:releases/(.+)/downloads/(.+)|archive/(.+)/[^/]+)$`),                              // GitLab
 	regexp.MustCompile(`^(/.+/.+)/(?:releases/download/(.+)/([^/]+)|archive/(?:refs/tags/)?(.+)\.(?:tar\.gz|zip))$`), // only GitHub has refs/tags
@@ -123,7 +123,7 @@ func Locate(location string) (project Project, tag, name string) {
 // releasePage matches the URL of a release's page at GitHub, Gitea or GitLab. Update channels lead there.
 var releasePage = regexp.MustCompile(`^(https?://[^?#]+/[^?#]+?)(?:/releases/tag/([^?#]+)|(/-)/releases/([^/?#]+))$`)
 
-// LocateRelease is [Locate], but also for the page of a release, whose name is empty.
+// LocateRelease is like [Locate], but also accepts the URL of a release's page, for which it returns an empty name.
 func LocateRelease(location string) (project Project, tag, name string) {
 	if project, tag, name = Locate(location); project != "" {
 		return project, tag, name
@@ -203,7 +203,8 @@ func Products(p *catalog.Package) []Product {
 	return read
 }
 
-// IsFirstChoice reports whether the project is more than a failover origin, a mirror or the website of a package.
+// IsFirstChoice reports whether the main outgoing URL of any of the package's routes leads to the project. Failover origins,
+// mirrors and the package's website don't count.
 func (p Project) IsFirstChoice(of *catalog.Package) bool {
 	return slices.ContainsFunc(of.Routes, func(r catalog.Route) bool {
 		if r.OutgoingURL == nil {
@@ -264,7 +265,8 @@ func allProducts(p *catalog.Package) (list []Product) {
 	return list
 }
 
-// productOf returns the product of an outgoing URL, and whether its tag has one variable, the version.
+// productOf returns the product of an outgoing URL. versioned reports whether the tag in the URL contains exactly one variable,
+// which is taken to be the version.
 func productOf(outgoing string) (p Product, versioned bool) {
 	const mark = "~VARIABLE~"
 	if !strings.Contains(outgoing, "/releases/") && !strings.Contains(outgoing, "/archive/") {
@@ -287,8 +289,8 @@ func productOf(outgoing string) (p Product, versioned bool) {
 	return Product{project, before, after}, true
 }
 
-// PathOf returns the path and query at which a route of a package may lead to a URL, or "". A route with another
-// precedence may serve it instead.
+// PathOf returns the path and query at which a route of a package may lead to a URL, or "". It doesn't check whether a route with
+// higher precedence serves that path instead.
 func PathOf(r *catalog.Route, location string) string {
 	if r.Version != "" || len(r.PlatformURLs) > 0 {
 		return "" // its path may lead to another file tomorrow, or for another client
@@ -297,7 +299,7 @@ func PathOf(r *catalog.Route, location string) string {
 		return path
 	}
 
-	// The route may write the slashes of a tag in the other way.
+	// Slashes in a tag can be written as / or as %2F. The route may use the other spelling.
 	_, tag, _ := Locate(location)
 	if !strings.Contains(tag, "/") {
 		return ""

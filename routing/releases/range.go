@@ -22,7 +22,8 @@ var (
 	clearVersion = regexp.MustCompile(`^[vV]?[0-9]{1,4}(?:$|\.[0-9])`)
 	// untagged matches the placeholders of Go and others for a commit without a version.
 	untagged = regexp.MustCompile(`^[vV]?0\.0\.0[-+]`)
-	// unclearRange matches ranges that only look like versions: one with a decimal comma, and zero, which may mean all.
+	// unclearRange matches ranges that are ambiguous: a version with a decimal comma, such as 1,2, or just 0, which may mean all
+	// versions.
 	unclearRange = regexp.MustCompile(`(?:^|[^.0-9])[0-9]+,[0-9]|^[\s=v]*0(?:\.0)*\s*$`)
 )
 
@@ -31,7 +32,7 @@ func isClear(version string) bool {
 	return IsVersion(version) && clearVersion.MatchString(version) && !untagged.MatchString(version)
 }
 
-// versionRange is the affected versions of an advisory, as alternatives.
+// versionRange describes the versions that an advisory affects. It contains a version if any of its parts does.
 type versionRange []rangePart
 
 // rangePart is one alternative of a range.
@@ -102,7 +103,7 @@ func (r versionRange) contains(version string) (verdict Verdict, at position) {
 			continue
 		}
 
-		var below, above *bound // the nearest ones
+		var below, above *bound // the bounds nearest to the version
 		for i := range part.bounds {
 			b := &part.bounds[i]
 			c := Compare(version, b.version)
@@ -117,7 +118,7 @@ func (r versionRange) contains(version string) (verdict Verdict, at position) {
 			case b.single && c == 0:
 				return Affected, position{}
 			case c != 0 && differInSuffix(version, b.version):
-				verdict = max(verdict, Unknown) // suffixes such as -1 and -p3 come before a version or after it
+				verdict = max(verdict, Unknown) // a suffix such as -1 or -p3 may sort before or after the plain version
 			case c > 0 && within && (b.single || b.upper == b.included):
 				verdict = max(verdict, Unknown) // "<= 8" may mean 8.0 or 8.x
 			case b.single:
@@ -130,7 +131,7 @@ func (r versionRange) contains(version string) (verdict Verdict, at position) {
 			}
 		}
 
-		// Inside a range, the nearest bound below is a lower one, and the nearest above an upper one.
+		// A version is inside a range if the nearest bound below it is a lower bound, and the nearest bound above it is an upper bound.
 		switch fromBelow, fromAbove := below != nil && !below.upper, above != nil && above.upper; {
 		case !fromBelow && !fromAbove:
 		case below != nil && above != nil && fromBelow != fromAbove:

@@ -30,8 +30,8 @@ const (
 	OtherProduct              // the host's latest belongs to a product with a tag suffix, so [Rank] doesn't get the mark
 )
 
-// backportWindow is how long after a release a lower version that the host marks as latest still counts as a patch for an older
-// line. After that, the project has probably changed its numbering.
+// backportWindow is the period after a release in which a lower version, published and marked as latest, still counts as a patch
+// for an older line. After that, the project has probably changed its numbering.
 const backportWindow = 365 * 24 * time.Hour
 
 // Rank decides which version a client gets if it doesn't ask for a specific version. It returns the indexes of the offers in the
@@ -142,20 +142,20 @@ func (k Known) line() line {
 	}
 
 	found := line{slicesx.Map(order, func(i int) *Release { return listed[i] }), rule}
-	if len(order) > 0 { // clients may name any product
+	if len(order) > 0 { // don't cache empty results, because clients can name arbitrary products
 		l.lines.Store(key, found)
 	}
 	return found
 }
 
-// hasBareTags reports whether a product's tags are plain versions. Without a prefix, a route takes any tag. If some tags have no
-// prefix either, the tags with a prefix belong to other products.
+// hasBareTags reports whether a product's tags are plain versions. A route that adds no prefix to the version matches every tag.
+// But if some of the repository's tags are plain versions, the prefixed tags belong to other products.
 func (l *List) hasBareTags(p Product) bool {
 	return p.Before == "" && slices.ContainsFunc(l.Releases[:min(len(l.Releases), 100)], func(r Release) bool { return IsVersion(r.Tag) })
 }
 
-// noteUnmarked remembers which releases the maintainer holds back, before the host's mark moves to a tag. Otherwise, they would
-// later look like releases that lost the mark to a patch for an older line.
+// noteUnmarked records which releases the maintainer holds back by not marking them as latest. It is called before l.Marked changes
+// to the given tag. Without this record, those releases would later seem to have lost the mark to a patch for an older line.
 func (l *List) noteUnmarked(tag string, now time.Time) {
 	before := l.Release(l.Marked)
 	if before == nil || tag == l.Marked {
@@ -177,7 +177,7 @@ func (l *List) recent() []string {
 	return slicesx.Map(l.Releases[:min(len(l.Releases), 10)], func(r Release) string { return r.Tag })
 }
 
-// Versions returns the product's versions in some tags, in the order of [Rank].
+// Versions extracts the product's versions from the given tags, and returns them in the order of [Rank].
 func (p Product) Versions(tags []string) []string {
 	offers := slicesx.Map(tags, func(tag string) Offer { return Offer{Version: p.Version(tag), Stopped: p.Version(tag) == ""} })
 	order, _ := Rank(offers, false)

@@ -49,7 +49,7 @@ const (
 	// limitPause is the pause between two checks of an unused project while its host limits requests or files are uploaded.
 	limitPause = uploadTime / 2
 
-	// advisoriesLast is how long versions are called safe after the advisories were last read.
+	// advisoriesLast is how long advisories remain valid after they were last read. After that, no version is reported as safe.
 	advisoriesLast = 3 * day
 )
 
@@ -69,7 +69,7 @@ type Reader struct {
 	term      uint64                // zero unless the reader runs; guarded by mu, like the fields below
 	projects  map[Project]*watch    // the projects that packages use
 	products  map[Project][]Product // the products that the packages' routes lead to
-	installed map[Project]bool      // whether a package has an installer or a repository for it
+	installed map[Project]bool      // whether the project is used by a package with an installer, or an apt or rpm repository
 	version   uint64                // the catalog version that the maps above were built from
 
 	nextUpdate time.Time // earliest time for a scan between rounds, because there may be a million packages
@@ -90,9 +90,9 @@ type watch struct {
 	read    time.Time // when the newest releases were last read
 	reread  time.Time // the last attempt of [Reader.reread]
 
-	products []Product // that were in use at the last visit
+	products []Product // the products that were in use at the last [Reader.visit]
 
-	again bool // the API lagged behind the feed, or may have
+	again bool // read the API again at the next check, because it may have lagged behind the feed
 
 	refreshes *rate.Limiter // nil until the first refresh of a project at GitHub
 
@@ -108,7 +108,7 @@ func NewReader(o Options) *Reader {
 	return &Reader{opts: o, lists: NewLists(o.Store, nil)}
 }
 
-// Run is the leader's duty.
+// Run keeps the lists up to date until ctx is canceled. It runs only on the leader.
 func (r *Reader) Run(ctx context.Context, term uint64) error {
 	r.lead(term)
 	defer r.lead(0)
@@ -118,7 +118,7 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 		}
 		began := time.Now()
 		watches := r.update(ctx)
-		pause = max(minPause, 100*time.Since(began)) // there may be a million packages
+		pause = max(minPause, 100*time.Since(began)) // scan less often if scanning is slow; there may be a million packages
 		r.round(ctx, watches)
 	}
 }
@@ -195,7 +195,7 @@ func (r *Reader) watch(p Project) *watch {
 	return r.projects[p]
 }
 
-// round does what is due, at all hosts at once.
+// round runs the checks and reads that are due. It handles different hosts concurrently.
 func (r *Reader) round(ctx context.Context, watches []*watch) {
 	var hosts sync.WaitGroup
 	for _, list := range byHost(watches) {
@@ -223,7 +223,7 @@ func byHost(watches []*watch) map[string][]*watch {
 	return groups
 }
 
-// visit does what is due for a project.
+// visit runs the checks and reads that are due for a project.
 func (r *Reader) visit(ctx context.Context, w *watch) {
 	now, pause := r.opts.Now(), interval
 	if l := r.lists.List(w.project); l != nil && l.AdvisoriesRead && now.Sub(w.advisoriesRead) > advisoriesLast {
@@ -253,7 +253,7 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 	}
 
 	daily := func(due *time.Time, read func() error) {
-		if now.Before(*due) && due.Sub(now) < 2*day { // unless the clock was set back
+		if now.Before(*due) && due.Sub(now) < 2*day { // a due time further ahead means that the clock was set back
 			return
 		}
 		if r.isReserved(w.project.host()) {
@@ -351,7 +351,7 @@ func (w *watch) checkPause(urgent bool) time.Duration {
 	return time.Minute
 }
 
-// All projects share GitHub's limit. So each may be refreshed only a few times at once, and then after a pause.
+// All projects share GitHub's rate limit. So each project gets a small burst of refreshes, and after that one refresh per pause.
 const (
 	refreshesAtOnce       = 10
 	refreshPause          = time.Minute
@@ -360,7 +360,8 @@ const (
 
 var errRefreshedOften = errors.New("the project was refreshed too often for GitHub's rate limit; try again in a minute")
 
-// refresh reads the newest releases now. A failure isn't recorded as a failed check, because the caller may only have given up.
+// refresh reads the newest releases now. A failure isn't recorded as a failed check, because the caller may simply have canceled
+// the request.
 func (r *Reader) refresh(ctx context.Context, w *watch) error {
 	now := r.opts.Now()
 	if w.project.onGitHub() {
@@ -384,7 +385,7 @@ func (r *Reader) refresh(ctx context.Context, w *watch) error {
 	return nil
 }
 
-// check reads the newest releases if the redirect or the feed of a project has changed, or if their files may have.
+// check reads the newest releases if a project's "latest" redirect or feed has changed, or if release files may have changed.
 func (r *Reader) check(ctx context.Context, w *watch) {
 	now, token := r.opts.Now(), r.token(w.project)
 	err := r.readNewest(ctx, w, now, false)
@@ -424,7 +425,7 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced
 	}
 	if err != nil {
 		if !changed && !forced {
-			err = nil // the list has all releases
+			err = nil // the feed is unchanged, so the stored list lacks no release
 		}
 		return errors.Join(err, r.settle(ctx, w, stored))
 	}
@@ -441,7 +442,7 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced
 		w.advisoriesDue = now // the release may repair a vulnerability
 	}
 	return r.change(ctx, w, func(l *List) {
-		if !w.project.OnGitLab() { // GitLab has no mark
+		if !w.project.OnGitLab() { // GitLab doesn't let maintainers mark a release as latest
 			l.noteUnmarked(marked, now)
 		}
 		l.merge(read, whole, now)
@@ -471,8 +472,9 @@ func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, tags
 	return marked, hex.EncodeToString(sum[:8]), tags, err
 }
 
-// unsettled reports whether the files of any release may have changed after the time read. Files may change in a release's first
-// hour, or in its first week if some are missing, because people may still build them by hand.
+// unsettled reports whether the files of any release may have changed since the releases were last read, which is the time in the
+// parameter "read". Files may change in a release's first hour, or in its first week if some are missing, because people may still
+// build them by hand.
 func (l *List) unsettled(read, now time.Time) bool {
 	for i := range l.Releases {
 		r := &l.Releases[i]
@@ -499,7 +501,7 @@ func (r *Reader) settle(ctx context.Context, w *watch, stored *List) error {
 	return r.change(ctx, w, func(*List) {})
 }
 
-// change changes the list of a project, and stores it unless it is the same.
+// change applies the callback to a copy of a project's list, and stores the result if it differs from the stored list.
 func (r *Reader) change(ctx context.Context, w *watch, change func(*List)) error {
 	stored := r.lists.List(w.project)
 	l := stored.clone()
@@ -508,7 +510,7 @@ func (r *Reader) change(ctx context.Context, w *watch, change func(*List)) error
 	l.cut(used)
 	l.settle(r.opts.Now())
 
-	before, _ := json.Marshal(stored) // both can be encoded
+	before, _ := json.Marshal(stored) // encoding a List can't fail, here or below
 	for files := l.wantedFiles(used); ; files = files * 3 / 4 {
 		l.trim(files, used...)
 		if after, _ := json.Marshal(l); bytes.Equal(before, after) {
@@ -535,8 +537,8 @@ func (r *Reader) logOmissions(p Project, before, after *List) {
 	}
 }
 
-// All reads all releases of a project with a client, for its public counts. The stored list needs the same pages once a day, so
-// All updates the list too. The missing lists of the host are read first.
+// All uses the client c to read all releases of a project, for the project's public counts. The stored list needs the same pages
+// once a day, so All updates that list too. Projects on the same host that have no list yet are read first.
 func (r *Reader) All(ctx context.Context, c *webapi.Client, p Project) ([]Release, error) {
 	r.readMissingAt(ctx, p.host())
 	if r.isReserved(p.host()) {

@@ -19,7 +19,7 @@ func (r *Reader) needsRereading(w *watch, now time.Time) bool {
 	return inUse && now.Sub(w.read).Abs() >= time.Hour && now.Sub(w.reread).Abs() >= time.Hour
 }
 
-// reread reads the first page of releases, if half of the API's limit is left.
+// reread reads the first page of releases, provided that at least half of the API's rate limit is left.
 func (r *Reader) reread(ctx context.Context, w *watch, now time.Time) error {
 	read, whole, err := readReleases(webapi.Optional(ctx), r.client(w.project), w.project, afterOnePage)
 	if !isLimit(err) { // hitting the rate limit costs no request, so the next check may try again

@@ -18,7 +18,7 @@ import (
 type delay struct {
 	until time.Time
 	token string // the operator's token at that time, if it applies to the host
-	ofAPI bool   // false: the limit of the host's pages
+	ofAPI bool   // true for the API's rate limit, false for the limit on the host's web pages
 }
 
 // noteDelay records the result of a check.
@@ -60,7 +60,8 @@ func (r *Reader) readMissing(ctx context.Context, watches []*watch) {
 	}
 }
 
-// delayHasEnded reports whether a project waits for a limit that was reset, or that applied to another token.
+// delayHasEnded reports whether a project that was delayed by a rate limit can be tried again, because the limit has been reset or
+// the token has changed.
 func (r *Reader) delayHasEnded(p Project) bool {
 	r.mu.Lock()
 	d, isDelayed := r.delays[p]
@@ -69,7 +70,7 @@ func (r *Reader) delayHasEnded(p Project) bool {
 	return isDelayed && (!r.opts.Now().Before(d.until) || d.token != r.token(p))
 }
 
-// readMissingAt reads the missing lists of a host between two rounds, also for new packages.
+// readMissingAt reads a host's missing lists without waiting for the next round. That includes the lists for newly created packages.
 func (r *Reader) readMissingAt(ctx context.Context, host string) {
 	r.mu.Lock()
 	mayUpdate := r.term != 0 && time.Now().After(r.nextUpdate)
@@ -82,8 +83,8 @@ func (r *Reader) readMissingAt(ctx context.Context, host string) {
 	r.readMissing(ctx, byHost(watches)[host])
 }
 
-// isReserved reports whether a host's limit may have been reset, and a missing list is about to use it. A longer delay
-// reserves nothing: it may concern only the requests without a token.
+// isReserved reports whether a host's quota is reserved for a project that has no list yet, and whose delay has ended or is about
+// to end. A delay that ends later reserves nothing, because that rate limit may apply only to requests without a token.
 func (r *Reader) isReserved(host string) bool {
 	soon := r.opts.Now().Add(webapi.MinPause)
 
@@ -102,8 +103,8 @@ func (r *Reader) isReserved(host string) bool {
 type Backlog struct {
 	Host       string
 	Projects   []Project // sorted
-	Retry      time.Time // of the first project
-	TokenHelps bool      // GitHub's API sets the limit
+	Retry      time.Time // when the first of Projects is tried again
+	TokenHelps bool      // the limit comes from GitHub's API, so a token would raise it
 }
 
 // Backlogs returns the backlogs, sorted by host. Only the leader has any.

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
-// tokenPause is the time after which a rejected token is tried again, if no reading has done so.
+// tokenPause is how long to wait before testing a rejected token again, unless a regular request has used it in the meantime.
 const tokenPause = 15 * time.Minute
 
 // tokenState is what GitHub last said about a token.
@@ -54,7 +54,7 @@ func (r *Reader) noteAttempt(token string) *tokenState {
 	return &r.lastToken
 }
 
-// tryToken sends one request with a token that is new or was rejected, because the next reading may be a day away.
+// tryToken tests a new or rejected token with one request, because the next regular request may be a day away.
 func (r *Reader) tryToken(ctx context.Context, p Project) {
 	c := r.client(p)
 	if c.Token == "" || r.opts.OnRequest {
@@ -80,7 +80,7 @@ type TokenStatus struct {
 	Exists    bool
 	FromFile  bool      // --github-token-file, which overrides the credential
 	Rejected  bool      // for all projects, for example because it has expired
-	Forbidden []Project // for which GitHub refuses it, sorted
+	Forbidden []Project // the projects for which GitHub refuses the token, sorted
 }
 
 // TokenStatus returns the status of the token. Only the leader reports refusals.

@@ -7,13 +7,14 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
-// Rename is a build that has another name in the latest release than in an old one.
+// Rename describes a build whose file name differs between an old release and the latest release.
 type Rename struct {
 	Old, Latest      *Release
 	OldName, NewName string
 }
 
-// Renamed reports whether the latest release lacks a build of an old one, but has one for the same system under a new name.
+// Renamed reports whether the named file of an old release is missing from the latest release, which instead contains a build for
+// the same system under a new name.
 func (k Known) Renamed(old *Release, name string) (Rename, bool) {
 	suffixes := k.List.suffixProducts().byTag
 	latest := k.Latest(func(r *Release) bool { return suffixes[r.Tag] == suffixes[old.Tag] && len(r.Names()) > 0 })
@@ -26,7 +27,7 @@ func (k Known) Renamed(old *Release, name string) (Rename, bool) {
 	return Rename{Old: old, Latest: latest, OldName: name, NewName: successor}, successor != ""
 }
 
-// hasLike reports whether r has a file of another release, apart from the version in its name.
+// hasLike reports whether r contains a file that is named like the given file of the other release, apart from the version.
 func (r *Release) hasLike(other *Release, name string) bool {
 	if r.File(name) != nil {
 		return true

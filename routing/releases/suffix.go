@@ -13,7 +13,7 @@ import (
 // A repository may release a second product under a tag suffix, such as v1.3.0-ui alongside v1.2.0. Only the file names
 // distinguish such a tag from v1.3.0-hotfix: a product's suffix is part of the program's name, as in rocket-ui-1.3.0-linux.tgz.
 
-// suffixProducts are the products of a list that have a suffix. They are immutable.
+// suffixProducts describes the products that a project releases under a tag suffix. It is immutable.
 type suffixProducts struct {
 	byTag    map[string]string // the word that names a release's product, such as ui; absent for other releases
 	programs map[string]string // the same word by program, such as rocket-ui
@@ -28,7 +28,7 @@ func suffixWords(tag string) []string {
 	return slices.DeleteFunc(words, func(w string) bool { return IsPreRelease("1-"+w) || buildID.MatchString(w) })
 }
 
-// findSuffixProducts reads the names of files only if some tags have a suffix.
+// findSuffixProducts finds the products that are released under a tag suffix. It parses file names only if some tags have a suffix.
 func findSuffixProducts(list []Release) *suffixProducts {
 	found := &suffixProducts{byTag: map[string]string{}, programs: map[string]string{}}
 	plain := map[string][]string{} // programs by the prefix of their tags
@@ -140,7 +140,7 @@ func (l *List) suffixProducts() *suffixProducts {
 	return l.suffixes.Load()
 }
 
-// skipsSuffixes reports whether the list has products under a suffix, and the package passes over them.
+// skipsSuffixes reports whether the project releases products under a tag suffix, and the package ignores those releases.
 func (k Known) skipsSuffixes() bool {
 	if k.List == nil || k.After != "" || k.withSuffixes {
 		return false
@@ -156,7 +156,7 @@ func (k Known) skipsSuffixes() bool {
 	return !isNamedSo && !installsOne
 }
 
-// PassesOver reports whether a tag's suffix names another product than the package's. The list may still lack the tag.
+// PassesOver reports whether the package ignores a tag because its suffix names a different product. The tag need not be in k.List yet.
 func (k Known) PassesOver(tag string) bool {
 	if !k.skipsSuffixes() {
 		return false
@@ -167,7 +167,7 @@ func (k Known) PassesOver(tag string) bool {
 	return k.List.suffixProducts().byTag[tag] != ""
 }
 
-// withoutSuffixProducts deletes the releases that the package passes over from list.
+// withoutSuffixProducts removes the releases that the package ignores (see [Known.PassesOver]). It modifies list in place.
 func (k Known) withoutSuffixProducts(list []*Release) []*Release {
 	if !k.skipsSuffixes() {
 		return list
@@ -175,8 +175,8 @@ func (k Known) withoutSuffixProducts(list []*Release) []*Release {
 	return slices.DeleteFunc(list, func(r *Release) bool { return k.List.suffixProducts().byTag[r.Tag] != "" })
 }
 
-// ForFile returns k for a link to a file. If the file belongs to a product under a suffix, the result doesn't pass over
-// such products. name returns the file's name in a version.
+// ForFile returns a copy of k for resolving a link to a file. If the file belongs to a product with a tag suffix, the copy includes
+// such products instead of ignoring them. The callback "name" returns the file's name for a given version.
 func (k Known) ForFile(name func(version string) string) Known {
 	if !k.skipsSuffixes() {
 		return k

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// A list must fit into one secret of the catalog. This file decides what a large one leaves out.
+// A [List] must fit into one secret of the catalog. This file decides what to leave out of a list that is too large.
 
 const (
 	maxReleases = 2000
 	maxFiles    = 3000 // across all releases, unless the current releases alone contain more
-	keptPerLine = 3    // how many of a product's highest releases are current, and how many of its newest
+	keptPerLine = 3    // this many of a product's highest releases, and this many of its newest, count as current
 )
 
 // byNeed returns the releases in order of priority for staying in the list and keeping their files. Current releases come first,
@@ -77,7 +77,7 @@ func (l *List) byNeed(used []Product) (current, old []*Release) {
 	return current, old
 }
 
-// cut forgets the least needed releases above [maxReleases].
+// cut removes the least needed releases until at most [maxReleases] remain.
 func (l *List) cut(used []Product) {
 	if len(l.Releases) <= maxReleases {
 		return

@@ -35,8 +35,8 @@ const sid = 99
 // Codenames returns the known codenames of both families, sorted.
 func Codenames() []string { return slices.Sorted(maps.Keys(codenames)) }
 
-// derivatives maps the codenames of LMDE, Devuan, Parrot and Kali to the Debian releases that they are made from. Clients
-// may ask for them. In the name of a file, they mean nothing.
+// derivatives maps the codenames of LMDE, Devuan, Parrot and Kali to the Debian releases that they are based on. These codenames
+// are recognized in clients' requests, but not in file names.
 var derivatives = map[string]string{
 	"debbie": "buster", "elsie": "bullseye", "faye": "bookworm", "gigi": "trixie",
 	"beowulf": "buster", "chimaera": "bullseye", "daedalus": "bookworm", "excalibur": "trixie",
@@ -107,7 +107,7 @@ func (d Distribution) Version() string {
 	return strconv.Itoa(d.Number)
 }
 
-// IsDerivative reports whether a codename belongs to a system that is only made from Debian, such as Kali.
+// IsDerivative reports whether a codename belongs to a derivative of Debian, such as Kali.
 func IsDerivative(name string) bool { return derivatives[name] != "" }
 
 // Named is the reverse of [Distribution.String]. It also reads other spellings, such as debian12.
@@ -125,7 +125,7 @@ func (d Distribution) Month() int {
 	case d.Family == "":
 		return math.MaxInt32
 	case d.Family == "debian" && d.Number > 0:
-		return (2*d.Number-1)*100 + 7 // in the summer of each odd year
+		return (2*d.Number-1)*100 + 7 // Debian is released in the summer of each odd year
 	}
 	return d.Number
 }

@@ -10,7 +10,7 @@ import (
 // Behind describes a link for "latest" that stays at an old release, because its file was renamed.
 type Behind struct {
 	releases.Rename
-	NewPath string // of the link to the new name; empty if the route has none
+	NewPath string // path of the link to the new name; empty if the route can't lead there
 }
 
 // LeftBehind reports whether a match is a "latest" link that is stuck at an old release. It reads only the stored lists, and

@@ -25,8 +25,8 @@ const (
 // file is the URL of a file with [placeholder] as its version.
 type file string
 
-// fileAt returns the file at an origin of a match that has [placeholder] as its version. ok is false if the origin's URL
-// doesn't depend on the version.
+// fileAt returns the file's URL at the match's origin with the given index. The match's version must be set to [placeholder]. ok is
+// false if the origin's URL doesn't depend on the version.
 func fileAt(m *table.Match, origin int) (f file, ok bool) {
 	location, _, err := m.Location(origin)
 	location, _, _ = strings.Cut(location, "?")
@@ -37,7 +37,7 @@ func (f file) at(version string) string {
 	return fill(string(f), version, func(text string) string { return template.EncodePlus(url.PathEscape(text), "") })
 }
 
-// fill replaces the placeholders in a text by a version, in some encoding.
+// fill replaces the placeholders in text with the version, which it first passes through encode.
 func fill(text, version string, encode func(string) string) string {
 	if strings.Contains(text, numberPlaceholder) {
 		text = strings.ReplaceAll(text, numberPlaceholder, encode(numberOf(version)))
@@ -76,8 +76,8 @@ const maxSuffixes = 2
 // linux.tar.gz.
 var extensions = []file{".tar.gz", ".zip", ".tar.xz", ".tgz"}
 
-// subjects returns the files whose version f takes, in the order in which they are tried: the files that a checksum
-// or signature may describe, and last f itself.
+// subjects returns the files that may determine f's version, in the order in which they are tried. If f is a checksum or signature,
+// the files that it may describe come first. The last element is always f itself.
 func (f file) subjects() []file {
 	list := []file{f}
 	for range maxSuffixes {
@@ -101,10 +101,10 @@ func (f file) subjects() []file {
 	return slices.Insert(list, 1, archives...)
 }
 
-// isGuess reports whether one of a file's subjects is only a guess, because the file's name lacks its extension.
+// isGuess reports whether subject, one of [file.subjects], is only a guess, because f's name doesn't include the subject's extension.
 func (f file) isGuess(subject file) bool { return !strings.HasPrefix(string(f), string(subject)) }
 
-// subjectIn returns the first of a file's subjects that a release has, or else f.
+// subjectIn returns the first of f's [file.subjects] that the release contains, or else f.
 func (f file) subjectIn(r *releases.Release, version string) file {
 	for _, subject := range f.subjects() {
 		if subject.isIn(r, version) {
@@ -114,7 +114,7 @@ func (f file) subjectIn(r *releases.Release, version string) file {
 	return f
 }
 
-// isIn reports whether a release with a version lists the file. r may be nil.
+// isIn reports whether the release r, whose version is given, lists the file. r may be nil.
 func (f file) isIn(r *releases.Release, version string) bool {
 	return r != nil && r.File(f.names()(version)) != nil
 }
@@ -130,10 +130,10 @@ func (f file) companions() []file {
 	return list
 }
 
-// base returns the last part of the file's path in some version.
+// base returns the last segment of the file's path, with a dummy version filled in.
 func (f file) base() string { return path.Base(f.at("1.0")) }
 
-// names returns a function that returns the file's name in a version.
+// names returns a function that maps a version to the file's name in that version.
 func (f file) names() func(version string) string {
 	name := f.name()
 	return func(version string) string { return fill(name, version, unencoded) }

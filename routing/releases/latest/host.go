@@ -17,8 +17,8 @@ import (
 var tagLink = regexp.MustCompile(`href="([^"]+/releases/tag/[^"]+)"`)
 
 const (
-	maxReleases = 4  // older ones that may have the file if the newest doesn't
-	maxPages    = 10 // of the list of releases, with 10 each at GitHub
+	maxReleases = 4  // how many older releases are tried if the newest lacks the file
+	maxPages    = 10 // how many of the host's release pages are read; GitHub shows 10 releases per page
 )
 
 // project identifies where a file's host publishes its versions: as releases, or else in a text file.
@@ -32,8 +32,8 @@ func (p *project) key() string {
 	return cmp.Or(p.text, string(p.Project)+" "+p.Before+" "+p.After)
 }
 
-// projectOf returns the project of a file. Hosts that aren't known have the version in a text
-// file, latest.txt, next to the first part of the URL that contains the version.
+// projectOf returns the project of a file. If the URL doesn't point to a release at a supported kind of host, the version is
+// expected in a text file, latest.txt, next to the first part of the URL that contains the version.
 func projectOf(f file) (p project, err error) {
 	var tag string
 	if p.Project, tag, _ = releases.LocateRelease(string(f)); p.Project == "" {
@@ -59,8 +59,9 @@ func HasReleases(outgoing string) bool {
 	return err == nil && p.text == ""
 }
 
-// lookup returns the newest version of a file, "" if its host lists none, or [Name] if the host has
-// a file there. It skips releases that don't have the file, because it may not be uploaded yet.
+// lookup returns the newest version of a file, or "" if its host lists none. It returns [Name] if the host serves the file under
+// the literal version "latest". It skips releases that lack the file, which may not be uploaded yet. The parameter "known" is the
+// result of the previous lookup, or "".
 func (v *Versions) lookup(ctx context.Context, f file, known string) (string, error) {
 	p, err := projectOf(f)
 	if err != nil {
@@ -86,7 +87,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 			return "", err
 		case released != nil:
 			newest = cmp.Or(append(released, "")...)
-		case releases.IsPreRelease(newest): // GitLab has feeds from version 17
+		case releases.IsPreRelease(newest): // there is no feed, as in GitLab before version 17
 			newest = ""
 		}
 	}
@@ -125,7 +126,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 	if newest != "" {
 		versions = append(versions, newest)
 	}
-	if p.text != "" { // people write the name of the tag, too
+	if p.text != "" { // latest.txt may contain the tag, such as v1.2, instead of the version
 		versions = append(versions, strings.TrimPrefix(newest, "v"))
 	}
 	if found, err := v.first(ctx, f, versions); err != nil || found != "" || p.text != "" {
@@ -136,7 +137,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 	}
 	versions = versions[slices.Index(versions, newest)+1:] // skip releases that rank above the host's latest
 	found, err := v.first(ctx, f, versions[:min(len(versions), maxReleases)])
-	if found == "" && err == nil && marked != newest { // a new file of a release that isn't complete
+	if found == "" && err == nil && marked != newest { // the file may be new in a release that isn't complete yet
 		found, err = v.first(ctx, f, []string{marked})
 	}
 	if found == "" && err == nil {
@@ -150,7 +151,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 	return found, err
 }
 
-// first returns the first of some versions for which the host has the file, or "".
+// first returns the first of the given versions for which the host has the file, or "".
 func (v *Versions) first(ctx context.Context, f file, versions []string) (string, error) {
 	for _, version := range versions {
 		status, err := origin.FileStatus(ctx, v.transport, f.at(version))
@@ -188,7 +189,8 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 		return "", err
 	}
 	versions := p.Versions(tags)
-	// The feed only has the latest releases. Pages are large, so they are only read while no version is known.
+	// The feed contains only recent releases. The host's HTML pages go back further but are large, so avoid reading them if a
+	// version is already known.
 	if known != "" && known != Name {
 		if len(versions) == 0 || releases.Compare(known, versions[0]) > 0 && !strings.Contains(string(f), anyValue) && !v.lacks(ctx, f, known) {
 			return known, nil
@@ -207,7 +209,7 @@ func isPreRelease(version string) bool {
 func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known string) (string, error) {
 	tags, _, feedErr := p.Project.Feed(ctx, v.transport, v.now())
 
-	// The versions of a route without a prefix are whole tags, and may be of other products.
+	// If the route adds no prefix to the tag, its versions are whole tags, which may belong to other products.
 	prefix, limit := releases.SplitTag(pre)
 	choose := func(tags []string) (chosen string) {
 		highest := ""
@@ -220,7 +222,7 @@ func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known stri
 		return chosen
 	}
 
-	if known != "" && !isPreRelease(known) { // pages are large
+	if known != "" && !isPreRelease(known) { // avoid reading the host's release pages, which are large
 		return choose(append(tags, p.Before+known+p.After)), feedErr
 	}
 

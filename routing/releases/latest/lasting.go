@@ -15,12 +15,13 @@ func Locations(k releases.Known, r *releases.Release, name string) []string {
 	before := k.Latest(func(other *releases.Release) bool { return other != r && hasFiles(other) })
 
 	names := []string{name}
-	if before.File(name) == nil { // otherwise the 3 in k3s isn't version 3
+	if before.File(name) == nil { // a name that is the same in both releases contains no version: the 3 in k3s isn't version 3
 		if before != nil && differsInNumbers(before, replaceVersion(name, numberOf(version), numberOf(k.Version(before.Tag)))) {
 			return nil
 		}
 
-		// A route that writes the version into the name itself also writes its prefix.
+		// Try the version both without and with its prefix, such as "v", because a route that inserts {version} into the file
+		// name inserts the prefix too.
 		names = slices.Compact([]string{replaceVersion(name, numberOf(version), Name), replaceVersion(name, version, Name)})
 	}
 
@@ -34,7 +35,7 @@ func Locations(k releases.Known, r *releases.Release, name string) []string {
 // numbers matches dates, build numbers and the hashes of commits.
 var numbers = regexp.MustCompile(`[0-9a-f]{7,}|[0-9]+`)
 
-// differsInNumbers reports whether a release has a file only with other numbers in its name.
+// differsInNumbers reports whether a release lacks the named file, but contains a file whose name differs only in its numbers.
 func differsInNumbers(r *releases.Release, name string) bool {
 	shape := numbers.ReplaceAllString(name, "0")
 	hasShape := func(other string) bool { return numbers.ReplaceAllString(other, "0") == shape }

@@ -12,7 +12,8 @@ import (
 // list returns the leader's list of releases for a route's file, and reports whether the list is up to date.
 func (v *Versions) list(ctx context.Context, p *catalog.Package, r *catalog.Route, f file) (known releases.Known, current bool) {
 	of, err := projectOf(f)
-	// Clients may choose the project of a route, but can't make the leader read it.
+	// A route's variables may let clients choose the project. Ask the leader only about projects that the route names literally, so
+	// that clients can't make it read arbitrary projects.
 	named := slices.ContainsFunc(r.Origins(), of.Project.Contains)
 	if err != nil || of.text != "" || !named {
 		return releases.Known{Package: p}, false

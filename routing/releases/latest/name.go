@@ -10,9 +10,9 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// Under "latest", that word may also stand for the version in a file's name, as in rocket_latest_linux.tgz. It may also
-// really be a part of the name, and rocket-latest-ubuntu-latest.tgz has both. So a name has several readings, and
-// the released files decide between them.
+// If a client requests the version "latest", that word may also stand for the version in the file's name, as in
+// rocket_latest_linux.tgz. But it may also be a literal part of the name; rocket-latest-ubuntu-latest.tgz uses it in both ways. So
+// a name has several possible interpretations, called readings, and we choose the reading that matches a released file.
 
 // maxWords limits how often "latest" may occur in a name, because each occurrence doubles the number of readings.
 const maxWords = 3
@@ -67,7 +67,8 @@ func (v *Versions) read(ctx context.Context, m *table.Match, origin int, name ta
 	return readingOf[chosen], chosen
 }
 
-// filesOfReadings returns an origin's files for the readings of a name, which may be zero. The literal file is the first.
+// filesOfReadings returns an origin's file for each of the [readings] of the file name variable, which may be the zero Var. The
+// literal file comes first.
 func filesOfReadings(m *table.Match, origin int, name table.Var, literal file) (files []file, readingOf map[file]string) {
 	files, readingOf = []file{literal}, map[file]string{literal: name.Value}
 	for _, reading := range readings(name.Value)[1:] {
@@ -75,7 +76,7 @@ func filesOfReadings(m *table.Match, origin int, name table.Var, literal file) (
 		f, ok := fileAt(m, origin)
 		m.SetVariable(name.Name, name.Value)
 
-		// The variable may be unused, or choose the project.
+		// Skip the reading if the origin's URL doesn't use the variable, or if the variable selects the project.
 		if ok && f != literal && f.project() == literal.project() {
 			files = append(files, f)
 			readingOf[f] = reading
@@ -111,7 +112,8 @@ func (v *Versions) choose(ctx context.Context, known releases.Known, files []fil
 		return f
 	}
 
-	// A host that hangs delays the request only once. Stored versions need no wait.
+	// All lookups share one timeout, so a host that hangs delays the request only once. Cached versions are still found after the
+	// timeout.
 	ctx, cancel := context.WithTimeout(ctx, firstWait)
 	defer cancel()
 

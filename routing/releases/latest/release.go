@@ -24,8 +24,8 @@ type release struct {
 }
 
 const (
-	uploadTime  = time.Hour // after which a release is used even if it lacks files, as in List.settle of package releases
-	maxSiblings = 8         // files that a release must have
+	uploadTime  = time.Hour // after this time, a release is used even if it lacks files, as in releases.List.settle
+	maxSiblings = 8         // how many requested files [Versions.complete] checks in a new release
 )
 
 // release returns the version to serve for a file, given newest, the version that the host calls the latest.

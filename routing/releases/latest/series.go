@@ -9,13 +9,13 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// ErrNoSeries is returned if a project has no release in a series, or only withdrawn ones.
+// ErrNoSeries is returned if a series contains no releases, or only withdrawn releases.
 var ErrNoSeries = errors.New("the list of releases has none in this series")
 
 var errNoList = errors.New("the list of releases isn't read yet")
 
-// seriesOf returns the series to which a match is limited, as the route or the client names it. limited is false if
-// it asks for the latest of all versions.
+// seriesOf returns the series to which a match is limited, as the route or the client names it. limited is false if the request
+// asks for the latest of all versions.
 func seriesOf(m *table.Match) (series string, limited bool) {
 	r := m.Rule.Route
 	series = r.Version
@@ -29,8 +29,8 @@ func seriesOf(m *table.Match) (series string, limited bool) {
 	return series, series != "" && series != Name
 }
 
-// newestInSeries returns the newest version of a route's file in a series. Hosts only name their one latest release, so
-// this needs the list.
+// newestInSeries returns the newest version of a route's file in a series. A host marks only one release as latest, so this
+// requires the leader's list of releases.
 func (v *Versions) newestInSeries(ctx context.Context, r *table.Rule, f file, series string) (string, error) {
 	if !catalog.IsSeries(series) {
 		return "", ErrNoSeries

@@ -15,10 +15,11 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// maxNamed limits the files that a reason names.
+// maxNamed limits how many files an error message names.
 const maxNamed = 5
 
-// check returns why a listed release isn't served. installed is set for the product that installers and repositories use.
+// check returns the served version of a listed release, or an error that explains why the release isn't served. The parameter
+// "installed" is true for the product that installers and repositories use.
 func (w *Waiter) check(ctx context.Context, k releases.Known, r *releases.Release, installed bool) (Served, error) {
 	err := checkFiles(k, r)
 	if err == nil && installed && k.Package.Installer != nil {

@@ -31,7 +31,7 @@ type Served struct {
 	Latest  string `json:"latest,omitempty" doc:"The version to which latest leads. Only for files"`
 }
 
-// The pause between two attempts doubles, because each costs a request of the host's limit.
+// The pause between two attempts doubles, because each attempt counts against the host's rate limit.
 const (
 	firstPause = time.Second
 	maxPause   = 30 * time.Second
@@ -99,7 +99,7 @@ func withdrawn(w *catalog.Withdrawal) error {
 
 var errNoProject = errors.New("the package has no route to releases on GitHub, GitLab, Gitea or Forgejo, so there is nothing to refresh")
 
-// attemptFiles reads the projects of a package once, and checks the first release with a version.
+// attemptFiles refreshes each of a package's projects once, and checks the first release that it finds with the given version.
 func (w *Waiter) attemptFiles(ctx context.Context, p *catalog.Package, version string) (Served, error) {
 	products := releases.Products(p)
 	var pages []string
@@ -143,7 +143,7 @@ func unread(p releases.Project, err error) error {
 	return fmt.Errorf("cannot read %s: %w", p.Page(), err)
 }
 
-// find returns a product's release with a version or a tag, or nil.
+// find returns a product's release with the given version or tag, or nil.
 func find(k releases.Known, version string) *releases.Release {
 	if r := k.List.Release(version); r != nil && !r.Gone && k.Version(r.Tag) != "" {
 		return r

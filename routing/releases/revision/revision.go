@@ -1,5 +1,5 @@
 // Package revision determines which versions of files belong to a release: 1.2.0-1.el9 and 1.2.0~jammy are builds of 1.2.0. It
-// reads only the text, so refusals, previews and counts agree, also without a list of releases.
+// looks only at the version string, so refusals, previews and counts agree, even without a list of releases.
 package revision
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/distro"
 )
 
-// Suffix is a regular expression for the beginning of what packagers add to the version of a release.
+// Suffix is a regular expression that matches the start of a suffix that packagers add to a release's version.
 var Suffix = `(?i:-r?[0-9]|[~+](?:` + strings.Join([]string{
 	`(?:debian|ubuntu|` + strings.Join(distro.Codenames(), "|") + `)(?:\b|[0-9_])`,
 	`(?:deb|bpo)(?:[89]|[12][0-9])(?:\b|u)`, // deb12u1, but not the commit deb12a4
@@ -38,7 +38,7 @@ func Strip(version string) string {
 	return version
 }
 
-// Covers reports whether a version of a package is a release itself, or one of its builds. Only files have such builds.
+// Covers reports whether version is either the given release itself or one of its builds. Only file packages have such builds.
 func Covers(p *catalog.Package, release, version string) bool {
 	release, version = catalog.BareVersion(release), catalog.BareVersion(version)
 	beginsWithRelease := len(version) >= len(release) && strings.EqualFold(version[:len(release)], release)

@@ -34,7 +34,7 @@ func buildsAmong(p *catalog.Package, list []Release) (isBuild func(version strin
 // Sort puts the highest release first, and the tags of commits and dates last.
 func Sort(p *catalog.Package, list []Release) { slices.SortStableFunc(list, orderOf(p, list)) }
 
-// orderOf returns the comparison of [Sort].
+// orderOf returns the comparison function that [Sort] uses.
 func orderOf(p *catalog.Package, list []Release) func(a, b Release) int {
 	isBuild := buildsAmong(p, list)
 	return func(a, b Release) int {

@@ -47,7 +47,7 @@ func (p *Plan) Withdrawal(reason string) catalog.Withdrawal {
 type UnknownError struct {
 	Version    string
 	Nearest    []string
-	Unanswered []string // as in a plan
+	Unanswered []string // see [Plan.Unanswered]
 }
 
 func (e *UnknownError) Error() string {
@@ -79,7 +79,8 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 		plan.Unanswered = append(plan.Unanswered, "The recorded downloads can't be read at the moment.")
 	}
 
-	// Lists leave out a product under a suffix, but clients that name its version get it.
+	// The releases found so far omit products under a tag suffix. But a client that names such a version still gets it, so it must
+	// be possible to withdraw it.
 	for _, k := range s.Lists.Of(p) {
 		if r := k.Release(plan.Version); p.Type == catalog.File && r != nil && k.PassesOver(r.Tag) {
 			found.addListed(k, r)
@@ -115,7 +116,8 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 		}
 	}
 
-	if len(listed) == 0 { // clients may ask for any version, so a list is more reliable
+	// Use the downloaded versions only if the host lists none, because clients may request versions that don't exist.
+	if len(listed) == 0 {
 		listed = versions{}.withOthers(p, common(year)).withoutBuilds(p).sorted(p)
 	}
 	plan.Previous = Latest(p, listed, func(v string) bool { return releases.Compare(v, plan.Version) >= 0 || Covers(p, plan.Version, v) })
@@ -158,7 +160,8 @@ func (p *Plan) addFiles(pkg *catalog.Package, known []Release) {
 	slices.Sort(p.Versions)
 }
 
-// addNames adds the charts or packages to a plan. One package may serve a whole repository, whose charts share version numbers.
+// addNames adds the names of the affected charts or packages to a plan. One Tallygate package may serve a whole repository, in
+// which several charts can have the same version number.
 func (s *Finder) addNames(ctx context.Context, p *catalog.Package, plan *Plan, downloads map[string]int64) {
 	recorded := plan.stopped(p, maps.Keys(downloads))
 	if s.Names == nil || p.Type != catalog.File || len(recorded) == 0 {

@@ -31,9 +31,9 @@ func (r Rows) Counts(release, recorded string) bool {
 
 	switch r.pkg.Type {
 	case catalog.Python:
-		return true // its versions have several spellings
+		return true // a Python version has several spellings
 	case catalog.Docker:
-		recorded = container.VersionOf(recorded) // the tag 2026-12-30 would also count for a moving tag 2026
+		recorded = container.VersionOf(recorded) // otherwise, the tag 2026-12-30 would also count for a moving tag 2026
 	}
 	hasOwnRow := r.listed[rowKey(recorded)]
 	return !hasOwnRow || catalog.SameVersion(release, recorded)

@@ -28,10 +28,11 @@ type Finder struct {
 	Tags   func(context.Context, *catalog.Package) ([]string, error)
 	Digest func(ctx context.Context, p *catalog.Package, tag string) (string, error)
 
-	// Downloads returns the downloads of the last days by version. For an image, that is the tag of the delivered release, if known.
+	// Downloads returns the downloads by version over the given number of recent days. For an image, the version is the tag of the
+	// delivered release, if known.
 	Downloads func(ctx context.Context, p *catalog.Package, days int) (map[string]int64, error)
 
-	// Names returns the charts or packages among the kept downloads of some recorded versions. It may be nil.
+	// Names returns the names of the charts or packages that appear in the stored downloads of the given versions. It may be nil.
 	Names func(ctx context.Context, p *catalog.Package, versions []string) ([]string, error)
 }
 
@@ -55,7 +56,8 @@ type File struct {
 	Unconfirmed string `json:"unconfirmed,omitempty" doc:"SHA-256 of a replacement that no person has confirmed"`
 }
 
-// Covers reports whether withdrawing a version of a package stops a text: a tag, or a version as it was recorded.
+// Covers reports whether withdrawing a version of a package also stops downloads of text, which is a tag or a version as it was
+// recorded.
 func Covers(p *catalog.Package, version, text string) bool {
 	switch p.Type {
 	case catalog.Docker:
@@ -117,7 +119,8 @@ func (v versions) sorted(p *catalog.Package) (list []Release) {
 	return list
 }
 
-// Releases returns the releases that the hosts of a package list, the highest first. With an error, it may return some.
+// Releases returns the releases that the hosts of a package list, the highest first. It may return a partial list together with an
+// error.
 func (s *Finder) Releases(ctx context.Context, p *catalog.Package) ([]Release, error) {
 	found, err := s.listed(ctx, p)
 	return found.sorted(p), err
