@@ -17,8 +17,8 @@ var scriptEndings = []string{".sh", ".ps1"}
 // hidesBuiltIn reports whether a rule that matches a built-in path serves it instead of the gateway. r may be nil.
 //
 // Only a route with a literal prefix, such as /apt/* or /install.sh, can hide a built-in path. The exception is the main script,
-// which is in no folder: only /* yields to it. A route such as /{file} may lead to the project's own install.sh, and the installer
-// remains available under /install/.
+// /install.sh or /install.ps1, which is hidden by any matching route except /*. That is because a route such as /{file} may lead to
+// the project's own install.sh, and the installer remains available under /install/.
 func (r *Rule) hidesBuiltIn(isMainScript bool) bool {
 	switch {
 	case r == nil:
@@ -84,8 +84,8 @@ func (t *Table) servesBuiltIn(h *Host, escapedPath string, matched *Rule) bool {
 	return t.Installer(h, escapedPath, matched) != nil || t.Repository(h, escapedPath, matched) != nil
 }
 
-// RouteHidesInstaller reports whether a route answers at the path of an install script or in a repository. t may
-// be nil.
+// RouteHidesInstaller reports whether a route, rather than the gateway itself, answers at the given path of an install script or
+// repository. t may be nil.
 func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
 	if t == nil {
 		return false
@@ -96,8 +96,8 @@ func (t *Table) RouteHidesInstaller(host, escapedPath string) bool {
 	return h != nil && h.Match(escapedPath, "", m) && !t.servesBuiltIn(h, escapedPath, m.Rule)
 }
 
-// builtInKeys returns the keys under which a host counts what a package has switched on: the names that [scriptName]
-// returns, and the folders of repositories.
+// builtInKeys returns a key for each built-in feature that a package has enabled: the names that [scriptName] returns, and the
+// folders of repositories. A host counts its packages under these keys.
 func builtInKeys(p *catalog.Package) (keys []string) {
 	if p.Installer != nil {
 		keys = append(keys, p.Name)
@@ -115,7 +115,8 @@ func hasMainScript(p *catalog.Package) bool {
 	return p.Installer != nil && p.Installer.Main != nil && *p.Installer.Main
 }
 
-// countBuiltIn adds or removes one of the [builtInKeys] in a host of this step.
+// countBuiltIn increments the host's count for one of the [builtInKeys] if "in" is true, and decrements it otherwise. The host must
+// have been created in this step; see [Host.edit].
 func (h *Host) countBuiltIn(step uint64, key string, in bool) {
 	if h.more == nil {
 		h.more = new(hostMore)

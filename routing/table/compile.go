@@ -117,8 +117,8 @@ func compileRegexp(t catalog.PackageType, route *catalog.Route) (*Rule, []error)
 	return &c.Rule, nil
 }
 
-// compileOutgoing compiles the outgoing URLs and adds to errs. known is false if the incoming path
-// has errors: its variables are then unknown, and only other errors are found.
+// compileOutgoing compiles the outgoing URLs and appends any errors to errs. The parameter "known" is false if the incoming path
+// couldn't be parsed. The path's variable names are then unknown, so undefined variables in the URLs aren't reported.
 func (r *patternRule) compileOutgoing(names []string, known bool, errs []error) []error {
 	urls := r.Route.Origins()
 	if len(urls) == 0 {

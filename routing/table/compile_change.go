@@ -62,7 +62,7 @@ func (c *change) markStale(before, after *catalog.Organization) {
 	c.cached = false
 }
 
-// replace removes the object from before a change, and adds the one after it.
+// replace removes the old version of a changed object, and adds the new version.
 func replace[T any](ch *catalog.Change, put func(o *T, in bool)) {
 	before, after := object[T](ch.Before), object[T](ch.After)
 	if before != nil {
@@ -79,7 +79,7 @@ func object[T any](v any) *T {
 	return p
 }
 
-// refreshOwners updates the overrides in the rules of owners.
+// refreshOwners recompiles the rules of the owners in c.stale, so that they use the current variable overrides.
 func (c *change) refreshOwners() {
 	for owner := range c.stale {
 		for p := range c.t.src.PackagesOf(owner) {
@@ -115,7 +115,7 @@ func (c *change) addOwnHosts() {
 		return
 	}
 
-	if !c.t.IsAddress(base) { // or it would hide the owner who is served there
+	if !c.t.IsAddress(base) { // an owner's rules may be served at the gateway's address, and a base host would hide them
 		c.edit(base, "", func(*Host) {})
 	}
 	c.edit("static."+base, "", func(*Host) {})
@@ -133,8 +133,8 @@ func (c *change) edit(name, owner string, f func(*Host)) {
 	})
 }
 
-// editList is [change.edit] for a list of hosts with the same hash, which usually have the same name. It copies the hosts before
-// the modified one.
+// editList is [change.edit] for a list of hosts with the same hash, which usually have the same name. The hosts that precede the
+// modified host in the list are copied too.
 func (c *change) editList(old *Host, name, owner string, f func(*Host)) (head *Host) {
 	link := &head
 	h := old
@@ -198,8 +198,8 @@ func (h *Host) edit(step uint64) *Host {
 	return &n
 }
 
-// putDomain adds or removes an owner's claim on a name. Names below the base domain can only be
-// assigned by an operator, and static.BASE and BASE not at all, unless BASE is the gateway's address.
+// putDomain adds or removes an owner's claim on a name. Only an operator can assign names below the base domain. Nobody can assign
+// static.BASE, nor BASE itself, unless BASE is the gateway's address.
 func (c *change) putDomain(d *catalog.Domain, in bool) {
 	serves := in && d.State.Serves()
 	if owner, kind, ok := c.t.ownHost(d.Name); ok && !c.t.IsAddress(d.Name) {
@@ -219,7 +219,7 @@ func (c *change) putDomain(d *catalog.Domain, in bool) {
 	})
 }
 
-// delta returns what adding or removing an object does to a count.
+// delta returns 1 if an object is added, and -1 if it is removed.
 func delta(in bool) int32 {
 	if in {
 		return 1
@@ -227,7 +227,7 @@ func delta(in bool) int32 {
 	return -1
 }
 
-// putPixel counts a pixel at its custom domains.
+// putPixel updates the pixel count of the host at each of the pixel's custom domains.
 func (c *change) putPixel(px *catalog.Pixel, in bool) {
 	for _, name := range px.Domains {
 		c.edit(name, px.Owner, func(h *Host) { h.pixels += delta(in) })
@@ -312,7 +312,7 @@ func (c *change) putCollection(col *catalog.Collection, in bool) {
 	c.edit(name, col.Owner, func(h *Host) { h.put(c.t.step, r, in) })
 }
 
-// put adds or removes a rule in a host of this step.
+// put adds the rule if "in" is true, and removes it otherwise. The host must have been created in this step; see [Host.edit].
 func (h *Host) put(step uint64, r *Rule, in bool) {
 	if r.pattern != nil {
 		if in {

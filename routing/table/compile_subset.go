@@ -7,8 +7,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// BuildSubset is like [Build], but compiles only one owner's rules, or one package's rules if only isn't nil. It also returns the
-// owner's hosts by name. These include domains that aren't served, because their DNS records still lead elsewhere.
+// BuildSubset is like [Build], but compiles only one owner's rules, or one package's rules if the parameter "only" isn't nil. It also
+// returns the owner's hosts, sorted by name. These include domains that aren't served, because their DNS records still lead elsewhere.
 func BuildSubset(src View, opts Options, owner string, only *catalog.Package) (*Table, []*Host, error) {
 	t, err := Build(subset{View: src, owner: owner, only: only}, opts)
 	if err != nil {

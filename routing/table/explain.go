@@ -35,7 +35,7 @@ type Explanation struct {
 	Package    *catalog.Package    `json:"-"`
 	Collection *catalog.Collection `json:"-"`
 	Fails      bool                `json:"-"` // the response is an error, whatever the origins say
-	Failure    string              `json:"-"` // why; unlike Summary, it names no route of another package
+	Failure    string              `json:"-"` // why it fails; unlike Summary, this names no route of another package
 }
 
 // Candidate is a rule that matches a request, or nearly does.
@@ -63,9 +63,8 @@ type explainer struct {
 	client *catalog.Place
 }
 
-// Explain returns which rules a request matches, which of them is selected, and why. It looks at
-// all rules of the host. rawURL may lack a scheme, and its host may be in Unicode. client decides
-// which mirrors are used; nil: none.
+// Explain returns which rules a request matches, which of them is selected, and why. It looks at all rules of the host. rawURL may
+// lack a scheme, and its host may be in Unicode. client decides which mirrors are used; if it is nil, no mirror is used.
 func (t *Table) Explain(method, rawURL string, client *catalog.Place) Explanation {
 	e := &explainer{out: Explanation{Method: method, URL: ASCIIHost(rawURL), Candidates: []Candidate{}}, opts: &t.opts, client: client}
 	e.explain(t)
@@ -83,7 +82,7 @@ func ASCIIHost(rawURL string) string {
 	return strings.ToLower(parts[1]) + host + parts[3]
 }
 
-// urlParts matches any text: as a scheme, a host and the rest.
+// urlParts splits any text into an optional scheme, a host and the rest.
 var urlParts = regexp.MustCompile(`(?s)^([a-zA-Z]+://)?([^:/?#]*)(.*)$`)
 
 // fail sets the summary of a request whose response is an error.
@@ -153,7 +152,7 @@ func (e *explainer) showsFrontPage(t *Table) bool {
 	return o == nil || !o.HideFrontPage
 }
 
-// findFolder changes the path's last slash if the gateway does: see [Host.OtherSlash].
+// findFolder adds or removes the path's trailing slash in the cases where the gateway would; see [Host.OtherSlash].
 func (e *explainer) findFolder() {
 	m := new(Match)
 	isServed := e.host.ServesImages(e.path, e.query, m) || e.host.ServesIndex(e.path, nil) || e.host.Match(e.path, e.query, m)
@@ -191,8 +190,8 @@ func (e *explainer) releases(t *Table) {
 	}
 }
 
-// servedWithoutRule replaces the result of the rules: the gateway serves the request itself. what names the thing that is served,
-// such as "the install script". p may be nil.
+// servedWithoutRule replaces the result of the rules: the gateway serves the request itself. The parameter "what" names the thing
+// that is served, such as "the install script". p may be nil.
 func (e *explainer) servedWithoutRule(p *catalog.Package, summary, what string) {
 	e.out.Summary = summary
 	e.out.Package = p
@@ -228,7 +227,7 @@ func (t *Table) unservedReason(name string) string {
 	return fmt.Sprintf("%s is not served: it is neither a host of the gateway nor a domain that an owner has added.", name)
 }
 
-// Claims returns the hosts that owners have at a name, whether they are served or not. The one that is served comes first.
+// Claims returns each owner's [Host] for a host name, whether it is served or not. The served Host comes first.
 func (t *Table) Claims(name string) []*Host {
 	var claims []*Host
 	served := t.Host(name)
@@ -396,7 +395,7 @@ func (e *explainer) finish(wins *Rule, m *Match) {
 	}
 }
 
-// verdict returns why a candidate is selected or not. wins may be nil, and m is nil for images.
+// verdict returns why a candidate is selected or not. The parameter "wins" is the selected rule, or nil. m is nil for images.
 func (c *Candidate) verdict(wins *Rule, m *Match) string {
 	switch {
 	case c.Wins:

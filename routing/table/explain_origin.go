@@ -6,7 +6,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// deliveryOf returns sentences about a route that doesn't redirect all clients to one file, each after a space.
+// deliveryOf returns extra sentences for the summary if a route sends the file itself or has URLs for specific platforms. Each
+// sentence begins with a space.
 func deliveryOf(r *catalog.Route) (text string) {
 	if r.AlwaysProxy {
 		text += " The gateway sends the file itself, unless it is too large."
@@ -25,7 +26,7 @@ func (e *explainer) chooseOrigin(r *Rule, m *Match) {
 		return
 	}
 
-	var order []int // of indexes in origins: the client's mirrors, then the general ones
+	var order []int // indexes into origins: the client's mirrors, then the general origins
 	if e.client != nil {
 		for _, i := range catalog.MirrorsFor(nil, mirrors, *e.client) {
 			order = append(order, general+int(i))
@@ -42,7 +43,7 @@ func (e *explainer) chooseOrigin(r *Rule, m *Match) {
 	}
 
 	ending := "."
-	if m == nil { // there is no location
+	if m == nil { // the explanation has no Location, so name the origin here
 		ending = ": " + origins[chosen] + "."
 	}
 	switch {
@@ -68,8 +69,8 @@ func (e *explainer) chooseOrigin(r *Rule, m *Match) {
 	}
 }
 
-// tryOrigins returns the index of the first origin in order that works. If all have problems, it chooses the first origin. It sets
-// the location, and explains the problems. ok is false if the request can't be redirected.
+// tryOrigins tries the origins in the given order, and returns the index of the first that works. If all have problems, it chooses
+// the first origin. It sets the location, and explains the problems. ok is false if the request can't be redirected.
 func (e *explainer) tryOrigins(r *Rule, m *Match, order []int) (chosen int, ok bool) {
 	origins := r.origins()
 	for n, i := range order {

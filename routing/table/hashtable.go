@@ -14,7 +14,7 @@ import (
 // the same hash store both in one value. All bits of the hashes must be random, as they are with hash/maphash, and clients must
 // not be able to choose them.
 type pages[V any] struct {
-	step uint64 // the step that created few or dir
+	step uint64 // the step that created the slice in the field "few" or "dir"
 	n    int
 	few  []slot[V] // all slots while the table is small; the length is a power of two
 	bits uint8
@@ -28,14 +28,14 @@ type slot[V any] struct {
 
 type page[V any] struct {
 	step  uint64
-	bits  uint8 // the first bits that all hashes here share
+	bits  uint8 // the number of leading bits that all hashes in the page share
 	n     uint16
 	slots [pageSlots]slot[V]
 }
 
 const (
 	pageSlots = 256
-	pageFull  = 192 // a page with more is split
+	pageFull  = 192 // a page with more entries is split
 )
 
 // nonZero returns the hash, or 1 instead of 0.
@@ -60,8 +60,8 @@ func (t *pages[V]) get(hash uint64) (val V) {
 	return val
 }
 
-// vacant reports whether there is certainly no value for a hash, by checking whether its slot
-// is empty. If it is called for several hashes in a row, the reads overlap.
+// vacant reports whether there is certainly no value for a hash, by checking whether its slot is empty. If it is called for several
+// hashes in a row, the CPU can fetch their slots from memory in parallel.
 func (t *pages[V]) vacant(hash uint64) bool {
 	slots := t.few
 	if t.dir != nil {
@@ -70,8 +70,8 @@ func (t *pages[V]) vacant(hash uint64) bool {
 	return len(slots) == 0 || slots[int(hash)&(len(slots)-1)].hash == 0
 }
 
-// find returns the slot of a hash, or the empty one where it belongs, or -1 if there are no slots.
-// Slots are never full.
+// find returns the index of the slot that holds a hash, or of the empty slot where the hash belongs. It returns -1 if there are no
+// slots. The search always ends, because at least one slot is always empty.
 func find[V any](slots []slot[V], hash uint64) int {
 	mask := len(slots) - 1
 	if mask < 0 {
@@ -192,7 +192,7 @@ func (t *pages[V]) gather(step uint64) {
 	t.dir, t.bits = nil, 0
 }
 
-// own returns the page of a hash after copying it and the directory, unless this step created them.
+// own returns the page for a hash, ready to be modified. It first copies the page and the directory, unless this step created them.
 func (t *pages[V]) own(step, hash uint64) *page[V] {
 	if t.step != step {
 		t.dir = append(make([]*page[V], 0, len(t.dir)), t.dir...)
@@ -211,7 +211,7 @@ func (t *pages[V]) own(step, hash uint64) *page[V] {
 
 func (t *pages[V]) index(hash uint64) int { return int(hash >> (64 - t.bits)) }
 
-// link sets the page of all hashes that have the same first bits.
+// link makes p the page for all hashes that share their first p.bits bits with the given hash.
 func (t *pages[V]) link(hash uint64, p *page[V]) {
 	span := 1 << (t.bits - p.bits)
 	first := t.index(hash) &^ (span - 1)
@@ -220,7 +220,7 @@ func (t *pages[V]) link(hash uint64, p *page[V]) {
 	}
 }
 
-// split splits the page of a hash, which belongs to this step, until no part is too full.
+// split splits the page for a hash until no part is too full. The page must have been created in this step.
 func (t *pages[V]) split(step, hash uint64) {
 	for {
 		p := t.dir[t.index(hash)]

@@ -45,7 +45,8 @@ func (t *Table) served(name string) *Host {
 	return nil
 }
 
-// Address returns the names at which people reach the gateway, or nil. Its other fields may be outdated. t may be nil.
+// Address returns the gateway's address, or nil. Only the host names in the result are current; its other fields may be outdated. t
+// may be nil.
 func (t *Table) Address() *catalog.Address {
 	if t == nil {
 		return nil
@@ -68,7 +69,7 @@ func (t *Table) HSTS(name string) int64 {
 // HasAddress reports whether the gateway has an address. t may be nil.
 func (t *Table) HasAddress() bool { return t.Address().Host() != "" }
 
-// IsAddress reports whether a host is the gateway's address, or was. t may be nil.
+// IsAddress reports whether a host is the gateway's current or former address. t may be nil.
 func (t *Table) IsAddress(host string) bool { return t.HasAddress() && t.address.Has(host) }
 
 // BaseDomain returns the suffix of the cluster's own hosts.
@@ -123,7 +124,7 @@ type Host struct {
 	serves     bool // the owner may serve this name
 	pointsAway bool // it is served, but its name still points to another server
 	kind       HostKind
-	length     uint8    // of the name, if it fits into short
+	length     uint8    // length of the name, if it fits into the field "short"
 	pixels     int32    // the number of pixels that use the host as their domain
 	short      [40]byte // a copy of the name, which avoids a cache miss
 
@@ -133,8 +134,8 @@ type Host struct {
 	owner    string
 	hsts     int64 // of its domain
 
-	// other is the next owner's host with the same name, sorted by owner. The rules of all
-	// claims are compiled in advance, and a flag selects the one that is served.
+	// other is the next owner's host with the same name, sorted by owner. The rules of all claims are compiled in advance, and a
+	// flag selects the host that is served.
 	other *Host
 }
 
@@ -153,17 +154,17 @@ func (h *Host) is(name string) bool {
 	return h.name == name
 }
 
-// hostMore has the data that only few hosts need.
+// hostMore holds the data that only a few hosts need.
 type hostMore struct {
 	// named holds images, collections, Python projects and catch-alls by the hash of their kind and [Rule.key], in the order in
 	// which they are tried.
 	named  pages[[]*Rule]
 	counts [CatchAllRule + 1]int32 // rules in named, by kind
 
-	builtIn pages[int32] // packages, by the hash of their [builtInKeys]
+	builtIn pages[int32] // number of packages, by the hash of their [builtInKeys]
 
 	private []privateRegistry // of images that allow private pulls
-	stored  int               // rules whose images are served with stored credentials
+	stored  int               // number of rules whose images are served with stored credentials
 }
 
 // key returns the text by which a rule of [hostMore] is found.
@@ -171,11 +172,10 @@ func (r *Rule) key() string { return r.rest.key }
 
 func hashOfKey(k RuleKind, key string) uint64 { return nonZero(mix(uint64(k), hashOf(key))) }
 
-// has reports whether the host has rules of a kind other than patterns.
+// has reports whether the host has rules of kind k. It doesn't cover the kinds that are stored in h.patterns.
 func (h *Host) has(k RuleKind) bool { return h.more != nil && h.more.counts[k] > 0 }
 
-// withKey returns the rules of a kind with a key. Rules whose hash is the same by chance may be
-// among them.
+// withKey returns the rules with the given kind and key. After a hash collision, the result also contains other rules.
 func (h *Host) withKey(k RuleKind, key string) []*Rule {
 	if !h.has(k) {
 		return nil
@@ -183,7 +183,7 @@ func (h *Host) withKey(k RuleKind, key string) []*Rule {
 	return h.more.named.get(hashOfKey(k, key))
 }
 
-// first returns the first rule of a kind with a key, or nil.
+// first returns the first rule with the given kind and key, or nil.
 func (h *Host) first(k RuleKind, key string) *Rule {
 	for _, r := range h.withKey(k, key) {
 		if r.Kind == k && r.key() == key {
@@ -238,7 +238,7 @@ func (h *Host) officialImage(publicName string) *Rule {
 	return rule
 }
 
-// collectionOf returns the rule of the collection that has an image, or nil.
+// collectionOf returns the rule of the collection whose pattern matches an image's name, or nil.
 func (h *Host) collectionOf(publicName string) *Rule {
 	if !h.has(CollectionRule) {
 		return nil
@@ -357,7 +357,7 @@ func projectIn(escapedPath string) string {
 	return catalog.NormalizePythonProject(name)
 }
 
-// PythonProjects yields the host's Python projects, by name.
+// PythonProjects yields the host's Python projects, sorted by name.
 func (h *Host) PythonProjects() iter.Seq[*Rule] {
 	var projects []*Rule
 	h.allNamed(PythonRule, func(r *Rule) bool {

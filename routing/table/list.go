@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// Hosts returns all hosts that are served, by name.
+// Hosts returns all hosts that are served, sorted by name.
 func (t *Table) Hosts() []*Host {
 	return t.hostsWhere(func(h *Host) bool { return h.serves })
 }
 
-// hostsWhere returns the hosts for which keep returns true, whether they are served or not, by name and owner.
+// hostsWhere returns the hosts for which keep returns true, whether they are served or not, sorted by name and owner.
 func (t *Table) hostsWhere(keep func(*Host) bool) []*Host {
 	var hosts []*Host
 	t.hosts.all(func(_ uint64, slot hostSlot) bool {

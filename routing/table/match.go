@@ -20,7 +20,7 @@ var ErrNoOrigin = errors.New("the rule has no such origin")
 // safe for concurrent use.
 type Match struct {
 	Rule  *Rule
-	Vars  []Var // by first appearance, decoded
+	Vars  []Var // decoded, in order of first appearance
 	Extra []Var // query parameters that aren't in the template, decoded, in their order
 
 	// VariesByPlatform is true if [Match.ChoosePlatform] was called for a route with URLs for platforms.
@@ -33,10 +33,9 @@ type Match struct {
 	buf     []byte
 }
 
-// Match finds the rule for a request among templates, event rules, regular expressions and
-// catch-alls, in the order of [Rule.compare]. If its package has first_match, it is the first of that
-// package's rules that matches. It fills m, which the caller owns and may reuse, and
-// reports whether there is a match.
+// Match finds the rule for a request among templates, event rules, regular expressions and catch-alls, in the order of
+// [Rule.compare]. If that rule's package has first_match set, the package's first matching rule is selected instead. Match fills m,
+// which the caller owns and may reuse, and reports whether there is a match.
 //
 // Images and Python projects have separate lookups: a caller that serves Python calls
 // [Host.ServesIndex] before it uses a match.
@@ -78,7 +77,8 @@ func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
 	return true
 }
 
-// preferCatchAll selects a matching catch-all, unless it is nil, or the selected rule's literal prefix is at least as long.
+// preferCatchAll selects the matching catch-all r, unless r is nil, or the rule that is already selected has a literal prefix at
+// least as long.
 func (m *Match) preferCatchAll(r *Rule) {
 	if r == nil {
 		return
@@ -100,7 +100,8 @@ func (m *Match) addVersion() {
 	m.Vars = append(m.Vars, Var{Name: variables.Version, Value: catalog.LatestVersion})
 }
 
-// preferEarlier selects the first rule of the package that matches on a host. No pattern matches an invalid path.
+// preferEarlier implements first_match: it selects the package's first rule that matches the request on the given host. If
+// validPath is false, only catch-alls can match.
 func (m *Match) preferEarlier(host string, validPath bool) {
 	for _, r := range m.Rule.rest.earlier {
 		if !r.at(host) {
@@ -200,9 +201,9 @@ func (m *Match) general() int {
 	return len(m.Rule.pattern.outs()) - int(m.Rule.mirrors)
 }
 
-// Location expands the i-th outgoing URL, starting with the preferred one, and returns its host
-// with port. Query parameters that aren't in the template are added unchanged, unless the outgoing
-// URL has one of the same name, or the route has always_proxy: all clients share its files.
+// Location expands the i-th outgoing URL, starting with the preferred one, and returns its host with port. Query parameters that
+// aren't in the template are added unchanged, unless the outgoing URL has one of the same name, or the route has always_proxy, in
+// which case all clients share one cached file.
 //
 // It returns [ErrNoOrigin] if there is no such URL, and [template.ErrDotSegment] or
 // [template.ErrAuthority] if a variable would change the path's folder or the host. Callers respond
@@ -245,14 +246,14 @@ func (m *Match) Expand(i int) (location, host string, err error) {
 type File struct {
 	Path   string // escaped
 	Chosen bool   // the client chose its name
-	Target string // the escaped path at the origin; empty if it is unknown, or if Path is from there
+	Target string // the escaped path at the origin; empty if it is unknown, or if the query selects the file
 }
 
 // ByQuery reports whether the query selects the file, as with /get?name={name}.
 func (m *Match) ByQuery() bool { return m.Rule.byQuery }
 
-// File returns the file of a request for a path that is redirected to location, which may be empty.
-// Usually, the request's path names it. If the query selects it, the location does.
+// File returns the file that a request is for. location is where the request is redirected to, and may be empty. Usually, the
+// request's path names the file. If the query selects the file, the name is taken from location.
 func (m *Match) File(escapedPath, location string) File {
 	if location == "" || m.Rule.Route.OutgoingURL == nil {
 		return File{Path: escapedPath, Chosen: m.Rule.ChosenFile}
@@ -272,7 +273,7 @@ func (m *Match) File(escapedPath, location string) File {
 	last := wholeLastVariable(*m.Rule.Route.OutgoingURL)
 	for _, v := range m.Vars {
 		if v.Name != last || !choosesFile(last) || !variables.HasExtension(v.Value) {
-			continue // such as the ID of a file
+			continue // the value isn't a file name; it may be the ID of a file
 		}
 		if strings.HasSuffix(path, v.Value) || event.IsPackage(path) {
 			return File{Path: path, Chosen: true}
@@ -297,7 +298,8 @@ func wholeLastVariable(url string) string {
 	return url[strings.LastIndexAny(url[:end], "{+/?&,")+1 : end]
 }
 
-// PathOf returns the path by which this catch-all redirects to a URL, or the URL if it doesn't.
+// PathOf returns the request path that the matched catch-all would redirect to location. If there is no such path, it returns
+// location unchanged.
 func (m *Match) PathOf(location string) string {
 	if m.Rule.Kind != CatchAllRule {
 		return location

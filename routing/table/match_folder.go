@@ -18,7 +18,7 @@ func (h *Host) OtherSlash(escapedPath, rawQuery string, m *Match) string {
 		return ""
 	}
 
-	// A route may call a folder rocket.js, but /{name}/ isn't meant for /favicon.ico.
+	// A route may literally name a folder such as /rocket.js/, but the template /{name}/ must not catch a file such as /favicon.ico.
 	routeNamesFolder := !hadSlash && !m.hasPathVariables()
 	isFile := !routeNamesFolder && variables.HasExtension(folder)
 	if isFile || m.leadsTo(h.name) {
@@ -27,7 +27,8 @@ func (h *Host) OtherSlash(escapedPath, rawQuery string, m *Match) string {
 	return other
 }
 
-// leadsTo reports whether a match redirects to a host. A route that only adds the slash would then lead to itself.
+// leadsTo reports whether a match redirects to the named host. [Host.OtherSlash] uses it to avoid a loop with a route that only
+// redirects to the same path with a trailing slash.
 func (m *Match) leadsTo(name string) bool {
 	_, host, err := m.Location(0)
 	host, _, _ = strings.Cut(host, ":")

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// imagePattern is the pattern of a collection for names of repositories. "*" matches one or more
-// characters within a component, "**" also across components, and "{a, b}" one of several texts,
-// without spaces around them. "\" escapes the next character.
+// imagePattern is a collection's pattern for repository names. "*" matches one or more characters within a path component, and "**"
+// also matches across components. "{a, b}" matches either alternative; spaces around the alternatives are ignored. "\" escapes the
+// next character.
 type imagePattern struct {
 	re       *regexp.Regexp
 	prefix   string // the literal prefix
-	literals int    // total length in bytes, with the shortest alternatives
+	literals int    // total length of the literals in bytes, counting the shortest of each set of alternatives
 	wild     int    // stars
 }
 

@@ -35,8 +35,7 @@ type finder struct {
 	bucket *bucket
 }
 
-// bucket contains several rules. Like all parts of a table, it has the number of the step that
-// created it.
+// bucket contains several rules. Like all parts of a table, it records the number of the step that created it.
 type bucket struct {
 	step   uint64
 	count  int32
@@ -44,14 +43,14 @@ type bucket struct {
 	rules  []*patternRule // most specific first; nil if there are tuples
 	tuples []tuple        // longest literal prefix first
 	slots  pages[finder]
-	inside [4]tuple // memory for few tuples
+	inside [4]tuple // backing array for tuples, while there are only a few
 }
 
 // tuple is a position at which rules have a literal.
 type tuple struct {
 	kind    tupleKind
 	lead    uint8  // for a shape: the number of segments before the first variable
-	segment uint16 // a segment's index; for a shape: the segments before the tail; for a regexp: [regexpRule.lead]
+	segment uint16 // a segment's index; for a shape: the number of segments before the tail; for a regexp: [regexpRule.lead]
 	n       uint16 // bytes of the literal
 	literal uint64 // for a shape: a bit for each literal segment
 	count   int32  // rules
@@ -134,7 +133,8 @@ func shapeOf(segments []template.Segment) (tuple, uint64) {
 	return t, nonZero(h)
 }
 
-// literalOf returns the skip-th longest literal next to a variable.
+// literalOf returns the tuple and key for one of a template's literals next to a variable. It chooses the longest literal if skip
+// is 0, the second longest if skip is 1, and so on.
 func literalOf(r *patternRule, segments []template.Segment, skip int) (tuple, uint64) {
 	type choice struct {
 		tuple
@@ -160,7 +160,7 @@ func literalOf(r *patternRule, segments []template.Segment, skip int) (tuple, ui
 		default:
 			continue
 		}
-		// Finding this literal requires a search of the whole path, so it must be longer.
+		// Finding an inner literal requires a search of the whole path, so prefer it only if it is clearly longer than the others.
 		add(inner, 0, s.Inner, len(s.Inner)-3)
 	}
 	r.incoming.Params(func(name, value string) bool {

@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
-// class is the position of a rule's kind among rules with equally long literal beginnings.
+// class returns the rule's kind for the purpose of precedence. It breaks ties between rules with equally long literal prefixes.
 func (r *Rule) class() RuleKind {
 	if r.Kind == EventRule {
 		return TemplateRule // both have a path with variables
@@ -39,8 +39,8 @@ func (r *Rule) compare(o *Rule) int {
 	)
 }
 
-// sortAsTried sorts items by their rules: by [Rule.compare], except that the rules of a package with first_match take
-// their places in the package's order. Requests are decided in match.go, which must give the same order.
+// sortAsTried sorts items by their rules: by [Rule.compare], except that the rules of a package with first_match are rearranged
+// among themselves into the package's order. Requests are decided in match.go, which must give the same order.
 func sortAsTried[T any](items []T, ruleOf func(T) *Rule) {
 	slices.SortFunc(items, func(a, b T) int { return ruleOf(a).compare(ruleOf(b)) })
 
@@ -56,7 +56,7 @@ func sortAsTried[T any](items []T, ruleOf func(T) *Rule) {
 	}
 }
 
-// sortPlaces sorts the items at some ascending indexes, and leaves the others where they are.
+// sortPlaces sorts the items at the given ascending indexes, and leaves the others where they are.
 func sortPlaces[T any](items []T, at []int, compare func(a, b T) int) {
 	sorted := slicesx.Map(at, func(i int) T { return items[i] })
 	slices.SortFunc(sorted, compare)
@@ -79,7 +79,7 @@ func (r *Rule) tie() tie {
 	return tie{r.class(), r.rank, r.beginning()}
 }
 
-// formerOrder is the order in which released versions tried the kinds of routes.
+// formerOrder returns the position of the rule's kind in the order in which earlier versions of Tallygate tried routes.
 func (r *Rule) formerOrder() int {
 	return slices.Index([]RuleKind{TemplateRule, RegexpRule, EventRule, CatchAllRule}, r.Kind)
 }
@@ -87,7 +87,7 @@ func (r *Rule) formerOrder() int {
 // theSelected is the usual name of the winner in [Rule.beats].
 const theSelected = "the selected one"
 
-// beats returns the reason why r is tried before o, as a clause in which name stands for r.
+// beats returns the reason why r is tried before o, as an English clause. The parameter "name" is what the clause calls r.
 func (r *Rule) beats(o *Rule, name string) string {
 	switch {
 	case r.ordered && r.id() == o.id():

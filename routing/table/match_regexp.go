@@ -32,7 +32,7 @@ type regexpRule struct {
 	src    string
 	names  []string // of the groups, in order
 	prefix string   // literal prefix of the path, if the expression has one
-	lead   int      // literal bytes with which the path usually begins
+	lead   int      // length of the literal that a matching path is expected to begin with; see [literals]
 	must   []string // literals that are in each match, the longest first
 	last   string   // the group at the end, ".*" for text without a group, or "" for a literal
 
@@ -96,9 +96,9 @@ func programSize(re *syntax.Regexp) int {
 	return min(n, maxRegexpSize+1)
 }
 
-// literals returns the literal prefix of the path, if the expression is anchored at its start,
-// the length of the literal with which the path begins, and the literals that every match contains,
-// the longest first. Many expressions begin with "/" instead of "^/", but mean the same.
+// literals extracts the literal text of an expression. The result "prefix" is the path's literal prefix, if the expression is
+// anchored at its start. "lead" is the length of the leading literal even without an anchor, because many expressions begin with
+// "/" but mean "^/". "must" lists the literals that every match contains, longest first.
 func literals(tree *syntax.Regexp) (prefix string, lead int, must []string) {
 	steps := []*syntax.Regexp{tree}
 	for len(steps) > 0 && (steps[0].Op == syntax.OpConcat || steps[0].Op == syntax.OpCapture) {
@@ -166,7 +166,7 @@ func lastGroup(re *syntax.Regexp) string {
 	return ".*"
 }
 
-// isListOfWords reports whether an expression only matches texts that its author has written, as zsh|bash does.
+// isListOfWords reports whether an expression matches only a fixed set of literal strings, as zsh|bash does.
 func isListOfWords(re *syntax.Regexp) bool {
 	switch re.Op {
 	case syntax.OpStar, syntax.OpPlus, syntax.OpAnyChar, syntax.OpAnyCharNotNL, syntax.OpCharClass:
@@ -215,9 +215,9 @@ func (re *regexpRule) match(s *template.Subject, c *template.Captures) bool {
 	return true
 }
 
-// tuple returns the tuple of the expression on a level, and its key there: the literal prefix, and on the
-// levels below the first bytes of its literals. These can be anywhere in a path, which is searched once
-// for each length, so only the lengths 4, 8 and 16 are used.
+// tuple returns the expression's tuple on a level, and its key in that tuple. The first level uses the literal prefix, if there is
+// one. The other levels use the first bytes of a required literal. Such a literal can be anywhere in the path, so the path is
+// scanned once for each distinct length. To limit the scans, only the lengths 4, 8 and 16 are used.
 func (re *regexpRule) tuple(level int) (tuple, uint64) {
 	if re.prefix == "" {
 		level++
@@ -244,7 +244,7 @@ func (re *regexpRule) tuple(level int) (tuple, uint64) {
 	return t, nonZero(mix(t.initialHash(), hashOf(literal)))
 }
 
-// samples returns paths that the expression may match, one with each of the given values where it fits.
+// samples returns paths that the expression may match, one for each filler; see [writeSample].
 func (re *regexpRule) samples(fillers []string) (paths []string) {
 	tree, err := syntax.Parse(re.src, syntax.Perl)
 	if err != nil {
@@ -260,8 +260,8 @@ func (re *regexpRule) samples(fillers []string) (paths []string) {
 	return slices.Compact(paths)
 }
 
-// writeSample writes a text that an expression may match, with the first of several alternatives,
-// and filler for repetitions if it matches.
+// writeSample writes a text that an expression may match. It takes the first branch of each alternation. For a repetition, it
+// writes filler if the repeated expression matches it.
 func writeSample(b *strings.Builder, re *syntax.Regexp, filler string) {
 	switch re.Op {
 	case syntax.OpLiteral:

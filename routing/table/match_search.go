@@ -10,22 +10,22 @@ import (
 // is part of a Match, so that it needs no allocation.
 type search struct {
 	path     string
-	segments int                    // how many there are
+	segments int                    // the number of segments in path
 	ends     [maxSegment + 1]uint32 // ends[i] is the end of segment i-1; segment i starts one byte later
 	hashes   [maxSegment]uint64     // of segments
-	hashed   uint64                 // which of hashes are known
+	hashed   uint64                 // bit i is set if hashes[i] has been computed
 
 	subject  *template.Subject
 	captures [2]template.Captures // one set for the best rule so far, and one for the rule being tried
 	current  uint8                // the index of the best rule's captures
 	best     *patternRule
 
-	// each, if not nil, is called for every matching rule, in no order, until it returns true. The search then selects no best
-	// rule. A rule may be passed more than once.
+	// each is an optional callback. If set, it is called for every matching rule, in no order, until it returns true. The search
+	// then selects no best rule. A rule may be passed more than once.
 	each   func(*patternRule) (enough bool)
-	except *patternRule // isn't tried
+	except *patternRule // a rule to skip, or nil
 
-	tried int // number of rules matched with a path, in all searches
+	tried int // number of rules tried against a path, summed over all searches
 }
 
 // reset prepares a search for another path.
@@ -53,7 +53,7 @@ func (q *search) reset(s *template.Subject) {
 	}
 }
 
-// segment returns the i-th segment. i must be less than maxSegment and segments.
+// segment returns the i-th segment. i must be less than both maxSegment and q.segments.
 func (q *search) segment(i int) string { return q.path[q.ends[i]+1 : q.ends[i+1]] }
 
 func (q *search) hash(i int) uint64 {
@@ -182,8 +182,7 @@ func (q *search) shape(t *tuple) uint64 {
 	return nonZero(h)
 }
 
-// end returns the path's text at a tuple of the lower levels, or false if the path is too
-// short.
+// end returns the part of the path that a prefix or suffix tuple looks at. ok is false if the path is too short.
 func (q *search) end(t *tuple) (text string, ok bool) {
 	n := int(t.n)
 	switch t.kind {

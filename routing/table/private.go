@@ -11,7 +11,7 @@ import (
 // credentials.
 type PrivateRegistry struct {
 	Registry  string // host[:port], as named in the catalog
-	TokenHost string // of the token server; if empty, the one known for the registry
+	TokenHost string // host of the token server; if empty, the registry's known token server is used
 	PlainHTTP bool
 }
 

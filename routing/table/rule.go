@@ -45,7 +45,7 @@ func (k RuleKind) String() string {
 // Rule is one compiled rule. It is immutable and shared.
 type Rule struct {
 	Kind       RuleKind
-	mirrors    uint8               // how many of the outgoing URLs, the last ones, are for certain clients
+	mirrors    uint8               // the number of mirrors, which come last among the outgoing URLs
 	ord        uint16              // the route's index in the package
 	ChosenFile bool                // the client chooses the name of the file, as with /* or {file}
 	byQuery    bool                // the query selects the file, as with /get?name={name}
@@ -58,7 +58,7 @@ type Rule struct {
 
 	rank    uint64       // how specific the rule is; higher ranks are tried first
 	pattern *patternRule // of templates, regular expressions and event rules
-	rest    *restRule    // data that only few rules need
+	rest    *restRule    // data that only a few rules need
 }
 
 // patternRule is a template, a regular expression or an event rule. It contains the rule and its
@@ -66,7 +66,7 @@ type Rule struct {
 // cache miss.
 type patternRule struct {
 	Rule
-	incoming template.Incoming    // not of regular expressions
+	incoming template.Incoming    // unused for regular expressions
 	outgoing [1]template.Outgoing // the only outgoing URL, or empty; several are in rest.outs
 }
 
@@ -112,7 +112,7 @@ func (r *patternRule) appendVars(vars []Var, c *template.Captures) []Var {
 	return vars
 }
 
-// restRule has the data that only few rules need.
+// restRule holds the data that only a few rules need.
 type restRule struct {
 	key      string              // the name of an image or project, or the literal prefix of a collection or catch-all
 	outs     []template.Outgoing // if there are several
@@ -125,7 +125,7 @@ type restRule struct {
 	polled     bool             // see [Rule.IsPolled]
 }
 
-// more returns the rest of a rule that is being compiled.
+// more returns r.rest, and allocates it if necessary. It may be called only while the rule is being compiled.
 func (r *Rule) more() *restRule {
 	if r.rest == nil {
 		r.rest = new(restRule)

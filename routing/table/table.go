@@ -3,17 +3,15 @@
 // small steps after each change. An update shares everything that it doesn't change with the
 // previous table.
 //
-// The files compile*.go build a table, and match*.go serve requests. explain*.go and warnings*.go serve none: they tell
-// people what their rules do.
+// The files compile*.go build a table, and match*.go serve requests. explain*.go and warnings*.go aren't involved in serving
+// requests: they tell people what their rules do.
 //
 // # Which rule serves a request
 //
-// The host is matched first; it belongs to one owner. Images and Python projects have paths of their
-// own. Of the other rules, the most specific one is selected: the one with the longest literal prefix
-// of the path; then templates and event paths before regular expressions, and these before
-// catch-alls; then the one with the most literal characters, the fewest variables, the older one, and
-// the one with the smaller ID. [Table.Explain] shows this for one URL, and [Table.Conflicts] for the
-// rules of one package.
+// The host is matched first; it belongs to one owner. Images and Python projects have paths of their own. Of the other rules, the rule
+// with the longest literal prefix is selected. Ties are broken by kind: templates and event paths come first, then regular expressions,
+// then catch-alls. Remaining ties go to the rule with more literal characters, then to the rule with fewer variables, then to the older
+// rule, and finally to the smaller ID. [Table.Explain] shows this for one URL, and [Table.Conflicts] for the rules of one package.
 //
 // # Cost
 //
@@ -45,16 +43,16 @@ type Options struct {
 	// Reserved reports whether a path belongs to the gateway at its address. It may be nil.
 	Reserved func(a *catalog.Address, path string) bool
 
-	// Latest replaces "latest" in a match by the newest version, for explanations. It returns the
-	// version, or "" and the reason why it is unknown, if the match asks for it. It may wait for
-	// the origin. Nil: never.
+	// Latest replaces "latest" in a match by the newest version, for explanations. If the match asks for "latest", it returns that
+	// version, or "" and the reason why the version is unknown. It may wait for the origin. If Latest is nil, nothing is replaced.
 	Latest func(*Match) (version string, err error)
 
-	// Problem returns why clients of a package aren't sent to an origin, for explanations: "is down",
-	// for example, or "". Nil: all origins are used.
+	// Problem returns why clients of a package aren't sent to an origin, for explanations: "is down", for example, or "". If
+	// Problem is nil, all origins are used.
 	Problem func(packageID, scheme, host string) string
 
-	// Located reports whether countries and networks of clients are known, for explanations. Nil: they are.
+	// Located reports whether countries and networks of clients are known, for explanations. If Located is nil, they are assumed to
+	// be known.
 	Located func() bool
 }
 
@@ -120,11 +118,10 @@ func isNormalizedName(name string) bool {
 	return name == strings.ToLower(name) && name == strings.Trim(name, ".") && !strings.ContainsAny(name, ":/ ")
 }
 
-// Update returns the table after some changes. src is the catalog after them, and the
-// receiver, which isn't modified, the previous table. The cost is proportional to the changes,
-// independent of the catalog's size, except that a change of an owner's variable overrides
-// affects every rule of the owner. Nil changes mean that everything may have changed, and the
-// table is built from scratch, as it is for a new address.
+// Update returns the table that results from applying changes to t, which isn't modified. src is the catalog after the changes. The
+// cost is proportional to the changes, independent of the catalog's size, except that a change of an owner's variable overrides
+// affects every rule of the owner. Nil changes mean that everything may have changed, and the table is built from scratch. That
+// also happens when the gateway's address changes.
 func (t *Table) Update(src View, changes []catalog.Change) *Table {
 	if changes == nil || src.Address().Host() != t.address.Host() {
 		n, err := Build(src, t.opts)
@@ -220,8 +217,8 @@ func variableOverrides(o *catalog.Organization) map[string]string {
 	return o.VariableOverrides
 }
 
-// putNPM adds or removes a package of type npm by its name. The lists are short, because names are
-// unique in the npm registry, and only operators can use one for a second owner.
+// putNPM adds or removes a package of type npm by its name. The lists are short, because names are unique in the npm registry, and
+// only operators can reuse a name for a second owner.
 func (c *change) putNPM(p *catalog.Package, in bool) {
 	if p.Type != catalog.NPM {
 		return

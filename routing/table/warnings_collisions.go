@@ -16,8 +16,7 @@ type Collision struct {
 	Hidden     bool // the route serves the path
 }
 
-// String returns a warning. If the route doesn't serve the path, the warning is about a change that takes the path from the route:
-// see [Table.NewCollisions].
+// String returns a warning. If c.Hidden is false, it warns that a change takes the path away from the route; see [Table.NewCollisions].
 func (c Collision) String() string {
 	address := c.Host + c.Path
 	route := fmt.Sprintf("the route %s of %s/%s", c.Rule.Route.IncomingPath, c.Rule.Package.Owner, c.Rule.Package.Name)
@@ -110,7 +109,7 @@ func (t *Table) catchAllServes(c Collision) bool {
 	return isSameRoute && !t.servesBuiltIn(h, c.Path, r)
 }
 
-// collisions returns the collisions on the hosts of some packages, whether the hosts are served or not.
+// collisions returns the collisions on the hosts of the given packages, whether the hosts are served or not.
 func (t *Table) collisions(pkgs []*catalog.Package) (found []Collision) {
 	var owners []string
 	hosts := map[*Host]bool{}
@@ -146,7 +145,8 @@ func (t *Table) collisions(pkgs []*catalog.Package) (found []Collision) {
 	return found
 }
 
-// collisionsAt returns a collision for each route that matches some paths of a package, with the first such path.
+// collisionsAt returns a collision for each route of the host that matches any of the given built-in paths of p. Each collision
+// names the first such path.
 func (t *Table) collisionsAt(h *Host, p *catalog.Package, paths []string) (found []Collision) {
 	for _, path := range paths {
 		r := h.matchTarget(path).Rule

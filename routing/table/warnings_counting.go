@@ -12,8 +12,8 @@ import (
 
 // File packages also serve as link shorteners, so a route to a fixed file counts as a download, whatever the file is. But if
 // another route serves the project's builds, visits to pages and feeds would inflate the download count. Only the owner knows
-// whether that is wanted, so these routes get a warning. So do routes to files with a name such as latest-version, which don't
-// count in such a package.
+// whether that is wanted, so these routes get a warning. Routes to files with a name such as latest-version get a warning too, for
+// the opposite reason: in a package with builds, they don't count.
 
 // routeFile describes the file that a route serves, judging by the route alone.
 type routeFile struct {
@@ -28,7 +28,7 @@ func isDownloadRoute(p *catalog.Package, r *Rule) bool {
 	return p.Type == catalog.File && r.Route != nil && r.Route.OutgoingURL != nil && r.Route.Kind != catalog.CheckRoute
 }
 
-// typicalValues stand for the variables that say something about a file.
+// typicalValues are sample values for the variables that affect how a file is classified.
 var typicalValues = map[string]string{
 	variables.Version: "1.0", variables.Platform: "linux", variables.OS: "linux", "arch": "amd64", "ext": "zip", "extension": "zip",
 }

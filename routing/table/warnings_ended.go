@@ -22,11 +22,11 @@ func (e EndedAddress) String() string {
 	return text
 }
 
-// EndedAddresses returns the addresses of packages, collections and pixels that a valid command ends. t and view are
-// from before the command. t may be nil.
+// EndedAddresses returns the addresses of packages, collections and pixels that stop being served because of a valid command. t and
+// view are from before the command. t may be nil.
 //
-// It asks the tables before and after the command. So an address doesn't end if its domain was never verified, or if
-// a wider route, another package or a collection continues to serve it.
+// It compares the tables before and after the command. So an address doesn't end if its domain was never verified, or if a wider
+// route, another package or a collection continues to serve it.
 func (t *Table) EndedAddresses(view *catalog.View, cmd *catalog.Command) (ended []EndedAddress) {
 	if t == nil || !t.mayEndAddresses(view, cmd.Ops) {
 		return nil
@@ -87,7 +87,7 @@ func (t *Table) droppedAddresses(before, after any) []address {
 	return slices.DeleteFunc(addresses, func(a address) bool { return kept[a.addressKey] })
 }
 
-// remedy returns how an object keeps an address.
+// remedy returns advice on how to keep serving an object at an address.
 func (t *Table) remedy(a address, before, after any) string {
 	_, domains := catalog.Served(before)
 	leavesHost := a.host != "" && !slices.Contains(t.hostNames(after), a.host)

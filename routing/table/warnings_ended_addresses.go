@@ -44,7 +44,7 @@ func addressesAt(hosts []string, object any) (addresses []address) {
 	return addresses
 }
 
-// hostNames returns the domains of a package, collection or pixel, and its default host if it uses that.
+// hostNames returns the domains of a package, collection or pixel, plus the default host if the object is served there.
 func (t *Table) hostNames(object any) []string {
 	_, domains := catalog.Served(object)
 	if host := t.defaultHostOf(object); host != "" {
@@ -53,7 +53,7 @@ func (t *Table) hostNames(object any) []string {
 	return domains
 }
 
-// defaultHostOf returns the default host of a package, collection or pixel, or "" if its domains replace that.
+// defaultHostOf returns the default host of a package, collection or pixel, or "" if the object is served only at custom domains.
 func (t *Table) defaultHostOf(object any) string {
 	switch o := object.(type) {
 	case *catalog.Package:
@@ -110,7 +110,7 @@ func (t *Table) servedFor(name, owner string) *Host {
 	return nil
 }
 
-// fixedAddress returns an owner's address without variables. serves reports whether a host has it.
+// fixedAddress returns an owner's address without variables. The callback "serves" reports whether a host serves the address.
 func fixedAddress(owner, host, path, remedy string, serves func(*Table, *Host) bool) address {
 	return address{addressKey{host: host, path: path}, remedy, func(before, after *Table) bool {
 		was, is := before.servedFor(host, owner), after.Host(host)
@@ -137,14 +137,15 @@ func pythonAddress(host string, p *catalog.Package) address {
 	})
 }
 
-// installerAddress returns the address of an install script. A route with exactly its path replaces it.
+// installerAddress returns the address of an install script. The address also counts as served if a route has exactly the same path.
 func installerAddress(host, path, remedy string, p *catalog.Package) address {
 	return fixedAddress(p.Owner, host, path, remedy, func(t *Table, h *Host) bool {
 		return h.HasRoute(path) || t.Installer(h, path, h.matchTarget(path).Rule) != nil
 	})
 }
 
-// repositoryAddress returns the address of a repository. A transfer ends it: clients don't trust the new owner's key.
+// repositoryAddress returns the address of a repository. Transferring the package to another owner ends this address, because
+// clients don't trust the new owner's key.
 func repositoryAddress(kind catalog.Repository, host string, p *catalog.Package) address {
 	path := kind.Folder()
 	return fixedAddress(p.Owner, host, path, "keep "+string(kind)+": true and the owner "+p.Owner+", whose key clients trust", func(t *Table, h *Host) bool {
@@ -157,7 +158,7 @@ func pixelAddress(host string, x *catalog.Pixel) address {
 	return fixedAddress(x.Owner, host, "", "", func(t *Table, h *Host) bool { return h.HasPixels() && t.Pixel(x.ID) != nil })
 }
 
-// npmAddress returns the name by which installs report themselves if they don't send the package's ID.
+// npmAddress returns the address of an npm package: the name by which install events identify the package if they don't include its ID.
 func npmAddress(p *catalog.Package) address {
 	return address{addressKey{path: "npm:" + p.Name}, "keep the name " + p.Name + ", unless all install scripts have the package's ID", func(_, after *Table) bool {
 		return after.NPM("", p.Name) == nil

@@ -6,7 +6,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// takenName returns the name that an operation gives to an owner, if it is the former name of another owner, or "".
+// takenName returns the name that an operation gives to an owner, if that name used to belong to a different owner. Otherwise, it
+// returns "".
 func takenName(view *catalog.View, op *catalog.Op) string {
 	var id, name string
 	switch {
@@ -26,7 +27,7 @@ func takenName(view *catalog.View, op *catalog.Op) string {
 }
 
 // endedAtFormerName returns the addresses that end at the default hosts of an owner's former name. These hosts serve the renamed
-// owner only until another owner takes the name. former may be empty.
+// owner only until another owner takes the name. If the former name is empty, the result is nil.
 func (t *Table) endedAtFormerName(view *catalog.View, after *Table, former string) (ended []EndedAddress) {
 	if former == "" {
 		return nil

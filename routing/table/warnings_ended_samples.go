@@ -43,11 +43,12 @@ func eachBranch(re *syntax.Regexp, visit func()) {
 }
 
 var (
-	alternatives = regexp.MustCompile(`\{\s*([^,} ]*)[^}]*\}`) // the group is the first one
+	alternatives = regexp.MustCompile(`\{\s*([^,} ]*)[^}]*\}`) // the group captures the first alternative
 	fillStars    = []*strings.Replacer{strings.NewReplacer("**", "x0", "*", "x0"), strings.NewReplacer("**", "1y/1y/1y", "*", "1y")}
 )
 
-// sampleImages returns names that stand for all images of a collection's pattern. Each alternative is in one of them.
+// sampleImages returns names that stand for all images of a collection's pattern. Every alternative in braces appears in at least
+// one name.
 func sampleImages(pattern string) (names []string) {
 	variants := []string{pattern}
 	for _, at := range alternatives.FindAllStringIndex(pattern, -1) {

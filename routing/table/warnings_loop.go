@@ -14,10 +14,9 @@ const (
 	maxExits     = 10_000 // rules that could end a loop
 )
 
-// Loop reports whether a route leads back to itself, possibly through other routes and hosts.
-// It returns an example of the URLs on the way, or nil if some request for the route leaves the
-// gateway. origin is the index of an outgoing URL in [catalog.Route.Targets]. here reports whether
-// a port in a URL belongs to the gateway; it gets "" if the URL has none.
+// Loop reports whether a route leads back to itself, possibly through other routes and hosts. It returns an example of the URLs on the
+// way, or nil if some request for the route leaves the gateway. origin is the index of an outgoing URL in [catalog.Route.Targets]. The
+// callback "here" reports whether a port in a URL belongs to the gateway; it gets "" if the URL has none.
 //
 // Domains of the package's owner count as served even if their claim isn't verified yet.
 func (t *Table) Loop(p *catalog.Package, route *catalog.Route, origin int, here func(port string) bool) []string {
@@ -153,7 +152,7 @@ type hop struct {
 	rule   *Rule
 	origin int
 
-	in, out *template.Incoming // set by canExit: matches the request, and the one that follows
+	in, out *template.Incoming // set by canExit: templates for this request, and for the request after the redirect
 }
 
 // walker follows the redirects of one route.
@@ -169,8 +168,8 @@ type walker struct {
 	platform string // of the client; empty if it gets the general URLs
 }
 
-// follow follows the redirects of a request for the route. ends is true if they end at a response
-// or leave the gateway. If the route doesn't serve the request, hops is nil and ends is false.
+// follow follows the redirects of a request for the route. The result "ends" is true if the redirects end at a response or leave
+// the gateway. If the route doesn't serve the request, hops is nil and ends is false.
 func (w *walker) follow(host *Host, target string) (hops []hop, ends bool) {
 	for len(hops) < maxRedirects {
 		path, query, _ := strings.Cut(target, "?")
@@ -182,7 +181,7 @@ func (w *walker) follow(host *Host, target string) (hops []hop, ends bool) {
 		r := w.m.Rule
 		origin := 0
 		if r.Package.ID == w.p.ID && r.Route.ID == w.route.ID {
-			origin = w.origin // as if earlier ones were down
+			origin = w.origin // as if the preceding origins were down
 		} else if hops == nil {
 			return nil, false
 		}
@@ -257,7 +256,7 @@ func (w *walker) canExit(loop []hop) bool {
 	return false
 }
 
-// exitsThrough reports whether the hops redirect some request to a rule, and its redirects then end.
+// exitsThrough reports whether the hops can redirect some request to the rule "exit", such that the chain of redirects ends.
 func (w *walker) exitsThrough(hops []hop, exit *Rule) bool {
 	for _, target := range exit.requests(sampleValues) {
 		first, ok := requestTo(hops, target)
@@ -296,8 +295,8 @@ func requestTo(hops []hop, target string) (string, bool) {
 	return target, true
 }
 
-// urls returns the URLs of a loop without schemes, up to the first repetition, or the first few if
-// each is longer than the previous one.
+// urls returns the URLs of a loop without schemes, up to the first repetition. If no URL repeats, as when the URL grows with each
+// redirect, it returns only the first few.
 func urls(loop []hop) (list []string) {
 	if loop == nil {
 		return nil

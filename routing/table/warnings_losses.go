@@ -44,7 +44,7 @@ func findLosses(p *catalog.Package, until time.Time) (losses []loss, complete bo
 	rules := compilePackage(p, nil)
 	s := &lossSearch{hosts: hostsOfRules(p, rules), words: literalSegments(rules), until: until, found: map[*Rule]loss{}, harmless: map[[2]*Rule]bool{}}
 
-	// Large packages are generated, and their routes rarely overlap in part.
+	// Try fewer samples per route in a large package. Such packages are generated, and their routes rarely overlap partially.
 	const ofPackage, ofRoute = 10_000, 50
 	s.enough = min(max(ofPackage/len(p.Routes), plainRounds), ofRoute)
 
@@ -69,7 +69,7 @@ func hostsOfRules(p *catalog.Package, rules []*Rule) (hosts []*Host) {
 		}
 	}
 	if len(names) < len(p.DomainNames()) {
-		names = append(names, "") // stands for all others
+		names = append(names, "") // stands for all domains without routes of their own
 	}
 
 	for _, name := range names {
@@ -103,7 +103,7 @@ func literalSegments(rules []*Rule) (words []string) {
 type lossSearch struct {
 	hosts  []*Host
 	words  []string
-	enough int // samples for a route that is known to get requests
+	enough int // how many samples to try for a route that is known to get requests
 	until  time.Time
 
 	found    map[*Rule]loss    // by loser
@@ -153,8 +153,8 @@ func (s *lossSearch) try(r *Rule) {
 	}
 }
 
-// tryTies looks harder at each route that was added above an older, equally specific one. Nothing in the file shows that the older
-// one comes first.
+// tryTies tries extra samples for each route that is listed above an older, equally specific route. The older route takes
+// precedence, although nothing in the catalog file shows that.
 func (s *lossSearch) tryTies(rules []*Rule) {
 	above := map[tie][]*Rule{}
 	for _, later := range rules {
@@ -167,7 +167,7 @@ func (s *lossSearch) tryTies(rules []*Rule) {
 	}
 }
 
-// tryPair sends requests that both of two routes match.
+// tryPair tries sample requests that match both routes.
 func (s *lossSearch) tryPair(r, later *Rule) {
 	for target := range r.commonSamples(later) {
 		for _, h := range s.hosts {
@@ -179,7 +179,8 @@ func (s *lossSearch) tryPair(r, later *Rule) {
 	}
 }
 
-// compareOrder notes if a route matches a request that a later one serves, and a web server would answer it differently.
+// compareOrder records a loss if r matches a request that is served by winner, a route listed after r, and the two routes lead to
+// different places. A web server that tries routes from top to bottom would answer that request differently.
 func (s *lossSearch) compareOrder(r, winner *Rule, target string) {
 	_, isKnown := s.found[r]
 	pair := [2]*Rule{r, winner}
@@ -187,7 +188,8 @@ func (s *lossSearch) compareOrder(r, winner *Rule, target string) {
 		return
 	}
 
-	// A more specific route below a general one is an exception to it. The author can't have meant their order.
+	// A more specific route that is listed after a general route is meant as an exception. The author can't have expected the
+	// general route to win, because the specific route would then never be used.
 	if winner.tie() != r.tie() && r.covers(winner) {
 		s.harmless[pair] = true
 		return

@@ -11,11 +11,11 @@ import (
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
-// Conflict is two rules of one host that can match the same URL. It is no error, because it is
-// defined which of them serves, but owners should know.
+// Conflict describes two rules of one host that can match the same URL. That isn't an error, because precedence decides which rule
+// serves the URL, but owners should know.
 type Conflict struct {
 	Host   string  `json:"host"`
-	Rule   RuleRef `json:"rule"`   // of a given package
+	Rule   RuleRef `json:"rule"`   // a rule of one of the packages being checked
 	Other  RuleRef `json:"other"`  // the one that overlaps
 	Sample string  `json:"sample"` // a URL without scheme that both match
 	Wins   string  `json:"wins"`   // a sentence: which of them serves the sample, and why
@@ -33,20 +33,21 @@ const (
 	maxConflicts   = 100
 	maxOverlapTime = 3 * time.Second
 
-	// The index can't tell some routes apart, such as regular expressions without a literal. A search that
-	// compares them in pairs ends earlier.
+	// The index can't tell some routes apart, such as regular expressions without a literal. A search then has to compare them in
+	// pairs, so it gets this shorter time limit.
 	maxPairsTime   = 400 * time.Millisecond
-	triesPerSample = 20      // usual maximum with the index
-	freeTries      = 100_000 // so that the result for small hosts doesn't depend on time
+	triesPerSample = 20      // the most rules that a sample usually tries if the index is effective
+	freeTries      = 100_000 // tries before maxPairsTime can apply, so that the result for small hosts doesn't depend on time
 )
 
 // Conflicts finds the rules of other packages that can match the same URL as a rule of the given packages, on the same host. The
 // packages may be in the table or about to enter it. complete is false if there may be more. [RouteWarnings] compares the routes
 // of one package.
 //
-// It matches a few URLs of each rule with the others, like requests. So it finds routes of the same form, and a fixed path below a
-// variable one, but not every overlap of routes with variables in different segments. A catch-all is meant to take the requests
-// that other routes leave, so it only conflicts with routes that it takes precedence over, and with the same catch-all.
+// Conflicts generates a few sample URLs for each rule, and matches them against the other rules. So it finds routes of the same
+// form, and a fixed path below a variable one, but not every overlap of routes with variables in different segments. A catch-all is
+// meant to take the requests that other routes leave, so it only conflicts with routes that it takes precedence over, and with the
+// same catch-all.
 func (t *Table) Conflicts(pkgs ...*catalog.Package) (found []Conflict, complete bool) {
 	s := newOverlapSearch(maxConflicts)
 	s.include = func(a, b *Rule) bool { return a.id() != b.id() }
@@ -63,9 +64,9 @@ func (t *Table) ConflictsWithOthers(pkg *catalog.Package) []Conflict {
 // maxTies is the maximum number of warnings about an export.
 const maxTies = 10
 
-// ExportWarnings names the routes of different packages that serve a URL only because they are older. An
-// exported catalog has no ages, so another route may serve the URL there. owners limits the packages; nil:
-// all.
+// ExportWarnings names the routes of different packages that serve a URL only because they are older. An exported catalog doesn't
+// record when routes were created, so another route may serve the URL after an import. Only the packages of the given owners are
+// checked, or all packages if owners is nil.
 func (t *Table) ExportWarnings(owners []string) []string {
 	tied := func(a, b *Rule) bool { return a.Kind == b.Kind && a.rank == b.rank && a.id() != b.id() }
 	return t.conflictTexts(owners, tied, "; a catalog file has no ages of routes, so the other one may serve it elsewhere: change one of the paths")
@@ -81,7 +82,8 @@ func (t *Table) MovedRoutes() []string {
 	return t.conflictTexts(nil, moved, "")
 }
 
-// conflictTexts describes the overlaps on all hosts for which include returns true, with a remark.
+// conflictTexts describes the overlaps that the filter "include" accepts, on the hosts of the given owners, or on all hosts if
+// owners is nil. It appends remark to each description.
 func (t *Table) conflictTexts(owners []string, include func(a, b *Rule) bool, remark string) (texts []string) {
 	hosts := t.hostsWhere(func(h *Host) bool {
 		isAsked := owners == nil || slices.Contains(owners, h.owner)
@@ -118,10 +120,10 @@ type overlapSearch struct {
 	include func(a, b *Rule) bool // nil: all
 	most    int                   // maximum length of found
 	start   time.Time
-	ended   bool // at one of these limits
+	ended   bool // the search has reached its limit on results or time
 
 	found    []overlap
-	partners map[*Rule][]*Rule // on the present host
+	partners map[*Rule][]*Rule // the rules that each rule overlaps with on the current host
 	request  Match
 	samples  int // number of requests so far
 }
@@ -201,8 +203,8 @@ func (s *overlapSearch) within(h *Host, rules []*Rule) {
 	}
 }
 
-// between finds the overlaps between new rules and a stored host. h is a temporary host that holds the new rules. others selects
-// the stored rules to compare them with.
+// between finds the overlaps between new rules and a stored host. h is a temporary host that holds the new rules. The callback
+// "others" selects the stored rules to compare them with.
 func (s *overlapSearch) between(h *Host, rules []*Rule, stored *Host, others func(*Rule) bool) {
 	isGiven := func(r *Rule) bool { return !others(r) }
 	allAreGiven := stored.rules(isGiven) && stored.allNamed(ImageRule, isGiven) && stored.allNamed(PythonRule, isGiven)
@@ -260,8 +262,8 @@ func (s *overlapSearch) add(o overlap) {
 	s.found = append(s.found, o)
 }
 
-// matching calls yield with the rules of a host that match requests for r, with these values of its
-// variables, until it returns true. Some are repeated.
+// matching generates sample requests for r, using the given values for its variables. It calls yield with each rule of h that
+// matches a sample, until yield returns true. A rule may be passed more than once.
 func (s *overlapSearch) matching(r *Rule, values []string, h *Host, yield func(o *Rule, sample string) (enough bool)) {
 	if r.pattern == nil && r.Kind != CollectionRule {
 		for _, o := range h.withKey(r.Kind, r.key()) {

@@ -17,11 +17,11 @@ import (
 // variedSamples is how many requests are tried before a route is reported as unreachable.
 const variedSamples = 200
 
-// variedValues are values for variables, the most natural first. Few expressions take all of them.
+// variedValues are values for variables, the most natural first. They are so diverse that few regular expressions match all of them.
 var variedValues = []string{"1.0.0", "x", "1", "v2.10.3-rc.1", "linux-amd64", "rocket.tgz", "Q_z~9", "a/1", "a/b/c.d"}
 
-// samples yields up to n paths, with their queries, that a route matches. They are the same in each call. Variables get
-// [variedValues] and some words.
+// samples yields up to n paths, with their queries, that a route matches. They are the same in each call. The values of variables
+// come from [variedValues] and the given words.
 func (r *Rule) samples(n int, words []string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		s := sampler{dice: rand.New(rand.NewPCG(1, 2)), words: words}
@@ -88,7 +88,7 @@ type sampler struct {
 	round int
 }
 
-// plainRounds is the number of samples in which all variables have the same one of [variedValues].
+// plainRounds is the number of initial samples in which all variables get the same value from [variedValues].
 const plainRounds = 3
 
 // of returns a function that generates sample requests for a route, or nil if that is impossible. Not every sample matches the
@@ -107,7 +107,7 @@ func (s *sampler) of(r *Rule) func() string {
 		for _, name := range in.Names() {
 			values[name] = s.value()
 		}
-		target, _ := in.Expand(values) // an empty one matches nothing
+		target, _ := in.Expand(values) // after an error, target is empty and matches nothing
 		return target
 	}
 }

@@ -103,7 +103,7 @@ func dollarIn(url string, r *catalog.Route) string {
 	return ""
 }
 
-// appendsToFile finds a catch-all that seems to send all requests to one file.
+// appendsToFile returns a warning if a catch-all seems intended to send all requests to one file, or else "".
 func appendsToFile(r *catalog.Route, path string) string {
 	if path == "" || strings.HasSuffix(path, "/") || strings.HasSuffix(path, "*") || !variables.HasExtension(path) {
 		return ""
@@ -113,7 +113,8 @@ func appendsToFile(r *catalog.Route, path string) string {
 	return fmt.Sprintf("appends the rest of the path to %s; to send all requests to that file, use the path ^%s with kind: regexp", path, folder)
 }
 
-// escapedSlashes finds a variable that can have slashes, and that the path of an outgoing URL encodes.
+// escapedSlashes returns a warning if a variable can contain slashes, and the outgoing URL's path would encode them as %2F.
+// Otherwise, it returns "".
 func escapedSlashes(r *catalog.Route, path string) string {
 	for _, written := range expression.FindAllString(path, -1) {
 		name := strings.Trim(written, "{}")

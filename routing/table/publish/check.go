@@ -20,13 +20,12 @@ import (
 type Checker struct {
 	Table func() *table.Table // if it is nil or returns nil, loops aren't detected
 
-	// Port reports whether the gateway listens on a port. If nil, it only uses the default
-	// ones.
+	// Port reports whether the gateway listens on a port. If Port is nil, only the default ports, 80 and 443, count.
 	Port func(port string) bool
 }
 
-// isGatewayPort reports whether a URL with this port, or none (""), may lead to the gateway. The
-// default ports may, because of a proxy or port forwarding in front of it.
+// isGatewayPort reports whether a URL with this port, or none (""), may lead to the gateway. The default ports always count,
+// because a proxy or port forwarding may be in front of the gateway.
 func (r Checker) isGatewayPort(port string) bool {
 	if port == "" || port == "80" || port == "443" {
 		return true
@@ -34,7 +33,7 @@ func (r Checker) isGatewayPort(port string) bool {
 	return r.Port != nil && r.Port(port)
 }
 
-// Check returns errors for the routes of a command. view is the catalog before it.
+// Check returns errors for the routes of a command. view is the catalog before the command is applied.
 func (r Checker) Check(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
 	return slices.Concat(Unroutable(view, cmd), repeated(view, cmd), mistyped(view, cmd), r.loops(view, cmd), r.reserved(view, cmd), releases.Check(cmd))
 }
@@ -260,8 +259,8 @@ func (r Checker) candidates(view *catalog.View, cmd *catalog.Command) (found []c
 	return found
 }
 
-// WarnOfLoops writes warnings about routes that redirect back to themselves. Check rejects new ones, but deleting
-// another package or changing the base domain can also cause a loop.
+// WarnOfLoops writes warnings about routes that redirect back to themselves. Check rejects new loops, but deleting another package
+// or changing the base domain can also cause a loop.
 func (r Checker) WarnOfLoops(w io.Writer, view *catalog.View, owns func(owner string) bool, until time.Time) {
 	routed := r.Table()
 	for p := range view.Packages() {
@@ -297,7 +296,7 @@ func changesHost(was, p *catalog.Package) bool {
 	return slices.ContainsFunc(p.DomainNames(), func(name string) bool { return !slices.Contains(had, name) })
 }
 
-// hostOf returns the canonical host of an outgoing URL. It can't contain variables.
+// hostOf returns the canonical host name and the port of an outgoing URL template. Neither can contain variables.
 func hostOf(template string) (name, port string) {
 	_, rest, _ := strings.Cut(template, "://")
 	end := strings.IndexAny(rest, "/?#{")

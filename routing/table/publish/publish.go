@@ -32,7 +32,7 @@ type Publisher struct {
 	rebuild   bool          // the next table is built from scratch
 	building  bool          // a step is in progress; if still set at the start of Serve, the step has panicked
 	published uint64        // catalog version of the current table
-	advanced  chan struct{} // closed and replaced when published grows
+	advanced  chan struct{} // closed and replaced whenever a new table is published
 
 	metrics *metrics
 }

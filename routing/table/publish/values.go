@@ -10,8 +10,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
-// mistyped returns errors for new values that were pasted with stray quotes or spaces. The catalog accepts such values, because it
-// must give the same result for the commands of earlier releases.
+// mistyped returns errors for new values that were pasted with stray quotes or spaces. The catalog accepts such values, because
+// commands that earlier versions of Tallygate accepted must still give the same result.
 func mistyped(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) {
 	for op := range cmd.Ops {
 		o := cmd.Ops[op].Organization

@@ -56,7 +56,7 @@ func (c *Captures) Set(s *Subject, i, from, to int) {
 	c.vars[i] = v
 }
 
-// Replace sets variable i to a text that is not encoded, instead of what the subject has.
+// Replace overwrites the captured value of variable i with text, which must not be percent-encoded.
 func (c *Captures) Replace(i int, text string) {
 	c.vars[i] = capture{text: text, from: fromQuery, set: true}
 }
@@ -66,7 +66,7 @@ func (c *Captures) Add(text string) {
 	c.vars = append(c.vars, capture{text: text, from: fromQuery, set: true})
 }
 
-// IsSet reports whether variable i has a value. After the match of a template, all have one.
+// IsSet reports whether variable i has a value. After a template has matched, every variable has a value.
 func (c *Captures) IsSet(i int) bool { return c.vars[i].set }
 
 // Value returns the value of variable i in the sense of RFC 6570. It is percent-decoded, but in
@@ -105,8 +105,8 @@ func (v *capture) plain() string {
 	return string(dst)
 }
 
-// kept returns the decoded text, except for encoded reserved characters, and for a "%" that
-// would start a triplet after decoding.
+// kept returns the percent-decoded text, but keeps two things encoded: reserved characters that were encoded in the request, and
+// any "%" that would look like the start of an escape after decoding.
 func (v *capture) kept() string {
 	if v.enc == nil && strings.IndexByte(v.text, '%') < 0 {
 		return v.text

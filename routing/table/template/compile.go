@@ -188,8 +188,8 @@ func (c *compiler) store() {
 	}
 }
 
-// count adds the literals of parts to the template's number of literal bytes. It returns seen with
-// the variables of parts.
+// count adds the literals of parts to the template's number of literal bytes. It adds the variables of parts to the bit set "seen",
+// and returns the result.
 func (c *compiler) count(parts []part, seen uint64) uint64 {
 	for _, p := range parts {
 		if p.kind == literal {
@@ -320,8 +320,8 @@ func (c *compiler) params(pieces []piece, seen uint64) error {
 	return nil
 }
 
-// ambiguity returns in how many ways a text can match. seen contains the variables that already
-// have a value, which can't change.
+// ambiguity classifies whether a text can match parts in more than one way. The bit set "seen" holds the variables that already
+// have a fixed value.
 func (c *compiler) ambiguity(parts []part, seen uint64, query bool) ambiguity {
 	if !c.ambiguous(parts, query) {
 		return unambiguous
@@ -346,8 +346,8 @@ func (c *compiler) ambiguity(parts []part, seen uint64, query bool) ambiguity {
 	return ambiguous
 }
 
-// ambiguous reports whether a text can be matched in several ways, because two variables share
-// a segment, or one next to another variable matches several segments.
+// ambiguous reports whether a text can be matched in several ways, because two variables share a segment, or because there are
+// several variables and one of them can span segments.
 func (c *compiler) ambiguous(parts []part, query bool) bool {
 	vars, inSegment := 0, 0
 	crossing := false

@@ -4,9 +4,8 @@ import (
 	"strings"
 )
 
-// Incoming is a compiled incoming template. It is immutable. It is also compact, because a node can
-// have a million of them, and includes the parts of most templates, which saves a match a cache
-// miss.
+// Incoming is a compiled incoming template. It is immutable. It is also compact, because a node can have a million of them. The
+// parts of most templates are stored inline, which avoids a cache miss during a match.
 type Incoming struct {
 	src      string
 	count    uint8 // of parts
@@ -29,10 +28,10 @@ const (
 	byShape               // like ambiguous, but the form of a value may show which match is meant
 )
 
-// moreIncoming has the data that only few templates need.
+// moreIncoming holds the data that only a few templates need.
 type moreIncoming struct {
 	text  string // the canonical literals, if they differ from the literals in src
-	parts []part // if there are more than fit
+	parts []part // all parts, if they don't fit into Incoming.parts
 	vars  []span
 	enc   string // like Subject.enc, of text; "" if nothing is set
 	query []param
@@ -95,7 +94,7 @@ func ParseIncoming(s string) (*Incoming, error) {
 	return t, nil
 }
 
-// Parse compiles s into t, which must be new, for templates that are part of a larger value.
+// Parse compiles s into t, which must be the zero value. Unlike [ParseIncoming], it lets a template be embedded in a larger struct.
 func (t *Incoming) Parse(s string) error {
 	c := compilers.Get().(*compiler)
 	defer compilers.Put(c)
@@ -184,7 +183,7 @@ func Expand(s string, values map[string]string) (string, error) {
 	return string(o.append(nil, o.all(), vars, "")), nil
 }
 
-// Samples returns a path with its query for each value, in which all variables have that value.
+// Samples expands the template once for each of the values, with all variables set to that value. Each result is a path with its query.
 func (t *Incoming) Samples(values []string) []string {
 	o, err := expander(t.src, t.Names())
 	if err != nil {

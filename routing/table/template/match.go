@@ -20,7 +20,8 @@ func (t *Incoming) Match(s *Subject, c *Captures) bool {
 	return t.match(s, c, true) || t.match(s, c, false)
 }
 
-// exact reports whether the values expand to exactly the subject, or whether no other match could.
+// exact reports whether a stricter match is unnecessary: either the captured values expand to exactly the subject's characters, or
+// the template can match in only one way.
 func (t *Incoming) exact(s *Subject, c *Captures) bool {
 	if t.ambig == unambiguous {
 		return true
@@ -51,9 +52,8 @@ func hasReserved(s string) bool {
 	return false
 }
 
-// match finds the match whose values fit their names best, or else the leftmost, longest one.
-// If strict is set, reserved characters in a literal only match the same encoding, and {v}
-// matches no unencoded ones.
+// match finds the match whose values fit their names best, or else the leftmost, longest one. If strict is set, reserved characters
+// in a literal only match the same encoding, and {v} matches no unencoded reserved characters.
 func (t *Incoming) match(s *Subject, c *Captures, strict bool) bool {
 	if !t.matchPath(s, c, strict, true) {
 		return false
@@ -62,7 +62,8 @@ func (t *Incoming) match(s *Subject, c *Captures, strict bool) bool {
 		return true
 	}
 
-	// The query may repeat a variable of the path with the value of the longest match.
+	// If the query repeats a variable of the path, it may agree with the longest match rather than with the match chosen by shape.
+	// So try the longest match too.
 	return t.ambig == byShape && t.matchPath(s, c, strict, false) && t.matchQuery(s, c, strict)
 }
 
@@ -76,8 +77,8 @@ func (t *Incoming) matchPath(s *Subject, c *Captures, strict, shape bool) bool {
 	return m.run()
 }
 
-// matchQuery assigns to each required parameter the first unused parameter of the request that has
-// its name and matches.
+// matchQuery pairs each parameter that the template requires with the request's first unused parameter that has the same name and a
+// matching value.
 func (t *Incoming) matchQuery(s *Subject, c *Captures, strict bool) bool {
 	pairs := s.splitQuery()
 	for len(c.used) < len(pairs) {
@@ -321,8 +322,8 @@ func (m *matcher) variable(i, pos int) bool {
 	return false
 }
 
-// before returns the last position in [from, to] where lit starts and a variable may end, or
-// -1. end is the latest position where it must end.
+// before returns the last position in [from, to] where lit starts and a variable may end, or -1. end is the latest position where
+// the variable can end.
 func (m *matcher) before(lit string, kind partKind, from, to, end int) int {
 	if lit[0] == '/' && kind == single && m.path {
 		// The most common case: the variable fills the rest of its segment.

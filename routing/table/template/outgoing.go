@@ -31,10 +31,10 @@ type Outgoing struct {
 	more     *moreOutgoing
 }
 
-// moreOutgoing has the data that only few templates need.
+// moreOutgoing holds the data that only a few templates need.
 type moreOutgoing struct {
 	text  string    // the encoded literals, if the literals in src need encoding
-	parts []outPart // if there are more than fit
+	parts []outPart // all parts, if they don't fit into Outgoing.parts
 }
 
 // Parts returns the number of literals and variables.
@@ -76,7 +76,7 @@ func ParseOutgoing(s string, names []string) (*Outgoing, error) {
 	return o, nil
 }
 
-// Parse compiles s into o, which must be new, for templates that are part of a larger value.
+// Parse compiles s into o, which must be the zero value. Unlike [ParseOutgoing], it lets a template be embedded in a larger struct.
 func (o *Outgoing) Parse(s string, names []string) error {
 	o.src = s
 	var room [10]token // enough for most templates

@@ -12,13 +12,13 @@ var ErrNoRegexp = errors.New("can't be written as a regular expression")
 
 // Regexp is a regular expression for requests that match a template.
 type Regexp struct {
-	// Expr matches the start of an escaped path with its query. After the path, or the query if the
-	// template has one, nothing is matched yet.
+	// Expr matches the start of an escaped path with its query. It covers the path, and also the query if the template has one. It
+	// isn't anchored at the end, so the caller can append to it.
 	Expr   string
 	Groups []int // for each group, the index of its variable
 }
 
-// The values by which ambiguous file names are divided, like variables.Shape but much simpler.
+// Patterns for the architectures and systems at which an ambiguous file name is split. They are a much simpler form of variables.Shape.
 const (
 	arches      = `amd64|x86|x64|arm|aarch64|i?[3-6]86|ppc64|s390x|riscv64|universal|all|noarch`
 	archShape   = `(?i:` + arches + `)`
@@ -26,8 +26,9 @@ const (
 )
 
 // Regexps returns the regular expressions that together match what the template does, in the order in which to try them. exact is
-// false if they may capture different values than the template does. With repeat, a variable that occurs again is a reference to
-// its first group, which RE2 doesn't support. Without it, each occurrence has a group, and their values may differ.
+// false if they may capture different values than the template does. If the parameter "repeat" is true, a repeated variable becomes
+// a backreference to its first group, which RE2 doesn't support. Otherwise, each occurrence gets its own group, and their values
+// may differ.
 func (t *Incoming) Regexps(repeat bool) (list []Regexp, exact bool, err error) {
 	exact = t.ambig != byShape
 	if !exact {
@@ -174,7 +175,7 @@ func mayBeUnencoded(c byte, query bool) bool {
 	return isPrintable && !strings.ContainsRune("\"<>\\^`{|}%?#&", rune(c))
 }
 
-// encodedByte matches a percent-encoded byte in upper and lower case.
+// encodedByte returns a regular expression that matches the percent-encoded byte, with hex digits in either case.
 func encodedByte(c byte) string {
 	var b strings.Builder
 	for _, h := range appendTriplet(nil, c) {

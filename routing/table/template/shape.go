@@ -11,7 +11,7 @@ import (
 // longer text, the longest match is used.
 const (
 	maxShapedBytes = 512
-	maxShapedSteps = 500 // ends of variables that are tried
+	maxShapedSteps = 500 // how many end positions of variables are tried
 )
 
 // chooser contains the data to compare several ways to match a text.
@@ -35,8 +35,8 @@ func (c *Captures) keepGiven(path bool) {
 	}
 }
 
-// choose replaces the match by the one whose versions, platforms and architectures fit their names
-// best. Among equal ones, the first is used.
+// choose tries the other ways to match the text, and keeps the match in which the values for version, platform and architecture
+// look most plausible. If several matches score equally, the first wins.
 func (m *matcher) choose() {
 	if len(m.text) > maxShapedBytes || m.isUnique() {
 		return
@@ -44,7 +44,7 @@ func (m *matcher) choose() {
 
 	c := m.c
 	c.choice.lower = strings.ToLower(m.text)
-	if len(c.choice.lower) != len(m.text) { // the values are found by their offsets
+	if len(c.choice.lower) != len(m.text) { // values are located by byte offset, so the length must not change
 		c.choice.lower = m.text
 	}
 	c.choice.score = math.MinInt

@@ -64,9 +64,8 @@ func (s *Subject) Path() string { return s.path }
 // RawQuery returns the unchanged query.
 func (s *Subject) RawQuery() string { return s.query }
 
-// canonical appends s percent-decoded to dst, and for each byte to enc whether it is a reserved
-// character that was encoded. It reports whether every "%" started a triplet; others are used
-// literally.
+// canonical percent-decodes s and appends the result to dst. For each appended byte, it appends a flag to enc that says whether the byte
+// is a reserved character that was encoded. ok reports whether every "%" started a valid triplet; any other "%" is kept literally.
 //
 // In a path, "%2F" and "%25" are kept, and an unencoded "?" or "#", which can't be a delimiter
 // there, counts as encoded. In a query "+" is a space, as in HTML forms.
@@ -163,9 +162,9 @@ func (s *Subject) Params(f func(name, value string)) {
 	}
 }
 
-// AppendExtra appends the parameters of the subject's query that the match in c didn't use,
-// unchanged. The URL's path starts before dst[path]. If ownQuery is true, the URL may already
-// have a query, whose parameters take precedence.
+// AppendExtra appends the parameters of the subject's query that the match in c didn't use, unchanged. The parameter "path" is an
+// offset in dst from which to search for the URL's query. If ownQuery is true, the URL may already have a query, whose parameters
+// take precedence.
 func (s *Subject) AppendExtra(dst []byte, path int, ownQuery bool, c *Captures) []byte {
 	ownFrom, ownTo := 0, 0
 	mark := byte('?') // goes before the next parameter; 0: nothing
