@@ -17,7 +17,7 @@ type Python interface {
 	// ServeHTTP serves the package index of a host, at the paths under /simple/.
 	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
 
-	// Links fetches the page of links at a URL, and replaces each link by what change returns for it.
+	// Links fetches the page of links at a URL, and replaces each link with change(link).
 	Links(r *http.Request, at string, change func(string) string) ([]byte, error)
 
 	// Part responds with the requested range of the file at a URL, or redirects there.
@@ -47,8 +47,8 @@ func isPythonLinks(rq *request) bool {
 	return rq.match.Rule.Kind == table.CatchAllRule && hasOrigin(rq) && python.WantsLinks(rq.r)
 }
 
-// servePythonLinks serves the origin's page with links through the gateway. If there is no such page,
-// it redirects to the origin.
+// servePythonLinks serves the origin's page of links, rewritten to point at the gateway. If there is no such page, it redirects to
+// the origin.
 func (g *Gateway) servePythonLinks(rq *request) {
 	location, host, err := g.chooseOrigin(rq)
 	if err != nil || rq.isFromGateway() {
@@ -85,7 +85,7 @@ func (rq *request) linkThroughGateway(link string) string {
 	routes := rq.match.Rule.Package.Routes
 	for i := range routes {
 		target := releases.PathOf(&routes[i], location)
-		keepsName := fileNameOf(target) == fileNameOf(location) // installers read the version and the platform from it
+		keepsName := fileNameOf(target) == fileNameOf(location) // installers read the version and the platform from the name
 		if target != "" && keepsName && rq.redirectsTo(target, location) {
 			return target + fragment
 		}
@@ -93,7 +93,8 @@ func (rq *request) linkThroughGateway(link string) string {
 	return link
 }
 
-// redirectsTo reports whether a path and query of the request's host belong to the request's package, and lead to a location.
+// redirectsTo reports whether target, a path and query on the request's host, matches a route of the request's package that
+// redirects to location.
 func (rq *request) redirectsTo(target, location string) bool {
 	m := &rq.scratch
 	path, query, _ := strings.Cut(target, "?")
@@ -118,7 +119,7 @@ func fileNameOf(link string) string {
 	return withPlainPlus(path[strings.LastIndex(path, "/")+1:])
 }
 
-// withPlainPlus unescapes the plus sign of versions such as 2.0+cpu, which pages and routes write in both ways.
+// withPlainPlus unescapes the plus sign in versions such as 2.0+cpu. Pages and routes may write it as either + or %2B.
 var withPlainPlus = strings.NewReplacer("%2B", "+", "%2b", "+").Replace
 
 // isWheelRange reports whether a request is for a part of a wheel. Installers read its metadata that way.

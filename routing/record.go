@@ -117,7 +117,8 @@ func isDeclared(p *catalog.Package, name string) bool {
 	return name == p.Telemetry.InstallationID || slices.Contains(p.Telemetry.Variables, name)
 }
 
-// namesVersionAndPlatform reports whether a route's variables leave nothing to read from its outgoing URL.
+// namesVersionAndPlatform reports whether a route's variables include both the version and the platform, so that neither has to be
+// read from the outgoing URL.
 func namesVersionAndPlatform(vars []table.Var) bool {
 	var version, platform bool
 	for _, v := range vars {
@@ -178,7 +179,8 @@ func restrictsTelemetry(rule *table.Rule) bool {
 	return rule.Route != nil && rule.Package != nil && rule.Package.Telemetry.Restricts()
 }
 
-// loggedPath returns the path of a request without the ID of an installation and undeclared variables.
+// loggedPath returns the request's path for the log. For the events and update checks of a package that restricts its telemetry,
+// it returns the route's template instead, which hides the installation ID and undeclared variables.
 func (rq *request) loggedPath() string {
 	isTelemetry := rq.kind == kindEvent || rq.kind == kindCheck
 	if isTelemetry && restrictsTelemetry(rq.match.Rule) {
@@ -198,7 +200,7 @@ func (rq *clientRequest) setCountable(e *event.Event, rule *table.Rule, collecte
 	}
 }
 
-// routeCounts returns whether a rule's requests count, or nil if their files decide. rule may be nil.
+// routeCounts returns whether a rule's requests count, or nil if that depends on the requested file. rule may be nil.
 func routeCounts(rule *table.Rule, collected bool) *bool {
 	switch {
 	case rule != nil && rule.Route != nil && rule.Route.Counts != nil:

@@ -12,8 +12,8 @@ import (
 // hasOrigin reports whether the rule that matches has an outgoing URL.
 func hasOrigin(rq *request) bool { return rq.match.Origins() > 0 }
 
-// redirect redirects the client to the first of a route's origins that is up, and records it. It
-// only blocks if the gateway sends the file itself, or a part of a wheel.
+// redirect redirects the client to the first of a route's origins that is up, and records the download. It only blocks if the
+// gateway sends the file itself, or a part of a wheel.
 func (g *Gateway) redirect(rq *request) {
 	if rq.handleCORS() {
 		return
@@ -22,7 +22,7 @@ func (g *Gateway) redirect(rq *request) {
 	g.correctSpelling(&rq.match)
 	location, host, err := g.chooseOrigin(rq)
 	if err != nil {
-		// A variable would change the folder or the host.
+		// A variable's value would change the folder or the host of the outgoing URL.
 		g.notFound(rq)
 		return
 	}

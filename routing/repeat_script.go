@@ -76,8 +76,8 @@ func (s *scriptRuns) addScript(e *event.Event) {
 	s.put(key, waiting)
 }
 
-// addBuild remembers the download of a build, and returns the events of the scripts that no longer count because of it. The caller
-// must record these events again, as with [repeats.foldUpdate]. There are several if someone read the script before running it.
+// addBuild remembers the download of a build, and returns the events of the scripts that no longer count because of it. The caller must
+// record these events again, as with [repeats.foldUpdate]. Several events are returned if someone read the script before running it.
 func (s *scriptRuns) addBuild(e *event.Event) (replaced []*event.Event) {
 	key, ok := s.key(e)
 	if !ok {
@@ -96,7 +96,8 @@ func (s *scriptRuns) addBuild(e *event.Event) (replaced []*event.Event) {
 			continue
 		}
 
-		script.ID = event.NewID(e.Time.Add(time.Microsecond)) // stores keep the greater ID, and the two times may be equal
+		// Stores keep the event with the greater ID. Add a microsecond, because the script and the build may have the same time.
+		script.ID = event.NewID(e.Time.Add(time.Microsecond))
 		exclude(script, event.SamePull)
 		replaced = append(replaced, script)
 	}

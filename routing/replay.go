@@ -106,12 +106,12 @@ func (e *UnknownDomainError) Error() string {
 
 // NewReplayer returns a Replayer, or an [*UnknownDomainError].
 func NewReplayer(opts ReplayOptions) (*Replayer, error) {
-	base := cmp.Or(opts.BaseDomain, catalog.LocalBase) // or packages without a domain would have no host
+	base := cmp.Or(opts.BaseDomain, catalog.LocalBase) // otherwise, packages without a domain would have no host
 	t, hosts, err := table.BuildSubset(opts.View, table.Options{BaseDomain: base}, opts.Owner, opts.Package)
 	if err != nil {
 		return nil, err
 	}
-	m, err := newMetrics(prometheus.NewRegistry()) // logged requests aren't this gateway's
+	m, err := newMetrics(prometheus.NewRegistry()) // a separate registry keeps logged requests out of the node's metrics
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func NewReplayer(opts ReplayOptions) (*Replayer, error) {
 	return r, nil
 }
 
-// Replay makes the event of a request. It changes the request's headers.
+// Replay creates the event for a logged request. It modifies the request's headers.
 func (r *Replayer) Replay(line *accesslog.Request) Replayed {
 	r.line, r.result = line, Replayed{}
 	r.read()
@@ -196,8 +196,8 @@ func (r *Replayer) addConditionalHeader() {
 	}
 }
 
-// find returns how to record the current request, and its rule, which may be nil. If the owner doesn't serve it, it
-// returns the reason.
+// find returns how to record the current request, and the request's rule, which may be nil. If none of the owner's hosts serves the
+// request, leftOut gives the reason.
 func (r *Replayer) find() (how *replay, rule *table.Rule, leftOut string) {
 	name := cmp.Or(r.opts.Domain, r.line.Host)
 	host := r.byName[name]
@@ -249,7 +249,7 @@ func (r *Replayer) findAt(host *table.Host) (how *replay, rule *table.Rule) {
 	rq.host, rq.inRepository = host, nil
 	rq.path, rq.query = target(rq.r)
 
-	// An event has the domain that the client used, unless that is an address.
+	// Record the host name that the client used, unless it is missing or an IP address.
 	rq.client.Host = cmp.Or(r.opts.Domain, r.line.Host)
 	if rq.client.Host == "" || source.Peer(rq.client.Host).IsValid() {
 		rq.client.Host = host.Name()
@@ -266,7 +266,7 @@ func (r *Replayer) findAt(host *table.Host) (how *replay, rule *table.Rule) {
 	return how, rule
 }
 
-// replay is how the logged requests of a [handler] are recorded.
+// replay describes how to record the logged requests that belong to a [handler].
 type replay struct {
 	// find returns the rule of a request, which may be nil. ok is false if the gateway would respond with 404.
 	find func(*request) (rule *table.Rule, ok bool)

@@ -27,9 +27,9 @@ type clientRequest struct {
 
 	fetchedFrom []string // the hosts that were asked for a file that the gateway has sent
 
-	sentFile    bool // the gateway has sent a file of the origin itself
+	sentFile    bool // the gateway sent the origin's file itself, instead of a redirect
 	fellBack    bool // the host's latest release is withdrawn, so its latest link was replaced
-	otherTarget bool // a logged request may have got another version than the one that its route leads to today
+	otherTarget bool // a logged request may have received a different version than its route leads to today
 
 	unrecorded []event.Variable // becomes [event.Source.Unrecorded] for the next event
 }
@@ -42,14 +42,14 @@ type request struct {
 	host  *table.Host // nil for unknown hosts
 	match table.Match // the rule that serves the request, and its variables
 
-	// scratch is memory for match functions that try the routes themselves, so that they neither
-	// allocate nor change match. Its content means nothing after they return.
+	// scratch is memory for match functions that try the routes themselves, so that they neither allocate nor overwrite the match
+	// field. Its content means nothing after they return.
 	scratch table.Match
 
 	inRepository []*catalog.Package // see [request.repositoryPackages]
 
-	// download is the event of a redirect. It is reused because it would be a fifth of a request's
-	// memory.
+	// download is the event of a redirect. It is reused because a new event would account for a fifth of the memory that a request
+	// allocates.
 	download event.Event
 
 	notice []byte // the body of a redirect
@@ -62,7 +62,7 @@ func (rq *clientRequest) read() {
 	rq.tracked = !source.OptedOut(rq.r.Header)
 }
 
-// maxKeptParams is the number of query parameters up to which their memory is reused.
+// maxKeptParams is the capacity above which a slice of query parameters isn't reused for the next request.
 const maxKeptParams = 256
 
 // reset prepares rq for the next request.

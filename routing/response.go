@@ -23,8 +23,8 @@ func (rq *clientRequest) writeHeader(status int) {
 	rq.w.WriteHeader(status)
 }
 
-// sendMessage responds with a line of plain text. An error for a script is a script, too, because curl without -f
-// passes it to the shell. message must not contain a client's input.
+// sendMessage responds with a line of plain text. If the client requested a script, an error is sent in the form of a script,
+// because curl without -f passes the body to the shell. message must not contain a client's input.
 func (rq *clientRequest) sendMessage(status int, message string) {
 	shell, isScript := shellOf(rq.path)
 	if isScript && status >= http.StatusBadRequest {

@@ -18,8 +18,8 @@ func (rq *request) wantsFile() bool {
 	return rq.match.Rule.Route.AlwaysProxy && rq.isGetOrHead() && !rq.isFromGateway()
 }
 
-// serveSmallFile sends the file of a route with always_proxy, and records it. preferred is the origin that the client would be
-// redirected to.
+// serveSmallFile sends the file of a route with always_proxy, and records the download. preferred is the origin that the client
+// would be redirected to.
 func (g *Gateway) serveSmallFile(rq *request, preferred fileSource) {
 	file, from, err := g.findSmallFile(rq, preferred)
 	switch {
@@ -101,7 +101,7 @@ func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.F
 			return file, from, nil
 		}
 	}
-	if len(failed) == 0 { // the first origin has a withdrawn version
+	if len(failed) == 0 { // the primary origin was skipped, because its URL leads to a withdrawn version
 		return &smallfile.File{Refusal: http.StatusNotFound}, preferred, nil
 	}
 

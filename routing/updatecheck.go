@@ -202,7 +202,7 @@ func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 	set := variables.In(e.Variables)
 	for _, v := range m.Vars {
 		if !addCheckVariable(&set, v, m.Rule) {
-			e.Path = m.Rule.Route.PathTemplate() // the path contains the value
+			e.Path = m.Rule.Route.PathTemplate() // the real path would reveal the dropped value
 		}
 	}
 	for _, v := range m.Extra {

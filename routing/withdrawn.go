@@ -27,12 +27,12 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 		return nil // the users of a withdrawn version need the update most
 	}
 
-	// The release in the origin's URL: /releases/download/v1.4.2/linux.tgz.
+	// Check the release in the origin's URL, as in /releases/download/v1.4.2/linux.tgz.
 	_, tag, _ := releases.Locate(location)
 	_, tagged := releases.SplitTag(tag)
 	w := revision.Withdrawal(p, tagged)
 
-	// The version that the download would count as.
+	// Check the version that the download would count as.
 	e := &event.Event{Type: event.BinaryDownload, Package: p.Name}
 	file := m.File(rq.path, location)
 	if counts := m.Rule.Route.Counts; counts != nil && !*counts {
@@ -45,7 +45,7 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 	rq.setReleaseOfLatestLink(e, file, location)
 	w = cmp.Or(w, revision.Withdrawal(p, e.Version))
 
-	// A folder in a path that the client chose: /1.4.2/rocket-cuda12.1.tgz would count as 12.1.
+	// If the client chose the path, check its folders too: /1.4.2/rocket-cuda12.1.tgz belongs to 1.4.2, but would count as 12.1.
 	routeHasVersion := slices.ContainsFunc(m.Vars, func(v table.Var) bool { return v.Name == variables.Version })
 	if file.Chosen && !routeHasVersion {
 		for folder := range strings.SplitSeq(path.Dir(file.Path), "/") {

@@ -81,8 +81,8 @@ func Options(tb testing.TB, rules *table.Table) routing.Options {
 	}
 }
 
-// Transport is an [http.RoundTripper] that responds with a function. It opens no connections, so it works in a
-// bubble of package synctest, in which the gateway's waits don't depend on the machine.
+// Transport is an [http.RoundTripper] that answers requests by calling a handler function. It opens no connections, so it works in
+// a synctest bubble, where the gateway's timeouts don't depend on the machine's speed.
 type Transport func(http.ResponseWriter, *http.Request)
 
 // RoundTrip implements [http.RoundTripper].

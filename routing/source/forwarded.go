@@ -38,8 +38,8 @@ func (s *Resolver) forwarded(values []string, host string, client Client) (strin
 	return host, client
 }
 
-// firstUntrusted returns the first of addrs, which start with the nearest hop, that is not a trusted
-// proxy. hops is the number of trusted proxies between the client and us.
+// firstUntrusted returns the first address in addrs that is not a trusted proxy. addrs starts with the nearest hop. hops is the
+// number of trusted proxies between the client and us.
 func (s *Resolver) firstUntrusted(peer netip.Addr, addrs []netip.Addr) (client netip.Addr, hops int) {
 	client, hops = peer, 1
 	for i, a := range addrs {
@@ -68,9 +68,9 @@ func appendHops(addrs []netip.Addr, values []string) []netip.Addr {
 	return addrs
 }
 
-// nth returns the n-th element from the right of a comma-separated header, counting from 1, or the
-// first one if there are fewer. Proxies either append to these headers or replace them. So if n is
-// the number of trusted proxies, the outermost one wrote the element.
+// nth returns the n-th element from the right of a comma-separated header, counting from 1, or the leftmost element if there are
+// fewer. Proxies either append to these headers or replace them. So if n is the number of trusted proxies, the outermost trusted
+// proxy wrote the element.
 func nth(values []string, n int) string {
 	found := ""
 	for i := len(values) - 1; i >= 0; i-- {
@@ -154,8 +154,8 @@ func ParseForwarded(values []string) ([]Element, error) {
 	return elements, nil
 }
 
-// cutElement takes an element off the front: parameters that are separated by semicolons, and of
-// which none may occur twice.
+// cutElement parses the first element of s, and returns the rest. An element consists of parameters separated by semicolons. The
+// parameters "for", "host" and "proto" may each occur only once.
 func cutElement(s string) (e Element, rest string, err error) {
 	var seen []string
 	for {
@@ -190,7 +190,8 @@ func cutElement(s string) (e Element, rest string, err error) {
 	}
 }
 
-// CutToken takes a header token (RFC 9110 section 5.6.2) off the front of s. The token may also contain the characters in others.
+// CutToken takes a header token (RFC 9110 section 5.6.2) off the front of s. The token may also contain the characters in the
+// parameter "others".
 func CutToken(s, others string) (token, rest string) {
 	i := 0
 	for i < len(s) && (httpguts.IsTokenRune(rune(s[i])) || strings.IndexByte(others, s[i]) >= 0) {
@@ -221,7 +222,8 @@ func CutValue(s, others string) (value, rest string, ok bool) {
 	return "", "", false
 }
 
-// Claimed returns the addresses in proxy headers, trusted or not, except for the address known.
+// Claimed returns the addresses in a request's proxy headers, whether or not they are trusted. It omits the address that is passed
+// as "known".
 func Claimed(h http.Header, known netip.Addr) (others []netip.Addr) {
 	add := func(addr netip.Addr) {
 		if addr.IsValid() && addr != known && len(others) < maxHops {
@@ -244,7 +246,8 @@ func Claimed(h http.Header, known netip.Addr) (others []netip.Addr) {
 	return others
 }
 
-// Address parses an address as proxies and databases write it: alone, with a port, or as a network. It may be invalid.
+// Address parses an address as proxies and databases write it: alone, with a port, or as a network. It returns an invalid Addr if
+// parsing fails.
 func Address(text string) netip.Addr {
 	text, _, _ = strings.Cut(text, "/")
 	return hop(text)

@@ -40,7 +40,7 @@ type fault int
 const (
 	noFault             fault = iota // it has named only one client so far
 	untrusted                        // it isn't in --trusted-proxies
-	silent                           // it sends X-Real-IP, which clients can send, too, but not X-Forwarded-For
+	silent                           // it sends no X-Forwarded-For, only X-Real-IP, which clients can forge
 	untrustedCloudflare              // cloudflare isn't in --trusted-proxies
 	untrustedPublic                  // it has a public address, and may be anybody's
 	afterCloudflare                  // it is private, and hides the clients that Cloudflare has named
@@ -51,7 +51,7 @@ func NewProxies(s *Resolver, logger *slog.Logger) *Proxies {
 	return &Proxies{sources: s, logger: logger, now: time.Now, public: newPublicProxies(), seen: map[netip.Addr]proxy{}}
 }
 
-// Handler calls [Proxies.See] for each request before next.
+// Handler returns a handler that calls [Proxies.See] for each request, and then passes the request on.
 func (p *Proxies) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.See(r, p.sources.Resolve(r).Addr)
@@ -125,7 +125,8 @@ func (p *Proxies) seePrivate(r *http.Request, client netip.Addr) {
 	}
 }
 
-// named returns the client for which the nearest untrusted hop sent the request, and why it isn't used.
+// named returns the client address that the nearest untrusted hop claims to forward for, and the reason why the gateway doesn't use
+// that address.
 func (p *Proxies) named(r *http.Request) (netip.Addr, fault) {
 	hops := []netip.Addr{Peer(r.RemoteAddr)}
 	if values := r.Header["X-Forwarded-For"]; len(values) > 0 {
@@ -205,7 +206,7 @@ func (p *Proxies) remedy(why fault) string {
 	return text
 }
 
-// with returns the sorted addresses of the proxies that have a fault.
+// with returns the sorted addresses of the proxies that have the given fault.
 func (p *Proxies) with(why fault) (found []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -48,7 +48,8 @@ func (p *Proxies) seeVisitor(h http.Header, why fault, network netip.Prefix) {
 	p.count(why, network, hop(trim(h.Get("Cf-Connecting-Ip"))))
 }
 
-// count notes that a network has forwarded for a client, and logs when that begins a fault. Only public clients count.
+// count records that a network has forwarded a request for a client, and logs a warning if this reveals a new fault. Clients with
+// private addresses are ignored.
 func (p *Proxies) count(why fault, network netip.Prefix, named netip.Addr) {
 	if !named.IsValid() || private(named) {
 		return
@@ -67,7 +68,7 @@ func suspect(r *http.Request, client netip.Addr) (netip.Prefix, bool) {
 	case peer == client:
 		signs = reverseProxyHeaders
 	case private(peer):
-		signs = cdnHeaders // the operator's own proxy adds the others
+		signs = cdnHeaders // the other headers may come from the operator's own proxy
 	}
 	if !slices.ContainsFunc(signs, has) {
 		return netip.Prefix{}, false
@@ -78,7 +79,7 @@ func suspect(r *http.Request, client netip.Addr) (netip.Prefix, bool) {
 	if client.Is4() {
 		bits = 24
 	}
-	network, _ := client.Prefix(bits) // fails for lengths that don't fit
+	network, _ := client.Prefix(bits) // can't fail, because the length is valid for the address
 	return network, true
 }
 
@@ -96,7 +97,8 @@ func newPublicProxies() *publicProxies {
 	return &publicProxies{seed: maphash.MakeSeed(), clients: map[netip.Prefix][]uint64{}, found: map[fault]time.Time{}}
 }
 
-// add notes that a network forwarded for a client. It reports whether that begins a fault.
+// add records that a network has forwarded a request for a client. It reports whether this reveals a fault that hasn't been seen
+// within [publicPeriod].
 func (p *publicProxies) add(why fault, network netip.Prefix, client netip.Addr, now time.Time) bool {
 	hash := maphash.Comparable(p.seed, client)
 

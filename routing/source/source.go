@@ -49,7 +49,7 @@ func Forwarded(r *http.Request) bool {
 	return false
 }
 
-// IsProxy reports whether addr may name the client and the scheme of a request.
+// IsProxy reports whether addr is trusted to state the client address and the scheme of a request.
 func (s *Resolver) IsProxy(addr netip.Addr) bool {
 	return s.Trusted(addr) || s.cloudflare && IsCloudflare(addr)
 }
@@ -135,6 +135,6 @@ func Network(addr netip.Addr) netip.Prefix {
 	if addr.Is4() {
 		bits = 32
 	}
-	prefix, _ := addr.Prefix(bits) // fails for lengths that don't fit
+	prefix, _ := addr.Prefix(bits) // can't fail, because the length is valid for the address
 	return prefix
 }

@@ -14,8 +14,7 @@ import (
 	"time"
 )
 
-// maxPatterns is how many patterns are stored. Patterns with more than one in this many requests are
-// always included.
+// maxPatterns is how many patterns are stored. A pattern that accounts for more than 1/maxPatterns of all requests is always among them.
 const maxPatterns = 512
 
 // Row is one pattern.
@@ -106,7 +105,7 @@ var (
 	secrets  = regexp.MustCompile(`[0-9A-Fa-f]{16,}|@|%40|:.*:`) // hashes, ids, people's and machines' addresses
 )
 
-// hostPattern replaces addresses, because some proxies send the client's.
+// hostPattern replaces an IP address with a placeholder, because some proxies send the client's address as the host.
 func hostPattern(host string) string {
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
 		return "{address}"

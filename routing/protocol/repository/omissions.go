@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// Omission names the releases that an index lacks for one reason.
+// Omission lists the releases that are missing from an index for the same reason.
 type Omission struct {
 	Reason string
 	Tags   []string // newest first
@@ -29,7 +29,8 @@ func (x *Index) Files(packageID string) (list []Entry) {
 	return list
 }
 
-// Omissions returns the releases of a package that may have package files, but none among [Index.Files].
+// Omissions returns the releases of a package that may contain package files, but have no entry in [Index.Files]. They are grouped
+// by the reason.
 func (x *Index) Omissions(k releases.Known) (list []Omission) {
 	hasFiles := map[string]bool{} // by tag
 	for _, e := range x.Files(k.Package.ID) {

@@ -16,9 +16,9 @@ type candidate struct {
 	known  releases.Known
 	suite  string
 
-	product, version string // of its tag
+	product, version string // parsed from the release's tag
 	rank             rank
-	position         int  // among the candidates of its package, the highest version first
+	position         int  // index among the package's candidates, sorted by descending version
 	isNew            bool // its files are read at once, and checked against their digests
 
 	entries []Entry // nil until its files are read
@@ -79,7 +79,7 @@ func exclusion(k releases.Known, r *releases.Release) string {
 	return ""
 }
 
-// candidatesOf returns the candidates of a package, in the order in which they get room.
+// candidatesOf returns the candidates of a package, ordered by their priority for space in the index.
 func candidatesOf(f format, k releases.Known, now time.Time) (list []*candidate) {
 	for _, r := range k.Releases() {
 		if !hasPackages(f, r) || exclusion(k, r) != "" {
@@ -144,7 +144,7 @@ func (seen lines) rank(c *candidate) rank {
 	return otherRelease
 }
 
-// takeTurns returns the candidates of all packages in the order in which they get room: the first of each package,
+// takeTurns returns the candidates of all packages ordered by their priority for space in the index: the first of each package,
 // then the second, and so on. So a package with many releases doesn't displace the others.
 func takeTurns(packages [][]*candidate) (all []*candidate) {
 	for turn, more := 0, true; more; turn++ {

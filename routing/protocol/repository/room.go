@@ -10,7 +10,8 @@ import (
 
 // Limits of an index's entries, in bytes.
 const (
-	// maxStored limits the size of the entries in the catalog. The rest of the secret is for two signatures and former lists.
+	// maxStored limits the size of the entries in the catalog. The index is stored as a secret, which also needs space for two
+	// signatures and the former lists.
 	maxStored = catalog.MaxSecretBytes - 16<<10
 
 	// maxText limits the uncompressed size of the entries, which each node keeps in memory.
@@ -23,7 +24,7 @@ const (
 	signatureSize = 1 << 10
 )
 
-// noRoom is the reason in the one entry that stands for a release whose files don't fit into the index.
+// noRoom is the reason for omitting a release whose files don't fit into the index. Such a release gets a single placeholder entry.
 const noRoom = "the index is full; it holds 4 MiB, and 256 KiB after compression"
 
 // placeholder returns the entries of a candidate for which there is no room.
@@ -37,7 +38,7 @@ func (c *candidate) placeholder() []Entry {
 // release, so that one oversized new release doesn't remove all older ones.
 func (c *candidate) endsPackage() bool { return c.rank != highest }
 
-// textSize returns about how many bytes the entries of c have.
+// textSize returns the approximate uncompressed size of c's entries, in bytes.
 func (c *candidate) textSize() (size int) {
 	for _, e := range c.entries {
 		size += entryText + len(e.Stanza)
@@ -45,9 +46,10 @@ func (c *candidate) textSize() (size int) {
 	return size
 }
 
-// fit returns the entries of as many candidates as fit into an index. stored returns the size of entries in the catalog.
+// fit returns the entries of as many candidates as fit into an index. The callback "stored" returns how many bytes the given
+// entries would take in the catalog.
 func fit(f format, all []*candidate, old *previous, stored func([]Entry) (int, error)) (entries []Entry, err error) {
-	tried := map[int]bool{} // by the size of the text, because compressing is slow
+	tried := map[int]bool{} // results cached by text size, because compressing is slow
 	exceeds := func(room int) bool {
 		list, size := within(f, all, old, room)
 		if _, ok := tried[size]; !ok {
@@ -67,7 +69,7 @@ func fit(f format, all []*candidate, old *previous, stored func([]Entry) (int, e
 	return entries, err
 }
 
-// within returns the entries of the candidates that fit into room bytes of text, and how many bytes they take.
+// within returns the entries of the candidates that fit into the given number of bytes (room), and their uncompressed size.
 func within(f format, all []*candidate, old *previous, room int) (entries []Entry, size int) {
 	var chosen []candidate
 	ended := map[string]bool{} // by package

@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// rpm is the [format] of dnf and zypper. For them, each suite is a repository: repomd.xml, its signature, and the list of
-// packages, primary.xml. The list isn't compressed, because nodes of all releases must serve the same bytes.
+// rpm is the [format] of dnf and zypper. For them, each suite is a repository: repomd.xml, its signature, and the list of packages,
+// primary.xml. The list isn't compressed, because all nodes must serve the same bytes, whichever version of Tallygate they run.
 type rpm struct{}
 
 // Paths in the folder of a distribution.

@@ -11,15 +11,15 @@ import (
 	"github.com/sassoftware/go-rpmutils"
 )
 
-// An .rpm file begins with a lead, a header with its signatures, and the header that describes it. Each header begins with
-// an intro that has its size.
+// An .rpm file begins with a lead, a header with its signatures, and the header that describes the package. Each header begins with
+// an "intro" that states the header's size.
 const (
 	rpmMagic  = "\xed\xab\xee\xdb"
 	leadSize  = 96
 	introSize = 16
 )
 
-// Limits of what is listed of a package.
+// Limits on a package's entry in the index.
 const (
 	maxRPMStanza = 256 << 10 // bytes
 	maxRelations = 4000      // of one kind
@@ -44,7 +44,8 @@ func (rpm) headEnd(h *head) int {
 	return headerEnd(h.data, (signaturesEnd+7)/8*8)
 }
 
-// headerEnd returns the end of the header at an offset, but at most maxHead. That is also the result if data lacks its intro.
+// headerEnd returns the end offset of the header that begins at start, capped at maxHead. It also returns maxHead if data is too
+// short to contain the header's intro.
 func headerEnd(data []byte, start int) int {
 	if len(data) < start+introSize {
 		return maxHead
@@ -97,7 +98,7 @@ func (h rpmHeader) number(tag int) uint32 {
 	return n
 }
 
-// relationKind has the tags of a kind of relations, and its element in primary.xml.
+// relationKind holds the header tags and the primary.xml element for one kind of relation, such as "requires".
 type relationKind struct {
 	element                string
 	names, flags, versions int
@@ -153,8 +154,8 @@ func (h rpmHeader) relations(kind relationKind) (list []rpmRelation, err error) 
 	return list, nil
 }
 
-// files returns the paths that packages may depend on. If there are many, it returns the programs, the settings, and those
-// that the package itself requires.
+// files returns the paths in the package that dependencies may refer to. If the package contains many files, it returns only
+// programs, configuration files, and the paths that the package itself requires.
 func (h rpmHeader) files() (paths []string, err error) {
 	folders, names := h.texts(rpmutils.DIRNAMES), h.texts(rpmutils.BASENAMES)
 	indexes, _ := h.GetUint32s(rpmutils.DIRINDEXES)

@@ -57,7 +57,8 @@ func (a *alternatives) rpmsFor(distribution, fallback string) []*Entry {
 	return nil
 }
 
-// newestUpTo returns the newest of some distributions that is in a family and isn't newer than a release, or "".
+// newestUpTo returns the newest of the distributions that belongs to the given family and isn't newer than the given release. It
+// returns "" if there is none.
 func newestUpTo(family string, release int, distributions []string) (newest string) {
 	for _, name := range distributions {
 		number := releaseOf(name)
@@ -72,7 +73,7 @@ func newestUpTo(family string, release int, distributions []string) (newest stri
 // release or the word for a rolling one.
 var clientFolder = regexp.MustCompile(`^([a-z]+?)(?:-?([0-9]+)|(rawhide|latest)|/)`)
 
-// rpmListFor returns the distribution of the index whose lists are served in the folder that a client requests. folder may be empty.
+// rpmListFor maps the folder that a client requests to the distribution whose lists are served there. folder may be empty.
 func (x *Index) rpmListFor(folder string) string {
 	m := clientFolder.FindStringSubmatch(folder)
 	if m == nil {
@@ -85,7 +86,9 @@ func (x *Index) rpmListFor(folder string) string {
 		client, release = "", rollingRelease
 	}
 
-	// An index that 0.6.0 has signed has no successors, and the list of an older distribution would hide general builds.
+	// Fall back only to a successor, which is a distribution without builds of its own (see [rpm.furtherDistributions]). An index
+	// signed by Tallygate 0.6.0 contains no successors, so the search may find an older distribution with builds, whose list would
+	// hide the general builds.
 	successor := newestUpTo(family, release, x.Distributions)
 	if slices.ContainsFunc(x.Entries, func(e Entry) bool { return e.BuiltFor == successor }) {
 		successor = ""

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// repoSection describes a suite to dnf and zypper. The signed index has the digests of the packages, so these need no
-// signatures. The keys are a local file: from a URL, dnf -y would import any key that a thief of the domain serves.
+// repoSection describes a suite to dnf and zypper. The signed index contains the digests of the packages, so the packages need no
+// signatures. gpgkey names a local file: with a URL, dnf -y would import any key served by someone who took over the domain.
 const repoSection = `[%[1]s]
 name=%[1]s
 %[2]s
@@ -43,8 +43,8 @@ func repoLocation(url, folder, suite string) string {
 	return lines
 }
 
-// baseURL returns the URL of a suite. The client completes the folder of a family with its release, so it gets the right
-// builds after an upgrade of its system.
+// baseURL returns the URL of a suite. If the folder names a whole family, the URL includes $releasever. The client fills in its own
+// release there, so it still gets the right builds after a system upgrade.
 func baseURL(url, folder, suite string) string {
 	if family := familyOfFolder(folder); family != "" {
 		folder = family + "$releasever/"
@@ -52,5 +52,5 @@ func baseURL(url, folder, suite string) string {
 	return url + folder + suite + "/"
 }
 
-// familyOfFolder returns the family if a folder names a whole one, as el/ does, or else "".
+// familyOfFolder returns the family of distributions that a folder such as el/ names. For other folders, such as el9/, it returns "".
 func familyOfFolder(folder string) string { return rpmFamilies[strings.TrimSuffix(folder, "/")] }

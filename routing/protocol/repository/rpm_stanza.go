@@ -44,7 +44,7 @@ type rpmStanza struct {
 
 	Format struct {
 		License   string `xml:"rpm:license"`
-		Vendor    string `xml:"rpm:vendor"` // zypper doesn't upgrade a package to one of another vendor
+		Vendor    string `xml:"rpm:vendor"` // zypper doesn't upgrade a package if the vendor changes
 		Source    string `xml:"rpm:sourcerpm"`
 		Relations []rpmRelations
 		Files     []string `xml:"file"`
@@ -76,7 +76,7 @@ var (
 	rpmNumbers = regexp.MustCompile(`^[\w.+~^-]{1,100}$`)
 	notInPaths = regexp.MustCompile(`[^\w.]`)
 
-	// versionParts matches any text. Its groups are the epoch, the version and the release of one such as 2:1.4-1.el9.
+	// versionParts splits a full version such as 2:1.4-1.el9 into three groups: epoch, version and release. It matches any text.
 	versionParts = regexp.MustCompile(`(?s)^(?:([0-9]+):)?(.*?)(?:-([^-]*))?$`)
 )
 
@@ -126,7 +126,7 @@ func (h rpmHeader) describe(sha256 string, size int64) (Content, error) {
 	return Content{SHA256: sha256, Name: s.Name, Version: s.Version.String(), Arch: s.Arch, Stanza: string(text) + "\n\n"}, err
 }
 
-// stanza returns a package without its relations and files.
+// stanza returns the package's element for primary.xml, without its relations and files.
 func (h rpmHeader) stanza(sha256 string, size int64) rpmStanza {
 	s := rpmStanza{
 		Type:        "rpm",
@@ -145,7 +145,7 @@ func (h rpmHeader) stanza(sha256 string, size int64) rpmStanza {
 	installed, _ := h.InstalledSize() // negative if it is missing
 	s.Size.Package, s.Size.Installed = size, max(installed, 0)
 
-	// dnf keeps all downloads in one folder, so the name has the version.
+	// dnf keeps all downloads in one folder, so the file name must include the version.
 	plain := func(text string) string { return notInPaths.ReplaceAllString(text, "_") }
 	s.Location.Href = fmt.Sprintf("pool/%s/%s-%s-%s.%s.rpm", sha256, s.Name, plain(s.Version.Version), plain(s.Version.Release), s.Arch)
 	return s

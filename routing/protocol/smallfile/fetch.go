@@ -34,7 +34,7 @@ type File struct {
 	originETag string
 }
 
-// fetch requests a file from its origin. known is the last answer, or nil.
+// fetch requests a file from its origin. The parameter "known" is the origin's previous answer, or nil.
 func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*File, error) {
 	header := http.Header{"Accept-Encoding": {"identity"}}
 	header.Set("Dnt", "1") // the origin may be a gateway, which must not count this fetch
@@ -111,8 +111,8 @@ func hostsOf(resp *http.Response) (hosts []string) {
 	return hosts
 }
 
-// contentTypeOf returns a type that a browser shows as text or saves. The origin's type could make the file a page or script
-// of a host that has the admin pages.
+// contentTypeOf returns a content type that makes a browser either show the file as text or save it. With the origin's content
+// type, a browser could run the file as a page or script on a host that also serves the admin pages.
 func contentTypeOf(body []byte, extension string) string {
 	switch {
 	case bytes.IndexByte(body, 0) >= 0 || !strings.HasPrefix(http.DetectContentType(body), "text/"):

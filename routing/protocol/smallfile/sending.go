@@ -2,7 +2,7 @@ package smallfile
 
 import "sync"
 
-// unheldSize is the size up to which a file takes less memory than its connection.
+// unheldSize is the largest file size that [Files.Hold] ignores. Such a file takes less memory than the client's connection.
 const unheldSize = 256 << 10
 
 // sending tracks the larger files of a share that clients are reading. A slow client keeps its file in memory after

@@ -45,7 +45,7 @@ func isOwnProgram(e *event.Event, p *catalog.Package, program, client useragent.
 	return isItsVersion(e.Version) || slices.ContainsFunc(e.Variables, func(v event.Variable) bool { return isItsVersion(v.Value) })
 }
 
-// isNamedLike reports whether a program has the name of a package's owner, or one that is a part of the package's.
+// isNamedLike reports whether a program's name equals the name of the package's owner, or is a part of the package's name.
 func isNamedLike(p *catalog.Package, program string) bool {
 	name := text.Letters(program)
 	return name != "" && (strings.Contains(text.Letters(p.Name), name) || name == text.Letters(p.Owner))

@@ -28,8 +28,8 @@ func Settings(e *event.Event, p *catalog.Package) *catalog.Telemetry {
 // Describe recognizes the package's own program in a telemetry event, even if the program looks like a bot. If the package
 // restricts its telemetry, a missing version is taken from the program's User-Agent. Other events stay unchanged.
 //
-// Call it after the variables have filled their columns, and before [event.Event.SetCountable]. p may be nil. client is what
-// the User-Agent says, and the event has its extra variables already.
+// Call it after the variables have filled their columns, and before [event.Event.SetCountable]. p may be nil. client is the parsed
+// User-Agent, and client.Extra must already be among the event's variables.
 func Describe(e *event.Event, p *catalog.Package, client useragent.Client) {
 	if p == nil || !Concerns(e) {
 		return
@@ -61,13 +61,13 @@ func Needs(p *catalog.Package, overrides map[string]string) func(name string) bo
 // send the same placeholder would count as one installation.
 var noIDs = []string{"null", "none", "nil", "<nil>", "undefined", "unknown", "00000000-0000-0000-0000-000000000000"}
 
-// Installation returns the ID in an event, or "". t may be nil.
+// Installation returns the installation ID that an event contains, or "". t may be nil.
 func Installation(e *event.Event, t *catalog.Telemetry) string {
 	if t == nil {
 		return ""
 	}
 
-	id := strings.TrimSpace(e.Variable(t.InstallationID)) // as read from a file, it may end with a line break
+	id := strings.TrimSpace(e.Variable(t.InstallationID)) // an ID that was read from a file may end with a line break
 	if slices.Contains(noIDs, strings.ToLower(id)) {
 		return ""
 	}

@@ -91,8 +91,8 @@ func (a Answer) describeBody() (s string) {
 // maxHops is how many redirects are followed within a domain, and how many outside it.
 const maxHops = 10
 
-// Follow asks for a URL, and then for each target that is within the domain. ask returns one response, whose location
-// may be relative. After an error, the answer has only Via.
+// Follow requests the start URL, and follows redirects as long as the callback "within" accepts their targets. The callback "ask"
+// performs one request, and may return a relative location. If Follow returns an error, only the answer's Via field is set.
 func Follow(start *url.URL, within func(*url.URL) bool, ask func(*url.URL) (Answer, error)) (Answer, error) {
 	var via []string
 	for at := start; len(via) <= maxHops; {
@@ -130,7 +130,7 @@ func NewRequest(ctx context.Context, method string, u *url.URL, userAgent string
 	header := http.Header{
 		"User-Agent": {userAgent},
 		"Accept":     {"*/*"},
-		"Dnt":        {"1"}, // the old server may be a gateway too, or the name may already lead to this one
+		"Dnt":        {"1"}, // the request may reach a gateway, which must not count it
 	}
 	r := &http.Request{Method: method, URL: &target, Host: u.Host, Header: header, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	return r.WithContext(ctx)
@@ -181,7 +181,7 @@ func (r *Recorder) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// Answer returns the response to a request with a method.
+// Answer returns the recorded response. method is the HTTP method of the request.
 func (r *Recorder) Answer(method string) Answer {
 	r.WriteHeader(http.StatusOK)
 

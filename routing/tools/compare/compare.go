@@ -28,8 +28,9 @@ type Options struct {
 	Old    *OldServer // nil: the logged answers are compared
 	Sample int        // how many requests of each route Old gets, at least 1
 
-	// With Old, redirects to other hosts are followed. Targets sends these requests; nil: a transport that guards addresses.
-	// AcceptRedirects treats a redirect that ends at the same file as equal to a 200.
+	// If Old is set, redirects to other hosts are followed. Targets is the transport for those requests; the default restricts
+	// which addresses may be reached (see [connection.mayFollowTo]). AcceptRedirects treats a redirect that ends at the same file
+	// as equal to a 200.
 	Targets         http.RoundTripper
 	AcceptRedirects bool
 
@@ -39,8 +40,8 @@ type Options struct {
 
 	Format    accesslog.Format
 	Domain    string // if not empty, the host of all requests
-	Method    string // for lists, and for all requests to Old
-	UserAgent string // for lines without one
+	Method    string // used for lists of URLs, and for all requests to Old
+	UserAgent string // used for lines that have no User-Agent
 	Examples  int    // how many are kept for each route and verdict; 0: all
 }
 
@@ -77,7 +78,7 @@ type Comparison struct {
 	maxWindow  int
 }
 
-// entry stands for equal lines.
+// entry represents a group of identical lines.
 type entry struct {
 	line
 	requests    int64
@@ -103,8 +104,8 @@ func (c *Comparison) StartFile(name string) {
 	c.sizesLackHeaders, c.hasColumns, c.listHeading = false, false, nil
 }
 
-// AddLine adds a line that isn't empty. cut is true for a last line without a line break. AddLine fails only if it can't get the
-// gateway's answers from Options.Preview.
+// AddLine adds a line that isn't empty. The parameter "cut" is true for a last line without a line break. AddLine fails only if it
+// can't get the gateway's answers from Options.Preview.
 func (c *Comparison) AddLine(ctx context.Context, number int64, content string, cut bool) error {
 	c.countLine()
 
@@ -153,7 +154,8 @@ func (c *Comparison) add(ctx context.Context, l line, d details) error {
 	return c.compareWindow(ctx)
 }
 
-// withSuggestion adds what would make a line readable to the first error, which is the only one that is reported.
+// withSuggestion extends err with advice on how to make the line readable. It does so only for the first unreadable line, because
+// later errors aren't reported.
 func (c *Comparison) withSuggestion(err error, content string) error {
 	if c.report.Unreadable > 0 {
 		return err
@@ -169,7 +171,7 @@ func (c *Comparison) withSuggestion(err error, content string) error {
 	return err
 }
 
-// AddUnreadable counts a line that can't be read. The error must not quote it.
+// AddUnreadable counts a line that can't be read. The error must not quote the line.
 func (c *Comparison) AddUnreadable(number int64, err error) {
 	if c.report.Unreadable == 0 {
 		c.report.FirstUnreadable = fmt.Sprintf("%s:%d: %v", c.file, number, err)
@@ -227,7 +229,8 @@ func (c *Comparison) compareWindow(ctx context.Context) error {
 		return err
 	}
 
-	// A server's log also has its other sites. A list has only URLs that are meant to work.
+	// Skip logged requests for unknown domains, because a server's log also covers its other sites. Keep requests that come from a
+	// list of URLs, because every listed URL is meant to work.
 	var ours []*entry
 	for _, e := range entries {
 		if e.logged && e.ours.Owner == "" {

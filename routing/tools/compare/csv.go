@@ -27,8 +27,8 @@ var (
 // separators are the cell separators that spreadsheets write, depending on their language.
 const separators = ",;\t"
 
-// AddCSV adds the rows of a CSV file with a heading. After [ErrNotCSV], nothing is consumed, and the lines are for
-// [Comparison.AddLine].
+// AddCSV adds the rows of a CSV file with a heading. If it returns [ErrNotCSV], it has consumed no input, and the caller should
+// pass the file's lines to [Comparison.AddLine].
 func (c *Comparison) AddCSV(ctx context.Context, file *bufio.Reader) error {
 	if c.opts.Format.Given() {
 		return ErrNotCSV
@@ -145,7 +145,8 @@ func (c *Comparison) urlInCell(content, host string) (address string, ok bool) {
 	return address, ok
 }
 
-// wholeNumber matches 1200 as spreadsheets format it. Requests have no fractions, so 1.200 is the same as 1,200.
+// wholeNumber matches an integer in the formats that spreadsheets use. A count of requests can't be fractional, so 1.200 and 1,200
+// both mean 1200.
 var (
 	wholeNumber = regexp.MustCompile(`^(\d{1,12}|[1-9]\d{0,2}(?:[,.'’\p{Zs}]\d{2,3}){0,2}[,.'’\p{Zs}]\d{3})(?:[.,]00?)?$`)
 	nonDigit    = regexp.MustCompile(`\D`)
@@ -172,7 +173,7 @@ func newCSVReader(from io.Reader, separator rune) *csv.Reader {
 	r := csv.NewReader(from)
 	r.Comma = separator
 	r.FieldsPerRecord = -1
-	r.TrimLeadingSpace = separator != '\t' // it would skip empty cells
+	r.TrimLeadingSpace = separator != '\t' // with tabs, trimming would skip empty cells
 	return r
 }
 

@@ -21,7 +21,7 @@ type columns struct {
 
 	url, host, query, method, count int // -1: none
 
-	isList bool // it has only a URL and a count, so its lines needn't be valid CSV
+	isList bool // the file has only a URL and a count per line, so it needn't be valid CSV
 }
 
 // These patterns match column names that are reduced to lower-case letters and %. In a list of patterns, earlier patterns take
@@ -59,7 +59,7 @@ func isURL(content string) bool {
 
 const (
 	maxTitleLines = 20  // how many lines may come before a heading
-	sampledRows   = 100 // how many rows show which columns have URLs
+	sampledRows   = 100 // how many rows are examined to find the columns with URLs
 )
 
 // findColumns returns the first heading in the beginning of a file, or [ErrNotCSV].
@@ -145,7 +145,8 @@ func readHeading(head string, start int, separator rune) *columns {
 	return nil
 }
 
-// arePairs reports whether most rows have two cells, and some have a count in a column.
+// arePairs reports whether most rows have two cells, and at least one of those rows has a whole number in the column with the index
+// "count".
 func arePairs(rows [][]string, count int) bool {
 	pairs, hasCount := 0, false
 	for _, row := range rows {
@@ -164,10 +165,10 @@ func isTable(keys []string, rows [][]string) bool {
 	precedesURL := first >= 0 && hasURL(rows[first])
 	hasURLs := precedesURL || bestColumn(keys, urlName) >= 0
 
-	if len(keys) == 2 && bestColumn(keys, sizeName) >= 0 { // a list would take the size for a count
+	if len(keys) == 2 && bestColumn(keys, sizeName) >= 0 { // if the file were read as a list, the size would be taken for a count
 		return hasURLs && slices.ContainsFunc(rows, func(row []string) bool { return len(row) > 1 })
 	}
-	if len(keys) == 2 { // a list would take the second cell for a part of the URL
+	if len(keys) == 2 { // if the file were read as a list, the second cell would be taken for a part of the URL
 		return precedesURL && len(rows[first]) == 2 && !hasNumber(rows[first]) && bestColumn(keys, countNames...) < 0
 	}
 
@@ -246,7 +247,7 @@ func (cols *columns) whyNoCount(file string, number int) string {
 	return fmt.Sprintf("%s:%d has no whole number under %q", file, number, cols.names[cols.count])
 }
 
-// rank matches the name and the cells of a column of ranks.
+// rank matches the heading and the cells of a ranking column, such as "#" and "#1".
 var rank = regexp.MustCompile(`^#\d*$`)
 
 // isComment reports whether a row's first cell begins a comment.

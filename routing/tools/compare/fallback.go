@@ -22,12 +22,14 @@ func fallsBack(e *entry, secondName string) bool {
 	return isSameFile(was.file, is.file) && was.query == is.query
 }
 
-// hasAuthority reports whether a URL has a host, which may have a port. The default port of its scheme always fits.
+// hasAuthority reports whether a URL points to authority, a host with an optional port. If the URL uses its scheme's default port,
+// only the host has to match.
 func hasAuthority(u *url.URL, authority string) bool {
 	return SameServer(&url.URL{Scheme: u.Scheme, Host: authority})(u)
 }
 
-// judgeFallback judges a request for which [fallsBack] is true. A client that has followed redirects before notices nothing.
+// judgeFallback judges a request for which [fallsBack] is true. If the old server already answered with a redirect, clients won't
+// notice one more.
 func judgeFallback(was Answer) Verdict {
 	switch {
 	case was.Status == http.StatusLoopDetected: // such as when the second name leads back to the domain

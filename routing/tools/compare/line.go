@@ -42,7 +42,7 @@ type details struct {
 	lacksCount bool  // a line of a list has no whole number, not even 0
 }
 
-// parse returns what a line says. If it has no domain, the URL is only a path.
+// parse parses a line of a log or of a list of URLs. If the line's domain is unknown, the URL in the result is only a path.
 func (c *Comparison) parse(content string, cut bool) (line, details, error) {
 	if !c.opts.Format.Given() {
 		l, d, err := c.parseListed(content)

@@ -66,8 +66,8 @@ func (c *Comparison) parseListed(content string) (line, details, error) {
 	return c.listedLine(address, count)
 }
 
-// parsePair reads a line as a row of CSV, if the list has a heading. It returns errNoURL for the lines that only lists
-// allow, such as those with bare commas or quotes in the URL.
+// parsePair reads a line as a row of CSV, if the list has a heading. It returns errNoURL if the line isn't a valid CSV row with two
+// cells, for example because its URL contains an unquoted comma. The caller then tries the more lenient list syntax.
 func (c *Comparison) parsePair(content string) (line, details, error) {
 	if c.listHeading == nil {
 		return line{}, details{}, errNoURL
@@ -159,7 +159,7 @@ func cutQuotedCount(content string) (item, count string, ok bool) {
 
 // listedURL returns the URL for an item of a list. Its host is empty if the item has none.
 func (c *Comparison) listedURL(item string) (address string, ok bool) {
-	// rocket.zip could be a host too.
+	// A bare name such as rocket.zip could be a file or a host. If the domain is known, treat it as a file.
 	domain := cmp.Or(c.opts.Domain, c.opts.Old.name())
 	isFileOfDomain := domain != "" && !strings.ContainsAny(item, "/?:") && !strings.EqualFold(item, domain)
 

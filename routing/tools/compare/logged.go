@@ -21,7 +21,8 @@ func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error
 			continue
 		}
 
-		if e.loggedAnswer().isRedirect() && fallsBack(e, c.secondName) { // wherever it led
+		// The logged redirect's target doesn't matter if the gateway sends the request on to the old server.
+		if e.loggedAnswer().isRedirect() && fallsBack(e, c.secondName) {
 			c.count(e, ToOldServer, e.loggedAnswer())
 			continue
 		}
@@ -29,7 +30,7 @@ func (c *Comparison) compareWithLog(ctx context.Context, entries []*entry) error
 		was, body, err := log.follow(e)
 		if err == nil {
 			verdict := c.judgeLogged(e, was, body)
-			was.Size = body.size // only to show it, because judge takes sizes to be exact
+			was.Size = body.size // set only after judging, because a logged size isn't exact
 			c.count(e, verdict, &was)
 			continue
 		}
@@ -159,14 +160,16 @@ func (log loggedAnswers) seemsToStayInDomain(e *entry) bool {
 		folder.URL += "?" + query
 	}
 
-	// If the gateway has an error for the folder, that is a difference wherever the redirect led.
+	// An added slash explains the redirect only if the gateway serves content. An error from the gateway is a difference, wherever
+	// the logged redirect led.
 	addsSlash := wasFollowedBy(folder) && e.ours.Answer.isContent()
 	return wasFollowedBy(e.Request) || addsSlash
 }
 
 var errNotLogged = errors.New("the log lacks the request")
 
-// follow returns the logged answer at the end of an entry's redirects within the domain and its body, or [errNotLogged].
+// follow follows an entry's redirects within the domain through the log. It returns the final logged answer and that answer's body,
+// or [errNotLogged].
 func (log loggedAnswers) follow(e *entry) (Answer, loggedBody, error) {
 	start := parseURL(e.URL)
 

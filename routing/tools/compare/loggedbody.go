@@ -17,7 +17,7 @@ type loggedBody struct {
 	size      int64 // in bytes; 0: unknown
 
 	isLength       bool // size is the header Content-Length, and not what was sent
-	mayHaveHeaders bool // size may include them
+	mayHaveHeaders bool // size may include the response headers
 }
 
 // Sizes in bytes.
@@ -29,8 +29,8 @@ const (
 	maxBuffered = 16 << 10 // a body up to this size is logged as sent even if the client hangs up
 )
 
-// bodyOf returns what a request's line says about the body. It learns from each line whether the file's sizes include headers,
-// which the format doesn't reveal: Debian's Apache counts headers in the combined format, and nginx doesn't.
+// bodyOf returns what a request's line says about the body. It learns from each line whether the sizes in this log file include
+// headers, which the format doesn't reveal: Debian's Apache counts headers in the combined format, and nginx doesn't.
 func (c *Comparison) bodyOf(r *accesslog.Request) loggedBody {
 	wasAnswered := r.Status >= http.StatusOK && r.Status < http.StatusBadRequest
 	if wasAnswered && r.Size >= 0 && r.Size < minHeaders {

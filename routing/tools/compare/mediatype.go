@@ -25,7 +25,7 @@ func useInBrowsers(mediaType string) string {
 }
 
 // breaksInBrowsers reports whether a page or a part of one gets a type with which it no longer works. Other changes of the type
-// don't matter to those who download a file. Scripts are exempt, because static hosts serve an install script at / as HTML.
+// don't matter to those who download a file. Shell scripts are exempt, because static hosts serve an install script at / as HTML.
 func breaksInBrowsers(was, is Answer) bool {
 	use := useInBrowsers(was.Type)
 	if use == "page" && is.Script {

@@ -56,14 +56,14 @@ type connection struct {
 	isPrivate atomic.Bool // the server was reached at an address that isn't public
 }
 
-// connect returns a connection for the requests of some domains.
+// connect returns a connection for sending requests for the given domains.
 func (s *OldServer) connect(domains map[string]bool) *connection {
 	c := &connection{OldServer: s}
 	if !domains[s.name()] {
 		c.secondName = s.name()
 	}
 
-	// The URLs of requests have the domain, for Host and for TLS.
+	// Always dial the old server's address. The host in a request's URL is used only for the Host header and for TLS.
 	address := net.JoinHostPort(s.url.Hostname(), cmp.Or(s.url.Port(), defaultPorts[s.url.Scheme]))
 	c.transport = &http.Transport{
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -79,13 +79,13 @@ func (s *OldServer) connect(domains map[string]bool) *connection {
 	return c
 }
 
-// mayFollowTo reports whether a redirect may lead the command to an address. A public server must not direct it into the
-// user's own network.
+// mayFollowTo reports whether a redirect to an address may be followed. A public server must not be able to direct our requests
+// into the user's own network.
 func (c *connection) mayFollowTo(addr netip.Addr) bool {
 	return origin.Public(addr) || c.isPrivate.Load() && origin.PublicOrPrivate(addr)
 }
 
-// A request to the old server may take requestTimeout, and the time that the expected body needs at slowestRate.
+// The timeout for a request to the old server is requestTimeout, plus the time needed to transfer the expected body at slowestRate.
 const (
 	requestTimeout = 15 * time.Second
 	slowestRate    = 100 << 10 // bytes per second

@@ -11,13 +11,13 @@ type Report struct {
 	Routes  []*Route  `json:"routes"`   // those with the most requests first
 	LeftOut []*Result `json:"left_out"` // requests that belong to no domain, or aren't downloads
 
-	FailOnBothSides int64 `json:"fail_on_both_sides"` // of those that were compared
+	FailOnBothSides int64 `json:"fail_on_both_sides"` // compared requests that fail at both servers
 
 	Unreadable      int64  `json:"unreadable_lines"`
 	FirstUnreadable string `json:"first_unreadable_line,omitempty"` // its file and number, and the reason
 	FirstLostRow    string `json:"-"`                               // the same for an unreadable row of CSV that may have a request
-	Readable        int64  `json:"-"`                               // lines; one with a count has many requests
-	OldServerError  string `json:"old_server_error,omitempty"`      // the first one, after its URL
+	Readable        int64  `json:"-"`                               // counts lines; one line may stand for many requests
+	OldServerError  string `json:"old_server_error,omitempty"`      // the first error, prefixed with the request's URL
 
 	WithoutCount    int64  `json:"rows_without_count,omitempty"` // rows under a heading that count as one request
 	WhyWithoutCount string `json:"why_without_count,omitempty"`  // for the first of them
@@ -60,7 +60,7 @@ type routeKey struct {
 	Route   string `json:"route,omitempty"`
 }
 
-// Result has the requests with one verdict.
+// Result summarizes the requests that got the same verdict.
 type Result struct {
 	Class    Class      `json:"class"`
 	Verdict  Verdict    `json:"verdict"`
@@ -78,7 +78,7 @@ type Example struct {
 	Was      *Answer `json:"was,omitempty"` // nil: unknown
 	Is       *Answer `json:"is,omitempty"`  // nil: the gateway wasn't asked
 
-	// Where their redirects to other hosts end; nil: none were followed.
+	// WasEnd and IsEnd are where the redirects of Was and Is to other hosts end. They are nil if no redirect was followed.
 	WasEnd *End `json:"was_end,omitempty"`
 	IsEnd  *End `json:"is_end,omitempty"`
 }
@@ -96,7 +96,7 @@ func (e *Example) key() exampleKey {
 	return key
 }
 
-// routeOf returns the part of the report for an entry that has our answer.
+// routeOf returns the section of the report that an entry belongs to. e.ours must already be set.
 func (c *Comparison) routeOf(e *entry) *Route {
 	key := routeKey{Domain: parseURL(e.URL).Host, Owner: e.ours.Owner, Package: e.ours.Package, Route: e.ours.Route}
 	if c.routes[key] == nil {
@@ -105,7 +105,8 @@ func (c *Comparison) routeOf(e *entry) *Route {
 	return c.routes[key]
 }
 
-// count adds an entry to the report without the ends of its redirects, which weren't followed. was may be nil.
+// count adds an entry to the report without the ends of its redirects, which weren't followed. The old server's answer, "was", may
+// be nil.
 func (c *Comparison) count(e *entry, v Verdict, was *Answer) {
 	bothFail := was != nil && was.isError() && e.ours.Answer.isError()
 	c.countExample(e, v, &Example{Was: was}, bothFail)
@@ -167,7 +168,7 @@ func (c *Comparison) finishReport() *Report {
 		return cmp.Or(cmp.Compare(b.Requests, a.Requests), cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Route, b.Route), cmp.Compare(a.Package, b.Package))
 	})
 
-	report.LeftOut = append([]*Result{}, report.LeftOut...) // a list in JSON, also if it is empty
+	report.LeftOut = append([]*Result{}, report.LeftOut...) // encode an empty list as [] rather than null
 	sortResults(report.LeftOut)
 	return report
 }

@@ -10,7 +10,8 @@ import (
 	"sync"
 )
 
-// addToSamples offers entries to the samples of their routes, and counts those that don't stay in them.
+// addToSamples considers each entry for its route's sample. Entries that don't fit into the sample, or that are displaced from it,
+// are counted as [NotSampled].
 func (c *Comparison) addToSamples(entries []*entry) {
 	offered := map[*Route][]*entry{}
 	for _, e := range entries {
@@ -45,7 +46,7 @@ func mergeEqual(entries []*entry) []*entry {
 	return slices.Collect(maps.Values(merged))
 }
 
-// orderForSample sorts entries so that the first size entries form the sample. Half of the sample are the most requested entries.
+// orderForSample sorts entries so that a sample of the given size comes first. Half of the sample are the most requested entries.
 // The others are spread over the remaining URLs, because differences hide in old versions and rare platforms. Requests that have
 // failed come last, so that scanners don't fill the sample.
 func orderForSample(entries []*entry, size int) {
@@ -75,7 +76,7 @@ func orderForSample(entries []*entry, size int) {
 
 const (
 	parallel    = 4  // requests to the old server at a time
-	maxFailures = 12 // connections in a row, after which the old server is taken to be down
+	maxFailures = 12 // consecutive connection failures after which the old server is considered down
 )
 
 // compareSamples asks the old server for the samples of all routes.
@@ -134,7 +135,8 @@ func (c *Comparison) compareSamples(ctx context.Context) error {
 	return nil
 }
 
-// askBoth asks the old server for an entry, and follows both its answer and the gateway's to their ends.
+// askBoth sends an entry's request to the old server. It then follows the redirects in both the old server's answer and the
+// gateway's answer.
 func askBoth(ctx context.Context, old *connection, targets http.RoundTripper, e *entry) sampled {
 	was, err := old.answer(ctx, e)
 	if err != nil {

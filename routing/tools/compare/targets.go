@@ -16,7 +16,7 @@ type End struct {
 	Answer
 	Error string `json:"error,omitempty"` // why there is no answer
 
-	refused bool // by the guard of addresses
+	refused bool // the target's address isn't allowed; see [connection.mayFollowTo]
 }
 
 // String returns the end for people.
@@ -32,7 +32,8 @@ func (e End) fails() bool { return !e.isContent() && !e.isUnknown() && !e.LeadsB
 // isUnknown reports whether the end says nothing about what other clients get.
 func (e End) isUnknown() bool { return e.refused || e.Status == http.StatusTooManyRequests }
 
-// newTargetTransport returns the transport for other hosts. It uses no proxy, which would hide their addresses from the guard.
+// newTargetTransport returns the transport for other hosts. It uses no proxy, because [origin.Guard] would then check the proxy's
+// address instead of the target's.
 func newTargetTransport(allows func(netip.Addr) bool) *http.Transport {
 	dialer := &net.Dialer{ControlContext: origin.Guard(allows)}
 	return &http.Transport{DialContext: dialer.DialContext, DisableCompression: true, MaxIdleConnsPerHost: parallel}
@@ -67,6 +68,6 @@ func followOutside(ctx context.Context, transport http.RoundTripper, r Request, 
 
 	to := parseURL(last.Location)
 	last.LeadsBack = to != nil && isDomain(to)
-	last.Via = nil // they may be signed
+	last.Via = nil // the intermediate URLs may contain signatures
 	return End{Answer: last}
 }

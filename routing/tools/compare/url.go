@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// parseURL parses a URL or a reference as servers and logs write it, or returns nil. It keeps the escapes, which
-// [url.URL] replaces by its own if a path has a byte that is invalid.
+// parseURL parses a URL or a reference as servers and logs write it, or returns nil. It escapes invalid bytes first. Otherwise,
+// [url.URL] would re-encode the whole path and lose the original escapes.
 func parseURL(text string) *url.URL {
 	var b strings.Builder
 	for i := range len(text) {
@@ -119,7 +119,7 @@ func isSameFile(was, is string) bool {
 	return is == ""
 }
 
-// unescapeExcept decodes percent escapes. Escapes of the characters in kept remain, and are normalized to upper case.
+// unescapeExcept decodes percent escapes. Escapes of the characters in the parameter "kept" remain, and are normalized to upper case.
 func unescapeExcept(text, kept string) string {
 	var b strings.Builder
 	for i := 0; i < len(text); i++ {

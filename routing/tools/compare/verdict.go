@@ -137,7 +137,7 @@ func judge(was, is Answer) Verdict {
 	return judgeStatus(was, is)
 }
 
-// judgeError names an error of the gateway for a URL that should work.
+// judgeError returns the verdict when the gateway answers with an error for a URL that should work.
 func judgeError(is Answer) Verdict {
 	switch {
 	case is.LacksFile:
@@ -148,9 +148,9 @@ func judgeError(is Answer) Verdict {
 	return IsError
 }
 
-// judgeContent compares a body of the old server with an answer that is no error.
+// judgeContent returns the verdict when the old server sent content, and the gateway's answer isn't an error.
 func judgeContent(was, is Answer) Verdict {
-	// A client that doesn't follow redirects also stops at one within the domain.
+	// A new redirect within the domain counts too, because it also breaks clients that don't follow redirects.
 	gainsRedirect := is.isRedirect() || len(is.Via) > 0 && len(was.Via) == 0
 
 	hasBodies := was.SHA256 != "" && is.SHA256 != ""

@@ -12,7 +12,7 @@ type sampled struct {
 	was           Answer
 	wasEnd, isEnd End
 	sameTarget    bool  // both redirect to one URL, so their ends are the same
-	err           error // of the old server; the rest is zero then
+	err           error // error from the old server; if set, the other fields are zero
 }
 
 // judgeSampled refines the verdict about the two answers by where they end.

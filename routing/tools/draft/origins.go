@@ -138,7 +138,7 @@ func ask(ctx context.Context, s Server, host *table.Host, method, path string, h
 	return a
 }
 
-// manifestTypes has the media types that clients accept.
+// manifestTypes lists the media types that clients accept.
 var manifestTypes = strings.Join([]string{
 	"application/vnd.oci.image.index.v1+json", "application/vnd.oci.image.manifest.v1+json",
 	"application/vnd.docker.distribution.manifest.list.v2+json", "application/vnd.docker.distribution.manifest.v2+json",

@@ -34,8 +34,8 @@ type CheckFunc func(ctx context.Context, p *catalog.Package, sample string) ([]F
 // judgeTimeout is the time limit for asking the origin, while a person waits.
 const judgeTimeout = 5 * time.Second
 
-// Judge asks the origin for what an explained request would get. withdrawal returns the withdrawal that stops a tag
-// of an image, or nil.
+// Judge checks whether the origin has the content that the explained request would get. The callback "withdrawal" returns the
+// withdrawal that stops an image's tag, or nil.
 func Judge(ctx context.Context, e table.Explanation, check CheckFunc, withdrawal func(*catalog.Package, string) *catalog.Withdrawal) Verdict {
 	what := "This download"
 	p, sample := requested(e)
@@ -74,8 +74,8 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc, withdrawal
 	return v
 }
 
-// requested returns a package and a sample with which [Origins.Check] asks for exactly what a request gets, or nil
-// if it has no origin.
+// requested returns a package and a sample that make [Origins.Check] ask for exactly the content of the explained request. The
+// package is nil if no origin is involved.
 func requested(e table.Explanation) (p *catalog.Package, sample string) {
 	u, err := url.Parse(e.URL)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
-// Registries asks the registries of images. See [container.Handler], also for the errors.
+// Registries queries container registries. [container.Handler] documents the methods and their errors.
 type Registries interface {
 	AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (container.Head, error)
 	AskPlatforms(ctx context.Context, image *catalog.Image, as, reference string) ([]string, error)
@@ -28,9 +28,9 @@ const (
 	// MaxTags limits the pulled tags of an image. An image with this many or more isn't checked.
 	MaxTags = 2000
 
-	maxIndexes     = 100 // of one image, whose platforms are checked; each takes several requests
-	maxRequests    = 8   // at once, of all checks of a node
-	maxImages      = 4   // at once, of one check; few, so that a check that runs out of time has finished some
+	maxIndexes     = 100 // image indexes per image whose platforms are checked; each takes several requests
+	maxRequests    = 8   // concurrent requests, across all checks on a node
+	maxImages      = 4   // images that one check handles at once; kept low, so that some are finished if time runs out
 	requestTimeout = 10 * time.Second
 )
 
@@ -42,9 +42,9 @@ const (
 	NoImage      Obstacle = "no image"
 	NoTags       Obstacle = "no tags"       // see [Verdict.Tags]
 	OtherContent Obstacle = "other content" // Tags have another digest at the new registry
-	NoPlatforms  Obstacle = "no platforms"  // the new registry has the index of Tags, but not all images in it
-	NotPublic    Obstacle = "not public"    // the image is public today, and private or missing there
-	NoPassword   Obstacle = "no password"   // the image is private, and no stored password opens it there
+	NoPlatforms  Obstacle = "no platforms"  // the new registry has the image index for Verdict.Tags, but not all images in it
+	NotPublic    Obstacle = "not public"    // the image is public today, but private or missing at the new registry
+	NoPassword   Obstacle = "no password"   // the image is private, and no stored password gives access at the new registry
 	Limited      Obstacle = "limited"       // the new registry's rate limit is reached
 	Unreachable  Obstacle = "unreachable"   // see [Verdict.Err]
 	Copies       Obstacle = "copies"        // its failover registries or mirrors would stop working
@@ -58,18 +58,18 @@ type Verdict struct {
 
 	Obstacle Obstacle // empty: the image is ready
 	Tags     []string // the tags that block the move
-	Has      []string // tags at the new registry, if it lacks others
-	Err      error    // of the registry that couldn't be asked: for [NoTags], the old one
+	Has      []string // the tags that the new registry does have; set only for [NoTags]
+	Err      error    // error from a registry that couldn't be queried; for [NoTags], that is the old registry
 
 	Found      int64    // pulled tags that the new registry has
 	Uncompared int64    // pulled tags whose digest is unknown at one of the registries
-	Digests    []string // that clients pull without a tag, and only the old registry has
+	Digests    []string // digests that clients pull directly, but that are missing or incomplete at the new registry
 }
 
 // Checker checks images. It is safe for concurrent use.
 type Checker struct {
 	registries Registries
-	slots      chan struct{} // of requests; further ones wait
+	slots      chan struct{} // semaphore that limits concurrent requests
 }
 
 // NewChecker returns a checker.
@@ -79,8 +79,8 @@ func NewChecker(registries Registries) *Checker {
 
 // Check finds out which images are ready: the new registry has each tag that was pulled, with the same digest and platforms. Tags
 // that the old registry no longer has don't matter. If the old registry is unavailable, which may be why the owner is moving,
-// digests aren't compared. pulled lists the tags and digests by package ID, most pulls first. When ctx ends, the remaining images
-// are [OutOfTime].
+// digests aren't compared. The map "pulled" lists the tags and digests by package ID, most pulls first. When ctx ends, the
+// remaining images are [OutOfTime].
 func (c *Checker) Check(ctx context.Context, plan Plan, images []*catalog.Package, pulled map[string][]string) []Verdict {
 	run := &check{Checker: c}
 	verdicts := make([]Verdict, len(images))
@@ -92,7 +92,7 @@ func (c *Checker) Check(ctx context.Context, plan Plan, images []*catalog.Packag
 	return verdicts
 }
 
-// each calls f with the numbers below n, at most limit at once.
+// each calls f(0) through f(n-1), with the given limit on concurrent calls, and waits for them.
 func each(n, limit int, f func(i int)) {
 	var group sync.WaitGroup
 	free := make(chan struct{}, limit)
@@ -184,8 +184,8 @@ func obstacleOf(err error) Obstacle {
 	return Unreachable
 }
 
-// reference matches tags and digests. Imported events can have any text as their version, which must not
-// reach a command.
+// reference matches tags and digests. Imported events can have any text as their version, and such text must not end up in the
+// shell commands of [Verdict.CopyCommand].
 var reference = regexp.MustCompile(`^(\w[\w.-]{0,127}|sha(256|512):[0-9a-f]{64,128})$`)
 
 // image checks one image, and fills in the rest of its verdict.
@@ -204,7 +204,7 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 			oldAs = v.Package.Owner
 		}
 	}
-	if old.ServeStored { // clients with a gateway token need it even for a public image
+	if old.ServeStored { // clients with a gateway token are served with the stored password, even for a public image
 		if _, err := c.tags(ctx, next, v.Package.Owner); errors.Is(err, container.ErrNoPassword) {
 			return NoPassword
 		}
@@ -225,7 +225,7 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 	pulled = slices.DeleteFunc(slices.Clone(pulled), func(tag string) bool { return !reference.MatchString(tag) || v.Package.Withdrawal(tag) != nil })
 	type answers struct {
 		old, next       container.Head
-		lacksPlatform   func() (bool, error) // nil: it is no index, or isn't checked
+		lacksPlatform   func() (bool, error) // nil if the manifest isn't an image index, or isn't checked
 		oldErr, nextErr error
 		incomplete      bool
 	}
@@ -236,7 +236,7 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 			a.old, a.oldErr = c.digest(ctx, old, oldAs, pulled[i])
 		}
 	})
-	indexes := map[string]func() (bool, error){} // by digest, because tags share them
+	indexes := map[string]func() (bool, error){} // by digest, because several tags may point to one index
 	for i, a := range all {
 		if a.nextErr != nil || a.next.Single {
 			continue

@@ -57,7 +57,7 @@ func Prefixes(view *catalog.View, owner string) []Prefix {
 	return prefixes
 }
 
-// At returns an owner's images under a prefix, by name.
+// At returns an owner's images under a prefix, sorted by name.
 func At(view *catalog.View, owner, prefix string) (list []*catalog.Package) {
 	for p := range view.PackagesOf(owner) {
 		if p.Image != nil && strings.HasPrefix(Location(p.Image), prefix+"/") {
@@ -107,12 +107,14 @@ func (plan Plan) Moved(p *catalog.Package) *catalog.Package {
 		image.Registry, image.TokenHost = registry, "" // the old token server must not get passwords for the new registry
 		image.FailoverRegistries = slices.DeleteFunc(slices.Clone(image.FailoverRegistries), func(other string) bool { return other == registry })
 	}
-	// Public registries have no port, and never get plain HTTP by accident.
+	// If no scheme was given, keep plain HTTP only for a registry with an explicit port. Public registries are named without a
+	// port, so they never get plain HTTP by accident.
 	image.PlainHTTP = plan.scheme == "http" || plan.scheme == "" && image.PlainHTTP && strings.Contains(registry, ":")
 	return &moved
 }
 
-// breaksCopies reports whether failover registries or mirrors would be asked for another name or with another protocol.
+// breaksCopies reports whether a move would change the repository name or the protocol with which the image's failover registries
+// or mirrors are queried.
 func breaksCopies(before, after *catalog.Image) bool {
 	follows := len(after.FailoverRegistries) > 0 || slices.ContainsFunc(after.Mirrors, func(m catalog.Mirror) bool { return !strings.Contains(m.Origin, "/") })
 	return follows && before.Repository != after.Repository || len(after.Registries()) > 1 && before.PlainHTTP != after.PlainHTTP

@@ -32,7 +32,7 @@ type Moved struct {
 	Name          string
 	Package       *catalog.Package // as it is now; nil if the owner no longer has it
 	Before, After *catalog.Image
-	Changed       bool // after the move, so that it can't be undone
+	Changed       bool // the image was changed after the move, so its move can't be undone
 	Undone        bool // the next change undid the move
 }
 
@@ -69,14 +69,15 @@ func Recent(view *catalog.View, owner string, now time.Time) (moves []*Move) {
 	return moves
 }
 
-// changesImage reports whether an entry may have changed an image or its owner, unlike one about a note or a withdrawal.
+// changesImage reports whether an audit entry may have changed a package's image or owner, rather than only something like a note
+// or a withdrawal.
 func changesImage(e *catalog.AuditEntry) bool {
 	return slices.ContainsFunc([]string{`"image":`, `"owner":`, `"omitted_bytes":`}, func(field string) bool {
 		return strings.Contains(e.Before, field) || strings.Contains(e.After, field)
 	})
 }
 
-// imageIn returns the image in a value of an entry, or nil.
+// imageIn returns the image in the Before or After value of an audit entry, or nil.
 func imageIn(value string) *catalog.Image {
 	var p struct{ Image *catalog.Image }
 	if json.Unmarshal([]byte(value), &p) != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// tagPrefix returns what comes before the version in the project's tags, such as v. It is empty if the tags have different
-// prefixes, so that the route reaches all releases. But a tag such as cli/v1.2 selects one of several products.
+// tagPrefix returns what comes before the version in the project's tags, such as v. It is empty if the tags have different prefixes, so
+// that the route reaches all releases. The exception is a prefix that selects one of several products, as in cli/v1.2, which is kept.
 func (p *Project) tagPrefix(listed []releases.Release) string {
 	newest := p.newest(listed)
 	tag := cmp.Or(p.tag, newest.Tag)
@@ -34,7 +34,8 @@ func (p *Project) tagPrefix(listed []releases.Release) string {
 func (p *Project) tagSuffix(listed []releases.Release) string {
 	word := releases.ProductSuffixes(listed)[p.tag]
 	start := strings.Index(p.tag, "-"+word)
-	if word == "" || start < 0 || strings.ContainsAny(p.tag[start+1+len(word):], "0123456789") { // numbers change
+	// A suffix with numbers is of no use, because it would change between releases.
+	if word == "" || start < 0 || strings.ContainsAny(p.tag[start+1+len(word):], "0123456789") {
 		return ""
 	}
 	return p.tag[start:]
@@ -52,7 +53,7 @@ func (p *Project) isMainProgram(r releases.Release, listed []releases.Release) b
 	return p.hasStableBuilds(r) && (p.isOfProduct(r) || !slices.ContainsFunc(listed, isOtherProgram))
 }
 
-// CanJudge reports whether listed, the newest releases, already includes a release to base the proposal on.
+// CanJudge reports whether the releases that have been read so far include a suitable release for [Project.Propose].
 func (p *Project) CanJudge(listed []releases.Release) bool {
 	return slices.ContainsFunc(listed, func(r releases.Release) bool { return p.isOfProduct(r) && p.hasStableBuilds(r) })
 }
@@ -63,7 +64,7 @@ func (p *Project) hasStableBuilds(r releases.Release) bool {
 	return version != "" && r.Stable() && p.offersOf(r) != Offers{}
 }
 
-// newest returns the release that the proposal is based on, or the zero Release if listed is empty. It prefers the pasted
+// newest returns the release that the proposal is based on, or the zero Release if there are no releases. It prefers the pasted
 // product's newest stable release with builds.
 func (p *Project) newest(listed []releases.Release) releases.Release {
 	suffixes := releases.ProductSuffixes(listed)
@@ -100,7 +101,7 @@ func (p *Project) isOfProduct(r releases.Release) bool {
 // Offers lists the ways in which users could install a release.
 type Offers struct{ Installer, Apt, RPM bool }
 
-// Offers returns the tag of the release that the proposal follows, and what its files allow.
+// Offers returns the tag of the release that the proposal is based on, and the ways in which its files could be installed.
 func (p *Project) Offers(listed []releases.Release) (tag string, offers Offers) {
 	newest := p.newest(listed)
 	return newest.Tag, p.offersOf(newest)
@@ -115,7 +116,7 @@ func (p *Project) offersOf(r releases.Release) Offers {
 	return offers
 }
 
-// Command returns the name under which to install the program, or "" if the builds suggest no other than the repository's.
+// Command returns the name under which to install the program, or "" if the builds suggest no name other than the repository's name.
 func (p *Project) Command(listed []releases.Release) string {
 	return install.Command(p.Name(), p.firstBuild(p.newest(listed)))
 }

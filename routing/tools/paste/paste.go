@@ -1,8 +1,7 @@
 // Package paste creates a package from the install command or URL that people use today: "docker
 // pull ghcr.io/acme/rocket:1.2", "pip install rocket", or the URL of a release file.
 //
-// The result is a suggestion for a form. The package makes no requests and doesn't check the
-// catalog's rules.
+// The result is a suggestion for a form. This Go package makes no requests and doesn't check the catalog's rules.
 package paste
 
 import (
@@ -96,7 +95,8 @@ func address(text string) (*url.URL, bool) {
 }
 
 func fromImage(i imageref.Image) *Found {
-	// The package's owner takes the place of the namespace. Clients pull the whole name.
+	// The package's name omits the image's namespace, because the package's owner plays that role. Clients still pull the full
+	// repository name.
 	_, name, _ := strings.Cut(i.Repository, "/")
 	p := &catalog.Package{Type: catalog.Docker, Name: cmp.Or(name, i.Repository), Image: &catalog.Image{Registry: i.Registry, Repository: i.Repository}}
 	found := &Found{Package: p, Sample: i.Tag}

@@ -19,8 +19,8 @@ type Project struct {
 	// IsCertain is false if the URL might point to a file rather than a repository. Only a request to the host can decide that.
 	IsCertain bool
 
-	tag, file string // that the URL names; may be empty
-	fileForms []Form // the routes for only that kind of file
+	tag, file string // the tag and file that the URL names; either may be empty
+	fileForms []Form // routes that serve only files named like the pasted file
 }
 
 var (
@@ -31,10 +31,11 @@ var (
 
 	cloneCommand  = regexp.MustCompile(`^git clone (\S+)$`)
 	sshAddress    = regexp.MustCompile(`^git@([\w.-]+):(\S+)$`)
-	withoutScheme = regexp.MustCompile(`^(?:www\.)?git(?:hub|lab)\.com/\S+$`) // other forges are also registries of images
+	withoutScheme = regexp.MustCompile(`^(?:www\.)?git(?:hub|lab)\.com/\S+$`) // at other forges, such a text could name an image
 )
 
-// asRepositoryURL returns the URL for other ways to name a repository, and any other text as it is.
+// asRepositoryURL converts a "git clone" command, an SSH address, or a GitHub or GitLab address without a scheme to a URL. It
+// returns any other text unchanged.
 func asRepositoryURL(text string) string {
 	text = cloneCommand.ReplaceAllString(text, "$1")
 	text = sshAddress.ReplaceAllString(text, "https://$1/$2")
@@ -79,8 +80,8 @@ func projectAt(u *url.URL) *Project {
 	return p
 }
 
-// Propose returns a package that serves all files of the project's releases under their own names. listed are its newest
-// releases, or nil if they are unknown.
+// Propose returns a package that serves all files of the project's releases under their own names. The parameter "listed" holds the
+// project's newest releases, or is nil if they are unknown.
 func (p *Project) Propose(listed []releases.Release) *Found {
 	prefix, suffix := p.tagPrefix(listed), p.tagSuffix(listed)
 	file, outgoing := "{file}", p.Page()+"/download/"+prefix+"{version}"+suffix+"/{file}"
@@ -88,7 +89,8 @@ func (p *Project) Propose(listed []releases.Release) *Found {
 		file, outgoing = "{+file}", p.Page()+"/"+url.PathEscape(prefix)+"{version}"+suffix+"/downloads/{+file}"
 	}
 
-	// Without a file to try, it isn't known whether another package has the short path.
+	// Offer the short path /dl/ only if there is a sample file. Without a sample, nobody can test whether another package already
+	// uses that path.
 	name := strings.ToLower(p.Name())
 	tag, sample := p.sampleFile(listed)
 	folders := []string{"/" + name + "/"}
@@ -114,7 +116,7 @@ func (p *Project) Propose(listed []releases.Release) *Found {
 	}
 }
 
-// sampleFile returns the pasted file, or else one of the newest release. name may be empty.
+// sampleFile returns the pasted file, or else a typical file from the newest release. name may be empty.
 func (p *Project) sampleFile(listed []releases.Release) (tag, name string) {
 	if p.file != "" {
 		return cmp.Or(p.tag, catalog.LatestVersion), p.file

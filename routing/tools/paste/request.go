@@ -9,9 +9,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Requests returns the URLs that a client may ask for first when it is given a text, the likeliest first, and
-// the package that the text describes, which may be nil. Both are empty for plain words and names such as
-// acme/rocket. The URLs have no credentials.
+// Requests returns the URLs that a client might request first for a pasted command or address, with the likeliest URL first. It
+// also returns the package that the text describes, which may be nil. Both results are empty for plain words and names such as
+// acme/rocket. The URLs contain no credentials.
 func Requests(text string) (urls []string, found *Found) {
 	text = strings.TrimSpace(text)
 	if len(text) > MaxText || !strings.ContainsAny(text, " \t\r\n") && withHost(text) == "" {
@@ -27,7 +27,7 @@ func Requests(text string) (urls []string, found *Found) {
 	for _, words := range commands(strings.ReplaceAll(text, "&", `\&`)) { // people paste URLs without quotes
 		for _, word := range words {
 			if u := withHost(word); u != "" && len(words) == 1 {
-				urls = append([]string{u}, urls...) // HOST/PATH could also be an image
+				urls = append([]string{u}, urls...) // a lone HOST/PATH also parses as an image, but try it as a URL first
 			} else if u != "" {
 				urls = append(urls, u)
 			}
@@ -48,7 +48,7 @@ func withHost(word string) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath, RawQuery: u.RawQuery}).String()
 }
 
-// IsOriginOf reports whether a package leads to what was found. address is the URL in the text.
+// IsOriginOf reports whether the pasted image, project or file is an origin of the package p. address is the URL in the pasted text.
 func (f *Found) IsOriginOf(p *catalog.Package, address string) bool {
 	pasted := f.Package
 	switch {

@@ -7,8 +7,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// otherSlash returns the responses for a route's folder with its last slash added or removed, if the gateway serves that only by
-// [table.Host.OtherSlash]. It is for redirects from paths without variables.
+// otherSlash returns the responses for a route's path with its trailing slash added or removed, if the gateway serves that variant
+// only through [table.Host.OtherSlash]. It handles only routes that redirect and have no variables in their path.
 func (w *writer) otherSlash(h *table.Host, r *table.Rule) []response {
 	route := *r.Route
 	redirects := route.OutgoingURL != nil && route.Kind != catalog.CheckRoute

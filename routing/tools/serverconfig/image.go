@@ -17,8 +17,8 @@ type realm struct{ url, service string }
 // noToken satisfies clients that ask for a token for a registry that requires none.
 const noToken = `{"token":"none"}`
 
-// image adds the images of a rule. Clients request a token for the name in their command, but the registry requires a token for
-// its own name of the image, so their requests for tokens are redirected with another scope.
+// image adds the images of a rule. Clients request a token for the name in their command, but the registry requires a token for its
+// own name of the image, so the configuration redirects token requests with the scope rewritten.
 func (w *writer) image(s *site, r *table.Rule) {
 	names := r.ImageRegexp()
 	img := image{about: r.String(), expr: "^/v2/(" + names + ")/((?:manifests|blobs|referrers)/[^/]+|tags/list)$"}
@@ -27,7 +27,7 @@ func (w *writer) image(s *site, r *table.Rule) {
 	if c := r.Collection; r.Package == nil {
 		private = c.AllowPrivatePulls || c.ServeStored
 		if strings.Contains(c.Pattern, "/") || strings.Contains(c.Pattern, "**") {
-			name = "$1/" // has a namespace
+			name = "$1/" // the slash tells container.Upstream that the name includes a namespace
 		}
 	} else {
 		name = r.Package.Image.Repository
@@ -73,7 +73,7 @@ func (w *writer) image(s *site, r *table.Rule) {
 	s.images = append(s.images, img)
 }
 
-// encodedNames changes an expression for names of images to one for their form in a query.
+// encodedNames adapts a regular expression for image names, so that it matches the names as they are encoded in a query.
 var encodedNames = strings.NewReplacer("[^/]+", "[^/%&]+", ".+", "[^&]+", "/", "(?:/|%2[Ff])")
 
 func quote(s string) string { return regexp.QuoteMeta(url.PathEscape(s)) }
@@ -83,7 +83,8 @@ func projectPage(project string, files []catalog.PythonFile) string {
 	var b strings.Builder
 	b.WriteString("<!DOCTYPE html>")
 	for _, f := range files {
-		link := "/simple/" + project + "/" + url.PathEscape(f.FileName) // not the file's own URL, so that the log has the download
+		// Link to this server rather than to the file's own URL, so that the download is logged.
+		link := "/simple/" + project + "/" + url.PathEscape(f.FileName)
 		if f.Hash != "" {
 			link += "#" + f.HashType + "=" + f.Hash
 		}

@@ -17,7 +17,8 @@ var alwaysMissing = []string{
 	"Helm indexes and pages for pip --find-links come from the origin unchanged, so their links may bypass this server.",
 }
 
-// missingOnHost lists the install scripts and the apt repository of a host, which only a node can serve.
+// missingOnHost records that the configuration lacks a host's install scripts and its apt and rpm repositories, which only a node
+// can serve.
 func (w *writer) missingOnHost(t *table.Table, h *table.Host) {
 	scripts := []string{"/install"}
 	for _, r := range h.Rules() {

@@ -29,7 +29,7 @@ type nginxSite struct {
 	Name        string
 	Answer      string // the variable with the status and the text of the response
 	Responses   []nginxResponse
-	Codes       []string // that Answer can have
+	Codes       []string // the status codes that Answer can contain
 	Images      []nginxImage
 	NeedsTokens bool
 }

@@ -105,7 +105,7 @@ func (w *writer) matches(r *table.Rule) ([]match, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only nginx can compare two groups.
+	// Only nginx supports backreferences, which a repeated variable needs.
 	list, exact, err := t.Regexps(w.opts.Format == "nginx")
 	if err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (w *writer) matches(r *table.Rule) ([]match, error) {
 	return matches, nil
 }
 
-// outgoing returns the URL with groups for the variables, and its fragment.
+// outgoing returns the route's outgoing URL with references such as $1 in place of its variables. The fragment is returned separately.
 func (m *match) outgoing(r *table.Rule) (url, fragment string, query bool, err error) {
 	names := slices.Clone(m.groups)
 	slices.Sort(names)
@@ -147,8 +147,8 @@ func (m *match) outgoing(r *table.Rule) (url, fragment string, query bool, err e
 	if err != nil {
 		return "", "", false, err
 	}
-	// A variable may have several groups, because it occurs several times. If the URL repeats it
-	// as well, each occurrence gets its own.
+	// A variable may have several groups, because it occurs several times. If the URL repeats it as well, each occurrence gets its
+	// own group.
 	used := map[int]int{}
 	url, fragment, query, err = o.Replacement(func(v int) string {
 		group, seen := 0, 0
@@ -210,8 +210,8 @@ func pathExpr(src string) (match, error) {
 	return m, nil
 }
 
-// printExpr returns the text of an expression, which it changes. String takes milliseconds for a class such
-// as [^/?], because it looks at the case of each character in Unicode. So these classes are printed apart.
+// printExpr returns the text of an expression, and modifies re in the process. [syntax.Regexp.String] takes milliseconds for a
+// class such as [^/?], because it checks the case of every Unicode character. So such classes are printed separately.
 func printExpr(re *syntax.Regexp) string {
 	var replacements []string
 	var replace func(*syntax.Regexp)
@@ -232,7 +232,7 @@ func printExpr(re *syntax.Regexp) string {
 		for i := 1; i < n-1; i += 2 {
 			excluded.Rune = append(excluded.Rune, re.Rune[i]+1, re.Rune[i+1]-1)
 		}
-		const privateUse = 0xe000 // withoutQuery refuses such literals
+		const privateUse = 0xe000 // safe as a placeholder, because withoutQuery rejects non-ASCII literals
 		*re = syntax.Regexp{Op: syntax.OpLiteral, Rune: []rune{privateUse + rune(len(replacements))}}
 		replacements = append(replacements, re.String(), "[^"+excluded.String()[1:])
 	}

@@ -40,14 +40,14 @@ type site struct {
 	responses []response
 	exprs     map[string]bool // of responses
 	images    []image
-	tokens    []response // to requests for tokens, if some images require one
+	tokens    []response // responses to token requests, if any image requires a token
 }
 
 // response is the response to requests whose path and query match an expression.
 type response struct {
 	about string // the rule
 	expr  string
-	code  string // of the status; found: 302, or 307 for methods other than GET and HEAD
+	code  string // the status code, or "found", which means 302 for GET and HEAD, and 307 for other methods
 	text  string // URL of a redirect, or body. $1 to $9 are groups of the expression
 }
 
@@ -118,7 +118,7 @@ const (
 	difference = comment + "- "
 )
 
-// logPath returns the access log of a server. Debian's packages create its folder for them.
+// logPath returns the path of a server's access log. The server's Debian package creates the folder.
 func logPath(format string) string { return "/var/log/" + format + "/tallygate.log" }
 
 // rotatedLogs returns a pattern for the log and its older files. Caddy puts the time before their extension.
@@ -148,8 +148,8 @@ func (w *writer) differ(what, how string) {
 // oneLine removes line breaks from a text, which would end the comment.
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// host adds a host. Its rules come in the order of table.RuleKind; only the package index is
-// tried before the rest of the paths below /simple/.
+// host adds a host, with its rules in the order in which the gateway tries them. If the host has a Python package index, the index
+// comes before all routes whose own paths aren't below /simple/.
 func (w *writer) host(h *table.Host) {
 	s := &site{name: h.Name(), exprs: map[string]bool{}}
 	if h.HasPixels() {

@@ -19,10 +19,11 @@ var (
 	// unsafeText matches all characters that may mean something to Caddy, nginx or a browser.
 	unsafeText = regexp.MustCompile(`[^A-Za-z0-9 .,:-]`)
 
-	// escapedSuffix is [revision.Suffix] for URLs, in which apt escapes both signs.
+	// escapedSuffix is [revision.Suffix] for URLs, in which apt percent-encodes "~" and "+".
 	escapedSuffix = strings.Replace(revision.Suffix, "[~+]", "(?:[~+]|%7E|%2B)", 1)
 
-	// exprTokens matches what may contain a parenthesis in an expression: escapes, classes, and groups' ends.
+	// exprTokens matches the tokens of a regular expression that may contain a parenthesis: escapes, character classes, and the
+	// opening and closing parentheses of groups.
 	exprTokens = regexp.MustCompile(`\\.|\[\^?\]?(?:\\.|[^\]])*\]|\(\??|\)`)
 )
 
@@ -31,7 +32,7 @@ func goneText(p *catalog.Package, w *catalog.Withdrawal) string {
 	return "# " + unsafeText.ReplaceAllStringFunc(releases.Withdrawn(p, w), func(c string) string { return fmt.Sprintf("&#%d;", []rune(c)[0]) })
 }
 
-// withdrawals yields an expression for each withdrawn version of a rule's package, and its text.
+// withdrawals yields a regular expression and the response body for each withdrawn version of a rule's package.
 func withdrawals(r *table.Rule) func(yield func(expr, text string) bool) {
 	return func(yield func(expr, text string) bool) {
 		for i := 0; r.Package != nil && i < len(r.Package.Withdrawn); i++ {
@@ -58,7 +59,7 @@ func (w *writer) withdrawn(r *table.Rule, m match) (list []response) {
 				other = "[^?]*"
 			}
 			value := version
-			if strings.Contains(version, "[.]") { // 2026-12-30 is no build of 2026
+			if strings.Contains(version, "[.]") { // only dotted versions get a suffix: 2026-12-30 isn't a build of 2026
 				value += "(?:" + escapedSuffix + "[^?/&]*)?"
 			}
 			if named < 0 {
