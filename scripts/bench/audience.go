@@ -26,7 +26,8 @@ const (
 	versionCount = 300
 )
 
-// agentFormats take a version. None is a bot's, so that each request counts as a download.
+// agentFormats are format strings for User-Agents, each with a verb for a version number. None of them names a bot, so that every
+// request counts as a download.
 var agentFormats = []string{
 	"curl/8.%d.0",
 	"Wget/1.%d.4",
@@ -46,8 +47,8 @@ type visit struct {
 	agent, path string
 }
 
-// audience generates requests. As in real traffic, a few networks, User-Agents, versions and files
-// are frequent, and most are rare. Equal requests would flatter each cache and each compression.
+// audience generates requests. As in real traffic, a few networks, User-Agents, versions and files are frequent, and most are rare.
+// Identical requests would make caches and compression look unrealistically good.
 type audience struct {
 	random                        *rand.Rand
 	network, agent, version, file *rand.Zipf

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// idleAfter is longer than the pauses of a node that has work left: it merges its log two to three
-// seconds after the last write.
+// idleAfter is how long a node must be quiet to count as idle. It exceeds the pauses of a node that still has work to do: a node
+// checkpoints its database two to three seconds after the last write.
 const idleAfter = 3500 * time.Millisecond
 
 // await checks a condition ten times a second, until it holds.
@@ -23,7 +23,7 @@ func await(what string, done func() (bool, error)) error {
 	return fmt.Errorf("still waiting for %s after %v", what, timeout)
 }
 
-// awaitQuiet waits until a process has used less than 4% of a core for some time. That costs the process nothing.
+// awaitQuiet waits until a process has used less than 4% of a core for the given time. Checking this puts no load on the process.
 func (p *process) awaitQuiet(length time.Duration) error {
 	var since time.Time
 	var before time.Duration

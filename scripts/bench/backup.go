@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// backupMemory is small, so that it shows if memory grows with the events.
+// backupMemory sets a low memory limit, to reveal whether memory use grows with the number of events.
 const backupMemory = "--analytics-memory=256MB"
 
 // backups measures backups and restores of a year with a million events, and with ten million.
@@ -90,7 +90,8 @@ func (m *meter) fillYear(events int) error {
 		return err
 	}
 
-	// The node has recounted the pulls. Without a restart, months move only ten minutes after that write.
+	// The node has just recounted the pulls. Restart it, or it would wait ten minutes after that write before it moves old months
+	// to files.
 	m.halt()
 	if err := m.start(2); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 
 var latePanels = regexp.MustCompile(`hx-get="(/panel/[^"]*)" hx-trigger="load`)
 
-// pageSet is some pages, and the history on which they are measured.
+// pageSet lists pages to measure, and the size of the synthetic history on which they are measured.
 type pageSet struct {
 	days, packages, companies int
 
@@ -32,7 +32,7 @@ var companyLists = pageSet{days: 60, packages: 20, companies: 20_000, pages: []m
 	{"gone quiet", "/companies?owner=acme&wait=1&stage=quiet", "Gone quiet"}, // with few events, the list may be empty
 }}
 
-// filteredPages read single events, most of which are in month files. The synthetic companies are all in one country.
+// filteredPages are pages that read individual events, most of which are in month files. The synthetic companies are all in one country.
 var filteredPages = pageSet{days: 365, packages: 50, companies: 250, pages: []measuredPage{
 	{"overview, 28 days", "/?owner=acme", "Company "},
 	{"a company, 28 days", "/companies/Company%2020?owner=acme", "United States"},
@@ -41,7 +41,7 @@ var filteredPages = pageSet{days: 365, packages: 50, companies: 250, pages: []me
 	{"overview of one country, one year", "/?owner=acme&country=US&period=1y", "Company "},
 }}
 
-// companies measures the lists of companies, a company's page and the overview, each with its late panels.
+// companies measures the lists of companies, a company's page and the overview, each with the panels that it loads lazily.
 func (b *bench) companies() error {
 	if err := b.comparePages(filteredPages); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// corrections measures the exclusion of a year, most of which is in files of months.
+// corrections measures how much it costs to exclude a year of events, most of which are in month files.
 func (b *bench) corrections() error {
 	events := cmp.Or(b.size, historyEvents)
 
@@ -35,7 +35,7 @@ func (m *meter) excludeYear(events int) ([]lap, error) {
 		return nil, err
 	}
 
-	// Repeated reports of days without totals would cost more than the correction.
+	// Poll a metric first, because polling reports for days without totals would cost more than the correction itself.
 	err = await("reports without the excluded events", func() (bool, error) {
 		corrected, err := m.metric("tallygate_store_corrected_rows_total")
 		if err != nil || corrected < excluded {

@@ -172,8 +172,8 @@ func (c *collector) request() string {
 	return text + "\r\n" + c.body
 }
 
-// events measures events over HTTP: one per request, with a response once it is durable. With
-// GoatCounter's binary, it compares both.
+// events measures events over HTTP: one per request, with a response once it is durable. If -goatcounter is given, it compares
+// Tallygate with GoatCounter.
 func (b *bench) events() error {
 	start := []func() (*collector, error){b.tallygateCollector}
 	if b.goatcounter != "" {

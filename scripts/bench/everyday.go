@@ -46,8 +46,8 @@ func (b *bench) everyday() error {
 	return nil
 }
 
-// trickle measures a stretch on open connections, and another with a new connection for each request. Each stretch begins amid
-// traffic, so the node stores as many earlier events as it leaves for later.
+// trickle measures one phase on open connections, and another with a new connection for each request. Each phase directly follows
+// earlier traffic, so the events that the node stores from before the phase balance those that it stores only afterwards.
 func trickle(server *httpsServer, duration time.Duration) ([]lap, error) {
 	visitors := newAudience(server.answered)
 

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	maxGrowth = 12                    // of a cost, if the job is ten times as large
+	maxGrowth = 12                    // the factor by which a cost may grow when the job is ten times as large
 	leastCPU  = 10 * time.Millisecond // shorter times count as this
 )
 
@@ -33,7 +33,8 @@ var jobs = []struct {
 	{"images of a collection", 100, firstPulls},
 }
 
-// growth measures each job at its usual size and at ten times that size, and prints what grows faster.
+// growth measures each job at its usual size and at ten times that size, and lists the steps whose cost grows by a factor of more
+// than maxGrowth.
 func (b *bench) growth() error {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	var steep []string
@@ -157,7 +158,8 @@ func watchedPackages(m *meter, packages int) {
 	})
 }
 
-// firstPulls checks the pace of docs/reference/catalog.md for a minute: 30 packages at once, then one every two seconds.
+// firstPulls pulls each image of a collection once. It checks that packages are created at the rate that docs/reference/catalog.md
+// states, over one minute: 30 at once, then one every two seconds.
 func firstPulls(m *meter, images int) {
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/vnd.oci.image.index.v1+json")

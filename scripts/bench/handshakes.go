@@ -55,8 +55,8 @@ func (p handshakePlan) start() (traffic, error) {
 	return result, err
 }
 
-// runHandshakes reads a plan and writes its traffic. h2load and wrk can't do this: they have no
-// option to resume sessions or not, and don't report which handshakes were resumed.
+// runHandshakes reads a [handshakePlan] as JSON, runs it, and writes the resulting [traffic]. h2load and wrk can't do this: they
+// have no option to control session resumption, and don't report which handshakes were resumed.
 func runHandshakes(in io.Reader, out io.Writer) error {
 	const clients = 8
 

@@ -27,7 +27,8 @@ func (p period) first() time.Time { return historyEnd.AddDate(0, 0, -p.daysAgo-p
 func (p period) from() string     { return p.first().Format(time.DateOnly) }
 func (p period) to() string       { return historyEnd.AddDate(0, 0, -p.daysAgo-1).Format(time.DateOnly) }
 
-// history describes imported lines. Each binary imports its own copy, because it may be unable to open another binary's data.
+// history describes a node's data as a number of imported log lines over a period. Each binary imports its own copy, because it may
+// be unable to open another binary's data.
 type history struct {
 	binary string
 	lines  int
@@ -56,7 +57,7 @@ func (b *bench) prepare(h history) (*process, error) {
 	return node, nil
 }
 
-// prepareSynthetic returns a stopped node with the events that scripts/synthetic makes with some flags, and their totals.
+// prepareSynthetic returns a stopped node with the events that scripts/synthetic generates with the given flags, and their totals.
 func (b *bench) prepareSynthetic(binary, catalog string, flags ...string) (*process, error) {
 	node, err := b.startTemplate(binary, catalog)
 	if err != nil {
@@ -76,7 +77,7 @@ func (b *bench) prepareSynthetic(binary, catalog string, flags ...string) (*proc
 	return node, errors.Join(m.signIn(), m.awaitTotals())
 }
 
-// addSynthetic gives a stopped node the events that scripts/synthetic makes with some flags.
+// addSynthetic gives a stopped node the events that scripts/synthetic generates with the given flags.
 func (p *process) addSynthetic(flags ...string) error {
 	args := append([]string{"run", "./scripts/synthetic", "-data-dir", p.dir}, flags...)
 	return runCommand(exec.Command("go", args...))
@@ -114,7 +115,7 @@ func (b *bench) fill(m *meter, h history) error {
 		return err
 	}
 
-	// Without a restart, months move only ten minutes after their last write.
+	// Restart the node, or it would wait ten minutes after the last write before it moves old months to files.
 	m.halt()
 	if err := m.start(2, b.networkFlags()...); err != nil {
 		return err
@@ -168,7 +169,7 @@ func (b *bench) startCopy(template *process) (*meter, error) {
 	return m, nil
 }
 
-// onCopies returns a contender that does its job on a new copy in each round.
+// onCopies returns a contender that does its job on a fresh copy of the template node in each round.
 func (b *bench) onCopies(name string, template *process, job func(*meter) ([]lap, error)) contender {
 	return contender{name, func() ([]lap, error) {
 		m, err := b.startCopy(template)
@@ -184,7 +185,7 @@ func (p *process) importCommand(log string) *exec.Cmd {
 	return p.cli("import", log, "--owner", "acme", "--package", "rocket")
 }
 
-// downloads returns the figure of a report.
+// downloads returns the number of downloads that the node reports for a period.
 func (p *process) downloads(over period) (int, error) {
 	var report struct{ Downloads int }
 	err := p.call("GET", "/v1/reports/acme/totals?from="+over.from()+"&to="+over.to(), nil, &report)

@@ -45,7 +45,7 @@ type turn struct {
 	before    time.Duration // the server's CPU time at the start of the turn
 }
 
-// turns has the turns of each server under one workload, in the order of the rounds.
+// turns holds the turns of each server under one workload, in the order of the rounds.
 type turns map[*httpsServer][]turn
 
 // https measures recorded redirects over HTTPS. It compares a node with analytics against a bare Go server, and against Caddy and

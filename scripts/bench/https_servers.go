@@ -47,7 +47,7 @@ type httpsServer struct {
 	answered int // redirects that clients have received so far
 
 	records      string              // what it writes for a request, such as "events"
-	countRecords func() (int, error) // counts those with status 302; nil if the server writes none
+	countRecords func() (int, error) // counts the records with status 302; nil if the server writes none
 
 	// finalCPU waits until all requests are recorded, and returns the CPU time of the process.
 	finalCPU func() (time.Duration, error)
@@ -60,7 +60,7 @@ type httpsServers struct {
 	baseline   *httpsServer // nil without -baseline
 }
 
-// start starts the servers. Call stop even if it fails.
+// start starts the servers. Call stop even if start fails.
 func (s *httpsServers) start(b *bench, certificates string) error {
 	bare, err := startSelf(0, "-bare", "127.0.0.1:0", "-certificates", certificates)
 	if err != nil {
@@ -170,9 +170,8 @@ func (b *bench) startHTTPSNode(name, binary, certificates string) (*httpsServer,
 // events after it has answered. That work is part of the cost of a redirect, and would otherwise
 // slow down the next server on the core.
 //
-// A node that waits for its next commit looks idle, and a request for the status costs as much as a
-// hundred redirects. So it asks only after that commit is due and the node is quiet, and leaves out
-// what the answers have cost.
+// A node that waits for its next commit looks idle, and a request for the status costs as much as a hundred redirects. So cpuOnceStored
+// requests the status only after that commit is due and the node is quiet, and subtracts the CPU time of these requests.
 func (p *process) cpuOnceStored() (time.Duration, error) {
 	const commitDue = 1100 * time.Millisecond // the recorder's delay, and the time between commits
 	time.Sleep(commitDue)

@@ -23,13 +23,13 @@ func sum(list []turn) turn {
 	return total
 }
 
-// microseconds returns the CPU time per redirect, with what the server does later.
+// microseconds returns the CPU time per redirect, including the server's deferred work.
 func (t turn) microseconds() float64 {
 	return float64(t.untilNext) / float64(time.Microsecond) / float64(t.Redirects)
 }
 
-// perSecond returns the rate that the server can keep up on one core. A node answers faster for a
-// while, by storing events later: then its CPU time is longer than the load lasted, and sets the rate.
+// perSecond returns the rate that the server can keep up on one core. A node can exceed that rate for a while by storing events
+// later. Its CPU time is then longer than the load lasted, so the rate is computed from the CPU time.
 func (t turn) perSecond() float64 {
 	return float64(t.Redirects) / max(t.Elapsed, t.untilNext).Seconds()
 }

@@ -21,7 +21,7 @@ const (
 	goatcounterLimit = 2 * time.Minute
 )
 
-// logs compares the import of an access log with GoAccess. All have both cores.
+// logs compares the import of an access log with GoAccess. Every contender may use both cores.
 func (b *bench) logs() error {
 	log, lines, err := b.writeLastMonth()
 	if err != nil {
@@ -79,7 +79,7 @@ func (m *meter) importLog(log string, lines int) ([]lap, error) {
 	}
 	watch.idleLap(importLap)
 
-	// The pages don't mention one or two days without totals.
+	// Check the metric too, because the pages show no notice if only one or two days lack totals.
 	days, err := m.metric("tallygate_store_rollup_duration_seconds_count")
 	if err != nil {
 		return nil, err

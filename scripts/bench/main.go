@@ -104,7 +104,7 @@ type bench struct {
 	baseline           string // second Tallygate binary; may be empty
 	size               int    // events or lines; 0: the default of each part
 	caddy, goatcounter string
-	job                string // start of the units of the jobs for growth
+	job                string // for the part "growth": run only the jobs whose unit has this prefix
 	rounds             int
 	duration           time.Duration
 	httpsOptions       httpsOptions
@@ -126,7 +126,7 @@ type part struct {
 	run  func() error
 }
 
-// choose returns the parts of a list of names, or the usual ones if it is empty.
+// choose returns the parts that a comma-separated list names, or the usual parts if the list is empty.
 func (b *bench) choose(only string) ([]part, error) {
 	usual := []part{
 		{"https", b.https},

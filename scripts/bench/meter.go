@@ -76,8 +76,8 @@ func (m *meter) measure(what string, step func() error) {
 	}
 }
 
-// repeat measures a step that changes nothing. It takes the mean of several, because a single short step
-// may end before any garbage is collected.
+// repeat measures a step that changes nothing. It takes the mean of several runs, because a single short step may end before any
+// garbage is collected.
 func (m *meter) repeat(what string, step func() error) {
 	const times = 10
 	m.measure(what, func() (err error) {

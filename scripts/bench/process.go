@@ -56,7 +56,7 @@ packages:
     incoming_path: /events
 `
 
-// Where the catalog has its downloads.
+// The host and the path prefix of the catalog's downloads.
 const (
 	downloadHost   = "get.acme.test"
 	downloadPrefix = "/dl/"
@@ -183,7 +183,7 @@ func (p *process) count(query string) (int, error) {
 	return 0, nil
 }
 
-// cpu returns the CPU time of the process. /proc has it only in steps of 10 ms.
+// cpu returns the CPU time of the process. It reads the process's CPU clock, because /proc has a resolution of only 10 ms.
 func (p *process) cpu() (time.Duration, error) {
 	var used unix.Timespec
 	clock := int32(^p.cmd.Process.Pid<<3 | 2) // what clock_getcpuclockid(3) returns on Linux

@@ -75,7 +75,7 @@ func runSender(in io.Reader, out io.Writer) error {
 	return json.NewEncoder(out).Encode(o)
 }
 
-// sender has the results of one connection, which it reopens if the server closes it.
+// sender holds the results of one connection, which it reopens if the server closes it.
 type sender struct {
 	latencies, late []time.Duration
 	refused         int

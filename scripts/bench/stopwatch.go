@@ -50,7 +50,8 @@ func (s *stopwatch) lap(what string) {
 	s.laps = append(s.laps, l)
 }
 
-// idleLap is lap after awaitIdle. It leaves out the time that it took to see that the node is idle.
+// idleLap is like [stopwatch.lap], for use after [process.awaitIdle]. It subtracts the time that it took to detect that the node is
+// idle.
 func (s *stopwatch) idleLap(what string) {
 	s.lap(what)
 	s.laps[len(s.laps)-1].elapsed -= idleAfter

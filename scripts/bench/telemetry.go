@@ -32,7 +32,7 @@ func (b *bench) telemetry() error {
 
 	var contenders []contender
 	for _, build := range b.builds() {
-		// The page's period ends with yesterday, so there is one more day.
+		// Generate 29 days, because the page's period of 28 days ends yesterday.
 		template, err := b.prepareSynthetic(build.binary, telemetryCatalog, "-telemetry", "-events", strconv.Itoa(events*29/28), "-days", "29")
 		if err != nil {
 			return err

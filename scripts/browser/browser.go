@@ -20,8 +20,8 @@ import (
 // ErrMissing is returned by Start if neither Chrome nor Chromium is installed.
 var ErrMissing = errors.New("chromium is not installed")
 
-// programs has the names and paths of browsers, one per line; the setup reads it too. The headless shells are first,
-// because they need a third less CPU time. Chrome is next, because Ubuntu's Chromium is a snap, which is confined.
+// programs lists the names and paths of browsers, one per line; the setup reads it too. The headless shells are first, because they
+// need a third less CPU time. Chrome is next, because Ubuntu's Chromium is a snap, which is confined.
 //
 //go:embed programs.txt
 var programs string
@@ -34,8 +34,8 @@ const Patience = 5 * time.Minute
 // recognizes as a bot.
 const userAgent = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/148.0.0.0 Safari/537.36"
 
-// find returns the first of the programs that runs. It isn't enough that one exists: without its snap, Ubuntu's
-// chromium-browser only prints how to install that.
+// find returns the first of the programs that runs. It isn't enough that one exists: without its snap, Ubuntu's chromium-browser
+// only prints how to install the snap.
 func find(ctx context.Context) (string, error) {
 	for line := range strings.Lines(programs) {
 		program := strings.TrimSpace(line)

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// clusterDir holds a data directory and a log for each node. It is separate from .demo, whose node would have no majority at the
-// next `make run` if others had joined it.
+// clusterDir holds a data directory and a log for each node. It is separate from .demo, the directory of the single-node demo. If
+// other nodes joined that node, it would have no majority at the next `make run`.
 const clusterDir = ".demo-cluster"
 
 // pollInterval is the time between two looks at the nodes.
@@ -52,7 +52,7 @@ func (c *cluster) run(ctx context.Context, stdin io.Reader) error {
 	}
 	defer origin.Close()
 
-	// All nodes start before the demo waits for one, because at a later run none has a majority alone.
+	// Start all nodes before waiting for any of them. If the cluster exists from an earlier run, a single node has no majority.
 	fmt.Fprintln(c.stdout, "Starting three nodes ...")
 	for _, m := range c.members {
 		if err := m.join(c.members); err != nil {
@@ -167,7 +167,8 @@ func (c *cluster) supervise(ctx context.Context, enter <-chan struct{}) {
 	}
 }
 
-// startStopped starts the nodes whose processes have ended. A node that is still stopping holds its ports and its data.
+// startStopped starts the nodes whose processes have ended. It skips a node that is still stopping, because that node still holds
+// its ports and its data.
 func (c *cluster) startStopped() {
 	if !slices.ContainsFunc(c.members, (*member).hasEnded) {
 		fmt.Fprintln(c.stdout, "No node has stopped yet.")

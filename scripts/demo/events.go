@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/scripts/sample"
 )
 
-// project has the packages of the demo's catalog.
+// project names the packages of the demo's catalog.
 var project = sample.Project{Owner: "demo", Domain: demoHost, Image: "hello", File: "hello-cli", Python: "demo-hello", Events: "hello-events"}
 
 // madeUpFile marks a data directory with made-up events. The file contains the time at which these events end.
@@ -73,7 +73,7 @@ func importYear(ctx context.Context, n *node, origin string, until time.Time) er
 		return err
 	}
 
-	// Other ports than the demo's, so that no real download is recorded meanwhile.
+	// Don't use the demo's ports, so that no real download is recorded during the import.
 	if err := n.start(aloneAt(anyPort, anyPort), networks...); err != nil {
 		return err
 	}
