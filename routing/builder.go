@@ -33,8 +33,8 @@ func (g *Gateway) builder() *Builder {
 	return &Builder{clients: g.opts.Clients, enricher: g.opts.Enricher, repeats: g.repeats}
 }
 
-// Entrance describes how an object arrived and which package receives it. Apart from these fields and the [collect.Limits], sent
-// and imported objects are treated alike.
+// Entrance describes how a [collect.Object] arrived and which package receives it. Apart from these fields and the
+// [collect.Limits], sent and imported objects are treated alike.
 type Entrance struct {
 	Package   *catalog.Package // may be nil
 	Overrides map[string]string
@@ -82,7 +82,8 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	e.Version = cmp.Or(event.Cut(o.Version, variables.MaxValue), e.Version)
 	b.addClientDetails(e, in.Package, o.Headers)
 
-	// The object describes a GET request whose response is unknown.
+	// Decide as if the object described a GET request with an unknown response. The status in e only acknowledges the object, so
+	// it is cleared for the decision.
 	receipt := e.Status
 	e.Status = 0
 	e.SetCountable(&http.Request{Method: http.MethodGet, Header: o.Headers}, in.Counts, "")
@@ -137,7 +138,7 @@ func (in *Entrance) sourceOf(o *collect.Object) Source {
 	return in.Sender
 }
 
-// addressesBesides returns the other addresses that an object's client may have.
+// addressesBesides returns the addresses, apart from the given client address, that may also belong to an object's client.
 func (in *Entrance) addressesBesides(client netip.Addr, o *collect.Object) []netip.Addr {
 	others := source.Claimed(o.Headers, client)
 	for _, addr := range [...]netip.Addr{o.RemoteAddress, in.Sender.Addr} {

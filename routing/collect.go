@@ -21,8 +21,8 @@ func isEvents(rule *table.Rule) bool {
 	return rule.Package != nil && rule.Package.Type == catalog.Event
 }
 
-// collectEvents responds for a route without an outgoing URL. Each object of the body becomes an event, or the request itself if
-// there is no body. The response is 200 only after the events are stored.
+// collectEvents responds for a route without an outgoing URL. Each object in the body becomes an event. If there is no body, the
+// request itself becomes an event. The status 200 is sent only after the events are stored.
 func (g *Gateway) collectEvents(rq *request) {
 	m := &rq.match
 	rq.allowCORSWithCredentials()
@@ -58,7 +58,7 @@ func (g *Gateway) collectEvents(rq *request) {
 		trusted: byToken || g.source.Trusted(rq.client.Addr),
 	}
 
-	// The first event is charged before the body is read, and the others when their number is known.
+	// Charge the first event to the rate limit before reading the body, and the other events once their number is known.
 	if !c.charge(1) {
 		rq.tooManyEvents()
 		return

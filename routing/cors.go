@@ -25,9 +25,9 @@ func (rq *clientRequest) isPreflight() bool {
 	return rq.r.Method == http.MethodOptions && len(rq.r.Header["Access-Control-Request-Method"]) > 0
 }
 
-// allowCORSWithCredentials also allows requests with credentials: navigator.sendBeacon always
-// sends them, and fetch does if requested. Browsers then require the page's origin in the response.
-// The gateway sets and reads no cookies, so a page gains nothing by them.
+// allowCORSWithCredentials lets pages of any origin read the response, even if the request includes credentials.
+// navigator.sendBeacon always includes them, and fetch does so on request. Browsers then require the response to name the page's
+// origin. This is safe, because the gateway neither sets nor reads cookies here.
 func (rq *clientRequest) allowCORSWithCredentials() {
 	h := rq.w.Header()
 	h["Access-Control-Allow-Origin"] = anyOrigin

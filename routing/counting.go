@@ -23,7 +23,8 @@ func (rq *request) reasonOfFile(e *event.Event, file table.File) string {
 		reason = event.FileReason(file.Target, e.Client) // a short link, such as /key
 	}
 
-	// People read such a script before they run it, and scanners ask every host for its root.
+	// An install script at a domain's root doesn't count for browsers and unknown clients: people read the script before they run
+	// it, and scanners request the root of every host.
 	isScriptAtRoot := file.Path == "/" && !file.Chosen && variables.IsShellScript(file.Target)
 
 	switch {

@@ -26,7 +26,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 		rq.setInstallation(e, m)
 		rq.unrecorded = m.Extra
 		rq.enrich(e, m.Rule, nil, "")
-		e.UserAgent = "" // programs may identify the installation in it
+		e.UserAgent = "" // programs may put their installation's ID in the User-Agent
 		g.opts.Recorder.Record(e)
 		return
 	}
@@ -34,7 +34,8 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	file := m.File(rq.path, location)
 	rq.setFile(e, file)
 
-	// The file is judged by the version that the request names, so the release behind a latest link is filled in afterwards.
+	// Whether the file counts depends on the version that the request itself names. So decide that first, and only then fill in
+	// the release that a "latest" link resolves to.
 	pathReason := rq.reasonOfPath(e, file, host)
 	rq.setReleaseOfLatestLink(e, file, location)
 	rq.enrich(e, m.Rule, nil, pathReason)
@@ -74,8 +75,8 @@ func (g *Gateway) retractScripts(build *event.Event) {
 	}
 }
 
-// foldAndRecord records the enriched event of a request that no route has served. Several requests to a package
-// index or a repository may be one installation.
+// foldAndRecord records the enriched event of a request that wasn't served by a route. It counts several requests to a package
+// index or a repository only once if they belong to the same installation.
 func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
 	g := rq.gateway
 	switch {
@@ -91,7 +92,8 @@ func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
 		}
 	}
 
-	// A project's script may add the repository, or run the gateway's installer.
+	// A project's install script may have caused this download, by adding the repository or by running the gateway's installer.
+	// In that case, the script's own download must not count as well.
 	if e.Type == event.BinaryDownload && e.PackageType == string(catalog.File) {
 		g.retractScripts(e)
 	}

@@ -49,7 +49,7 @@ func escape(s string, keep *byteSet) string {
 	return s
 }
 
-// escapeFrom is like [escape] for a string whose bytes before from are all kept.
+// escapeFrom is like [escape], but the caller has already checked that s[:from] needs no encoding.
 func escapeFrom(s string, from int, keep *byteSet) string {
 	const hex = "0123456789ABCDEF"
 

@@ -10,9 +10,9 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// A Helm repository is a route that leads to an index.yaml. Its charts may be on other hosts, from
-// where Helm would download them uncounted. So the gateway serves the index itself, with links of the
-// form /charts/index.yaml/HOST/rocket-1.2.0.tgz, and redirects these to the original URLs.
+// A Helm repository is a route that leads to an index.yaml. The index may link to charts on other hosts, and those downloads
+// would bypass the gateway and go uncounted. So the gateway serves the index itself, with links of the form
+// /charts/index.yaml/HOST/rocket-1.2.0.tgz, and redirects these links to the original URLs.
 
 // helmIndex is the end of the path of a Helm repository's index.
 const helmIndex = "/" + helm.File
@@ -51,7 +51,8 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 // rewrittenHelmIndex returns the index at a location with links through the gateway, or nil if the client has to get
 // the original index.
 func (g *Gateway) rewrittenHelmIndex(rq *request, location string) *helm.Index {
-	// A query may contain a client's credentials, and each value would need its own index.
+	// Don't rewrite the index for a request with a query. The query may contain a client's credentials, and each distinct query
+	// would need its own cached index.
 	sameForAll := rq.isGetOrHead() && rq.query == "" && strings.HasSuffix(location, helmIndex)
 	if !sameForAll || rq.isFromGateway() {
 		return nil
@@ -91,7 +92,7 @@ func cutChartLink(path string) (indexPath, link string, ok bool) {
 	return path[:len(folder)+len(helmIndex)], link, true
 }
 
-// isHelmChart reports whether a request follows a link in an index that one of the host's routes leads to.
+// isHelmChart reports whether a request is for a chart link in a rewritten index, and one of the host's routes serves that index.
 func isHelmChart(rq *request) bool {
 	indexPath, _, ok := cutChartLink(rq.path)
 	return ok && rq.host.Match(indexPath, "", &rq.scratch) && rq.scratch.Origins() > 0
@@ -124,7 +125,7 @@ func (g *Gateway) serveHelmChart(rq *request) {
 
 	rq.sendRedirect(chart)
 
-	// If the chart is on one of this cluster's hosts, the next request counts.
+	// If the chart is on one of this cluster's hosts, the redirected request is recorded instead of this request.
 	u, err := url.Parse(chart)
 	if err == nil && !rq.isOwnHost(source.Host(u.Host)) {
 		g.recordDownload(rq, "", u.Host)
@@ -134,8 +135,8 @@ func (g *Gateway) serveHelmChart(rq *request) {
 // findChart returns the original URL of the chart behind a link, or "" if no index of the route lists the chart. It returns an
 // error if the chart wasn't found and one of the indexes couldn't be read.
 //
-// It also tries the mirrors for other places, because Helm keeps an index for long: a laptop gets
-// the index of the mirror for China, and installs a chart from Germany a week later.
+// It also tries the mirrors for other places, because Helm caches an index for a long time. A laptop may get the index from the
+// mirror for China, and then install a chart a week later while it is in Germany.
 func (g *Gateway) findChart(rq *request, link string) (string, error) {
 	var failure error
 	for i := range rq.match.Rule.Route.Origins() {

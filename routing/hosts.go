@@ -26,8 +26,8 @@ func (g *Gateway) currentHost(t *table.Table, host string) string {
 	return host
 }
 
-// isForGateway reports whether the client asked for a name of the gateway itself: the base domain, or
-// the gateway's address. An owner may be served at the address, too.
+// isForGateway reports whether the client asked for a name of the gateway itself: the base domain, or the gateway's address. An
+// owner's packages may also be served at that address.
 func (rq *request) isForGateway() bool {
 	name := rq.client.Host
 	isBase := name != "" && name == rq.table.BaseDomain()

@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
-// How long an installer waits for the leader: to read a project for the first time, to look for a new release,
-// and to download a file for its digest.
+// How long an installer's request waits while the leader reads a project's releases for the first time (firstListWait), looks for
+// a new release (listWait), or downloads a file to compute its digest (digestWait).
 const (
 	firstListWait = 10 * time.Second
 	listWait      = 2 * time.Second
@@ -31,7 +31,7 @@ func (rq *request) installerPackage() *catalog.Package {
 // serveInstaller serves the three requests of an installation, which have the same path:
 //
 //	/install.sh                            the script
-//	/install.sh?system=linux/amd64         its question which file to install
+//	/install.sh?system=linux/amd64         the script asks which file to install
 //	/install.sh?system=...&file=NAME       the download
 //
 // [clientRequest.sendMessage] turns errors into scripts that fail.
@@ -43,7 +43,7 @@ func (g *Gateway) serveInstaller(rq *request) {
 	}
 
 	p := rq.installerPackage()
-	query, _ := url.ParseQuery(rq.query) // the valid parameters
+	query, _ := url.ParseQuery(rq.query) // ignore invalid parameters
 	switch {
 	case !query.Has("system"):
 		rq.sendInstallScript(p)
@@ -122,7 +122,8 @@ func (g *Gateway) sendInstallerFile(rq *request, p *catalog.Package, query url.V
 	g.sendReleasedFile(rq, found, system)
 }
 
-// findInstallable returns the file to install, which has a digest. The error is for the person who installs.
+// findInstallable returns the file to install, including its digest. The error's text is shown to the person who runs the
+// installer.
 func (g *Gateway) findInstallable(rq *request, p *catalog.Package, version string, system install.System) (releasedFile, error) {
 	ctx, lists := rq.r.Context(), g.opts.Releases
 
@@ -131,7 +132,7 @@ func (g *Gateway) findInstallable(rq *request, p *catalog.Package, version strin
 		return releasedFile{}, releases.Refusal(p.Name + " has no route to releases on GitHub, GitLab, Gitea or Forgejo. Tell its maintainers.")
 	}
 
-	// Let the leader look for a new release. If that fails, an older list is better than none.
+	// Ask the leader to look for a new release. If that fails, continue with the releases that are already known.
 	wait := listWait
 	if known.List == nil {
 		wait = firstListWait
@@ -143,7 +144,7 @@ func (g *Gateway) findInstallable(rq *request, p *catalog.Package, version strin
 		return found, err
 	}
 
-	// The list has no digest for the file. Let the leader download it, and read the list again.
+	// The file's digest is unknown. Ask the leader to download the file and compute it, and then read the list of releases again.
 	_ = lists.Ask(ctx, releases.Question{Project: known.Project, Tag: found.release.Tag, File: found.file.Name}, digestWait)
 
 	found, err = g.pickFromList(known, version, system)

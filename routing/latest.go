@@ -18,7 +18,8 @@ func isLatest(rq *request) bool {
 }
 
 // serveLatest redirects the client to the newest version of a file. If no version is found, "latest" is passed on to the origin.
-// The client gets an error instead for a short link, or if the lookup failed at a host of releases.
+// In two cases, the client gets an error instead: if the route is a short link, or if the lookup failed and the origin is a
+// release host such as GitHub.
 func (g *Gateway) serveLatest(rq *request) {
 	_, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // Resolve logs its errors
 
@@ -27,7 +28,7 @@ func (g *Gateway) serveLatest(rq *request) {
 		return
 	}
 
-	// A host of releases, such as GitHub, would answer "latest" with 404, and the client wouldn't try again.
+	// Don't pass "latest" on to a release host such as GitHub. It would answer with 404, and the client wouldn't try again.
 	lookupFailed := err != nil && !errors.Is(err, latest.ErrNone)
 	outgoing := rq.match.Rule.Route.OutgoingURL
 	if lookupFailed && outgoing != nil && latest.HasReleases(*outgoing) {

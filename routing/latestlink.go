@@ -23,9 +23,9 @@ func (g *Gateway) avoidWithdrawn(rq *request, location string) string {
 	return instead
 }
 
-// setReleaseOfLatestLink sets the version of a download that is redirected to a latest link, such as GitHub's
-// /releases/latest/download/. It uses the release behind the link, unless the download states its own version. A Replayer knows
-// no releases, so a logged request doesn't get today's version.
+// setReleaseOfLatestLink sets the version of a download that is redirected to a "latest" link, such as GitHub's
+// /releases/latest/download/. It uses the release that the link resolves to, unless the download states its own version. A
+// [Replayer] has no release data, so a request from an old access log isn't given today's version.
 func (rq *request) setReleaseOfLatestLink(e *event.Event, file table.File, location string) {
 	rule := rq.match.Rule
 	release := rq.gateway.opts.Releases.VersionBehind(rule.Package, location)

@@ -65,7 +65,8 @@ type Options struct {
 	// passed to it.
 	Base http.Handler
 
-	// BaseServes reports whether Base should handle a request. It is consulted if an owner is also served at the gateway's address.
+	// BaseServes reports whether Base should handle a request. It is consulted if an owner's packages are also served at the
+	// gateway's address.
 	BaseServes func(*http.Request) bool
 
 	// Front returns the handler for "/" on an owner's host if no route serves that path. It returns nil if the host has no front page.
@@ -82,7 +83,7 @@ type Options struct {
 
 	// The settings below may be left out.
 
-	// TrustedProxies are the proxies whose data about the client is used; see package source.
+	// TrustedProxies are the proxies whose forwarding headers are trusted; see package source.
 	TrustedProxies []netip.Prefix
 
 	// FormerBases are earlier base domains. A host under one of them is served like the same host under the current base domain.
@@ -164,7 +165,7 @@ type Clients interface {
 
 // Origins provides the health of origins, like [origin.Pool]. It must not block.
 type Origins interface {
-	// Up reports whether to send clients to an origin, named as by [origin.At].
+	// Up reports whether to send clients to an origin. The argument has the form that [origin.At] returns.
 	Up(origin string) bool
 
 	// Serves reports whether an origin serves the files of a package.

@@ -8,8 +8,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// handler serves one kind of request. To add a protocol, write its two functions in a file named after it, and add a line to one
-// of the lists below. In each list, the first handler that matches serves.
+// handler serves one kind of request. To add a protocol, write its match and serve functions in a file named after it, and add a
+// line to one of the lists below. In each list, the first handler that matches serves the request.
 type handler struct {
 	name string
 
@@ -23,8 +23,7 @@ type handler struct {
 	replay *replay
 }
 
-// onEveryHost comes first. It takes all requests for unknown hosts, so that request.host is set
-// for the other lists.
+// onEveryHost is tried first. It handles all requests for unknown hosts, so the other lists can rely on request.host being set.
 var onEveryHost = []handler{
 	{"npm install event", isNPMInstall, (*Gateway).serveNPMInstall, nil},
 	{"gateway's own page", isBasePage, (*Gateway).serveBase, nil},
@@ -94,7 +93,7 @@ func (rq *request) findHandlerOfHost() *handler {
 
 	h := rq.matchRoutes()
 	if h == nil && strings.Contains(rq.path, "//") {
-		// A script has joined https://get.acme.org/ and /dl/1.2.
+		// Collapse double slashes, which arise when a script joins https://get.acme.org/ and /dl/1.2.
 		rq.path = doubleSlashes.ReplaceAllString(rq.path, "/")
 		h = rq.matchRoutes()
 	}

@@ -35,7 +35,7 @@ func params(query string, f func(name, value string)) {
 // servePixel serves the tracking pixel and records the view.
 func (g *Gateway) servePixel(rq *request) {
 	rq.kind = kindPixel
-	rq.allowCORSWithCredentials() // for images with the attribute crossorigin, also as "use-credentials"
+	rq.allowCORSWithCredentials() // for images with a crossorigin attribute, including "use-credentials"
 	if rq.isPreflight() {
 		rq.sendPreflight()
 		return

@@ -24,7 +24,7 @@ func NewPreviewer(g *Gateway) (*Previewer, error) {
 	opts.Registerer = prometheus.NewRegistry() // previews aren't requests of clients
 	opts.Logger = slog.New(slog.DiscardHandler)
 	opts.TrustedProxies = nil
-	opts.SmallFiles = opts.SmallFiles.Separate() // or a long comparison would use up the limits of clients
+	opts.SmallFiles = opts.SmallFiles.Separate() // so that many previews can't use up the limits for real clients
 	opts.Locate = func(r *http.Request) catalog.Place {
 		place, _ := r.Context().Value(placeKey{}).(catalog.Place)
 		return place
@@ -43,14 +43,14 @@ type placeKey struct{}
 // FrontPage is [Served.Route] for the front page of a host.
 const FrontPage = "front page"
 
-// Served names what has responded to a request. It is zero if nothing serves the URL.
+// Served identifies the route or handler that responded to a request. It is zero if nothing serves the URL.
 type Served struct {
 	Package string // the route's package, if a route responded
 	Route   string // the route's incoming path, or a name such as "install script"
 
 	Counting string // see [table.Rule.Counting]
 
-	FetchedFrom []string // the hosts that were asked for a file that the gateway has sent, with their ports
+	FetchedFrom []string // if the gateway sent the file itself: the hosts that it asked, with their ports
 }
 
 // Hosts returns a host for each owner who claims a name, like [table.Table.Claims].
@@ -58,8 +58,8 @@ func (p *Previewer) Hosts(t *table.Table, name string) []*table.Host {
 	return t.Claims(p.gateway.currentHost(t, name))
 }
 
-// Serve responds to r as if host were already served and the client were at the given place. host belongs to t. r has an absolute
-// URL, as for an [http.Client].
+// Serve responds to r as if the host were already being served and the client were at the given place. The host must come from
+// the table t. The request must have an absolute URL, as for an [http.Client].
 func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table, host *table.Host, client catalog.Place) (served Served) {
 	r = r.Clone(context.WithValue(r.Context(), placeKey{}, client))
 	r.Header.Set("Dnt", "1") // no part of the gateway records, logs or counts such a request
@@ -91,7 +91,7 @@ func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table
 	return served
 }
 
-// servedBy names what has responded to a request.
+// servedBy identifies the route or handler that responded to the request.
 func (rq *request) servedBy(h *handler) Served {
 	switch rq.kind {
 	case kindNone:

@@ -26,14 +26,14 @@ import (
 type Status struct {
 	Name        string `json:"name,omitempty"` // empty: none is set
 	AdminURL    string `json:"admin_url,omitempty"`
-	LetsEncrypt bool   `json:"lets_encrypt"` // its terms were accepted
+	LetsEncrypt bool   `json:"lets_encrypt"` // the operator accepted the terms of Let's Encrypt
 	Issues      bool   `json:"issues"`       // the cluster orders certificates
 
 	Overrides []string `json:"overrides,omitempty"` // sentences about flags of this node that take precedence
 
 	Zone    string   `json:"zone,omitempty"`     // the registered domain, where records are usually managed
-	Records []Record `json:"records,omitempty"`  // none: the public IP address is unknown
-	FixedIP bool     `json:"fixed_ip,omitempty"` // by --public-address
+	Records []Record `json:"records,omitempty"`  // empty if the public IP address is unknown
+	FixedIP bool     `json:"fixed_ip,omitempty"` // the IP address is set by --public-address
 
 	Checks []Check `json:"checks,omitempty"`
 	Done   bool    `json:"done"`
@@ -71,7 +71,7 @@ const (
 	Failed  State = "failed"
 )
 
-// Times of checks.
+// Timeouts of the checks, and the lifetime of their cached result.
 const (
 	probeTimeout = 2 * time.Second // how long to wait for a port to answer
 	orderTimeout = 2 * time.Second // how long to wait for a certificate
@@ -104,7 +104,7 @@ func (s *Service) Status(ctx context.Context) (Status, error) {
 		return s.last.status, nil
 	}
 	status.LetsEncrypt, status.FixedIP = a.LetsEncrypt, len(s.opts.Public) > 0
-	status.Zone, _ = publicsuffix.EffectiveTLDPlusOne(a.Name) // Parse has checked it
+	status.Zone, _ = publicsuffix.EffectiveTLDPlusOne(a.Name) // Parse has validated the name
 	c := &checker{Service: s, name: a.Name, expected: s.wanted(a)}
 	status.Checks = c.run(ctx)
 	status.Records = records(a.Name, status.Zone, c.expected)
@@ -133,7 +133,7 @@ func (s *Service) overrides(a *catalog.Address) (list []string) {
 	return list
 }
 
-// wanted returns where the name must point, or nil if that is unknown.
+// wanted returns the IP addresses that the gateway's name must point to, or nil if they are unknown.
 func (s *Service) wanted(a *catalog.Address) []netip.Addr {
 	if ip, err := netip.ParseAddr(a.IP); err == nil && len(s.opts.Public) == 0 {
 		return []netip.Addr{ip}
@@ -180,7 +180,7 @@ func defaultHost(view *catalog.View, base string) string {
 	return ""
 }
 
-// checker makes the checks of one status.
+// checker runs the checks for one call of [Service.Status] or [Service.Answers].
 type checker struct {
 	*Service
 	name     string
@@ -191,7 +191,7 @@ type checker struct {
 	anonymous bool
 }
 
-// reply is what a port of an IP address has answered.
+// reply is the result of probing one port of an IP address.
 type reply struct {
 	ip        netip.Addr
 	connected bool
@@ -200,7 +200,7 @@ type reply struct {
 	chain     []*x509.Certificate // over HTTPS
 }
 
-// maxProbed limits the IP addresses of a name that are tried.
+// maxProbed is the maximum number of IP addresses that are probed for one name.
 const maxProbed = 8
 
 func (c *checker) run(ctx context.Context) []Check {
@@ -221,7 +221,8 @@ func (c *checker) run(ctx context.Context) []Check {
 	return append(checks, c.certificate(ctx, secure))
 }
 
-// Answers reports whether this cluster answers at its address or a former one, perhaps through a CDN.
+// Answers reports whether this cluster answers at the given name, perhaps through a CDN. The name must be the gateway's current
+// address or a former address.
 func (s *Service) Answers(ctx context.Context, name string) bool {
 	ips, _ := s.opts.Lookup(ctx, name)
 	c := &checker{Service: s, name: name, anonymous: s.opts.Certificate(name).State == "none"}
@@ -229,7 +230,7 @@ func (s *Service) Answers(ctx context.Context, name string) bool {
 	return slices.ContainsFunc(append(plain, secure...), func(r reply) bool { return r.ours && Public(r.ip) })
 }
 
-// probeAll asks both ports of the first IP addresses.
+// probeAll probes ports 80 (plain) and 443 (secure) of the first maxProbed IP addresses.
 func (c *checker) probeAll(ctx context.Context, ips []netip.Addr) (plain, secure []reply) {
 	ips = ips[:min(len(ips), maxProbed)]
 	plain, secure = make([]reply, len(ips)), make([]reply, len(ips))
@@ -242,10 +243,11 @@ func (c *checker) probeAll(ctx context.Context, ips []netip.Addr) (plain, secure
 	return plain, secure
 }
 
-// probe asks a port of an IP address whether it belongs to this cluster.
+// probe finds out whether this cluster answers at an IP address: on port 443 if secure is true, and otherwise on port 80.
 func (c *checker) probe(ctx context.Context, ip netip.Addr, secure bool) reply {
 	if secure && c.anonymous {
-		// CDNs and some proxies answer only if the handshake has the name.
+		// Try without a server name first. If another server answers, try again with the name, because CDNs and some proxies
+		// require it in the handshake.
 		if out := c.ask(ctx, ip, true, ""); out.ours || !out.connected {
 			return out
 		}
@@ -265,7 +267,7 @@ func (c *checker) ask(ctx context.Context, ip netip.Addr, secure bool, serverNam
 	defer conn.Close()
 	out.connected = true
 	if secure {
-		client := tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true}) // the certificate has a check of its own
+		client := tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true}) // the certificate is verified separately
 		if client.HandshakeContext(ctx) != nil {
 			return out
 		}
@@ -433,7 +435,7 @@ func (c *checker) verify(chain []*x509.Certificate) error {
 	return err
 }
 
-// hosts returns the check of a host below the address.
+// hosts checks whether host, a subdomain of the gateway's address, has a DNS record.
 func (c *checker) hosts(ctx context.Context, host string) Check {
 	check := Check{Name: "hosts", Title: "Other hosts", State: Done, Text: host + " has a record."}
 	if ips, _ := c.opts.Lookup(ctx, host); len(ips) == 0 {
@@ -445,7 +447,7 @@ func (c *checker) hosts(ctx context.Context, host string) Check {
 
 // ownIPs returns the addresses of this machine.
 func ownIPs() (list []netip.Addr) {
-	all, _ := net.InterfaceAddrs() // without them, the advice is less exact
+	all, _ := net.InterfaceAddrs() // an error only makes the advice less exact
 	for _, a := range all {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
 			list = append(list, p.Addr())

@@ -14,13 +14,14 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// probePath is where nodes answer with the mark of their cluster, which distinguishes them from other servers.
+// probePath is the path at which a node answers with its cluster's identifier (see [Service.mark]), so that a probe can tell the
+// node from other servers.
 const probePath = "/.well-known/tallygate"
 
 // insecureHeader is in the answer at probePath if the admin pages would refuse the request for lack of HTTPS.
 const insecureHeader = "Tallygate-Insecure"
 
-// mark identifies the cluster without revealing its ID.
+// mark returns a hash that identifies the cluster without revealing its ID.
 func (s *Service) mark() string {
 	id := ""
 	if cl := s.opts.View().Cluster(); cl != nil {
@@ -32,8 +33,8 @@ func (s *Service) mark() string {
 
 type arrivedKey struct{}
 
-// Arrived reports whether a request for the admin pages or the API came to the address, instead of the admin
-// listener.
+// Arrived reports whether a request for the admin pages or the API came in through the gateway's public address, rather than
+// through the admin listener.
 func Arrived(r *http.Request) bool { return r.Context().Value(arrivedKey{}) != nil }
 
 func isAdmin(path string) bool {
@@ -41,11 +42,11 @@ func isAdmin(path string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
-// servesAdmin reports whether a node with this --admin-url has the admin pages at the address.
+// servesAdmin reports whether a node serves the admin pages at the gateway's address. flag is the node's --admin-url.
 func servesAdmin(flag string, a *catalog.Address) bool { return AdminURL(flag, a) == AdminURL("", a) }
 
-// Reserved reports whether a path belongs to the gateway at its address, so that no route gets it. flag is the value
-// of --admin-url.
+// Reserved reports whether the gateway itself uses a path at its address, so that requests for the path never reach a route. flag
+// is the value of --admin-url.
 func Reserved(flag string, a *catalog.Address, path string) bool {
 	switch path {
 	case "/status", "/healthz", "/readyz":
@@ -54,8 +55,9 @@ func Reserved(flag string, a *catalog.Address, path string) bool {
 	return isAdmin(path) && servesAdmin(flag, a)
 }
 
-// Handler returns the handler of a request for the admin pages or for the cluster's mark, at the address a or at
-// a former one. For other requests, it returns nil. admin gets paths that begin with [AdminPath]. a may be nil.
+// Handler returns the handler for a request that asks for the admin pages or for probePath at the gateway's current or former
+// address. For other requests, it returns nil. The admin handler receives paths that begin with [AdminPath]. The address may be
+// nil.
 func (s *Service) Handler(r *http.Request, client source.Client, a *catalog.Address, admin http.Handler) http.Handler {
 	switch {
 	case !a.Has(client.Host):
@@ -80,7 +82,8 @@ const redirected = "from=http"
 // proxyRemedy is the advice for an operator whose proxy hides from the gateway that clients use HTTPS.
 const proxyRemedy = "Start the node with the proxy’s address in --trusted-proxies, and let the proxy send X-Forwarded-Proto. At a CDN, you can also turn on HTTPS to the origin."
 
-// overHTTPS passes a request to the admin pages if the client uses HTTPS, and otherwise sends the client there.
+// overHTTPS passes a request to the admin pages if the client uses HTTPS. Otherwise, it redirects the client to HTTPS, or refuses
+// the request if a redirect wouldn't work.
 func overHTTPS(w http.ResponseWriter, r *http.Request, client source.Client, admin http.Handler) {
 	target := url.URL{Scheme: "https", Host: client.Host, Path: r.URL.Path, RawPath: r.URL.RawPath}
 	query, again := strings.CutSuffix("&"+r.URL.RawQuery, "&"+redirected)
@@ -100,8 +103,8 @@ func overHTTPS(w http.ResponseWriter, r *http.Request, client source.Client, adm
 	http.Redirect(w, r, target.String(), http.StatusFound)
 }
 
-// Visit remembers that a request from outside has arrived at the address a, which may be nil. It keeps nothing of
-// the client.
+// Visit records that a request from the internet has arrived at the gateway's address. It stores nothing about the client. The
+// address may be nil.
 func (s *Service) Visit(r *http.Request, client source.Client, a *catalog.Address) {
 	name := a.Host()
 	if name == "" || client.Authority != name || s.wasVisited(name, client.Secure) || r.URL.Path == probePath {

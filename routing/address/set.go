@@ -14,8 +14,8 @@ import (
 // Answer is what an operator enters to set the gateway's address.
 type Answer struct {
 	Name        string `json:"name,omitempty"`
-	IP          string `json:"ip,omitempty"`           // empty: as before
-	LetsEncrypt *bool  `json:"lets_encrypt,omitempty"` // accepts that issuer's terms; nil: as before
+	IP          string `json:"ip,omitempty"`           // empty: unchanged
+	LetsEncrypt *bool  `json:"lets_encrypt,omitempty"` // accepts the terms of Let's Encrypt; nil: unchanged
 	Local       bool   `json:"local,omitempty"`        // instead of a name: the gateway is only used on its machine
 }
 
@@ -75,7 +75,7 @@ func (s *Service) lost(view *catalog.View, a *catalog.Address, moves []catalog.O
 	return ""
 }
 
-// addressOf checks an answer. before may be nil.
+// addressOf validates an operator's answer and returns the new address. The parameter "before" is the current address, or nil.
 func addressOf(in Answer, before *catalog.Address) (*catalog.Address, error) {
 	a := &catalog.Address{ID: catalog.AddressObject}
 	refuse := func(field, message string) (*catalog.Address, error) {
@@ -124,7 +124,8 @@ func (s *Service) moves(ctx context.Context, view *catalog.View, name string) (o
 		return nil
 	}
 
-	// The old name stays, because people may use it, unless it never worked.
+	// Keep serving the old name, because people may still use it. Replace it only if it has neither a certificate nor a DNS
+	// record, which suggests that it never worked.
 	replace := old == ""
 	if !replace && s.opts.Certificate(old).State == "none" {
 		_, found := s.opts.Lookup(ctx, old)

@@ -15,10 +15,11 @@ import (
 // of the zone if it can: other resolvers remember for up to hours that a name was missing.
 func (v *Verifier) Lookup(ctx context.Context, name string) ([]netip.Addr, catalog.DomainFinding) {
 	r := v.records()
-	zone, _ := publicsuffix.EffectiveTLDPlusOne(name) // without one, only the resolvers are asked
+	zone, _ := publicsuffix.EffectiveTLDPlusOne(name) // if zone is empty, only the recursive resolvers are asked
 	if servers := r.zoneServers(ctx, name, zone); len(servers) > 0 {
 		direct := &records{resolver: &Resolver{servers: servers, timeout: r.resolver.timeout / 3}}
-		// Resolvers follow aliases and delegations to other zones.
+		// Use the zone's own servers only if their answer is final. Aliases and delegations to other zones need a recursive
+		// resolver.
 		if there := direct.addresses(ctx, name); there.failure == "" && len(there.aliases) == 0 && (there.absent || len(there.addresses) > 0) {
 			r = direct
 		}
@@ -35,8 +36,8 @@ func (v *Verifier) Lookup(ctx context.Context, name string) ([]netip.Addr, catal
 	return nil, there.none(name)
 }
 
-// zoneServers returns some name servers of the nearest zone above a name, or of the name if it is the
-// registered domain.
+// zoneServers returns up to two name servers of the nearest zone above name. The search ends at the registered domain. If name is
+// the registered domain itself, it returns that domain's name servers.
 func (r *records) zoneServers(ctx context.Context, name, registered string) (servers []string) {
 	for zone := name; registered != "" && len(servers) == 0; {
 		if zone != registered {

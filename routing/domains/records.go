@@ -26,7 +26,7 @@ const challengePrefix = "_tallygate-challenge-"
 // ProofName returns the name of the TXT record that proves a claim.
 func ProofName(d *catalog.Domain) string {
 	owner := cmp.Or(d.ClaimedAs, d.Owner)
-	if len(challengePrefix)+len(owner) > 63 { // a label, RFC 1035 section 2.3.4
+	if len(challengePrefix)+len(owner) > 63 { // the maximum length of a DNS label (RFC 1035, section 2.3.4)
 		sum := sha256.Sum256([]byte(owner))
 		owner = hex.EncodeToString(sum[:16])
 	}
@@ -40,7 +40,7 @@ type records struct {
 	members  func() []netip.Addr // addresses of the cluster's nodes
 }
 
-// proof searches for the code of a claim. It doesn't follow aliases, because with a wildcard
+// proof checks whether a claim's TXT record contains its verification code. It doesn't accept aliases, because with a wildcard
 // CNAME, another zone could prove the claim.
 func (r *records) proof(ctx context.Context, d *catalog.Domain) catalog.DomainFinding {
 	name := ProofName(d)
@@ -108,7 +108,7 @@ func (r *records) target(ctx context.Context, name string) catalog.DomainFinding
 	switch {
 	case len(others) == 0:
 		return finding(catalog.RecordRight, "")
-	case own.failure != "": // an unknown address may be the gateway's
+	case own.failure != "": // the gateway's name didn't resolve, so the other addresses may belong to the gateway
 		return finding(catalog.RecordUnknown, "%s", own.failure)
 	case len(others) < len(there.addresses):
 		return finding(catalog.RecordRight, "%s also points to %s, which is not this gateway; remove that address", name, text.Some(others, 4))
@@ -142,7 +142,7 @@ func (r *records) isGateway(name string) bool {
 	return name == r.base || strings.HasSuffix(name, "."+r.base)
 }
 
-// addressReply has a name's IPv4 and IPv6 addresses.
+// addressReply is the result of looking up a name's IPv4 and IPv6 addresses.
 type addressReply struct {
 	reply
 	addresses []netip.Addr
@@ -187,7 +187,7 @@ func finding(outcome catalog.DomainOutcome, format string, args ...any) catalog.
 const (
 	queryTimeout = 3 * time.Second // for one response
 	maxAliases   = 8               // maximum length of a CNAME chain
-	packetSize   = 1232            // bytes that pass every path unfragmented (DNS flag day 2020)
+	packetSize   = 1232            // bytes; the largest size that avoids fragmentation (DNS flag day 2020)
 )
 
 // Resolver queries recursive name servers in order, until one knows the answer. It doesn't
@@ -221,7 +221,7 @@ type reply struct {
 	failure string
 }
 
-// end returns the name at the end of the aliases.
+// end returns the last name in the chain of aliases, or the given name if there are no aliases.
 func (r *reply) end(name string) string {
 	if len(r.aliases) > 0 {
 		return r.aliases[len(r.aliases)-1]

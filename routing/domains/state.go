@@ -26,14 +26,14 @@ func expiryOf(view *catalog.View, d *catalog.Domain) time.Time {
 		return time.Time{}
 	}
 	if seen := view.DomainCheck(d.ID); seen != nil && seen.Proof.Outcome == catalog.RecordRight {
-		return time.Time{} // it waits for the records that point here, or for the current owner of the name
+		return time.Time{} // the claim is proved; it only waits for DNS to point here, or for another owner to give up the name
 	}
 	return d.UpdatedAt.Add(unprovedTime)
 }
 
-// nextState returns the new state of a claim after a check, and the check's result to store. A
-// missing response doesn't change the state, so that a failing name server, ours or theirs,
-// doesn't cost an owner the domain. A ready domain has a grace period only if its clients arrive here.
+// nextState returns the new state of a claim after a check, and the check's result to store. A missing response doesn't change
+// the state, so that a failing name server, ours or theirs, doesn't cost an owner the domain. A ready domain that loses its TXT
+// record gets a grace period only if its name already points to the gateway.
 func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target catalog.DomainFinding, now time.Time, grace time.Duration) (catalog.DomainState, *catalog.DomainCheck) {
 	seen := &catalog.DomainCheck{ID: d.ID, At: now.UTC(), Proof: proof, Target: target}
 	if before != nil {
@@ -48,7 +48,7 @@ func nextState(d *catalog.Domain, before *catalog.DomainCheck, proof, target cat
 		state, seen.FailingSince = catalog.Verified, time.Time{}
 	case state == catalog.Pending && proof.Outcome == catalog.RecordRight:
 		state = catalog.Ready
-	case state == catalog.Ready && proof.Missed() && target.Outcome == catalog.RecordRight: // the switch has dropped the TXT record
+	case state == catalog.Ready && proof.Missed() && target.Outcome == catalog.RecordRight: // pointed here, but lost its TXT record
 		state, seen.FailingSince, seen.Misses = catalog.Failing, now.UTC(), 0
 	case state == catalog.Ready && proof.Missed():
 		state, seen.Misses = catalog.Pending, 0
@@ -93,14 +93,15 @@ func (v *Verifier) write(view *catalog.View, d *catalog.Domain, before *catalog.
 	case contested && hasLostItsProof(view, holder):
 		ops = append(ops, change(holder, catalog.Lost))
 	case contested:
-		if state == catalog.Verified { // its records are right, but it has to keep trying
+		if state == catalog.Verified { // the records are right, but another owner holds the name, so check again sooner
 			postpone(seen, longestPause)
 		}
 		state = d.State
 		ops = append(ops, recheck(view, holder, seen.At)...)
 	}
 
-	// The owner is about to switch the other record, however long the claim has been pending.
+	// The claim has just become ready, so the owner is about to point the name here. Reset the backoff, however long the claim
+	// was pending.
 	if state == catalog.Ready && d.State != catalog.Ready {
 		seen.Misses = 0
 		postpone(seen, servedPause)
@@ -142,8 +143,8 @@ func hasLostItsProof(view *catalog.View, holder *catalog.Domain) bool {
 	return holder.State == catalog.Failing && last != nil && last.Proof.Missed()
 }
 
-// recheck returns the operations that request a check of a served claim, whose proof may be gone. It returns nil if the claim was
-// just checked.
+// recheck returns the operations that request a new check of the claim that currently holds a name, because its TXT record may be
+// gone. It returns nil if that claim was just checked.
 func recheck(view *catalog.View, holder *catalog.Domain, now time.Time) []catalog.Op {
 	last := view.DomainCheck(holder.ID)
 	hadProof := holder.State == catalog.Ready || holder.State == catalog.Verified

@@ -54,10 +54,10 @@ type Certificate struct {
 	NotAfter *time.Time `json:"not_after,omitempty"`
 	Text     string     `json:"text" doc:"Status in words, with any problem"`
 	Failed   bool       `json:"-"` // the last order failed
-	Todo     string     `json:"-"` // about a valid certificate
+	Todo     string     `json:"-"` // what the operator should do although the certificate is valid
 }
 
-// Status returns the status of a domain as of a view.
+// Status returns the status of a domain in the given view of the catalog.
 func (v *Verifier) Status(view *catalog.View, d *catalog.Domain) Status {
 	s := Status{
 		ID: d.ID, Name: d.Name, Owner: d.Owner, State: d.State, Serves: d.State.Serves() && (d.Name != v.base() || view.Address().Has(d.Name)), Target: v.base(), HSTS: d.HSTS,

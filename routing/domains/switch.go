@@ -12,20 +12,21 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Limits of the checks that clients start, for each node. Anyone can start a handshake.
+// Per-node limits on the DNS checks that clients trigger. They are needed because anyone can trigger a check with a TLS
+// handshake.
 const (
 	switchPause   = 3 * time.Second  // between two checks of one name
-	switchRate    = 20               // checks per second, of all names
+	switchRate    = 20               // checks per second, across all names
 	switchTimeout = 20 * time.Second // timeout for one check, including the wait for its turn
 )
 
-// switchChecks has the checks that clients have started on this node.
+// switchChecks tracks the DNS checks that clients have triggered on this node.
 type switchChecks struct {
 	pause time.Duration
 	limit *rate.Limiter
 
 	mu     sync.Mutex              // guards what follows
-	latest map[string]*switchCheck // by the claim's ID; those that are running or have just ended
+	latest map[string]*switchCheck // running and recently finished checks, by claim ID
 }
 
 // switchCheck is one check, shared by all clients of a name.
@@ -38,9 +39,9 @@ func newSwitchChecks() switchChecks {
 	return switchChecks{pause: switchPause, limit: rate.NewLimiter(switchRate, switchRate), latest: make(map[string]*switchCheck)}
 }
 
-// CheckSwitch finds out whether the name of a ready domain has been switched to the gateway, and if so asks the leader to verify
-// it. Call it when a client arrives. It doesn't block: the channel is closed when the check has ended, and this node's catalog
-// shows the resulting state.
+// CheckSwitch finds out whether the DNS records of a ready domain have been switched to the gateway, and if so, asks the leader
+// to verify the domain. Call it when a client arrives. It doesn't block. The returned channel is closed once the check has ended
+// and this node's catalog shows the resulting state.
 //
 // Clients of one name share a check. A check that comes too soon after the previous check is delayed rather than dropped, because
 // the switch may have happened in between.
@@ -74,8 +75,8 @@ func (v *Verifier) CheckSwitch(d *catalog.Domain) <-chan struct{} {
 	return check.done
 }
 
-// verifySwitch looks the name up on this node before it asks the leader. Each check by the leader changes the catalog, and clients
-// can arrive for weeks before the switch.
+// verifySwitch looks the name up on this node, and asks the leader for a check only if the name points here. Each check by the
+// leader writes to the catalog, and clients may trigger checks for weeks before the DNS records are switched.
 func (v *Verifier) verifySwitch(d *catalog.Domain) error {
 	ctx, cancel := context.WithTimeout(context.Background(), switchTimeout) // outlives the client that started it
 	defer cancel()

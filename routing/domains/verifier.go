@@ -29,8 +29,8 @@ import (
 type Options struct {
 	View func() *catalog.View
 
-	// Propose commits a command from any node, and ProposeAs only while this node is the leader in
-	// the term. Shown waits until this node's catalog has a version.
+	// Propose commits a command from any node. ProposeAs commits it only while this node is the leader in the given term. Shown
+	// waits until this node's catalog has reached the given version.
 	Propose   func(ctx context.Context, cmd *catalog.Command) (catalog.Result, error)
 	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
 	Shown     func(ctx context.Context, version uint64) error
@@ -42,8 +42,8 @@ type Options struct {
 	Base     string              // the node's base domain, in canonical form; see [catalog.Address.Base]
 	Members  func() []netip.Addr // addresses of the cluster's nodes; if nil, only the addresses that Base resolves to count
 
-	// Answers reports whether the cluster answers at the gateway's address or a former one, wherever that points.
-	// It may be nil.
+	// Answers reports whether the cluster answers at name, which is the gateway's current or former address, even if DNS points
+	// the name to a CDN or proxy. It may be nil.
 	Answers func(ctx context.Context, name string) bool
 
 	// Certificate returns the certificate of a name. It may be nil.
@@ -208,7 +208,7 @@ func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
 	view := v.opts.View()
 	d, before := view.Domain(id), view.DomainCheck(id)
 	if d == nil || !isDue(before, v.opts.Now()) && !v.isUnblocked(view, d) {
-		return // checked since it was listed
+		return // the claim was deleted or checked after it was queued
 	}
 	looking, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -269,7 +269,7 @@ func (v *Verifier) Check(ctx context.Context, id string) error {
 	return v.request(ctx, id, recentTime)
 }
 
-// request is like [Verifier.Check]. It accepts the last check if that is younger than maxAge.
+// request is like [Verifier.Check], but returns at once if the last check is more recent than maxAge.
 func (v *Verifier) request(ctx context.Context, id string, maxAge time.Duration) error {
 	for {
 		view := v.opts.View()
@@ -302,8 +302,8 @@ func (v *Verifier) request(ctx context.Context, id string, maxAge time.Duration)
 	}
 }
 
-// awaitCheck waits until this node has the result of a check that is newer than a version, or of any
-// check if the version is zero.
+// awaitCheck waits until this node's catalog contains a finished check of the claim whose version is greater than the parameter
+// "after". If that parameter is zero, any finished check will do.
 func (v *Verifier) awaitCheck(ctx context.Context, id string, after uint64) error {
 	for range loop.NowAndEvery(ctx, 20*time.Millisecond) {
 		view := v.opts.View()

@@ -9,9 +9,10 @@ type Column struct {
 	NotNull    bool
 	Since      int64 // version of the store's schema that added it; zero: the first release had it
 	Visibility Visibility
-	Doc        string // for the help of SQL
+	Doc        string // the description in the SQL help
 
-	// Text returns the field of a text column. It is nil for other types, and for what only the store knows about a row.
+	// Text returns the event's field for a text column. It is nil for columns of other types, and for columns that the store
+	// fills in itself.
 	Text func(*Event) *string
 
 	exportedAs string // default: Name
@@ -22,7 +23,7 @@ type Visibility int
 
 // The values of [Column.Visibility].
 const (
-	Everywhere Visibility = iota // in SQL, in exports and on the page Events
+	Everywhere Visibility = iota // in SQL, in exports and on the Events page
 	NotOnPages                   // in SQL and in exports; not needed to understand a single event
 	Internal                     // not in SQL or on pages; exported only if importing the export needs the column
 )
@@ -44,10 +45,10 @@ var columnsByName = func() map[string]*Column {
 	return byName
 }()
 
-// Columns are the columns of stored events, in the order of the store's table. That table, its views and files, the help
-// of SQL, the page Events, exports and their import follow from this list. Callers must not change it.
+// Columns are the columns of stored events, in the order of the store's table. That table, its views and files, the SQL help, the
+// Events page, and the export and import formats are all derived from this list. Callers must not change it.
 //
-// A new column goes at the end, where a migration puts it in existing databases. CONTRIBUTING.md has the steps.
+// Add a new column at the end, because that is where a migration adds it in existing databases. CONTRIBUTING.md lists the steps.
 var Columns = []*Column{
 	{Name: "id", Type: "UUID", Doc: "unique ID, created when the event was received (UUID version 7)"},
 	{

@@ -12,7 +12,7 @@ import (
 const (
 	Head      = "head"      // a HEAD request, which only asks whether the file exists
 	Method    = "method"    // a method that downloads nothing, such as OPTIONS or POST
-	Blob      = "blob"      // a layer of an image, whose manifest counts
+	Blob      = "blob"      // a layer of an image; the image's manifest counts instead
 	Index     = "index"     // a list of versions or files
 	Companion = "companion" // a signature, checksum, attestation or bill of materials
 	Range     = "range"     // continues a download
@@ -26,7 +26,7 @@ const (
 	Check       = "check"        // a [FileCheck]
 	Update      = "update-check" // an [UpdateCheck], which counts as an active installation
 	Visit       = "visit"        // a browser opened the address of an [UpdateCheck], or the install script at a domain's root
-	Inspection  = "inspection"   // a verifier of signatures or an update watcher read a manifest
+	Inspection  = "inspection"   // a signature verifier or an update watcher read a manifest
 
 	// SamePull is set by the store if an earlier request of the same pull counts.
 	SamePull = "same-pull"
@@ -56,7 +56,8 @@ const (
 //
 // The last two kinds apply only if counts is nil.
 func (e *Event) SetCountable(r *http.Request, counts *bool, earlierReason string) {
-	// Microsoft Office fetches a link before it opens it in the browser. Its requests for images are views.
+	// Microsoft Office fetches a link itself before opening it in the browser, so treat that download as a bot's. This doesn't
+	// apply to pixels: when Office requests an image, someone is viewing it.
 	if e.Type == BinaryDownload && (strings.HasPrefix(e.UserAgent, "Microsoft Office") || strings.Contains(e.UserAgent, "ms-office")) {
 		e.Bot = true
 	}
@@ -195,8 +196,8 @@ func continuesDownload(h http.Header) bool {
 	return err == nil && to < ProbeBytes
 }
 
-// inspectors are parts of the names, in lower case, of programs that read an image's manifest to verify its
-// signature or to see whether it has changed.
+// inspectors are lower-case substrings of client names. They identify programs that read an image's manifest only to verify its
+// signature or to see whether the image has changed.
 var inspectors = []string{
 	"verif", "polic", "admission", "cosign", "sigstore", "notation", "kyverno", "ratify", "connaisseur",
 	"watch", "image-update", "imageupdate", "reflector", "checker", "updatecli", "renovate", "dependabot", "diun",

@@ -20,10 +20,10 @@ import (
 //	       | identifier: 16 bytes | number: uvarint | coordinates: 2 × 8 bytes
 //	       | variables: count:uvarint { name:string value:string }
 //
-// present has one bit for each field. Only fields with a value follow, in the order of their bits.
-// A new field gets the next free bit: older readers skip the rest of an event, and newer readers
-// find the bit unset in older batches. Bits are never reused. The version only changes if older
-// readers must not read the batch. It is 2 for packed batches; see [AppendPacked].
+// The bit mask "present" has one bit for each field. Only fields with a value follow, in the order of their bits. A new field
+// gets the next free bit: older readers skip the rest of an event, and newer readers find the bit unset in older batches. Bits
+// are never reused. The version only changes if older readers must not read the batch. Packed batches have version 2; see
+// [AppendPacked].
 const encodingVersion = 1
 
 // Limits of the encoding. [AppendBatch] truncates events to them, so that clients can't cause large
@@ -34,8 +34,8 @@ const (
 	MaxString = 8 << 10
 	// MaxVariables is the largest number of variables of an event.
 	MaxVariables = 256
-	// MaxVariableBytes limits the total size of an event's variables. The first one that exceeds
-	// it, and all after it, are omitted.
+	// MaxVariableBytes limits the total size of an event's variables. The first variable that doesn't fit is omitted, and so are
+	// all later variables.
 	MaxVariableBytes = 64 << 10
 	// MaxEventBytes is the maximum size of an encoded event: its texts, its variables, and room for lengths and numbers.
 	MaxEventBytes = textFields*MaxString + MaxVariableBytes + 8<<10
@@ -100,9 +100,8 @@ func textFieldsOf(format int) int {
 	}
 }
 
-// Restrict clears the fields that members of earlier releases don't know. format is the newest
-// format of catalog commands that all members read. Otherwise, the rows of analytics nodes with
-// different releases would differ.
+// Restrict clears the fields that members of earlier releases don't know, so that analytics nodes store identical rows even if
+// they run different releases. format is the newest format of catalog commands that all members read.
 func (e *Event) Restrict(format int) {
 	known := textFieldsOf(format)
 	if known == textFields {
@@ -258,7 +257,8 @@ func DecodeBatch(b []byte) ([]*Event, error) {
 	// One copy of the batch backs all strings of its events.
 	d := decoder{bytes: b[1:], text: string(b[1:])}
 	count := d.uvarint()
-	// An event needs at least two bytes, so a wrong count can't cause a larger allocation.
+	// An event takes at least two bytes. Checking the count against the input's size keeps a corrupt count from causing a huge
+	// allocation.
 	if d.failed || count > MaxBatchEvents || count > uint64(len(d.bytes)/2+1) {
 		return nil, fmt.Errorf("%w: count", ErrEncoding)
 	}
@@ -393,7 +393,7 @@ func (e *Event) Clone() *Event {
 	return &c
 }
 
-// ReplaceTexts replaces each text of the event, also in its variables, by the result of f.
+// ReplaceTexts replaces each string in the event, including the names and values of its variables, with the result of f.
 func (e *Event) ReplaceTexts(f func(string) string) {
 	for _, text := range e.texts() {
 		*text = f(*text)
@@ -403,8 +403,7 @@ func (e *Event) ReplaceTexts(f func(string) string) {
 	}
 }
 
-// Batches are compressed while they are stored in the spool and sent, because events of the same
-// time are similar:
+// Batches are compressed in the spool and in transit, which works well because consecutive events are similar:
 //
 //	packed = version:byte, the batch as a block of S2
 //

@@ -26,8 +26,7 @@ const (
 	PixelFetch     = "pixel-fetch"
 	Custom         = "event"
 
-	// UpdateCheck is an installed program's request for the newest version. Version is the installed
-	// one.
+	// UpdateCheck is an installed program's request for the newest version. The event's Version is the installed version.
 	UpdateCheck = "update-check"
 
 	// FileCheck isn't a client's request: the cluster checked whether a file that clients are redirected to exists. Only failures
@@ -41,7 +40,7 @@ var TypeNames = map[string]string{
 	"package index": IndexFetch, "install": PackageInstall, "view": PixelFetch, "update check": UpdateCheck,
 }
 
-// hyphens replaces the other separators of words in a type.
+// hyphens replaces the underscores and spaces in a type's name with hyphens.
 var hyphens = strings.NewReplacer("_", "-", " ", "-")
 
 // KnownType translates the name of a type in an import to the event type. It accepts the names that pages show, and other
@@ -104,7 +103,7 @@ type Event struct {
 	Company       string
 	CompanyDomain string
 	Confidence    string
-	NetworkSource string // where the type and the company are from, such as [FromList]
+	NetworkSource string // the source of NetworkType and Company, such as [FromList]
 	ASN           uint32 // placed next to the small fields, to share a machine word with them
 
 	// Manifest lets the recorder see which part of a multi-platform image was fetched. It isn't stored.
@@ -138,7 +137,7 @@ type Event struct {
 	ImportRecord string
 }
 
-// ManifestKind is the type of [Event.Manifest]. Its zero value stands for all other events.
+// ManifestKind is the type of [Event.Manifest]. It is zero for events that match neither of the kinds below.
 type ManifestKind uint8
 
 // The values of [Event.Manifest].
@@ -152,7 +151,7 @@ const (
 	FromList     = "list"     // the built-in list, whether or not it knew the ASN
 	FromCatalog  = "catalog"  // the catalog's entry for the ASN
 	FromRange    = "range"    // the catalog's entry for a range of addresses
-	FromDatabase = "database" // a network database with types
+	FromDatabase = "database" // a network database that includes network types
 	FromImport   = "import"   // columns of an imported file
 )
 
@@ -243,7 +242,7 @@ type Source struct {
 	// of the event, so nothing links the installation to an address. Reports recognize such events by the two IDs being equal.
 	Installation string
 
-	// Unrecorded lists variables of the request that may not be stored in the event. If an erasure covers such a variable, its
-	// value must still be removed from the event's other texts.
+	// Unrecorded lists variables of the request that the event might not store. If an erasure covers such a variable, its value
+	// must still be removed from the event's other texts.
 	Unrecorded []Variable
 }

@@ -18,7 +18,7 @@ var indexes = []string{
 	"latest.yml", "latest-mac.yml", "latest-linux.yml", "latest-linux-arm64.yml", "RELEASES", "appcast.xml",
 }
 
-// aptLists are the beginnings of the names of apt's other lists below /dists/.
+// aptLists are the name prefixes of apt's index files below /dists/, apart from the files listed in [indexes].
 var aptLists = []string{"Contents-", "Translation-", "Components-", "Commands-", "CID-Index-", "icons-", "Index"}
 
 // packages are the suffixes, in lower case, of packages, installers and archives.
@@ -32,7 +32,7 @@ var packages = newSuffixes(
 // IsPackage reports whether a lower-case file name has the extension of a package, installer or archive.
 func IsPackage(name string) bool { return packages.end(name) }
 
-// texts are the suffixes, in lower case, of the formats in which files are listed and described.
+// texts are the lower-case suffixes of text formats that are commonly used for listings and metadata.
 var texts = newSuffixes(".txt", ".json", ".jsonl", ".xml", ".yml", ".yaml", ".toml", ".html", ".md")
 
 // compressedSuffixes are the suffixes of compressed and signed indexes.
@@ -75,7 +75,8 @@ var companions = newSuffixes(
 	".pom", ".module", ".nuspec", ".whl.metadata", // Maven, Gradle, NuGet and Python
 )
 
-// attached are the lower-case suffixes of signatures and certificates that stand-alone files, such as keys, also use.
+// attached are the lower-case suffixes that may denote a download's signature or certificate, but may also denote a stand-alone
+// file such as a key.
 var attached = newSuffixes(".asc", ".gpg", ".bundle", ".crt", ".cer", ".cert", ".pem")
 
 // pageFiles are files that browsers and crawlers request from every host.
@@ -103,7 +104,7 @@ func FileReason(escaped, client string) string {
 	case slices.Contains(pageFiles, name), isCompanion(lower), !isPackage && strings.HasPrefix(dir, "/.well-known/"):
 		return Companion
 	case client == "p2" && strings.HasSuffix(dir, "/plugins/"):
-		return Companion // Eclipse installs a feature, which counts, with its plug-ins
+		return Companion // Eclipse fetches plug-ins as part of a feature, and only the feature counts
 	case isPackage:
 		return ""
 	case onlyLooksUp(client, dir, lower), isKey(lower), isChannelFile(lower):
@@ -167,7 +168,7 @@ func isIndex(dir, name string) bool {
 	return false
 }
 
-// inIndexFolder reports whether a file is where a repository keeps its lists.
+// inIndexFolder reports whether a file is in a folder where package repositories keep their indexes.
 func inIndexFolder(dir, name string) bool {
 	in := func(folder string) bool { return strings.Contains(dir, folder) }
 

@@ -7,17 +7,18 @@ import (
 	"strings"
 )
 
-// ImportRecordsFormat is the catalog format of the first release whose stores keep the records of imports, and know
-// events that belong to several imports.
+// ImportRecordsFormat is the catalog format of the first release whose stores keep the records of imports, and support events
+// that belong to several imports.
 const ImportRecordsFormat = 8
 
-// RowPrefix begins the unique ID of a table's row. The row's id follows.
+// RowPrefix is the prefix of the unique ID of an event that was imported from a table, such as an export. The row's id follows
+// it.
 const RowPrefix = "export:"
 
 // Subject returns the ID that determines the event's current owner: the package ID, or else the pixel ID.
 func (e *Event) Subject() string { return cmp.Or(e.PackageID, e.PixelID) }
 
-// LineID returns the unique ID of a line that has none of its own. A series is a UUID.
+// LineID returns a unique ID for an imported line that doesn't specify one. series is a UUID, and line is the line number.
 func LineID(series string, line int64) string { return series + ":" + strconv.FormatInt(line, 10) }
 
 // SplitLineID is the reverse of [LineID]. For other unique IDs, it returns "" and 0.
@@ -54,7 +55,7 @@ func AddImport(list, id string) string {
 	return strings.Join(ids, " ")
 }
 
-// HasImport reports whether a list of imports has an ID.
+// HasImport reports whether a list of import IDs contains id.
 func HasImport(list, id string) bool {
 	for listed := range strings.FieldsSeq(list) {
 		if listed == id {

@@ -17,14 +17,14 @@ const (
 	checkTimeout    = 5 * time.Second
 	checksAtOnce    = 16
 	recheckInterval = 2 * time.Second        // of a host whose last check failed
-	checkGap        = 100 * time.Millisecond // checks due within it are started together
+	checkGap        = 100 * time.Millisecond // checks that are due within this interval start together
 )
 
 // watchList is the set of hosts to check, for the loop in [Pool.Serve].
 type watchList struct {
 	hosts   atomic.Pointer[[]string]
 	keys    atomic.Pointer[map[string]bool] // of the hosts, see [Key]
-	changed chan struct{}                   // of capacity 1: a change is pending, however many there were
+	changed chan struct{}                   // capacity 1, so that several changes cause one wake-up
 }
 
 // Watch sets the hosts that [Pool.Serve] checks, replacing the previous list. An entry is scheme://host[:port], or host[:port],
@@ -50,7 +50,7 @@ func (w *watchList) has(origin string) bool {
 
 // watch is one watched host, owned by the loop of Serve.
 type watch struct {
-	origin  string // as [Pool.Watch] got it, without the path
+	origin  string // as passed to [Pool.Watch], without the path
 	host    string
 	path    string   // to request
 	broken  bool     // the front page returned an error
@@ -66,9 +66,9 @@ type checked struct {
 	err   error
 }
 
-// Serve checks watched hosts until ctx ends. A host is up if the status of its response is below
-// 500. If it is known whether an origin serves files, the status of its front page doesn't matter.
-// Serve returns after its last check has returned.
+// Serve checks watched hosts until ctx ends. A host is up if the status of its response is below 500. However, the status of an
+// origin's front page is ignored if checks of actual files have shown that the origin serves them. Serve returns after its
+// last check has returned.
 func (p *Pool) Serve(ctx context.Context) error {
 	return p.serve(ctx, p.check)
 }
@@ -173,8 +173,8 @@ func cutPath(entry string) (origin, path string) {
 	return entry, "/"
 }
 
-// check sends a HEAD request to a host. It doesn't use [Pool.Transport], so that a check with two
-// schemes has one result.
+// check sends a HEAD request to a host. It bypasses [Pool.Transport], which records the outcome of every request, so that a check
+// that tries both https and http counts only once.
 func (p *Pool) check(ctx context.Context, w *watch) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, checkTimeout, ErrTimeout)
 	defer cancel()

@@ -47,7 +47,7 @@ type Fetcher struct {
 // hostUse tracks the slots and memory that the requests to one host occupy. The numbers are guarded by Fetcher.mu.
 type hostUse struct {
 	slots    *semaphore.Weighted
-	requests int // that have or wait for a slot
+	requests int // requests that hold a slot or wait for one
 	reading  int // bytes
 }
 
@@ -120,7 +120,7 @@ func (f *Fetcher) Do(ctx context.Context, method, at, via string, header http.He
 // Validators identify a version of a response, so that the origin can confirm it with 304.
 type Validators struct{ etag, lastModified string }
 
-// ValidatorsOf returns the validators of a response, unless they are too long to be cached.
+// ValidatorsOf returns the validators of a response, or the zero value if they are too long to be cached.
 func ValidatorsOf(resp *http.Response) Validators {
 	v := Validators{resp.Header.Get("Etag"), resp.Header.Get("Last-Modified")}
 	if len(v.etag)+len(v.lastModified) > 1<<10 {
@@ -129,7 +129,8 @@ func ValidatorsOf(resp *http.Response) Validators {
 	return v
 }
 
-// Header returns the header of a request for [Fetcher.Read]. It is conditional unless v is zero.
+// Header returns the header for a request whose response will be passed to [Fetcher.Read]. The header makes the request
+// conditional, unless v is zero.
 func (v Validators) Header() http.Header {
 	header := http.Header{"Accept-Encoding": {"gzip"}}
 	if v.etag != "" {
@@ -141,8 +142,8 @@ func (v Validators) Header() http.Header {
 	return header
 }
 
-// Read returns the decompressed body of a response of [Fetcher.Do]. Its memory counts toward the
-// limits until the body is closed.
+// Read returns the decompressed body of a response from [Fetcher.Do]. The memory for the result counts toward the Fetcher's
+// limits until resp.Body is closed.
 func (f *Fetcher) Read(resp *http.Response) ([]byte, error) { return f.ReadAtMost(resp, MaxBody) }
 
 // ReadAtMost is [Fetcher.Read] with a lower limit, in bytes, above which it returns [ErrTooLarge].
@@ -184,7 +185,7 @@ func (f *Fetcher) ReadAtMost(resp *http.Response, limit int) ([]byte, error) {
 	}
 }
 
-// fetchedBody is a body that holds a slot of its host, and memory.
+// fetchedBody is a response body. Until it is closed, it holds one of its host's request slots and any memory reserved for it.
 type fetchedBody struct {
 	io.ReadCloser
 	fetcher  *Fetcher
@@ -193,7 +194,8 @@ type fetchedBody struct {
 	reserved int    // bytes; guarded by Fetcher.mu
 }
 
-// reserve sets the memory that the body holds, and reports whether that much is available.
+// reserve changes the body's memory reservation to the given number of bytes. It returns false, and changes nothing, if that much
+// memory isn't available.
 func (b *fetchedBody) reserve(bytes int) bool {
 	b.fetcher.mu.Lock()
 	defer b.fetcher.mu.Unlock()

@@ -64,16 +64,15 @@ func (a *Answer) Describe(path string) string {
 	return text + ": " + reason
 }
 
-// FileStatus returns the status of a file's URL after redirects, see [RequestFile]. It is zero if it
-// is unknown.
+// FileStatus returns the HTTP status of a file's URL after redirects, or zero if the status is unknown. See [RequestFile].
 func FileStatus(ctx context.Context, transport http.RoundTripper, url string) (status int, err error) {
 	a, err := RequestFile(ctx, transport, url)
 	return a.Status, err
 }
 
-// RequestFile checks whether a file can be downloaded. Some origins only answer GET, and only GET has
-// a reason in the body. So if HEAD doesn't find the file, it requests the first byte. An error means
-// that the origin didn't respond or may not be asked.
+// RequestFile checks whether a file can be downloaded. If a HEAD request fails, it requests the first byte with GET, because some
+// origins only answer GET, and only a GET response explains an error in its body. An error means that the origin didn't respond,
+// or that the gateway isn't allowed to contact it.
 func RequestFile(ctx context.Context, transport http.RoundTripper, url string) (Answer, error) {
 	a, err := requestFile(ctx, transport, http.MethodHead, url)
 	if err == nil && (a.Served() || a.Status == http.StatusTooManyRequests) {
@@ -102,7 +101,7 @@ func requestFile(ctx context.Context, transport http.RoundTripper, method, url s
 		}
 		return true
 	})
-	if err != nil && redirected { // The origin works.
+	if err != nil && redirected { // The origin itself responded; only following its redirect failed.
 		a.Silent = Unreachable(err)
 		return a, nil
 	}
@@ -110,7 +109,7 @@ func requestFile(ctx context.Context, transport http.RoundTripper, method, url s
 		return a, err
 	}
 	defer resp.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // also so that the connection can be reused
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // reading also allows the connection to be reused
 	a.Status = resp.StatusCode
 	a.Limited = limited(resp, body)
 	if a.Refused() {
@@ -146,7 +145,7 @@ func limited(resp *http.Response, body []byte) bool {
 func RetryAfter(resp *http.Response) time.Duration {
 	now := time.Now()
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
-		now = date // the times are by the origin's clock
+		now = date // times in the header refer to the origin's clock
 	}
 	after := resp.Header.Get("Retry-After")
 	if after == "" && resp.Header.Get("X-Ratelimit-Remaining") == "0" {

@@ -15,8 +15,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// checkHost returns an error unless all addresses of a host are public. The proxy connects to
-// the origin, so guard never sees the address.
+// checkHost returns an error unless all addresses of a host are public. It is needed for requests through a proxy: the proxy
+// connects to the origin, so [Guard] never sees the origin's address.
 func (p *Pool) checkHost(ctx context.Context, host string) error {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
@@ -36,8 +36,8 @@ func (p *Pool) checkHost(ctx context.Context, host string) error {
 	return nil
 }
 
-// numeric reports whether a host ends in a number, as 127.1 and 0x7f000001 do. Proxies may read these as addresses, even if they
-// resolve to a different address.
+// numeric reports whether a host ends in a number, as 127.1 and 0x7f000001 do. A proxy may read such a name as an IP address,
+// even if our resolver returns a different address for it.
 func numeric(host string) bool {
 	host = strings.TrimSuffix(host, ".")
 	_, err := strconv.ParseUint(host[strings.LastIndexByte(host, '.')+1:], 0, 64)
@@ -68,8 +68,8 @@ var refused4 = prefixes(
 	"240.0.0.0/4",      // reserved, and broadcast
 )
 
-// In IPv6, only global unicast addresses are reachable. Of these, the following are not, or contain
-// an IPv4 address that would bypass the check above.
+// In IPv6, only global unicast addresses (global6) can be public. refused6 lists the exceptions within that range: addresses that
+// aren't globally reachable, and addresses that embed an IPv4 address and so could bypass refused4.
 var (
 	global6  = netip.MustParsePrefix("2000::/3")
 	refused6 = prefixes(

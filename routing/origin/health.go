@@ -17,12 +17,12 @@ const (
 	failuresToDown = 3                // consecutive
 	firstWindow    = 10 * time.Second // of being down; doubles with each failed retry
 	longestWindow  = 2 * time.Minute
-	retryEvery     = time.Second // after the window, one caller in this time is let through
+	retryEvery     = time.Second // after the window, one caller per interval is let through
 	maxTroubled    = 16384       // hosts with failures that are remembered
 )
 
-// health has the state of hosts with failures. Readers use the set of hosts that are down, an
-// immutable map behind an atomic pointer.
+// health tracks the hosts that have failed recently. [Pool.Up] needs no lock: the set of hosts that are down is an immutable map
+// behind an atomic pointer.
 type health struct {
 	down atomic.Pointer[map[string]*state]
 
@@ -33,20 +33,20 @@ type health struct {
 
 // state is one host with failures.
 type state struct {
-	retry atomic.Int64 // while down: Unix nanoseconds from when a caller may try
+	retry atomic.Int64 // while down: when the next caller may try, in Unix nanoseconds
 
-	failures int           // guarded by health.mu, as all below
+	failures int           // guarded by health.mu, like all fields below
 	down     bool          // in health.down
-	reason   string        // the last failure's
+	reason   string        // why the last request failed
 	since    time.Time     // of the first failure in a row
 	last     time.Time     // of the last failure
 	window   time.Duration // while down
-	until    time.Time     // while down: end of the window; failures before it are stragglers
+	until    time.Time     // while down: end of the window; failures until then don't extend it
 }
 
-// Up reports whether to send requests to an origin, named as by [At]. It is true for unknown origins, and false while a host is
-// down. Health checks find out when a watched host works again. For an unwatched host, Up returns true to one caller per second
-// after the retry window, and that caller's request tests the host.
+// Up reports whether to send requests to an origin, given in the form that [At] returns. It is true for unknown origins, and
+// false while a host is down. Health checks find out when a watched host works again. For an unwatched host, Up returns true to
+// one caller per second after the retry window, and that caller's request tests the host.
 //
 // It takes no lock and allocates nothing.
 func (p *Pool) Up(origin string) bool {
@@ -185,8 +185,8 @@ type Health struct {
 	Refusals []Refusal `json:"refusals,omitempty"`
 }
 
-// Health lists the origins that are checked, those that failed last time and those that refuse files,
-// by host.
+// Health lists the origins that are checked regularly, whose last request failed, or that refuse files. The list is sorted by
+// host.
 func (p *Pool) Health() []Health {
 	known := map[string]Health{}
 	if keys := p.watched.keys.Load(); keys != nil {
@@ -212,8 +212,7 @@ func (p *Pool) Health() []Health {
 	return slices.SortedFunc(maps.Values(known), func(a, b Health) int { return strings.Compare(a.Host, b.Host) })
 }
 
-// Problem returns the reason why clients of a package aren't sent to an origin, named as by [At],
-// or "".
+// Problem returns the reason why a package's clients aren't sent to an origin, or "". origin has the form that [At] returns.
 func (p *Pool) Problem(packageID, origin string) string {
 	key := Key(origin)
 	for _, r := range p.FileChecks().Refusals {
@@ -232,8 +231,8 @@ func (p *Pool) Problem(packageID, origin string) string {
 // plain is the prefix for names of origins that use HTTP.
 const plain = "http://"
 
-// At returns the name of a URL's origin in health data: host[:port], after http:// if the URL uses
-// it. A server can be up for one scheme and down for the other.
+// At returns the name under which an origin's health is tracked: host[:port] for HTTPS, and http://host[:port] for HTTP. The
+// scheme matters because a server can be up for one scheme and down for the other.
 func At(scheme, host string) string {
 	if strings.EqualFold(scheme, "http") {
 		return plain + host
@@ -241,8 +240,8 @@ func At(scheme, host string) string {
 	return host
 }
 
-// Key normalizes the name of an origin, as returned by [At] or scheme://host[:port]: in lower case,
-// and without the default port. It allocates only for upper case.
+// Key normalizes the name of an origin to lower case, without "https://" and without the default port. It accepts a result of
+// [At] or scheme://host[:port], and allocates only if the name contains upper-case letters.
 func Key(origin string) string {
 	origin = strings.ToLower(origin)
 	if strings.HasPrefix(origin, plain) {

@@ -6,9 +6,9 @@
 // send, and whether to try another origin.
 //
 // A [Pool] also knows which origins are down, from its requests and from health checks, so that traffic can move to a failover
-// origin and back. For hosts with health checks, only the checks count, because a failing path may belong to one owner of many.
-// Whether an origin serves files is known for each package, from test requests for files that clients download, because a quota
-// may apply to only one owner.
+// origin and back. For a host with health checks, error responses to other requests are ignored, because many owners may share
+// the host while only one owner's path is broken. Test requests for the files that clients download show whether an origin serves
+// files. Their results are tracked per package, because a quota may apply to only one owner.
 package origin
 
 import (
@@ -70,7 +70,7 @@ const (
 	maxHeaderBytes        = 64 << 10 // of a response; signed URLs of registries have less than 8 KiB
 )
 
-// Pool has the connections to origins and the state of their health. It is safe for concurrent use.
+// Pool holds the connections to origins and tracks the origins' health. It is safe for concurrent use.
 type Pool struct {
 	opts    Options
 	logger  *slog.Logger

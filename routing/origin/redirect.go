@@ -45,7 +45,7 @@ func Location(resp *http.Response) (*url.URL, string, error) {
 	}
 	target := resp.Request.URL.ResolveReference(ref)
 	if !ref.IsAbs() {
-		// A reference is parsed less strictly than what it resolves to.
+		// Parse the resolved URL again, because url.Parse checks a relative reference less strictly than an absolute URL.
 		raw = target.String()
 		if target, err = url.Parse(raw); err != nil {
 			return nil, "", fmt.Errorf("%w: location can't be read", ErrBadRedirect)
@@ -117,8 +117,8 @@ func Follow(transport http.RoundTripper, req *http.Request, onward func(next *ht
 // AppendNotice appends the text of a redirect to dst, without a newline. It is for people
 // whose client doesn't follow redirects.
 //
-// With "curl URL | sh" it ends up in a shell. The brackets make it a syntax error there, so
-// that the command fails, and nothing in the location is run.
+// With "curl URL | sh", the text ends up in a shell. Its parentheses are a syntax error there, so the command fails, and nothing
+// in the location is run.
 func AppendNotice(dst []byte, location string) []byte {
 	dst = append(dst, "This address redirects (curl follows with -L): "...)
 	return append(dst, location...)

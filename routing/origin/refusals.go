@@ -13,7 +13,7 @@ type Refusal struct {
 	PackageID string    `json:"package_id"`
 	Origin    string    `json:"origin"` // see [Key]
 	Path      string    `json:"path"`   // of the last request
-	Status    int       `json:"status"` // of its response, or zero if there was none in time
+	Status    int       `json:"status"` // of the last response; zero if none arrived in time
 	Answer    string    `json:"answer"` // the response in words, see [Answer.Describe]
 	Failover  bool      `json:"failover"`
 	Since     time.Time `json:"since"`
@@ -68,8 +68,8 @@ func (p *Pool) FileChecks() FileChecks {
 	return FileChecks{}
 }
 
-// Serves reports whether an origin, named as by [At], serves the files of a package. It takes no lock
-// and allocates nothing.
+// Serves reports whether an origin serves the files of a package. origin has the form that [At] returns. Serves takes no lock and
+// allocates nothing.
 func (p *Pool) Serves(packageID, origin string) bool {
 	f := p.files.Load()
 	return f == nil || len(f.refused) == 0 || !f.refused[refusedKey{packageID, Key(origin)}]
@@ -86,8 +86,8 @@ func (p *Pool) Responds(origin string) bool {
 	return p.watched.has(origin) && p.health.troubled[Key(origin)] == nil
 }
 
-// filesDecide reports whether the result of a health check doesn't matter: only the front page returned
-// an error, and the origin serves the files that clients download.
+// filesDecide reports whether a failed health check should be ignored, because only the front page returned an error while the
+// origin still serves the files that clients download.
 func (p *Pool) filesDecide(w *watch, err error) bool {
 	var status statusError
 	broken := w.path == "/" && errors.As(err, &status)

@@ -70,7 +70,8 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			// The client canceled the request.
 		case ignoresFailures(ctx):
 		case late && !connected.Load():
-			// All connections were in use. Dialing has its own time limit.
+			// The request timed out while waiting for a free connection, which isn't the origin's fault. A slow dial would have
+			// hit its own timeout first.
 		case connected.Load() && p.watched.has(at):
 			// Once a connection is made, only health checks decide whether a watched host is down.
 		default:
@@ -84,7 +85,8 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		p.Succeeded(at)
 	case ignoresFailures(ctx):
 	case p.watched.has(at):
-		// Owners can cause errors with a wrong path, so only health checks count for shared hosts.
+		// One owner's wrong path can cause errors at a host that many owners share. So only health checks decide whether a
+		// watched host is down.
 	default:
 		p.Failed(at, statusError(resp.StatusCode))
 	}
@@ -101,8 +103,8 @@ func (p *Pool) observe(status int, err error, elapsed time.Duration) {
 	}
 }
 
-// healthy reports whether a status shows a working origin. 501, 505 and 508 are errors of the
-// request.
+// healthy reports whether a status indicates a working origin. That includes 501, 505 and 508, because the request causes these
+// errors.
 func healthy(status int) bool {
 	switch status {
 	case http.StatusNotImplemented, http.StatusHTTPVersionNotSupported, http.StatusLoopDetected:
@@ -181,8 +183,7 @@ func (p *Pool) newProxied(direct *http.Transport) *http.Transport {
 	t := direct.Clone()
 	t.Proxy = func(req *http.Request) (*url.URL, error) { return p.proxyOf(req.URL) }
 	t.DialContext = p.dial(p.proxyDialer)
-	// All origins with plain HTTP share the proxy's connections: a limit would let one that
-	// hangs block the others.
+	// All plain-HTTP origins share the connections to the proxy. With a limit, one hanging origin could block all the others.
 	t.MaxConnsPerHost = 0
 	t.OnProxyConnectResponse = func(_ context.Context, proxy *url.URL, req *http.Request, resp *http.Response) error {
 		if resp.StatusCode != http.StatusOK {

@@ -14,8 +14,9 @@ import (
 // dropVariablesWithAddresses removes the variables that contain an IP address. Any address may be a client's: logs store it
 // under any name, in lists of proxies and within whole lines.
 //
-// A version such as 1.2.3.4 looks like an address. It stays where it is clearly a version, unless it is the client's address.
-// It also stays as the whole value of a declared variable, if the client's address is known to be another.
+// A version such as 1.2.3.4 looks like an address. Such a value is kept where it is clearly a version, unless it equals the
+// client's address. It is also kept if it is the whole value of a declared variable and is known to differ from the client's
+// address.
 func dropVariablesWithAddresses(e *event.Event, t *catalog.Telemetry, c Client) {
 	client := c.Addr.Unmap().WithZone("")
 	knowsClient := client.IsValid() || c.Vetted
@@ -35,7 +36,8 @@ func dropVariables(e *event.Event, drop func(event.Variable) bool) {
 }
 
 var (
-	// addressLike matches what may be an IPv6 or an IPv4 address. The latter includes further numbers, as in 1.2.3.4.5.
+	// addressLike matches possible IPv6 and IPv4 addresses. The IPv4 pattern also consumes any further numbers, so that the start
+	// of 1.2.3.4.5 isn't mistaken for an address.
 	addressLike = regexp.MustCompile(`\b(?:[[:xdigit:]]{1,4}:){2}[[:xdigit:]:.]+|\b[[:xdigit:]]{1,4}::[[:xdigit:]:.]*|::[[:xdigit:]:.]+|\d+(?:\.\d+){3,}`)
 
 	// versionName matches names such as version, appVersion and os_ver, but not server.
@@ -60,7 +62,7 @@ func containsAddress(v event.Variable, version string, expected bool, client net
 			text = plain
 		}
 	}
-	if !hasFourNumbers(text) && strings.Count(text, ":") < 2 { // spares most requests the search
+	if !hasFourNumbers(text) && strings.Count(text, ":") < 2 { // a cheap test, so that most requests skip the regexp
 		return false
 	}
 
@@ -86,7 +88,7 @@ func containsAddress(v event.Variable, version string, expected bool, client net
 	return false
 }
 
-// hasFourNumbers reports whether a text may have an IPv4 address. The name of a file such as r-1.2.3.tar.gz has none.
+// hasFourNumbers reports whether a text may contain an IPv4 address. It is false for a file name such as r-1.2.3.tar.gz.
 func hasFourNumbers(text string) bool {
 	isOther := func(r rune) bool { return r != '.' && (r < '0' || r > '9') }
 	for numbers := range strings.FieldsFuncSeq(text, isOther) {
@@ -101,7 +103,7 @@ func hasFourNumbers(text string) bool {
 func parseAddress(text string) (_ netip.Addr, ok bool) {
 	withoutPort := text[:max(strings.LastIndexByte(text, ':'), 0)]
 	for _, candidate := range []string{text, strings.TrimRight(text, ".:"), withoutPort} {
-		// Names such as Cafe::Add have no digit.
+		// Require a digit, because names such as Cafe::Add also parse as IPv6 addresses.
 		if addr, err := netip.ParseAddr(candidate); err == nil && strings.ContainsAny(candidate, "0123456789") {
 			return addr.Unmap(), true
 		}

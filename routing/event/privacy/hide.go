@@ -12,7 +12,7 @@ import (
 // would match by chance.
 const shortestHidden = 8
 
-// HideValue replaces the value of a variable by {name} in all texts of an event, unless it is short.
+// HideValue replaces the value of a variable with {name} in all texts of an event. It ignores values shorter than shortestHidden.
 func HideValue(e *event.Event, name, value string) {
 	value = strings.TrimSpace(value)
 	if len(value) >= shortestHidden {
@@ -29,7 +29,8 @@ type secret struct {
 	digits string
 }
 
-// hideIn replaces the secret in an event. A new column is covered unless [keepOurTexts] names it.
+// hideIn replaces the secret in all texts of an event, except the fields that [keepOurTexts] restores. So a newly added column is
+// covered by default.
 func (s secret) hideIn(e *event.Event) {
 	before := *e
 	e.Variables = slices.Clone(e.Variables)
@@ -111,7 +112,7 @@ func normalized(text string) string {
 	return plain.String()
 }
 
-// writtenLength returns how much of a text gives the first n bytes of its normalized form.
+// writtenLength returns how many bytes of text encode the first n bytes of its normalized form.
 func writtenLength(text string, n int) (length int) {
 	for range n {
 		_, size := nextByte(text[length:])

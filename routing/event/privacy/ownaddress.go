@@ -43,8 +43,8 @@ func identifies(addr netip.Addr) bool {
 	return addr.Is6() || b[14] != 0 || b[15] != 0
 }
 
-// mayMention reports whether a text of an event has all numbers of an address. It spares most requests the search, and
-// doesn't allocate.
+// mayMention reports whether any text of an event contains all the numbers of an address. This cheap test doesn't allocate, and
+// lets most requests skip the full search.
 func mayMention(e *event.Event, addr netip.Addr) (found bool) {
 	var buffer [len("ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff")]byte
 	written := addr.AppendTo(buffer[:0])
@@ -79,8 +79,8 @@ func hasNumbersOf(text string, address []byte) bool {
 	return strings.Contains(text, string(address[start:]))
 }
 
-// afterOctet finds the first occurrence of number that a separator follows, and returns the rest of the text. The separator is
-// required because most IDs contain the bare digits of an address like 10.0.0.1.
+// afterOctet finds the first occurrence of number that is followed by a separator, and returns the rest of the text. The
+// separator is required because most IDs contain the bare digits of an address like 10.0.0.1.
 func afterOctet(text, number string) (rest string, found bool) {
 	for {
 		at := strings.Index(text, number)

@@ -1,5 +1,5 @@
-// Package privacy removes what identifies a client from an event. It is the last step of every event, live or imported, and
-// comes after the pseudonyms are made and after it is decided whether the event counts.
+// Package privacy removes data that identifies a client from an event. This is the last step in building every event, live or
+// imported. It runs after the pseudonyms are computed, and after the decision whether the event counts.
 //
 // Click IDs such as fbclid never enter an event: package variables drops them.
 //
@@ -53,7 +53,8 @@ func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 func CleanURLs(e *event.Event) {
 	e.Referer = variables.Referer(e.Referer)
 
-	// A client names a page with a variable. Otherwise, the page is the referrer.
+	// The page comes either from a variable that the client sent or from the referrer. In the second case, clean it like a
+	// referrer.
 	page := e.Page
 	namesPage := func(v event.Variable) bool { return v.Value == page }
 	if page == "" || !slices.ContainsFunc(e.Variables, namesPage) && variables.Referer(page) == e.Referer {
@@ -75,8 +76,8 @@ func CleanURLs(e *event.Event) {
 	})
 }
 
-// RewriteURLs rewrites each text of an event that may be a URL: the referrer, the page and the values of variables. So a page
-// stays equal to its source. It reports whether any text has changed.
+// RewriteURLs rewrites each text of an event that may be a URL: the referrer, the page and the values of variables. Rewriting
+// them all keeps the page equal to the referrer or variable that it was copied from. It reports whether any text has changed.
 func RewriteURLs(e *event.Event, rewrite func(address string) string) (changed bool) {
 	for i, v := range e.Variables {
 		value := rewrite(v.Value)
@@ -98,7 +99,8 @@ func RewriteURLs(e *event.Event, rewrite func(address string) string) (changed b
 // commonValue matches values that don't identify anyone, and that unrelated parameters often have, as in page=1.
 var commonValue = regexp.MustCompile(`^(?i:\d{1,2}|true|false)$`)
 
-// DropParametersWith removes the parameters with a value from all URLs of an event, unless the value is a common one.
+// DropParametersWith removes every parameter whose value is the given value from all URLs of an event. It does nothing if the
+// value matches commonValue.
 func DropParametersWith(e *event.Event, value string) {
 	if !commonValue.MatchString(value) {
 		RewriteURLs(e, func(address string) string { return variables.WithoutParameter(address, value) })
@@ -106,12 +108,12 @@ func DropParametersWith(e *event.Event, value string) {
 }
 
 // Comparable returns a copy of e without the credentials and parameters that only earlier versions stored. To compare an imported
-// line with a stored row, apply it to both. line is the event of the imported line: a variable that line contains is kept even if
-// it is named like a credential.
+// line with a stored row, apply it to both. The parameter "line" is the imported event. Variables that occur in that event are
+// kept, even if they are named like credentials.
 func Comparable(e, line *event.Event) *event.Event {
 	var set variables.Set
 	for _, v := range e.Variables {
-		isPage := v.Name == variables.Page // a row's column may have fewer parameters, and is compared instead
+		isPage := v.Name == variables.Page // the page column is compared instead; it may have fewer URL parameters
 		isKept := slices.ContainsFunc(line.Variables, func(kept event.Variable) bool { return kept.Name == v.Name })
 		if !isPage && (isKept || !variables.IsCredential(v.Name)) {
 			set.Add(v.Name, variables.WithoutCredentials(v.Value))
@@ -144,14 +146,14 @@ func dropUndeclared(e *event.Event, t *catalog.Telemetry) {
 	}
 }
 
-// hideInstallation hides an ID where a program has repeated it, as in the User-Agent "rocket/1.2 (ID)".
+// hideInstallation hides an installation's ID wherever a program has repeated it, as in the User-Agent "rocket/1.2 (ID)".
 func hideInstallation(e *event.Event, name, id string) {
 	HideValue(e, name, id)
 	hashIDWith(e, id)
 }
 
-// hashIDWith replaces a unique ID that contains a value by its hash. That loses nothing, so it doesn't matter if a short
-// value is there by chance.
+// hashIDWith hashes the event's unique ID if the ID contains the given value. Stores treat an ID and its hash as the same ID, so
+// it does no harm if a short value matches by chance.
 func hashIDWith(e *event.Event, value string) {
 	if strings.Contains(normalized(e.UniqueID), normalized(value)) && !event.IsGeneratedID(e.UniqueID) {
 		e.UniqueID = event.HashedID(e.UniqueID)

@@ -14,10 +14,11 @@ var (
 	// send their project's URL.
 	botPage = regexp.MustCompile(`(?i)https?://[^\s;)]*[/.](?:(?:ro)?bots?|crawl(?:er|ing)?|spider)(?:\.html?|\.php|/)?(?:$|[\s;)])`)
 
-	// contact matches where to reach a crawler's operator: "+https://…" or an e-mail address.
+	// contact matches the contact details of a crawler's operator: "+https://…" or an e-mail address.
 	contact = regexp.MustCompile(`\+https?://|\w@[\w-]+\.[a-z]{2}`)
 
-	// browserWords are in the User-Agents of browsers that say "compatible": engines, and systems that scan doesn't know.
+	// browserWords matches words that identify a real browser among the User-Agents that contain "compatible": browser engines,
+	// and operating systems that [scan] doesn't recognize.
 	browserWords = regexp.MustCompile(`(?i)msie|trident|konqueror|opera|netscape|teleca|polaris|brew|midp|amiga|beos|os/2|webtv|symbian|win\d`)
 )
 
@@ -42,9 +43,9 @@ func conventionalCrawler(a *agent) (client Client, ok bool) {
 	return Client{Name: cleanName(p.name), Version: versionOf(p.version), Class: Bot, Bot: true, Guessed: guessed}, true
 }
 
-// compatibleProduct returns the crawler in "Mozilla/5.0 (compatible; Example/1.0)". A browser that says "compatible"
-// also names its system, and none that is built on WebKit says it. Microsoft Office and the browsers of the 1990s send
-// Mozilla/4.0 or less.
+// compatibleProduct returns the crawler in "Mozilla/5.0 (compatible; Example/1.0)". Some real browsers also send "compatible",
+// but they name their operating system and aren't built on WebKit. Microsoft Office and the browsers of the 1990s are ruled out
+// because they send Mozilla/4.0 or lower.
 func compatibleProduct(a *agent) (p product, ok bool) {
 	_, rest, ok := strings.Cut(a.raw, "compatible;")
 	if !ok || a.products[0] != (product{"Mozilla", "5.0"}) || browserWords.MatchString(a.raw) {

@@ -20,9 +20,9 @@ var crawlersJSON []byte
 
 // crawlers matches a User-Agent against the patterns of crawlers.
 //
-// Trying all of the about 1,500 expressions takes a millisecond for each string. But each pattern has a literal that every match
-// contains, and most are only a literal. A map indexes the patterns by the first three bytes of their literal, so that only few
-// patterns must be tried, which takes some microseconds.
+// Trying all of the roughly 1,500 expressions takes a millisecond per string. But nearly every pattern requires a literal
+// substring, and most patterns are just a literal. A map indexes the patterns by the first three bytes of their literal, so only
+// a few patterns need to be tried, which takes microseconds.
 type crawlers struct {
 	patterns []crawler
 	byGram   map[trigram][]candidate
@@ -156,7 +156,8 @@ func crawlerName(s string, start, end int) string {
 
 func isName(c byte) bool { return isAlnum(c) || c == '-' || c == '_' || c == '.' }
 
-// required returns literals of which every match of re contains at least one, or nil.
+// required returns a set of literals such that every match of re contains at least one of them. It returns nil if it finds no
+// such set.
 func required(re *syntax.Regexp) []string {
 	switch re.Op {
 	case syntax.OpLiteral:

@@ -9,10 +9,10 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// scanPlatform sets the platform and architecture from the first words that name one.
+// scanPlatform sets the platform and the architecture, each from the first word in the User-Agent that names it.
 func scanPlatform(a *agent, c *Client) { scan(c, a.raw) }
 
-// onPlatform returns scanPlatform for clients that only run on one platform.
+// onPlatform returns a variant of [scanPlatform] for clients that run only on the given platform.
 func onPlatform(platform string) func(*agent, *Client) {
 	return func(a *agent, c *Client) {
 		c.Platform = platform
@@ -45,8 +45,8 @@ func docker(a *agent, c *Client) {
 	}
 }
 
-// containersImage reads "containers/V (github.com/containers/image)", the
-// default of podman's library: the version is the library's.
+// containersImage reads "containers/V (github.com/containers/image)", the default User-Agent of podman's library. V is the
+// version of the library, not of podman, so it is recorded as a variable instead.
 func containersImage(_ *agent, c *Client) {
 	extra(c, "containers_image", c.Version)
 	c.Version = ""
@@ -127,16 +127,16 @@ func urllib(a *agent, c *Client) {
 	scan(c, a.raw)
 }
 
-// npm reads "npm/V node/vV linux x64 workspaces/false ci/github-actions". Other package managers
-// send "npm/?" in it. Newer versions add the kind of runner, as in "ci/github-actions/dotcom-hosted".
-// It is dropped, so that a service has one name in reports.
+// npm reads "npm/V node/vV linux x64 workspaces/false ci/github-actions". Other package managers use the same format, with
+// "npm/?". Newer versions append the kind of runner, as in "ci/github-actions/dotcom-hosted". That suffix is dropped, so that
+// each CI service has a single name in reports.
 func npm(a *agent, c *Client) {
 	ci, _, _ := strings.Cut(a.product("ci"), "/")
 	if ci != "" && ci != "false" {
 		extra(c, "ci", ci)
 	}
 	extra(c, "node_version", versionOf(a.product("node")))
-	// Only words after the products, such as "win32 x64".
+	// Scan only the words without a version, such as "win32" and "x64".
 	for _, p := range a.products {
 		if p.version == "" {
 			scan(c, p.name)
@@ -195,7 +195,7 @@ func composer(a *agent, c *Client) {
 	}
 }
 
-// goHTTP reads "Go-http-client/2.0", in which the number is HTTP's.
+// goHTTP clears the version of "Go-http-client/2.0", because that number is the HTTP version.
 func goHTTP(_ *agent, c *Client) { c.Version = "" }
 
 // apt reads "Debian APT-HTTP/1.3 (2.6.1)". The version of apt is in the comment; 1.3 is the version of its HTTP method's
@@ -211,8 +211,8 @@ func apt(a *agent, c *Client) {
 	}
 }
 
-// libdnf reads "libdnf (Fedora Linux 38; server; Linux.x86_64)": the variant of
-// the system and, last, its base architecture.
+// libdnf reads "libdnf (Fedora Linux 38; server; Linux.x86_64)". The three parts are the distribution, its variant, and the
+// system with its base architecture.
 func libdnf(a *agent, c *Client) {
 	parts := strings.Split(a.comment(0), ";")
 	if len(parts) < 3 {
@@ -239,7 +239,7 @@ func yum(a *agent, c *Client) {
 // "Linuxbrew/V (Linux; x86_64 Ubuntu 22.04) curl/V".
 func homebrew(a *agent, c *Client) {
 	scan(c, a.comment(0))
-	// Unlike in browsers, "Intel Mac OS X" is the real processor.
+	// Browsers send "Intel Mac OS X" on every Mac, but Homebrew reports the real processor.
 	if c.Arch == "" && strings.Contains(a.comment(0), "Intel") {
 		c.Arch = "amd64"
 	}
@@ -261,7 +261,7 @@ func firstWord(s string) string {
 // maxExtra is the length of the longest extra value, in bytes.
 const maxExtra = 128
 
-// extra adds a variable to the sorted list, unless its value is empty.
+// extra adds a variable to c.Extra, which stays sorted. It ignores a value that is empty or longer than maxExtra.
 func extra(c *Client, name, value string) {
 	if value == "" || len(value) > maxExtra {
 		return
@@ -313,13 +313,13 @@ func platformOf(word string) string {
 	return ""
 }
 
-// numberedSystems are the systems whose release is a part of a build target.
+// numberedSystems are the operating systems whose release number appears in the names of build targets, as in darwin23.
 var numberedSystems = []string{"darwin", "freebsd", "openbsd", "netbsd", "dragonfly", "solaris", "aix", "mswin"}
 
 // archOf returns the architecture that a word names, in Go's spelling, or "".
 func archOf(word string) string { return lookUp(arches, word) }
 
-// lookUp finds a word in any case.
+// lookUp looks a word up in a map, ignoring the word's case.
 func lookUp(words map[string]string, word string) string {
 	const longest = 16 // bytes; no word of the tables is longer
 	if len(word) > longest {
@@ -336,7 +336,7 @@ func lookUp(words map[string]string, word string) string {
 	return words[string(lower[:len(word)])]
 }
 
-// scan sets the platform and architecture of c, if they are missing, to the first ones in s.
+// scan fills in the platform and architecture of c, where they are empty, with the first platform and architecture named in s.
 func scan(c *Client, s string) {
 	for s != "" && (c.Platform == "" || c.Arch == "") {
 		end := strings.IndexFunc(s, func(r rune) bool {

@@ -10,9 +10,9 @@ import (
 
 // rule describes how to recognize a client.
 //
-// A rule matches if the User-Agent starts with token, in any case, and the next character ("/", a
-// space, a bracket, ...) isn't part of a name. Tokens that end in "-" are prefixes. An inside rule
-// matches if a product after the first has the name token.
+// A rule matches if the User-Agent starts with token, ignoring case, and the next character ("/", a space, a bracket, ...) isn't
+// part of a name. Tokens that end in "-" are prefixes. If the field "inside" is set, the rule matches instead when token is the
+// name of any product but the first.
 type rule struct {
 	token string
 	name  string // what the client is called in reports
@@ -24,8 +24,8 @@ type rule struct {
 	// inside looks for token among the products after the first.
 	inside bool
 
-	// shared is true if other programs, including crawlers, also use this name, so that the
-	// patterns of crawlers are tried first.
+	// shared is true if other programs, including crawlers, also use this name. The crawler patterns are then tried before this
+	// rule.
 	shared bool
 }
 
@@ -82,8 +82,8 @@ var families = []struct {
 		"ureq hyper Ruby Faraday excon rest-client http.rb PHP libwww-perl HTTP-Tiny RestSharp"},
 }
 
-// aliases are clients with another name in reports than in their User-Agent, or with details of
-// their own. "|" separates their tokens. Where two tokens match, the longer wins.
+// aliases lists the clients whose name in reports differs from their User-Agent token, or that need their own detail function.
+// "|" separates alternative tokens. If two tokens match, the longer token wins.
 var aliases = []rule{
 	// Container engines and registry clients.
 	{token: "Docker-Client", name: "docker", class: Tool},
@@ -206,7 +206,7 @@ var aliases = []rule{
 	{token: "Apache-HttpClient", name: "Apache-HttpClient", class: Automation, detail: jvm, shared: true},
 }
 
-// rules has a rule for each token. Captured strings for each family are in the tests.
+// rules contains one rule for each token in families and aliases. The tests contain real User-Agents for each family.
 var rules = func() (list []rule) {
 	for _, f := range families {
 		for name := range strings.FieldsSeq(f.names) {
@@ -299,7 +299,8 @@ func (ix *index) findBot(a *agent) (r *rule, rest string) {
 	return nil, ""
 }
 
-// hasToken reports whether s starts with token, in any case, and the name ends there.
+// hasToken reports whether s starts with token, ignoring case, and the product's name ends where the token does. A token that
+// ends in "-" matches as a prefix.
 func hasToken(s, token string) bool {
 	if len(s) < len(token) || !strings.EqualFold(s[:len(token)], token) {
 		return false

@@ -22,7 +22,7 @@ var clickIDs = map[string]bool{
 	"hsa_acc": true, "hsa_ad": true, "hsa_cam": true, "hsa_grp": true, "hsa_kw": true, "hsa_la": true,
 	"hsa_mt": true, "hsa_net": true, "hsa_ol": true, "hsa_src": true, "hsa_tgt": true, "hsa_ver": true,
 
-	// The analytics of a website pass a visitor's ID on to other domains. It lasts for years.
+	// Web analytics tools use these parameters to pass a visitor's ID to other domains. Such an ID lasts for years.
 	"_ga": true, "_gid": true, "_gac": true, "_gcl_au": true, "_gcl_aw": true, // Google
 	"__utma": true, "__utmb": true, "__utmc": true, "__utmk": true, "__utmv": true, "__utmx": true, "__utmz": true, // Google, before 2014
 	"pk_vid": true, "_pk_id": true, // Matomo
@@ -34,7 +34,7 @@ var clickIDs = map[string]bool{
 
 func isClickID(name string) bool {
 	name = name[strings.LastIndexAny(name, ".;")+1:]                          // as in cookies._ga, and after &amp;
-	return clickIDs[strings.ToLower(name)] || strings.HasPrefix(name, "_ga_") // Google uses another suffix for each website
+	return clickIDs[strings.ToLower(name)] || strings.HasPrefix(name, "_ga_") // Google uses a different suffix for each website
 }
 
 // WithoutClickIDs removes the identifiers of clicks from a URL, and leaves the rest as it was written.

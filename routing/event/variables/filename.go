@@ -22,9 +22,9 @@ type packageFile struct {
 	name, version, platform, arch string
 }
 
-// formats are the readers of file names by their last extension. They get the unescaped
-// folder, which ends in "/", and the file name without the extension. They return the
-// zero value for names that don't follow the format's convention.
+// formats maps a file's last extension to the function that parses its name. Each function receives the unescaped folder, which
+// ends in "/", and the file name without the extension. It returns the zero value if the name doesn't follow the format's
+// convention.
 var formats = map[string]func(dir, stem string) packageFile{
 	".deb": debian, ".udeb": debian, ".ipk": debian,
 	".rpm": rpm,
@@ -78,7 +78,7 @@ func readFileName(escapedPath string) packageFile {
 		return packageFile{}
 	}
 	stem := name[:dot]
-	if strings.IndexByte(escapedPath, '%') >= 0 { // apt escapes "+" and "~", and go "!"
+	if strings.IndexByte(escapedPath, '%') >= 0 { // apt escapes "+" and "~", and the go command escapes "!"
 		plain, err := url.PathUnescape(escapedPath[:len(dir)+dot])
 		if err != nil || !utf8.ValidString(plain) {
 			return packageFile{}
@@ -111,8 +111,8 @@ func debian(_, stem string) packageFile {
 	return packageFile{name, version, "linux", machine(cmp.Or(known, arch))}
 }
 
-// cutVersion splits a name around the first separator that a version follows. After a hyphen, the version must contain a dot,
-// because rocket-2 is a name.
+// cutVersion splits a name at the first separator that is followed by a version. After a hyphen, the version must contain a dot,
+// because the 2 in rocket-2 is part of the name.
 func cutVersion(s string, separator byte) (name, version string) {
 	for i := 1; i < len(s); i++ {
 		if s[i] == separator && isVersion(s[i+1:]) && (separator == '_' || isDotted(strings.TrimPrefix(s[i+1:], "v"))) {
@@ -209,8 +209,8 @@ func pacman(stem string) packageFile {
 	return packageFile{name, version, "linux", machine(arch)}
 }
 
-// bottle reads rocket-1.2.0.arm64_sequoia and rocket--1.2.0.x86_64_linux. Without an architecture, a release
-// of macOS is for Intel.
+// bottle reads the name of a Homebrew bottle, such as rocket-1.2.0.arm64_sequoia or rocket--1.2.0.x86_64_linux. A bottle that
+// names a macOS release but no architecture is built for Intel.
 func bottle(stem string) packageFile {
 	stem, tag := cutLast(stem, '.')
 	name, version := cutLast(stem, '-')
@@ -237,8 +237,8 @@ func conda(dir, stem string) packageFile {
 	return packageFile{name, version, system, arch}
 }
 
-// zip reads acme.org/rocket/@v/v1.2.0 of a Go module proxy, where "!a" is a capital letter. The name of
-// a module starts with a host, so folders before it belong to the proxy.
+// zip reads a Go module proxy's path, such as acme.org/rocket/@v/v1.2.0, in which "!a" stands for "A". A module's name starts
+// with a host, so any folders before that host belong to the proxy.
 func zip(dir, stem string) packageFile {
 	name, ok := strings.CutSuffix(strings.Trim(dir, "/"), "/@v")
 	if !ok || !isVersion(stem) {
@@ -256,7 +256,8 @@ func zip(dir, stem string) packageFile {
 	return packageFile{name: name, version: stem}
 }
 
-// npm reads @acme/sdk/-/sdk-1.2.0 of an npm registry, where only the folder has the scope, and other .tgz files.
+// npm reads an npm registry's path, such as @acme/sdk/-/sdk-1.2.0, and takes the scope from the folder. It passes other .tgz
+// files to [chart].
 func npm(dir, stem string) packageFile {
 	folder, _, inRegistry := strings.Cut(dir, "/-/")
 	parent, name := cutLast(folder, '/')
@@ -275,8 +276,8 @@ func npm(dir, stem string) packageFile {
 	return p
 }
 
-// chart reads rocket-1.2.0-rc.1, a name and a semantic version, as charts of Helm and
-// packages of npm have them. rocket-1.2.0-linux-amd64 is another kind of file.
+// chart reads a name followed by a semantic version, such as rocket-1.2.0-rc.1, which is how Helm charts and npm packages are
+// named. It rejects names that include a platform, such as rocket-1.2.0-linux-amd64.
 func chart(_, stem string) packageFile {
 	for i := range len(stem) {
 		if stem[i] != '-' {
@@ -371,7 +372,7 @@ func cutRelease(s string) (name, version string) {
 	return name, s[len(name)+1:]
 }
 
-// cutLast splits s around its last separator. Without one, all of s is after it.
+// cutLast splits s around its last separator. If s contains no separator, it returns "" and s.
 func cutLast(s string, separator byte) (before, after string) {
 	i := strings.LastIndexByte(s, separator)
 	if i < 0 {

@@ -2,8 +2,9 @@ package variables
 
 import "strings"
 
-// folderVersion returns the version in the folders of a file, starting with the innermost, and skips a system's version, as in
-// /ubuntu/22.04/. A folder that is only a version takes precedence over a tag with other words, such as cli-v1.2.0.
+// folderVersion looks for a version in a file's folders, starting with the innermost. It skips the version of an operating
+// system, as in /ubuntu/22.04/. A folder whose name is just a version takes precedence over a folder that is named like a tag,
+// such as cli-v1.2.0.
 func folderVersion(dir, stem string) string {
 	tagged := ""
 	for dir != "" {
@@ -32,7 +33,8 @@ func tagVersion(folder, version, stem string) string {
 	before, after, _ := strings.Cut(folder, version)
 	product := strings.TrimRight(strings.TrimSuffix(before, "v"), "-_@")
 
-	// Two numbers after another name are usually the release of a system, as in openSUSE_Leap_15.5 or 22.04-lts.
+	// A two-part number that doesn't follow "v", "@" or the file's own name is usually the release of an operating system, as in
+	// openSUSE_Leap_15.5 or 22.04-lts.
 	isMarked := strings.HasSuffix(before, "v") || strings.HasSuffix(before, "@")
 	isOwn := isNamed(stem, product)
 	if !isMarked && !isOwn && strings.Count(version, ".") < 2 {
@@ -50,8 +52,9 @@ func tagVersion(folder, version, stem string) string {
 	return folder[len(before):]
 }
 
-// withSuffixOfFolder returns a version with the suffix that both the file and its folder have, as in
-// /v1.2.0+k0s.0/k0s-v1.2.0+k0s.0-amd64. The name alone doesn't show where such a version ends. name starts with version.
+// withSuffixOfFolder extends version by a suffix that follows it in both the file name and the folder, such as "+k0s.0" in
+// /v1.2.0+k0s.0/k0s-v1.2.0+k0s.0-amd64. The file name alone doesn't show where such a version ends. The parameter "name" is the
+// part of the file name that starts with the version.
 func withSuffixOfFolder(dir, name, version string) string {
 	_, folder := cutLast(strings.TrimSuffix(dir, "/"), '/')
 	_, suffix, _ := strings.Cut(folder, version)
@@ -61,7 +64,7 @@ func withSuffixOfFolder(dir, name, version string) string {
 	return version
 }
 
-// isVersionSuffix reports whether the text after a version's numbers belongs to it, as -stable does and -linux doesn't.
+// isVersionSuffix reports whether the text after a version's numbers is part of the version. "-stable" is, but "-linux" isn't.
 func isVersionSuffix(text string) bool {
 	if text == "" {
 		return false

@@ -9,7 +9,7 @@ const maxUserAgent = 1024
 func UserAgent(s string) string { return header(s, maxUserAgent) }
 
 func header(value string, limit int) string {
-	if value == "-" { // as web servers log a missing one
+	if value == "-" { // web servers log a missing header as "-"
 		return ""
 	}
 	return event.Cut(value, limit)

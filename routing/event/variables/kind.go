@@ -41,7 +41,7 @@ type File struct {
 	Package string // the name of its package
 	Version string // the event's version; it only matters if it is in the path
 
-	// LookedUp is true if the client asked for data, such as JSON. It only matters for a chosen name.
+	// LookedUp is true if the client asked for data, such as JSON. It only matters if Chosen is true.
 	LookedUp bool
 }
 
@@ -67,7 +67,8 @@ func Classify(f File) (FileKind, Audience) {
 	return classifyWritten(f)
 }
 
-// ClassifyChosen is [Classify] for a chosen name for which [event.FileReason] returns no reason.
+// ClassifyChosen is like [Classify], for a name that the client chose. The caller must have checked that [event.FileReason]
+// returns "" for the path.
 func ClassifyChosen(f File) (FileKind, Audience) {
 	n := readName(f.Path)
 	isData := notArtifacts[n.extension]
@@ -86,7 +87,8 @@ func ClassifyChosen(f File) (FileKind, Audience) {
 		return Polled, Nobody
 	}
 
-	// Documentation has versions too. But a font or an image that is attached to a release is what the project publishes.
+	// Parts of web pages don't count even if their path contains a version, because documentation is versioned too. The exception
+	// is a file that is attached to a release: such a font or image is the project's product.
 	isReleased := isOfRelease(f.Target) || isOfRelease(f.Path)
 	if pageParts[n.extension] && !isReleased {
 		return PageOrPart, Nobody
@@ -149,8 +151,8 @@ func IsShellScript(escapedPath string) bool {
 	return extension == ".sh" || extension == ".ps1"
 }
 
-// MayFetchBuild reports whether a path names a script that may download the program. Besides the scripts of the kind
-// [InstallScript], that includes names such as rocket-1.2-installer.sh, which may also contain the program.
+// MayFetchBuild reports whether a path names a script that may download the program. That includes scripts of the kind
+// [InstallScript], and names such as rocket-1.2-installer.sh, although such a script may embed the program instead.
 func MayFetchBuild(escapedPath string) bool {
 	n := readName(escapedPath)
 	return n.kind() == InstallScript || scripts[n.extension] && strings.Contains(n.stem, "install")

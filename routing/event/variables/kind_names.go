@@ -18,10 +18,12 @@ var (
 	pageParts      = setOf(pageExtensions)
 	pageGenerators = setOf(generatorExtensions)
 
-	// pageScripts are the extensions of the scripts of websites, which projects also publish.
+	// pageScripts are the extensions of scripts that are usually part of a website, but that a project may also offer for
+	// download.
 	pageScripts = setOf("js mjs pl action")
 
-	// feedFormats are the extensions of files that programs poll, unless they have a version.
+	// feedFormats are the extensions of files that programs typically poll. A file whose path contains a version isn't treated as
+	// polled.
 	feedFormats = setOf("json xml rss atom plist")
 
 	// polledWords mark the names of files that clients poll for the latest version.
@@ -47,14 +49,14 @@ var notArtifacts = setOf(pageExtensions + " " + generatorExtensions + " map " +
 // repositoryExtensions are the extensions of files that add a repository to a package manager.
 const repositoryExtensions = "gpg asc key pub rsa repo list sources flatpakrepo"
 
-// repositoryFiles aren't artifacts, even if their path has a version.
+// repositoryFiles is the set of repositoryExtensions. Such files aren't artifacts, even if their path contains a version.
 var repositoryFiles = setOf(repositoryExtensions)
 
-// lists are the first words of files that list what a repository has, such as index-v1.jar.
+// lists contains the first words in the names of files that list a repository's contents, such as "index" for index-v1.jar.
 var lists = setOf("index entry content artifacts packages compositecontent compositeartifacts summary mirrorlist metalink gpg inrelease")
 
 // feeds are the words in the names of files that tell updaters and package managers which versions are available, such as
-// beta-mac.yml. They are also published with each release, in the folder of its version.
+// beta-mac.yml. Such files are also published in each release's folder, so a version in the path doesn't make them downloads.
 var feeds = setOf("latest stable beta alpha nightly canary releases versions update updates updater appcast dist manifest " +
 	"index p2 content artifacts compositecontent compositeartifacts packages")
 
@@ -70,7 +72,7 @@ func setOf(words string) map[string]bool {
 type fileName struct {
 	whole           string
 	stem, extension string // of rocket.csv.gz: rocket and csv
-	isCompressed    bool   // the extension is followed by another
+	isCompressed    bool   // a suffix such as .gz follows the extension
 }
 
 func readName(escapedPath string) fileName {
@@ -85,7 +87,7 @@ func readName(escapedPath string) fileName {
 	return n
 }
 
-// kind returns what the extension suggests.
+// kind returns the kind of file that the name and its extension suggest.
 func (n fileName) kind() FileKind {
 	isScript := n.extension == "sh" || n.extension == "ps1"
 	isBuild := HasVersion(n.whole) || hasPlatform(n.whole) // Rocket-1.2-Linux.sh unpacks itself
@@ -111,7 +113,7 @@ func (n fileName) isDataSet() bool {
 	return dataSets[n.extension] || n.extension == "txt" && n.isCompressed
 }
 
-// isList reports whether a file lists what a repository has.
+// isList reports whether a file lists the contents of a repository.
 func (n fileName) isList() bool {
 	word, _, _ := strings.Cut(n.stem, "-")
 	hasFormatOfList := n.extension == "" || n.extension == "jar" || compressed[n.extension]
@@ -127,21 +129,22 @@ func (n fileName) hasPolledWord() bool {
 	return false
 }
 
-// MayBePolled reports whether the last segment of a URL or its template has no extension, and a word such as latest. It is
-// much quicker than [Classify].
+// MayBePolled reports whether the last segment of a URL or URL template contains a word such as "latest" and has no extension. It
+// is much quicker than [Classify].
 func MayBePolled(address string) bool {
 	address, _, _ = strings.Cut(address, "?")
 	n := readName(address)
 	return n.extension == "" && n.hasPolledWord()
 }
 
-// NamesBuild reports whether the query of a URL has a version or a platform.
+// NamesBuild reports whether a URL's query contains a version or a platform.
 func NamesBuild(query string) bool {
 	words := strings.NewReplacer("=", " ", "&", " ").Replace(strings.ToLower(query))
 	return HasVersion(words) || hasPlatform(words)
 }
 
-// isChannel reports whether a file names the newest version of a line. /linux/stable is a build, and stable.yaml is for Kubernetes.
+// isChannel reports whether a file states the newest version of a release channel, as /stable or stable.txt does. It is false for
+// /linux/stable, which is a build, and for stable.yaml, which is a Kubernetes manifest.
 func isChannel(escapedPath, stem, extension, packageName string) bool {
 	switch {
 	case !event.IsChannel(stem):
@@ -152,8 +155,9 @@ func isChannel(escapedPath, stem, extension, packageName string) bool {
 	return notArtifacts[extension] && extension != "yaml"
 }
 
-// isReleasedBuild reports whether a path has a version, and its name in lower case has a program, a system and an
-// architecture: /v1.2.0/rocket-linux-amd64. Updaters look up /1.1.0/linux-amd64, and npm /rocket-linux-x64.
+// isReleasedBuild reports whether a path contains a version, and the lower-case file name combines a program, a system and an
+// architecture, as in /v1.2.0/rocket-linux-amd64. All parts are required, because similar paths are mere lookups: updaters
+// request /1.1.0/linux-amd64, and npm requests /rocket-linux-x64.
 func isReleasedBuild(escapedPath, name string) bool {
 	system, arch, onlyPlatform := readWords(name)
 	return system != "" && arch != "" && !onlyPlatform && HasVersion(escapedPath)
@@ -165,7 +169,7 @@ func HasExtension(file string) bool {
 	return extension != ""
 }
 
-// cutExtension splits rocket.tgz. The end of rocket-1.2 is no extension.
+// cutExtension splits rocket.tgz into "rocket" and "tgz". Digits alone, as in rocket-1.2, aren't an extension.
 func cutExtension(name string) (stem, extension string) {
 	dot := strings.LastIndexByte(name, '.')
 	if dot < 0 || strings.Trim(name[dot+1:], "0123456789") == "" {
@@ -174,7 +178,8 @@ func cutExtension(name string) (stem, extension string) {
 	return name[:dot], name[dot+1:]
 }
 
-// isFeed reports whether a name without its extension has only words of [feeds], and platforms after them.
+// isFeed reports whether stem, a file name without its extension, starts with a word from [feeds] and otherwise contains only
+// such words and platform names.
 func isFeed(stem string) bool {
 	found := false
 	for word := range strings.FieldsFuncSeq(stem, isSeparator) {

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Credentials, click IDs, erasures and their previews share one rule:
+// The removal of credentials and click IDs, erasures, and previews of erasures all use the same definition of a parameter:
 //
-//	A parameter is name=value after a separator, anywhere in a URL and however often it is escaped.
+// A parameter is name=value after a separator, anywhere in a URL, no matter how many times it has been escaped.
 //
-// A parameter of a nested URL is removed with the parameter that contains this URL.
+// If an unwanted parameter is inside a nested URL, the whole outer parameter that contains that URL is removed.
 
 const (
 	separators  = "?#&;"
@@ -22,7 +22,7 @@ const (
 // parameterFilter selects parameters by their unescaped name and value.
 type parameterFilter func(name, value string) bool
 
-// WithoutParameterNamed removes the parameters of a name from a URL.
+// WithoutParameterNamed removes all parameters with the given name from a URL.
 func WithoutParameterNamed(address, name string) string {
 	name = withSpaces(unescaped(name))
 	return withoutParameters(address, func(other, _ string) bool { return withSpaces(other) == name })
@@ -42,7 +42,7 @@ func ParameterPattern(name string) string {
 	return pattern.String()
 }
 
-// anySpelling returns a regular expression for one of some characters, plain or escaped.
+// anySpelling returns a regular expression that matches any one of the given characters, plain or escaped.
 func anySpelling(characters string) string {
 	var spellings []string
 	for _, r := range characters {
@@ -55,10 +55,10 @@ func anySpelling(characters string) string {
 	return "(?:" + strings.Join(spellings, "|") + ")"
 }
 
-// WithoutParameter removes the parameters with a value from a URL. A page that has an e-mail address in its own URL often
-// passes it on.
+// WithoutParameter removes all parameters with the given value from a URL, whatever their names. It is needed because a value
+// that a page sends as a variable, such as an e-mail address, often occurs in the page's own URL too.
 func WithoutParameter(address, value string) string {
-	isURL := strings.ContainsAny(address, "/?#") // a list such as a=0;b=1 may have the value by chance
+	isURL := strings.ContainsAny(address, "/?#") // other text, such as a=0;b=1, may contain the value by chance
 	if !isURL || !mayHaveParameter(address) {
 		return address
 	}
@@ -76,7 +76,7 @@ func withoutParameters(address string, unwanted parameterFilter) string {
 	}
 
 	kept := make([]byte, 0, maxURL)
-	opener := "" // the ? or # of a removed parameter, which the next one inherits
+	opener := "" // the ? or # before a removed parameter, which the next parameter inherits
 	for separator, part := range urlParts(address) {
 		if opener != "" && !opensList(separator) {
 			separator = opener
@@ -87,7 +87,7 @@ func withoutParameters(address string, unwanted parameterFilter) string {
 		switch {
 		case !unwanted.matchesPart(part, isFirst):
 			kept = append(append(kept, separator...), part...)
-		case isFirst: // the path has an escaped URL
+		case isFirst: // the path contains an escaped URL
 			kept = append(kept, anySeparator.Split(part, 2)[0]...)
 		case opensList(separator):
 			opener = separator
@@ -130,7 +130,7 @@ func urlParts(address string) iter.Seq2[string, string] {
 }
 
 // endOfPart returns the index of the next separator, or the length of the text. A question mark within a query belongs to a
-// value, and so does a semicolon that no parameter follows.
+// value, and so does a semicolon that isn't followed by a parameter.
 func endOfPart(text string, inQuery bool) int {
 	for i := range len(text) {
 		switch c := text[i]; {
@@ -148,7 +148,7 @@ func beforeSeparator(text string) string {
 	return text
 }
 
-// matchesPart reports whether a part of a URL is a selected parameter, or has a nested one.
+// matchesPart reports whether a part of a URL is a parameter that f selects, or contains such a parameter in a nested URL.
 func (f parameterFilter) matchesPart(part string, isFirst bool) bool {
 	if !mayHaveParameter(part) {
 		return false
@@ -190,7 +190,8 @@ func unescaped(text string) string {
 	return plain.String()
 }
 
-// UnescapeByte returns the first byte of a text that isn't empty, and its written length: "@", "%40" and "%2540" are the same.
+// UnescapeByte decodes the first byte of text, and also returns how many bytes encode it. "@", "%40" and "%2540" all decode to
+// '@'. The text must not be empty.
 func UnescapeByte(text string) (c byte, size int) {
 	c, size = text[0], 1
 	for c == '%' && size+2 <= len(text) {

@@ -10,11 +10,10 @@ import (
 // maxPlatform is the length of the longest unknown platform name, in bytes.
 const maxPlatform = 64
 
-// systems maps the names of operating systems in file names, runtimes and tools to those in
-// reports. Sources: the documented platform names of gateways of this kind (macos, darwin, linux,
-// windows, ios, android, aix, freebsd, openbsd, sunos, unknownplatform, allplatforms), Go's GOOS,
-// Node's os.platform(), Python's platform.system() and sys.platform, Rust's target triples, and
-// release files' habits.
+// systems maps the names that files, runtimes and tools use for operating systems to the names in reports. Sources: the
+// documented platform names of similar gateways (macos, darwin, linux, windows, ios, android, aix, freebsd, openbsd, sunos,
+// unknownplatform, allplatforms), Go's GOOS, Node's os.platform(), Python's platform.system() and sys.platform, Rust's target
+// triples, and common names of release files.
 var systems = map[string]string{
 	"linux": "linux", "gnu": "linux", "musl": "linux", "linuxmusl": "linux",
 	"manylinux": "linux", "musllinux": "linux", "alpine": "linux", "debian": "linux", "ubuntu": "linux",
@@ -56,7 +55,7 @@ var arches = map[string]string{
 // macs maps the words that can follow a name of macOS, as in mac-intel, to architectures.
 var macs = map[string]string{"intel": "amd64", "apple": "arm64", "silicon": "arm64", "applesilicon": "arm64", "m1": "arm64"}
 
-// archOf returns an architecture by its name in lower case, or "".
+// archOf returns Go's name for the architecture with the given lower-case name, or "".
 func archOf(name string) string {
 	if a := arches[name]; a != "" {
 		return a
@@ -134,9 +133,9 @@ func parts(name string) (platform, arch string, ok bool) {
 	return platform, arch, ok && (platform != "" || arch != "")
 }
 
-// readWords returns the system and architecture that words in lower case name. Of several, the last one counts:
-// the others are parts of triples such as aarch64-apple-ios, or of names such as android-studio-linux. all is
-// false if there are other words than these, ABIs and numbers.
+// readWords returns the system and the architecture that the words of a lower-case text name. If it names several, the last wins,
+// because earlier words are parts of triples such as aarch64-apple-ios, or of names such as android-studio-linux. The result
+// "all" reports whether every word is a system, an architecture, an ABI or a number.
 func readWords(text string) (system, arch string, all bool) {
 	all = true
 	before, hint := "", ""
@@ -152,7 +151,7 @@ func readWords(text string) (system, arch string, all bool) {
 		case system == "macos" && macs[word] != "":
 			arch = macs[word]
 		case abis[word]:
-			// "linux-musl" names the system as well; "x86_64-gnu" hints at it.
+			// An ABI can imply the system, as in "x86_64-gnu". This hint is used only if no other word names the system.
 			switch word {
 			case "musl", "gnu":
 				hint = "linux"
@@ -189,8 +188,8 @@ func namesPlatform(text string) bool {
 	return false
 }
 
-// systemAndArch returns what a word in lower case names. It may join a system with an architecture, the
-// number of bits or a release: macaarch64, linux64, ubuntu2204.
+// systemAndArch returns the system and architecture that a lower-case word names. The word may combine a system with an
+// architecture, a number of bits or a release: macaarch64, linux64, ubuntu2204.
 func systemAndArch(word string) (system, arch string, known bool) {
 	if a := archOf(word); a != "" {
 		return "", a, true

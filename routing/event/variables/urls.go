@@ -6,8 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// A referrer is the URL of any page on the web, which may have anything in its query: a token, an e-mail address, a search. So it
-// keeps only the parameters that are known to be harmless. From values that a client sends explicitly, only known secrets are removed.
+// A referrer can be the URL of any page on the web, and its query may contain anything: a token, an e-mail address, a search. So
+// only the parameters that are known to be harmless are kept. Values that a client sends explicitly are treated the other way
+// round: only known secrets are removed.
 
 // maxURL is the length of the longest recorded referrer or page, in bytes.
 const maxURL = 2048
@@ -71,7 +72,7 @@ var harmless = map[string]func(value string) bool{
 	"utm_source": isLabel, "utm_medium": isLabel, "utm_campaign": isLabel, "utm_term": isLabel, "utm_content": isLabel,
 	"mtm_source": isLabel, "mtm_medium": isLabel, "mtm_campaign": isLabel, "pk_campaign": isLabel, "ref": isLabel,
 
-	// Pages of Hacker News, WordPress, forums, MediaWiki and YouTube, and their language.
+	// Parameters that select a page or its language on Hacker News, WordPress, forums, MediaWiki and YouTube.
 	"id": isPageNumber, "p": isPageNumber, "page": isPageNumber, "page_id": isPageNumber, "t": isPageNumber, "topic": isPageNumber,
 	"title": isLabel, "v": isVideoID, "lang": isLanguage, "hl": isLanguage,
 }
@@ -83,7 +84,8 @@ func SentPage(address string) string {
 
 func isPrivate(name, value string) bool { return isClickID(name) || isURLCredential(name, value) }
 
-// mailAddress matches kim@example.org, but not rocket@1.2.0 or a path such as /@kim. In doubt, as for logo@2x.png, it matches.
+// mailAddress matches kim@example.org, but not rocket@1.2.0 or a path such as /@kim. It errs on the side of matching, so it also
+// matches logo@2x.png.
 var mailAddress = regexp.MustCompile(`^[^@/?=]+@(?:[\pL\pN-]+\.)+\pL{2}`)
 
 // WithoutMailAddresses removes the parameters of a URL whose value is an e-mail address.
@@ -91,8 +93,8 @@ func WithoutMailAddresses(address string) string {
 	return withoutParameters(address, func(_, value string) bool { return mailAddress.MatchString(value) })
 }
 
-// credentials are the names of parameters that are secret wherever they occur, in lower case and without separators. Names such as
-// key and code aren't, because programs also report harmless values under them.
+// credentials are the names of parameters that are secret wherever they occur, in lower case and without separators. Names such
+// as "key" and "code" are left out, because programs also report harmless values under them.
 var credentials = setOf("token accesstoken refreshtoken idtoken authtoken apitoken oauthtoken privatetoken jobtoken sessiontoken tokenauth " +
 	"resettoken resetpasswordtoken resetkey unlocktoken confirmationtoken invitationtoken csrftoken authenticitytoken " +
 	"githubtoken providertoken providerrefreshtoken xapikey " +
@@ -108,7 +110,7 @@ func IsCredential(name string) bool { return isListed(name, credentials) }
 
 func isURLCredential(name, _ string) bool { return IsCredential(name) || isListed(name, sessionIDs) }
 
-// isListed reports whether a list has a name. Case, hyphens and underscores make no difference.
+// isListed reports whether a parameter's name is in the given set. It ignores case, hyphens and underscores.
 func isListed(name string, list map[string]bool) bool {
 	name = strings.TrimRight(name, "[]")
 	name = name[strings.LastIndexAny(name, "[;")+1:] // as in user[token], and after &amp;
@@ -135,8 +137,8 @@ func WithoutCredentials(value string) string {
 	return withoutParameters(withoutUser(value), isURLCredential)
 }
 
-// userInfo matches the name and the password of a URL. The name may be an e-mail address. It also matches the name of an image
-// before its digest, as in docker://alpine@sha256:….
+// userInfo matches the user name and password in a URL. The user name may be an e-mail address. The pattern also matches an image
+// name before a digest, as in docker://alpine@sha256:…, which [withoutUser] leaves unchanged.
 var userInfo = regexp.MustCompile(`://[^/?#\s]*@(sha256:)?`)
 
 // withoutUser removes names and passwords from the URLs in a text. Browsers never send them, but scripts do.

@@ -25,7 +25,7 @@ const (
 	Version  = "version"
 )
 
-// OS is another name of [Platform], which takes precedence.
+// OS is an alternative name for the variable [Platform]. If an event has both, Platform takes precedence.
 const OS = "os"
 
 // Set collects variables within the limits. The zero Set is empty and ready to use. It is not safe
@@ -77,8 +77,8 @@ func (s *Set) AddAll(list []event.Variable) {
 	}
 }
 
-// AddParameter adds a parameter of a query that no route has asked for, unless it is a credential. The origin may need the
-// credential, but every member of the owner can read variables.
+// AddParameter adds a query parameter that the route doesn't capture, unless it is a credential. A client may send a credential
+// for the origin, and recording it would reveal it to all of the owner's members.
 func (s *Set) AddParameter(name, value string) {
 	if !IsCredential(name) {
 		s.Add(name, WithoutCredentials(value))
@@ -107,11 +107,10 @@ const (
 	DistroVersion = "distro_version"
 )
 
-// Fill sets the columns of e that its variables define: Page, Version, Platform and Arch.
-// overrides contains the organization's settings, from a variable's own name to the default
-// variable that it replaces. They take precedence over the default names. If several variables
-// define one column, the first by name is used. A variable without a value is ignored, so that
-// other data (the client's platform, the Referer as page) is kept.
+// Fill sets the columns of e that its variables define: Page, Version, Platform and Arch. The map "overrides" comes from the
+// organization's settings, and maps a custom variable's name to the default variable that it replaces. Such variables take
+// precedence over the default names. If several variables define one column, the first by name is used. A variable without a
+// value is ignored, so that other data (the client's platform, the Referer as page) is kept.
 //
 // The variables themselves are not modified.
 func Fill(e *event.Event, overrides map[string]string) {
@@ -170,8 +169,8 @@ func FillsColumn(name string, overrides map[string]string) bool {
 	return overrides[name] != "" || slices.Contains([]string{Page, "Page", Platform, OS, Version, "arch"}, name)
 }
 
-// setSystem is [SetPlatform] for the variable os. Some programs send the release of their system in it, such as 22.04,
-// so an unknown name doesn't replace the client's platform.
+// setSystem is like [SetPlatform], for the variable "os". Some programs send their system's release in that variable, such as
+// 22.04, so an unknown name doesn't replace the client's platform.
 func setSystem(e *event.Event, name string) {
 	_, _, known := readPlatform(lower(strings.TrimSpace(name)))
 	mayBeRare := e.Platform == "" && !startsWithNumber(name)
@@ -188,7 +187,7 @@ func SetPlatform(e *event.Event, name string) {
 		return
 	}
 	if platform != "" && platform != e.Platform {
-		// The artifact is for another system than the client's, so its architecture is unknown.
+		// The artifact is for a different system than the client runs, so the client's architecture doesn't apply to it.
 		e.Platform, e.Arch = platform, ""
 	}
 	e.Arch = cmp.Or(arch, e.Arch)
@@ -203,9 +202,9 @@ func HasShape(name string) bool {
 	return false
 }
 
-// Shape rates how well a value, in lower case, fits the variable's name: 2 clearly, 1 somewhat,
-// 0 not at all, -1 if it contains a part of a platform that belongs elsewhere. It finds where a
-// version ends and a platform starts in names such as "1.2.0-rc.1-linux-musl-amd64".
+// Shape rates how well a lower-case value fits the variable's name: 2 clearly, 1 somewhat, 0 not at all, and -1 if the value
+// contains part of a platform name, which belongs in another variable. Callers use the rating to find where a version ends and a
+// platform starts in names such as "1.2.0-rc.1-linux-musl-amd64".
 func Shape(name, value string) int {
 	switch name {
 	case Platform, OS:

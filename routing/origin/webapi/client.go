@@ -37,7 +37,7 @@ var (
 	ErrToken   = errors.New("token rejected")
 )
 
-// LimitError is returned if the service accepts no requests until a time.
+// LimitError is returned if a rate limit is reached. The service accepts no further requests before Until.
 type LimitError struct{ Until time.Time }
 
 func (e *LimitError) Error() string {
@@ -66,8 +66,8 @@ func refusalOf(resp *http.Response) *RefusedError {
 	return &RefusedError{resp.StatusCode, reason}
 }
 
-// isTooMuch reports whether a failed request may succeed with a smaller page: the service needed too long, or the response was cut
-// at maxAnswer.
+// isTooMuch reports whether a failed request may succeed with a smaller page: the service took too long or returned a 5xx status,
+// or the response was truncated at maxAnswer.
 func isTooMuch(err error) bool {
 	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		return refused.Status >= http.StatusInternalServerError
@@ -99,7 +99,7 @@ type Client struct {
 
 	Requests int // sent so far
 
-	// Until is when further requests are allowed, if the last response said that none are left.
+	// Until is set if the last response said that the rate limit is used up. It is the time when requests are allowed again.
 	Until time.Time
 
 	// Refused is set if the service refuses the token for this repository. The client then continues without the token, because
@@ -110,7 +110,8 @@ type Client struct {
 // Get decodes the JSON response for a path or URL of the API. Errors: ErrMissing, ErrFormat, ErrToken, [*LimitError],
 // [*RefusedError], or an error from the transport.
 //
-// Organizations on GitHub can refuse kinds of tokens (403), also for their public repositories.
+// If the token is refused with 403, Get retries without it, because GitHub organizations can refuse certain kinds of tokens even
+// for their public repositories.
 func (c *Client) Get(ctx context.Context, path string, into any) (http.Header, error) {
 	header, err := c.request(ctx, path, into)
 	if c.Token != "" && (err == nil || errors.Is(err, ErrToken)) {
@@ -171,7 +172,7 @@ func (c *Client) request(ctx context.Context, path string, into any) (http.Heade
 	}
 	defer resp.Body.Close()
 	if until := resetTime(resp, c.Now()); !until.IsZero() {
-		now := c.Now() // the clocks may differ
+		now := c.Now() // wait at least MinPause, because the service's clock may differ from ours
 		c.Until = later(now.Add(MinPause), until)
 	}
 	switch {
@@ -195,8 +196,8 @@ func (c *Client) request(ctx context.Context, path string, into any) (http.Heade
 	return nil, refused
 }
 
-// resetTime returns when requests are allowed again after the service refused one or said that none are
-// left, or zero. GitHub answers with 403 or 429, the others with 429.
+// resetTime returns when requests are allowed again, if the response says that a rate limit is used up. Otherwise, it returns the
+// zero time. GitHub reports a rate limit with 403 or 429, and other services with 429.
 func resetTime(resp *http.Response, now time.Time) time.Time {
 	refused := resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusForbidden || resp.StatusCode == http.StatusServiceUnavailable
 	none := resp.Header.Get("X-Ratelimit-Remaining") == "0"

@@ -7,7 +7,8 @@ import (
 	"io"
 )
 
-// A response's size doesn't limit its memory well: the three bytes "{}," decode to a whole struct.
+// Limiting a response's size isn't enough to limit memory use, because the three bytes "{}," decode to a whole struct. So the
+// number of entries is limited too.
 const (
 	maxItems  = 10_000  // of one page, such as releases
 	maxNested = 100_000 // entries of the arrays inside those items, such as files
@@ -26,8 +27,8 @@ func decode(body io.Reader, into any) error {
 	return d.Decode(into)
 }
 
-// limitedPage is the beginning of a JSON array, within [maxItems] and [maxNested]. It has only whole items, because the
-// missing files of a release would look deleted.
+// limitedPage holds as many leading items of a JSON array as fit within [maxItems] and [maxNested]. It never truncates an item,
+// because the files that were cut from a release would appear to have been deleted.
 type limitedPage[T any] struct {
 	items  []T
 	nested int

@@ -9,26 +9,27 @@ import (
 	"strings"
 )
 
-// maxPages limits a list. GitHub lists at most 10,000 releases, in pages of 100 or fewer.
+// maxPages is the maximum number of pages that [Pages] requests. GitHub lists at most 10,000 releases, in pages of 100 or fewer.
 const maxPages = 1000
 
 // maxListed limits the items and nested entries of all pages together. Otherwise, a host could send many pages that are
 // each just within their limits.
 const maxListed = 500_000
 
-// Pages reads a list until it ends, or until enough returns true for a page. It reports whether it has read the whole list. An
-// oversized list is cut. If per_page is 100, 50, 10 or 5, a page that fails is requested in smaller parts.
+// Pages reads a paginated list, starting at the URL "next", until the list ends or the callback "enough" returns true for a page.
+// It reports whether it has read the whole list. An oversized list is truncated. If per_page is 100, 50, 10 or 5, a page that
+// fails is requested again in smaller parts.
 func Pages[T any](ctx context.Context, c *Client, next string, enough func(page []T) bool) (list []T, whole bool, err error) {
 	listed := 0
 	for range maxPages {
 		var page limitedPage[T]
 		header, err := c.Get(ctx, next, &page)
 		if fewer := smallerPage(next); fewer != "" && isTooMuch(err) {
-			next = fewer // GitHub needs too long for a page of releases with hundreds of files
+			next = fewer // GitHub times out on a page of releases that have hundreds of files
 			continue
 		}
 		if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Status == http.StatusUnprocessableEntity && list != nil {
-			break // GitHub links to the page after the last release that it lists, and refuses it
+			break // at its limit of listed releases, GitHub links to a further page but refuses to serve it
 		}
 		if err != nil {
 			return nil, false, err
@@ -57,7 +58,7 @@ func smallerPage(at string) string {
 	}
 	q := u.Query()
 	size, _ := strconv.Atoi(q.Get("per_page"))
-	fewer := map[int]int{100: 50, 50: 10, 10: 1, 5: 1}[size] // each divides the one before
+	fewer := map[int]int{100: 50, 50: 10, 10: 1, 5: 1}[size] // each new size divides the old size, so pages stay aligned
 	if fewer == 0 {
 		return ""
 	}

@@ -26,9 +26,9 @@ type accountKey struct {
 	withToken bool
 }
 
-// account is what a service last said about its limit.
+// account holds the rate limit that a service last reported.
 type account struct {
-	turn  chan struct{} // full while a request is sent; guards the others
+	turn  chan struct{} // a lock, held during a request; guards the other fields
 	left  int
 	limit int
 	reset time.Time
@@ -36,12 +36,14 @@ type account struct {
 
 type urgentKey struct{}
 
-// Urgent returns a context whose requests may use up the limit of a service, because clients wait for them.
+// Urgent returns a context for requests that a client is waiting for. They may use up a service's whole rate limit, including the
+// reserve.
 func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx, urgentKey{}, true) }
 
 type optionalKey struct{}
 
-// Optional returns a context whose requests are sent only while half of a service's limit is left. It overrides [Urgent].
+// Optional returns a context whose requests are sent only while at least half of a service's rate limit is left. It overrides
+// [Urgent].
 func Optional(ctx context.Context) context.Context {
 	return context.WithValue(ctx, optionalKey{}, true)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Store keeps values as compressed JSON in secrets of the catalog, which nodes of earlier releases replicate
-// without knowing their contents. It is safe for concurrent use.
+// Store keeps values in the catalog as secrets that contain compressed JSON. Nodes of earlier releases can replicate secrets
+// without understanding their contents. Store is safe for concurrent use.
 type Store struct {
 	View      func() *catalog.View
 	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
@@ -36,10 +36,11 @@ type Sealer interface {
 // ErrTooLarge is returned for a value that doesn't fit into a secret.
 var ErrTooLarge = errors.New("too large for the catalog")
 
-// maxDecoded limits the memory for a damaged value.
+// maxDecoded limits the decompressed size of a value, so that a damaged value can't exhaust the memory.
 const maxDecoded = 16 << 20
 
-// Load decodes the value that is stored under a name. If no such value exists, it leaves into unchanged and returns nil.
+// Load decodes the value that is stored under a name. If no such value exists, it leaves the destination unchanged and returns
+// nil.
 func (s *Store) Load(name string, into any) error {
 	view := s.View()
 	secret := view.SecretByName(name)
@@ -63,7 +64,7 @@ func (s *Store) Seal(name string, value any) ([]byte, error) {
 	return s.Sealer.Seal(s.View(), name, data.Bytes())
 }
 
-// Save stores a value as the leader of a term.
+// Save stores a value. It succeeds only while this node is the leader in the given term.
 func (s *Store) Save(ctx context.Context, term uint64, name string, value any) (err error) {
 	secret := &catalog.Secret{ID: catalog.NewID(), Name: name}
 	if old := s.View().SecretByName(name); old != nil {
@@ -78,7 +79,7 @@ func (s *Store) Save(ctx context.Context, term uint64, name string, value any) (
 	return s.change(ctx, term, catalog.Op{Secret: secret})
 }
 
-// Delete deletes a stored value as the leader of a term.
+// Delete deletes a stored value. It succeeds only while this node is the leader in the given term.
 func (s *Store) Delete(ctx context.Context, term uint64, secret *catalog.Secret) error {
 	return s.change(ctx, term, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}})
 }

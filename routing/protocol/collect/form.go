@@ -11,7 +11,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
-// firstField matches the beginning of a form. curl and many libraries declare JSON as a form too.
+// firstField matches the beginning of a URL-encoded form. Content-Type alone isn't enough to recognize a form, because curl and
+// many libraries send JSON with a form's content type.
 var firstField = regexp.MustCompile(`^[^\s"'{\[<=&\x{FEFF}][^\s"{=&]*=`)
 
 // Objects is like [Parse], but also accepts a body that is a URL-encoded form. A form becomes one object.

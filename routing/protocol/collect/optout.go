@@ -13,7 +13,8 @@ func (o *Object) OptedOut() bool {
 	})
 }
 
-// ReadOptOut reads Do Not Track or Global Privacy Control as programs and spreadsheets pass it on.
+// ReadOptOut parses a Do Not Track or Global Privacy Control value, in the spellings that programs and spreadsheets produce. The
+// result "known" is false for an unrecognized value.
 func ReadOptOut(value string) (optedOut, known bool) {
 	switch strings.ToLower(strings.TrimSpace(value)) {
 	case "", "-", "null", "unspecified", "0", "f", "false", "n", "no", "off", "falsch", "nein", "faux", "falso":

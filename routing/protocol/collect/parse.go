@@ -124,7 +124,7 @@ func (p *parser) topLevelArray() *Fault {
 	return f
 }
 
-// list parses a list in brackets or braces, starting with the opening one.
+// list parses a comma-separated list in brackets or braces. The parser must be at the opening bracket or brace.
 func (p *parser) list(end byte, otherwise string, item func() *Fault) (empty bool, f *Fault) {
 	p.pos++
 	if p.peek() == end {
@@ -163,8 +163,8 @@ func (p *parser) name() (name string, start int, f *Fault) {
 	return name, start, nil
 }
 
-// topLevelObject parses a top-level object. It only returns a fault if the text after the object
-// can't be parsed, so that one invalid event doesn't affect the others.
+// topLevelObject parses a top-level object. If the object is well-formed JSON but not a valid event, it notes the fault in
+// p.invalid and skips the object, so that the other events aren't affected. It returns a fault only if parsing can't continue.
 func (p *parser) topLevelObject() *Fault {
 	if p.read == p.limits.Objects {
 		return p.tooLarge(p.pos, "more than %d objects in one body", p.limits.Objects)

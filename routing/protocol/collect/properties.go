@@ -12,8 +12,8 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/collect/timestamp"
 )
 
-// eventProperty parses the value of a property that describes the event itself. known is false for
-// other names, whose value it doesn't parse.
+// eventProperty parses the value of a property that describes the event itself. For any other name, it returns false and leaves
+// the value unread.
 func (p *parser) eventProperty(name string) (known bool, f *Fault) {
 	switch canonical(name) {
 	case "$version":
@@ -40,8 +40,8 @@ func (p *parser) eventProperty(name string) (known bool, f *Fault) {
 	return true, f
 }
 
-// aliases are the names that nginx, other servers and programs give to properties, in lower case and
-// without separators. Stored as variables, some would contain the client's address.
+// aliases maps the names that nginx, other servers and programs use for properties to our names. The keys are in lower case and
+// without separators. Without this mapping, the values would become variables, and some of them contain the client's address.
 var aliases = map[string]string{
 	"remoteaddress": "$remote_address", "remoteaddr": "$remote_address", "clientip": "$remote_address", "clientaddress": "$remote_address", "ip": "$remote_address",
 	"useragent": "$user_agent", "httpuseragent": "$user_agent",
@@ -71,8 +71,8 @@ func (p *parser) property(n int) (string, *Fault) {
 	return s, f
 }
 
-// remoteAddress parses an address. Other text is a fault if strict, and ignored otherwise, because an
-// alias may mean something else.
+// remoteAddress parses the client's IP address. An invalid address is a fault only if strict is true. The caller passes false for
+// an alias such as "$ip", by which the sender may mean something else.
 func (p *parser) remoteAddress(strict bool) *Fault {
 	p.spaces()
 	start := p.pos

@@ -52,7 +52,7 @@ type anonymousAuth struct {
 	tokens       *origin.Cache[tokenKey, string] // "" if the repository is private
 }
 
-// tokenKey is the repository that a token is for, its actions and its token server.
+// tokenKey identifies a cached token by its repository, its actions and its token server.
 type tokenKey struct {
 	endpoint
 	actions readActions
@@ -93,8 +93,8 @@ func (a *anonymousAuth) registry(ctx context.Context, ep endpoint) (authRequirem
 	return a.probe(ctx, a.registries, ep.registry(), http.MethodGet, "")
 }
 
-// repository returns what authentication a repository requires. If that is unknown, it requests
-// rest, a path in the repository.
+// repository returns the authentication that a repository requires. If the answer isn't cached, it sends a HEAD request to find
+// out. The parameter "rest" is the path to request within the repository.
 func (a *anonymousAuth) repository(ctx context.Context, ep endpoint, rest string) (authRequirement, error) {
 	return a.probe(ctx, a.repositories, ep, http.MethodHead, rest)
 }
@@ -163,8 +163,8 @@ func (a *anonymousAuth) newToken(key tokenKey) origin.Fetch[string] {
 		}
 		a.metrics.tokens.WithLabelValues("ok").Inc()
 
-		// Renewed early, so that it doesn't expire during a request. The server's issued_at is
-		// ignored because its clock may be wrong.
+		// Renew the token early, so that it doesn't expire during a request. Ignore issued_at, because the server's clock may be
+		// wrong.
 		lifetime := answer.lifetime()
 		lifetime -= max(lifetime/10, min(lifetime/2, 5*time.Second))
 		return answer.value(), lifetime - time.Since(start), nil
@@ -178,9 +178,9 @@ func (a *anonymousAuth) expire(key tokenKey, value string) {
 	}
 }
 
-// renew tries to replace a token after a refusal that the token may not have caused. It reports whether a different token is
-// available. The old token stays if the renewal fails, or if the token was fetched or checked recently, so that requests that
-// always fail don't flood the token server.
+// renew tries to replace a token after a refusal whose cause is unclear. It reports whether a different token is available. If
+// the renewal fails, the old token stays. If the token was fetched or checked recently, renew doesn't try at all, so that
+// requests that always fail don't flood the token server.
 func (a *anonymousAuth) renew(ctx context.Context, key tokenKey, value string) bool {
 	e := a.tokens.Entry(key)
 
@@ -194,7 +194,7 @@ func (a *anonymousAuth) renew(ctx context.Context, key tokenKey, value string) b
 			}
 			return token, lifetime, err
 		})
-		a.tokens.Update(key, func(e *origin.Entry[string]) { e.Checked = time.Now() }) // also after a failure
+		a.tokens.Update(key, func(e *origin.Entry[string]) { e.Checked = time.Now() }) // even after a failure
 	}
 
 	return e.Value != value && e.Value != ""

@@ -12,17 +12,19 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// The budget of lookups at one host. The burst and a minute's further requests add up to 20.
+// The rate limit for lookups at one host. It allows at most 20 requests in any minute: a burst of 5, and one more every 4
+// seconds.
 const (
 	lookupBurst    = 5
 	lookupInterval = 4 * time.Second
 	lookupPause    = time.Hour // after a 429
 )
 
-// Lookups asks registries about tags in the background. It has tokens, pauses and problems of its own, so a lookup that
-// waits or fails has no effect on pulls. It is safe for concurrent use.
+// Lookups asks registries about tags in the background. It keeps its own tokens, rate-limit pauses and reported problems, so a
+// lookup that waits or fails has no effect on pulls. It is safe for concurrent use.
 //
-// Its methods wait for their turn in the budget. They return [ErrLimited] during a pause, and [ErrMissing] for a 404.
+// Its methods block until the rate limit for lookups allows a request. They return [ErrLimited] while requests to the registry
+// are paused, and [ErrMissing] for a 404.
 type Lookups struct{ handler *Handler }
 
 // NewLookups returns lookups with the origins and the stored credentials of the handler.
@@ -48,8 +50,8 @@ func (l *Lookups) Digest(ctx context.Context, pkg *catalog.Package, tag string) 
 	return digest, backgroundError(err)
 }
 
-// backgroundError converts an error as [lookupError] does. But it returns ErrDenied for a repository's used-up quota,
-// because the registry gives no time to wait for.
+// backgroundError is like [lookupError], but returns ErrDenied instead of ErrLimited if a repository's quota is used up (402),
+// because the registry doesn't say when to try again.
 func backgroundError(err error) error {
 	if err != nil && refusalFor(err).status == http.StatusPaymentRequired {
 		return ErrDenied
@@ -60,7 +62,7 @@ func backgroundError(err error) error {
 // lookupBudget limits all requests of lookups, including those for tokens and for further pages of a list.
 type lookupBudget struct {
 	Origins
-	pulls *pauses // lookups respect these pauses, but cause none
+	pulls *pauses // the pauses of pulls; lookups obey them, but never add to them
 
 	limiters lru.Cache[string, *rate.Limiter] // by host
 	paused   lru.Cache[string, time.Time]     // until when, by host

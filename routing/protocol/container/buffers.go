@@ -16,7 +16,7 @@ const (
 	chunkSize  = 32 << 10 // of a stream
 	smallBody  = 256 << 10
 	bigBudget  = 128 << 20 // of all bodies over smallBody together
-	keptBuffer = smallBody // a larger buffer is not kept for others
+	keptBuffer = smallBody // larger buffers aren't returned to the pool
 )
 
 // buffers provides memory for bodies. Large bodies share a budget, so that registries with large

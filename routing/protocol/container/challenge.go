@@ -52,8 +52,8 @@ func parseChallenge(list []challenge, s string) []challenge {
 
 		value, rest, ok := source.CutValue(strings.TrimLeft(s[1:], " \t"), "")
 		if !ok {
-			// A token68, as of Negotiate, may end in "=". The gateway doesn't support these
-			// schemes.
+			// This is probably a token68 value that ends in "=", as in the Negotiate scheme. The gateway doesn't support such
+			// schemes, so skip to the next comma.
 			comma := strings.IndexByte(s, ',')
 			if comma < 0 {
 				return list

@@ -9,8 +9,8 @@ import (
 // client's credentials, and names the registry that this token belongs to. The gateway doesn't store it. Forging a client token
 // gains nothing, because the image's registry still has to accept the wrapped token.
 //
-// The registry is included because a client may use the token of one image for another. It must
-// never be sent to another registry of the same host.
+// The registry is included because a client may reuse one image's token for another image on the same gateway host. That image
+// may come from a different registry, which must never receive the wrapped token.
 type clientToken struct {
 	kind     tokenKind
 	registry string // scheme://host[:port]
@@ -38,8 +38,8 @@ func (p clientToken) String() string {
 	return tokenPrefix + string(p.kind) + "." + base64.RawURLEncoding.EncodeToString([]byte(p.registry)) + "." + p.value
 }
 
-// maxClientToken is the length of the longest accepted client token, in bytes. It contains a token,
-// which is at most as long as a token server's response.
+// maxClientToken is the length of the longest accepted client token, in bytes. It leaves room for the wrapped token, which is at
+// most as long as a token server's response.
 const maxClientToken = maxTokenAnswer + 1024
 
 // parseClientToken parses a client token.

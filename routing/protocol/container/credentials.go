@@ -153,7 +153,7 @@ func (h *Handler) requestToken(ctx context.Context, q loginRequest, required aut
 		realm.RawQuery = form.Encode()
 		req, err = http.NewRequestWithContext(ctx, http.MethodGet, realm.String(), nil)
 	} else {
-		// OAuth 2 (RFC 6749 section 6): one scope, separated by spaces.
+		// OAuth 2 (RFC 6749 section 6) takes all scopes in one parameter, separated by spaces.
 		form.Set("grant_type", "refresh_token")
 		form.Set("client_id", userAgent)
 		form.Set("refresh_token", q.credentials.refresh)

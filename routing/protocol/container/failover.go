@@ -50,16 +50,16 @@ const (
 // another endpoint has.
 func (p *pull) mayLack(first endpoint) bool {
 	if p.unavailable != nil {
-		return true // a registry that was skipped may have it
+		return true // a registry that was skipped because it is down may have the content
 	}
 	return len(p.upstream.endpoints) > 1 && p.upstream.isMirror(first)
 }
 
 // serveFromNext continues without the first endpoint, which lacks what was requested.
 //
-// The image's registry R is down, its failover F lacks a tag, and a second failover G has it: the
-// client gets it from G. If G lacks it too, the client gets a cached copy or else R's error, but
-// no 404, because R may have the tag.
+// For example, the image's registry R is down, its failover F lacks a tag, and a second failover G has the tag. The client then
+// gets the tag from G. If G lacks it too, the client gets a cached copy or else R's error. It doesn't get 404, because R may have
+// the tag.
 func (p *pull) serveFromNext() error {
 	u := &p.upstream
 	ownIsDown := len(u.ownIfDown()) > 0
@@ -77,8 +77,8 @@ func (p *pull) serveFromNext() error {
 	return p.serve()
 }
 
-// existsAt reports whether an open mirror has the requested manifest or blob. A client that is redirected
-// there couldn't return to the next registry.
+// existsAt reports whether a mirror that needs no authentication has the requested manifest or blob. The gateway must check
+// before redirecting, because a redirected client can't fall back to the next registry.
 func (p *pull) existsAt(ep endpoint) bool {
 	if p.target.kind != manifest && p.target.kind != blob {
 		return true
@@ -134,8 +134,8 @@ func (p *pull) skipDownEndpoints() {
 	}
 }
 
-// ownIfDown returns the image's own registry if [pull.skipDownEndpoints] has removed it. Its
-// manifests may be cached.
+// ownIfDown returns the image's own registry if [pull.skipDownEndpoints] has removed it, or else nil. Callers need it because the
+// cache may still hold that registry's manifests.
 func (s *upstream) ownIfDown() []endpoint {
 	if slices.Contains(s.endpoints, s.own) {
 		return nil
@@ -143,16 +143,16 @@ func (s *upstream) ownIfDown() []endpoint {
 	return []endpoint{s.own}
 }
 
-// tryEach calls try for one endpoint after the other, until it succeeds or its error is the response
-// to the client. allFailed is true if no endpoint is left. With a mirror M, the image's registry R
-// and a failover F:
+// tryEach calls the function "try" for each endpoint in turn, until a call succeeds or returns an error that should go to the
+// client. allFailed is true if no endpoint is left. With a mirror M, the image's registry R and a failover F:
 //
 //   - M fails in any way, even with 404: R is tried, because a mirror may lack images.
 //   - R answers 404: that is the response, and F isn't tried.
 //   - R fails or answers 429: F is tried, which may have another rate limit.
 //   - F then answers 404: the response is R's error, because R may have the image.
 //
-// unreached is the error of an endpoint that has already failed for this request, or nil.
+// If the endpoint has already failed for this request, the function receives that error as "unreached". Otherwise, it receives
+// nil.
 func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached error) error) (allFailed bool, err error) {
 	unavailable, unreached := p.unavailable, p.unreached
 	for _, ep := range p.upstream.endpoints {
@@ -164,7 +164,7 @@ func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached erro
 		case ctx.Err() != nil:
 			return false, context.Cause(ctx)
 		case p.upstream.isMirror(ep):
-			// No error of a mirror is final.
+			// After any error from a mirror, try the next endpoint.
 		case !answered(err) || isBusy(err):
 			unavailable = cmp.Or(unavailable, err)
 		case unavailable == nil:

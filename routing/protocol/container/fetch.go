@@ -196,8 +196,8 @@ const maxRegistryRedirects = 3
 // several under one name. Each is accessed anonymously, with the authentication that it requires. Afterwards, a.at is the
 // endpoint that responded.
 //
-// A client's credentials are only sent to the image's own registry, so the client has to follow
-// redirects of its request itself.
+// Requests with credentials don't follow such redirects, because credentials may only be sent to the image's own registry. The
+// client gets the redirect instead.
 func (a *registryRequest) fetchFrom(ctx context.Context, ep endpoint) (*http.Response, error) {
 	a.at = ep
 	for hops := 0; ; hops++ {
@@ -220,8 +220,8 @@ func (a *registryRequest) fetchFrom(ctx context.Context, ep endpoint) (*http.Res
 }
 
 // registryRedirect returns the endpoint at another registry if the response is a redirect that the gateway has to follow. Other
-// redirects are forwarded to the client: redirects to a storage, whose signed URLs have a query; redirects from HTTPS to HTTP;
-// and redirects of blobs to places that need no token, because the gateway doesn't have to transfer them.
+// redirects are forwarded to the client: redirects to a storage service, recognized by the query of their signed URLs; redirects
+// from HTTPS to HTTP; and redirects of blobs to places that need no token, from which the client can fetch the blobs itself.
 func (a *registryRequest) registryRedirect(ctx context.Context, resp *http.Response) (endpoint, bool) {
 	if !origin.IsRedirect(resp.StatusCode) {
 		return endpoint{}, false
@@ -256,8 +256,8 @@ func (a *registryRequest) registryRedirect(ctx context.Context, resp *http.Respo
 	return next, true
 }
 
-// joined returns the lines of a client's header as one list (RFC 9110 section 5.3), because registries are
-// known to read the first line only. It returns "" if that is too long to forward.
+// joined combines the lines of a client's header into one list (RFC 9110 section 5.3), because some registries read only the
+// first line. It returns "" if the result is too long to forward.
 func joined(lines []string) string {
 	if value := strings.Join(lines, ", "); len(value) <= maxForwarded {
 		return value

@@ -20,7 +20,7 @@ import (
 // is never sent to a registry.
 const gatewayTokenPrefix = "tgt_"
 
-// gatewayTokenLifetime is how long a token is valid. Clients request new ones automatically.
+// gatewayTokenLifetime is the lifetime of a client token that was issued for a gateway token. Clients renew it automatically.
 const gatewayTokenLifetime = 5 * time.Minute
 
 // gatewayClaims is the encrypted content of a client token for a gateway token.
@@ -44,8 +44,8 @@ func (h *Handler) takesGatewayTokens(names []string, host images) bool {
 	return false
 }
 
-// gatewayLogin returns a token for a login with a gateway token. ok is false for other credentials,
-// which belong to a registry.
+// gatewayLogin issues a client token if the login's password is a gateway token. ok is false for other credentials, which are
+// meant for a registry.
 func (h *Handler) gatewayLogin(req tokenRequest, host images) (g grant, ok bool, err error) {
 	if req.refresh != "" {
 		return grant{}, false, nil

@@ -18,7 +18,8 @@ const (
 	minSignedLife    = 2 * time.Minute // a signed URL is shared only if it stays valid this long
 	maxRedirectBytes = 8 << 20
 
-	// firstAnswerWait limits the wait for another client's request, so that a registry that hangs isn't waited for twice.
+	// firstAnswerWait limits how long a request waits for another client's request for the same layer. Without it, a hanging
+	// registry would make the second client sit through two timeouts.
 	firstAnswerWait = 5 * time.Second
 )
 
@@ -26,7 +27,7 @@ const (
 // request per layer. The redirects are kept only in this node's memory.
 type layerRedirects struct {
 	shared *origin.Cache[layerKey, layerRedirect]
-	asking sync.Map // from layerFlight to a channel that is closed when the first client has its response's header
+	asking sync.Map // maps layerFlight to a channel that is closed when the first response header arrives
 
 	// deniedAt is when a repository last denied access to a layer. It is separate from [manifests.deniedAt]: a firewall may refuse
 	// a single layer, and that must not invalidate the cached manifests that are served during an outage.
@@ -36,10 +37,11 @@ type layerRedirects struct {
 type layerKey struct {
 	endpoint
 	digest    string
-	byteRange string // a signature may cover it
+	byteRange string // part of the key, because a URL's signature may cover the range
 }
 
-// layerFlight includes Via, because a request that came back through other gateways must not wait for itself.
+// layerFlight identifies a request in progress that other requests may wait for. It includes the Via header, so that a request
+// that loops back through other gateways doesn't wait for itself.
 type layerFlight struct {
 	layerKey
 	via string
@@ -64,7 +66,8 @@ func newLayerRedirects() *layerRedirects {
 	}
 }
 
-// mayShareRedirect reports whether the request is an anonymous, unconditional GET of a blob. Signatures cover the method.
+// mayShareRedirect reports whether the request is an anonymous, unconditional GET of a blob. HEAD requests can't share the
+// redirect, because a signed URL is valid for only one method.
 func (a *registryRequest) mayShareRedirect() bool {
 	if a.target.kind != blob || a.method != http.MethodGet || a.authenticated() {
 		return false
@@ -72,8 +75,9 @@ func (a *registryRequest) mayShareRedirect() bool {
 	return a.out["If-None-Match"] == nil && a.out["If-Modified-Since"] == nil && a.out["If-Range"] == nil
 }
 
-// fetchLayer is [registryRequest.fetchFrom] for a request that may share a redirect. Simultaneous requests wait for the first
-// one. If its response can't be shared, such as the layer itself, each sends its own.
+// fetchLayer is like [registryRequest.fetchFrom], for a request that may share a redirect. Simultaneous requests wait for the
+// first request. If its response can't be shared, for example because it contains the layer itself, each waiting request is then
+// sent separately.
 func (a *registryRequest) fetchLayer(ctx context.Context, ep endpoint) (*http.Response, error) {
 	layers := a.handler.layers
 	key := layerKey{endpoint: ep, digest: a.target.reference, byteRange: a.out.Get("Range")}
@@ -138,8 +142,9 @@ func (h *Handler) sharedRedirect(key layerKey) *http.Response {
 	}
 }
 
-// lastsLongEnough reports whether a response redirects to a signed URL that stays valid for at least minSignedLife.
-// Cache-Control is ignored: Quay has sent a year for a URL of ten minutes (rpardini/docker-registry-proxy#26).
+// lastsLongEnough reports whether a response redirects to a signed URL that stays valid for at least minSignedLife. Cache-Control
+// is ignored, because Quay has sent a max-age of one year for a URL that expired after ten minutes
+// (rpardini/docker-registry-proxy#26).
 func lastsLongEnough(resp *http.Response) bool {
 	if !origin.IsRedirect(resp.StatusCode) {
 		return false

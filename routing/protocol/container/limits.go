@@ -28,7 +28,8 @@ func SharesAnonymousLimit(view *catalog.View, p *catalog.Package) bool {
 	return true
 }
 
-// LimitWarnings returns a warning if a change makes [SharesAnonymousLimit] true. was is nil for a new package.
+// LimitWarnings returns a warning if a change to the package p makes [SharesAnonymousLimit] true. The parameter "was" is the
+// package before the change, or nil for a new package.
 func LimitWarnings(view *catalog.View, was, p *catalog.Package) []string {
 	if !SharesAnonymousLimit(view, p) || SharesAnonymousLimit(view, was) {
 		return nil
@@ -37,7 +38,7 @@ func LimitWarnings(view *catalog.View, was, p *catalog.Package) []string {
 		"an operator can store a credential: tallygate credential set --registry docker.io --username NAME --password-stdin < FILE"}
 }
 
-// The details of the problems about limits.
+// The values of [Problem.Detail] for rate limits that are nearly used up.
 const (
 	anonymousLimitIsNear = "its limit for anonymous pulls is nearly used up"
 	accountLimitIsNear   = "its limit for the stored account is nearly used up"
@@ -108,7 +109,7 @@ func withDirectAddress(e *refusal, rule *table.Rule, name string) *refusal {
 		own.host = "docker.io"
 	}
 
-	extended := *e // requests that have waited for the same fetch share e
+	extended := *e // copy e, because all requests that waited for the same fetch share it
 	extended.message += " (all users of this domain share that limit; you can pull " + own.host + "/" + own.repository + " directly)"
 	return &extended
 }

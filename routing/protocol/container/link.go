@@ -8,9 +8,9 @@ import (
 // maxLinks limits the links of one response. Pagination needs one.
 const maxLinks = 8
 
-// rewriteLinks returns the Link headers (RFC 8288) of a registry's list for the client: as paths on
-// our host, with the client's name of the repository. It removes links to other things than the
-// repository's lists, which the client couldn't follow.
+// rewriteLinks rewrites the Link headers (RFC 8288) of a registry's list of tags or referrers. The links become paths on our
+// host, with the repository name that the client uses. Links to anything but these lists are removed, because the client couldn't
+// follow them.
 func rewriteLinks(lines []string, base *url.URL, repository, name string) string {
 	var out []string
 	for _, line := range lines {

@@ -27,7 +27,7 @@ func ParseLogged(path string) (l Logged, ok bool) {
 	return l, err == nil
 }
 
-// RequestPackage asks for a package for an image of a collection, as its first pull does. It doesn't wait.
+// RequestPackage queues the creation of a package for an image of a collection, as the image's first pull would. It doesn't wait.
 func (h *Handler) RequestPackage(collection *catalog.Collection, repository string) {
 	h.firstPulls.offer(collection, repository)
 }

@@ -31,8 +31,8 @@ type Head struct {
 	Single bool   // the content type shows that the manifest isn't an image index
 }
 
-// AskDigest asks the first registry of an image for the digest of a tag, or whether it has a digest.
-// The request has the stored credential of the owner named by as, or is anonymous if as is empty. It
+// AskDigest asks an image's first registry for the digest of a tag or, if reference is a digest, whether that manifest exists.
+// The parameter "as" names the owner whose stored credential is used. If it is empty, the request is anonymous. AskDigest
 // bypasses the cache, and uses HEAD, which registries don't count as a pull.
 func (h *Handler) AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (Head, error) {
 	resp, err := h.lookUpManifest(ctx, image, as, http.MethodHead, reference)

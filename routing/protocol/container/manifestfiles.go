@@ -23,12 +23,12 @@ const (
 	maxFileBytes = 64 << 20
 	diskBlock    = 4 << 10 // a file takes whole blocks
 	fileOverhead = 256     // its entry in the directory, which may be half empty
-	maxUnsaved   = 1024    // further manifests are saved when they are next confirmed
+	maxUnsaved   = 1024    // queue length; a dropped manifest is saved when the registry next confirms it
 )
 
-// manifestFiles keeps the bodies of public manifests on disk, so that a restart doesn't use up a registry's limit.
-// A restart forgets which repositories have become private. So a file is read only after the registry has confirmed its
-// digest to an anonymous request, and never during an outage.
+// manifestFiles keeps the bodies of public manifests on disk, so that fetching them again after a restart doesn't use up a
+// registry's rate limit. A restarted node doesn't know which repositories have become private. So a file is read only after the
+// registry has confirmed its digest to an anonymous request, and never during an outage.
 //
 // Any error is treated as a cache miss. Files need no sync, because each read checks the digest.
 type manifestFiles struct {
@@ -49,7 +49,7 @@ type manifestFile struct {
 	body []byte
 }
 
-// manifestFileName matches the names of [fileNameOf]. Other files in the folder are left alone.
+// manifestFileName matches the names that [fileNameOf] returns. Other files in the folder are left alone.
 var manifestFileName = regexp.MustCompile(`^[0-9a-f]{32}-[0-9a-f]{32}$`)
 
 func fileNameOf(ep endpoint, digest string) string {
@@ -95,7 +95,8 @@ func openManifestFiles(dir string, hasRoom func() bool, logger *slog.Logger) *ma
 	return f
 }
 
-// mayHave reports whether there is a file for a digest or, for a tag, any file of its repository.
+// mayHave reports whether the manifest may be on disk. For a digest, it checks for that manifest's file. For a tag, it checks
+// whether the repository has any file.
 func (f *manifestFiles) mayHave(key manifestKey) bool {
 	name := fileNameOf(key.endpoint, key.reference)
 
@@ -107,7 +108,7 @@ func (f *manifestFiles) mayHave(key manifestKey) bool {
 	return f.repositories[repositoryOfFile(name)] > 0
 }
 
-// read returns the manifest with a digest, or nil. It deletes a damaged file.
+// read returns the manifest with the given digest, or nil. It deletes the file if it is damaged.
 func (f *manifestFiles) read(ep endpoint, digest string) []byte {
 	if !f.mayHave(manifestKey{endpoint: ep, reference: digest}) {
 		return nil
@@ -122,7 +123,7 @@ func (f *manifestFiles) read(ep endpoint, digest string) []byte {
 	return body
 }
 
-// save asks for a manifest to be written, or for its file to be marked as confirmed. It never blocks.
+// save queues a manifest to be written to disk. If its file already exists, only the file's time is updated. save never blocks.
 func (f *manifestFiles) save(ep endpoint, h *cachedManifest) {
 	select {
 	case f.unsaved <- manifestFile{fileNameOf(ep, h.digest), h.body}:
@@ -132,7 +133,7 @@ func (f *manifestFiles) save(ep endpoint, h *cachedManifest) {
 
 func (f *manifestFiles) String() string { return "manifest files" }
 
-// Serve writes the files. When ctx ends, it first writes those that are waiting.
+// Serve writes the queued manifests to disk. When ctx ends, it writes the rest of the queue before returning.
 func (f *manifestFiles) Serve(ctx context.Context) error {
 	for {
 		select {
@@ -202,10 +203,10 @@ func (f *manifestFiles) remove(name string) {
 	f.sizes.Remove(name)
 	f.mu.Unlock()
 
-	_ = os.Remove(filepath.Join(f.dir, name)) // if it stays, the next start finds it
+	_ = os.Remove(filepath.Join(f.dir, name)) // if this fails, the file is listed again at the next start
 }
 
-// subtract is called for each entry that leaves sizes. The caller holds mu.
+// subtract updates the totals when an entry is removed from f.sizes. The caller holds f.mu.
 func (f *manifestFiles) subtract(name string, size int64) {
 	f.total -= size
 

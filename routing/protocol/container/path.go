@@ -166,9 +166,9 @@ var (
 // name of the algorithm.
 const maxDigest = 256
 
-// validDigest accepts any algorithm of the grammar, because a registry may support more, but
-// checks the length for known ones. The image specification requires lower case for the
-// algorithm's name, which the grammar of references doesn't.
+// validDigest reports whether a digest is well-formed. It accepts any algorithm that the grammar allows, because a registry may
+// support algorithms that we don't know. For SHA-256 and SHA-512, it also checks the length. The algorithm's name must be in
+// lower case, as the image specification requires, although the grammar of references allows upper case.
 func validDigest(digest string) bool {
 	algorithm, encoded, _ := strings.Cut(digest, ":")
 	switch algorithm {

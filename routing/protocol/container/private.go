@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/routing/source"
 )
 
-// errOtherRegistry is returned for a token of another registry than the image's.
+// errOtherRegistry is returned if a client's token was issued for a registry that isn't the image's registry.
 var errOtherRegistry = errors.New("token is for another registry")
 
 // insecure returns the response to credentials that were sent over plain HTTP.
@@ -28,8 +28,8 @@ func bearerOf(r *http.Request) (clientToken, bool) {
 	return parseClientToken(strings.TrimSpace(value))
 }
 
-// authenticate checks the client's credentials for an image that may need them. If a client sends a
-// password instead of a token, it is exchanged for one.
+// authenticate checks the client's credentials for an image that may need them. If the client sends a password, authenticate
+// exchanges it for a token.
 func (p *pull) authenticate() error {
 	if p.r.Header.Get("Authorization") == "" {
 		return nil
@@ -54,7 +54,7 @@ func (p *pull) authenticate() error {
 		return err
 	}
 
-	// Anything else would be sent to the registry.
+	// Any other credentials would be forwarded to the registry, so check that this is allowed.
 	wrongKind := hasToken && (token.kind == tokenRefresh || token.kind == tokenGateway)
 	unknownForm := !hasToken && !hasPassword
 	switch {
@@ -91,8 +91,7 @@ func (p *pull) authenticate() error {
 	return nil
 }
 
-// fetchPrivate sends the request with the client's credentials. The response is for this client
-// only, so nothing is learned from it or cached.
+// fetchPrivate sends the request with the client's credentials. The response is for this client only, so it is never cached.
 func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.Response, error) {
 	account := fingerprint(a.token.value)
 	send := func() (*http.Response, error) {

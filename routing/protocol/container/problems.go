@@ -9,7 +9,7 @@ import (
 // Problem is a problem with a registry that the owner of its images has to fix.
 type Problem struct {
 	Registry string    `json:"registry"`        // host[:port] of its API
-	Owner    string    `json:"owner,omitempty"` // owner of the images or the credential; empty if unknown, or an operator's
+	Owner    string    `json:"owner,omitempty"` // owner of the images or the credential; empty if unknown, or for an operator's credential
 	Detail   string    `json:"detail"`          // a sentence about the registry, without its name
 	At       time.Time `json:"at"`              // last seen
 }
@@ -20,7 +20,7 @@ func (p Problem) RefusesPassword() bool { return p.Detail == passwordRefused }
 // Limits for the reported problems.
 const (
 	maxProblems = 64
-	problemTTL  = time.Hour // by then it was solved, or no longer affects clients
+	problemTTL  = time.Hour // a problem that hasn't recurred for this long is no longer reported
 )
 
 type problemKey struct{ registry, owner, detail string }

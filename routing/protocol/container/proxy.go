@@ -157,7 +157,7 @@ func (p *pull) learnFrom(resp *http.Response, ep endpoint, body []byte, empty bo
 	}
 
 	if p.target.byDigest() && digestOf(resp) == "" {
-		resp.Header.Set("Docker-Content-Digest", p.target.reference) // clients continue by digest
+		resp.Header.Set("Docker-Content-Digest", p.target.reference) // clients need the digest for their next requests
 	}
 	p.onward.learn(ep, &cachedManifest{digest: digest, header: resp.Header, body: body})
 	p.record(resp.StatusCode, digest, ep)
@@ -205,7 +205,7 @@ func (p *pull) proxyBlob(resp *http.Response, ep endpoint, empty bool) error {
 	}
 
 	if err := p.stream(resp); err != nil {
-		// The status is sent. Only a broken connection tells the client that the blob is
+		// The status has already been sent, so breaking the connection is the only way to tell the client that the blob is
 		// incomplete.
 		p.handler.loggerFor(p.r).Debug("blob transfer interrupted", "repository", p.target.name, "digest", p.target.reference, "origin", ep.host, "err", err)
 		p.handler.metrics.cut.Inc()

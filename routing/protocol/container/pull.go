@@ -28,7 +28,8 @@ type pull struct {
 	// open is true if the repository is known to require no authentication.
 	open bool
 
-	// unavailable is the error of a registry that is down, and may have what the others lack.
+	// unavailable is the error for a registry that was skipped because it is down. That registry may have content that the
+	// remaining registries lack.
 	unavailable error
 
 	// unreached is the error of the first endpoint if it has already failed for this request.
@@ -66,7 +67,8 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, t target, rule *t
 		w.Header()["Vary"] = varyAccept
 	}
 
-	// A list may need actions besides pull. Find them out first, so that the challenge to a client with credentials can name them.
+	// Listing tags or referrers may need token actions besides "pull". Discover them first, so that the challenge to a client
+	// with credentials can name them.
 	if t.isList() && registries.credentialPolicy.allowed {
 		h.actions.discover(r.Context(), registries.endpoints[0], t)
 	}
@@ -177,18 +179,19 @@ func (p *pull) redirect(status int, location string, ep endpoint) {
 	p.w.WriteHeader(status)
 }
 
-// onlyClient is for responses that differ by the client's country or network.
+// onlyClient is the Cache-Control value for responses that depend on the client's country or network.
 var onlyClient = []string{"private"}
 
-// varyAccept is for tags, which a registry may resolve to an image index or to one platform's manifest.
+// varyAccept is the Vary value for tags. Depending on Accept, a registry may resolve a tag to an image index or to one platform's
+// manifest.
 var varyAccept = []string{"Accept"}
 
 // writeTimeout limits the time in which a client must accept one write: a chunk of a blob, a
 // manifest or a list.
 const writeTimeout = 60 * time.Second
 
-// write writes to the client with a deadline, so that one that stops reading doesn't occupy a
-// connection to a registry, or memory.
+// write writes to the client with a deadline, so that a client that stops reading doesn't tie up memory or a connection to a
+// registry.
 func (p *pull) write(b []byte) error {
 	if !p.noDeadlines {
 		control := http.NewResponseController(p.w)

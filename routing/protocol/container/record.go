@@ -57,7 +57,7 @@ func (p *pull) record(status int, digest string, ep endpoint) {
 	})
 }
 
-// tagRequestKeyOf returns the key of a request's client.
+// tagRequestKeyOf returns the key under which this client's requests for the endpoint's tags are remembered.
 func (p *pull) tagRequestKeyOf(ep endpoint) tagRequestKey {
 	var h maphash.Hash
 	h.SetSeed(p.handler.tagRequests.seed)
@@ -68,9 +68,9 @@ func (p *pull) tagRequestKeyOf(ep endpoint) tagRequestKey {
 	return tagRequestKey{h.Sum64(), ep}
 }
 
-// recordTagRequest records the tag that a client requests. If the digest is unknown because the
-// registry itself responds, it is requested from the registry with HEAD, which registries don't
-// count, once in [tagTTL] for all clients. The client doesn't wait for this.
+// recordTagRequest remembers the tag that a client requests. If the client's HEAD request was redirected to the registry, the
+// gateway doesn't see the tag's digest. It then looks the digest up in the background with its own HEAD request, which registries
+// don't count as a pull. All clients share that result for [tagTTL].
 func (p *pull) recordTagRequest(ep endpoint, digest string) {
 	key := p.tagRequestKeyOf(ep)
 	p.handler.tagRequests.add(key, p.target.reference, digest)
@@ -97,7 +97,7 @@ func (p *pull) recordTagRequest(ep endpoint, digest string) {
 	select {
 	case p.handler.tagRequests.slots <- struct{}{}:
 	default:
-		return // people don't pull this many tags at once
+		return // too many lookups are running, which ordinary pulls don't cause
 	}
 
 	// The lookup outlives the request by resolveDeadline at most.
@@ -131,7 +131,8 @@ func (p *pull) recordRefusal(err error) {
 	})
 }
 
-// setFuturePackage gives an event the package that a collection will create, if the image has none.
+// setFuturePackage handles an image that has no package yet. It attributes the event to the package that the image's collection
+// will create.
 func (p *pull) setFuturePackage(e *event.Event) {
 	if p.rule.Package != nil {
 		return
@@ -148,7 +149,8 @@ func (p *pull) setFuturePackage(e *event.Event) {
 func (p *pull) recordFailure(err error) {
 	clientLeft := p.r.Context().Err() != nil
 
-	// ECR Public refuses HEAD for layers that it serves (aws/containers-roadmap#2671).
+	// A failed HEAD request for a layer isn't recorded, because ECR Public refuses HEAD even for layers that it serves
+	// (aws/containers-roadmap#2671).
 	stopsPull := p.target.kind == manifest || p.target.kind == blob && p.r.Method == http.MethodGet
 	if !stopsPull || p.rule.Package == nil || clientLeft {
 		return

@@ -2,10 +2,10 @@ package container
 
 import "github.com/tallygate/tallygate/cluster/catalog"
 
-// registry contains data about a public registry that its responses don't have.
+// registry holds facts about a public registry that can't be learned from its responses.
 type registry struct {
 	host      string // of the registry API
-	namespace string // of repositories with one segment
+	namespace string // implied for repository names without a slash
 }
 
 var dockerHub = registry{host: "registry-1.docker.io", namespace: "library"}
@@ -20,11 +20,12 @@ var registries = map[string]registry{
 	"mirror.gcr.io":           {host: "mirror.gcr.io", namespace: "library"}, // a cache of Docker Hub
 }
 
-// RegistryHost returns the host of a registry's API by its common name, as [Origins] uses it.
+// RegistryHost translates a registry's common name, such as docker.io, to the host of its API, which is the form that [Origins]
+// uses.
 func RegistryHost(name string) string { return resolve(name, "", false).host }
 
-// tokenHosts are the token servers of public registries that use another host for them. Credentials
-// may be sent there.
+// tokenHosts maps public registries to the hosts of their token servers, where the two hosts differ. Credentials may be sent to
+// these hosts.
 var tokenHosts = map[string]string{
 	dockerHub.host:              "auth.docker.io",
 	"registry.gitlab.com":       "gitlab.com",

@@ -36,8 +36,9 @@ func isPage(resp *http.Response) bool {
 	return kind == "text/html"
 }
 
-// verify returns the digest of a manifest, or an error if it is not the requested one. It also sets
-// the digest in the response's header.
+// verify returns the digest of a manifest. It returns an error if the body doesn't match the requested digest or, for a tag, the
+// digest in the response's header. If the response for a tag lacks a digest that can be checked, verify computes the digest and
+// sets it in the header. Signed schema 1 manifests aren't checked; see [isSigned].
 func (t target) verify(resp *http.Response, body []byte) (digest string, err error) {
 	digest = digestOf(resp)
 	switch {
@@ -65,9 +66,8 @@ func (t target) verify(resp *http.Response, body []byte) (digest string, err err
 	return digest, nil
 }
 
-// isSigned reports whether a manifest uses Docker's schema 1, whose digest doesn't cover the
-// signatures in its body. Registries still create one, with a new signature each time, for clients
-// that accept nothing else.
+// isSigned reports whether a manifest uses Docker's schema 1, whose digest doesn't cover the signatures in its body. Registries
+// still generate such manifests, with a new signature each time, for clients that accept nothing else.
 func isSigned(contentType string) bool {
 	kind, _, _ := mime.ParseMediaType(contentType)
 	return kind == "application/vnd.docker.distribution.manifest.v1+prettyjws"
@@ -92,22 +92,22 @@ func digestOf(resp *http.Response) string {
 	return ""
 }
 
-// contradicts reports whether the digest in a response shows that it has other content than was requested. A missing digest, or a
-// digest with another algorithm, proves nothing.
+// contradicts reports whether the digest in a response proves that the content differs from what was requested. A missing digest,
+// or a digest with another algorithm, proves nothing.
 func contradicts(got, requested string) bool {
 	algorithm, _, _ := strings.Cut(got, ":")
 	sameAlgorithm := strings.HasPrefix(requested, algorithm+":")
 	return got != "" && sameAlgorithm && got != requested
 }
 
-// hasDigest reports whether a body is proven to have a digest. It is false for unknown algorithms.
+// hasDigest reports whether body hashes to the given digest. It is false for unknown algorithms.
 func hasDigest(body []byte, digest string) bool {
 	computed, known := compute(digest, body)
 	return known && computed == digest
 }
 
-// compute returns the digest of body with the algorithm of another digest. known is false if the
-// algorithm is unknown.
+// compute returns the digest of body, using the same algorithm as the digest "like". It returns false if that algorithm is
+// unknown.
 func compute(like string, body []byte) (digest string, known bool) {
 	algorithm, _, _ := strings.Cut(like, ":")
 	switch algorithm {
@@ -125,7 +125,7 @@ func compute(like string, body []byte) (digest string, known bool) {
 const (
 	maxManifest = 4 << 20 // the distribution specification recommends this limit to registries
 	maxList     = 16 << 20
-	maxBlob     = 256 << 30 // so that a stream ends
+	maxBlob     = 256 << 30 // stops an endless stream
 )
 
 // forwardedHeaders lists the fields of a registry's response that are forwarded to the client, in

@@ -17,7 +17,7 @@ type readActions uint8
 // Azure's registries require metadata_read for lists of tags.
 var readActionNames = []string{"content_read", "metadata.read", "metadata_read"}
 
-// scope returns the scope that allows pulling from a repository, and the actions.
+// scope returns the token scope that allows "pull" and the actions in the set on a repository.
 func (set readActions) scope(repository string) string {
 	text := "repository:" + repository + ":pull"
 	for i, name := range readActionNames {
@@ -28,8 +28,10 @@ func (set readActions) scope(repository string) string {
 	return text
 }
 
-// parseScope returns the repository of a scope that requests to read, according to the grammar of the token
-// specification: type [ "(" class ")" ] ":" name ":" actions. It drops all actions that aren't known to only read.
+// parseScope returns the repository and the read actions of a scope. Actions that aren't known to be read-only are dropped.
+// ok is false if the scope asks for no read access to a repository. The token specification defines the grammar:
+//
+//	type [ "(" class ")" ] ":" name ":" actions
 func parseScope(scope string) (name string, actions readActions, ok bool) {
 	kind, rest, _ := strings.Cut(scope, ":")
 	i := strings.LastIndexByte(rest, ':')
@@ -48,7 +50,8 @@ func parseScope(scope string) (name string, actions readActions, ok bool) {
 	return rest[:i], actions, pulls || actions != 0
 }
 
-// challengedActions returns the actions that a refusal requires for a repository. It ignores the scopes of other repositories.
+// challengedActions returns the actions that the challenge in a 401 or 403 response requires for a repository. It ignores the
+// scopes of other repositories.
 func challengedActions(resp *http.Response, repository string) (all readActions) {
 	if resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden {
 		return 0
@@ -68,7 +71,7 @@ func challengedActions(resp *http.Response, repository string) (all readActions)
 // kind of request, so that an account without the right to list tags can still pull.
 type requiredActions struct {
 	transport http.RoundTripper
-	known     *origin.Cache[actionsKey, readActions] // expiry only makes [requiredActions.discover] ask again
+	known     *origin.Cache[actionsKey, readActions] // expired entries are still used, but make [requiredActions.discover] ask again
 }
 
 type actionsKey struct {
@@ -76,7 +79,7 @@ type actionsKey struct {
 	kind kind
 }
 
-// discoverWait is how long a client waits for the challenge of a list.
+// discoverWait is how long a client waits for [requiredActions.discover].
 const discoverWait = 3 * time.Second
 
 func newRequiredActions(transport http.RoundTripper) *requiredActions {
@@ -104,7 +107,7 @@ func (r *requiredActions) discover(ctx context.Context, ep endpoint, t target) {
 		return
 	}
 
-	// A failure is left to the request itself to report.
+	// Ignore errors. If the registry is failing, the client's actual request will report that.
 	_, _ = r.known.Refresh(ctx, key, known, 0, discoverWait, func(ctx context.Context) (readActions, time.Duration, error) {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, ep.url(t.rest()), nil)
 		if err != nil {

@@ -32,13 +32,13 @@ func (p *pull) serveCached() bool {
 		return true
 	}
 
-	// A digest means the same manifest everywhere, so the copy from a registry that is down will do.
-	// For a tag, a failover may have a newer one.
+	// A digest means the same manifest everywhere, so the cached copy from a registry that is down will do. That isn't true for a
+	// tag, because a failover may have a newer manifest.
 	return p.target.byDigest() && slices.ContainsFunc(p.upstream.ownIfDown(), serveFrom)
 }
 
-// serveShared responds with a public manifest: a cached one, or else from the first registry
-// that has it, or else a cached one that is no longer confirmed.
+// serveShared responds with a public manifest. For each registry in turn, it tries the cache and then the registry itself. If all
+// registries fail, it falls back to a stale cached copy.
 func (p *pull) serveShared() error {
 	accept := p.onward.out.Get("Accept")
 	needsBody := p.r.Method == http.MethodGet
@@ -84,7 +84,8 @@ func (p *pull) serveShared() error {
 	}
 }
 
-// serveStale responds with a cached manifest that no registry could confirm because of err. If no manifest is cached, it returns err.
+// serveStale responds with a cached manifest, even an outdated copy, after the registries have failed with err. If no manifest is
+// cached, it returns err.
 func (p *pull) serveStale(err error) error {
 	endpoints := slices.Concat(p.upstream.endpoints, p.upstream.ownIfDown())
 	h, ep := p.findStale(endpoints, p.r.Method == http.MethodGet)
@@ -123,9 +124,8 @@ func (p *pull) findStale(endpoints []endpoint, body bool) (fallback *cachedManif
 	return fallback, from
 }
 
-// staleWarning marks a manifest that its registry could not confirm. The OCI distribution
-// specification (section Warnings) allows no other code than 299 and no agent but "-";
-// clients print the text.
+// staleWarning marks a manifest that its registry could not confirm. The OCI distribution specification (section Warnings)
+// requires the code 299 and the agent "-". Clients print the text.
 const staleWarning = `299 - "The registry did not confirm this manifest; it may be outdated."`
 
 // writeCached responds with a manifest from the cache, or one that was just fetched.

@@ -95,7 +95,8 @@ func getWouldFail(err error) bool {
 	return !answered(err) || isBusy(err) || errors.Is(err, errNotPublic)
 }
 
-// request requests a manifest anonymously. The response has a manifest, or its header.
+// request requests a manifest anonymously. It returns an error unless the response contains the manifest or, for HEAD, its
+// header.
 func (a *registryRequest) request(ctx context.Context, ep endpoint, key manifestKey, method string) (*http.Response, error) {
 	a.method = method
 	resp, err := a.fetchFrom(ctx, ep)
@@ -163,7 +164,8 @@ func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]
 	return append([]byte{}, buf.Bytes()...), nil
 }
 
-// head sends a HEAD request. It returns the manifest from memory or from the disk if that is unchanged.
+// head sends a HEAD request for a manifest. The result includes the manifest's body if a copy with the reported digest is in
+// memory or on disk.
 func (a *registryRequest) head(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, error) {
 	resp, err := a.request(ctx, ep, key, http.MethodHead)
 	if err != nil {
@@ -177,7 +179,7 @@ func (a *registryRequest) head(ctx context.Context, ep endpoint, key manifestKey
 	}
 	h := &cachedManifest{digest: digest, header: headerOf(resp, digest), length: resp.ContentLength}
 	if digest == "" {
-		return h, nil // it can only answer HEAD requests, and is not cached
+		return h, nil // without a digest, h isn't cached and is only good for answering HEAD
 	}
 
 	known := a.handler.manifests.confirm(ep, digest)
@@ -241,12 +243,12 @@ func headerOf(resp *http.Response, digest string) http.Header {
 	return header
 }
 
-// getWithStoredCredential fetches a public manifest with a stored credential, if the registry limits
-// requests from one address.
+// getWithStoredCredential fetches a public manifest with a stored credential, after the registry's rate limit for anonymous
+// requests was reached.
 //
-// The result may be cached for all clients although it was fetched with a credential, because
-// the registry has just returned its digest to an anonymous request. All other data that
-// clients get is from the anonymous response. If there was none, nothing is fetched.
+// The result may be cached for all clients although it was fetched with a credential, because the registry has just returned its
+// digest to an anonymous HEAD request. Apart from the body, everything that clients get comes from that anonymous response. If
+// the anonymous request fails, nothing is fetched.
 func (a *registryRequest) getWithStoredCredential(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, bool) {
 	cr, ok := a.handler.credentialForLimits(a.owner, ep)
 	if !ok {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// expiryOf returns when a signed URL of a storage stops working, or the zero time if the URL doesn't say.
-// If it names several times, the earliest counts.
+// expiryOf returns when a storage service's signed URL expires, or the zero time if the URL doesn't say. If the URL contains more
+// than one expiry time, the earliest counts.
 func expiryOf(signed *url.URL) time.Time {
 	query := map[string]string{}
 	for name, values := range signed.Query() {
@@ -18,7 +18,8 @@ func expiryOf(signed *url.URL) time.Time {
 
 	var named []time.Time
 
-	// CloudFront, Docker Hub's CDN, and the older signatures of S3 and Google. A time in milliseconds is out of range.
+	// CloudFront, Docker Hub's CDN, and the older signatures of S3 and Google. A time in milliseconds doesn't fit in 32 bits, and
+	// is ignored.
 	if unix, err := strconv.ParseUint(query["expires"], 10, 32); err == nil {
 		named = append(named, time.Unix(int64(unix), 0))
 	}

@@ -11,7 +11,7 @@ import (
 // Credential is a username and password for a registry that the cluster stores.
 type Credential struct {
 	ID      string
-	Owner   string // empty for the operator's
+	Owner   string // empty for the operator's credential
 	Version uint64 // changes with every change of the credential
 
 	Username, Password string
@@ -23,8 +23,8 @@ type Credential struct {
 
 // Helper provides usernames and passwords that expire.
 type Helper interface {
-	// Get returns a username and a password, or [refreshName] and a refresh token. refused
-	// is the password that the registry has just rejected, or "". It may take seconds.
+	// Get returns a username and a password, or [refreshName] and a refresh token. The parameter "refused" is the password that
+	// the registry has just rejected, or "". The call may take several seconds.
 	Get(ctx context.Context, refused string) (username, password string, err error)
 }
 
@@ -45,8 +45,8 @@ func (cr *Credential) refusalDetail() string {
 
 const passwordRefused = "it rejected the stored username and password; update them"
 
-// Vault provides the stored credentials for registries and checks the gateway tokens of clients.
-// It is called for every request, so that revoking one takes effect immediately. It must not block.
+// Vault provides the stored credentials for registries and checks the gateway tokens of clients. It is called for every request,
+// so that revoking a credential or token takes effect immediately. It must not block.
 type Vault interface {
 	// Credential returns the credential of an owner, or of the operator if owner is empty, for
 	// the registry whose API is at host (see [RegistryHost]).
@@ -66,8 +66,8 @@ type Vault interface {
 // errStored is returned if a registry rejects a stored credential. The client can't fix that.
 var errStored = errors.New("registry rejected the stored credential")
 
-// vaultKey is the key of what a token server returned for a stored credential. It contains the
-// credential's version, so that nothing is used after a change.
+// vaultKey is the cache key for a token that was obtained with a stored credential. It includes the credential's version, so that
+// cached tokens aren't used after the credential changes.
 type vaultKey struct {
 	id      string
 	version uint64
@@ -75,12 +75,11 @@ type vaultKey struct {
 	actions readActions
 }
 
-// storedTimeout is the time limit for a login with a stored credential. Credential helpers have
-// their own, which is shorter.
+// storedTimeout is the time limit for a login with a stored credential. Credential helpers have their own, shorter time limit.
 const storedTimeout = 2 * time.Minute
 
-// authorizationOf returns the Authorization header for a repository, from a stored credential. kept
-// reports whether it was cached.
+// authorizationOf returns the Authorization header for a repository, using a stored credential. The result "kept" reports whether
+// the header came from the cache.
 func (h *Handler) authorizationOf(ctx context.Context, cr Credential, key vaultKey) (authorization string, kept bool, err error) {
 	ep := key.endpoint
 	if known, ok := h.vaultTokens.Get(key); ok {
@@ -92,7 +91,7 @@ func (h *Handler) authorizationOf(ctx context.Context, cr Credential, key vaultK
 		h.metrics.stored.WithLabelValues(outcomeOf(err)).Inc()
 		if err != nil {
 			if errors.Is(err, errCredentials) {
-				if key.actions == 0 { // otherwise, the password may be right and only lack the right to list
+				if key.actions == 0 { // with extra actions, the account may merely lack the right to list tags
 					h.reportProblem(ep, cr.Owner, cr.refusalDetail())
 				}
 				err = fmt.Errorf("%w: %w", errStored, err)
@@ -113,8 +112,8 @@ func (h *Handler) authorizationOf(ctx context.Context, cr Credential, key vaultK
 	return authorization, false, err
 }
 
-// exchangeStored requests a token with a stored credential. If the registry rejects the password of
-// a helper, it requests another one from the helper.
+// exchangeStored requests a token with a stored credential. If the registry rejects a password that came from a credential
+// helper, it asks the helper for a new password.
 func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint, actions readActions) (grant, error) {
 	q := loginRequest{
 		credentials:      credentials{user: cr.Username, password: cr.Password},

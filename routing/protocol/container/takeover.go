@@ -18,8 +18,8 @@ func Upstream(rule *table.Rule, name string) (registry, repository string) {
 	return u.endpoints[0].root(), u.endpoints[0].repository
 }
 
-// TokenServers returns a function that asks a registry, as [Upstream] returns it, where clients get tokens for a repository. The
-// realm is empty if the registry requires no token.
+// TokenServers returns a function that asks a registry where clients get tokens for a repository. The function takes the registry
+// in the form that [Upstream] returns. The realm is empty if the registry requires no token.
 func TokenServers(transport http.RoundTripper) func(ctx context.Context, registry, repository string) (realm, service string, err error) {
 	auth := newAnonymousAuth(transport, nil)
 	return func(ctx context.Context, registry, repository string) (realm, service string, err error) {

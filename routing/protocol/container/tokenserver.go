@@ -55,10 +55,12 @@ func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request, host images
 // serveToken responds to a request for a token.
 //
 // Without credentials, or if the scope contains no image that allows private pulls, it returns an anonymous token without
-// contacting a registry. Otherwise, the credentials are sent to the token server of one registry, which the first image that
-// allows private pulls determines. Images at other registries are not granted; a client that needs one requests a token for it
-// separately. A login without a scope is checked with the host's registry, if it has exactly one that allows private pulls. With
-// several, it is unclear which one is meant, so none is contacted, and the first pull shows whether the login is valid.
+// contacting a registry. Otherwise, it finds the first image that allows private pulls, and sends the credentials to the token
+// server of that image's registry. The token doesn't cover images at other registries, so the client must request separate tokens
+// for them.
+//
+// A login without a scope is checked only if exactly one of the host's registries allows private pulls. If there are several, it
+// is unclear which registry is meant, so none is contacted, and the first pull shows whether the login is valid.
 func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images, client source.Client) error {
 	req, err := readTokenRequest(w, r)
 	if err != nil {
@@ -161,7 +163,7 @@ func (h *Handler) loginRequestOf(req tokenRequest, host images) (q loginRequest,
 		return q, ok
 	}
 
-	// A login without a scope can only be checked if the host has one such registry.
+	// A login without a scope can be checked only if exactly one of the host's registries allows private pulls.
 	list := host.PrivateRegistries()
 	if len(list) == 1 {
 		q.credentialPolicy = credentialPolicy{allowed: true, tokenHost: list[0].TokenHost}

@@ -8,7 +8,8 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// follow sends a request, and follows redirects as long as inside allows it.
+// follow sends a request, and follows each redirect for which the function "inside" returns true. hops is the maximum number of
+// redirects.
 func follow(transport http.RoundTripper, req *http.Request, hops int, inside func(*http.Response) bool) (*http.Response, error) {
 	for {
 		resp, err := transport.RoundTrip(req)

@@ -25,8 +25,8 @@ type credentialPolicy struct {
 	tokenHost string // as the owner names it; may be empty
 }
 
-// upstreamOf returns the registries of a rule, which may be nil. An image of a collection has the same name at the
-// registry as at the gateway.
+// upstreamOf returns the registries that serve a rule's image. It returns false if the rule is nil or has no image. An image of a
+// collection has the same name at the registry as at the gateway.
 func upstreamOf(rule *table.Rule, name string) (upstream, bool) {
 	if rule == nil {
 		return upstream{}, false
@@ -86,8 +86,8 @@ func (e endpoint) registry() endpoint { return endpoint{scheme: e.scheme, host: 
 // root returns the registry's scheme and host.
 func (e endpoint) root() string { return e.scheme + "://" + e.host }
 
-// url returns the URL of a path in the repository, or in the registry's API if there is no
-// repository. rest is escaped.
+// url returns the URL of a path in the repository, or in the registry's API if there is no repository. The path must already be
+// escaped.
 func (e endpoint) url(rest string) string {
 	if e.repository == "" {
 		return e.scheme + "://" + e.host + "/v2/" + rest
@@ -95,7 +95,7 @@ func (e endpoint) url(rest string) string {
 	return e.scheme + "://" + e.host + "/v2/" + e.repository + "/" + rest
 }
 
-// resolve returns the endpoint of a repository by the names that people use.
+// resolve returns the endpoint of a repository. It expands the short names that people use, such as docker.io and alpine.
 func resolve(host, name string, plainHTTP bool) endpoint {
 	host = strings.ToLower(strings.TrimSuffix(host, "/"))
 	e := endpoint{scheme: "https", host: host, repository: name}

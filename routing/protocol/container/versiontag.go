@@ -12,7 +12,8 @@ import (
 var (
 	versionTag = regexp.MustCompile(`^v?[0-9]+(?:$|[-_.])`)
 
-	// prefixedTag matches tags such as distroless-1.4.2. Fewer numbers are often a system's version, as in alpine-3.19.
+	// prefixedTag matches tags such as distroless-1.4.2. It requires three numbers, because a shorter number is often an
+	// operating system's version, as in alpine-3.19.
 	prefixedTag = regexp.MustCompile(`^.*?[-_](v?[0-9]+\.[0-9]+\.[0-9].*)$`)
 
 	// datePrefix matches a date, whose month and day would otherwise look like a variant.
@@ -24,7 +25,8 @@ func isVariant(rest string) bool {
 	return rest == "" || isSeparator(rune(rest[0])) && !releases.IsPreRelease(rest)
 }
 
-// VersionOf returns the version in a tag without "v" and a variant, or "" for tags such as latest.
+// VersionOf returns the version in a tag, without a leading "v" or a variant such as "-alpine". It returns "" for tags such as
+// "latest".
 func VersionOf(tag string) string {
 	if !versionTag.MatchString(tag) {
 		m := prefixedTag.FindStringSubmatch(tag)
@@ -42,7 +44,7 @@ func VersionOf(tag string) string {
 	return tag[:end]
 }
 
-// tagOf returns a version as tags spell it, which can't contain "+".
+// tagOf returns a version as it is spelled in a tag. Tags can't contain "+", so that character becomes "_".
 func tagOf(version string) string { return strings.ReplaceAll(catalog.BareVersion(version), "+", "_") }
 
 // Covers reports whether a tag belongs to a version: v1.4.2, 1.4.2-alpine and distroless-1.4.2 belong to 1.4.2, but 1.4.2-rc.1
@@ -73,7 +75,7 @@ func cutVersion(version, tag string) (before, after string, ok bool) {
 
 func isSeparator(r rune) bool { return r == '-' || r == '_' }
 
-// inLine reports whether a text such as 1 or v1.4 is the beginning of a version such as 1.4.2.
+// inLine reports whether a version such as 1.4.2 belongs to a release line such as 1 or v1.4.
 func inLine(line, version string) bool {
 	return strings.HasPrefix(catalog.BareVersion(version), catalog.BareVersion(line)+".")
 }

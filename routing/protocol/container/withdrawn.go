@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	maxCompared  = 10 // of the withdrawn versions without stored digests, only this many of the highest are compared with a tag
+	maxCompared  = 10 // how many withdrawn versions without stored digests are compared with a tag, highest first
 	withdrawnTTL = time.Minute
 )
 
-// withdrawals returns the package if versions of it are withdrawn, and else nil.
+// withdrawals returns the image's package if any of its versions are withdrawn. Otherwise, it returns nil.
 func (p *pull) withdrawals() *catalog.Package {
 	pkg := p.rule.Package
 	if pkg == nil {
@@ -34,8 +34,8 @@ func (p *pull) withdrawals() *catalog.Package {
 	return nil
 }
 
-// deletedPackage returns the name and withdrawals of the package that a collection's image had, or nil. The package only
-// comes back after a pull, which must not get a withdrawn version either.
+// deletedPackage returns the name and withdrawals of the deleted package of a collection's image, or nil. The package is only
+// created again after the next pull, and that pull must not get a withdrawn version either.
 func (p *pull) deletedPackage() *catalog.Package {
 	packages := p.handler.firstPulls.packages
 	if packages == nil {
@@ -49,7 +49,7 @@ func (p *pull) deletedPackage() *catalog.Package {
 	return &catalog.Package{Name: p.target.name, Withdrawn: withdrawn}
 }
 
-// avoidWithdrawn refuses the tags of withdrawn versions, and other tags with their digests.
+// avoidWithdrawn refuses the tags of withdrawn versions, and other tags that point to a withdrawn image.
 //
 // A moving tag falls back to the previous version instead. If 1.4.2 is withdrawn and latest still points to its digest, a request
 // for latest becomes a request for 1.4.1. A refusal wouldn't help, because pull-through registries answer an error with their
@@ -80,7 +80,8 @@ func (p *pull) avoidWithdrawn() error {
 		return nil
 	}
 
-	// Ask for the tag's digest. The request also checks access, which hides the reason for a withdrawal from clients without access.
+	// Ask the registry for the tag's digest. This also checks that the client may access the image, so that unauthorized clients
+	// don't learn the reason for a withdrawal.
 	digest, err := p.forTag(tag).digest(p.r.Context())
 	switch {
 	case err != nil:
@@ -197,8 +198,9 @@ func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, er
 // errWithdrawn marks the refusal of a withdrawn version, so that it isn't recorded as a failure of the registry.
 var errWithdrawn = errors.New("the version was withdrawn")
 
-// comparedWith returns the withdrawals whose digests a tag must not have. Tags of other versions, such as 1.4.1 and 1.3,
-// are served even if their image is the same.
+// comparedWith returns the withdrawals whose digests must be compared with a tag's digest. It leaves a withdrawal out if the tag
+// names a different version or release line. If 1.4.2 is withdrawn, the tags 1.4.1 and 1.3 are served even if they point to the
+// same image.
 func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
 	var line string
 	if versionTag.MatchString(tag) {
@@ -240,7 +242,7 @@ func (p *pull) forTag(tag string) *pull {
 	return &q
 }
 
-// digest returns the digest of the manifest that the client would get, or "" if the registry doesn't tell.
+// digest returns the digest of the manifest that the client would get, or "" if the registry doesn't report it.
 func (p *pull) digest(ctx context.Context) (digest string, err error) {
 	if p.private {
 		resp, _, err := p.fetch(ctx)
@@ -269,8 +271,9 @@ func (p *pull) digest(ctx context.Context) (digest string, err error) {
 	return digest, err
 }
 
-// knownDigest returns the digest of a version's tag, or "" if it never had one. The last digest stays known while the registry is
-// down, and after the tag was deleted. Only clients that could read the moving tag get here.
+// knownDigest returns the digest of a version's tag, or "" if no digest is known. The last digest is remembered while the
+// registry is down, and after the tag was deleted. All clients can share this cache, because a client gets here only after it was
+// allowed to read the moving tag.
 func (p *pull) knownDigest(tag string) (string, error) {
 	q := p.forTag(tag)
 	key := keyOfManifest(p.upstream.endpoints[0], q.target, q.onward.out.Get("Accept"))

@@ -55,9 +55,9 @@ func New(transport http.RoundTripper, logger *slog.Logger) *Indexes {
 	return c
 }
 
-// Get returns the index at a URL. It fetches the index if the last fetch is older than [TTL].
-// If that fails, it returns the previous index, or else an error. After a failure
-// it doesn't wait for the next fetch: clients may reach an origin that the gateway can't.
+// Get returns the index at a URL. It fetches the index if the last fetch is older than [TTL]. If that fails, it returns the
+// previous index, or else an error. If no index is cached and the last fetch failed, Get returns the error without waiting for a
+// retry, so that the caller can redirect the client at once. The client may reach an origin that the gateway can't.
 func (c *Indexes) Get(ctx context.Context, at string) (*Index, error) {
 	return c.get(ctx, at, TTL, 0)
 }
@@ -93,7 +93,8 @@ func (c *Indexes) get(ctx context.Context, at string, maxAge, waitAgain time.Dur
 	e, err := c.cache.Refresh(ctx, at, known, 0, wait, func(ctx context.Context) (fetched, time.Duration, error) {
 		f, err := c.fetch(ctx, at, known.Value)
 		if err != nil {
-			c.logger.Warn("cannot read the index of a Helm repository", "origin", origin.HostOf(at), "err", err) // the path comes from clients
+			// Log only the host, because the path comes from clients.
+			c.logger.Warn("cannot read the index of a Helm repository", "origin", origin.HostOf(at), "err", err)
 		}
 		return f, TTL, err
 	})

@@ -1,12 +1,10 @@
 // Package helm changes the indexes of Helm repositories, so that charts on other hosts are
 // downloaded through the gateway and counted.
 //
-// Helm fetches REPOSITORY/index.yaml and then the chart from the URL that it finds there.
-// chart-releaser, for one, writes URLs of GitHub releases. [Indexes] fetches the index and replaces
-// https://HOST/PATH by index.yaml/HOST/PATH, which Helm resolves to
-// REPOSITORY/index.yaml/HOST/PATH. The gateway redirects requests for it to the original URL, but
-// only if the index has it: otherwise, anyone could create links on a maintainer's domain that
-// redirect to any URL.
+// Helm fetches REPOSITORY/index.yaml, and then downloads a chart from the URL in that index. chart-releaser, for example, writes
+// URLs of GitHub releases there. [Indexes] fetches the index and replaces https://HOST/PATH with index.yaml/HOST/PATH, which Helm
+// resolves to REPOSITORY/index.yaml/HOST/PATH. The gateway redirects a request for such a link to the original URL, but only if
+// the index lists that URL. Otherwise, anyone could create links on a maintainer's domain that redirect to any URL.
 package helm
 
 import (
@@ -35,7 +33,7 @@ type Index struct {
 
 	charts map[string]string // original URLs by HOST/PATH, unescaped
 	root   string
-	text   []byte // Body, or else the file as it is
+	text   []byte // Body, or the original file if Body is nil
 
 	filtering sync.Mutex // guards filtered
 	filtered  filtered

@@ -17,8 +17,8 @@ type filtered struct {
 	index    *Index
 }
 
-// Without returns the index without the charts of a package's withdrawn versions, because Helm takes the highest one that
-// it finds. p may be nil. If no chart is withdrawn, or the index can't be parsed, it returns x.
+// Without returns the index without the charts of a package's withdrawn versions, because Helm installs the highest version that
+// the index lists. p may be nil. If no chart is withdrawn, or the index can't be parsed, it returns x.
 func (x *Index) Without(p *catalog.Package) *Index {
 	if p == nil || !p.HasWithdrawals() {
 		return x
@@ -62,7 +62,8 @@ func (x *Index) filter(p *catalog.Package) *Index {
 		return x
 	}
 
-	// A removed chart may have an anchor that others use. Encoding the values resolves that.
+	// A removed chart may define a YAML anchor that other charts refer to. Decoding to plain values before encoding expands these
+	// references.
 	var values any
 	var body bytes.Buffer
 	encoder := yaml.NewEncoder(&body)

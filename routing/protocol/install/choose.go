@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Builds are the files of a release that have its main program. They are immutable.
+// Builds are the files of a release that contain its main program. They are immutable.
 type Builds []build
 
 // ReadNames returns the builds among the files of a release. project is the name of the program or of its repository.
@@ -23,7 +23,8 @@ func ReadNames(project string, files []string) Builds {
 	}
 	builds.complete(project, files)
 
-	// Without this, a system that only the project's server is built for would get the server in place of the client.
+	// Keep only the main program. Otherwise, if a project builds its server but not its client for some system, users of that
+	// system would get the server.
 	main := builds.mainProduct(project)
 	return slices.DeleteFunc(builds, func(b build) bool { return b.product != main })
 }
@@ -44,7 +45,7 @@ func (builds Builds) complete(project string, files []string) {
 	zipIsWindows := lacksOnlyWindows && !hasSource && !linuxHasZip
 	isMacApp := slices.ContainsFunc(files, func(file string) bool { return strings.HasSuffix(file, ".dmg") })
 
-	// Projects that began with Linux on amd64 keep that file's name when they add other systems.
+	// Projects that began with only a Linux amd64 build often keep that file's plain name when they add other systems.
 	isLinuxAmd64 := func(b build) bool {
 		return b.OS == "linux" && b.product == project && (b.Arch == "amd64" || b.Arch == "")
 	}
@@ -60,7 +61,7 @@ func (builds Builds) complete(project string, files []string) {
 		fillsGap := isPlainWithoutArch || isUnclaimedAmd64
 		switch {
 		case b.OS != "", b.format == ".bin": // rocket-arm.bin may be firmware
-		case isMacApp && !namesLinux && b.format == ".zip": // the app's folder
+		case isMacApp && !namesLinux && b.format == ".zip": // a zipped macOS app bundle
 		case !namesLinux && (b.Arch != "" || b.Libc != "" || isPlainProgram): // some projects take Linux for granted
 			b.OS = "linux"
 		case lacksLinuxAmd64 && fillsGap:
@@ -119,7 +120,7 @@ func (builds Builds) Choose(s System) (file string, ok bool) {
 func processors(s System) []string {
 	switch {
 	case s.Arch == "arm64" && s.OS == "darwin":
-		return []string{"arm64", "universal", "armv6", "", "amd64"} // "arm" reads as armv6, but no Mac has that
+		return []string{"arm64", "universal", "armv6", "", "amd64"} // "arm" is parsed as armv6, but on a Mac it can only mean arm64
 	case s.Arch == "arm64" && s.OS == "windows":
 		return []string{"arm64", "amd64", "", "386"}
 	case s.Arch == "amd64" && s.OS == "windows":

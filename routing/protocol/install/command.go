@@ -6,9 +6,11 @@ import (
 )
 
 var (
-	// versionOnward matches the rest of a file's name from a version with dots, also without a separator: rocket1.2.
+	// versionOnward matches a dotted version and everything after it in a file name. The version needn't follow a separator, as
+	// in rocket1.2.
 	versionOnward = regexp.MustCompile(`(^v|[_.-]v)?\d+\.\d.*`)
-	// afterCommand matches words in a file name that show that the command's name has ended. The names of systems end it too.
+	// afterCommand matches the words in a file name that can't be part of the command's name, and so mark its end. [Command] also
+	// stops at the name of a system.
 	afterCommand = regexp.MustCompile(`^(unknown|pc|bin|binary|portable|latest|exe|v?\d+)$`)
 	commandText  = regexp.MustCompile(`^[a-z0-9][a-z0-9._+-]*$`)
 )

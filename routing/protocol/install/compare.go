@@ -41,16 +41,17 @@ func readDownloads(project string, files []string) (list []download) {
 
 func (d download) lacksSystem() bool { return d.System == System{} }
 
-// Words returns a name in the spelling of [ProgramsIn]: Rocket_UI becomes rocket-ui.
+// Words normalizes a name to the form that [ProgramsIn] returns: Rocket_UI becomes rocket-ui.
 func Words(name string) string {
 	return strings.Join(word.FindAllString(strings.ToLower(name), -1), "-")
 }
 
-// ProgramsIn returns the names of the programs that files contain, as builds or as packages. The program of linux.tgz is "".
+// ProgramsIn returns the names of the programs that the given files contain, as builds or as packages. A file that names no
+// program, such as linux.tgz, yields "".
 func ProgramsIn(files []string) (programs []string) {
 	downloads := readDownloads("", files)
 
-	// If other files name a system, an archive without one is usually the source code.
+	// If other files name a system, an archive that names no system is usually the source code.
 	if slices.ContainsFunc(downloads, func(d download) bool { return !d.lacksSystem() }) {
 		downloads = slices.DeleteFunc(downloads, download.lacksSystem)
 	}
@@ -63,8 +64,8 @@ func ProgramsIn(files []string) (programs []string) {
 	return programs
 }
 
-// Successor returns the build that takes the place of a file in a later release, or "". before and after are the files
-// of the two releases. isNew reports whether the earlier release lacked a name.
+// Successor returns the build that takes the place of a file in a later release, or "". The parameters "before" and "after" list
+// the files of the earlier and the later release. isNew reports whether the earlier release lacked a file name.
 func Successor(project, file string, before, after []string, isNew func(name string) bool) string {
 	earlier, later := readDownloads(project, before), readDownloads(project, after)
 	i := slices.IndexFunc(earlier, func(d download) bool { return d.file == file })

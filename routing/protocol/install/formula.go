@@ -18,8 +18,8 @@ var formulaWord = regexp.MustCompile(`[a-z0-9]+`)
 
 var digitNames = strings.Fields("zero one two three four five six seven eight nine")
 
-// FormulaName returns a name for the Homebrew formula of a package with any name, and the class that Homebrew expects in
-// a file of that name.
+// FormulaName converts any package name to a valid name for a Homebrew formula. It also returns the class name that Homebrew
+// expects in that formula's file.
 func FormulaName(packageName string) (name, class string) {
 	name = strings.Join(formulaWord.FindAllString(strings.ToLower(packageName), -1), "-")
 	switch {
@@ -27,7 +27,7 @@ func FormulaName(packageName string) (name, class string) {
 		name = "program"
 	case name[0] <= '9': // a class can't begin with a digit
 		name = digitNames[name[0]-'0'] + name[1:]
-	case name == "formula", name == "hardware": // the class would hide one that the formula uses
+	case name == "formula", name == "hardware": // the class would shadow a Homebrew class that the formula uses
 		name += "-cli"
 	}
 

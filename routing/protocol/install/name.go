@@ -30,7 +30,7 @@ var (
 	separators = strings.NewReplacer("-", "", "_", "")
 )
 
-// build is what a file's name says about it. Fields of System that it doesn't name are empty.
+// build holds the information in a file's name. The fields of System are empty if the name doesn't specify them.
 type build struct {
 	System
 	file    string
@@ -39,8 +39,8 @@ type build struct {
 	extras  int    // number of words that mark a special edition, such as "fips"
 }
 
-// parseName reads a file's name. project has the words of the project's name. It reports false if the file is not a
-// program that the scripts can install.
+// parseName parses a file's name. project is the project's name, split into words. The second result is false if the file is not
+// a program that the scripts can install.
 func parseName(project []string, file string) (build, bool) {
 	name, b := strings.ToLower(file), build{file: file}
 	for _, ending := range formats {
@@ -82,8 +82,8 @@ func parseName(project []string, file string) (build, bool) {
 	return b, true
 }
 
-// cutProject returns the words after the project's name, if they begin with it. A system may follow without a
-// separator, as in RocketLinux.
+// cutProject removes the project's name from the start of words, and reports whether it was there. A system may follow the name
+// without a separator, as in RocketLinux.
 func cutProject(words, project []string) (rest []string, ok bool) {
 	last := len(project) - 1
 	if last < 0 || len(words) <= last || !slices.Equal(words[:last], project[:last]) {
@@ -111,7 +111,7 @@ func (b *build) learn(w string) bool {
 		arch = w
 	case "static":
 		libc = cmp.Or(b.Libc, w)
-	case "gnueabi": // today's systems have the loader for gnueabihf
+	case "gnueabi": // rank it lower, because current systems use the gnueabihf loader
 		b.extras++
 	}
 	if os == "" && arch == "" && libc == "" {

@@ -2,8 +2,9 @@ package install
 
 import "strings"
 
-// The three installers share these patterns. Their syntax is what grep -E, .NET and Ruby have in common, without spaces and #.
-// Paths are compared without regard to case. Paths are relative to the program's folder, or to its parent if the folder is bin.
+// The three installers (install.sh, install.ps1 and the Homebrew formula) share these patterns. So the patterns may only use
+// syntax that grep -E, .NET and Ruby have in common, and must not contain spaces or "#". Paths are compared without regard to
+// case. They are relative to the program's folder, or to its parent if the folder is "bin".
 
 // unneededPatterns match the files of an archive that no program needs.
 var unneededPatterns = []string{
@@ -30,8 +31,8 @@ var unneededPatterns = []string{
 	`(^|/)(\._[^/]*|\.ds_store)$`,
 }
 
-// libraryPatterns match the files that show that a program doesn't run alone. A compiled program without such files is
-// installed as one file, which people can copy elsewhere.
+// libraryPatterns match files whose presence shows that a program isn't self-contained. A compiled program without such files is
+// installed as a single file, which people can copy elsewhere.
 var libraryPatterns = []string{
 	`\.(so(\.[0-9]+)*|dylib|dll|jar)$`,
 	`(^|/)(lib|lib64|libexec|runtime|jre|node_modules|_internal)/`,
@@ -53,8 +54,9 @@ const (
 	// with such a name is certainly the program.
 	endingPattern = `^(\.(sh|exe|cmd|bat)|[-_.](v?[0-9]|linux|darwin|macos|osx|apple-darwin|ubuntu|unknown|universal|win|freebsd|x86|x64|amd64|arm|aarch64).*)?$`
 
-	// buildPattern matches the end of a file's name that isn't part of the command's name. It needs a version with a dot or a
-	// processor, so that cargo-v5 and cargo-apple don't become cargo. sed can't ignore case.
+	// buildPattern matches the end of a file's name that isn't part of the command's name. Apart from an extension, that suffix
+	// must include a dotted version or a processor, so that cargo-v5 and cargo-apple don't become cargo. The pattern spells out
+	// upper and lower case, because portable sed can't ignore case.
 	buildPattern = `((` + systemWord + `)*([-_]v?[0-9]+\.[0-9]+|` + processorWord + `)(` + systemWord + `|` + processorWord + `|` + versionWord + `)*)?` +
 		`(\.(sh|exe|cmd|bat))?$`
 

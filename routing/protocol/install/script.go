@@ -33,7 +33,7 @@ var (
 	powerShellScript = strings.NewReplacer(patterns("|")...).Replace(powerShellSource)
 )
 
-// Params are what differs between the scripts of two packages. They may contain any text.
+// Params are the package-specific values in an install script. They may contain any text.
 type Params struct {
 	Name     string   // of the package
 	Program  string   // name of the installed program, without .exe; if empty, Name
@@ -41,8 +41,9 @@ type Params struct {
 	URL      string   // of the script itself: absolute, without a query
 }
 
-// Script returns the install script. It asks URL?system=OS/ARCH/LIBC&version=V for an Answer, which must have status 200 and must
-// not be redirected. The system is for ParseSystem, and the version is absent unless the user chose one.
+// Script returns the install script. When it runs, the script requests an [Answer] from URL?system=OS/ARCH/LIBC&version=V. The
+// response must have status 200 and must not be a redirect. "system" has the form that [ParseSystem] reads, and "version" is
+// absent unless the user chose a version.
 func Script(sh Shell, p Params) []byte {
 	program := cmp.Or(p.Program, p.Name)
 	for _, name := range append([]string{program}, p.Programs...) {
@@ -73,7 +74,7 @@ func Failure(sh Shell, message string) []byte {
 	return []byte("{ printf '%s\\n' " + sh.quote(message) + " >&2; exit 1; }\n")
 }
 
-// quote returns an expression for text as one printable line.
+// quote returns a shell expression that evaluates to text, with line breaks and other unprintable characters replaced by spaces.
 func (sh Shell) quote(text string) string {
 	text = printable(text)
 	if sh == Sh {
@@ -83,7 +84,8 @@ func (sh Shell) quote(text string) string {
 	if !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
 		return "'" + text + "'"
 	}
-	// PowerShell ends strings at typographic quotes too, and version 5 guesses the encoding, so scripts are ASCII.
+	// Escape all non-ASCII characters, because PowerShell also ends strings at typographic quotes, and PowerShell 5 guesses a
+	// script's encoding.
 	var escaped []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
 		if unit > unicode.MaxASCII || unit == '\\' {
@@ -95,7 +97,7 @@ func (sh Shell) quote(text string) string {
 	return "([regex]::Unescape('" + string(escaped) + "'))"
 }
 
-// printable replaces what could start a new line or control a terminal with spaces.
+// printable replaces unprintable characters with spaces, because they could start a new line or control a terminal.
 func printable(s string) string {
 	return text.ReplaceFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }, ' ')
 }
@@ -104,7 +106,7 @@ func printable(s string) string {
 type Answer struct {
 	Version string
 	URL     string // of the download: absolute, and HTTPS if the script's URL is; install.sh reads its parameter "version"
-	File    string // name of the file, whose ending tells the format
+	File    string // name of the file; its extension determines the format
 	SHA256  string // in hexadecimal; the scripts refuse an answer without it
 	Note    string // for the user, after the installation; may be empty
 	Error   string // for the user; if set, the other fields are not sent

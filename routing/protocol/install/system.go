@@ -1,5 +1,5 @@
-// Package install is the one-line installer without its HTTP routes: the scripts, the answer that they ask for, and the rules
-// that choose a release's file for a system. It does no I/O.
+// Package install implements the one-line installer, except for its HTTP routes: the install scripts, the [Answer] that tells a
+// script what to download, and the rules that choose a release's file for a system. It does no I/O.
 package install
 
 import (
@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// System is what a program is built for, in Go's words.
+// System is the platform that a program is built for. Its values are based on Go's GOOS and GOARCH names.
 type System struct {
 	OS   string // linux, darwin, windows, freebsd…
 	Arch string // amd64, arm64, 386, armv6, armv7, riscv64…
 	Libc string // gnu or musl on Linux, otherwise empty
 }
 
-// Systems are the rows of the table on a package's page. [Builds.Choose] knows more.
+// Systems are the systems that the table on a package's page lists. [Builds.Choose] also supports other systems.
 var Systems = []System{
 	{"linux", "amd64", "gnu"},
 	{"linux", "amd64", "musl"},
@@ -72,7 +72,8 @@ func (s System) String() string {
 	return strings.TrimSuffix(s.OS+"/"+s.Arch+"/"+s.Libc, "/")
 }
 
-// ParseSystem reads OS/ARCH or OS/ARCH/LIBC, also in the words of uname and Windows. Linux without a C library means gnu.
+// ParseSystem parses OS/ARCH or OS/ARCH/LIBC. It also accepts the names that uname and Windows report, such as x86_64. For Linux,
+// LIBC defaults to gnu.
 func ParseSystem(text string) (System, error) {
 	parts := strings.Split(strings.ToLower(text), "/")
 	if len(parts) < 2 || len(parts) > 3 {

@@ -63,19 +63,19 @@ func HTML(host, id string) string {
 	return `<img referrerpolicy="no-referrer-when-downgrade" src="` + attribute.Replace(URL(host, id)) + `" alt="" width="1" height="1" />`
 }
 
-// Markdown returns Markdown for places that don't allow HTML. If a website fetches images through
-// its own proxy, the page is unknown; add the parameter page.
+// Markdown returns the pixel as Markdown, for places that don't allow HTML. If a website fetches images through its own proxy,
+// the gateway can't tell which page was viewed, unless the user adds the query parameter "page".
 func Markdown(host, id string) string {
 	return "![](" + URL(host, id) + ")"
 }
 
-// SPA returns a script for single-page applications. It requests the pixel at the first view and
-// whenever the path or a route such as #/install changes. Of the parameters, it sends only utm_, because
-// others may have a search or a sign-in code. It stores nothing in the browser, and doesn't track visitors
-// who ask not to be tracked.
+// SPA returns a script for single-page applications. The script requests the pixel at the first view and whenever the path or a
+// route such as #/install changes. It sends only those query parameters of the page that start with utm_, because others may
+// contain search terms or a sign-in code. It stores nothing in the browser, and doesn't track visitors who ask not to be tracked.
 //
-// It loads an image, which a content security policy allows together with the plain pixel. A document loads each image's URL only
-// once, so a second [Param] makes the URL unique. The gateway ignores the second value.
+// The script loads the pixel as an image, so a content security policy that allows the plain pixel also allows these requests. A
+// document loads each image URL only once, so a second, random [Param] makes the URL unique. The gateway ignores the second
+// value.
 func SPA(host, id string) string {
 	return `<script>
 (function () {

@@ -38,11 +38,10 @@ type indexes struct {
 	plainHTTP bool // the URLs may be http
 }
 
-// accept prefers JSON, which has more data and is parsed faster.
+// accept is the Accept header for requests to indexes. It prefers JSON, which contains more data and is faster to parse.
 const accept = "application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html;q=0.2, text/html;q=0.1"
 
-// fetch requests a page from the index at a position of ix. If prev has a response of the same index,
-// it sends a conditional request.
+// fetch requests a project's page from the index ix.urls[position]. If prev came from the same index, the request is conditional.
 func (h *Handler) fetch(ctx context.Context, ix indexes, position int, via string, prev *snapshot) (*snapshot, error) {
 	index, err := url.Parse(ix.urls[position])
 	if err != nil {

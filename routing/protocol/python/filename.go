@@ -131,8 +131,8 @@ func cutPlatform(version string) string {
 	return version
 }
 
-// system returns the operating system and architecture of a wheel, with their names in events, or
-// "" for several or any.
+// system returns the operating system and architecture of a wheel, spelled as in events. Each result is "" unless the wheel is
+// built for exactly one system or architecture.
 func (d distribution) system() (platform, arch string) {
 	for i, tag := range strings.Split(d.platform, ".") {
 		p, a := systemOf(tag)
@@ -150,7 +150,7 @@ func (d distribution) system() (platform, arch string) {
 	return platform, arch
 }
 
-// systems are the starts of platform tags (PEP 425, 600, 656, 730, 738).
+// systems maps the prefixes of platform tags (PEP 425, 600, 656, 730, 738) to operating systems.
 var systems = []struct{ prefix, platform string }{
 	{"manylinux", "linux"},
 	{"musllinux", "linux"},
@@ -238,7 +238,7 @@ func normalized(name string) (normal string, ok bool) {
 	return catalog.NormalizePythonProject(name), true
 }
 
-// alnumOr reports whether s contains only ASCII letters, digits and the characters in others.
+// alnumOr reports whether s contains only ASCII letters, digits and the given additional characters.
 func alnumOr(s, others string) bool {
 	for i := range len(s) {
 		if !isAlnum(s[i]) && strings.IndexByte(others, s[i]) < 0 {

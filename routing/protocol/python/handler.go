@@ -51,7 +51,7 @@ import (
 
 // Origins reports which origins are available. It must not block.
 type Origins interface {
-	// Up reports whether to send requests to an origin, named as by [origin.At].
+	// Up reports whether to send requests to an origin, given in the form that [origin.At] returns.
 	Up(origin string) bool
 }
 
@@ -196,7 +196,7 @@ func (h *Handler) redirectToCanonical(w http.ResponseWriter, r *http.Request, pa
 func negotiateFormat(w http.ResponseWriter, r *http.Request) format {
 	var f format
 	if named := r.URL.Query().Get("format"); named != "" {
-		// A "+" in a query means a space, and people type these content types as they are.
+		// Query decoding turns "+" into a space. Undo that, because people type these content types without escaping the "+".
 		f = formats[strings.ReplaceAll(strings.ToLower(named), " ", "+")]
 	} else {
 		f = negotiate(r.Header["Accept"])
@@ -348,9 +348,9 @@ func isSmallRange(ranges []string) bool {
 	return ok && err == nil && failure == nil && to-from < maxPart
 }
 
-// Part responds with a small part of a file, and returns the status. uv reads a wheel's metadata that way,
-// and doesn't follow redirects there: it would download the whole wheel twice. Without
-// a small range, or if the origin sends no part, the client is redirected.
+// Part proxies a request for a small range of a file, and returns the status. uv reads a wheel's metadata with such requests, and
+// doesn't follow redirects for them. After a redirect, it would download the whole wheel twice. If the request isn't for a small
+// range, or the origin doesn't return a range, Part redirects the client.
 func (h *Handler) Part(w http.ResponseWriter, r *http.Request, file string) int {
 	if !isSmallRange(r.Header["Range"]) {
 		redirect(w, r, http.StatusFound, file)
@@ -373,7 +373,7 @@ func (h *Handler) Part(w http.ResponseWriter, r *http.Request, file string) int 
 	return resp.StatusCode
 }
 
-// describeFile copies the header of a file.
+// describeFile copies the [fileHeaders] from an origin's response to the client's response.
 func describeFile(w http.ResponseWriter, resp *http.Response) {
 	for _, name := range fileHeaders {
 		if values := resp.Header[name]; len(values) > 0 {
@@ -388,9 +388,9 @@ func redirect(w http.ResponseWriter, r *http.Request, status int, location strin
 	text(w, r, status, string(origin.AppendNotice(nil, location)))
 }
 
-// fail responds if a page is unavailable. The status is 503 with a Retry-After header instead
-// of 502, because installers retry it, unless the page is too large. Each index in a redirect
-// loop reports the loop, because the next index is not down.
+// fail responds if a project's page is unavailable. It sends 503 with Retry-After rather than 502, because installers retry after
+// a 503. It sends 502 only if the page is too large, when a retry wouldn't help. If the origin reports a loop (508), fail passes
+// that status on, so that the gateways in the loop don't consider each other down.
 func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error, rule *table.Rule, record table.RecordFunc) {
 	if errors.Is(err, statusError(http.StatusLoopDetected)) {
 		loopDetected(w, r)
@@ -420,8 +420,8 @@ func loopDetected(w http.ResponseWriter, r *http.Request) {
 	text(w, r, http.StatusLoopDetected, "The origin of this project is this index itself.")
 }
 
-// cacheControl lets other caches store a page as long as ours. A shared cache may be used from
-// several countries, so it must not store pages of projects with mirrors.
+// cacheControl returns a Cache-Control value that lets other caches keep a page as long as our cache does. A shared cache may be
+// used from several countries, so it must not store pages of projects with mirrors.
 func (h *Handler) cacheControl(stale bool, mirrors []catalog.Mirror) string {
 	scope := "public"
 	switch {

@@ -14,16 +14,17 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// WantsLinks reports whether an installer asks for a page of links: pip install --find-links, or an
-// index that a route for files serves. No other request accepts these types.
+// WantsLinks reports whether a Python installer asks for a page of links, either for pip install --find-links or from an index
+// that a file route serves. Such requests are recognized by the simple API's media types in Accept, which no other request lists.
 func WantsLinks(r *http.Request) bool {
 	return r.Method == http.MethodGet && strings.Contains(strings.Join(r.Header["Accept"], ","), "application/vnd.pypi.simple.")
 }
 
 var errNoLinks = errors.New("the origin has no page with links")
 
-// Links fetches a page of links, and replaces each link with the result of change, which receives the link's absolute URL. If the
-// page were redirected instead, relative links would bypass the gateway, because installers resolve them against the final URL.
+// Links fetches a page of links, and replaces each link with the result of the function "change", which receives the link's
+// absolute URL. If the page were redirected instead, relative links would bypass the gateway, because installers resolve them
+// against the final URL.
 func (h *Handler) Links(r *http.Request, at string, change func(string) string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), headTimeout)
 	defer cancel()

@@ -31,7 +31,7 @@ func ParseLogged(host *table.Host, path string) (l Logged, ok bool) {
 func (l Logged) Describe(e *event.Event) {
 	name := strings.TrimSuffix(strings.TrimSuffix(l.file, ".metadata"), ".asc")
 	dist := parseFileName(name, l.Rule.Package.Index.Project)
-	if dist.kind == "" { // the project's page, also as index.html
+	if dist.kind == "" { // the project's page, which may be requested as index.html
 		e.Type = event.IndexFetch
 		return
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// Times of the cache, in addition to the TTL in the options.
+// Durations that control the cache, in addition to [Options.TTL].
 const (
 	// missingTTL is how long a 404 of an origin is cached. It is short, so that a first release is
 	// available soon.
@@ -57,9 +57,10 @@ type lookupResult struct {
 	stale   bool      // expired, because the origin is unavailable
 }
 
-// lookup returns the page of a package's project from its origin, or from the cache if it is
-// recent enough; if maxAge is not zero, it must be younger than that. It waits for a fetch as
-// long as the request lasts. If there is no page, it returns the reason.
+// lookup returns the page of a package's project. It uses the cached page if that hasn't expired and is younger than maxAge; a
+// zero maxAge sets no extra limit. Otherwise, it fetches the page. If an older page is cached, lookup waits at most refreshWait
+// and then falls back to that page. If no page is cached, it waits as long as the request lasts, and returns an error if the
+// fetch fails.
 func (h *Handler) lookup(r *http.Request, pkg *catalog.Package, maxAge time.Duration) (lookupResult, error) {
 	index := pkg.Index
 	if index.RepositoryURL == "" {
@@ -175,8 +176,8 @@ func (h *Handler) fetchOne(ctx context.Context, ix indexes, position int, via st
 	return snap, err
 }
 
-// key is the key in the cache. Packages of different owners with the same project and indexes share
-// an entry. URLs don't contain line feeds.
+// key returns the cache key. Packages of different owners with the same project and indexes share an entry. Line feeds are safe
+// separators, because URLs don't contain them.
 func (ix indexes) key() string {
 	scheme := "https\n"
 	if ix.plainHTTP {

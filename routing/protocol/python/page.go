@@ -16,8 +16,8 @@ import (
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
-// page is the list of a project's files by PEP 691, with PEP 700, 714, 740 and 792. HTML pages are
-// read into the same form. Fields that the origin doesn't provide are omitted.
+// page is the list of a project's files as defined by PEP 691 and extended by PEP 700, 714, 740 and 792. HTML pages are read into
+// the same form. Fields that the origin doesn't provide are omitted.
 type page struct {
 	Meta     meta     `json:"meta"`
 	Name     string   `json:"name"`
@@ -30,7 +30,7 @@ type meta struct {
 	APIVersion string `json:"api-version"`
 }
 
-// status is a project's status marker (PEP 792). The zero status is not marked.
+// status is a project's status marker (PEP 792). The zero value means that the project has no marker.
 type status struct {
 	Status string `json:"status,omitempty"` // active, archived, quarantined, deprecated
 	Reason string `json:"reason,omitempty"`
@@ -56,7 +56,7 @@ type file struct {
 	withdrawal *catalog.Withdrawal // only in a view
 }
 
-// flagOr is a boolean in JSON, or a detail that implies true.
+// flagOr is a JSON value that is either a boolean or a T, such as the reason for yanking a file. A T implies true.
 type flagOr[T string | hashes] struct {
 	set    bool
 	detail T
@@ -83,7 +83,7 @@ func (v *flagOr[T]) UnmarshalJSON(data []byte) error {
 
 // Limits for an origin's page. Indexes of nightly builds have tens of thousands of files.
 const (
-	maxFiles  = 100_000 // also of versions
+	maxFiles  = 100_000 // also limits the number of versions
 	maxURL    = 4096    // bytes
 	maxText   = 1024    // bytes of one piece of text: a reason, a specifier, a version
 	maxHashes = 8       // per file
@@ -96,8 +96,8 @@ var errBadPage = errors.New("invalid page from the origin")
 // silently choose other versions.
 var errTooManyFiles = fmt.Errorf("the page lists more than %d files or versions", maxFiles)
 
-// clean removes from an origin's page what must not be served, and resolves its links against base.
-// It returns an error for other major versions of the API than 1 (PEP 629), and for too many files.
+// clean removes invalid and unsafe entries from an origin's page, and resolves its links against base. It returns an error if the
+// API's major version isn't 1 (PEP 629), or if the page lists too many files.
 func (p *page) clean(base *url.URL, project string) error {
 	if major, _, _ := strings.Cut(strings.TrimSpace(p.Meta.APIVersion), "."); major != "1" {
 		return fmt.Errorf("%w: unsupported API version %.20q", errBadPage, p.Meta.APIVersion)
@@ -130,10 +130,10 @@ func (p *page) clean(base *url.URL, project string) error {
 // maxMinor is the newest supported minor version of the API (PEP 792).
 const maxMinor = 4
 
-// minorVersion returns the N of "1.N", as far as it is supported.
+// minorVersion returns the N of "1.N", but at most maxMinor.
 func minorVersion(version string) int {
 	_, minor, _ := strings.Cut(strings.TrimSpace(version), ".")
-	n, _ := strconv.ParseUint(minor, 10, 16) // 0 if it is no number
+	n, _ := strconv.ParseUint(minor, 10, 16) // 0 if it isn't a number
 	return min(int(n), maxMinor)
 }
 
@@ -156,7 +156,7 @@ func (f *file) clean(base *url.URL, project string) bool {
 	if f.Metadata = cmp.Or(f.Metadata, f.OldMetadata); f.Metadata != nil && !f.Metadata.set {
 		f.Metadata = nil
 	}
-	f.OldMetadata = nil // pip 22.3 to 23.1, which Debian 12 has, crashes if JSON has that name (pypa/pip#12042)
+	f.OldMetadata = nil // this JSON key crashes pip 22.3 to 23.1, including Debian 12's pip (pypa/pip#12042)
 	f.RequiresPython = cleanText(f.RequiresPython)
 	f.Yanked.detail = cleanText(f.Yanked.detail)
 	f.UploadTime = cleanText(f.UploadTime)
@@ -211,8 +211,9 @@ func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 // would take several times the memory.
 type hashes []string
 
-// with adds a digest if it is the first of its algorithm and valid: a name such as sha256, blake2b_256
-// or sha3-512, and hex of at least MD5's length. "egg=…" in a fragment is not a digest.
+// with returns h with a digest added, unless the digest is invalid, h is full, or h already contains a digest for that algorithm.
+// A valid digest consists of a name such as sha256, blake2b_256 or sha3-512, and a hex value at least as long as an MD5 sum. So
+// "egg=…" in a URL's fragment is not a digest.
 func (h hashes) with(digest string) hashes {
 	digest = strings.ToLower(digest)
 	algorithm, value, _ := strings.Cut(digest, "=")
@@ -230,7 +231,7 @@ func (h hashes) with(digest string) hashes {
 	return append(h, digest)
 }
 
-// by returns the digest by the first of the algorithms that has one, or "".
+// by tries the given algorithms in order, and returns the first digest that it finds in h, or "".
 func (h hashes) by(algorithms ...string) string {
 	for _, algorithm := range algorithms {
 		for _, digest := range h {
@@ -242,8 +243,8 @@ func (h hashes) by(algorithms ...string) string {
 	return ""
 }
 
-// preferred returns the best digest that installers support, or "". According to PEP 503, a link
-// contains one, preferably SHA-256.
+// preferred returns the best digest that installers support, or "". According to PEP 503, a link contains a single digest,
+// preferably SHA-256.
 func (h hashes) preferred() string {
 	return h.by("sha256", "sha512", "sha384", "sha3_256", "sha3_512", "sha3_384", "blake2b", "blake2s", "sha224", "sha3_224", "sha1", "md5")
 }

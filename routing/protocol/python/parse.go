@@ -109,12 +109,13 @@ func fileOf(a html.Token) *file {
 	f.URL, _ = attribute(a, "href")
 	f.RequiresPython, _ = attribute(a, "data-requires-python")
 	f.Provenance, _ = attribute(a, "data-provenance")
-	f.Yanked.detail, f.Yanked.set = attribute(a, "data-yanked") // also if it is empty (PEP 592)
+	f.Yanked.detail, f.Yanked.set = attribute(a, "data-yanked") // an empty attribute also means yanked (PEP 592)
 	if signed, _ := attribute(a, "data-gpg-sig"); signed == "true" || signed == "false" {
 		f.GPGSig = new(signed == "true")
 	}
 
-	// PEP 700 has these only in JSON, but indexes write them and installers read them.
+	// PEP 700 defines the upload time and the size only for JSON, but indexes also write them in HTML, and installers read them
+	// there.
 	uploaded, _ := attribute(a, "data-upload-time")
 	f.UploadTime = uploadTime(uploaded)
 	size, _ := attribute(a, "data-size")

@@ -29,8 +29,8 @@ func linkWithHash(project string, f *file) string {
 	return strings.TrimSuffix(link(project, f.Name)+"#"+f.Hashes.preferred(), "#")
 }
 
-// renderHTML renders a project's page according to PEP 503, with the attributes of PEP 592, 658,
-// 714 and 740, and the size and time of PEP 700. Metadata has both of its names, as PEP 714 recommends.
+// renderHTML renders a project's page according to PEP 503, with the attributes of PEP 592, 658, 714 and 740, and the size and
+// time of PEP 700. The metadata attribute is written under both its old and its new name, as PEP 714 recommends.
 func renderHTML(p *page) []byte {
 	var b strings.Builder
 	b.Grow(512 + 400*len(p.Files))
@@ -276,7 +276,7 @@ func negotiate(accept []string) format {
 			}
 		}
 		switch {
-		case name == "*/*" || name == "*": // the latter is Java's
+		case name == "*/*" || name == "*": // Java sends a bare "*"
 			set(jsonV1, byAny)
 			set(htmlV1, byAny)
 			set(legacyHTML, byAny)

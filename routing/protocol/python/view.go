@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// snapshot is an origin's response: a page, or that the project doesn't exist. It is immutable
+// snapshot is an origin's response for a project: either its page, or the fact that the project doesn't exist. It is immutable
 // except for its views.
 type snapshot struct {
 	page    *page
@@ -27,16 +27,17 @@ type snapshot struct {
 	views map[viewKey]*view // guarded by mu
 }
 
-// viewKey selects the view for a package and, if the catalog has files for single hosts, for a host.
+// viewKey identifies a view by its package. It also includes the host if the catalog limits some of the package's files to one
+// host.
 type viewKey struct {
-	pkg  *catalog.Package // compared by pointer, because a changed package gets a new one
+	pkg  *catalog.Package // compared by pointer, because every change creates a new Package
 	host string           // "" if the files are the same on all hosts
 }
 
 // maxViews limits the cached views of a page. If there are more, most of them belong to outdated copies of packages.
 const maxViews = 8
 
-// view returns the snapshot as a package serves it on a host.
+// view returns the page that the given package serves on the given host, based on this snapshot.
 func (s *snapshot) view(pkg *catalog.Package, host string) *view {
 	key := viewKey{pkg: pkg}
 	for i := range pkg.Index.Files {
@@ -107,7 +108,7 @@ func newView(p *page, index *catalog.PythonProject, host string) *view {
 		add(f)
 	}
 
-	hostSpecific := map[string]bool{} // by name: a file for this host was added, which wins over one for all hosts
+	hostSpecific := map[string]bool{} // by name; a file for this host takes precedence over a file for all hosts
 	for i := range index.Files {
 		named := &index.Files[i]
 		forOtherHost := named.Domain != "" && named.Domain != host
@@ -132,8 +133,8 @@ func newView(p *page, index *catalog.PythonProject, host string) *view {
 		v.page.Files[i] = v.byName[name]
 	}
 
-	// From 1.1 on, the versions and every file's size are required (PEP 700), which old origins, HTML
-	// pages and files in the catalog don't provide. Known values are always included, because clients
+	// API version 1.1 requires the list of versions and every file's size (PEP 700). Old origins, HTML pages and files in the
+	// catalog don't provide them, so declare version 1.0 if any are missing. Known values are still included, because clients
 	// ignore unexpected keys.
 	if p.Versions == nil || slices.ContainsFunc(v.page.Files, func(f *file) bool { return f.Size == nil }) {
 		v.page.Meta.APIVersion = "1.0"
@@ -220,8 +221,9 @@ func companion(f *file, ending string) *target {
 	return &target{url: path, file: f}
 }
 
-// describe fills an event with the data in a file's name. The platform of a wheel takes precedence over the client's, because it
-// was downloaded, possibly by a mirror on another platform. For files for any platform, the client's platform is kept.
+// describe fills an event with the data in a file's name. A wheel's platform takes precedence over the client's platform, because
+// the client may be a mirror that runs on a different platform. If the file isn't specific to one platform, the client's platform
+// is kept.
 func (t *target) describe(e *event.Event) {
 	d := t.file.dist
 	e.OriginHost = t.file.host

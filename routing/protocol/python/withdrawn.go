@@ -22,7 +22,8 @@ var (
 	leadingZeros = regexp.MustCompile(`\b0+`)
 )
 
-// comparable440 returns a text that is the same for all spellings of a version, and its local version.
+// comparable440 normalizes a version for comparison under PEP 440. The first result is the same for all spellings of the public
+// version. The second is the local version, such as "+cpu", or "".
 func comparable440(version string) (public, local string) {
 	version = strings.ToLower(version)
 	m := versionParts.FindStringSubmatch(version)
@@ -36,7 +37,7 @@ func comparable440(version string) (public, local string) {
 	return leadingZeros.ReplaceAllString(spellings.Replace(public), ""), spellings.Replace(m[10])
 }
 
-// Covers reports whether "==version" selects another version, by PEP 440: 1.4 covers 1.4.0 and 1.4+cpu.
+// Covers reports whether the requirement "==version" matches the other version under PEP 440: 1.4 covers 1.4.0 and 1.4+cpu.
 func Covers(version, other string) bool {
 	a, local := comparable440(version)
 	b, otherLocal := comparable440(other)

@@ -34,8 +34,8 @@ func (apt) signingKey(e *openpgp.Entity) (openpgp.Key, error) {
 
 // signList returns InRelease, a text with its signature (RFC 9580, section 7).
 func (apt) signList(l *list, date time.Time, key openpgp.Key) (string, error) {
-	// Valid-Until would let an outage stop updates. If Origin, Label or Codename changes, apt stops until a person
-	// confirms it.
+	// Leave out Valid-Until, because an outage could then let the file expire and stop all updates. Keep Codename constant, and
+	// leave out Origin and Label: if any of these fields changes, apt stops until a person confirms the change.
 	text := fmt.Sprintf("Suite: %s\nCodename: %[1]s\nDate: %s\nAcquire-By-Hash: yes\nSHA256:\n %s %d Packages",
 		l.suite, date.Format(time.RFC1123), l.sha256, len(l.text))
 

@@ -31,7 +31,7 @@ var (
 // the size of that member, the control archive.
 var debStart = regexp.MustCompile("^!<arch>\ndebian-binary.{45}`\n2\\.0\ncontrol\\.tar(.{5}).{32}(.{10})`\n")
 
-// controlEnd returns how many bytes of the file are needed for its control file, or 0 if it is no Debian package.
+// controlEnd returns how many bytes of the file are needed to read its control file, or 0 if the file isn't a Debian package.
 func (h *head) controlEnd() int {
 	m := debStart.FindSubmatch(h.data)
 	if m == nil {
@@ -76,7 +76,7 @@ func (h *head) available() int { return min(len(h.data), h.controlEnd()) }
 
 func damaged(err error) error { return fmt.Errorf("its control archive is damaged: %w", err) }
 
-// unpack returns the content of a control archive with an extension.
+// unpack decompresses a control archive. The extension determines the compression format.
 func unpack(extension string, packed []byte) (r io.Reader, err error) {
 	r = bytes.NewReader(packed)
 	switch extension {

@@ -11,12 +11,13 @@ import (
 var (
 	familyWord = regexp.MustCompile(`(?:^|[^a-z0-9])(debian|ubuntu)(?:$|[^a-z0-9])`)
 
-	// versionNumbers matches the beginning of a Debian version, and in its group the project's own numbers.
+	// versionNumbers matches the beginning of a Debian version. Its group captures the project's own version numbers, without the
+	// epoch.
 	versionNumbers = regexp.MustCompile(`^(?:[0-9]+:)?([0-9]+(?:\.[0-9]+)*)`)
 	moreNumbers    = regexp.MustCompile(`^\.?[0-9]`)
 )
 
-// builtFor returns the distribution that the name or the version of a .deb names, or the zero value.
+// builtFor returns the distribution that is mentioned in a .deb's file name or version, or the zero value.
 func builtFor(file string, d Content) distro.Distribution {
 	// Ignore the project's own name and version, which may look like a distribution: lunar-lander_22.04_all.deb.
 	numbers, rest := splitVersion(d.Version)
@@ -40,7 +41,8 @@ func splitVersion(version string) (numbers, rest string) {
 	return m[1], version[len(m[0]):]
 }
 
-// markVersion puts [distro.VersionMark] at the first place in the name of a file where the numbers of its version stand alone.
+// markVersion replaces the version's numbers in a file name with [distro.VersionMark]. It picks the first occurrence that begins
+// a word and isn't part of a longer number.
 func markVersion(file, numbers string) string {
 	for i := range file {
 		rest, found := strings.CutPrefix(file[i:], numbers)

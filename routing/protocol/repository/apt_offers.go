@@ -34,7 +34,8 @@ const (
 	newerBuild
 )
 
-// matchOf returns how well a build for target suits a client, and how many months lie between them, roughly.
+// matchOf ranks how well a build for the target distribution suits the client's distribution. It also returns the approximate
+// number of months between the two distributions' releases.
 func matchOf(target, client distro.Distribution) (m match, distance int) {
 	age := client.Month() - target.Month()
 	switch {
@@ -68,7 +69,8 @@ func (a *alternatives) best(client distro.Distribution, named map[string]distro.
 }
 
 // chooseBuilds returns the files that a client gets, starting with the highest release. If a project stops building for the
-// client's distribution, the client keeps its last version: apt would otherwise prefer a higher version that it can't install.
+// client's distribution, later releases are left out, so that the client stays on the last version that was built for it.
+// Otherwise, apt would prefer a higher version that it can't install.
 func chooseBuilds(all []*alternatives, client distro.Distribution, named map[string]distro.Distribution) (chosen []*Entry) {
 	hadOwn, hadFitting := map[program]bool{}, map[program]bool{}
 	var preReleases []*Entry

@@ -15,17 +15,20 @@ var (
 	sizeField = regexp.MustCompile(`(?m)^Size: ([0-9]+)$`)
 	archName  = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
 
-	// packageName matches what dpkg and apt install. Debian's policy is stricter: it allows no _, and no single letter.
+	// packageName matches the package names that dpkg and apt accept. Debian's policy is stricter: it allows neither "_" nor
+	// single-letter names.
 	packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9+._-]*$`)
 
-	// debianVersion matches what dpkg installs. apt would prefer a version such as v1.1 to all that follow.
+	// debianVersion matches the versions that dpkg accepts. An invalid version such as v1.1 must not be listed, because apt would
+	// rank it above all later, valid versions.
 	debianVersion = regexp.MustCompile(`^(?:[0-9]+:[0-9][0-9A-Za-z.+~:-]*|[0-9][0-9A-Za-z.+~-]*)$`)
 
-	// ownField matches the fields that only a repository sets. apt stops at a Description-md5 that is no MD5.
+	// ownField matches the fields that only a repository may set, so they aren't copied from a control file. For example, apt
+	// fails on a Description-md5 that isn't a valid MD5 sum.
 	ownField = regexp.MustCompile(`^(?:filename|size|md5sum|sha[0-9]+|description-md5)$`)
 
-	// A single list of relations that apt can't parse breaks apt for all repositories of a machine. A list that ends
-	// with "|" crashes it.
+	// Fields such as Depends must be validated. A single list of relations that apt can't parse breaks apt for all repositories
+	// of a machine, and a list that ends with "|" crashes apt.
 	relationField = regexp.MustCompile(`^(?:pre-depends|depends|recommends|suggests|enhances|conflicts|breaks|replaces|provides)$`)
 	relations     = regexp.MustCompile(`^(?:` + relation + `(?:[,|]\s*` + relation + `)*,?)?$`)
 
@@ -38,12 +41,12 @@ var (
 		"provides":                 regexp.MustCompile(`^[^|<>]+$`),
 		"phased-update-percentage": regexp.MustCompile(`^(?:100|[0-9]{1,2})$`),
 	}
-	sameForAll = regexp.MustCompile(`(?mi)^Multi-Arch:\s*same\s*\n`) // apt warns if the architecture is all
+	sameForAll = regexp.MustCompile(`(?mi)^Multi-Arch:\s*same\s*\n`) // apt warns about this field if the architecture is "all"
 	yesOrNo    = regexp.MustCompile(`^(?i:yes|no|true|false)$`)
 )
 
-// describe returns the description of a .deb with a control file. It is strict, because one bad stanza would stop apt
-// for the whole repository, and one with an empty line could describe other packages.
+// describe builds the [Content] of a .deb from its control file. It validates strictly, because one bad stanza would break apt
+// for the whole repository, and a stanza with an empty line could inject entries for other packages.
 func describe(control, sha256 string, size int64) Content {
 	var stanza strings.Builder
 	values := map[string]string{}
@@ -107,7 +110,7 @@ func (d Content) rechecked() Content {
 	return describe(d.Stanza, d.SHA256, size)
 }
 
-// recheckDebs applies the present rules to the contents of a stored index, by their digests.
+// recheckDebs validates the contents of a stored index again with the current rules. The map is keyed by SHA-256.
 func recheckDebs(contents map[string]Content) {
 	for sha256, d := range contents {
 		contents[sha256] = d.rechecked()

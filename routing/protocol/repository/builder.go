@@ -24,14 +24,14 @@ type Builder struct {
 	Download DownloadFunc
 	Hosts    http.RoundTripper // asks the hosts of releases for the time, and for parts of files
 
-	// AwaitView returns when the catalog has reached a version, or the context ends.
+	// AwaitView returns when the catalog has reached the given version, or the context ends.
 	AwaitView func(ctx context.Context, version uint64) error
 
 	files  *files
 	builds map[string]*build // the last build of each index, by the index's name
 }
 
-// build is what the builder remembers of an index, so that it repeats no work.
+// build records the last build of an index, so that the builder doesn't repeat work.
 type build struct {
 	from    sources
 	at      time.Time
@@ -43,7 +43,7 @@ type build struct {
 	entries []Entry // the entries that fit into the index
 }
 
-// sources identify all that an index is made of, except for the content of files.
+// sources identifies the inputs from which an index is built, except for the content of the package files.
 type sources struct {
 	index, keys uint64 // versions of their secrets
 	known       []releases.Known
@@ -57,10 +57,10 @@ func (s sources) equal(o sources) bool {
 }
 
 const (
-	// retryTime is how often the builder looks for failures to try again.
+	// retryTime is how often the builder checks for failed work that it should retry.
 	retryTime = 20 * time.Second
 
-	// unusedAge is how long an index is kept without a package.
+	// unusedAge is how long after its last change an index is kept if no package uses it.
 	unusedAge = 90 * 24 * time.Hour
 )
 
@@ -83,7 +83,7 @@ func (b *Builder) Run(ctx context.Context) error {
 	}
 }
 
-// round updates all indexes, and deletes those that have been unused for long. It reports whether files are being read.
+// round updates all indexes, and deletes unused indexes that are older than unusedAge. It reports whether files are being read.
 func (b *Builder) round(ctx context.Context, view *catalog.View) (reading bool) {
 	used := map[string]bool{}
 	for _, p := range view.RepositoryPackages(b.kind) {
@@ -150,7 +150,7 @@ func (b *Builder) knownOf(ctx context.Context, owner, domain string) (all []rele
 	for _, p := range b.store.View().RepositoryPackages(b.kind, owner, domain) {
 		k := b.Lists.Of(p)[0]
 		if k.Project != "" {
-			_ = b.Lists.Ask(ctx, releases.Question{Project: k.Project}, 0) // keeps the reader looking for releases
+			_ = b.Lists.Ask(ctx, releases.Question{Project: k.Project}, 0) // keeps the leader checking the project for new releases
 		}
 		if k.List != nil {
 			all = append(all, k)
@@ -164,8 +164,8 @@ func (b *Builder) mayHaveMoreFiles(last *build) bool {
 	return last.missing && (last.ended != b.files.ended.Load() || time.Since(last.at) >= retryTime)
 }
 
-// build chooses the entries of the index that follows old, and starts to read the files that may be added to them.
-// last is nil for the first build of a term.
+// build chooses the entries for the index that will replace the old index, and starts reading the files that may be added later.
+// The parameter "last" is the previous build, or nil for the first build in a leader's term.
 func (b *Builder) build(ctx context.Context, from sources, old *Index, last *build) (next *build, err error) {
 	next = &build{from: from, at: time.Now(), ended: b.files.ended.Load()}
 	stored := newPrevious(old.Entries)
@@ -270,9 +270,9 @@ func (b *Builder) publish(ctx context.Context, name string, x, old *Index, keys 
 	}
 }
 
-// date returns the date for the index that replaces old. apt silently ignores an index that is older than its current one, and
-// refuses an index from the future. So the date is always later than old's. Beyond that, it follows the earlier of two clocks,
-// this node's and the release host's, and stays an hour behind for clients with slow clocks.
+// date returns the date for the index that replaces the old index. apt silently ignores an index that is older than its current
+// copy, and refuses an index from the future. So the date is always later than the old index's date. Beyond that, it follows the
+// earlier of two clocks, this node's and the release host's, and stays an hour behind for clients with slow clocks.
 func (b *Builder) date(ctx context.Context, old *Index, all []releases.Known) time.Time {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

@@ -15,12 +15,12 @@ type Content struct {
 // Limits in bytes.
 const (
 	maxFile = 4 << 30 // a file must be smaller, or the leader can't check its digest
-	maxHead = 4 << 20 // of a file, and of an unpacked control archive up to the control file
+	maxHead = 4 << 20 // how far into a file, or into its unpacked control archive, metadata is searched for
 )
 
 var errFileTooLarge = errors.New("it has 4 GiB or more, which is too large to check")
 
-// head keeps the beginning of a file, and counts its bytes.
+// head is an [io.Writer] that keeps the first maxHead bytes of a file, and counts the file's total size.
 type head struct {
 	data []byte
 	size int64

@@ -9,7 +9,7 @@ import (
 // allDistributions is the value of [Entry.OfferedTo] for a file that every distribution gets.
 const allDistributions = "*"
 
-// otherDistribution is the name under which clients get their lists if their distribution is unknown.
+// otherDistribution names the package lists for clients whose distribution is unknown.
 const otherDistribution = "other"
 
 // distributionsOf returns the sorted names of the distributions that need their own package lists. It returns nil if no
@@ -32,8 +32,8 @@ func distributionsOf(f format, entries []Entry) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// distribute sets which distributions get each file. entries are in the order of an index, and still have their
-// duplicates.
+// distribute sets [Entry.OfferedTo], the distributions that get each file. The entries must be in index order, and
+// [omitDuplicates] must not have run on them yet.
 func distribute(f format, entries []Entry, old *previous) {
 	names := distributionsOf(f, entries)
 	if names == nil {
@@ -55,7 +55,8 @@ func distribute(f format, entries []Entry, old *previous) {
 	}
 }
 
-// alternatives are the files of one release that have the same package for the same architecture.
+// alternatives are the files of one release that contain the same package for the same architecture, such as its builds for
+// different distributions.
 type alternatives struct {
 	program program
 	suite   string
@@ -95,7 +96,8 @@ func alternativesOf(entries []Entry) (all []*alternatives) {
 	return all
 }
 
-// isExtendedBy reports whether a file that was added later is the same version for one more distribution.
+// isExtendedBy reports whether a late upload is a build of the same version for a distribution that these alternatives don't
+// cover yet.
 func (a *alternatives) isExtendedBy(late *Entry) bool {
 	version, _ := splitVersion(late.Version)
 	return late.BuiltFor != "" && !slices.ContainsFunc(a.files, func(e *Entry) bool {

@@ -2,13 +2,13 @@ package repository
 
 import "cmp"
 
-// contentID identifies a file for clients.
+// contentID is the name, version and architecture by which clients identify a package file.
 type contentID struct{ name, version, arch string }
 
 func (d *Content) contentID() contentID { return contentID{d.Name, d.Version, d.Arch} }
 
-// firstOfEach returns one file for each name, version and architecture: the one that clients have seen in the suite
-// [Stable], or else the first.
+// firstOfEach returns one file for each name, version and architecture. It prefers a file that clients have already seen in the
+// suite [Stable], and otherwise takes the first file.
 func firstOfEach(files []*Entry, wasSeen func(*Entry) bool) map[contentID]*Entry {
 	first := map[contentID]*Entry{}
 	for _, e := range files {

@@ -44,10 +44,10 @@ func newPrevious(entries []Entry) *previous {
 	return p
 }
 
-// lists reports whether the general list has the file of an entry.
+// lists reports whether an entry's file is in the general package list, which isn't specific to a distribution.
 func (p *previous) lists(e *Entry) bool { return p.listed[e.listedFile()] }
 
-// distributes reports whether any list has the file of an entry.
+// distributes reports whether an entry's file is in any package list: the general list or a distribution's list.
 func (p *previous) distributes(e *Entry) bool { return p.lists(e) || p.distributed[e.listedFile()] }
 
 // addedLater is the reason for omitting a late upload from the general list, where it could displace a file of the same package.

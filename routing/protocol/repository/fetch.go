@@ -18,7 +18,7 @@ const (
 	// usualHead is the number of bytes at the start of a file that contain the metadata of most packages.
 	usualHead = 32 << 10
 
-	// Limits of the requests for the beginning of a file, and for its size.
+	// Timeouts for fetching the beginning of a file, and for fetching its size.
 	headTimeout = time.Minute
 	sizeTimeout = 5 * time.Second
 )
@@ -37,7 +37,7 @@ func (f *files) fetchHead(ctx context.Context, u upload) (*head, error) {
 	return h, err
 }
 
-// fetchFirst returns up to n bytes of a file. It reads no more from a host that ignores ranges.
+// fetchFirst returns up to the first n bytes of a file. If the host ignores the Range header, it still reads only n bytes.
 func (f *files) fetchFirst(ctx context.Context, u upload, n int) (*head, error) {
 	resp, err := request(ctx, f.hosts, http.MethodGet, u, fmt.Sprintf("bytes=0-%d", n-1))
 	if err != nil {

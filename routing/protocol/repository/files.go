@@ -30,25 +30,26 @@ type upload struct {
 
 func (u upload) url() string { return u.project.URL(u.release, u.file) }
 
-// key returns the cache key of the upload with a digest. sha256 is empty until the list of releases contains the file's digest.
+// key returns the cache key for the upload and the given digest. sha256 is empty until the list of releases contains the file's
+// digest.
 func (u upload) key(sha256 string) string {
 	return fmt.Sprintln(u.url(), u.file.ID, u.file.Doubts, sha256)
 }
 
 const (
-	// How long a file isn't read after a failure.
+	// How long to wait after a failure before reading a new file (newPause) or an older file (olderPause) again.
 	newPause   = 10 * time.Minute
 	olderPause = time.Hour
 
-	// A batch of older files ends after batchTime or batchFiles. Then the builder decides whether there is
-	// room for more.
+	// A batch of older files ends after batchTime, or after batchFiles files. The builder then decides whether the index has room
+	// for more.
 	batchTime  = time.Minute
 	batchFiles = 1000
 
-	maxBatches = 8 // at once, each for another project
+	maxBatches = 8 // concurrent batches, at most one per project
 )
 
-// files reads package files in the background, and keeps the results. Its methods are for the builder's goroutine.
+// files reads package files in the background, and caches the results. Only the builder's goroutine may start or cancel reads.
 type files struct {
 	format   format
 	download DownloadFunc
@@ -61,7 +62,7 @@ type files struct {
 	running sync.WaitGroup
 }
 
-// batch is the reading of some older files of a project.
+// batch is a background job that reads some of a project's older files.
 type batch struct {
 	cancel context.CancelFunc
 	done   atomic.Bool
@@ -90,7 +91,7 @@ func (f *files) result(u upload) (Content, error) {
 	return known.Value, known.Err
 }
 
-// due returns the files that aren't pausing after a failure.
+// due returns the uploads that may be read now. It leaves out uploads that are waiting for a retry after a failure.
 func (f *files) due(list []upload) []upload {
 	now := wallClock()
 	return slices.DeleteFunc(slices.Clone(list), func(u upload) bool { return now.Before(f.results.Entry(u.key(u.file.SHA256)).Retry) })
@@ -152,7 +153,7 @@ func (f *files) readBatch(ctx context.Context, list []upload) {
 			return
 		}
 		if known, _ := f.result(u); known != (Content{}) {
-			continue // the batch before has just read it
+			continue // the previous batch has just read it
 		}
 
 		d, err := f.readOld(ctx, u)
@@ -167,7 +168,7 @@ func (f *files) readBatch(ctx context.Context, list []upload) {
 	}
 }
 
-// keep stores the result of reading a file. After a failure, the file isn't due for a while.
+// keep stores the result of reading a file. After a failure, the file isn't read again until the given pause has passed.
 func (f *files) keep(u upload, d Content, err error, pause time.Duration) {
 	key := u.key(u.file.SHA256)
 	if err != nil {
@@ -176,7 +177,7 @@ func (f *files) keep(u upload, d Content, err error, pause time.Duration) {
 	}
 
 	f.results.Put(key, d, 0)
-	f.results.Put(u.key(d.SHA256), d, 0) // the list may have lacked the digest
+	f.results.Put(u.key(d.SHA256), d, 0) // the key changes if the list of releases only now learns the digest
 }
 
 // readOld reads only the beginning of a file whose digest is known. Clients check the digest when they download the file.
@@ -195,7 +196,8 @@ func (f *files) readOld(ctx context.Context, u upload) (Content, error) {
 	return f.format.read(h, u.file.SHA256), nil
 }
 
-// readWhole downloads a file, which checks its digest or adds it to the list.
+// readWhole downloads a whole file and reads its metadata. The download verifies the file's digest or, if the digest was unknown,
+// adds it to the list of releases.
 func (f *files) readWhole(ctx context.Context, u upload) (Content, error) {
 	tooLarge := Content{SHA256: u.file.SHA256, Invalid: errFileTooLarge.Error()}
 	if u.file.Size == 0 && fetchSize(ctx, f.hosts, u) >= maxFile { // GitLab lists no sizes

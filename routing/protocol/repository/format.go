@@ -14,7 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/distro"
 )
 
-// format is all that differs between apt and rpm.
+// format contains everything that differs between apt and rpm repositories.
 type format interface {
 	// isPackage reports whether a released file belongs in the repository, by its name.
 	isPackage(name string) bool
@@ -22,7 +22,7 @@ type format interface {
 	headEnd(h *head) int
 	read(h *head, sha256 string) Content
 
-	// builtFor returns the distribution that a file's name or version names, or "".
+	// builtFor returns the distribution that is mentioned in a file's name or version, or "".
 	builtFor(file string, c Content) string
 	// furtherDistributions returns the additional distributions that need their own lists, given the distributions that have builds.
 	furtherDistributions(built []string) []string
@@ -30,10 +30,10 @@ type format interface {
 	offers(all []*alternatives, distributions []string) map[string][]*Entry
 
 	listText(stanzas []string) string
-	// signList returns the file that names a list, with its signature.
+	// signList returns the signed file that gives clients a package list's checksum, such as InRelease for apt.
 	signList(l *list, date time.Time, key openpgp.Key) (string, error)
 	newKey() *packet.Config
-	// signingKey returns the part of a key that signs, or why clients would reject it.
+	// signingKey returns the primary key or subkey to sign with, or an error that explains why clients would reject the key.
 	signingKey(e *openpgp.Entity) (openpgp.Key, error)
 
 	// file implements [Index.File]. folder is a distribution's folder, such as "bookworm/", or empty.
@@ -47,8 +47,9 @@ var formats = map[catalog.Repository]format{catalog.Apt: apt{}, catalog.RPM: rpm
 // distributionFolder matches the folder of a distribution at the start of a path in a repository.
 var distributionFolder = regexp.MustCompile(`^[a-z][A-Za-z0-9.-]{0,39}/`)
 
-// reservedFolders are never taken for a distribution. apt asks for dists/stable/InRelease if its source is "deb URL stable main".
-// If it got the file of our flat suite, its update would succeed, and find no package.
+// reservedFolders are never treated as a distribution's folder. "dists/" is among them because apt requests
+// dists/stable/InRelease if its source is misconfigured as "deb URL stable main". If apt got our flat suite's InRelease there,
+// the update would succeed but find no packages.
 var reservedFolders = []string{"pool/", "dists/", Stable + "/", Next + "/"}
 
 // keysPath matches the file with the public keys.
@@ -74,11 +75,11 @@ func (x *Index) File(path, url string) (text string, ok bool) {
 	return x.format.file(x, url, folder, path)
 }
 
-// Pooled is the data in the path of a package file.
+// Pooled holds the information in the path of a package file below pool/.
 type Pooled struct {
 	SHA256, Name, Arch string
 
-	Distribution distro.Distribution // set for apt if the path's folder names it; dnf sends it in the User-Agent
+	Distribution distro.Distribution // only for apt, from the path's folder; dnf names its distribution in the User-Agent
 }
 
 // AllArchitectures is the [Pooled.Arch] of a package that runs everywhere.

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// formerList is a list of packages that a client with an earlier signed file may still ask for. Most of its stanzas are also in
-// the current list of its distribution and suite, so it stores references to them instead of copies.
+// formerList is a package list that has been replaced, but that clients may still request because they hold an older signed file,
+// such as InRelease. Most of its stanzas are also in the current list of its distribution and suite, so it stores references to
+// them instead of copies.
 type formerList struct {
 	Distribution string    `json:"distribution,omitempty"`
 	Suite        string    `json:"suite"`
@@ -15,7 +16,7 @@ type formerList struct {
 	Parts        []part    `json:"parts,omitempty"`
 	Replaced     time.Time `json:"replaced"`
 
-	Text string `json:"text,omitempty"` // instead of SHA256 and Parts, as earlier releases store it
+	Text string `json:"text,omitempty"` // set by earlier releases instead of SHA256 and Parts
 }
 
 // part is a piece of a former list: a range of bytes in the current list, followed by literal text.
@@ -25,7 +26,7 @@ type part struct {
 	Text string `json:"text,omitempty"`
 }
 
-// Former lists are kept for formerAge, but only the last maxFormer.
+// A former list is kept for formerAge, and only the newest maxFormer lists are kept.
 const (
 	formerAge = 24 * time.Hour
 	maxFormer = 32
@@ -41,7 +42,7 @@ func (l *formerList) path() string {
 
 func (l *formerList) id() listID { return listID{l.Distribution, l.Suite} }
 
-// text returns the content of the list, given the present one.
+// text reconstructs the former list's content from the text of the current list.
 func (l *formerList) text(present string) string {
 	var text strings.Builder
 	text.WriteString(l.Text)
@@ -52,7 +53,7 @@ func (l *formerList) text(present string) string {
 	return text.String()
 }
 
-// formerLists returns the former lists of the index that follows old, oldest first.
+// formerLists returns the former lists to store in the next index when it replaces the old index, oldest first.
 func formerLists(old, next *Index) (all []formerList) {
 	offsets := map[*list]map[string]int{}
 	add := func(id listID, text string, replaced time.Time) {

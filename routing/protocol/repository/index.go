@@ -1,11 +1,14 @@
-// Package repository makes signed apt and rpm repositories of the files in releases, which stay at their hosts.
+// Package repository builds signed apt and rpm repositories from the package files that are attached to releases. The files
+// themselves stay at their release hosts.
 //
-// Each domain of an owner has one repository of each kind. The leader's [Builder] signs its [Index] and stores it in the
-// catalog, so that all nodes serve the same bytes. One list has all architectures, so no client asks for one that is missing.
-// format.go lists what differs between the kinds; the files apt*.go and rpm*.go implement that.
+// Each domain of an owner has one repository of each kind. The leader's [Builder] signs the repository's [Index] and stores it in
+// the catalog, so that all nodes serve the same bytes. Each package list covers all architectures, so a client never requests a
+// list that doesn't exist for its architecture. format.go lists what differs between the kinds; the files apt*.go and rpm*.go
+// implement that.
 //
-// A folder such as /apt/bookworm/ or /rpm/el9/ has the same suites, with only the builds for that distribution. No signed
-// file names the distribution, so it can switch between shared and separate lists without apt asking for confirmation.
+// A folder such as /apt/bookworm/ or /rpm/el9/ has the same suites, with only the builds for that distribution. No signed file
+// names the distribution, so a distribution can switch between a shared list and its own list without apt asking for
+// confirmation.
 //
 // An index contains as many releases as fit into a secret of the catalog. order.go decides which releases take priority,
 // entries.go decides which of their files are listed, and room.go decides how many releases fit. files.go reads the package files
@@ -28,7 +31,7 @@ const (
 
 var suites = []string{Stable, Next}
 
-// Index is the state of a repository. A stored one is immutable.
+// Index is the state of a repository. It is immutable once it is stored.
 type Index struct {
 	Keys          string            `json:"keys"` // see [Keys.Public]
 	Entries       []Entry           `json:"entries"`
@@ -43,7 +46,7 @@ type Index struct {
 	format  format
 	lists   lists
 	former  map[string]*formerList // by [list.path]
-	version uint64                 // of its secret
+	version uint64                 // version of the catalog secret that stores the index
 }
 
 // Entry is a package file of a release. An entry without a file is a placeholder for a release that doesn't fit into the index.
@@ -53,10 +56,11 @@ type Entry struct {
 	Suite     string `json:"suite"`
 	Tag       string `json:"tag"`
 	File      string `json:"file"`
-	Omitted   string `json:"omitted,omitempty"` // why the general list lacks it
+	Omitted   string `json:"omitted,omitempty"` // why the file isn't in the general package list
 
-	// The leader's choices are stored, so that nodes of all releases serve the lists that it has signed.
-	BuiltFor  string `json:"built_for,omitempty"`  // the distribution that its name or version names
+	// The leader stores these choices, so that every node rebuilds exactly the lists that the leader signed, whichever release
+	// the node runs.
+	BuiltFor  string `json:"built_for,omitempty"`  // the distribution mentioned in the file's name or version
 	OfferedTo string `json:"offered_to,omitempty"` // the distributions that list the file, separated by spaces, or [allDistributions]
 }
 
@@ -68,7 +72,7 @@ type Repositories struct {
 	decoded lru.Cache[string, *Index]
 }
 
-// Kinds has the repositories of each kind.
+// Kinds maps each kind of repository, apt or rpm, to its [Repositories].
 type Kinds map[catalog.Repository]*Repositories
 
 // New returns the repositories in a store.

@@ -25,10 +25,11 @@ type Keys struct {
 	Signing string `json:"signing"` // fingerprints
 	Spare   string `json:"spare"`
 
-	version uint64 // of their secret
+	version uint64 // version of the catalog secret that stores the keys
 }
 
-// epoch is the creation time of generated keys, so that no wrong clock makes them invalid.
+// epoch is the creation time of all generated keys. It is a fixed time in the past, so that a wrong clock can't produce a key
+// that isn't valid yet.
 var epoch = time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Keys returns the keys of an owner, which are empty until a person has made them.
@@ -46,8 +47,8 @@ type KeyChange struct {
 	Force bool   `json:"force"` // replaces existing keys even if Key isn't the spare key
 }
 
-// ChangeKeys returns the operation for a change, and the private half of the new spare key, which is stored nowhere.
-// Errors that a person can correct are a [releases.Refusal].
+// ChangeKeys returns the catalog operation that applies a key change, and the private half of the new spare key, which isn't
+// stored anywhere. Errors that a person can correct are a [releases.Refusal].
 func (r *Repositories) ChangeKeys(c KeyChange) (op catalog.Op, spare string, err error) {
 	old, err := r.Keys(c.Owner)
 	if err != nil {
@@ -98,7 +99,8 @@ func (r *Repositories) generate(owner string) (e *openpgp.Entity, private string
 	return e, private, err
 }
 
-// armored returns what write writes, with the checksum that gpgv 2.2 needs to find the end.
+// armored returns the output of the given function in ASCII armor. The armor includes a checksum, which gpgv 2.2 needs to find
+// the end of the data.
 func armored(kind string, write func(io.Writer) error) (string, error) {
 	var text strings.Builder
 	w, _ := armor.Encode(&text, kind, nil) // writing to memory doesn't fail
@@ -118,8 +120,8 @@ func (r *Repositories) signer(k Keys) (openpgp.Key, error) {
 // anyKey is the ID that stands for the newest subkey, or else the primary key.
 const anyKey = 0
 
-// lastingKey returns the primary key or subkey of e with an ID. It refuses a key that clients would reject now or within a
-// century, because clients never update their copy.
+// lastingKey returns the primary key or subkey of e that has the given ID. It refuses a key that clients would reject now or
+// within a century, because clients never update their copy.
 func lastingKey(e *openpgp.Entity, id uint64) (openpgp.Key, error) {
 	key, ok := e.SigningKeyById(epoch.AddDate(100, 0, 0), id)
 	if !ok || key.PrivateKey == nil || key.PrivateKey.Encrypted || key.PrivateKey.Dummy() {
@@ -139,7 +141,7 @@ func isStrongRSA(key openpgp.Key) bool {
 // sign returns the armored signature of some data.
 func sign(key openpgp.Key, kind packet.SignatureType, data string, at time.Time) (string, error) {
 	primary, _ := key.Entity.PrimarySelfSignature()
-	at = timex.Latest(at, primary.CreationTime, key.SelfSignature.CreationTime) // the key wasn't valid before
+	at = timex.Latest(at, primary.CreationTime, key.SelfSignature.CreationTime) // a signature must not predate its key
 	s := &packet.Signature{SigType: kind, PubKeyAlgo: key.PublicKey.PubKeyAlgo, Hash: crypto.SHA512, CreationTime: at, IssuerKeyId: &key.PublicKey.KeyId}
 
 	sum := s.Hash.New()

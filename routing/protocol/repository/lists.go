@@ -24,7 +24,7 @@ func byHash(suite, sha256 string) string { return suite + "/by-hash/SHA256/" + s
 
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
-// lists are the lists of packages of an index. Distributions with the same files share one list.
+// lists holds an index's package lists. Distributions with the same files share one list.
 type lists struct {
 	byID     map[listID]*list
 	distinct []*list // the general ones first
@@ -57,7 +57,7 @@ func newLists(f format, entries []Entry, distributions []string) lists {
 	return all
 }
 
-// isIn reports whether a list has the file.
+// isIn reports whether the entry's file belongs in the package list with the given ID.
 func (e *Entry) isIn(id listID) bool {
 	switch {
 	case e.Suite != id.suite:
@@ -79,7 +79,7 @@ func (all lists) of(id listID) *list {
 	return all.byID[listID{suite: id.suite}]
 }
 
-// listAt returns the present or former list with a [list.path].
+// listAt returns the text of the current or former package list whose [list.path] is the given path.
 func (x *Index) listAt(path string) (text string, ok bool) {
 	if i := slices.IndexFunc(x.lists.distinct, func(l *list) bool { return l.path() == path }); i >= 0 {
 		return x.lists.distinct[i].text, true
@@ -90,7 +90,7 @@ func (x *Index) listAt(path string) (text string, ok bool) {
 	return "", false
 }
 
-// signed returns the signed file that names a list.
+// signed returns the signed file that contains a package list's checksum, such as InRelease for apt.
 func (x *Index) signed(l *list) (text string, ok bool) {
 	text, ok = x.SignedGeneral[l.suite]
 	if l.distribution != "" {

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// MainPackage returns the name that users should install, given the [Index.Files] of a package, or "" if clients see none of
-// them. projectNames are the names by which the project is known, the most telling one first.
+// MainPackage returns the name of the apt or rpm package that users should install. files is the result of [Index.Files]. If none
+// of the files are visible to clients, it returns "". projectNames are the names by which the project is known, best first.
 func MainPackage(files []Entry, projectNames ...string) string {
 	files = slices.DeleteFunc(slices.Clone(files), func(e Entry) bool { return e.Omitted != "" && e.OfferedTo == "" })
 	if len(files) == 0 {
 		return ""
 	}
 
-	age := map[string]int{} // by tag; an index has the highest release first
+	age := map[string]int{} // by tag; an index lists the highest release first
 	for i, e := range slices.Backward(files) {
 		age[e.Tag] = i
 	}

@@ -69,11 +69,12 @@ var spaces = strings.NewReplacer("\u00A0", " ", "\u202F", " ")
 
 var (
 	dayFirst = regexp.MustCompile(`^\d{1,2}[./-]\d{1,2}[./-]\d{2,4}(\D|$)`)
-	// shortened matches what spreadsheets make of a time: the days since 1900 with a fraction, or a time without its date.
+	// shortened matches the forms that spreadsheets turn a time into: the number of days since 1900 with a fraction, or a time
+	// without its date.
 	shortened = regexp.MustCompile(`^(\d{5}([.,]\d+)?|\d{1,2}:\d\d([:.,]\d+)*)$`)
 )
 
-// unix reads Unix time whose whole part has this many digits.
+// unix parses a Unix time. digits is the number of digits before the decimal point, which determines the unit.
 func unix(s string, digits int) (time.Time, bool) {
 	scale := map[int]int{9: 9, 10: 9, 12: 6, 13: 6, 15: 3, 16: 3, 18: 0, 19: 0}
 	zeros, ok := scale[digits]
@@ -137,7 +138,7 @@ func calendar(s string) (time.Time, error) {
 	return time.Date(year, time.Month(month), day, hour, minute, second-offset, nanosecond, time.UTC), nil
 }
 
-// zones are names with their offsets in hours. Others, such as CST, IST and BST, mean
+// zones maps the names of time zones to their offsets in hours. Names such as CST, IST and BST are left out, because they mean
 // different offsets in different countries.
 var zones = map[string]int{
 	"Z": 0, "UTC": 0, "UT": 0, "GMT": 0, "WET": 0, "WEST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "MSK": 3, "JST": 9,
@@ -187,7 +188,7 @@ type cursor struct {
 
 func (c *cursor) digit() bool { return c.text != "" && c.text[0] >= '0' && c.text[0] <= '9' }
 
-// skip removes the next character if it is one of these, and returns it, or else 0.
+// skip consumes and returns the next character if it is one of the given characters. Otherwise, it returns 0.
 func (c *cursor) skip(characters string) (skipped byte) {
 	if c.text != "" && strings.IndexByte(characters, c.text[0]) >= 0 {
 		skipped, c.text = c.text[0], c.text[1:]
@@ -195,7 +196,7 @@ func (c *cursor) skip(characters string) (skipped byte) {
 	return skipped
 }
 
-// number reads a number of least to most digits.
+// number reads a decimal number. The parameters are its minimum and maximum number of digits.
 func (c *cursor) number(least, most int) (n int) {
 	read := 0
 	for ; read < most && c.digit(); read++ {
@@ -205,7 +206,7 @@ func (c *cursor) number(least, most int) (n int) {
 	return n
 }
 
-// fraction reads the digits behind a decimal point as nanoseconds.
+// fraction reads the digits after a decimal point as nanoseconds.
 func (c *cursor) fraction() int {
 	before := len(c.text)
 	n := c.number(1, 9)
