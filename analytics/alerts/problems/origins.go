@@ -334,7 +334,7 @@ func stranded(p *catalog.Package, host string, outages []outage) bool {
 	works := func(address string) bool {
 		return !slices.ContainsFunc(outages, func(o outage) bool { return o.down && o.host == hostOf(schemeAndHost(address)) })
 	}
-	return p != nil && slices.ContainsFunc(originsOf(p)[len(p.Routes):], func(alternatives []string) bool {
+	return p != nil && slices.ContainsFunc(proxiedOriginsOf(p), func(alternatives []string) bool {
 		return slices.ContainsFunc(alternatives, func(a string) bool { return hostOf(schemeAndHost(a)) == host }) && !slices.ContainsFunc(alternatives, works)
 	})
 }

@@ -53,6 +53,11 @@ func originsOf(p *catalog.Package) (lists [][]string) {
 			lists = append(lists, r.ForPlatform(platform).Origins())
 		}
 	}
+	return append(lists, proxiedOriginsOf(p)...)
+}
+
+// proxiedOriginsOf returns the groups of [originsOf] that the gateway itself must reach: package indexes and registries.
+func proxiedOriginsOf(p *catalog.Package) (lists [][]string) {
 	if p.Index != nil {
 		lists = append(lists, p.Index.Indexes())
 	}
