@@ -65,11 +65,10 @@ func bare(words []string) []string {
 		switch program := path.Base(words[0]); {
 		case slices.Contains(commandPrefixes, program):
 			words = words[1:]
-		case strings.HasPrefix(program, "python") && words[1] == "-m" || program == "uv" && words[1] == "pip":
+		case strings.HasPrefix(program, "python") && words[1] == "-m" && len(words) > 2:
+			words = words[2:]
+		case program == "uv" && words[1] == "pip":
 			words = words[1:]
-			if words[0] == "-m" {
-				words = words[1:]
-			}
 		default:
 			return words
 		}

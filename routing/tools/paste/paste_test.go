@@ -175,6 +175,7 @@ func FuzzRead(f *testing.F) {
 	for _, s := range []string{
 		"docker pull acme/rocket:1", "pip install x", "https://a.example/v1.2.0/x-1.2.0-linux-amd64.tgz", "curl -o x \"https://a.example/$V/{y}\"",
 		"helm repo add a https://b.example", "https://x.example/%7Bversion%7D/1.2", "npx @a/b@1", "x\\", "$(", "https://a.example",
+		"python3 -m",
 	} {
 		f.Add(s)
 	}
