@@ -95,7 +95,7 @@ func (b *buckets) areUTCHours() bool {
 func (b *buckets) expression(s *Statement, column string) {
 	utc := "epoch_us(" + column + ")"
 
-	// The operator // rounds towards minus infinity, which only matters before 1970.
+	// The operator // is integer division. The expressions assume times after 1970, which are positive.
 	switch b.step {
 	case Hour:
 		// Use the start of the hour in UTC, because an hour occurs twice when clocks are set back.

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Lists count unique sources only within these limits, because that needs single events and can
-// slow down a page.
+// Above these limits, top lists omit the number of unique sources. Counting them reads individual events instead of rollups,
+// which can slow down a page.
 const (
 	maxUniqueRows  = 250_000   // counted rows of the query's period
 	maxScannedRows = 2_000_000 // rows of all owners to search

@@ -65,8 +65,7 @@ type follower struct {
 
 func (f *follower) count(result string) { f.replica.metrics.deltas.WithLabelValues(result).Inc() }
 
-// handle processes a message and all others that wait, so that their changes lead to
-// one new view.
+// handle processes m and up to applyBatch more messages from the inbox, so that their changes can be applied together.
 func (f *follower) handle(m message) {
 	for range applyBatch {
 		f.receive(m)

@@ -18,8 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// renewal specifies when to renew a name's current certificate, if not after two thirds of its
-// lifetime.
+// renewal overrides when a name's current certificate is renewed. The default is after two thirds of its lifetime.
 type renewal struct {
 	version   uint64    // of the certificate's secret; 0: no certificate yet
 	at        time.Time // in the window suggested by the issuer, or zero

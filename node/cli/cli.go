@@ -131,7 +131,7 @@ type grammar struct {
 	VersionFlag kong.VersionFlag  `name:"version" env:"-" hidden:"" help:"Print the version."`
 }
 
-// completionCommand replaces the library's description.
+// completionCommand is kongcompletion's command with our own help text.
 type completionCommand struct{ kongcompletion.Completion }
 
 func (*completionCommand) Help() string {

@@ -19,7 +19,7 @@ type Scope string
 // The values of [MatchTag].
 const (
 	AllNodes    Scope = "all"
-	Voters      Scope = "voters" // for the leader's duties: all nodes without --voter never
+	Voters      Scope = "voters" // nodes that can become the leader: all except those with --voter=never
 	NameServers Scope = "dns"
 	HTTPSNodes  Scope = "https"
 )

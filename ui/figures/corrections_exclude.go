@@ -296,8 +296,8 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 	return x, problem
 }
 
-// limitText formats a time for [catalog.Exclusion.From] or To. Midnight UTC is written as a date, after adding the given number of
-// days. Pass -1 for To, because an end date includes its whole day.
+// limitText formats t for [catalog.Exclusion.From] or [catalog.Exclusion.To]. If t is midnight UTC, it adds days and returns only
+// the date. days is 0 for From, and -1 for To, because an end date includes its whole day.
 func limitText(t time.Time, days int) string {
 	switch t = t.UTC(); {
 	case t.IsZero():

@@ -57,7 +57,7 @@ type Plan struct {
 
 	Unchanged int // objects that already have the desired state
 
-	// completed is Ops plus the operations that transfers need. from[i] is the index in Ops to which completed[i] belongs.
+	// completed is Ops plus the operations that [catalog.Transfers] adds. completed[i] was derived from Ops[from[i]].
 	completed []catalog.Op
 	from      []int
 

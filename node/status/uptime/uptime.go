@@ -234,7 +234,8 @@ func Merge(now time.Time, seen ...[]Record) []Region {
 	return regions
 }
 
-// countMinutes counts the minutes of a day.
+// countMinutes returns how many minutes of a day a region was up and down. Nodes' checks of their own gateways (own) count only
+// in minutes without checks by other nodes (others).
 func countMinutes(others, own []Record) (up, down int) {
 	for minute := range 24 * 60 {
 		for _, witnesses := range [][]Record{others, own} {
