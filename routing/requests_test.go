@@ -548,9 +548,7 @@ func TestRequests(t *testing.T) {
 			}
 
 			events := g.recorder.take()
-			if got := describeAll(events); got != tt.want.events {
-				t.Errorf("got events\n%s\nwant\n%s", got, tt.want.events)
-			}
+			assert.Equal(t, tt.want.events, describeAll(events), "recorded events")
 			for _, e := range events {
 				assert.Equal(t, "acme", e.Owner, "Owner")
 				assert.Equal(t, "node-1", e.Node, "Node")

@@ -3,6 +3,8 @@ package sql
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
 
 func TestErrorsShowThePosition(t *testing.T) {
@@ -15,8 +17,6 @@ func TestErrorsShowThePosition(t *testing.T) {
 		{"select", "7", "wrong"},
 		{"select", "", "wrong"},
 	} {
-		if got := withPosition("wrong", c.query, c.position); got != c.want {
-			t.Errorf("%q at %s:\n%s\nwant\n%s", c.query, c.position, got, c.want)
-		}
+		assert.Equal(t, c.want, withPosition("wrong", c.query, c.position), "%q at %s", c.query, c.position)
 	}
 }

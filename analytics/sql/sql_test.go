@@ -466,9 +466,7 @@ func TestFormats(t *testing.T) {
 	}
 	tests[sql.JSON] = "[\n" + strings.Replace(tests[sql.NDJSON], "\n", ",\n", 1) + "]\n"
 	for format, want := range tests {
-		if got := f.text(t, query, format); got != want {
-			t.Errorf("%s: got\n%s\nwant\n%s", format, got, want)
-		}
+		assert.Equal(t, want, f.text(t, query, format), "%s: text", format)
 	}
 	if got := f.text(t, `SELECT ' a' AS a, 'b ' AS b, 'c' || chr(10) AS c, 'inf'::DOUBLE AS d, 'NaN'::DOUBLE AS e, 'f,' AS f, chr(13) AS g`, sql.CSV); got != "a,b,c,d,e,f,g\n\" a\",\"b \",\"c\n\",+Inf,NaN,\"f,\",\"\r\"\n" {
 		t.Errorf("values that need quotes: %q", got)
@@ -621,9 +619,8 @@ func TestLargeResultsHaveTheSameFormat(t *testing.T) {
 	large := small.with(sql.Options{Held: 7})
 	const query = `SELECT range AS n, 'é' || range AS s, [range, NULL] AS l, DATE '2026-11-01' AS d, {'a': 1.50} AS r, NULL AS z FROM range(20) ORDER BY n DESC`
 	for _, format := range []sql.Format{sql.Table, sql.JSON, sql.NDJSON, sql.CSV} {
-		if got, want := large.text(t, query, format), small.text(t, query, format); got != want {
-			t.Errorf("%s: got\n%s\nwant\n%s", format, got, want)
-		}
+		got, want := large.text(t, query, format), small.text(t, query, format)
+		assert.Equal(t, want, got, "%s: text", format)
 	}
 }
 

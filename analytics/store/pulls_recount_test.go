@@ -56,9 +56,7 @@ func TestPullsCountedByAnOlderReleaseAreRecounted(t *testing.T) {
 	require.NoError(t, err)
 	require.NotZero(t, n, "corrected pulls")
 
-	if got := query(t, s, rows); got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
+	assert.Equal(t, want, query(t, s, rows), "rows")
 	n, err = s.RecountPulls(t.Context())
 	assert.NoError(t, err, "second recount")
 	assert.Zero(t, n, "pulls corrected by a second recount")

@@ -62,9 +62,7 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 	got := query(t, s, `SELECT time::DATE::VARCHAR, counted, uncounted, sender FROM events ORDER BY time`)
 	want := "2026-03-01,true,NULL,NULL; 2026-11-01,true,NULL,NULL; 2026-11-02,false,same-pull,NULL; 2026-11-03,false,head,NULL; " +
 		"2026-11-04,false,blob,NULL; 2026-11-05,true,NULL,NULL"
-	if got != want {
-		t.Errorf("events:\n%s\nwant\n%s", got, want)
-	}
+	assert.Equal(t, want, got, "events")
 	expectRows(t, s, `SELECT sum(downloads) FROM daily WHERE day = '2026-01-01'`, "3")
 	// 2026-11-01 lacks uniques outside of packages.
 	expectRows(t, s, `SELECT day::VARCHAR FROM rolled_days ORDER BY day`, "2026-01-01; 2026-11-02")
@@ -73,9 +71,8 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 	}
 	expectRows(t, s, `SELECT owner, package_id, owner_today FROM names`, "acme,p1,acme")
 	const tables = `SELECT table_name, column_name, data_type, is_nullable FROM duckdb_columns() WHERE NOT internal ORDER BY table_name, column_index`
-	if got, want := query(t, s, tables), query(t, open(t, Options{}), tables); got != want {
-		t.Errorf("tables:\n%s\nwant\n%s", got, want)
-	}
+	got, want = query(t, s, tables), query(t, open(t, Options{}), tables)
+	assert.Equal(t, want, got, "tables")
 }
 
 func TestOnlyAStartThatConvertsAnnouncesIt(t *testing.T) {

@@ -92,14 +92,13 @@ func TestRecordsSayWhatACompleteAuditLogWould(t *testing.T) {
 			}
 
 			recorded.View().audit = auditTrail{}
-			if got, want := describePast(recorded.View()), describePast(logged.View()); got != want {
-				t.Fatalf("seed %d, step %d: got\n%s\nwant\n%s", seed, step, got, want)
-			}
+			got, want := describePast(recorded.View()), describePast(logged.View())
+			require.Equal(t, want, got, "seed %d, step %d", seed, step)
 		}
 
-		if got, want := describePast(restored(t, recorded).View()), describePast(logged.View()); got != want {
-			t.Fatalf("seed %d, from a snapshot: got\n%s\nwant\n%s", seed, got, want)
-		}
+		got, want := describePast(restored(t, recorded).View()), describePast(logged.View())
+		require.Equal(t, want, got, "seed %d, from a snapshot", seed)
+
 		if logged.View().recordsPast() {
 			t.Fatalf("seed %d: an earlier release can't read the catalog", seed)
 		}

@@ -183,15 +183,11 @@ func TestEverySettingCanBeAVariableOrAKey(t *testing.T) {
 		variables["TALLYGATE_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))] = value
 	}
 	want := parse(flags...)
-	if got := parse("--config", tempFile(t, "node.yaml", keys.String())); !reflect.DeepEqual(got, want) {
-		t.Errorf("from the file:\n%+v\nwant\n%+v", got, want)
-	}
+	assert.Equal(t, want, parse("--config", tempFile(t, "node.yaml", keys.String())), "from the file")
 	for name, value := range variables {
 		t.Setenv(name, value)
 	}
-	if got := parse(); !reflect.DeepEqual(got, want) {
-		t.Errorf("from the environment:\n%+v\nwant\n%+v", got, want)
-	}
+	assert.Equal(t, want, parse(), "from the environment")
 }
 
 func TestEncodingsOfConfigurationFile(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	analytics "github.com/tallygate/tallygate/analytics/report"
@@ -69,9 +70,7 @@ The company is known for 0% of the downloads.
 `
 	var got strings.Builder
 	require.NoError(t, writeSummary(&got, "acme/rocket", &statistics{s, []analytics.Row{{Key: "curl", Count: 1200}}}))
-	if got.String() != want {
-		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
-	}
+	assert.Equal(t, want, got.String())
 }
 
 func TestTodayComesFirstInAnEmptyPeriod(t *testing.T) {

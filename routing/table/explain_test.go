@@ -140,9 +140,8 @@ The image acme/app of acme/i serves it. 2 routes match; compared with the next o
 		{"no URL", "GET", "http://%zz/", "\nThis is not a URL. Use a host and a path, such as https://dl.example.com/app/1.0.\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got, want := formatExplanation(tab.Explain(tt.method, tt.url, nil)), tt.want[1:]; got != want {
-				t.Errorf("got:\n%s\nwant:\n%s", got, want)
-			}
+			got, want := formatExplanation(tab.Explain(tt.method, tt.url, nil)), tt.want[1:]
+			assert.Equal(t, want, got, "explanation")
 		})
 	}
 }

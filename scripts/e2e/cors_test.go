@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -74,9 +75,9 @@ packages:
 /simple/rocket/rocket-1.0-py3-none-any.whl 200
 /events 200
 `
-	if got := evaluate[string](t, ctx, "document.querySelector('pre').textContent"); got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
+	got := evaluate[string](t, ctx, "document.querySelector('pre').textContent")
+	assert.Equal(t, want, got, "text of the page")
+
 	harness.WaitFor(t, "the beacons", func() error {
 		rows := n.SQL("select variables['from'] as sender from events where package = 'telemetry' order by 1")
 		if got := fmt.Sprint(rows); got != "[map[sender:beacon] map[sender:fetch] map[sender:text]]" {

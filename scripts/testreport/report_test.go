@@ -66,9 +66,7 @@ func TestSkippedTestsAreCountedByReason(t *testing.T) {
     1  sample: TestSilent gives no reason
     1  sample: the disk is too large
 `
-	if got.String() != want {
-		t.Errorf("got:\n%swant:\n%s", &got, want)
-	}
+	assert.Equal(t, want, got.String())
 }
 
 func TestSlowestAreTenTopLevelTests(t *testing.T) {

@@ -3,6 +3,8 @@ package problems
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -20,8 +22,6 @@ func TestStoredValuesThatNeverMatchAreProblemsOfTheirOwner(t *testing.T) {
 			"Downloads continue, but its links and notifications may count fewer of them than intended. | Show segments"
 	)
 	for user, want := range map[string]string{"": exclusion + "\n" + segment, "ann": exclusion, "kim": ""} {
-		if got := w.list(Scope{User: w.store.View().User(user)}); got != want {
-			t.Errorf("user %q: got\n%s\nwant\n%s", user, got, want)
-		}
+		assert.Equal(t, want, w.list(Scope{User: w.store.View().User(user)}), "user %q: problems", user)
 	}
 }

@@ -525,9 +525,7 @@ func TestProblems(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			c.change(w)
-			if got := w.list(Scope{Cluster: true}); got != c.want {
-				t.Errorf("got\n%s\nwant\n%s", got, c.want)
-			}
+			assert.Equal(t, c.want, w.list(Scope{Cluster: true}), "problems")
 		})
 	}
 }
@@ -565,9 +563,7 @@ func TestPeopleSeeOnlyProblemsOfWhatTheyMaySee(t *testing.T) {
 		"a message": {Scope{Owner: "orbit", Public: true}, down + "300 requests for orbit/moon failed. | Edit package\n" +
 			"warning domain-pending: get.acme.test isn’t verified yet | Downloads from it don’t work yet. | Show correct record"},
 	} {
-		if got := w.list(c.scope); got != c.want {
-			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
-		}
+		assert.Equal(t, c.want, w.list(c.scope), "%s: problems", name)
 		list, _ := w.finder().List(t.Context(), c.scope, Fresh)
 		for _, secret := range []string{"eu1", "eu2", "us1", "10.0.0.53", "/var/lib"} {
 			if (c.scope.User != nil || c.scope.Public) && strings.Contains(fmt.Sprint(list), secret) {
@@ -620,9 +616,7 @@ func TestWhatMembersAreShown(t *testing.T) {
 	} {
 		w := newWorld(t)
 		c.change(w)
-		if got := w.list(Scope{User: w.store.View().User("kim"), Cluster: true}); got != c.want {
-			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
-		}
+		assert.Equal(t, c.want, w.list(Scope{User: w.store.View().User("kim"), Cluster: true}), "%s: problems", name)
 	}
 }
 

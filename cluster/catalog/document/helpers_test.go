@@ -105,7 +105,5 @@ func assertOneProblem(t *testing.T, problems []string, want, input string) bool 
 // checkLines compares lists of lines.
 func checkLines(t *testing.T, got []string, want ...string) {
 	t.Helper()
-	if strings.Join(got, "\n") != strings.Join(want, "\n") {
-		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
+	assert.Equal(t, strings.Join(want, "\n"), strings.Join(got, "\n"))
 }

@@ -3,6 +3,7 @@ package document
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -43,9 +44,8 @@ func TestAFileHasTheSameEffectAfterAWrongPrune(t *testing.T) {
 				return w.export()
 			}
 
-			if got, want := exportAfter(true), exportAfter(false); got != want {
-				t.Errorf("got\n%s\nwant\n%s", got, want)
-			}
+			got, want := exportAfter(true), exportAfter(false)
+			assert.Equal(t, want, got, "exported catalog")
 		})
 	}
 }

@@ -593,9 +593,8 @@ func TestRecreatedObjectsGetTheirIDsAgain(t *testing.T) {
 	w.apply(file)
 	before := w.export()
 	w.apply("organizations: [{name: acme}]")
-	if w.apply(file); w.export() != before {
-		t.Errorf("got\n%s\nwant\n%s", w.export(), before)
-	}
+	w.apply(file)
+	assert.Equal(t, before, w.export(), "export")
 }
 
 func TestExportKeepsEveryText(t *testing.T) {

@@ -85,9 +85,7 @@ func TestImportAllTypesOfRules(t *testing.T) {
 	var exported bytes.Buffer
 	require.NoError(t, document.Export(v, &exported))
 	_, got, _ := strings.Cut(exported.String(), "\n\n")
-	if got != allRulesExported {
-		t.Errorf("got\n%s\nwant\n%s", got, allRulesExported)
-	}
+	assert.Equal(t, allRulesExported, got)
 }
 
 const allRulesExported = `organizations:
@@ -323,9 +321,7 @@ func TestMistakesHavePositions(t *testing.T) {
 		`gateway.json:24:82: rules[9].redirect-target-domain: must be a URL without variables, query or fragment, such as https://example.com/docs/*`,
 		`gateway.json:24:108: rules[9].owner: "No Body" can't be part of a host name; use 1 to 63 letters a-z, digits and hyphens, starting and ending with a letter or digit`,
 	}, "\n")
-	if got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
+	assert.Equal(t, want, got)
 }
 
 func TestInvalidManifests(t *testing.T) {

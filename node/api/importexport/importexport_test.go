@@ -237,9 +237,7 @@ func TestImportOfSeveralArtifacts(t *testing.T) {
 2026-11-01 00:00:00|pixel-fetch|p-npm|docs|https://acme.com/docs
 2026-11-01 10:00:00|mirror-sync|p-file|-|-
 2026-11-01 10:00:01.5|package-install|p-npm|-|-`
-	if got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
+	assert.Equal(t, want, got)
 	status, header, log := env.ask("GET", "/v2/imports/acme/"+i.ID+"/log", "bob", nil, nil)
 	assert.Equal(t, 200, status, "status of the log")
 	assert.Equal(t, "application/x-ndjson", header.Get("Content-Type"), "Content-Type of the log")

@@ -304,9 +304,7 @@ func TestNoFileTakesThePlaceOfAnother(t *testing.T) {
 		late.Late = true
 		w.list.Releases[0].Files = append(w.list.Releases[0].Files, late)
 		w.release("3", w.file("a.deb", "2", "its version was forgotten"))
-		if got := w.expect("2 1").packages(Stable); got != listed {
-			t.Errorf("got\n%swant\n%s", got, listed)
-		}
+		assert.Equal(t, listed, w.expect("2 1").packages(Stable), "stable packages")
 
 		w.list.Releases = w.list.Releases[:2]
 		w.list.Releases[1].Files[0].Replaced = time.Now()
