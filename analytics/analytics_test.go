@@ -489,7 +489,7 @@ func TestReportsOfAGatewayLackWhatTheNearestStoreLacks(t *testing.T) {
 	for incomplete, want := range map[bool]string{false: "", true: "events that node one lacks"} {
 		a := &Analytics{peers: peers.List{{ID: "1", Name: "one", Analytics: true, Alive: true, Incomplete: incomplete}}}
 		if got := a.ReportsLack().String(); got != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("what the gateway's reports lack: got %q, want %q", got, want)
 		}
 	}
 }

@@ -95,6 +95,6 @@ func TestTheArchiveFollowsItsSetting(t *testing.T) {
 
 	require.NoError(t, n.store.HoldRows(true))
 	if _, err := n.ProbeArchive(t.Context(), *at("good")); !errors.Is(err, errHoldsRows) {
-		t.Errorf("got %v, want %v", err, errHoldsRows)
+		t.Errorf("error of probing the archive while the store holds its rows: got %v, want %v", err, errHoldsRows)
 	}
 }

@@ -170,7 +170,7 @@ func TestAStoreWithoutPeersNamesTheMonthsOfMissingFiles(t *testing.T) {
 
 	got := c.restart(a).Status(t.Context()).Store.MissingMonths
 	if want := []string{file.Oldest.UTC().Format("2006-01")}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("missing months after a month file was deleted: got %v, want %v", got, want)
 	}
 }
 

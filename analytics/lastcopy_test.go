@@ -210,7 +210,7 @@ func TestLeavingNodeAcknowledgesNoEventThatNobodyWouldRead(t *testing.T) {
 	resume := g.HandOver(t.Context())
 	late := []*event.Event{{Type: event.BinaryDownload, Owner: "acme", PackageID: "p", Path: "/late"}}
 	if err := g.recorder.Store(t.Context(), late); !errors.Is(err, event.ErrUnavailable) {
-		t.Errorf("got %v, want %v", err, event.ErrUnavailable)
+		t.Errorf("error of storing an event after the handover: got %v, want %v", err, event.ErrUnavailable)
 	}
 	resume() // the cluster refused
 	g.mustPut("/after")

@@ -26,7 +26,7 @@ func TestAddressesOfMembersSurviveARestart(t *testing.T) {
 		func(id string) bool { return id != "removed" }))
 	want := []peer{{ID: "dead", Name: "name", Region: "eu", Gossip: "192.0.2.1:1", Cluster: "192.0.2.1:2"}, {ID: "moved", Name: "name", Region: "eu", Gossip: "192.0.2.1:1", Cluster: "192.0.2.1:3"}}
 	if got := openPeers(dir).all(); !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("saved peers after a restart: got %v, want %v", got, want)
 	}
 }
 

@@ -28,7 +28,7 @@ func TestClocksAreComparedWithTheMedian(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := distanceFromMedian(tt.clock, tt.others); got != tt.want {
-				t.Errorf("got %v, want %v", got, tt.want)
+				t.Errorf("the clock's distance from the median: got %v, want %v", got, tt.want)
 			}
 		})
 	}

@@ -51,7 +51,7 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 			}
 			got.Report, got.Since, got.LastContact, got.RoundTrip = nil, nil, nil, 0
 			if !reflect.DeepEqual(got, want) {
-				return fmt.Errorf("got %+v, want %+v", got, want)
+				return fmt.Errorf("member edge as n1 sees it: got %+v, want %+v", got, want)
 			}
 			return nil
 		})
@@ -129,7 +129,7 @@ func TestMetricsOfASingleNode(t *testing.T) {
 		"certificate_expiry_timestamp_seconds": float64(n.ring.Certificate().NotAfter.Unix()),
 	}
 	if got := gather(); !maps.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("cluster metrics of a single node: got %v, want %v", got, want)
 	}
 	n.stop()
 	if len(gather()) > 0 {

@@ -91,7 +91,7 @@ func TestRequestsThatNeedAVoterOrTheLeader(t *testing.T) {
 		cmd := organization("acme")
 		cmd.Ops[0].Organization.Description = description
 		if _, err := edge.Propose(testContext(t), cmd); !errors.Is(err, want) {
-			t.Errorf("got %v, want %v", err, want)
+			t.Errorf("error of proposing a damaged or oversized command: got %v, want %v", err, want)
 		}
 	}
 
@@ -207,7 +207,7 @@ func TestJoinRequestAndAnswerDescribeBothNodes(t *testing.T) {
 			Formats: rpc.Formats{Min: 1, Max: leader.View().Format()},
 			Members: []rpc.JoinMember{{ID: leader.ID(), Name: "n1", Region: "eu", Voter: true, GossipAddress: leader.GossipAddress(), ClusterAddress: leader.ClusterAddress()}},
 		}); !reflect.DeepEqual(out, want) {
-			t.Errorf("got %+v, want %+v", out, want)
+			t.Errorf("the leader's answer to the join request: got %+v, want %+v", out, want)
 		}
 	}
 }

@@ -120,7 +120,7 @@ func TestGossipDecidesWhoMayBecomeAVoter(t *testing.T) {
 			got[i].Since = time.Time{}
 		}
 		if !slices.Equal(got, want) {
-			return fmt.Errorf("got %+v, want %+v", got, want)
+			return fmt.Errorf("candidates for voter: got %+v, want %+v", got, want)
 		}
 		return nil
 	})

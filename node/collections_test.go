@@ -130,6 +130,6 @@ func TestPackagesOfCollectionsAreLimited(t *testing.T) {
 	c := collected{catalog: store, node: "n", ids: new(atomic.Pointer[catalog.IDs])}
 	require.NoError(t, c.Create(t.Context(), firstPull(col, "acme/the-last")))
 	if err := c.Create(t.Context(), firstPull(col, "acme/one-more")); !errors.Is(err, errTooManyImages) {
-		t.Errorf("got %v, want %v", err, errTooManyImages)
+		t.Errorf("error of creating a collection's package beyond the limit: got %v, want %v", err, errTooManyImages)
 	}
 }

@@ -29,7 +29,7 @@ func TestNodeAcknowledgesNoEventsAfterItSaidThatOthersHaveAll(t *testing.T) {
 		require.Zero(t, second.lastCopy(t.Context()), "events that only n2 has")
 	}
 	if err := store(second); !errors.Is(err, event.ErrUnavailable) {
-		t.Errorf("got %v, want %v", err, event.ErrUnavailable)
+		t.Errorf("error of storing an event after n2 reported that other nodes have all its events: got %v, want %v", err, event.ErrUnavailable)
 	}
 	second.endDeparture(nil)
 	testwait.For(t, "the node to accept events after a refusal", func() error { return store(second) })

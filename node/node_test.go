@@ -121,7 +121,7 @@ func TestStartNamesAllPortsInUse(t *testing.T) {
 	// The second time shows that a failed start releases the data directory.
 	for range 2 {
 		if got := startError(t, settings); got != strings.Join(want, "\n") {
-			t.Errorf("got %s, want %q", got, want)
+			t.Errorf("error of starting with ports in use: got %s, want the lines %q", got, want)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func TestCachedAnswersMayListOnlyThisNode(t *testing.T) {
 			tt.change(&c)
 
 			if got := c.mayListOnlySelf(); got != tt.want {
-				t.Errorf("got %t, want %t", got, tt.want)
+				t.Errorf("whether cached DNS answers may list only this node: got %t, want %t", got, tt.want)
 			}
 		})
 	}

@@ -82,7 +82,7 @@ func TestWhichFilesCount(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			g := newTestGateway(t, withRoutes(t, tt.routes...), oneMachine(new(time.Now())))
 			if got := cmp.Or(g.eventOf(t, tt.target, tt.agent).Uncounted, counts); got != tt.want {
-				t.Errorf("got %s, want %s", got, tt.want)
+				t.Errorf("whether the request counts, or why not: got %s, want %s", got, tt.want)
 			}
 		})
 	}

@@ -76,7 +76,7 @@ func TestLinksOfPythonPagesUseOtherRoutesOfThePackage(t *testing.T) {
 
 			got := g.get(t, "/whl/r/", "Accept: application/vnd.pypi.simple.v1+html")
 			if want := "200 " + cmp.Or(tt.want, origin+tt.link); got != want {
-				t.Errorf("got %s, want %s", got, want)
+				t.Errorf("the project's page (status, link): got %s, want %s", got, want)
 			}
 		})
 	}

@@ -283,7 +283,7 @@ func TestLoggedWheelsFoldLikeLiveOnes(t *testing.T) {
 		92 GET get.acme.test/simple/rocket-py/rocket_py-2.0-py3-none-any.whl 302 0 uv/0.9.0
 		93 GET get.acme.test/simple/rocket-py/rocket_py-2.0-py3-none-any.whl 302 0 uv/0.9.0`))
 	if want := "py@1.0 same-pull py@1.0 index py@2.0 py@2.0"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("outcomes of the log lines (package@version, or why the line doesn't count): got %s, want %s", got, want)
 	}
 }
 

@@ -137,7 +137,7 @@ func TestOnlyDeclaredVariablesAreRecorded(t *testing.T) {
 			}
 			e := events[0]
 			if got := fmt.Sprint(e.Path, " ", e.Version, " ", e.Platform, " ", e.Variables); got != test.want {
-				t.Errorf("got %q, want %q", got, test.want)
+				t.Errorf("recorded event (path, version, platform, variables): got %q, want %q", got, test.want)
 			}
 			if !e.Countable && e.Uncounted != "update-check" {
 				t.Errorf("it doesn't count: %s", e.Uncounted)

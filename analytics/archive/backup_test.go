@@ -159,7 +159,7 @@ func TestRestoredStoreContinuesItsStreams(t *testing.T) {
 	again.download("repeated by the spool", daysAgo(1), "")
 	again.download("p", daysAgo(2), "corrected")
 	if got, want := figures(t, s), daysAgo(2).Format(time.DateOnly)+" p 1; rows: 2"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("restored store after a repeated and a new message (day, package, downloads; versions of the rows): got %s, want %s", got, want)
 	}
 }
 

@@ -449,7 +449,7 @@ func TestS3Addresses(t *testing.T) {
 				got = signed.String()
 			}
 			if !strings.Contains(got, tt.want) {
-				t.Errorf("got %s, want %s", got, tt.want)
+				t.Errorf("signed URL, or the error of opening the bucket: got %s, want it to contain %s", got, tt.want)
 			}
 		})
 	}

@@ -46,7 +46,7 @@ func TestAProbeJudgesAPrefixAndLeavesItAsItWas(t *testing.T) {
 			before := listFiles(t, dir)
 
 			if _, err := Probe(t.Context(), a.opts); !errors.Is(err, c.want) {
-				t.Errorf("got %v, want %v", err, c.want)
+				t.Errorf("error of the probe: got %v, want %v", err, c.want)
 			}
 			claimed, _ := readClaim(t.Context(), to)
 			assert.Equal(t, before, listFiles(t, dir), "files after the probe")

@@ -64,7 +64,7 @@ func TestLimitCountsEachKind(t *testing.T) {
 		ended + "x|y|this change causes 3 such warnings; only the first 2 are listed": list.Limit(2),
 	} {
 		if got := strings.Join(short.Texts(), "|"); got != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("texts of the effects, limited to 2: got %q, want %q", got, want)
 		}
 	}
 }

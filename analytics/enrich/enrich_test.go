@@ -99,7 +99,7 @@ func TestLocate(t *testing.T) {
 	n.networks = fakeDatabase{addr, geo.Result{Country: "DE", ASN: 680}}
 	n.SetNetworks(slices.Values([]*catalog.Network{{Number: 680, Domain: "dfn.example"}}))
 	if got, want := n.Locate(netip.MustParseAddr("::ffff:198.51.100.7")), (catalog.Place{Addr: addr, Country: "DE", ASN: 680, Company: "dfn.example"}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("place of an IPv4-mapped address: got %+v, want %+v", got, want)
 	}
 }
 

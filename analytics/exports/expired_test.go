@@ -76,7 +76,7 @@ func TestExportsAreUnchangedAfterRowsExpire(t *testing.T) {
 			was.Unique = unknown
 		}
 		if is != was {
-			t.Errorf("got %+v, want %+v", is, was)
+			t.Errorf("exported aggregate after its rows expired: got %+v, want %+v", is, was)
 		}
 	}
 

@@ -589,7 +589,7 @@ func TestColumnsAndFilters(t *testing.T) {
 		Filters: []report.Filter{{Dimension: report.ByCountry, Values: []string{"DE"}}},
 	}
 	if got, want := write(t, e, q), "version,country,status\n\"1,0\",DE,302\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("CSV export of three columns, filtered by country: got %q, want %q", got, want)
 	}
 	q.Format = Parquet
 	if got := readParquet(t, write(t, e, q)); got != "[1,0 DE 302]" {
@@ -609,7 +609,7 @@ func TestCSVForSpreadsheetsContainsNoFormulas(t *testing.T) {
 	x := exporter(open(t, []*event.Event{e}), 0)
 	q := Query{Kind: Events, Format: CSV, Owner: "acme", Columns: []string{"user_agent", "version", "page"}}
 	if got, want := write(t, x, q), "user_agent,version,page\n\"'=HYPERLINK(\"\"https://evil.example\"\",\"\"1\"\")\",'@SUM(1),-12.5\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("CSV export of values that look like formulas: got %q, want %q", got, want)
 	}
 	q.Columns = nil // the format for programs
 	if got := write(t, x, q); strings.Contains(got, "'") {
@@ -617,7 +617,7 @@ func TestCSVForSpreadsheetsContainsNoFormulas(t *testing.T) {
 	}
 	q.Format, q.Columns = NDJSON, []string{"version", "variables"}
 	if got, want := write(t, x, q), `{"version":"@SUM(1)","variables":{"a":"b"}}`+"\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("NDJSON export of a version that looks like a formula: got %q, want %q", got, want)
 	}
 }
 
@@ -629,7 +629,7 @@ func TestTablesAsParquet(t *testing.T) {
 	}
 	got := readParquet(t, write(t, e, Query{Kind: Tables, Format: Parquet, Table: table}))
 	if want := "[2026-11-20 00:00:00 +0000 UTC it's 3][2026-11-21 00:00:00 +0000 UTC <nil> 4]"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("rows of the Parquet file (day, country, downloads): got %s, want %s", got, want)
 	}
 	for i, bad := range []*Table{nil, {}, {Columns: table.Columns, Rows: make([][]string, maxTableRows+1)}, {Columns: []TableColumn{{"a b", "DATE"}}}, {Columns: []TableColumn{{"a", "JSON"}}}} {
 		_, err := e.Write(t.Context(), io.Discard, Query{Kind: Tables, Format: Parquet, Table: bad})
@@ -685,6 +685,6 @@ func TestConfidenceIsANumber(t *testing.T) {
 		got = append(got, row[20])
 	}
 	if want := []string{"confidence", "0.6", "0.3", "0.75", ""}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("confidence column of the CSV export: got %q, want %q", got, want)
 	}
 }

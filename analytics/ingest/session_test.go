@@ -63,7 +63,7 @@ func TestReadingContinuesAfterTheLastStoredMessage(t *testing.T) {
 				ids[uuid.MustParse(incarnation)] = sequence
 			}
 			if got := locate(test.segments, test.first, ids); got != test.want {
-				t.Errorf("got %+v, want %+v", got, test.want)
+				t.Errorf("position where reading starts: got %+v, want %+v", got, test.want)
 			}
 			if unread := Unread(test.segments, test.first, 12, ids); unread != 13-test.want.next {
 				t.Errorf("%d of 12 messages are unread", unread)

@@ -35,7 +35,7 @@ func TestSteadyTrafficIsCommittedOnceASecondUnlessSomebodyWaits(t *testing.T) {
 		const soon, later = firstInterval, steadyInterval
 		want := []time.Duration{0, soon, soon, soon, soon, later, later, 0, later, 0, soon}
 		if !slices.Equal(waits, want) {
-			t.Errorf("got %v, want %v", waits, want)
+			t.Errorf("wait of each write for its commit, beyond groupWait: got %v, want %v", waits, want)
 		}
 	})
 }

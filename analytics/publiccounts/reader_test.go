@@ -512,7 +512,7 @@ func TestAddAndRemoveSources(t *testing.T) {
 			ids = append(ids, s.ID())
 		}
 		if got := fmt.Sprint(ids, p.PublicCounts, p.HiddenPublicCounts); got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("the package's source IDs, PublicCounts and HiddenPublicCounts: got %s, want %s", got, want)
 		}
 	}
 	add := func(text string, want error) {

@@ -73,7 +73,7 @@ func TestIndexTakesThePlatformThatFollows(t *testing.T) {
 				time.Sleep(holdTime + time.Second)
 
 				if got := spool.platformsOfIndexes(); !slices.Equal(got, tt.want) {
-					t.Errorf("got %q, want %q", got, tt.want)
+					t.Errorf("platforms of the recorded indexes: got %q, want %q", got, tt.want)
 				}
 			})
 		})

@@ -132,7 +132,7 @@ func TestGroupWithAnotherRecordedDomainHasNoEstimates(t *testing.T) {
 func TestSizesArePlainInSpreadsheets(t *testing.T) {
 	for _, size := range []string{"1-999", "1000-9999", "10000+"} {
 		if got := report.SheetText(size); got != size {
-			t.Errorf("got %s, want %s", got, size)
+			t.Errorf("company size as spreadsheet text: got %s, want %s", got, size)
 		}
 	}
 }

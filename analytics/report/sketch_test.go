@@ -116,10 +116,10 @@ func TestDamagedUniquesAreErrors(t *testing.T) {
 func TestDaysAroundMergedMonthsRemain(t *testing.T) {
 	p := plan{days: []dayRange{{0, 5}, {8, 75}, {80, 110}, {140, 145}}, months: []dayRange{{10, 40}, {40, 70}, {100, 130}}}
 	if got, want := p.remainingDays(), []dayRange{{0, 5}, {8, 10}, {70, 75}, {80, 100}, {140, 145}}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("day ranges outside the merged months: got %v, want %v", got, want)
 	}
 	if got, want := dayRanges([]int64{1, 2, 4}), []dayRange{{1, 3}, {4, 5}}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("ranges of the days 1, 2 and 4: got %v, want %v", got, want)
 	}
 }
 

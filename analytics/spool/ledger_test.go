@@ -83,7 +83,7 @@ func TestStreamThatGoesBackGetsANewIncarnation(t *testing.T) {
 			s.acknowledge(s.running.Load(), 5)
 			if publishFirst {
 				if _, err := publish(t, s, "b", 100); !errors.Is(err, errCut) {
-					t.Errorf("got %v, want %v", err, errCut)
+					t.Errorf("error of publishing to a stream that went back: got %v, want %v", err, errCut)
 				}
 			}
 

@@ -29,7 +29,7 @@ func TestTheRetentionInForceIsKnownAlsoWhileTheSpoolIsClosed(t *testing.T) {
 		require.NoError(t, ReportPosition(s.running.Load().conn, "n1", id, p, testwait.Timeout))
 	}
 	if got := s.Retentions(); !maps.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("retentions by reader while the spool is open: got %v, want %v", got, want)
 	}
 
 	s.Close(t.Context())

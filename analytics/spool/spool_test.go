@@ -482,7 +482,7 @@ func TestAdvanceSegments(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := advance(test.segments, jetstream.StreamState{FirstSeq: test.first, LastSeq: test.last}, c)
 			if fmt.Sprint(got) != fmt.Sprint(test.want) {
-				t.Errorf("got %v, want %v", got, test.want)
+				t.Errorf("segments after a new incarnation began: got %v, want %v", got, test.want)
 			}
 			again, err := Segments(map[string]string{segmentsKey: formatSegments(got)})
 			require.NoError(t, err)

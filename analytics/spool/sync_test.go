@@ -124,6 +124,6 @@ func TestMessageInADeletedFileIsNotAcknowledged(t *testing.T) {
 	mustPublish(t, s, "a")
 	require.NoError(t, os.Remove(s.newBlocks().path(1)))
 	if _, err := publish(t, s, "b", 100); !errors.Is(err, errFileMissing) {
-		t.Errorf("got %v, want %v", err, errFileMissing)
+		t.Errorf("error of publishing after the block file was deleted: got %v, want %v", err, errFileMissing)
 	}
 }

@@ -39,7 +39,7 @@ func TestOwnersWithoutARunningStatementGetAThirdPlace(t *testing.T) {
 					synctest.Wait()
 				}
 				if got := strings.Join(states, " "); got != tt.want {
-					t.Errorf("got %s, want %s", got, tt.want)
+					t.Errorf("states of the statements, in order of arrival: got %s, want %s", got, tt.want)
 				}
 			})
 		})

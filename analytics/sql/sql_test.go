@@ -436,7 +436,7 @@ func TestErrorsAreDescribedAndCounted(t *testing.T) {
 	} {
 		status, title, detail := sql.Describe(c.err)
 		if got := fmt.Sprintf("%d %s: %s", status, title, detail); !strings.HasPrefix(got, c.want) {
-			t.Errorf("got %q, want %q", got, c.want)
+			t.Errorf("description of the error (status, title, detail): got %q, want the prefix %q", got, c.want)
 		}
 	}
 

@@ -47,7 +47,7 @@ func TestSpellingsOfACompanyAreOneRow(t *testing.T) {
 			"=1;Valley Bank=1;":               top(filter(true, "Orbit Works")),
 		} {
 			if got != want {
-				t.Errorf("got %s, want %s", got, want)
+				t.Errorf("top companies (name=downloads): got %s, want %s", got, want)
 			}
 		}
 		expectRows(t, s, `SELECT company, sum(downloads) FROM companies GROUP BY ALL ORDER BY ALL`, "Orbit Works,3; Valley Bank,1")

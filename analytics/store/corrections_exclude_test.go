@@ -152,7 +152,7 @@ func TestExclusionsWaitWhileReplacedFilesFillTheDisk(t *testing.T) {
 	c.must(deleting(catalog.KindExclusion, "version=spam"))
 	c.tell(s)
 	if _, err := s.Rejudge(t.Context()); !errors.Is(err, errNoRoomForCopies) {
-		t.Fatalf("got %v, want %v", err, errNoRoomForCopies)
+		t.Fatalf("error of Rejudge while replaced files fill the disk: got %v, want %v", err, errNoRoomForCopies)
 	}
 
 	s.deleteRetired(time.Now().Add(2 * replacedFileGrace))

@@ -17,7 +17,7 @@ import (
 func expectFailure(t *testing.T, err, cause error, step, file string) {
 	t.Helper()
 	if !errors.Is(err, cause) {
-		t.Fatalf("got %v, want %v", err, cause)
+		t.Fatalf("the store's error: got %v, want the cause %v", err, cause)
 	}
 	for _, part := range []string{step, file} {
 		if n := strings.Count(err.Error(), part); n != 1 {

@@ -60,7 +60,7 @@ func expectReleases(t *testing.T, s *Store, want map[string]int64) {
 		got[row.Key] = row.Count
 	}
 	if !maps.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("pulls by resolved version: got %v, want %v", got, want)
 	}
 
 	totals, err := report.New(s).Totals(t.Context(), q.Where(report.Filter{Dimension: report.ByResolvedVersion, Values: []string{"3.1.0"}}))
@@ -191,7 +191,7 @@ func TestUnresolvedPulls(t *testing.T) {
 			return fmt.Sprint(p.PackageID, ":", p.Asked, " ", p.Pulls)
 		})
 		if !slices.Equal(got, want) {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("unresolved pulls (package:reference, pulls): got %q, want %q", got, want)
 		}
 	}
 	all := []string{"b:stable 1", "a:alpine 1", "a:edge 1"}

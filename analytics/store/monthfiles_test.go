@@ -384,7 +384,7 @@ func TestFilesCoverTheirFirstAndLastMoment(t *testing.T) {
 // Other programs find an owner's files by this name.
 func TestOwnersAreEscapedInPaths(t *testing.T) {
 	if got, want := escape("azAZ09-_./:@[`{"), "azAZ09-_.%2F%3A%40%5B%60%7B"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("owner escaped for a path: got %s, want %s", got, want)
 	}
 }
 

@@ -187,7 +187,7 @@ func TestAReadableCopyWithAWrongChecksumReplacesNothing(t *testing.T) {
 
 	damages["a bit that DuckDB doesn't notice"](copied)
 	if err := s.HealFile(t.Context(), path, fetching(copied)); !errors.Is(err, ErrDamaged) {
-		t.Errorf("got %v, want %v", err, ErrDamaged)
+		t.Errorf("error of healing a file from a copy with a wrong checksum: got %v, want %v", err, ErrDamaged)
 	}
 	after, err := checksumOf(s.folder.fileName(path))
 	require.NoError(t, err)

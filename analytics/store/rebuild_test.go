@@ -238,7 +238,7 @@ func TestRebuildNamesTheDamagedFiles(t *testing.T) {
 
 	expectRestored(t, open(t, c.rebuild()), "1 2 5 6 8", "Mar May")
 	if !slices.Equal(c.damaged, damaged) {
-		t.Errorf("got %q, want %q", c.damaged, damaged)
+		t.Errorf("files that the rebuild reported as damaged: got %q, want %q", c.damaged, damaged)
 	}
 }
 

@@ -64,7 +64,7 @@ func TestDaysAreWrittenByOwnerUntilTheyAreInMonthFiles(t *testing.T) {
 		"owner=acme/month=2024-03/2024-03-06.parquet: 1 rows, last change known: false, <nil>",
 		"owner=b%2Fc/month=2024-03/2024-03-05.parquet: 1 rows, last change known: true, <nil>",
 	}; !slices.Equal(got, want) {
-		t.Fatalf("got %q, want %q", got, want)
+		t.Fatalf("written days (path, rows, whether the last change is known, error): got %q, want %q", got, want)
 	}
 	repeat(t, s.MoveMonth, time.Now().AddDate(0, 0, 2))
 	if _, err := s.WriteDay(t.Context(), days[0], file); !errors.Is(err, ErrMoved) {

@@ -398,7 +398,7 @@ func TestInvitationIsUsedOnce(t *testing.T) {
 	late := tc.node(func(o *Options) { o.Catalog = slow })
 	for range sourcePace.free + 1 {
 		if _, err := late.Join(t.Context(), home, secret, "max", testPassword); !errors.Is(err, ErrUnknownSecret) {
-			t.Fatalf("got %v, want %v", err, ErrUnknownSecret)
+			t.Fatalf("error of joining with an invitation that someone else has used: got %v, want %v", err, ErrUnknownSecret)
 		}
 	}
 	_, err := late.Join(t.Context(), home, secret, "max", testPassword)
@@ -470,7 +470,7 @@ func TestApprovingNeedsThePassword(t *testing.T) {
 	mustRejectField(t, approve(session, ""), "current", "not your current password")
 	mustRejectField(t, approve(byToken, testPassword), "", "Sign in as a person")
 	if err := approve("ended", testPassword); !errors.Is(err, ErrNoSession) {
-		t.Errorf("got %v, want %v", err, ErrNoSession)
+		t.Errorf("error of approving without a valid session: got %v, want %v", err, ErrNoSession)
 	}
 	require.NoError(t, approve(session, testPassword))
 

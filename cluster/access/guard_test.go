@@ -261,7 +261,7 @@ func TestBusyAddressLosesItsFailedAttempts(t *testing.T) {
 	for range 2 * sourcePace.free {
 		tc.clock.at = tc.clock.at.Add(10 * time.Minute)
 		if _, err := c.SignIn(t.Context(), home, "kim", "typo"); !errors.Is(err, ErrRefused) {
-			t.Fatalf("got %v, want %v", err, ErrRefused)
+			t.Fatalf("error of signing in with a wrong password every ten minutes: got %v, want %v", err, ErrRefused)
 		}
 		tc.signIn(c, "kim")
 	}
@@ -324,7 +324,7 @@ func TestOnlyWrongPasswordsAndCodesCount(t *testing.T) {
 	c.passwords.waiting.Store(hashWaiters)
 	for range pairPace.free + 1 {
 		if _, err := c.SignIn(t.Context(), home, "kim", testPassword); !errors.Is(err, ErrBusy) {
-			t.Fatalf("got %v, want %v", err, ErrBusy)
+			t.Fatalf("error of signing in while the queue for password hashing is full: got %v, want %v", err, ErrBusy)
 		}
 	}
 	c.passwords.waiting.Store(0)

@@ -88,7 +88,7 @@ func TestOrganizationsOfAUser(t *testing.T) {
 			catalog.Op{Membership: &catalog.Membership{ID: id, OrganizationID: id, UserID: kim.ID, Role: m.role}})
 	}
 	if got, want := Organizations(tc.store.View(), kim, catalog.RoleAdmin), []string{"acme", "zeta"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("organizations in which kim is at least an admin: got %q, want %q", got, want)
 	}
 }
 

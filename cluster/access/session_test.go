@@ -193,7 +193,7 @@ func TestOnlyOperatorTokensOpenSessions(t *testing.T) {
 	token, err := c.NewToken(t.Context(), nodeActor, "kim", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
 	require.NoError(t, err)
 	if _, _, err := c.RedeemToken(t.Context(), token, ""); !errors.Is(err, ErrUnknownSecret) {
-		t.Errorf("got %v, want %v", err, ErrUnknownSecret)
+		t.Errorf("error of redeeming the token of a user who isn't an operator: got %v, want %v", err, ErrUnknownSecret)
 	}
 	if n := tc.store.View().Count(catalog.KindSession); n != 0 {
 		t.Errorf("%d sessions were created", n)

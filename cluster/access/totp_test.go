@@ -113,7 +113,7 @@ func TestSecondFactorIsRequiredAfterThePassword(t *testing.T) {
 	want := Opened{Pending: true, Expires: tc.clock.at.Add(PendingLifetime)} // the browser becomes known only after the second factor
 	got, _ := c.SignIn(t.Context(), home, "kim", testPassword)
 	if want.Secret = got.Secret; got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("result of signing in with the password, before the second factor: got %+v, want %+v", got, want)
 	}
 	require.NoError(t, c.RemoveFactor(t.Context(), home, opened.Secret, testPassword, ""))
 	if _, err := c.SecondFactor(t.Context(), home, got.Secret, recovery[0]); !errors.Is(err, ErrUnknownSecret) {

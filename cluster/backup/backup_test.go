@@ -184,7 +184,7 @@ func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 		"second factor of ada could not be decrypted, so only recovery codes work; remove it with `tallygate user password ada --reset`",
 	}
 	if !reflect.DeepEqual(r.Lost, want) {
-		t.Errorf("got %q, want %q", r.Lost, want)
+		t.Errorf("secrets listed as lost by a restore without keys: got %q, want %q", r.Lost, want)
 	}
 
 	l := r.View.Login("u")

@@ -120,6 +120,6 @@ func TestOriginsAreListedWithFailoversBeforeMirrors(t *testing.T) {
 		(&Image{Registry: "a", FailoverRegistries: others, Mirrors: mirrors}).Registries(),
 		(&PythonProject{RepositoryURL: "a", FailoverIndexes: others, Mirrors: mirrors}).Indexes(), new(PythonProject).Indexes())
 	if want := "[a b c/d] [] [a b c] [a b c/d] []"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("origins of a route, an empty route, an image, a Python project and an empty project: got %s, want %s", got, want)
 	}
 }

@@ -354,7 +354,7 @@ func TestErrorNamesMissingVariables(t *testing.T) {
 	}))
 	want := `package acme/rocket: routes[1].outgoing_url: uses {os}, {arch}, which is not in the incoming path; add them there`
 	if got := errs[0].Error(); got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("error for variables that the incoming path lacks: got %q, want %q", got, want)
 	}
 }
 

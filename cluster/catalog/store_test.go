@@ -471,7 +471,7 @@ func TestObjectsFollowARenamedOwner(t *testing.T) {
 
 	errs := refuse(t, s, []Code{CodeDomainStillInUse}, remove(KindDomain, "domain-1"))
 	if want := `domain get.acme.dev: package "rocket" (and 2 more) still uses this domain; detach it there first`; errs[0].Error() != want {
-		t.Errorf("got %q, want %q", errs[0], want)
+		t.Errorf("error of deleting a domain in use, after its owner was renamed: got %q, want %q", errs[0], want)
 	}
 	refuse(t, s, []Code{CodePackageIsConflicting}, put(&Package{
 		ID: "x", Owner: "apex", Name: "x", Type: Docker,

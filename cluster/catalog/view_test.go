@@ -161,7 +161,7 @@ func TestMergedChangesLeadFromTheFirstStateToTheLast(t *testing.T) {
 		{Kind: KindUser, ID: "brief", Before: 1},
 	})
 	if want := []Change{{Kind: KindUser, ID: "a", Before: 1, After: 3}, {Kind: KindLogin, ID: "a", Before: 1}}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("merged changes: got %v, want %v", got, want)
 	}
 }
 
@@ -215,7 +215,7 @@ func TestTargetsOfOperations(t *testing.T) {
 		"{package p}":                  {Approve: &Approval{PackageID: "p"}},
 	} {
 		if got := fmt.Sprint(op.Target()); got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("target of the operation (kind, ID, owner): got %s, want %s", got, want)
 		}
 	}
 }

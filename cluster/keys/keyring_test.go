@@ -157,7 +157,7 @@ func TestKeyringRefusesCertificatesOfOthers(t *testing.T) {
 			require.NoError(t, ring.SetCertificate(before.Raw))
 			err := ring.SetCertificate(x.der)
 			if !errors.Is(err, x.want) {
-				t.Errorf("got %v, want %v", err, x.want)
+				t.Errorf("error of SetCertificate: got %v, want %v", err, x.want)
 			}
 			if err != nil && !ring.Certificate().Equal(before) {
 				t.Error("a refused certificate replaced the previous one")
@@ -282,7 +282,7 @@ func TestNewerClusterKeyIsUsed(t *testing.T) {
 			}
 			ring, err := keys.OpenKeyring(dir, "node-1", x.given, nil)
 			if !errors.Is(err, x.want) {
-				t.Fatalf("got %v, want %v", err, x.want)
+				t.Fatalf("error of OpenKeyring: got %v, want %v", err, x.want)
 			}
 			if err == nil && ring.Key().Generation() != x.generation {
 				t.Errorf("generation %d, want %d", ring.Key().Generation(), x.generation)

@@ -229,7 +229,7 @@ func TestSeedIsVerifiedByThePinInTheKeyFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, _, _, err := handshake(t, x.server, x.client)
 			if !errors.Is(err, x.want) {
-				t.Errorf("got %v, want %v", err, x.want)
+				t.Errorf("error of the handshake with the seed: got %v, want %v", err, x.want)
 			}
 		})
 	}

@@ -176,7 +176,7 @@ func TestAnnouncementsOfOtherNodesAreChecked(t *testing.T) {
 		errNameTaken: announced(at, Meta{ID: "b", Name: "a"}),
 	} {
 		if err := d.NotifyAlive(n); !errors.Is(err, want) {
-			t.Errorf("got %v, want %v", err, want)
+			t.Errorf("error of checking another node's announcement: got %v, want %v", err, want)
 		}
 	}
 

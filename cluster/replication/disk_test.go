@@ -385,7 +385,7 @@ func wantFiles(t *testing.T, dir string, version uint64) {
 	got, _ := filepath.Glob(filepath.Join(dir, "replica", "*"))
 	want := []string{filepath.Join(dir, "replica", logName(version)), filepath.Join(dir, "replica", snapshotName(version))}
 	if !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("files in the replica's directory: got %v, want %v", got, want)
 	}
 }
 

@@ -39,7 +39,7 @@ func TestJoin(t *testing.T) {
 	got, err := client.Join(t.Context(), a.address, request)
 	require.NoError(t, err)
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("join answer that the client received: got %+v, want %+v", got, want)
 	}
 	testwait.Until(t, "its connection is closed", func() bool {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolJoin) == 0

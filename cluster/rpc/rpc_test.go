@@ -36,7 +36,7 @@ func TestCall(t *testing.T) {
 		var got echoResponse
 		require.NoError(t, b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{Text: "hello", N: i}, &got))
 		if want := (echoResponse{Text: fmt.Sprintf("hello %d", i), From: "b"}); got != want {
-			t.Errorf("got %+v, want %+v", got, want)
+			t.Errorf("response to the echo call: got %+v, want %+v", got, want)
 		}
 	}
 	if got := a.handshakes(t, outcomeOK); got != 1 {
@@ -200,7 +200,7 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := send(c.method, c.path, c.header, c.body); CodeOf(err) != c.code {
-				t.Errorf("got %v, want %s", err, c.code)
+				t.Errorf("error of the invalid request: got %v, want the code %s", err, c.code)
 			}
 		})
 	}
@@ -467,7 +467,7 @@ func TestClientGivesUpAConnectionAttempt(t *testing.T) {
 
 			giveUp(client)
 			if err := <-result; !errors.Is(err, ErrUnreachable) {
-				t.Errorf("got %v, want %v", err, ErrUnreachable)
+				t.Errorf("error of a call whose connection attempt was given up: got %v, want %v", err, ErrUnreachable)
 			}
 		})
 	}
@@ -564,7 +564,7 @@ func TestForgetEndsCalls(t *testing.T) {
 	b.client.Forget("unknown")
 	b.client.Forget("a")
 	if _, err := s.Read(make([]byte, 1)); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("got %v, want %v", err, ErrUnreachable)
+		t.Errorf("error of reading a stream after its peer was forgotten: got %v, want %v", err, ErrUnreachable)
 	}
 	testwait.Until(t, "the server has no connection", func() bool {
 		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRPC) == 0
@@ -735,7 +735,7 @@ func TestRefusedClientIsNotReportedAsUnreachable(t *testing.T) {
 		}
 	}
 	if !errors.Is(err, ErrRefused) {
-		t.Errorf("got %v, want %v", err, ErrRefused)
+		t.Errorf("error of a call from a removed node: got %v, want %v", err, ErrRefused)
 	}
 }
 
@@ -802,7 +802,7 @@ func TestClientStopsRedialingABrokenPeer(t *testing.T) {
 		}
 	}()
 	if err := b.client.Call(t.Context(), Peer{ID: "a", Address: ln.Addr().String()}, "/v1/echo", nil, nil); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("got %v, want %v", err, ErrUnreachable)
+		t.Errorf("error of calling a peer that closes each connection after the handshake: got %v, want %v", err, ErrUnreachable)
 	}
 	ln.Close()
 	<-done

@@ -368,7 +368,7 @@ func TestExplanationsHideRulesOfOtherOwners(t *testing.T) {
 	}}
 	want := Explanation{Summary: "no route of acme serves this URL", Candidates: []Candidate{{Owner: "acme", Pattern: "/{file}"}}}
 	if got := ownRules(e, "acme"); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("explanation for acme when another owner's rule wins: got %+v, want %+v", got, want)
 	}
 	e.Owner, e.Candidates = "globex", e.Candidates[1:]
 	if got := ownRules(e, "acme"); !reflect.DeepEqual(got, want) {

@@ -81,7 +81,7 @@ func TestInterruptedKeyChangeContinuesAfterARestore(t *testing.T) {
 		return propose(ctx, term, cmd)
 	}
 	if err := first.moveAccount(); !errors.Is(err, errDeposed) {
-		t.Fatalf("got %v, want %v", err, errDeposed)
+		t.Fatalf("error of a key change whose leader is deposed after the first write: got %v, want %v", err, errDeposed)
 	}
 	next := tc.lead(t, issuer)
 	require.NoError(t, next.moveAccount())
@@ -130,7 +130,7 @@ func TestAccountIsFoundAfterAnInterruptedKeyChange(t *testing.T) {
 		return propose(ctx, term, cmd)
 	}
 	if err := first.moveAccount(); !errors.Is(err, errDeposed) {
-		t.Fatalf("got %v, want %v", err, errDeposed)
+		t.Fatalf("error of a key change whose leader is deposed after the first write: got %v, want %v", err, errDeposed)
 	}
 	next := tc.lead(t, issuer)
 	tc.domain(t, "acme", "docs.acme.org", catalog.Verified)

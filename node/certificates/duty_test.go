@@ -413,7 +413,7 @@ func TestListExplainsWhyACertificateIsNotUsed(t *testing.T) {
 	want := []string{"damaged.acme.org own can't be decrypted", "expired.acme.org own has expired", "issued.acme.org acme expires soon, and this gateway doesn't request", "lost.acme.org acme is not used"}
 	list := tc.store.List()
 	if !slices.EqualFunc(list, want, func(i Info, want string) bool { return strings.HasPrefix(i.Domain+" "+i.Kind+" "+i.Problem, want) }) {
-		t.Errorf("got %+v, want %q", list, want)
+		t.Errorf("listed certificates: got %+v, want their domain, kind and problem to begin with %q", list, want)
 	}
 	want = []string{"damaged.acme.org own", "expired.acme.org own", "issued.acme.org acme"}
 	list, valid := tc.store.Troubled()
@@ -441,7 +441,7 @@ func TestHostsBelowAWildcard(t *testing.T) {
 		"gateway.x": "map[files.gateway.x:true images.gateway.x:false kim.gateway.x:true]",
 	} {
 		if got := fmt.Sprint(hostsBelow(tc.catalog.View(), parent)); got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("hosts below the wildcard (host:whether it has packages or collections of its type): got %s, want %s", got, want)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func TestDeposedLeaderStoresNoCertificate(t *testing.T) {
 		return nil, ""
 	}
 	if err := old.want("get.acme.org").wait(t.Context()); !errors.Is(err, errDeposed) {
-		t.Errorf("got %v, want %v", err, errDeposed)
+		t.Errorf("error of an order during which the leader was deposed: got %v, want %v", err, errDeposed)
 	}
 	if tc.catalog.View().SecretByName(acmePrefix+"get.acme.org") != nil {
 		t.Error("the certificate was stored")
@@ -339,7 +339,7 @@ func TestNodeWithAWrongClockServesTheCertificateAtOnce(t *testing.T) {
 			i.opts.now, i.opts.Leader = i.store.opts.Now, func() string { return "a" }
 			i.opts.Call = func(ctx context.Context, _, _ string, in, _ any) error { return tm.i.take(ctx, in.(nameRequest)) }
 			if err := i.obtain(t.Context(), "get.acme.org"); !errors.Is(err, errValid) {
-				t.Errorf("got %v, want %v", err, errValid)
+				t.Errorf("error of requesting a certificate that is valid by the leader's clock: got %v, want %v", err, errValid)
 			}
 			if pair := i.store.choose(t.Context(), "get.acme.org").pair; pair == nil {
 				t.Error("no certificate")

@@ -220,7 +220,7 @@ func TestCertificateFollowsARenamedOwner(t *testing.T) {
 		UpdatedAt: tc.catalog.View().SecretByName(ownPrefix + "get.acme.org").UpdatedAt, Warning: list[0].Warning, Problem: "expires soon; upload a new one",
 	}
 	if !reflect.DeepEqual(list, []Info{want}) {
-		t.Errorf("got %+v, want %+v", list, want)
+		t.Errorf("listed certificates after the owner was renamed: got %+v, want only %+v", list, want)
 	}
 }
 

@@ -110,7 +110,7 @@ func TestEveryEntranceShowsTheSameEffects(t *testing.T) {
 
 				got := change(t, c)
 				if !slices.EqualFunc(got, c.want, func(effect, part string) bool { return strings.Contains(effect, g.numbered(part)) }) {
-					t.Errorf("got %q, want %q", got, c.want)
+					t.Errorf("effects of the change: got %q, want them to contain, in order, %q", got, c.want)
 				}
 				if left := g.effectsByFile(t, c); len(left) > 0 {
 					t.Errorf("the change wasn't made, because the file still causes %q", left)

@@ -169,7 +169,7 @@ func TestADomainIsOnlyAskedOverHTTPS(t *testing.T) {
 	gateway, err := parseGateway("Get.Acme.test")
 	require.NoError(t, err)
 	if got, want := adminURLs(gateway), []string{"https://get.acme.test/admin", "https://get.acme.test"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("admin URLs to try for a bare domain: got %q, want %q", got, want)
 	}
 }
 

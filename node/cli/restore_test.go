@@ -24,7 +24,7 @@ func TestARestoreSaysWhichEventsItGivesUp(t *testing.T) {
 
 	const want = "a month file for 2026-03 is missing, and this backup lacks at least 2 events"
 	if !strings.Contains(stderr.String(), want) {
-		t.Errorf("got %q, want %q", stderr.String(), want)
+		t.Errorf("stderr of a restore that gives up events: got %q, want it to contain %q", stderr.String(), want)
 	}
 }
 

@@ -79,7 +79,7 @@ func TestTodayComesFirstInAnEmptyPeriod(t *testing.T) {
 
 	const want = "Today so far\t2 (not in these totals)\nDownloads\t0\nCompanies seen\t0\n"
 	if got.String() != want {
-		t.Errorf("got %q, want %q", &got, want)
+		t.Errorf("printed totals when only today has downloads: got %q, want %q", &got, want)
 	}
 }
 
@@ -91,6 +91,6 @@ func TestLongChartHasWholeWeeks(t *testing.T) {
 	var got strings.Builder
 	writeChart(&got, days(counts...))
 	if want := "\n████████  up to 70 per 7 days\n"; got.String() != want {
-		t.Errorf("got %q, want %q", &got, want)
+		t.Errorf("chart of 59 days with 10 downloads each: got %q, want %q", &got, want)
 	}
 }

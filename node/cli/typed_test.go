@@ -50,7 +50,7 @@ func TestQuotesAroundSecretsAreNamed(t *testing.T) {
 	_, _, problems := runCLI(t, "backup", "-", "--addr", node.URL)
 	for _, want := range []string{"the passphrase is in quotes", "token: it is in quotes"} {
 		if !strings.Contains(problems, want) {
-			t.Errorf("got %q, want %q", problems, want)
+			t.Errorf("stderr of a backup with a quoted token and passphrase: got %q, want it to contain %q", problems, want)
 		}
 	}
 }

@@ -115,11 +115,11 @@ func TestNearestAvailableRegionIsReturned(t *testing.T) {
 			}
 			r := ask(t, tt.s, q, tt.from)
 			if len(r.Answer) != len(strings.Fields(tt.want)) {
-				t.Fatalf("got %s, want %s", summary(r.Answer), tt.want)
+				t.Fatalf("DNS answer has the wrong number of records: got %s, want %s", summary(r.Answer), tt.want)
 			}
 			for _, rr := range r.Answer {
 				if !strings.Contains(tt.want, rr.(*dns.A).A.String()) {
-					t.Errorf("got %s, want %s", summary(r.Answer), tt.want)
+					t.Errorf("DNS answer has an unexpected address: got %s, want %s", summary(r.Answer), tt.want)
 				}
 			}
 			if tt.subnet == "" {

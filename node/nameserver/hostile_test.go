@@ -88,7 +88,7 @@ func TestWriteTimeoutForClientsThatDontRead(t *testing.T) {
 		require.NoError(t, err)
 		defer conn.Close()
 		if _, err := conn.Write([]byte("an answer")); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("got %v, want %v", err, os.ErrDeadlineExceeded)
+			t.Errorf("error of writing to a client that doesn't read: got %v, want %v", err, os.ErrDeadlineExceeded)
 		}
 	})
 }

@@ -44,7 +44,7 @@ func TestCookies(t *testing.T) {
 				changed[tt.flip] ^= 1
 			}
 			if got := c.valid(changed, tt.from); got != tt.want {
-				t.Errorf("got %v, want %v", got, tt.want)
+				t.Errorf("whether the cookie is valid: got %v, want %v", got, tt.want)
 			}
 		})
 	}

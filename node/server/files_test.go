@@ -183,7 +183,7 @@ func TestUnreadableFileErrors(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			if got := unreadable(tt.err); !strings.Contains(got, tt.want) {
-				t.Errorf("got %q, want %q", got, tt.want)
+				t.Errorf("message about the unreadable file: got %q, want it to contain %q", got, tt.want)
 			}
 		})
 	}

@@ -46,7 +46,7 @@ func TestHTTP3UsesTheSamePortAndAltSvc(t *testing.T) {
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if string(body) != want {
-			t.Errorf("got %q, want %q", body, want)
+			t.Errorf("request as the handler saw it (protocol, TLS server name): got %q, want %q", body, want)
 		}
 		if v := resp.Header.Get("Alt-Svc"); transport == http.RoundTripper(overTCP) && !strings.HasPrefix(v, `h3=":`+port+`"`) {
 			t.Errorf("Alt-Svc: %s", v)

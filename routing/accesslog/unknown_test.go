@@ -84,7 +84,7 @@ func TestFormatsOfTheReference(t *testing.T) {
 func TestNamesOfColumnsAreNoRequest(t *testing.T) {
 	f, _ := NewFormat(`"$msec","$request_uri","$status"`, "")
 	if got := parseLast(f, `"time_micros","cs_uri","sc_status"`); got != ErrNoRequest.Error() {
-		t.Errorf("got %s, want %v", got, ErrNoRequest)
+		t.Errorf("result of parsing a line of column names: got %s, want %v", got, ErrNoRequest)
 	}
 }
 

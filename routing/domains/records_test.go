@@ -141,7 +141,7 @@ func TestProofName(t *testing.T) {
 		assert.Regexp(t, `\.get\.acme\.org$`, name, "name of the proof")
 
 		if want := "_tallygate-challenge-acme.get.acme.org"; d.Owner != long && name != want {
-			t.Errorf("got %s, want %s", name, want)
+			t.Errorf("name of the proof record: got %s, want %s", name, want)
 		}
 	}
 }
@@ -161,7 +161,7 @@ func TestLookup(t *testing.T) {
 		"new.acme.org":   "[] {missing new.acme.org has no records yet (the name doesn't exist)}",
 	} {
 		if got := fmt.Sprint(v.Lookup(t.Context(), name)); got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("result of the lookup (addresses, verdict, explanation): got %s, want %s", got, want)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestClientAfterTheSwitchGetsTheDomainVerified(t *testing.T) {
 	v.zones.set(t, rightRecord, v.proofOf(d.ID))
 	<-v.CheckSwitch(d)
 	if s := v.state(d.ID); s != catalog.Verified {
-		t.Errorf("got %s, want %s", s, catalog.Verified)
+		t.Errorf("state of the domain after a client arrived with DNS switched: got %s, want %s", s, catalog.Verified)
 	}
 }
 

@@ -210,7 +210,7 @@ func TestIDsAreSortableUUIDv7(t *testing.T) {
 		t.Errorf("FormatID of the zero id is %q, want none", got)
 	}
 	if got, want := FormatID([16]byte{0x01, 0x89, 15: 0xfe}), "01890000-0000-0000-0000-0000000000fe"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("formatted ID: got %s, want %s", got, want)
 	}
 }
 

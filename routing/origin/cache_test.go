@@ -163,7 +163,7 @@ func TestClientThatLookedBeforeAFailureStartsNoFetch(t *testing.T) {
 			assert.Equal(t, 1, fetches, "fetches")
 		}
 		if got, want := c.Put("key", 3, time.Minute), (Entry[int]{Value: 3, Checked: time.Now(), Until: time.Now().Add(time.Minute)}); got != want {
-			t.Errorf("got %+v, want %+v", got, want)
+			t.Errorf("cache entry that Put returns after a failed fetch: got %+v, want %+v", got, want)
 		}
 	})
 }

@@ -157,7 +157,7 @@ func TestValidatorsMakeRequestsConditional(t *testing.T) {
 		strings.Repeat("a", 1024): {"Accept-Encoding": {"gzip"}},
 	} {
 		if got := ValidatorsOf(&http.Response{Header: http.Header{"Etag": {etag}, "Last-Modified": {"b"}}}).Header(); !reflect.DeepEqual(got, want) {
-			t.Errorf("got %v, want %v", got, want)
+			t.Errorf("request headers made from the response's validators: got %v, want %v", got, want)
 		}
 	}
 }

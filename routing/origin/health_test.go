@@ -371,7 +371,7 @@ func TestHealth(t *testing.T) {
 		"http://b.example up=false checked=true failures=3",
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("health of the origins: got %q, want %q", got, want)
 	}
 }
 

@@ -143,7 +143,7 @@ func FuzzLocation(f *testing.F) {
 func TestShellsRejectRedirectNotice(t *testing.T) {
 	notice := string(AppendNotice([]byte("> "), "https://origin.example/x;echo$IFS'run'"))
 	if want := "> This address redirects (curl follows with -L): https://origin.example/x;echo$IFS'run'"; notice != want {
-		t.Errorf("got %q, want %q", notice, want)
+		t.Errorf("text with the redirect notice appended: got %q, want %q", notice, want)
 	}
 	for _, shell := range []string{"sh", "bash"} {
 		if _, err := exec.LookPath(shell); err != nil {

@@ -49,7 +49,7 @@ func TestChecksumAtAHostsLatestLinkFollowsItsFile(t *testing.T) {
 	for _, name := range []string{"linux.tgz", "linux.tgz.sha256"} {
 		got := lists.AvoidWithdrawn(l.known(0).Package, gitHub+"acme/rocket/releases/latest/download/"+name)
 		if want := gitHub + "acme/rocket/releases/download/v1.2/" + name; got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("URL for a latest link after 1.3 was withdrawn: got %s, want %s", got, want)
 		}
 	}
 }

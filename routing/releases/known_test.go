@@ -123,7 +123,7 @@ func TestURLsOfFiles(t *testing.T) {
 		Project("https://h.test/a/r/-").URL(r, &File{Name: "a", URL: "https://f/a?"}): "https://f/a?",
 	} {
 		if got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("URL of the release's file: got %s, want %s", got, want)
 		}
 	}
 }
@@ -149,7 +149,7 @@ func TestTrimmingKeepsWhatInstallersNeed(t *testing.T) {
 func TestSystemsAndRangesOfPackagesAreChecked(t *testing.T) {
 	files := NormalSystems(map[string]string{"macos/aarch64": "a", "linux/x86_64": "b", "linux/amd64": "c", "linux/aarch64/musl": "d", "toaster": "e"})
 	if want := map[string]string{"darwin/arm64": "a", "linux/x86_64": "b", "linux/amd64": "c", "linux/arm64/musl": "d", "toaster": "e"}; !maps.Equal(files, want) {
-		t.Errorf("got %v, want %v", files, want)
+		t.Errorf("installer files by normalized system: got %v, want %v", files, want)
 	}
 	advisories := []catalog.Advisory{{}, {Affected: "None"}, {Affected: "all"}, {Affected: "1.0 - 1.2 || 2.0"}, {Affected: "< 1 || soon"}}
 	var got []string
@@ -160,7 +160,7 @@ func TestSystemsAndRangesOfPackagesAreChecked(t *testing.T) {
 	}
 	want := []string{`1 advisories[4].affected "< 1 || soon" is not a range`, `2 installer.files "linux/x86_64" is another name of linux/amd64`, "2 installer.files "}
 	if !slices.EqualFunc(got, want, strings.HasPrefix) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("errors of the check (operation, field, message): got %q, want the prefixes %q", got, want)
 	}
 }
 

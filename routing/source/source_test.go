@@ -247,7 +247,7 @@ func TestParseForwarded(t *testing.T) {
 				t.Fatalf("got error %v, want an error: %v", err, tt.bad)
 			}
 			if len(got) != len(tt.want) && !tt.bad {
-				t.Fatalf("got %v, want %v", got, tt.want)
+				t.Fatalf("the parsed Forwarded header has the wrong number of elements: got %v, want %v", got, tt.want)
 			}
 			for i := range tt.want {
 				if got[i] != tt.want[i] {

@@ -248,7 +248,7 @@ func TestConflictsOfImagesAndProjects(t *testing.T) {
 	i, p := image("i2"), file("p", routes(route("/a")))
 	i.ID, p.ID = "id", "id"
 	if got := [2]RuleRef{compilePackage(i, nil)[0].ref(), compilePackage(p, nil)[0].ref()}; got != want {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("rules of an image and a file package (kind, owner, package ID, package, route ID, pattern): got %v, want %v", got, want)
 	}
 }
 

@@ -55,7 +55,7 @@ func TestPrivateRegistries(t *testing.T) {
 	p.TokenHost, p.PlainHTTP, collection.TokenHost, collection.PlainHTTP = "auth.test", true, "login.test", true
 	count(true, rules...)
 	if got, want := (&Host{more: m}).PrivateRegistries(), []PrivateRegistry{{"ghcr.io", "auth.test", true}, {"ghcr.io", "", false}, {"quay.io", "login.test", true}}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("private registries (registry, token host, plain HTTP): got %v, want %v", got, want)
 	}
 }
 

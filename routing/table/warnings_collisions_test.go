@@ -74,7 +74,7 @@ func TestNewCollisions(t *testing.T) {
 				return "taken " + path
 			})
 			if got != tt.want {
-				t.Errorf("got %q, want %q", got, tt.want)
+				t.Errorf("new collisions (hidden or taken, path): got %q, want %q", got, tt.want)
 			}
 		})
 	}

@@ -34,7 +34,7 @@ func TestWhatRoutesCountAndWhenTheOwnerIsAsked(t *testing.T) {
 		t.Run(tt.route, func(t *testing.T) {
 			p := written(tt.route, builds)
 			if got := CountingOfRoutes(p)[p.Routes[0].ID]; got != tt.counting {
-				t.Errorf("got %q, want %q", got, tt.counting)
+				t.Errorf("whether the route counts, and its kind of file: got %q, want %q", got, tt.counting)
 			}
 
 			asks := func() bool { return strings.Contains(strings.Join(RouteWarnings(p), "\n"), "set counts") }

@@ -78,7 +78,7 @@ func TestEndedAddresses(t *testing.T) {
 
 			ended := routes.EndedAddresses(store.View(), commandFor(t, store.View(), tt.after))
 			if got := slicesx.Join(ended, " ", func(e table.EndedAddress) string { return e.Address }); got != tt.want {
-				t.Errorf("got %q, want %q", ended, tt.want)
+				t.Errorf("addresses that the change ends: got %q, want %q", ended, tt.want)
 			}
 		})
 	}

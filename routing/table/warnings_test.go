@@ -104,7 +104,7 @@ func TestAnExportHasTheOlderOfTwoEqualRoutesFirst(t *testing.T) {
 
 	got := slicesx.Map(RoutesByPrecedence(p), func(r catalog.Route) string { return r.ID })
 	if want := []string{"r000", "r003", "r002", "r001"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("route IDs by precedence: got %q, want %q", got, want)
 	}
 }
 

@@ -29,6 +29,6 @@ func TestRatiosAreTakenWithinEachRound(t *testing.T) {
 
 	got := pairedRatio(ours, theirs, func(v float64) float64 { return v })
 	if want := "1.50 (0.50 to 3.00)"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("median and range of the rounds' ratios: got %s, want %s", got, want)
 	}
 }

@@ -81,7 +81,7 @@ func awaitTop(t *testing.T, n *harness.Node, query, want string) {
 		}
 		require.NoError(t, n.Call(http.MethodGet, "/v1/reports/acme/top?"+query, nil, &top))
 		if got := fmt.Sprint(top.Results); got != want {
-			return fmt.Errorf("got %s, want %s", got, want)
+			return fmt.Errorf("rows of the top list (key, count): got %s, want %s", got, want)
 		}
 		return nil
 	})

@@ -152,7 +152,7 @@ func TestSurvivorGetsOlderEventsBackAsRecoverAdvises(t *testing.T) {
 	out := p.survivor.Run("recover", "--lost", "oslo")
 	for _, want := range []string{"Older events are missing", "move its data directory aside", "--voter never, remove that", "may still work"} {
 		if !strings.Contains(out, want) {
-			t.Errorf("got %s, want %q", out, want)
+			t.Errorf("output of recover: got %s, want it to contain %q", out, want)
 		}
 	}
 

@@ -97,7 +97,7 @@ func TestThePixelsScriptCountsEachPageOfAnApplication(t *testing.T) {
 
 		harness.WaitFor(t, "the views after "+step.script, func() error {
 			if got := n.SQL("select string_agg(page, ' ' order by time) as pages from events where counted")[0]["pages"]; got != strings.Join(want, " ") {
-				return fmt.Errorf("got %v, want %s", got, want)
+				return fmt.Errorf("pages of the counted views: got %v, want %s", got, want)
 			}
 			return nil
 		})

@@ -65,7 +65,7 @@ packages:
 				' from ' || count(DISTINCT origin_id) FILTER (version = '1.2') AS counts FROM downloads`
 			harness.WaitFor(t, "the downloads", func() error {
 				if got := n.SQL(query)[0]["counts"]; got != want {
-					return fmt.Errorf("got %v, want %s", got, want)
+					return fmt.Errorf("downloads (version, platform, client), then the distinct origin IDs of version 1.2: got %v, want %s", got, want)
 				}
 				return nil
 			})

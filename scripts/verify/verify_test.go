@@ -99,6 +99,6 @@ func TestSkippedAreTheTestsThatNoStepRan(t *testing.T) {
 
 	want := []string{"govulncheck skipped: can't reach the vulnerability database", "TestClients/uv", "TestHelm"}
 	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("checks and tests listed as skipped: got %q, want %q", got, want)
 	}
 }

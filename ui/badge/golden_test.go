@@ -47,7 +47,7 @@ func TestBadgesMatchBadgeMaker(t *testing.T) {
 		compared++
 		if got := string(b.SVG()); got != c.SVG {
 			in, _ := json.Marshal(c.Badge)
-			t.Errorf("line %d: %s\n got %s\nwant %s", n, in, got, c.SVG)
+			t.Errorf("line %d: SVG of the badge %s with the logo %+v:\n got %s\nwant %s", n, in, c.Logo, got, c.SVG)
 		}
 	}
 	require.NoError(t, lines.Err())

@@ -27,7 +27,7 @@ func TestASlideKeepsAutomationAsTheCauseButNoCompany(t *testing.T) {
 			Headline: explain.Text{{Words: tt.headline}}, Overall: explain.Text{{Words: "Downloads rose."}},
 		}
 		if got := s.picture(st, "Downloads per day", 10, change).Title; got != tt.want {
-			t.Errorf("got %q, want %q", got, tt.want)
+			t.Errorf("title of the slide: got %q, want %q", got, tt.want)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func TestFillAddsPointsToBuckets(t *testing.T) {
 		{Time: starts[2], Count: 4},
 	})
 	if want := []int64{1, 0, 6, 0, 0}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("counts of the chart's buckets: got %v, want %v", got, want)
 	}
 }
 
@@ -112,6 +112,6 @@ func TestSharesEndWithTheLastSevenDays(t *testing.T) {
 	st.split.Shares = true
 	c := newChart(st, []line{{Counts: []int64{9, 1, 1, 1, 1, 2, 0, 0}}}, []int64{10, 10, 10, 10, 10, 10, 10, 0}, "")
 	if got, want := c.Lines[0].End.Value, "10% in 7 days"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("share at the end of the chart's line: got %q, want %q", got, want)
 	}
 }

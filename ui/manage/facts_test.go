@@ -13,7 +13,7 @@ func TestDifferencesHaveTheKeysOfBothVersionsButNoHashes(t *testing.T) {
 
 	want := []difference{{"Accepted tokens", "2", ""}, {"Routes", "", "[/a]: https://x.example\n[/a].redirect_status: 301"}}
 	if got := differences(factsOf(saved, edited)); !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("differences (label, saved value, edited value): got %q, want %q", got, want)
 	}
 }
 

@@ -68,7 +68,7 @@ func TestNavigationFollowsTheIndex(t *testing.T) {
 		}
 	}
 	if want := strings.Fields(": Manual C Guides: Z B More: A"); !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("titles in the navigation (each chapter, then its articles): got %v, want %v", got, want)
 	}
 }
 

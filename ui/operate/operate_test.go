@@ -91,7 +91,7 @@ func TestChartsOfQueryResults(t *testing.T) {
 		{"0.00", "0.00", "400.00", "100.00", "x: 2000"}, {"500.00", "75.00", "400.00", "25.00", "NULL: 500"},
 	}}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("column chart of the query's result: got %v, want %v", got, want)
 	}
 
 	var many []string
@@ -120,6 +120,6 @@ func TestRequestsAreSummarized(t *testing.T) {
 		{Kind: catalog.KindPackage, Label: "acme/b", Before: "{}"},
 	}
 	if got, want := summarize(entries), "Created 2 packages, membership of kim and deleted package acme/b"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("summary of the audit entries: got %q, want %q", got, want)
 	}
 }

@@ -93,7 +93,7 @@ func TestASavedPackageOffersTheInstallersThatFindABuild(t *testing.T) {
 				got.WriteString(path.Ext(c.ID))
 			}
 			if got.String() != tt.want {
-				t.Errorf("got %q, want %q", got.String(), tt.want)
+				t.Errorf("extensions of the offered installers: got %q, want %q", got.String(), tt.want)
 			}
 		})
 	}

@@ -41,7 +41,7 @@ func TestLinksToSendUseThePublicAddress(t *testing.T) {
 	} {
 		opts.Catalog = catalog.NewStore().View
 		if got := New(opts, nil, nil).BaseURL(httptest.NewRequest(http.MethodGet, "http://gate.lan/", nil)); got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("base URL of links to send: got %s, want %s", got, want)
 		}
 	}
 }

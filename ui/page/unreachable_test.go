@@ -52,7 +52,7 @@ func TestOtherFailuresKeepTheirReason(t *testing.T) {
 		"urn:ietf:params:acme:error:connection: " + refusedDial,
 	} {
 		if got := brief(message) + string(folded(message)); got != message {
-			t.Errorf("got %q, want %q", got, message)
+			t.Errorf("the failure's brief text, followed by its folded text: got %q, want %q", got, message)
 		}
 	}
 }

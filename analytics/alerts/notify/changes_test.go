@@ -75,7 +75,7 @@ func (w *team) expect(want string) {
 		w.t.Fatalf("got %d messages, want one with %q, if that isn't empty: %v", len(got), want, got)
 	}
 	if want != "" && !strings.Contains(fmt.Sprint(got[0]["kind"], " ", got[0]["title"], " ", got[0]["text"]), want) {
-		w.t.Errorf("got %v, want %q", got[0], want)
+		w.t.Errorf("the webhook's message: got %v, want its kind, title and text to contain %q", got[0], want)
 	}
 }
 

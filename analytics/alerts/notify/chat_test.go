@@ -18,7 +18,7 @@ func TestDiscordShowsTextAsItIs(t *testing.T) {
 		"# a\n> b\n - c\n12. d\n1.2 e":         "\\# a\n\\> b\n \\- c\n12\\. d\n1.2 e",
 	} {
 		if got := escapeDiscord(text); got != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("text escaped for Discord: got %q, want %q", got, want)
 		}
 	}
 }

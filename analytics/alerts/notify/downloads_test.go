@@ -82,7 +82,7 @@ func TestUnusualDownloadsAreReportedOnce(t *testing.T) {
 	got := hook.values("title")[1:]
 	want := []string{"acme: 800% more downloads than usual", "acme: 90% fewer downloads than usual", "acme: 200% more downloads than usual"}
 	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("titles of the alerts after the first one: got %q, want %q", got, want)
 	}
 }
 

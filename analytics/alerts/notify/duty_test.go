@@ -157,7 +157,7 @@ func TestChangesInWords(t *testing.T) {
 func TestMonthsAreComparedPerDay(t *testing.T) {
 	const want = ", 3% fewer per day than in June (90,000)"
 	if got := change(trend.Comparison{Verdict: trend.Comparable, Scale: 31.0 / 30}, 90_000, 90_000, "June"); got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("comparison of equal totals in months of 31 and 30 days: got %q, want %q", got, want)
 	}
 }
 

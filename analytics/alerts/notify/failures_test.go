@@ -109,7 +109,7 @@ func TestOperatorsGetEachProblemOfTheClusterOnce(t *testing.T) {
 			got = append(got, m["kind"].(string)+" "+m["problem"].(string))
 		}
 		if !slices.Equal(got, want) {
-			t.Fatalf("got %q, want %q", got, want)
+			t.Fatalf("the webhook's messages (kind, problem): got %q, want %q", got, want)
 		}
 	}
 

@@ -64,7 +64,7 @@ func TestTheLeaderKnowsSinceWhenNobodyIsTold(t *testing.T) {
 
 			since, reasons := w.leader.Unusable()
 			if !since.Equal(began) {
-				t.Errorf("got %v, want %v", since, began)
+				t.Errorf("time since which the subscriptions are unusable: got %v, want %v", since, began)
 			}
 			assert.Contains(t, strings.Join(reasons, ""), want, "reasons")
 		})

@@ -75,7 +75,7 @@ func TestHeadlineNamesTheNewestRelease(t *testing.T) {
 		"": {Total: 19, versions: []report.Row{{Key: "2.4.1", Count: 19}}},
 	} {
 		if got := s.Headline(&catalog.Package{Type: catalog.File}, dated); got != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("headline of the version shares: got %q, want %q", got, want)
 		}
 	}
 }
@@ -102,14 +102,14 @@ func TestUsersShowTheirGravestVersion(t *testing.T) {
 		got += fmt.Sprintln(u.Company, u.Version, u.Others, u.Downloads, u.Last.Day())
 	}
 	if want := "B 1.1 2 11 24\nA 1.0 0 9 1\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("users (company, gravest version, other versions, downloads, day last seen): got %q, want %q", got, want)
 	}
 }
 
 func TestChartsShowTheNewestVersions(t *testing.T) {
 	downloads := []report.Row{{Key: "1.7", Count: 4000}, {Key: "latest", Count: 900}, {Key: "1.9", Count: 300}, {Key: "1.10", Count: 200}, {Key: "99.0", Count: 1}}
 	if got, want := fmt.Sprint(Notable(downloads, 2)), "[1.10 1.9 1.7 latest 99.0]"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("order of the chart's versions: got %s, want %s", got, want)
 	}
 }
 

@@ -56,6 +56,6 @@ func TestADomainFindsItsNames(t *testing.T) {
 func TestABusinessOfTheDemoIsDescribed(t *testing.T) {
 	want := Profile{Domain: "motors.example", Industry: "Manufacturing", Size: "10000+", Country: "DE"}
 	if got := Describe("Example Motors", "motors.example"); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("profile of Example Motors: got %+v, want %+v", got, want)
 	}
 }

@@ -76,7 +76,7 @@ func TestTexts(t *testing.T) {
 		{Day(now.Add(time.Hour), now), "1 Jan 2026"},
 	} {
 		if c[0] != c[1] {
-			t.Errorf("got %q, want %q", c[0], c[1])
+			t.Errorf("text formatted for display: got %q, want %q", c[0], c[1])
 		}
 	}
 	for i, kind := range PackageTypes {

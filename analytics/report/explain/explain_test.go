@@ -329,7 +329,7 @@ func TestChanceNamesTheEarlierPeriod(t *testing.T) {
 	for than, preposition := range map[string]string{"the previous 28 days": "in", "the same time a week earlier": "at", "the same weekdays a year earlier": "on"} {
 		want := "26 downloads, compared with 20 " + preposition + " " + than + "."
 		if got := explain.Total("", explain.PeriodName{Preposition: preposition, Name: than}, 26, 20, 1).String(); got != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("sentence that compares the totals: got %q, want %q", got, want)
 		}
 	}
 }

@@ -183,7 +183,7 @@ func TestReadyDomainStaysReadyUnlessAFileAssertsIt(t *testing.T) {
 
 	w.apply(`{domains: [{owner: beta, name: get.acme.org, state: asserted}]}`)
 	if d := w.store.View().Claim("beta", "get.acme.org"); d.State != catalog.Asserted {
-		t.Errorf("got %s, want %s", d.State, catalog.Asserted)
+		t.Errorf("state of the domain after a file asserted it: got %s, want %s", d.State, catalog.Asserted)
 	}
 }
 

@@ -31,7 +31,7 @@ func TestRequests(t *testing.T) {
 			got = append(got, fmt.Sprintf("%d-%d:%d/%d", r.First, r.Last, len(r.Entries), r.All))
 		}
 		if fmt.Sprint(got) != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("requests of the audit log (first-last:matching entries/all entries): got %s, want %s", got, want)
 		}
 	}
 	for range Requests(log, nil) {

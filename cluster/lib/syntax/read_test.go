@@ -97,7 +97,7 @@ func TestReadContinuesAfterSyntaxErrors(t *testing.T) {
 	}, "\n"))
 	want := []string{"0 a[0] {name good}@2:5", "0 a[3] {name fine}@5:5", "0 c[0] last@9:5"}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("entries read despite syntax errors (document, path, value@line:column): got %q, want %q", got, want)
 	}
 	require.GreaterOrEqual(t, len(problems), 3, "problems: %q", problems)
 	for i, position := range []string{`^f\.yaml:3:`, `^f\.yaml:4:`, `^f\.yaml:7:`} {

@@ -21,7 +21,7 @@ func TestFormats(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if tc.got != tc.want {
-				t.Errorf("got %q, want %q", tc.got, tc.want)
+				t.Errorf("formatted text: got %q, want %q", tc.got, tc.want)
 			}
 		})
 	}

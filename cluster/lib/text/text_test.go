@@ -177,7 +177,7 @@ func TestSkipMark(t *testing.T) {
 func TestCount(t *testing.T) {
 	for n, want := range []string{"0 nodes", "1 node", "2 nodes"} {
 		if got := Count(n, "node", "nodes"); got != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("count with its noun: got %q, want %q", got, want)
 		}
 	}
 }

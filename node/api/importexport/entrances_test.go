@@ -104,6 +104,6 @@ func TestAFormIsAnEvent(t *testing.T) {
 
 	post("tool", "step=two+words%21&done=100%&%24version=1.10\n")
 	if got, want := env.query("SELECT version || ' ' || variables::VARCHAR FROM events"), "1.10 {done=100%, step=two words!}"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("event stored from a form (version, variables): got %s, want %s", got, want)
 	}
 }

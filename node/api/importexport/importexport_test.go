@@ -153,7 +153,7 @@ func (env *testEnv) awaitRunning(count int) {
 	env.t.Helper()
 	testwait.For(env.t, "the running imports", func() error {
 		if got := len(env.imports.List("acme", []imports.Status{imports.Importing}, 100)); got != count {
-			return fmt.Errorf("got %d, want %d", got, count)
+			return fmt.Errorf("number of running imports: got %d, want %d", got, count)
 		}
 		return nil
 	})

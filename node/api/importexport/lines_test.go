@@ -249,7 +249,7 @@ func TestImportedTelemetryKeepsOnlyWhatIsDeclared(t *testing.T) {
 
 	got := env.query(`SELECT concat_ws('|', count(*), count(DISTINCT origin_id), string_agg(DISTINCT variables::VARCHAR)) FROM events`)
 	if want := "3|2|{nodes=3}"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("imported telemetry (events, distinct origin IDs, variables): got %s, want %s", got, want)
 	}
 }
 
@@ -260,6 +260,6 @@ r1;2026-11-02 09:30:00;rocket;{"private_token":"x","url":"https://kim:x@a.exampl
 `, nil)
 
 	if got, want := env.query(`SELECT concat_ws('|', cardinality(variables), variables['url']) FROM events`), "1|https://a.example/?step=2"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("imported variables (their number, the value of url): got %s, want %s", got, want)
 	}
 }

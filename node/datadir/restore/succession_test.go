@@ -28,6 +28,6 @@ func TestALaterMergeKeepsTheRightOfAnEarlierOneButNotItsFiles(t *testing.T) {
 	require.NoError(t, earlier.Save(r.storeDir))
 
 	if got, want := r.succession(), (archive.Succession{Merged: earlier.Merged}); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("succession after an earlier merge: got %+v, want %+v", got, want)
 	}
 }

@@ -59,7 +59,7 @@ func (l *log) expect(want string) {
 		}
 	}
 	if strings.Join(got, " ") != want {
-		l.t.Errorf("got %q, want %q", got, want)
+		l.t.Errorf("lines read from the log (number:text): got %q, want %q", got, want)
 	}
 }
 

@@ -228,6 +228,6 @@ func TestOnlyRegionsWithMembersAreListed(t *testing.T) {
 	}
 	want := []string{"dead: known true, up false", "serving: known true, up true", "stopped: known true, up false"}
 	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("listed regions: got %q, want %q", got, want)
 	}
 }

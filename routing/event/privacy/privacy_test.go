@@ -139,7 +139,7 @@ func TestCommonValuesRemoveNoParameters(t *testing.T) {
 		DropParametersWith(e, value)
 	}
 	if want := "https://a.example/?page=1&dark=true"; e.Page != want {
-		t.Errorf("got %s, want %s", e.Page, want)
+		t.Errorf("page after dropping parameters with the values 1, true and 4711: got %s, want %s", e.Page, want)
 	}
 }
 

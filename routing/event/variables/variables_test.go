@@ -152,7 +152,7 @@ func TestFill(t *testing.T) {
 			e := &event.Event{Platform: "linux", Arch: "amd64", Variables: tt.vars}
 			Fill(e, tt.overrides)
 			if got := (columns{e.Page, e.Version, e.Platform, e.Arch}); got != tt.want {
-				t.Errorf("got %+v, want %+v", got, tt.want)
+				t.Errorf("the event's columns, filled from its variables: got %+v, want %+v", got, tt.want)
 			}
 		})
 	}
@@ -168,11 +168,11 @@ func TestSet(t *testing.T) {
 	got := s.List()
 	want := []event.Variable{{Name: "a", Value: "2"}, {Name: "b", Value: "1"}, {Name: "c", Value: ""}}
 	if len(got) != len(want) {
-		t.Fatalf("got %v, want %v", got, want)
+		t.Fatalf("the set has the wrong number of variables: got %v, want %v", got, want)
 	}
 	for i := range want {
 		if got[i] != want[i] {
-			t.Errorf("got %v, want %v", got, want)
+			t.Errorf("variables of the set: got %v, want %v", got, want)
 		}
 	}
 	if len(s.List()) != 0 {

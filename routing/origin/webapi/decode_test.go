@@ -65,7 +65,7 @@ func FuzzCountEntries(f *testing.F) {
 		d := json.NewDecoder(bytes.NewReader(value))
 		d.UseNumber()
 		if got, want := countEntries(value), countByTokens(d); got != want {
-			t.Errorf("got %d, want %d", got, want)
+			t.Errorf("number of JSON entries, compared with a count by tokens: got %d, want %d", got, want)
 		}
 	})
 }

@@ -62,7 +62,7 @@ func TestParseChallenges(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := parseChallenges(tt.lines); !reflect.DeepEqual(got, tt.want) {
-				t.Errorf("got %+v, want %+v", got, tt.want)
+				t.Errorf("parsed challenges: got %+v, want %+v", got, tt.want)
 			}
 		})
 	}
@@ -85,7 +85,7 @@ func TestRequirementOf(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := requirementOf(tt.lines); got != tt.want {
-				t.Errorf("got %+v, want %+v", got, tt.want)
+				t.Errorf("authentication that the challenges require: got %+v, want %+v", got, tt.want)
 			}
 		})
 	}

@@ -382,7 +382,7 @@ func TestChallengeAvoidsTheRoutesOfItsHost(t *testing.T) {
 	b := newLoginGateway()
 	got := b.challengeFor(httptest.NewRequest(http.MethodGet, "http://get.test/v2/", nil), target{kind: apiBase}, routedHost{b.rules.(fakeHost)})
 	if want := `Bearer realm="http://get.test/v2/_token",service="get.test"`; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("challenge on a host with routes: got %s, want %s", got, want)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestRetryAfterFormats(t *testing.T) {
 				resp.Header.Set("Retry-After", tt.after)
 			}
 			if got := waitOf(resp, defaultPause); got != tt.want {
-				t.Errorf("got %s, want %s", got, tt.want)
+				t.Errorf("pause after a 429 response: got %s, want %s", got, tt.want)
 			}
 			if body := text(t, resp); body != tt.body {
 				t.Errorf("body changed to %q", body)

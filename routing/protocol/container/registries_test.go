@@ -47,7 +47,7 @@ func TestRegistryAliases(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := resolve(tt.registry, tt.repository, tt.plain).url("x"); got != tt.want {
-				t.Errorf("got %s, want %s", got, tt.want)
+				t.Errorf("URL at the resolved registry: got %s, want %s", got, tt.want)
 			}
 		})
 	}

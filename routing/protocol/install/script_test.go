@@ -599,7 +599,7 @@ func TestHostileTextsAreOnlyPrinted(t *testing.T) {
 
 func TestPowerShellTextsAndInvalidNames(t *testing.T) {
 	if got, want := string(Failure(PowerShell, "it's ’\\\n")), "& { throw ([regex]::Unescape('it''s \\u2019\\u005c ')) }\n"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("PowerShell script for a failure message with special characters: got %s, want %s", got, want)
 	}
 
 	got := string(Script(PowerShell, Params{Name: "name", Program: "program", URL: "https://get.test/i"}))

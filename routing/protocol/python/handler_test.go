@@ -483,7 +483,7 @@ func TestChangedLinksAnnounceOnlyMetadataThatIsBesideThem(t *testing.T) {
 
 	const want = `<a href="/dl/r.whl#sha256=1" data-core-metadata="true"><a href="/wheel/r.whl">`
 	if got := string(changeLinks([]byte(page), url.URL{}, change)); got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("page with changed links: got %s, want %s", got, want)
 	}
 }
 

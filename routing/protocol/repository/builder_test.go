@@ -253,7 +253,7 @@ func (w *world) expect(want string) *Index {
 		}
 	}
 	if strings.Join(got, " ") != want {
-		w.t.Fatalf("got %v, want %s", got, want)
+		w.t.Fatalf("versions that the repository's index lists: got %v, want %s", got, want)
 	}
 	return x
 }

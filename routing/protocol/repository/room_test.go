@@ -31,7 +31,7 @@ func (w *world) expectOmissions(x *Index, want ...Omission) {
 	w.t.Helper()
 	p := w.catalog.View().Package("p")
 	if got := x.Omissions(releases.Known{Package: p, Product: releases.Products(p)[0], List: &w.list}); !reflect.DeepEqual(got, want) {
-		w.t.Errorf("got %q, want %q", got, want)
+		w.t.Errorf("releases omitted from the index (reason, tags): got %q, want %q", got, want)
 	}
 }
 

@@ -77,7 +77,7 @@ func TestHeadersDescribeOnlyTheirOwnFile(t *testing.T) {
 		var h head
 		h.Write(c.file)
 		if got := (rpm{}).read(&h, "sum"); !strings.Contains(got.Stanza+got.Invalid, c.want) {
-			t.Errorf("got %+v, want %s", got, c.want)
+			t.Errorf("result of reading the rpm header: got %+v, want Stanza or Invalid to contain %s", got, c.want)
 		}
 	}
 }

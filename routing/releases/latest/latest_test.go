@@ -245,7 +245,7 @@ func TestVersionIsKeptWhileHostRefusesRequests(t *testing.T) {
 		find := func(v *Versions, want string) {
 			t.Helper()
 			if got, _ := v.find(t.Context(), f); got != want {
-				t.Errorf("got %q, want %q", got, want)
+				t.Errorf("latest version: got %q, want %q", got, want)
 			}
 		}
 		find(v, "1.2")

@@ -80,6 +80,6 @@ func TestReplacement(t *testing.T) {
 
 func TestEscapePath(t *testing.T) {
 	if got, want := EscapePath("/a b/%2F%/é+@?"), "/a%20b/%2F%25/%C3%A9+@%3F"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("escaped path: got %s, want %s", got, want)
 	}
 }

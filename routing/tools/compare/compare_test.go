@@ -202,7 +202,7 @@ func TestLongLogIsComparedInParts(t *testing.T) {
 
 	r := run(t, c, lines...)
 	if want := (Totals{Requests: 300, NotCompared: 200, Different: 100}); r.Totals != want {
-		t.Errorf("got %+v, want %+v", r.Totals, want)
+		t.Errorf("totals of a log compared in parts: got %+v, want %+v", r.Totals, want)
 	}
 
 	assert.Equal(t, "/script", r.Routes[0].Route, "first route of the report")

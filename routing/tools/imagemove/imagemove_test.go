@@ -287,7 +287,7 @@ func TestCopyCommands(t *testing.T) {
 	} {
 		v.Package, v.Moved = &catalog.Package{Image: &catalog.Image{Registry: "old", Repository: "a"}}, &catalog.Package{Image: &catalog.Image{Registry: "new", Repository: "b"}}
 		if got := v.CopyCommand(); got != want {
-			t.Errorf("got %s, want %s", got, want)
+			t.Errorf("command that copies the image: got %s, want %s", got, want)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (c *images) apply(request string, ops ...catalog.Op) {
 func TestPlacesOfImages(t *testing.T) {
 	view := newImages(t, "ghcr.io/acme/a", "quay.io/acme/b", "quay.io/acme/c", "quay.io/acme-inc/d").View()
 	if got, want := imagemove.Prefixes(view, "acme"), []imagemove.Prefix{{"quay.io", 3}, {"quay.io/acme", 2}, {"ghcr.io/acme", 1}, {"quay.io/acme-inc", 1}}; !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("prefixes of acme's images (name, images): got %v, want %v", got, want)
 	}
 
 	got := imagemove.At(view, "acme", "quay.io/acme")
@@ -117,7 +117,7 @@ func TestUndoBringsBackImagesThatWereNotChangedSince(t *testing.T) {
 func TestMovesAreSeparateAndEndWithATransfer(t *testing.T) {
 	c := newImages(t, "docker.io/acme/a", "docker.io/acme/b", "docker.io/c")
 	if got, want := imagemove.Prefixes(c.View(), "acme"), []imagemove.Prefix{{"docker.io", 3}, {"docker.io/acme", 2}}; !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("prefixes of acme's images before any move (name, images): got %v, want %v", got, want)
 	}
 	for _, id := range []string{"a", "b"} {
 		c.apply(imagemove.Request+id, catalog.Op{Package: imagemove.Plan{From: "docker.io", To: "ghcr.io"}.Moved(c.View().Package(id))})

@@ -262,7 +262,7 @@ func TestChartMountsSecretsAndTakesAServiceAccount(t *testing.T) {
 	}
 	want := []string{"key /key 400", "bucket /secrets/bucket 440", "tls.example.org /secrets/tls.example.org 440", "key /secrets/key 440"}
 	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("read-only mounts (secret, path, mode): got %q, want %q", got, want)
 	}
 }
 
@@ -277,7 +277,7 @@ func TestChartPlacesItsPods(t *testing.T) {
 	spec := render(t, "{imagePullSecrets: [{name: one}, two], nodeSelector: {spot: true}, tolerations: [{key: edge}]}").set.Spec.Template.Spec
 	got := fmt.Sprintf("%v %q %v", spec.ImagePullSecrets, spec.NodeSelector["spot"], spec.Tolerations)
 	if want := `[{one} {two}] "true" [{edge}]`; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("the pod's imagePullSecrets, nodeSelector.spot and tolerations: got %s, want %s", got, want)
 	}
 }
 

@@ -43,7 +43,7 @@ func awaitStoredOrLost(t *testing.T, n *harness.Node, events int) (lost int) {
 
 		streams := status.Recording.Streams
 		if len(streams) != 1 || streams[0].Events+streams[0].Lost != events {
-			return fmt.Errorf("got %+v, want %d", streams, events)
+			return fmt.Errorf("streams in the node's status: got %+v, want one whose stored and lost events add up to %d", streams, events)
 		}
 		lost = streams[0].Lost
 		return nil

@@ -139,7 +139,7 @@ func TestEventsWaitForTheAnalyticsNode(t *testing.T) {
 			return err
 		}
 		if rows[0]["n"] != float64(events) || rows[0]["d"] != float64(events) {
-			return fmt.Errorf("got %v, want %d", rows, events)
+			return fmt.Errorf("stored events (n) and their distinct IDs (d): got %v, want both to be %d", rows, events)
 		}
 		return nil
 	})

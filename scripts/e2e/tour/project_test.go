@@ -142,7 +142,7 @@ func awaitDownloads(t *testing.T, n *harness.Node, want ...string) {
 			return err
 		}
 		if got := rows[0]["list"]; got != strings.Join(want, ", ") {
-			return fmt.Errorf("got %v, want %q", got, want)
+			return fmt.Errorf("counted downloads (package, version): got %v, want %q", got, want)
 		}
 		return nil
 	})
