@@ -46,7 +46,7 @@ func DatabaseID(dir, database string) (string, error) {
 // NewDatabaseID gives the database in a directory a new ID, so that the database overwrites no existing file in an archive.
 func NewDatabaseID(dir string) (string, error) {
 	random := make([]byte, 4)
-	rand.Read(random) //nolint:errcheck // crypto/rand.Read never fails since Go 1.24
+	rand.Read(random)
 	id := hex.EncodeToString(random)
 
 	if err := os.MkdirAll(dir, 0o700); err != nil {

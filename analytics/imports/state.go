@@ -31,7 +31,7 @@ func readKey(path string) ([]byte, error) {
 	}
 
 	key = make([]byte, 32)
-	rand.Read(key) //nolint:errcheck // crypto/rand.Read never fails since Go 1.24
+	rand.Read(key)
 	return key, durable.Replace(path, key, true)
 }
 

@@ -11,7 +11,7 @@ import (
 // endingContext ends after it was asked a number of times, so that a test can cancel at each step of the driver.
 type endingContext struct {
 	context.Context
-	left            *atomic.Int32
+	left *atomic.Int32
 }
 
 func (c endingContext) Err() error {

@@ -129,7 +129,7 @@ func NewSecret(prefix string) (secret, hash string) {
 
 func randomBytes(n int) []byte {
 	b := make([]byte, n)
-	rand.Read(b) //nolint:errcheck // never fails since Go 1.24
+	rand.Read(b)
 	return b
 }
 

@@ -215,7 +215,7 @@ func (r *Replica) askSnapshot(ctx context.Context, peer Peer) (*catalog.View, er
 	if err != nil {
 		return nil, err
 	}
-	defer body.Close()                                          //nolint:errcheck // the checksum was already read
+	defer body.Close()
 	stop := context.AfterFunc(ctx, func() { _ = body.Close() }) // reading the body ignores ctx
 	defer stop()
 	return ReadSnapshot(progress{body, stalled})

@@ -94,7 +94,7 @@ func (d *disk) readSnapshot(name string) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close() //nolint:errcheck // read only
+	defer file.Close()
 	view, err := ReadSnapshot(file)
 	if err != nil {
 		return err

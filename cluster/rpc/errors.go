@@ -60,7 +60,7 @@ func (e *Error) Is(target error) bool {
 	case ErrTooLarge:
 		return e.Code == CodeTooLarge
 	}
-	other, ok := target.(*Error) //nolint:errorlint // the target itself, not its chain
+	other, ok := target.(*Error)
 	return ok && other.Code == e.Code && (other.Message == "" || other.Message == e.Message)
 }
 

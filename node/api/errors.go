@@ -171,7 +171,7 @@ func newError(status int, message string, errs []error) *Error {
 			return own
 		}
 		f := FieldError{Code: "invalid-request", Message: err.Error()}
-		if d, ok := err.(huma.ErrorDetailer); ok { //nolint:errorlint // like huma
+		if d, ok := err.(huma.ErrorDetailer); ok {
 			detail := d.ErrorDetail()
 			f.Message = detail.Message
 			f.Field = strings.TrimPrefix(strings.TrimPrefix(strings.TrimPrefix(detail.Location, "query."), "body"), ".")

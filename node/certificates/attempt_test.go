@@ -270,7 +270,7 @@ func TestHangingIssuerDoesntBlockScans(t *testing.T) {
 	tm.scan()
 	close(hang)
 	go func() {
-		for range asked { //nolint:revive // the account is looked up and then created
+		for range asked { // the account is looked up and then created
 		}
 	}()
 	tm.work.Wait()

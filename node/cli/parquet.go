@@ -159,7 +159,7 @@ func writeLines(w io.Writer, table *parquet.File, columns []parquetColumn) (err 
 
 func writeGroup(lines *json.Encoder, group parquet.RowGroup, columns []parquetColumn) error {
 	rows := group.Rows()
-	defer rows.Close() //nolint:errcheck // it was only read
+	defer rows.Close()
 
 	batch := make([]parquet.Row, 256)
 	for left := group.NumRows(); left > 0; {

@@ -66,7 +66,7 @@ func NodeID(dir string) (string, error) {
 // HasNodeID reports whether a node has been started in a directory, or restored there.
 func HasNodeID(dir string) bool { return exists(filepath.Join(dir, idFile)) }
 
-// SaltAttachment, followed by a month, is the name of the backup attachment with that month's salt.
+// SaltAttachment begins the name of a backup attachment with one month's salt. The month follows it.
 const SaltAttachment = "salt/"
 
 // Recover turns the stopped voter in a data directory into a cluster of one node. lost lists the names or IDs of all other voters, and

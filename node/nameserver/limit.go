@@ -86,7 +86,7 @@ const (
 
 func newCookies() *cookies {
 	c := &cookies{now: time.Now}
-	rand.Read(c.key[:]) //nolint:errcheck // never fails (crypto/rand)
+	rand.Read(c.key[:])
 	return c
 }
 

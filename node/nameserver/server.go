@@ -125,7 +125,7 @@ func (s *Server) bind() error {
 	address := streams.Addr().String()
 	packets, err := net.ListenPacket("udp", address)
 	if err != nil {
-		streams.Close() //nolint:errcheck // there were no clients yet
+		streams.Close()
 		return fmt.Errorf("listen for DNS: %w", err)
 	}
 	packets.(*net.UDPConn).SetReadBuffer(receiveBuffer) //nolint:errcheck // use as much as the system allows

@@ -57,7 +57,7 @@ func (s *Sender) Send(ctx context.Context, monitor safeguard.Heartbeat) error {
 	if err != nil {
 		return connectionError(err)
 	}
-	defer resp.Body.Close() //nolint:errcheck // nothing depends on it
+	defer resp.Body.Close()
 
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {

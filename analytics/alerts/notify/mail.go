@@ -166,7 +166,7 @@ func (c *mailer) deliver(ctx context.Context, msg *gomail.Msg, to string, login 
 	if err != nil {
 		return err
 	}
-	defer conn.Close() //nolint:errcheck // the server has already confirmed the message
+	defer conn.Close()
 
 	client, err := c.startSession(ctx, conn)
 	if err != nil {

@@ -80,7 +80,7 @@ const keyPrefix = "whsec_"
 
 func newSigningKey() string {
 	key := make([]byte, 32)
-	rand.Read(key) //nolint:errcheck // never fails
+	rand.Read(key)
 	return keyPrefix + base64.StdEncoding.EncodeToString(key)
 }
 
@@ -108,7 +108,7 @@ func (s *Service) post(ctx context.Context, sub *Subscription, m Message) error 
 	if err != nil {
 		return withoutURL(err, req.URL.Host)
 	}
-	defer resp.Body.Close() //nolint:errcheck // nothing depends on it
+	defer resp.Body.Close()
 
 	answer, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // also keeps the connection for the next message
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {

@@ -220,7 +220,7 @@ func (p *Prober) get(ctx context.Context, t Target) error {
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()                                      //nolint:errcheck // read only
+	defer resp.Body.Close()
 	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 1<<10)) // only the status matters
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("the gateway returned %s", resp.Status)

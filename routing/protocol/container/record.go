@@ -62,8 +62,8 @@ func (p *pull) tagRequestKeyOf(ep endpoint) tagRequestKey {
 	var h maphash.Hash
 	h.SetSeed(p.handler.tagRequests.seed)
 	address, _ := p.handler.sources.Resolve(p.r).Addr.MarshalBinary()
-	h.Write(address) //nolint:errcheck // never fails
-	h.WriteByte(0)   //nolint:errcheck // never fails
+	h.Write(address)
+	h.WriteByte(0)
 	h.WriteString(p.r.Header.Get("User-Agent"))
 	return tagRequestKey{h.Sum64(), ep}
 }
