@@ -70,8 +70,9 @@ func (m *Membership) announce() {
 // update makes memberlist gossip the metadata, and waits until that is done or the timeout has
 // passed.
 func (m *Membership) update(timeout time.Duration) {
-	m.updateMu.Lock()
-	defer m.updateMu.Unlock()
+	m.updating <- struct{}{}
+	defer func() { <-m.updating }()
+
 	m.mu.Lock()
 	m.urgent = false
 	m.mu.Unlock()

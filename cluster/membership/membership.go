@@ -123,8 +123,11 @@ type Membership struct {
 	wg          sync.WaitGroup
 	metaChanged chan struct{}
 
-	keyMu    sync.Mutex // one change of keys at a time
-	updateMu sync.Mutex // one announcement at a time
+	keyMu sync.Mutex // one change of keys at a time
+
+	// updating is a lock that allows one call of memberlist's UpdateNode at a time. It is a channel, because that call waits for a
+	// timer, and the simulated time of tests stands still while a goroutine waits for a mutex.
+	updating chan struct{}
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
@@ -155,6 +158,7 @@ func New(opts Options) (*Membership, error) {
 		opts:        opts,
 		logs:        loglimit.New(opts.Logger, 1),
 		metaChanged: make(chan struct{}, 1),
+		updating:    make(chan struct{}, 1),
 		meta:        opts.Meta.clone(),
 		encoded:     encoded,
 		inbox:       newMailbox(maxInbox, maxInboxBytes, Message.size),
