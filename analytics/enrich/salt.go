@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -254,7 +255,8 @@ func (s *Salts) cleanUp(t time.Time) error {
 	used, err := list(s.dir, saltPrefix)
 	kept, kerr := list(filepath.Join(s.dir, keptDir), saltPrefix)
 	errs = append(errs, err, kerr)
-	for _, path := range append(used, kept...) {
+	files := slices.Concat(used, kept)
+	for _, path := range files {
 		period := strings.TrimPrefix(filepath.Base(path), saltPrefix)
 		isCurrentOrNext := path == s.path(name) || path == s.path(after)
 		inVault := filepath.Dir(path) != s.dir
@@ -263,6 +265,13 @@ func (s *Salts) cleanUp(t time.Time) error {
 		if isCurrentOrNext || votersNeedIt {
 			continue
 		}
+
+		// An interrupted writeSecret can leave a hard link to a salt that is in use. Overwriting the link would destroy that salt.
+		if hasOtherName(path, files) {
+			errs = append(errs, os.Remove(path))
+			continue
+		}
+
 		if err := destroy(path); err != nil {
 			errs = append(errs, err)
 			continue
@@ -476,6 +485,19 @@ func writeSecret(path string, text []byte) error {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(path))
+}
+
+// hasOtherName reports whether path is a hard link to another of the files.
+func hasOtherName(path string, files []string) bool {
+	info, err := os.Stat(path)
+	if err != nil {
+		return false
+	}
+
+	return slices.ContainsFunc(files, func(other string) bool {
+		otherInfo, err := os.Stat(other)
+		return other != path && err == nil && os.SameFile(info, otherInfo)
+	})
 }
 
 // destroy overwrites a salt before it removes the file. A copy-on-write file system, or a copy of the disk, may still contain the

@@ -263,6 +263,24 @@ func TestDamagedSaltsAreReplaced(t *testing.T) {
 	}
 }
 
+func TestSaltSurvivesAnInterruptedReplacement(t *testing.T) {
+	dir := t.TempDir()
+	name, _ := month(time.Now())
+	path := filepath.Join(dir, saltPrefix+name)
+	require.NoError(t, writeSalt(path, make([]byte, saltBytes), false))
+	want, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.NoError(t, os.Link(path, filepath.Join(dir, newPrefix+"1-old")))
+
+	_, err = OpenSalts(dir, nil, nil)
+	require.NoError(t, err)
+
+	expectFiles(t, dir, saltPrefix+name)
+	got, err := os.ReadFile(path)
+	require.NoError(t, err)
+	assert.Equal(t, string(want), string(got), "the salt's file after the leftover link is removed")
+}
+
 func TestTheSaltOfTheClusterIsKnownFirstAndKept(t *testing.T) {
 	dir, now := t.TempDir(), time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	s, candidate, agreed := saltsAt(t, dir, &now), NewSalt(), NewSalt()
