@@ -89,6 +89,11 @@ func noteRestored(dir, clusterID string) error {
 // catalogFiles are the files and directories in a data directory that belong to its cluster.
 var catalogFiles = []string{"raft", "keys", keyFileName, "replica"}
 
+// HasCatalog reports whether a data directory contains a catalog or its keys.
+func HasCatalog(dir string) bool {
+	return slices.ContainsFunc(catalogFiles, func(name string) bool { return exists(filepath.Join(dir, name)) })
+}
+
 // CheckRestore returns the *[Refusal] that [Restore] would return for a data directory, without changing it.
 func CheckRestore(dir string, replace bool) error {
 	if replace || exists(filepath.Join(dir, restoringFileName)) {

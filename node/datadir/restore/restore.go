@@ -77,8 +77,9 @@ const (
 // CheckFinished returns an error if a restore into a new data directory was interrupted. The node must not start then, because
 // it would create an empty cluster in place of the restored cluster. Otherwise, CheckFinished deletes leftover staging folders.
 func CheckFinished(dir string) error {
+	hasNode := datadir.HasNodeID(dir) && cluster.HasCatalog(dir) // a restore saves the ID before the catalog
 	for _, staging := range []string{filepath.Join(dir, stagingFolder), filepath.Join(dir, storeFolder, stagingFolder)} {
-		if exists(staging) && !datadir.HasNodeID(dir) {
+		if exists(staging) && !hasNode {
 			return fmt.Errorf("restoring a backup into %s was interrupted; run `tallygate restore` again, or remove %s to start without the backup", dir, staging)
 		}
 	}

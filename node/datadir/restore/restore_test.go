@@ -316,6 +316,15 @@ func TestAnInterruptedRestoreIsNoticedOnTheStoresOwnDisk(t *testing.T) {
 	assert.ErrorContains(t, CheckFinished(dir), "run `tallygate restore` again")
 }
 
+func TestAnInterruptedRestoreIsNoticedAfterItHasSavedTheNodeID(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, stagingFolder, store.DatabaseFile), "whole")
+	_, err := datadir.NodeID(dir)
+	require.NoError(t, err)
+
+	assert.ErrorContains(t, CheckFinished(dir), "run `tallygate restore` again")
+}
+
 func TestOnlyTheDamagedStoreIsSetAside(t *testing.T) {
 	dir := t.TempDir()
 	storeDir := filepath.Join(dir, storeFolder)
