@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -29,6 +30,8 @@ type Builder struct {
 
 	files  *files
 	builds map[string]*build // the last build of each index, by the index's name
+
+	unusedSince map[string]time.Time // when this leader first found each index unused, by the index's name
 }
 
 // build records the last build of an index, so that the builder doesn't repeat work.
@@ -62,6 +65,10 @@ const (
 
 	// unusedAge is how long after its last change an index is kept if no package uses it.
 	unusedAge = 90 * 24 * time.Hour
+
+	// unusedGrace is how long even an old index must be unused before it is deleted. It lets the index of a project that rarely
+	// releases survive a brief mistake in the package.
+	unusedGrace = 24 * time.Hour
 )
 
 // Run keeps the indexes up to date until ctx ends. Only the leader runs it.
@@ -83,7 +90,7 @@ func (b *Builder) Run(ctx context.Context) error {
 	}
 }
 
-// round updates all indexes, and deletes unused indexes that are older than unusedAge. It reports whether files are being read.
+// round updates all indexes, and deletes old unused indexes. It reports whether files are being read.
 func (b *Builder) round(ctx context.Context, view *catalog.View) (reading bool) {
 	used := map[string]bool{}
 	for _, p := range view.RepositoryPackages(b.kind) {
@@ -102,12 +109,27 @@ func (b *Builder) round(ctx context.Context, view *catalog.View) (reading bool) 
 	}
 
 	maps.DeleteFunc(b.builds, func(name string, _ *build) bool { return !used[name] })
+	b.deleteUnused(ctx, view, used)
+	return reading
+}
+
+// deleteUnused deletes the indexes that no package uses, once both unusedAge and unusedGrace have passed.
+func (b *Builder) deleteUnused(ctx context.Context, view *catalog.View, used map[string]bool) {
+	now := time.Now()
+	unusedSince := map[string]time.Time{}
+
 	for secret := range view.Secrets(b.kind.Indexes()) {
-		if !used[secret.Name] && time.Since(secret.UpdatedAt) > unusedAge {
+		if used[secret.Name] {
+			continue
+		}
+		unusedSince[secret.Name] = cmp.Or(b.unusedSince[secret.Name], now)
+
+		isOld := now.Sub(secret.UpdatedAt) > unusedAge
+		if isOld && now.Sub(unusedSince[secret.Name]) > unusedGrace {
 			_ = b.store.Delete(ctx, b.Term, secret) // the next round tries again
 		}
 	}
-	return reading
+	b.unusedSince = unusedSince
 }
 
 // update stores the index of a repository if it has changed, and starts to read the files that it lacks.

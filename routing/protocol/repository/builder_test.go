@@ -404,6 +404,17 @@ func TestFilesOfANewReleaseAppearTogether(t *testing.T) {
 	})
 }
 
+// leaveUnused lets one leader find the indexes unused before and after d, without the thousands of rounds in between.
+func (w *world) leaveUnused(d time.Duration) {
+	w.stop()
+	defer w.run()
+
+	leader := &Builder{Repositories: w.Repositories, Term: 1}
+	leader.round(w.t.Context(), w.catalog.View())
+	time.Sleep(d)
+	leader.round(w.t.Context(), w.catalog.View())
+}
+
 func TestOnlyUnusedIndexesAreDeletedAfter90Days(t *testing.T) {
 	leading(t, func(t *testing.T, w *world) {
 		w.release("1", w.file("a.deb", "1", "a"))
@@ -416,10 +427,25 @@ func TestOnlyUnusedIndexesAreDeletedAfter90Days(t *testing.T) {
 		p := *w.catalog.View().Package("p")
 		p.Apt = false
 		w.apply(catalog.Op{Package: &p})
-		w.pause(89 * 24 * time.Hour)
+		w.leaveUnused(89 * 24 * time.Hour)
 		w.expect("1")
-		w.pause(2 * 24 * time.Hour)
+		w.leaveUnused(2 * 24 * time.Hour)
 		w.expect("")
+	})
+}
+
+func TestOldIndexSurvivesABriefMistakeInItsPackage(t *testing.T) {
+	leading(t, func(t *testing.T, w *world) {
+		w.release("1", w.file("a.deb", "1", "a"))
+		w.expect("1")
+		w.pause(100 * 24 * time.Hour)
+
+		p := *w.catalog.View().Package("p")
+		p.Apt = false
+		w.apply(catalog.Op{Package: &p})
+		w.leaveUnused(23 * time.Hour)
+
+		w.expect("1")
 	})
 }
 
