@@ -47,7 +47,7 @@ func (s Stage) Label() string {
 }
 
 // Definition returns the sentence that defines a stage for a query. The parameter "earlier" names the period to compare with,
-// such as "the previous 28 days". perDay is true if that period differs in length from the query's period.
+// including its preposition: "in the previous 28 days". perDay is true if that period differs in length from the query's period.
 func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 	switch s {
 	case NewStage:
@@ -60,15 +60,15 @@ func (s Stage) Definition(q Query, earlier string, perDay bool) string {
 		if s == Declining {
 			who, direction = "Companies seen in both periods", "fewer"
 		}
-		return fmt.Sprintf("%s, with at least %d%% %s %s than in %s, and a larger difference than chance explains.", who, minChangePercent, direction, cmp.Or(q.Measure, Downloads), earlier)
+		return fmt.Sprintf("%s, with at least %d%% %s %s than %s, and a larger difference than chance explains.", who, minChangePercent, direction, cmp.Or(q.Measure, Downloads), earlier)
 	case Quiet:
-		who := fmt.Sprintf("Companies with at least %d %s in %s", minBeforeQuiet, cmp.Or(q.Measure, Downloads), earlier)
+		who := fmt.Sprintf("Companies with at least %d %s %s", minBeforeQuiet, cmp.Or(q.Measure, Downloads), earlier)
 		if q.knowsReturns() {
 			return who + ", but not seen since."
 		}
 		return who + ", but not seen in this period."
 	default:
-		return "Companies seen in this period or in " + earlier + "."
+		return "Companies seen in this period or " + earlier + "."
 	}
 }
 

@@ -60,7 +60,7 @@ func (a *API) companies(ctx context.Context, in *CompaniesQuery, q report.Query)
 		return out, err
 	}
 
-	out.Definition = in.Stage.Definition(q, previousPeriod, c.PerDay())
+	out.Definition = in.Stage.Definition(q, "in "+previousPeriod, c.PerDay())
 	out.Counts, out.HasPast = found.Counts, found.HasPast
 	if found.Compared {
 		out.Previous = &c.Earlier

@@ -223,8 +223,9 @@ func (a *API) addInstallations(ctx context.Context, q report.Query, c trend.Comp
 
 // addChange adds a comparison with an earlier period to a summary, or the reason why the periods can't be compared.
 func (a *API) addChange(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
-	result, err := a.explainer(q.Owner).Explain(ctx, q, c, explain.PeriodName{Name: previousPeriod})
-	out.Change = result.WithDowntime(a.opts.Outages.Describe(q.Period(), c, previousPeriod, a.opts.Now())).String()
+	than := explain.PeriodName{Name: previousPeriod}
+	result, err := a.explainer(q.Owner).Explain(ctx, q, c, than)
+	out.Change = result.WithDowntime(a.opts.Outages.Describe(q.Period(), c, than, a.opts.Now())).String()
 	if err != nil || !c.OK() {
 		return err
 	}

@@ -199,7 +199,7 @@ func (p *companiesPage) addRows(st state, found report.Companies, c trend.Compar
 		p.HasEstimates = p.HasEstimates || row.Estimates != ""
 	}
 
-	p.Definition = p.Stage.Definition(st.query(), "the "+st.than(), c.PerDay())
+	p.Definition = p.Stage.Definition(st.query(), st.thanInSentence().During(), c.PerDay())
 	switch {
 	case p.Stage == report.NewStage && !found.HasPast:
 		p.Missing = "Counting began in this period, so it isn’t known yet which companies are new."

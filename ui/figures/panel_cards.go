@@ -7,6 +7,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -76,7 +77,7 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 
 	others := slices.DeleteFunc(slices.Clone(measures), func(m measure) bool { return m == main })
 	for _, m := range append([]measure{main}, others...) {
-		c := f.card(m, st.than())
+		c := f.card(m, st.thanInSentence())
 		c.Href, c.Current = st.withMeasure(m).href(), m == st.measure
 
 		isUsual := m == main || m.Key == f.sourcesKey
@@ -164,7 +165,7 @@ func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err
 }
 
 // card returns the card of a measure. The parameter "than" is the name of the earlier period.
-func (f *cardFigures) card(m measure, than string) card {
+func (f *cardFigures) card(m measure, than explain.PeriodName) card {
 	c := card{measure: m}
 	earlier := "" // the short form of the earlier figure; empty: unknown
 
@@ -178,21 +179,21 @@ func (f *cardFigures) card(m measure, than string) card {
 		if f.comparison.OK() && !f.lost {
 			c.Change = f.comparison.Change(now, before)
 			c.PerDay = f.comparison.PerDay() && !c.Change.IsChance()
-			earlier, c.Before = display.Compact(before), display.Number(before)+" in the "+than
+			earlier, c.Before = display.Compact(before), display.Number(before)+" "+than.During()
 		}
 	case f.sources != nil:
 		c.Figure, c.Change = display.Mean(f.sources.PerDay), f.sources.Change()
 		c.Exact = "Mean of " + display.Dates(f.sources.Days.From, f.sources.Days.To) + ", in UTC days"
 		if f.sources.Previous != nil {
 			earlier = display.Mean(*f.sources.Previous)
-			c.Before = earlier + " in the " + than
+			c.Before = earlier + " " + than.During()
 		}
 	}
 
 	switch {
 	case f.comparison.Verdict == trend.NotAsked:
 	case f.comparison.Verdict == trend.Incomplete:
-		c.Than, c.Before = "No comparison yet", "Counting began too recently to compare with the "+than
+		c.Than, c.Before = "No comparison yet", "Counting began too recently to compare with "+than.Name
 	case earlier == "":
 		c.Than = "No comparison"
 	case c.Change.Kind != trend.None && c.Change.Kind != trend.Started:

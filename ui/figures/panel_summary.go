@@ -66,7 +66,7 @@ func (s *handler) explained(ctx context.Context, st state) (explain.Result, erro
 		}
 
 		r, err = s.explainChange(ctx, st, c)
-		return r.WithDowntime(s.opts.Outages.Describe(st.query().Period(), c, "the "+st.than(), st.now)), err
+		return r.WithDowntime(s.opts.Outages.Describe(st.query().Period(), c, st.thanInSentence(), st.now)), err
 	})
 }
 

@@ -252,8 +252,8 @@ func (s *Service) addPendingNews(ctx context.Context, p *catalog.Package, n news
 	}
 }
 
-// recipients returns those of the given subscriptions that cover p, plus an automatic subscription for each unsubscribed owner
-// whom e-mail can reach. unreached lists the names of the remaining owners.
+// recipients selects the subscriptions that cover p, and adds an automatic subscription for each unsubscribed owner whom e-mail
+// can reach. unreached lists the names of the remaining owners.
 func (s *Service) recipients(view *catalog.View, p *catalog.Package, among []*Subscription) (list []*Subscription, unreached []string) {
 	for _, sub := range among {
 		about, ok := sub.subject(view)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
@@ -154,7 +155,7 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 		s.opts.Logger.Warn("cannot list companies for a summary", "err", err)
 	}
 
-	downtime := s.opts.Outages.Describe(q.Period(), c, p.before, s.opts.Now())
+	downtime := s.opts.Outages.Describe(q.Period(), c, explain.PeriodName{Name: p.before}, s.opts.Now())
 	if downtime != "" {
 		downtime = " " + downtime
 	}

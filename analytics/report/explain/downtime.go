@@ -19,19 +19,19 @@ type Outages func() []report.Span
 
 // Describe returns a sentence about the downtime in a period and in the earlier period that it is compared with. The parameter
 // "than" is the name of the earlier period. Describe returns "" if neither period had enough downtime to matter.
-func (o Outages) Describe(period report.Span, c trend.Comparison, than string, now time.Time) string {
+func (o Outages) Describe(period report.Span, c trend.Comparison, than PeriodName, now time.Time) string {
 	var parts []string
-	add := func(span report.Span, name string) {
+	add := func(span report.Span, during string) {
 		down := o.within(span)
 		if down > 0 && down.Seconds() > notableDowntime*span.To.Sub(span.From).Seconds() {
-			parts = append(parts, "for "+Length(down)+" in "+name)
+			parts = append(parts, "for "+Length(down)+" "+during)
 		}
 	}
 
 	period.To = timex.Earliest(period.To, now)
-	add(period, "this period")
+	add(period, "in this period")
 	if c.OK() {
-		add(c.Earlier, than)
+		add(c.Earlier, than.During())
 	}
 
 	if len(parts) == 0 {

@@ -33,7 +33,7 @@ func TestDowntimeAboveTwoPercentIsMentioned(t *testing.T) {
 		},
 	} {
 		outages := Outages(func() []report.Span { return tt.outages })
-		got := fell.WithDowntime(outages.Describe(hours(0, 200), c, "the one before", hour(tt.now))).String()
+		got := fell.WithDowntime(outages.Describe(hours(0, 200), c, PeriodName{Name: "the one before"}, hour(tt.now))).String()
 		if got != "Downloads fell. "+tt.want {
 			t.Errorf("%s: got %q, want it to end with %q", tt.name, got, tt.want)
 		}

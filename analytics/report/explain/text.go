@@ -40,9 +40,9 @@ type PeriodName struct {
 	Name        string // such as "the same time a week earlier"
 }
 
-// during returns the period's name with its preposition: " in the previous 28 days".
-func (p PeriodName) during() string {
-	return " " + cmp.Or(p.Preposition, "in") + " " + cmp.Or(p.Name, "the previous period")
+// During returns the period's name with its preposition: "in the previous 28 days".
+func (p PeriodName) During() string {
+	return cmp.Or(p.Preposition, "in") + " " + cmp.Or(p.Name, "the previous period")
 }
 
 // Total returns only the headline about a total, for counts that can't be broken down by day and value. For the parameters, see
@@ -54,7 +54,7 @@ func Total(noun string, than PeriodName, now, before int64, scale float64) Resul
 	case change.Kind == trend.None:
 		return Result{}
 	case change.IsChance() || now == 0 || before == 0:
-		return Result{Headline: plain(bothCounts(noun, "", now, before) + than.during() + ".")}
+		return Result{Headline: plain(bothCounts(noun, "", now, before) + " " + than.During() + ".")}
 	}
 	return headline(subject(noun, scale), change, float64(now))
 }
@@ -67,7 +67,7 @@ func Rate(noun string, than PeriodName, mean trend.Average) Result {
 	case trend.None:
 		return Result{}
 	case trend.Chance:
-		return Result{Headline: plain(display.Capital(noun) + ": " + display.Mean(mean.PerDay) + ", compared with " + display.Mean(change.Before) + than.during() + ".")}
+		return Result{Headline: plain(display.Capital(noun) + ": " + display.Mean(mean.PerDay) + ", compared with " + display.Mean(change.Before) + " " + than.During() + ".")}
 	default:
 		return headline(noun, change, mean.PerDay)
 	}
@@ -164,7 +164,7 @@ func (f finding) worded(in Input) Result {
 	all := display.Capital(noun)
 	total := subject(all, in.Scale) + moved(f.total.now, f.total.before)
 	if f.total.trend().IsChance() {
-		total = bothCounts(noun, "", int64(f.total.now), f.total.counted(in.Scale)) + in.Than.during()
+		total = bothCounts(noun, "", int64(f.total.now), f.total.counted(in.Scale)) + " " + in.Than.During()
 	}
 
 	// The parts of a sentence about the cause: "Automated downloads", " from Acme", " fell by 72%."
@@ -228,7 +228,7 @@ func (f finding) aboutPeople(noun, than string, in Input) string {
 	}
 
 	if f.people.trend().IsChance() {
-		return bothCounts(noun, " by people", int64(f.people.now), f.people.counted(in.Scale)) + in.Than.during() + "."
+		return bothCounts(noun, " by people", int64(f.people.now), f.people.counted(in.Scale)) + " " + in.Than.During() + "."
 	}
 	return display.Capital(noun) + " by people" + moved(f.people.now, f.people.before) + comparedWith + "."
 }
