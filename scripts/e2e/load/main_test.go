@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-var full = flag.Bool("full", false, "use the number of pulls and bytes in docs/benchmarks.md")
+var full = flag.Bool("full", false, "run with 5,000 pulls, and with 100 blobs of 100 MiB")
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
