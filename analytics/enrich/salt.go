@@ -481,10 +481,15 @@ func writeSecret(path string, text []byte) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("write salt: %w", err), destroy(tmp.Name()))
 	}
+
+	// Sync the rename first. If a power cut undid it, path would name the overwritten file.
+	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
+		return err
+	}
 	if err := destroy(before); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(path))
+	return nil
 }
 
 // hasOtherName reports whether path is a hard link to another of the files.
