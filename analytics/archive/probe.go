@@ -25,7 +25,7 @@ var (
 		"choose an empty prefix, or continue it with --archive-url on the node that wrote it or was restored from it")
 	errOtherPassphrase = errors.New("the passphrase doesn't open the catalog in this archive, so it may have been changed after your backup was made; " +
 		"save the archive with its current passphrase, or choose an empty prefix")
-	errOtherBytes = errors.New("the bucket didn't return the test file as it was written; check that the URL is that of the service's S3 API, without a cache")
+	errOtherBytes = errors.New("the bucket didn't return the test file as it was written; check that the URL leads to the service's S3 API, without a cache")
 )
 
 const (
