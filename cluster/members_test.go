@@ -1,10 +1,8 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"net/netip"
-	"reflect"
 	"strings"
 	"testing"
 
@@ -42,18 +40,23 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 		if draining {
 			want.State, want.Events = StateDraining, EventsIncomplete
 		}
-		testwait.For(t, "the announcement and a report", func() error {
+		testwait.ForAssertions(t, "the announcement and a report", func(check *assert.Assertions) {
 			got := first.Members(t.Context())[0]
-			r := got.Report
-			if r == nil || r.Votes || r.Vitals.Unshipped != 7 || r.Leader != first.ID() || r.Digest != first.Report().Digest || r.Term != first.Report().Term ||
-				!r.CertificateExpires.Equal(edge.ring.Certificate().NotAfter) || got.Since == nil || got.LastContact == nil || got.RoundTrip <= 0 {
-				return fmt.Errorf("got %+v with report %+v", got, r)
+			check.NotNil(got.Since, "Since")
+			check.NotNil(got.LastContact, "LastContact")
+			check.Positive(got.RoundTrip, "RoundTrip")
+
+			if r := got.Report; check.NotNil(r, "report") {
+				check.False(r.Votes, "whether the edge votes")
+				check.EqualValues(7, r.Vitals.Unshipped, "unshipped events")
+				check.Equal(first.ID(), r.Leader, "leader")
+				check.Equal(first.Report().Digest, r.Digest, "digest of the catalog")
+				check.Equal(first.Report().Term, r.Term, "term")
+				check.WithinDuration(edge.ring.Certificate().NotAfter, r.CertificateExpires, 0, "expiry of the certificate")
 			}
+
 			got.Report, got.Since, got.LastContact, got.RoundTrip = nil, nil, nil, 0
-			if !reflect.DeepEqual(got, want) {
-				return fmt.Errorf("member edge as n1 sees it: got %+v, want %+v", got, want)
-			}
-			return nil
+			check.Equal(want, got, "member edge as n1 sees it")
 		})
 	}
 

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -105,16 +104,20 @@ func TestVoterForwardsAProposalOnce(t *testing.T) {
 	nodes := threeVoters(t)
 	command, err := catalog.EncodeCommand(organization("acme"))
 	require.NoError(t, err)
-	testwait.For(t, "the leader's decision", func() error {
+	testwait.ForAssertions(t, "the leader's decision", func(check *assert.Assertions) {
 		follower := others(nodes, awaitLeader(t, nodes))[0]
-		if _, err := follower.handleProposals(t.Context(), proposals{Forwarded: true}); rpc.CodeOf(err) != codeNotLeader {
-			return fmt.Errorf("a forwarded proposal: %w", err)
+		_, err := follower.handleProposals(t.Context(), proposals{Forwarded: true})
+		if !check.Equal(codeNotLeader, rpc.CodeOf(err), "code for a forwarded proposal: %v", err) {
+			return
 		}
+
 		d, err := follower.handleProposals(testContext(t), proposals{Commands: [][]byte{command}})
-		if err != nil || d.Leader == follower.ID() || d.Each[0].Version == 0 || follower.Role() != RoleVoter {
-			return fmt.Errorf("got %+v, %w", d, err)
+		if !check.NoError(err, "a proposal to a follower") {
+			return
 		}
-		return nil
+		check.NotEqual(follower.ID(), d.Leader, "node that decided")
+		check.NotZero(d.Each[0].Version, "version of the change")
+		check.Equal(RoleVoter, follower.Role(), "role of the follower")
 	})
 
 	leader := awaitLeader(t, nodes)

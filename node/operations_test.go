@@ -53,23 +53,31 @@ func TestNodesWorkTogether(t *testing.T) {
 			second.get("get.nobody.test", "/install/1.2.4.sh")
 		}
 		second.origins.Failed("files.example", errors.New("no route"))
-		testwait.For(t, "the reports of both nodes", func() error {
+		testwait.ForAssertions(t, "the reports of both nodes", func(check *assert.Assertions) {
 			c := first.operations.Cluster(t.Context())
-			if len(c.Members) != 2 || c.Leader != "n1" || c.Term == 0 {
-				return fmt.Errorf("%+v", c)
+			if !check.Len(c.Members, 2, "members") {
+				return
 			}
+			check.Equal("n1", c.Leader, "leader")
+			check.NotZero(c.Term, "term")
+
 			for _, m := range c.Members {
-				if m.Report == nil || m.Recording == nil || m.Report.Vitals.DiskTotal == 0 || !m.Probe.Up {
-					return fmt.Errorf("%s: %+v", m.Name, m)
+				check.NotNil(m.Recording, "recording state of %s", m.Name)
+				check.True(m.Probe.Up, "probe of %s", m.Name)
+				if check.NotNil(m.Report, "report of %s", m.Name) {
+					check.NotZero(m.Report.Vitals.DiskTotal, "disk size of %s", m.Name)
 				}
 			}
-			if u := c.Unmatched; len(u) != 1 || u[0].Host+u[0].Path != "get.nobody.test/install/{version}.sh" || u[0].Count != 4 {
-				return fmt.Errorf("not found: %+v", u)
+
+			if unmatched := c.Unmatched; check.Len(unmatched, 1, "unmatched addresses") {
+				check.Equal("get.nobody.test/install/{version}.sh", unmatched[0].Host+unmatched[0].Path, "unmatched address")
+				check.EqualValues(4, unmatched[0].Count, "unmatched requests")
 			}
-			if o := first.operations.Nodes(t.Context())[1].Origins; len(o) != 1 || o[0].Host != "files.example" || o[0].Error != "no route" {
-				return fmt.Errorf("origins: %+v", o)
+
+			if origins := first.operations.Nodes(t.Context())[1].Origins; check.Len(origins, 1, "origins of the second node") {
+				check.Equal("files.example", origins[0].Host, "host of the origin")
+				check.Equal("no route", origins[0].Error, "error of the origin")
 			}
-			return nil
 		})
 		for _, n := range []*testNode{first, second} {
 			awaitText(t, "All systems operational", func() string { return n.get("gateway.test", "/").text })
@@ -191,11 +199,11 @@ func TestNodesWorkTogether(t *testing.T) {
 
 	t.Run("probes notice a stopped node", func(t *testing.T) {
 		require.NoError(t, second.Stop())
-		testwait.For(t, "the probes", func() error {
-			if g := first.prober.Gateways(); len(g) != 2 || g[second.id].Up || !g[first.id].Up {
-				return fmt.Errorf("%+v", g)
-			}
-			return nil
+		testwait.ForAssertions(t, "the probes", func(check *assert.Assertions) {
+			gateways := first.prober.Gateways()
+			check.Len(gateways, 2, "probed gateways")
+			check.False(gateways[second.id].Up, "whether the stopped node is up")
+			check.True(gateways[first.id].Up, "whether the running node is up")
 		})
 		awaitText(t, "[ n1 ]", serving)
 	})

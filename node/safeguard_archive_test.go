@@ -67,11 +67,11 @@ func (n *testNode) useArchive(value safeguard.Archive) {
 
 func (n *testNode) awaitArchiveRound(after time.Time) {
 	n.t.Helper()
-	testwait.For(n.t, "a round of the archive", func() error {
-		if got := n.archiveService().Status(n.t.Context()); got.LastSuccess.Before(after) || got.Updating || got.Problem != "" {
-			return fmt.Errorf("got %+v", got)
-		}
-		return nil
+	testwait.ForAssertions(n.t, "a round of the archive", func(check *assert.Assertions) {
+		got := n.archiveService().Status(n.t.Context())
+		check.GreaterOrEqual(got.LastSuccess, after, "time of the last success")
+		check.False(got.Updating, "whether an update is running")
+		check.Empty(got.Problem, "problem")
 	})
 }
 

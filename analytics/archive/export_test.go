@@ -39,9 +39,13 @@ type fakeExports struct {
 func (r *fakeExports) Write(_ context.Context, w io.Writer, q exports.Query) (exports.Result, error) {
 	n := r.rows[q.Owner]
 	r.asked = append(r.asked, q.Owner+" "+q.From.Format(time.DateOnly))
-	if q.To.Sub(q.From) != 24*time.Hour || q.Scope != exports.All || q.Kind != exports.Events || q.Format != exports.CSV || !q.Scheduled {
-		return exports.Result{}, fmt.Errorf("query %+v", q)
+
+	got := exports.Query{To: q.To.UTC(), Scope: q.Scope, Kind: q.Kind, Format: q.Format, Scheduled: q.Scheduled}
+	want := exports.Query{To: q.From.Add(24 * time.Hour).UTC(), Scope: exports.All, Kind: exports.Events, Format: exports.CSV, Scheduled: true}
+	if !assert.ObjectsAreEqual(want, got) {
+		return exports.Result{}, fmt.Errorf("query of a daily export: got %+v, want %+v", got, want)
 	}
+
 	fmt.Fprintf(w, "head\n%s", strings.Repeat(q.Owner+"\n", int(n)))
 	if r.fail != nil {
 		if err := r.fail(q); err != nil {

@@ -213,10 +213,9 @@ func TestMailServersWithOAuth(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("Content-Type", "application/json")
-				if r.FormValue("grant_type") != test.grant || r.FormValue("scope") != test.scope || r.FormValue("refresh_token") != test.refreshToken {
-					w.WriteHeader(http.StatusBadRequest)
-					t.Errorf("got %v", r.Form)
-				}
+				assert.Equal(t, test.grant, r.FormValue("grant_type"), "grant type")
+				assert.Equal(t, test.scope, r.FormValue("scope"), "scope")
+				assert.Equal(t, test.refreshToken, r.FormValue("refresh_token"), "refresh token")
 				_ = json.NewEncoder(w).Encode(map[string]any{"access_token": "t0ken", "token_type": "Bearer", "expires_in": 3599})
 			}))
 			t.Cleanup(provider.Close)

@@ -6,8 +6,11 @@ package testwait
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // Timeout is long enough for a very busy machine. Only a failing test waits that long.
@@ -25,6 +28,22 @@ func For(t testing.TB, what string, check func() error) {
 	t.Helper()
 	poll(t, Timeout, what, check)
 }
+
+// ForAssertions is [For] for a state with several parts. It waits until all assertions hold in one attempt, and otherwise
+// reports the assertions that failed in the last attempt.
+func ForAssertions(t testing.TB, what string, attempt func(check *assert.Assertions)) {
+	t.Helper()
+	For(t, what, func() error {
+		var failed failures
+		attempt(assert.New(&failed))
+		return errors.Join(failed...)
+	})
+}
+
+// failures collects the failed assertions of one attempt.
+type failures []error
+
+func (f *failures) Errorf(format string, args ...any) { *f = append(*f, fmt.Errorf(format, args...)) }
 
 // Until is [For] for a condition that has no details to report.
 func Until(t testing.TB, what string, condition func() bool) {

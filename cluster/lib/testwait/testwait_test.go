@@ -41,3 +41,22 @@ func TestAStateJustAfterTheTimeoutIsTooLate(t *testing.T) {
 		})
 	})
 }
+
+func TestAllAssertionsMustHoldInOneAttempt(t *testing.T) {
+	attempts := 0
+	ForAssertions(t, "a multiple of six", func(check *assert.Assertions) {
+		attempts++
+		check.Zero(attempts % 2)
+		check.Zero(attempts % 3)
+	})
+
+	assert.Equal(t, 6, attempts, "attempts")
+}
+
+func TestATimeoutNamesTheFailedAssertion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer func() { assert.Contains(t, recover(), "number of votes") }()
+
+		ForAssertions(panicking{t}, "a leader", func(check *assert.Assertions) { check.Equal(2, 1, "number of votes") })
+	})
+}

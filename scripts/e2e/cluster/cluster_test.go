@@ -161,7 +161,7 @@ func (c *testCluster) awaitMembers(alive, voters int) {
 				}
 			}
 			if up != alive || lead != 1 || vote != voters {
-				return fmt.Errorf("%+v", all)
+				return fmt.Errorf("got %d alive, %d leaders and %d voters, want %d, 1 and %d: %+v", up, lead, vote, alive, voters, all)
 			}
 			return nil
 		})
