@@ -113,9 +113,18 @@ func TestReplayedTrafficChangesNothing(t *testing.T) {
 	c.awaitDead("us1")
 	c.nodes[1].Start()
 	c.awaitMembers(3, 3)
-	_, err := c.nodes[1].write(ctx, "steady", "new")
+	written, err := c.nodes[1].write(ctx, "steady", "new")
 	require.NoError(t, err)
 	c.wan.Tap(nil)
+
+	// The leader saves in the catalog which changes it has announced. That write must not fall into the replay.
+	harness.WaitFor(t, "the leader's record of the announced changes", func() error {
+		status, err := c.nodes[0].status()
+		if err == nil && status.Catalog.Version <= written {
+			return fmt.Errorf("the catalog has version %d, want more than %d", status.Catalog.Version, written)
+		}
+		return err
+	})
 	c.awaitEqualCatalogs()
 	before, err := c.nodes[0].status()
 	require.NoError(t, err)
