@@ -69,8 +69,8 @@ func TestNodesWorkTogether(t *testing.T) {
 				}
 			}
 
-			if unmatched := c.Unmatched; check.Len(unmatched, 1, "unmatched addresses") {
-				check.Equal("get.nobody.test/install/{version}.sh", unmatched[0].Host+unmatched[0].Path, "unmatched address")
+			if unmatched := c.Unmatched; check.Len(unmatched, 1, "unmatched URLs") {
+				check.Equal("get.nobody.test/install/{version}.sh", unmatched[0].Host+unmatched[0].Path, "unmatched URL")
 				check.EqualValues(4, unmatched[0].Count, "unmatched requests")
 			}
 
