@@ -1,12 +1,8 @@
 package releases
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"maps"
@@ -62,8 +58,8 @@ type Reader struct {
 	opts  Options
 	lists *Lists
 
-	updating    sync.Mutex            // held while the projects are replaced; taken before mu
-	unusedSince map[Project]time.Time // when this leader first found a stored list unused; guarded by updating
+	updating sync.Mutex     // held while the projects are replaced; taken before mu
+	sweeper  webapi.Sweeper // guarded by updating
 
 	mu        sync.Mutex
 	term      uint64                // zero unless the reader runs; guarded by mu, like the fields below
@@ -126,7 +122,7 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 func (r *Reader) lead(term uint64) {
 	r.updating.Lock()
 	defer r.updating.Unlock()
-	r.unusedSince = nil
+	r.sweeper = webapi.Sweeper{}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -305,236 +301,6 @@ func (r *Reader) client(p Project) *webapi.Client {
 	c.Token = r.token(p)
 	r.observeToken(c, p)
 	return c
-}
-
-// ErrNotLeader is returned while this node doesn't read releases.
-var ErrNotLeader = errors.New("this node is not the leader")
-
-var errNoReleases = errors.New("the project has no public releases")
-
-// Answer answers a node's question, and returns for how long the node needn't ask again.
-func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, err error) {
-	w := r.watch(q.Project)
-	if w == nil {
-		return 0, ErrNotLeader
-	}
-	if q.File != "" {
-		return 0, r.hash(ctx, w, q.Tag, q.File)
-	}
-	if err := w.turn.Acquire(ctx, 1); err != nil {
-		return 0, err
-	}
-	defer w.turn.Release(1)
-	w.asked = r.opts.Now()
-	if q.Refresh {
-		return 0, r.refresh(ctx, w)
-	}
-	age := w.asked.Sub(w.checked).Abs()
-	if age >= w.checkPause(q.Urgent) {
-		if q.Urgent {
-			ctx = webapi.Urgent(ctx)
-		}
-		r.check(ctx, w)
-	}
-	return interval - r.opts.Now().Sub(w.checked).Abs(), w.failed
-}
-
-// checkPause returns how old the last check must be before a node's question causes a new check. A failed check is repeated
-// sooner, and soonest if it hit the rate limit and the question is urgent, because urgent requests may use the quota's reserve.
-func (w *watch) checkPause(urgent bool) time.Duration {
-	switch {
-	case w.failed == nil:
-		return interval
-	case urgent && isLimit(w.failed):
-		return grace
-	}
-	return time.Minute
-}
-
-// All projects share GitHub's rate limit. So each project gets a small burst of refreshes, and after that one refresh per pause.
-const (
-	refreshesAtOnce       = 10
-	refreshPause          = time.Minute
-	refreshPauseWithToken = 5 * time.Second
-)
-
-var errRefreshedOften = errors.New("the project was refreshed too often for GitHub's rate limit; try again in a minute")
-
-// refresh reads the newest releases now. A failure isn't recorded as a failed check, because the caller may simply have canceled
-// the request.
-func (r *Reader) refresh(ctx context.Context, w *watch) error {
-	now := r.opts.Now()
-	if w.project.onGitHub() {
-		pause := refreshPause
-		if r.opts.Store.GitHubToken() != "" {
-			pause = refreshPauseWithToken
-		}
-		if w.refreshes == nil {
-			w.refreshes = rate.NewLimiter(rate.Every(pause), refreshesAtOnce)
-		}
-		w.refreshes.SetLimitAt(now, rate.Every(pause))
-		if !w.refreshes.AllowN(now, 1) {
-			return errRefreshedOften
-		}
-	}
-
-	if err := r.readNewest(ctx, w, now, true); err != nil {
-		return err
-	}
-	w.checked, w.failed = now, nil
-	return nil
-}
-
-// check reads the newest releases if a project's "latest" redirect or feed has changed, or if release files may have changed.
-func (r *Reader) check(ctx context.Context, w *watch) {
-	now, token := r.opts.Now(), r.token(w.project)
-	err := r.readNewest(ctx, w, now, false)
-	r.noteDelay(w.project, token, err)
-	if w.failed == nil {
-		r.logFailure(ctx, w.project, err)
-	}
-	w.checked, w.failed = now, err
-}
-
-// readNewest is the work of a check. If forced is set, it uses the API even if nothing seems to have changed.
-func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced bool) error {
-	stored := r.lists.List(w.project)
-	marked, seen, tags, err := r.look(ctx, w.project)
-	if err != nil {
-		return errors.Join(err, r.settle(ctx, w, stored))
-	}
-	changed := stored == nil || stored.Seen != seen
-	if !changed && !forced && !w.again && !stored.unsettled(w.read, now) {
-		if r.needsRereading(w, now) {
-			r.logFailure(ctx, w.project, r.reread(ctx, w, now))
-		}
-		return r.settle(ctx, w, stored)
-	}
-	if stored != nil && now.Sub(w.asked) < day && (changed || slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading })) {
-		ctx = webapi.Urgent(ctx)
-	}
-	read, whole, err := readReleases(ctx, r.client(w.project), w.project, func(page []Release) bool {
-		if stored == nil || len(stored.Releases) == 0 { // the next round reads the rest
-			return marked == "" || slices.ContainsFunc(page, func(r Release) bool { return r.Tag == marked })
-		}
-		// A repository with many products may publish more than a page of releases at once.
-		return len(page) == 0 || stored.Release(page[len(page)-1].Tag) != nil
-	})
-	if err == nil && marked != "" && !slices.ContainsFunc(read, func(r Release) bool { return r.Tag == marked }) && stored.Release(marked) == nil {
-		err = errors.New("the host's API doesn't list its latest release yet")
-	}
-	if err != nil {
-		if !changed && !forced {
-			err = nil // the feed is unchanged, so the stored list lacks no release
-		}
-		return errors.Join(err, r.settle(ctx, w, stored))
-	}
-	w.read = now
-	w.again = (changed || forced && w.again) && slices.ContainsFunc(tags, func(tag string) bool {
-		return !slices.ContainsFunc(read, func(r Release) bool { return r.Tag == tag })
-	})
-	if stored == nil || len(stored.Releases) == 0 {
-		if w.wholeDue = now; whole {
-			w.wholeDue = now.Add(day)
-		}
-	}
-	if stored != nil && stored.Marked != marked {
-		w.advisoriesDue = now // the release may repair a vulnerability
-	}
-	return r.change(ctx, w, func(l *List) {
-		if !w.project.OnGitLab() { // GitLab doesn't let maintainers mark a release as latest
-			l.noteUnmarked(marked, now)
-		}
-		l.merge(read, whole, now)
-		l.Marked, l.Seen = marked, seen
-		if i := slices.IndexFunc(l.Releases, func(r Release) bool { return r.Stable() && !r.Gone }); w.project.OnGitLab() {
-			l.Marked = "" // GitLab's latest release may be a pre-release, or planned for a future date
-			if i >= 0 {
-				l.Marked = l.Releases[i].Tag
-			}
-		}
-	})
-}
-
-// look returns the tag that the host calls the latest, a hash of this tag and the feed, and the feed's tags. It uses no token, so
-// the releases of a private repository stay unknown to users who name the repository in a route.
-func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, tags []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	if marked, err = p.Marked(ctx, r.opts.Pages); err != nil {
-		return "", "", nil, err
-	}
-	tags, state, err := p.Feed(ctx, r.opts.Pages, r.opts.Now())
-	if err == nil && marked == "" && tags == nil {
-		err = errNoReleases
-	}
-	sum := sha256.Sum256([]byte(marked + " " + state))
-	return marked, hex.EncodeToString(sum[:8]), tags, err
-}
-
-// unsettled reports whether the files of any release may have changed since the releases were last read, which is the time in the
-// parameter "read". Files may change in a release's first hour, or in its first week if some are missing, because people may still
-// build them by hand.
-func (l *List) unsettled(read, now time.Time) bool {
-	for i := range l.Releases {
-		r := &l.Releases[i]
-		if r.Gone {
-			continue
-		}
-		if read.Before(r.settled()) {
-			return true
-		}
-		hourlyDue := now.Sub(read) >= uploadTime && now.Sub(r.start()) < 7*day
-		if hourlyDue && r.Stable() && l.lacksFiles(r) {
-			return true
-		}
-	}
-	return false
-}
-
-// settle clears the Uploading flag of releases whose first hour has passed, so that they can become the latest even while their
-// host doesn't respond.
-func (r *Reader) settle(ctx context.Context, w *watch, stored *List) error {
-	if stored == nil || !slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading }) {
-		return nil
-	}
-	return r.change(ctx, w, func(*List) {})
-}
-
-// change applies the callback to a copy of a project's list, and stores the result if it differs from the stored list.
-func (r *Reader) change(ctx context.Context, w *watch, change func(*List)) error {
-	stored := r.lists.List(w.project)
-	l := stored.clone()
-	change(l)
-	used := r.usedProducts(w.project)
-	l.cut(used)
-	l.settle(r.opts.Now())
-
-	before, _ := json.Marshal(stored) // encoding a List can't fail, here or below
-	for files := l.wantedFiles(used); ; files = files * 3 / 4 {
-		l.trim(files, used...)
-		if after, _ := json.Marshal(l); bytes.Equal(before, after) {
-			return nil
-		}
-		err := r.opts.Store.Save(ctx, w.term, w.project.secretName(), l)
-		if err == nil {
-			r.logOmissions(w.project, stored, l)
-		}
-		if !errors.Is(err, webapi.ErrTooLarge) || files == 0 {
-			return err
-		}
-	}
-}
-
-// logOmissions warns when a list begins to leave out more than the files of old releases.
-func (r *Reader) logOmissions(p Project, before, after *List) {
-	if after.Full() && !before.Full() {
-		r.opts.Logger.Warn("a project has too many releases; the oldest are left out, except the last of each product", "project", p, "limit", maxReleases)
-	}
-	used := r.usedProducts(p)
-	if n := after.currentTrimmed(used); n > 0 && before.currentTrimmed(used) == 0 {
-		r.opts.Logger.Warn("a project has too many files; some current releases are listed without theirs, first those that no package uses", "project", p, "releases", n)
-	}
 }
 
 // All uses the client c to read all releases of a project, for the project's public counts. The stored list needs the same pages

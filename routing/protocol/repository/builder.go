@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -31,7 +30,7 @@ type Builder struct {
 	files  *files
 	builds map[string]*build // the last build of each index, by the index's name
 
-	unusedSince map[string]time.Time // when this leader first found each index unused, by the index's name
+	sweeper webapi.Sweeper
 }
 
 // build records the last build of an index, so that the builder doesn't repeat work.
@@ -59,17 +58,8 @@ func (s sources) equal(o sources) bool {
 	return s.index == o.index && s.keys == o.keys && slices.EqualFunc(s.known, o.known, same)
 }
 
-const (
-	// retryTime is how often the builder checks for failed work that it should retry.
-	retryTime = 20 * time.Second
-
-	// unusedAge is how long after its last change an index is kept if no package uses it.
-	unusedAge = 90 * 24 * time.Hour
-
-	// unusedGrace is how long even an old index must be unused before it is deleted. It lets the index of a project that rarely
-	// releases survive a brief mistake in the package.
-	unusedGrace = 24 * time.Hour
-)
+// retryTime is how often the builder checks for failed work that it should retry.
+const retryTime = 20 * time.Second
 
 // Run keeps the indexes up to date until ctx ends. Only the leader runs it.
 func (b *Builder) Run(ctx context.Context) error {
@@ -113,23 +103,12 @@ func (b *Builder) round(ctx context.Context, view *catalog.View) (reading bool) 
 	return reading
 }
 
-// deleteUnused deletes the indexes that no package uses, once both unusedAge and unusedGrace have passed.
+// deleteUnused deletes the indexes that no package uses, once they have expired.
 func (b *Builder) deleteUnused(ctx context.Context, view *catalog.View, used map[string]bool) {
-	now := time.Now()
-	unusedSince := map[string]time.Time{}
-
-	for secret := range view.Secrets(b.kind.Indexes()) {
-		if used[secret.Name] {
-			continue
-		}
-		unusedSince[secret.Name] = cmp.Or(b.unusedSince[secret.Name], now)
-
-		isOld := now.Sub(secret.UpdatedAt) > unusedAge
-		if isOld && now.Sub(unusedSince[secret.Name]) > unusedGrace {
-			_ = b.store.Delete(ctx, b.Term, secret) // the next round tries again
-		}
+	isUsed := func(name string) bool { return used[name] }
+	for _, secret := range b.sweeper.Expired(view.Secrets(b.kind.Indexes()), time.Now(), isUsed) {
+		_ = b.store.Delete(ctx, b.Term, secret) // the next round tries again
 	}
-	b.unusedSince = unusedSince
 }
 
 // update stores the index of a repository if it has changed, and starts to read the files that it lacks.
