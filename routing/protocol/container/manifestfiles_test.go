@@ -76,6 +76,24 @@ func TestManifestFromTheDiskNeedsAConfirmation(t *testing.T) {
 	}
 }
 
+func TestPullWorksIfTheRegistryRefusesOnlyHEAD(t *testing.T) {
+	for _, status := range []int{http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			opts := withFolder(t)
+			pullAndStop(t, opts)
+
+			s := simulate(opts, func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodHead {
+					w.WriteHeader(status)
+					return
+				}
+				servingIndex(http.StatusOK)(w, r)
+			})
+			require.JSONEq(t, keptIndex, s.request(http.MethodGet, "app/manifests/latest").Body.String(), "the pulled index")
+		})
+	}
+}
+
 func TestIndexFromTheDiskTellsItsPlatforms(t *testing.T) {
 	opts := withFolder(t)
 	pullAndStop(t, opts)
