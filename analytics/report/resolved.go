@@ -58,12 +58,13 @@ var fullVersion = regexp.MustCompile(`^(([^v0-9]|v[^0-9]).*[-_])?v?[0-9]+[.][0-9
 // IsFullVersion reports whether a tag of an image has a version of three numbers. Such a tag doesn't move to another release,
 // unlike latest-cuda-12.1.0, whose numbers belong to its variant.
 func IsFullVersion(tag string) bool {
-	return fullVersion.MatchString(tag) && !strings.HasPrefix(tag, "latest")
+	return fullVersion.MatchString(tag) && !releases.IsMovingImageTag(tag)
 }
 
 // HasFullVersion is [IsFullVersion] for a column. It is false for NULL.
 func HasFullVersion(column string) string {
-	return "coalesce(regexp_matches(" + column + ", " + literal(fullVersion.String()) + ") AND NOT starts_with(" + column + ", 'latest'), false)"
+	matches := func(pattern string) string { return "regexp_matches(" + column + ", " + literal(pattern) + ")" }
+	return "coalesce(" + matches(fullVersion.String()) + " AND NOT " + matches(releases.MovingImageTagPattern) + ", false)"
 }
 
 // NamesDigest reports whether an event shows which digest a release's tag points to.

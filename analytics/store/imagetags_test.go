@@ -215,9 +215,13 @@ func TestTotalsKeepOnlyTheMostPulledDigests(t *testing.T) {
 	expectReleases(t, s, map[string]int64{"3.1.0": 2, "": 1999, report.Others: 11})
 }
 
-func TestLatestWithAVariantsNumbersCountsForItsRelease(t *testing.T) {
-	s := open(t, Options{Clock: trusted})
-	mustWrite(t, s, message(1, pullOfTag("latest-cuda-12.1.0", "first"), pullOfTag("3.1.0", "first")))
+func TestMovingTagWithAVariantsNumbersCountsForItsRelease(t *testing.T) {
+	for _, tag := range []string{"latest-cuda-12.1.0", "stable-cuda-12.1.0"} {
+		t.Run(tag, func(t *testing.T) {
+			s := open(t, Options{Clock: trusted})
+			mustWrite(t, s, message(1, pullOfTag(tag, "first"), pullOfTag("3.1.0", "first")))
 
-	expectReleases(t, s, map[string]int64{"3.1.0": 2})
+			expectReleases(t, s, map[string]int64{"3.1.0": 2})
+		})
+	}
 }

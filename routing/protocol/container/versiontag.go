@@ -30,7 +30,7 @@ func isVariant(rest string) bool {
 func VersionOf(tag string) string {
 	if !versionTag.MatchString(tag) {
 		m := prefixedTag.FindStringSubmatch(tag)
-		if m == nil || strings.HasPrefix(tag, "latest") { // the numbers of latest-cuda-12.1.0 belong to its variant
+		if m == nil || releases.IsMovingImageTag(tag) {
 			return ""
 		}
 		tag = m[1]
