@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -38,12 +39,16 @@ func (c *remote) tryOnlyOwner(ctx context.Context, words []string, show func(wor
 		return withOwner
 	}
 
-	// A single name may be a misspelled owner or a misspelled object.
 	isSingleName := len(words) == 1 && !strings.Contains(words[0], "/")
-	if isSingleName && !errors.As(withOwner, new(*usageError)) {
-		return errors.Join(asTyped, withOwner)
+	switch {
+	case !isSingleName, errors.As(withOwner, new(*usageError)):
+		return asTyped
+	case errors.As(asTyped, new(*usageError)): // an owner alone wouldn't be enough for this command
+		return withOwner
 	}
-	return asTyped
+
+	// The name may be a misspelled owner or a misspelled object.
+	return fmt.Errorf("owner %s not found, and %w", words[0], withOwner)
 }
 
 // lacksOwner reports whether the first argument is missing, or doesn't name an owner that the caller can see.

@@ -31,7 +31,8 @@ func TestGetTriesTheOnlyOrganization(t *testing.T) {
 		{"get package ann -o json", exitDone, "[]"}, // the user wins over the package
 		{"get routes ann", exitUsage, "takes OWNER PACKAGE"},
 		{"get routes", exitUsage, "but got 0 arguments"},
-		{"get package rokcet", exitRefused, "package acme/rokcet not found"},
+		{"get package rokcet", exitRefused, "owner rokcet not found, and package acme/rokcet not found"},
+		{"get routes rokcet", exitRefused, "package acme/rokcet not found"},
 		{"get package amce rocket", exitRefused, "package amce/rocket not found"},
 		{"get erasures amce", exitRefused, "owner amce not found"},
 
