@@ -17,7 +17,6 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
-	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
@@ -25,18 +24,22 @@ import (
 )
 
 // newPublisher returns the actor that builds the routing table from the catalog.
-func (n *storageLayer) newPublisher(origins *origin.Pool, versions *latest.Versions) *publish.Publisher {
+func (n *clusterLayer) newPublisher() *publish.Publisher {
 	opts := table.Options{
 		BaseDomain: n.settings.BaseDomain,
 		Reserved: func(a *catalog.Address, path string) bool {
 			return address.Reserved(n.settings.SignIn.AdminURL, a, path)
 		},
 		Latest: func(m *table.Match) (string, error) {
-			return versions.Resolve(context.Background(), m)
+			return n.latest.Resolve(context.Background(), m)
+		},
+		CorrectSpelling: func(m *table.Match) { n.previewer.CorrectSpelling(m) },
+		ApplyWithdrawals: func(m *table.Match, escapedPath, query, location string) (string, *catalog.Withdrawal) {
+			return n.previewer.ApplyWithdrawals(m, escapedPath, query, location)
 		},
 		Located: n.hasNetworkDatabase,
 		Problem: func(packageID, scheme, host string) string {
-			return origins.Problem(packageID, origin.At(scheme, container.RegistryHost(host)))
+			return n.origins.Problem(packageID, origin.At(scheme, container.RegistryHost(host)))
 		},
 	}
 	return publish.New(opts, n.component("publish"), n.registry, n.hook)

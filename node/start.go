@@ -158,6 +158,9 @@ type clusterLayer struct {
 	cluster   *cluster.Cluster
 	releases  releaseParts
 
+	// previewer is nil until [buildGateway] sets it. The routing table needs it for explanations, which only the admin layer asks for.
+	previewer *routing.Previewer
+
 	confirmed access.Confirmations               // follows the commits from the first one on
 	departure atomic.Pointer[context.CancelFunc] // see lastCopy
 
@@ -172,7 +175,7 @@ func joinCluster(ctx context.Context, storage *storageLayer) (_ *clusterLayer, e
 	n.origins = n.newOrigins()
 	n.latest = latest.New(n.origins.Transport(), filepath.Join(n.settings.DataDir, "latest.json"), n.component("latest"))
 	n.stack.Push("latest versions", n.latest.Close)
-	n.publisher = n.newPublisher(n.origins, n.latest)
+	n.publisher = n.newPublisher()
 
 	n.cluster, err = n.openCluster(n.origins, n.publisher)
 	if err != nil {
@@ -256,7 +259,6 @@ type gatewayLayer struct {
 	withdrawals *withdraw.Finder
 	base        *http.ServeMux // the base domain's own pages
 	routes      *routing.Gateway
-	previewer   *routing.Previewer
 
 	proxies   *source.Proxies
 	unmatched *unmatched.Counter

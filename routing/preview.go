@@ -91,6 +91,23 @@ func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table
 	return served
 }
 
+// CorrectSpelling implements [table.Options.CorrectSpelling].
+func (p *Previewer) CorrectSpelling(m *table.Match) { p.gateway.correctSpelling(m) }
+
+// ApplyWithdrawals implements [table.Options.ApplyWithdrawals], for a client that sends no headers.
+func (p *Previewer) ApplyWithdrawals(m *table.Match, escapedPath, query, location string) (string, *catalog.Withdrawal) {
+	rq := &request{match: *m, clientRequest: clientRequest{
+		gateway: p.gateway,
+		r:       &http.Request{Method: http.MethodGet},
+		path:    escapedPath,
+		query:   query,
+		kind:    ruleKind(m.Rule),
+	}}
+
+	location = p.gateway.avoidWithdrawn(rq, location)
+	return location, rq.withdrawalOf(location)
+}
+
 // servedBy identifies the route or handler that responded to the request.
 func (rq *request) servedBy(h *handler) Served {
 	switch rq.kind {

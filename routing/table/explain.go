@@ -11,8 +11,6 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/event/variables"
-	"github.com/tallygate/tallygate/routing/releases/revision"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
@@ -161,7 +159,7 @@ func (e *explainer) findFolder() {
 	}
 }
 
-// releases explains install scripts, apt repositories and withdrawn versions.
+// releases explains install scripts, and apt and rpm repositories.
 func (e *explainer) releases(t *Table) {
 	m := new(Match)
 	e.host.Match(e.path, e.query, m)
@@ -174,19 +172,6 @@ func (e *explainer) releases(t *Table) {
 	if t.Repository(e.host, e.path, m.Rule) != nil {
 		what := "the " + string(RepositoryOf(e.path)) + " repository"
 		e.servedWithoutRule(nil, "This path belongs to "+what+".", what)
-		return
-	}
-
-	isDownload := m.Rule != nil && m.Origins() > 0 && m.Rule.Route.Kind != catalog.CheckRoute
-	if !isDownload {
-		return
-	}
-	for _, v := range m.Vars {
-		isVersion := v.Name == variables.Version || m.Rule.Overrides[v.Name] == variables.Version
-		w := revision.Withdrawal(m.Rule.Package, v.Value)
-		if isVersion && w != nil {
-			e.fail(fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason))
-		}
 	}
 }
 
@@ -387,12 +372,7 @@ func (e *explainer) finish(wins *Rule, m *Match) {
 		e.chooseOrigin(wins, nil)
 		return
 	}
-	e.resolveLatest(m)
-	e.out.Summary += deliveryOf(wins.Route)
-	e.chooseOrigin(wins, m)
-	if !e.out.Fails {
-		e.out.Counting = m.countingOfFile(e.path, e.out.Location)
-	}
+	e.redirect(m)
 }
 
 // verdict returns why a candidate is selected or not. The parameter "wins" is the selected rule, or nil. m is nil for images.

@@ -1,10 +1,45 @@
 package table
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
+
+// redirect explains the steps that the gateway takes after a route with an outgoing URL has matched.
+func (e *explainer) redirect(m *Match) {
+	e.resolveLatest(m)
+	if e.opts.CorrectSpelling != nil {
+		e.opts.CorrectSpelling(m)
+	}
+
+	e.out.Summary += deliveryOf(m.Rule.Route)
+	e.chooseOrigin(m.Rule, m)
+	if e.out.Fails {
+		return
+	}
+
+	e.out.Counting = m.countingOfFile(e.path, e.out.Location)
+	e.applyWithdrawals(m)
+}
+
+// applyWithdrawals explains a redirect that a withdrawal forbids, or sends to an earlier release.
+func (e *explainer) applyWithdrawals(m *Match) {
+	if e.opts.ApplyWithdrawals == nil {
+		return
+	}
+
+	location, w := e.opts.ApplyWithdrawals(m, e.path, e.query, e.out.Location)
+	switch {
+	case w != nil:
+		e.fail(fmt.Sprintf("The response is 410 Gone, because %s %s was withdrawn: %s", m.Rule.Package.Name, w.Version, w.Reason))
+		e.out.Location = ""
+	case location != e.out.Location:
+		e.out.Summary += " The host's latest release was withdrawn, so clients get an earlier one."
+		e.out.Location = location
+	}
+}
 
 // deliveryOf returns extra sentences for the summary if a route sends the file itself or has URLs for specific platforms. Each
 // sentence begins with a space.

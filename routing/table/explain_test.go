@@ -329,6 +329,10 @@ func TestExplainWhatTheGatewayAnswersItself(t *testing.T) {
 	tab.opts.Problem = func(id, scheme, host string) string {
 		return map[string]string{"app http r.test": "is down", " http c.test": "is down"}[id+" "+scheme+" "+host]
 	}
+	tab.opts.ApplyWithdrawals = func(_ *Match, _, _, location string) (string, *catalog.Withdrawal) {
+		version, _, _ := strings.Cut(strings.TrimPrefix(location, "https://o.test/"), "/")
+		return location, p.Withdrawal(version)
+	}
 	tab.opts.Latest = func(m *Match) (string, error) {
 		switch m.Vars[len(m.Vars)-1].Value {
 		case "new":
@@ -348,8 +352,8 @@ func TestExplainWhatTheGatewayAnswersItself(t *testing.T) {
 		"dl.test/install/rocket.ps1": "This is the install script of rocket. rocket",
 		"dl.test/install/other.sh":   "matches. rocket /{version}/{file} https://o.test/install/other.sh",
 		"dl.test/apt/key.asc":        "This path belongs to the apt repository.",
-		"dl.test/1.1/a":              "410 Gone, because rocket 1.1 was withdrawn: Broken. rocket /{version}/{file} https://o.test/1.1/a fails",
-		"dl.test/r/1.1":              "withdrawn: Broken. rocket /r/{v} https://o.test/1.1 fails",
+		"dl.test/1.1/a":              "410 Gone, because rocket 1.1 was withdrawn: Broken. rocket /{version}/{file} fails",
+		"dl.test/r/1.1":              "withdrawn: Broken. rocket /r/{v} fails",
 		"dl.test/1.2/1.1":            "matches. rocket /{version}/{file} https://o.test/1.2/1.1",
 		"dl.test/seen/1.1":           "instead of 1). rocket /seen/{version}",
 		"dl.test/check/1.1":          "instead of 1). rocket /check/{version}",

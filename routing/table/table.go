@@ -47,6 +47,13 @@ type Options struct {
 	// version, or "" and the reason why the version is unknown. It may wait for the origin. If Latest is nil, nothing is replaced.
 	Latest func(*Match) (version string, err error)
 
+	// CorrectSpelling adds or removes the "v" of a version in a match as the gateway does, for explanations. It may be nil.
+	CorrectSpelling func(*Match)
+
+	// ApplyWithdrawals returns what the gateway does with a redirect to location, for explanations: where it sends the client, and
+	// the withdrawal that forbids it, if any. If ApplyWithdrawals is nil, nothing is withdrawn.
+	ApplyWithdrawals func(m *Match, escapedPath, query, location string) (string, *catalog.Withdrawal)
+
 	// Problem returns why clients of a package aren't sent to an origin, for explanations: "is down", for example, or "". If
 	// Problem is nil, all origins are used.
 	Problem func(packageID, scheme, host string) string

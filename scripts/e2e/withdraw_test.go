@@ -70,6 +70,9 @@ packages:
 		shows(t, run(t, "curl", "-fsSL", gateway+file), "410")
 		shows(t, run(t, "curl", "-sI", gateway+"/latest/linux-amd64.tgz"), "/v1.1/")
 	})
+	t.Run("explain", func(t *testing.T) {
+		shows(t, n.Run("explain", gateway+file), "410 Gone, because rocket 1.2 was withdrawn")
+	})
 	t.Run("browser", func(t *testing.T) {
 		shows(t, run(t, "curl", "-si", "-H", "Accept: text/html", "-H", "Sec-Fetch-Dest: document", gateway+file), "410 Gone", "text/plain", "\nrocket 1.2 was withdrawn: "+reason)
 	})
