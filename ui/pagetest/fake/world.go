@@ -24,6 +24,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -74,9 +75,10 @@ type Store struct {
 	*catalog.Store
 	Fail error // returned by every change, if set
 
-	mu     sync.Mutex    // guards the fields below
-	routed *catalog.View // the view that routes was built from
-	routes *table.Table
+	mu        sync.Mutex    // guards the fields below
+	routed    *catalog.View // the view that routes was built from
+	routes    *table.Table
+	previewer *routing.Previewer // nil without [Gateway]
 }
 
 // Propose implements access.Catalog. It checks domains as the leader does, and finds no records.
@@ -115,7 +117,12 @@ func (s *Store) table() *table.Table {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if view := s.View(); view != s.routed {
-		routes, err := table.Build(view, table.Options{BaseDomain: baseDomain})
+		opts := table.Options{BaseDomain: baseDomain}
+		if s.previewer != nil {
+			opts.CorrectSpelling, opts.ApplyWithdrawals = s.previewer.CorrectSpelling, s.previewer.ApplyWithdrawals
+		}
+
+		routes, err := table.Build(view, opts)
 		if err != nil {
 			panic(err)
 		}
