@@ -53,7 +53,11 @@ func (c *collector) has(text string) bool {
 	return c.got[text] > 0
 }
 
-func TestRelayedBroadcastsReachAllNodes(t *testing.T) {
+// memberlist chooses the receivers at random, with a source that a test can't seed. So about one broadcast in 300 misses one of
+// 20 nodes, and package replication has to fetch what is missing.
+func TestRelayedBroadcastsUsuallyReachAllNodes(t *testing.T) {
+	const broadcasts, maxIncomplete = 20, 3
+
 	simulated(t, func(t *testing.T) {
 		network := simnet.New(simnet.Options{Loss: 0.01, Delay: constantDelay(10 * time.Millisecond), Seed: 3})
 		nodes := make([]*node, 20)
@@ -65,17 +69,20 @@ func TestRelayedBroadcastsReachAllNodes(t *testing.T) {
 		joinAll(t, nodes)
 		awaitAllKnown(t, 5*time.Second, nodes)
 		time.Sleep(10 * time.Second) // memberlist first sends the messages about joining nodes
-		payload := strings.Repeat("x", 500)
-		nodes[0].Broadcast(kind, "", []byte(payload))
-		took := testwait.Within(t, 2*time.Second, "all nodes to receive it", func() bool {
-			for _, c := range got[1:] {
-				if !c.has("=" + payload) {
-					return false
+
+		missedBy := map[int][]string{} // IDs of nodes, by the broadcast's number
+		for number := range broadcasts {
+			payload := fmt.Sprintf("%0500d", number) // 500 bytes
+			require.NoError(t, nodes[0].Broadcast(kind, "", []byte(payload)))
+			time.Sleep(time.Second)
+
+			for i := 1; i < len(nodes); i++ {
+				if !got[i].has("=" + payload) {
+					missedBy[number] = append(missedBy[number], nodes[i].id)
 				}
 			}
-			return true
-		})
-		t.Logf("20 nodes received 500 bytes after %v", took)
+		}
+		assert.LessOrEqual(t, len(missedBy), maxIncomplete, "broadcasts that some nodes lacked after a second: %v", missedBy)
 	})
 }
 

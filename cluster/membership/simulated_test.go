@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,10 @@ import (
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/membership/simnet"
 )
+
+// untilSuspected is how long one of five nodes can be unreachable before another suspects it. A node probes one peer a second, and
+// shuffles its peers after each round. So two probes of the same peer can be seven seconds apart, and the probe takes one more.
+const untilSuspected = 10 * time.Second
 
 // simulated runs f in virtual time. It then waits until memberlist's pending probes have timed out,
 // because time only passes while the first goroutine of the bubble exists.
@@ -55,37 +60,57 @@ func TestNodesThatJoinAtOnceDiscoverEachOther(t *testing.T) {
 	}
 }
 
+// The nodes needn't all suspect it at the same moment, because a state sync with a peer that hasn't noticed yet clears a suspicion.
+// And an observation is a broadcast, which may miss a node.
 func TestUnreachableNodeIsSuspectedThenDead(t *testing.T) {
 	simulated(t, func(t *testing.T) {
 		network := simnet.New(simnet.Options{Delay: constantDelay(2 * time.Millisecond)})
 		nodes := newGroup(t, network, 5)
 		awaitAllKnown(t, 5*time.Second, nodes)
-		gone := nodes[4]
+		others, gone := nodes[:4], nodes[4]
 		gone.Close()
-		took := testwait.Within(t, 5*time.Second, "all others to suspect it", func() bool {
-			for _, n := range nodes[:4] {
-				if m, _ := n.Member(gone.id); m.State != membership.StateSuspect || m.SeenBy == "" || m.SeenBy == gone.id {
-					return false
-				}
-			}
-			return true
+
+		testwait.Within(t, untilSuspected, "another node to suspect it", func() bool {
+			return slices.ContainsFunc(others, func(n *node) bool { return n.sawEvent(membership.EventSuspect, gone.id) })
 		})
-		t.Logf("all others suspected it after %v", took)
-		took = testwait.Within(t, 10*time.Second, "all others to consider it dead", func() bool {
-			for _, n := range nodes[:4] {
-				if m, _ := n.Member(gone.id); m.State != membership.StateDead || m.SeenBy == "" || m.SeenBy == gone.id {
-					return false
-				}
-			}
-			return true
+		took := testwait.Within(t, 10*time.Second, "all others to consider it dead", func() bool {
+			return !slices.ContainsFunc(others, func(n *node) bool { return n.states()[gone.id] != membership.StateDead })
 		})
-		t.Logf("all others considered it dead %v later", took)
-		synctest.Wait()
-		for _, n := range nodes[:4] {
-			events := n.eventsAbout(gone.id)
-			assert.Contains(t, events, membership.EventSuspect, "events on %s about the unreachable node", n.id)
-			assert.Contains(t, events, membership.EventGone, "events on %s about the unreachable node", n.id)
+		t.Logf("all others considered it dead %v after the first suspicion", took)
+		time.Sleep(time.Second) // for the last observations to arrive
+
+		var sawSuspicion, namesObserver []string
+		for _, n := range others {
+			assert.Contains(t, n.eventsAbout(gone.id), membership.EventGone, "events on %s about the unreachable node", n.id)
+			if n.sawEvent(membership.EventSuspect, gone.id) {
+				sawSuspicion = append(sawSuspicion, n.id)
+			}
+
+			m, _ := n.Member(gone.id)
+			assert.NotEqual(t, gone.id, m.SeenBy, "the observer that %s names", n.id)
+			if m.SeenBy != "" {
+				namesObserver = append(namesObserver, n.id)
+			}
 		}
+		assert.GreaterOrEqual(t, len(sawSuspicion), len(others)-1, "nodes that saw the suspicion: %v", sawSuspicion)
+		assert.GreaterOrEqual(t, len(namesObserver), len(others)-1, "nodes that know who marked it as dead: %v", namesObserver)
+	})
+}
+
+func TestNodesLearnWhoSuspectsAMember(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		nodes := newGroup(t, simnet.New(simnet.Options{Delay: constantDelay(2 * time.Millisecond)}), 10)
+		awaitAllKnown(t, 5*time.Second, nodes)
+		others, gone := nodes[:9], nodes[9]
+		gone.Close()
+
+		namesAnotherObserver := func(n *node) bool {
+			m, _ := n.Member(gone.id)
+			return m.State == membership.StateSuspect && !slices.Contains([]string{"", n.id, gone.id}, m.SeenBy)
+		}
+		testwait.Within(t, time.Minute, "a node to hear of another node's suspicion", func() bool {
+			return slices.ContainsFunc(others, namesAnotherObserver)
+		})
 	})
 }
 
@@ -95,7 +120,7 @@ func TestReachableSuspectIsAliveAgain(t *testing.T) {
 		nodes := newGroup(t, network, 5)
 		awaitAllKnown(t, 5*time.Second, nodes)
 		network.Partition(addrs(nodes[4:]))
-		testwait.Within(t, 5*time.Second, "node-0 to suspect it", func() bool { return nodes[0].states()["node-4"] == membership.StateSuspect })
+		testwait.Within(t, untilSuspected, "node-0 to suspect it", func() bool { return nodes[0].states()["node-4"] == membership.StateSuspect })
 		network.Heal()
 		awaitAllKnown(t, 10*time.Second, nodes)
 		if n := nodes[0]; n.sawEvent(membership.EventGone, "node-4") {
@@ -218,7 +243,8 @@ func TestUnreachableSeedIsRetried(t *testing.T) {
 		time.Sleep(time.Minute)
 		b := start(t, "b", func(o *membership.Options) { o.Transport = late })
 		network.Heal()
-		took := awaitAllKnown(t, 8*time.Second, []*node{a, b})
+		// An attempt that has just begun fails after 2 s. The next follows a pause of up to 5 s, in a round up to 1.25 s later.
+		took := awaitAllKnown(t, 9*time.Second, []*node{a, b})
 		t.Logf("joined after %v", took)
 	})
 }
