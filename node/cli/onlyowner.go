@@ -43,8 +43,8 @@ func (c *remote) tryOnlyOwner(ctx context.Context, words []string, show func(wor
 	switch {
 	case !isSingleName, errors.As(withOwner, new(*usageError)):
 		return asTyped
-	case errors.As(asTyped, new(*usageError)): // an owner alone wouldn't be enough for this command
-		return withOwner
+	case errors.As(asTyped, new(*usageError)): // the name may be a misspelled package, or another argument may be missing
+		return errors.Join(asTyped, withOwner)
 	}
 
 	// The name may be a misspelled owner or a misspelled object.

@@ -32,7 +32,8 @@ func TestGetTriesTheOnlyOrganization(t *testing.T) {
 		{"get routes ann", exitUsage, "takes OWNER PACKAGE"},
 		{"get routes", exitUsage, "but got 0 arguments"},
 		{"get package rokcet", exitRefused, "owner rokcet not found, and package acme/rokcet not found"},
-		{"get routes rokcet", exitRefused, "package acme/rokcet not found"},
+		{"get routes rokcet", exitUsage, "package acme/rokcet not found"},
+		{"get domain get.acme.example", exitUsage, "takes OWNER PACKAGE"},
 		{"get package amce rocket", exitRefused, "package amce/rocket not found"},
 		{"get erasures amce", exitRefused, "owner amce not found"},
 
