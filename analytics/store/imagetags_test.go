@@ -216,7 +216,7 @@ func TestTotalsKeepOnlyTheMostPulledDigests(t *testing.T) {
 }
 
 func TestMovingTagWithAVariantsNumbersCountsForItsRelease(t *testing.T) {
-	for _, tag := range []string{"latest-cuda-12.1.0", "stable-cuda-12.1.0"} {
+	for _, tag := range []string{"latest-cuda-12.1.0", "stable-cuda-12.1.0", "stable-ubuntu22.04-cuda-12.1.0"} {
 		t.Run(tag, func(t *testing.T) {
 			s := open(t, Options{Clock: trusted})
 			mustWrite(t, s, message(1, pullOfTag(tag, "first"), pullOfTag("3.1.0", "first")))

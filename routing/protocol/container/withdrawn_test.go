@@ -22,6 +22,7 @@ func TestTagsOfAVersion(t *testing.T) {
 		"distroless-1.4.2": "1.4.2", "ubi9_v1.4.2-arm64": "1.4.2", "distroless-1.4.2-rc.1": "1.4.2-rc.1", "distroless-11.4.2": "11.4.2",
 		"2.0-cuda-1.4.2": "2.0", "alpine-3.19": "", "sha-1234567": "", "latest-cuda-12.1.0": "",
 		"stable-cuda-12.1.0": "", "main-slim-python-3.11.4": "", "edge-node-1.4.2": "1.4.2",
+		"stable-arm64-cuda-12.1.0": "", "stable-ubuntu22.04-cuda-12.1.0": "", "stable-v1.4.2-cuda-12.1.0": "1.4.2",
 		"stable-1.4.2": "1.4.2", "main-slim-1.4.2": "1.4.2", "stable-cuda-v1.4.2": "1.4.2", "server-cuda-1.4.2": "1.4.2",
 		"2031-04-05": "2031-04-05", "2031-04-05-alpine": "2031-04-05",
 	} {
