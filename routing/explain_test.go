@@ -61,6 +61,7 @@ func TestExplanationsAgreeWithTheGatewayAboutReleases(t *testing.T) {
 		{name: "another spelling", path: "/dl/v1.4.1/linux.tgz", location: download + "v1.4.1/linux.tgz"},
 		{name: "the host's latest link", path: "/newest.tgz", location: download + "v1.4.1/linux.tgz"},
 		{name: "the manual of a withdrawn version", path: "/site/docs/1.4.2/index.html", location: "https://acme.test/docs/1.4.2/index.html"},
+		{name: "the Helm index of a withdrawn release", path: "/dl/1.4.2/index.yaml", location: download + "v1.4.2/index.yaml"},
 		{name: "an update check", path: "/feed/1.4.2", location: "https://acme.test/feed"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // A Helm repository is a route that leads to an index.yaml. The index may link to charts on other hosts, and those downloads
@@ -19,7 +20,7 @@ const helmIndex = "/" + helm.File
 
 // isHelmIndex reports whether a request is for the index of a Helm repository.
 func isHelmIndex(rq *request) bool {
-	return strings.HasSuffix(rq.path, helmIndex) && hasOrigin(rq)
+	return table.IsHelmIndex(rq.path) && hasOrigin(rq)
 }
 
 // serveHelmIndex serves the index of a Helm repository with links through the gateway, and without withdrawn charts.

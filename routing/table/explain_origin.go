@@ -9,9 +9,14 @@ import (
 
 // redirect explains the steps that the gateway takes after a route with an outgoing URL has matched.
 func (e *explainer) redirect(m *Match) {
-	e.resolveLatest(m)
-	if e.opts.CorrectSpelling != nil {
-		e.opts.CorrectSpelling(m)
+	// The gateway reads a Helm repository's index from the URL as it stands, and leaves out the withdrawn charts.
+	isHelmIndex := IsHelmIndex(e.path) && !m.Rule.shortLink
+
+	if !isHelmIndex {
+		e.resolveVersion(m)
+	}
+	if e.out.Fails {
+		return
 	}
 
 	e.out.Summary += deliveryOf(m.Rule.Route)
@@ -21,7 +26,20 @@ func (e *explainer) redirect(m *Match) {
 	}
 
 	e.out.Counting = m.countingOfFile(e.path, e.out.Location)
-	e.applyWithdrawals(m)
+	if !isHelmIndex {
+		e.applyWithdrawals(m)
+	}
+}
+
+// IsHelmIndex reports whether a path names the index of a Helm repository.
+func IsHelmIndex(path string) bool { return strings.HasSuffix(path, "/index.yaml") }
+
+// resolveVersion replaces the version in a match with the one that the gateway would use.
+func (e *explainer) resolveVersion(m *Match) {
+	e.resolveLatest(m)
+	if e.opts.CorrectSpelling != nil {
+		e.opts.CorrectSpelling(m)
+	}
 }
 
 // applyWithdrawals explains a redirect that a withdrawal forbids, or sends to an earlier release.

@@ -313,6 +313,17 @@ func TestExplainMirrors(t *testing.T) {
 	}
 }
 
+func TestShortLinkWithAnUnknownVersionHasNoLocation(t *testing.T) {
+	short := route("/linux.tgz", "https://o.test/{version}/linux.tgz")
+	short.Version = "latest"
+	tab := mustBuild(t, newFakeSource().addDomain("acme", "dl.test").add(file("rocket", routes(short), "dl.test")))
+	tab.opts.Latest = func(*Match) (string, error) { return "", errors.New("timeout") }
+
+	e := tab.Explain("GET", "dl.test/linux.tgz", nil)
+	assert.Equal(t, "The version is unknown (timeout).", e.Failure, "explained failure")
+	assert.Empty(t, e.Location, "explained location")
+}
+
 func TestExplainWhatTheGatewayAnswersItself(t *testing.T) {
 	check := kind(catalog.CheckRoute, route("/check/{version}"))
 	feed := kind(catalog.CheckRoute, route("/feed/{version}", "https://o.test/feed"))
