@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/refresh"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -117,10 +118,10 @@ func (n *storageLayer) downloadsByVersion(ctx context.Context, p *catalog.Packag
 
 	// Also count the tags that name a commit or a date. They can be withdrawn too, but the query above may have attributed their
 	// pulls to a release.
-	isBuild := withdraw.Builds(p, slices.Collect(maps.Keys(counts)))
+	isCommitOrDate := versioning.CommitsAndDates(p, slices.Collect(maps.Keys(counts)))
 	rows, err = n.analytics.Reports().Top(ctx, q, report.ByVersion, 1000)
 	for _, row := range rows {
-		if isBuild(row.Key) {
+		if isCommitOrDate(row.Key) {
 			counts[row.Key] = row.Count
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -31,7 +32,7 @@ func (rq *request) setReleaseOfLatestLink(e *event.Event, file table.File, locat
 	release := rq.gateway.opts.Releases.VersionBehind(rule.Package, location)
 	if release == "" && rq.fellBack {
 		_, tag, _ := releases.Locate(location)
-		_, release = releases.SplitTag(tag)
+		_, release = versioning.SplitTag(tag)
 	}
 
 	if release != "" && !hasOwnVersion(e, file, rule) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -100,15 +99,12 @@ func (rq *request) addCheckBody() *collect.Fault {
 	return nil
 }
 
-// comparableVersion matches a version that begins with numbers, unlike the hash of a commit, such as 4f2a9c1.
-var comparableVersion = regexp.MustCompile(`^[vV]?[0-9]+([.+_~-]|$)`)
-
 // isNewer returns whether the offered version is higher than the installed one, or nil if they can't be compared.
 func isNewer(offered, installed string) *bool {
-	if !comparableVersion.MatchString(offered) || !comparableVersion.MatchString(installed) {
+	if !versioning.IsComparable(offered) || !versioning.IsComparable(installed) {
 		return nil
 	}
-	return new(releases.Compare(offered, installed) > 0)
+	return new(versioning.Compare(offered, installed) > 0)
 }
 
 // installedVersion returns the version that an update check names, or "".
@@ -127,7 +123,7 @@ func (g *Gateway) addWarnings(found *updateResponse, p *catalog.Package, install
 	}
 
 	release, _, _ := strings.Cut(installed, "+")
-	if w := cmp.Or(revision.Withdrawal(p, installed), revision.Withdrawal(p, release)); w != nil {
+	if w := cmp.Or(versioning.Withdrawal(p, installed), versioning.Withdrawal(p, release)); w != nil {
 		found.Withdrawn = w.Reason
 	}
 

@@ -11,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -29,8 +29,8 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 
 	// Check the release in the origin's URL, as in /releases/download/v1.4.2/linux.tgz.
 	_, tag, _ := releases.Locate(location)
-	_, tagged := releases.SplitTag(tag)
-	w := revision.Withdrawal(p, tagged)
+	_, tagged := versioning.SplitTag(tag)
+	w := versioning.Withdrawal(p, tagged)
 
 	// Check the version that the download would count as.
 	e := &event.Event{Type: event.BinaryDownload, Package: p.Name}
@@ -43,13 +43,13 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 		return w // the manual at /docs/1.4.2/index.html stays available
 	}
 	rq.setReleaseOfLatestLink(e, file, location)
-	w = cmp.Or(w, revision.Withdrawal(p, e.Version))
+	w = cmp.Or(w, versioning.Withdrawal(p, e.Version))
 
 	// If the client chose the path, check its folders too: /1.4.2/rocket-cuda12.1.tgz belongs to 1.4.2, but would count as 12.1.
 	routeHasVersion := slices.ContainsFunc(m.Vars, func(v table.Var) bool { return v.Name == variables.Version })
 	if file.Chosen && !routeHasVersion {
 		for folder := range strings.SplitSeq(path.Dir(file.Path), "/") {
-			w = cmp.Or(w, revision.Withdrawal(p, folder))
+			w = cmp.Or(w, versioning.Withdrawal(p, folder))
 		}
 	}
 	return w

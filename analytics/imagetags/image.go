@@ -6,10 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/protocol/container"
-	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -159,10 +157,10 @@ func (img *image) chooseTags(listed, known []string) {
 // followedBy returns the highest stable version that fits a moving tag, or "". For example, any version fits "latest", and 1.4.2
 // fits "1.4-alpine".
 func followedBy(tag string, all []withdraw.Release) string {
-	line := container.VersionOf(tag)
+	line := versioning.OfTag(tag)
 	for _, r := range all {
 		fits := line == "" || strings.HasPrefix(r.Version+".", line+".")
-		if fits && !releases.IsPreRelease(r.Version) {
+		if fits && !versioning.IsPreRelease(r.Version) {
 			return r.Version
 		}
 	}
@@ -171,11 +169,11 @@ func followedBy(tag string, all []withdraw.Release) string {
 
 // noteTag records that the store knows a tag of a digest.
 func (img *image) noteTag(tag, digest string) {
-	if report.IsFinalTag(tag) {
+	if versioning.IsFinalTag(tag) {
 		img.wanted = slices.DeleteFunc(img.wanted, func(w wanted) bool { return w.Digest == digest })
 	}
 
-	beginsWithVersion := strings.HasPrefix(catalog.BareVersion(tag), container.VersionOf(tag)) // unlike alpine-3.19.1
+	beginsWithVersion := versioning.BeginsWithVersion(tag)
 	for i, w := range img.wanted {
 		if w.Digest == digest && beginsWithVersion {
 			img.wanted[i].found = true

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Tag is the tag of a release, with a digest that it has had.
@@ -34,7 +34,7 @@ type Pulled struct {
 
 // Store provides the recorded pulls, and saves the tags that were found.
 type Store interface {
-	// Unresolved returns the pulls, up to the given time, of digests that have no final tag. See [report.IsFinalTag].
+	// Unresolved returns the pulls, up to the given time, of digests that have no final tag. See [versioning.IsFinalTag].
 	Unresolved(ctx context.Context, before time.Time) ([]Pulled, error)
 
 	// TagsOf returns the tags of a package for which a digest is known.
@@ -198,7 +198,7 @@ func (f *Finder) beginSearch(ctx context.Context, img *image) error {
 	var storeErr error
 	for _, w := range img.pkg.Withdrawn {
 		for tag, digest := range w.Digests {
-			if report.IsFullVersion(tag) {
+			if versioning.IsFullTag(tag) {
 				storeErr = cmp.Or(storeErr, f.learn(ctx, img, tag, digest))
 			}
 		}

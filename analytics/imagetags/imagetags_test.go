@@ -17,9 +17,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // world is a store and a registry in memory, around the real finder and the real lookups. All images have the same tags.
@@ -86,7 +86,7 @@ func (w *world) Unresolved(_ context.Context, _ time.Time) (list []Pulled, _ err
 	defer w.mu.Unlock()
 	for _, p := range w.pulled {
 		tags := w.found[[2]string{p.PackageID, p.Digest}]
-		if !slices.ContainsFunc(tags, report.IsFinalTag) {
+		if !slices.ContainsFunc(tags, versioning.IsFinalTag) {
 			list = append(list, p)
 		}
 	}

@@ -2,9 +2,10 @@ package report
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Dimension is a property by which reports group and filter events.
@@ -97,13 +98,11 @@ func dimensionColumns() map[Dimension]string {
 // shortVersion returns the expression for the major or minor version of a column. Versions without
 // numbers, such as latest, stay as they are.
 func shortVersion(d Dimension, column string) string {
-	return "coalesce(nullif(regexp_extract(" + column + ", '" + versionPatterns[d].String() + "', 1), ''), " + column + ")"
-}
-
-// versionPatterns capture the major or minor version in their first group.
-var versionPatterns = map[Dimension]*regexp.Regexp{
-	ByMajorVersion: regexp.MustCompile(`^[vV]?([0-9]+)([.+-]|$)`),
-	ByMinorVersion: regexp.MustCompile(`^[vV]?([0-9]+\.[0-9]+)`),
+	short := versioning.MinorSQL(column)
+	if d == ByMajorVersion {
+		short = versioning.MajorSQL(column)
+	}
+	return "coalesce(nullif(" + short + ", ''), " + column + ")"
 }
 
 // combinesVersions reports whether a dimension combines the values of ByVersion.

@@ -2,14 +2,13 @@ package report
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // A pull of "latest" is recorded with that tag as its version, and with the digest that it delivered. The store's table
@@ -52,50 +51,25 @@ func (q Query) FiltersBy(d Dimension) bool {
 	return slices.ContainsFunc(q.Filters, func(f Filter) bool { return f.Dimension == d })
 }
 
-// fullVersion matches 1.4.2, v1.4.2-alpine and distroless-1.4.2, but neither 1.4 nor 1.4-cuda-12.1.0.
-var fullVersion = regexp.MustCompile(`^(([^v0-9]|v[^0-9]).*[-_])?v?[0-9]+[.][0-9]+[.][0-9]`)
-
-// IsFullVersion reports whether a tag of an image has a version of three numbers. Such a tag doesn't move to another release,
-// unlike latest-cuda-12.1.0, whose numbers belong to its variant.
-func IsFullVersion(tag string) bool {
-	return fullVersion.MatchString(tag) && !releases.IsMovingImageTag(tag)
-}
-
-// HasFullVersion is [IsFullVersion] for a column. It is false for NULL.
-func HasFullVersion(column string) string {
-	matches := func(pattern string) string { return "regexp_matches(" + column + ", " + literal(pattern) + ")" }
-	return "coalesce(" + matches(fullVersion.String()) + " AND NOT " + matches(releases.MovingImageTagPattern) + ", false)"
-}
-
 // NamesDigest reports whether an event shows which digest a release's tag points to.
 func NamesDigest(e *event.Event) bool {
-	return e.Type == event.ManifestFetch && e.PackageID != "" && e.Digest != "" && IsFullVersion(e.Reference)
+	return e.Type == event.ManifestFetch && e.PackageID != "" && e.Digest != "" && versioning.IsFullTag(e.Reference)
 }
 
 // RowNamesDigest is [NamesDigest] for a row.
-var RowNamesDigest = "type = '" + event.ManifestFetch + "' AND package_id IS NOT NULL AND digest IS NOT NULL AND " + HasFullVersion("reference")
-
-// plainVersion matches a tag that is a full version and nothing else.
-var plainVersion = regexp.MustCompile(`^v?[0-9]+([.][0-9]+){2,}$`)
-
-// IsFinalTag reports whether a tag is a plain version such as 1.4.2. Reports prefer such a tag, so there is no need to look for
-// more tags of the same digest.
-func IsFinalTag(tag string) bool { return plainVersion.MatchString(tag) }
-
-// HasFinalTag is [IsFinalTag] for a row of image_tags. It is false for NULL.
-var HasFinalTag = "regexp_matches(coalesce(image_tag, ''), " + literal(plainVersion.String()) + ")"
+var RowNamesDigest = "type = '" + event.ManifestFetch + "' AND package_id IS NOT NULL AND digest IS NOT NULL AND " + versioning.IsFullTagSQL("reference")
 
 // preferredTag aggregates the rows of image_tags for one digest. It takes the tag with the lowest of these values, where false is lower than true.
 var preferredTag = "arg_min(image_tag, (" + strings.Join([]string{
 	// The plainest tag names the release. In v1.4.0-12-gabc1234 or alpine-3.19.1, the numbers aren't the version of this release.
 	"len(regexp_extract_all(image_tag, '[-_]'))",
-	"NOT regexp_matches(image_tag, '^v?[0-9]')",
+	"NOT " + versioning.BeginsWithVersionSQL("image_tag"),
 
-	"regexp_matches(image_tag, " + literal(releases.PreReleasePattern()) + ")",
-	"NOT " + HasFullVersion("image_tag"),
+	versioning.IsPreReleaseSQL("image_tag"),
+	"NOT " + versioning.IsFullTagSQL("image_tag"),
 
 	// Then prefer the lowest version, so that giving an old image a new tag doesn't move its past pulls to the new release.
-	"TRY_CAST(string_split(regexp_extract(image_tag, '(^|[-_])v?([0-9]+([.][0-9]+)*)', 2), '.') AS DOUBLE[])",
+	"TRY_CAST(string_split(" + versioning.NumbersSQL("image_tag") + ", '.') AS DOUBLE[])",
 	"length(image_tag)",
 	"image_tag",
 }, ", ") + "))"
@@ -103,7 +77,7 @@ var preferredTag = "arg_min(image_tag, (" + strings.Join([]string{
 // resolvedVersion returns the expression of [ByResolvedVersion] for a table with package_id, digest and a column of versions.
 func resolvedVersion(column string) string {
 	return "coalesce((SELECT " + preferredTag + " FROM image_tags WHERE image_id = package_id AND image_digest = digest" +
-		" AND NOT " + HasFullVersion(column) + "), " + column + ")"
+		" AND NOT " + versioning.IsFullTagSQL(column) + "), " + column + ")"
 }
 
 // The table rollup_digest is rollup_version with the digest as a second key. For each package and day, it holds either all counts
@@ -128,7 +102,7 @@ func DigestRollupStatement(first, end int64) Statement {
 		" AND time >= make_timestamp(?::BIGINT) AND time < make_timestamp(?::BIGINT) GROUP BY ALL"
 
 	isRare := "row_number() OVER (PARTITION BY " + rollingGroup + " ORDER BY downloads + views + events DESC, version, digest) > " + strconv.Itoa(maxKeys)
-	needsLookup := "bool_or(digest IS NOT NULL AND NOT " + HasFullVersion("version") + ") OVER (PARTITION BY day, package_id)"
+	needsLookup := "bool_or(digest IS NOT NULL AND NOT " + versioning.IsFullTagSQL("version") + ") OVER (PARTITION BY day, package_id)"
 	ranked := "SELECT *, " + isRare + " AS rare FROM (" + counts + ") QUALIFY " + needsLookup
 
 	return Statement{

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Selection is the events of an owner that a correction concerns, whether or not they count. [Selection.Rows],
@@ -168,15 +170,14 @@ func (d Dimension) Of(e *event.Event) string {
 	if name, ok := strings.CutPrefix(string(d), variablePrefix); ok {
 		return e.Variable(name)
 	}
-	if !d.combinesVersions() {
-		return *event.ColumnNamed(columns[d]).Text(e)
-	}
 
-	groups := versionPatterns[d].FindStringSubmatch(e.Version)
-	if groups == nil {
-		return e.Version
+	switch d {
+	case ByMajorVersion:
+		return cmp.Or(versioning.Major(e.Version), e.Version)
+	case ByMinorVersion:
+		return cmp.Or(versioning.Minor(e.Version), e.Version)
 	}
-	return groups[1]
+	return *event.ColumnNamed(columns[d]).Text(e)
 }
 
 // Preview is what an exclusion would take out of the reports.

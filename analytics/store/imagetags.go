@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // The table image_tags lists the release tags that have pointed to each digest of an image. The tags come from stored pulls and from
@@ -112,7 +113,7 @@ func (s *Store) Unresolved(ctx context.Context, before time.Time) (list []imaget
 			SELECT package_id, digest, coalesce(version, '') AS asked, sum(n)::BIGINT AS n, max(time) AS last FROM pulls WHERE digest IS NOT NULL GROUP BY ALL)
 		SELECT package_id, digest, asked, n, last
 		FROM pulled LEFT JOIN image_tags ON image_id = package_id AND image_digest = digest
-		GROUP BY package_id, digest, asked, n, last HAVING NOT bool_or(` + report.HasFullVersion("asked") + ` OR ` + report.HasFinalTag + `)
+		GROUP BY package_id, digest, asked, n, last HAVING NOT bool_or(` + versioning.IsFullTagSQL("asked") + ` OR ` + versioning.IsFinalTagSQL("image_tag") + `)
 		QUALIFY row_number() OVER (PARTITION BY package_id ORDER BY last DESC, n DESC, digest, asked) <= ?
 		ORDER BY last::DATE DESC, n DESC, digest, asked LIMIT ?`
 

@@ -122,7 +122,7 @@ func (p *Package) HasWithdrawals() bool {
 }
 
 // Withdrawal returns the withdrawal in force for exactly this version, or nil. To match builds of a withdrawn release too, such as
-// 1.2.0-1.el9 for 1.2.0, use revision.Withdrawal.
+// 1.2.0-1.el9 for 1.2.0, use versioning.Withdrawal.
 func (p *Package) Withdrawal(version string) *Withdrawal {
 	for i := range p.Withdrawn {
 		w := &p.Withdrawn[i]

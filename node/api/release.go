@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -47,7 +48,7 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 		c.Warn("the host didn't answer, so releases may be missing")
 	}
 	for _, w := range c.pkg.Withdrawn { // the package's host may no longer list a withdrawn version
-		if w.UndoneAt.IsZero() && !slices.ContainsFunc(found, func(r withdraw.Release) bool { return withdraw.Covers(c.pkg, w.Version, r.Version) }) {
+		if w.UndoneAt.IsZero() && !slices.ContainsFunc(found, func(r withdraw.Release) bool { return versioning.Covers(c.pkg, w.Version, r.Version) }) {
 			found = append(found, withdraw.Release{Version: w.Version})
 		}
 	}
@@ -57,7 +58,7 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 	}
 	matcher := finder.Lists.Matchers(c.pkg)[0]
 	for _, r := range found {
-		shown := PackageRelease{Release: r, Withdrawn: cmp.Or(withdraw.Of(c.pkg, r.Version), new(catalog.Withdrawal)).Reason}
+		shown := PackageRelease{Release: r, Withdrawn: cmp.Or(versioning.Withdrawal(c.pkg, r.Version), new(catalog.Withdrawal)).Reason}
 		for _, advisory := range matcher.Security(r.Version).Advisories {
 			shown.Advisories = append(shown.Advisories, advisory.ID)
 		}

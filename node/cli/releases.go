@@ -16,7 +16,7 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases/refresh"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -167,7 +167,7 @@ func (c *withdrawCommand) Run(ctx context.Context, env *environment) error {
 	name := c.Package + " " + c.Version
 	if c.Undo {
 		done := name + " is served again"
-		if release := revision.Strip(c.Version); release != c.Version {
+		if release := versioning.WithoutBuild(c.Version); release != c.Version {
 			done += ", unless " + release + " is withdrawn too"
 		}
 		return c.approve(ctx, env, catalog.Approval{Version: c.Version}, done+".")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Advisories returns the advisory entries that concern the package, and reports whether the list is known to be complete. An
@@ -40,7 +41,7 @@ func (k Known) concerning(entries []Advisory) []Advisory {
 	nameOf := func(text string) string {
 		return catalog.NormalizePythonProject(path.Base(moduleVersion.ReplaceAllString(strings.TrimRight(text, "-_@/"), "")))
 	}
-	product, _ := SplitTag(k.Before + "1.0")
+	product, _ := versioning.SplitTag(k.Before + "1.0")
 	names := []string{k.Package.Name, product}
 	if product == "" {
 		names[1] = k.Project.Name()

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // entry is an entry of an advisory with its texts parsed. It is immutable.
@@ -54,9 +55,9 @@ type repairs struct {
 func (e *entry) repairsFrom(c candidate) (r repairs) {
 	for _, one := range e.repairs {
 		inLine := one.line == c.line
-		if Compare(one.version, c.version) <= 0 {
+		if versioning.Compare(one.version, c.version) <= 0 {
 			r.past, r.pastInRange, r.pastInLine = true, r.pastInRange || one.inRange, r.pastInLine || inLine
-		} else if r.next.version == "" || Compare(one.version, r.next.version) < 0 {
+		} else if r.next.version == "" || versioning.Compare(one.version, r.next.version) < 0 {
 			r.next, r.nextInLine = one, inLine
 		}
 	}

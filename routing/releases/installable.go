@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/install"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Choose returns the file of a release that the installer uses on a system, or nil. r must belong to k's list.
@@ -117,10 +117,10 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 		if r == nil {
 			return nil, nil, k.noLatestFor(s)
 		}
-	} else if r = k.Release(version); r == nil && revision.Withdrawal(k.Package, version) == nil {
+	} else if r = k.Release(version); r == nil && versioning.Withdrawal(k.Package, version) == nil {
 		return nil, nil, Refusal(fmt.Sprintf("%s has no such version. See %s", name, k.Project.Page()))
 	}
-	w := revision.Withdrawal(k.Package, version)
+	w := versioning.Withdrawal(k.Package, version)
 	if r != nil {
 		version, w = r.Version(), k.Withdrawal(r)
 	}
@@ -142,7 +142,7 @@ func (k Known) Installable(version string, s install.System) (*Release, *File, e
 // noLatestFor explains that none of the releases to which "latest" may lead has a file for a system.
 func (k Known) noLatestFor(s install.System) Refusal {
 	for _, r := range k.OwnReleases() {
-		isCandidate := IsPreRelease(r.Version()) && !r.Trimmed && k.Withdrawal(r) == nil
+		isCandidate := versioning.IsPreRelease(r.Version()) && !r.Trimmed && k.Withdrawal(r) == nil
 		if isCandidate && k.Choose(r, s) != nil {
 			return Refusal(fmt.Sprintf("No stable release of %s has a file for %s, but %[3]s has one. To install it, set the variable VERSION to %[3]s.",
 				k.Package.Name, s, r.Version()))

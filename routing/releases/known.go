@@ -8,7 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Known combines one product of a package with the stored list of its project's releases.
@@ -58,13 +58,13 @@ func (k Known) OwnReleases() []*Release {
 	isOther := map[string]bool{}
 	hasBegun := false
 	for _, r := range slices.Backward(all) {
-		prefix, _ := SplitTag(r.Tag)
-		hasBegun = hasBegun || IsVersion(r.Tag)
-		isOther[prefix] = hasBegun && prefix != "" && !IsVersion(r.Tag)
+		prefix, _ := versioning.SplitTag(r.Tag)
+		hasBegun = hasBegun || versioning.IsVersion(r.Tag)
+		isOther[prefix] = hasBegun && prefix != "" && !versioning.IsVersion(r.Tag)
 	}
 
 	return slices.DeleteFunc(all, func(r *Release) bool {
-		prefix, _ := SplitTag(r.Tag)
+		prefix, _ := versioning.SplitTag(r.Tag)
 		return isOther[prefix]
 	})
 }
@@ -76,7 +76,7 @@ func (k Known) Release(version string) *Release {
 	}
 
 	isServed := func(r *Release) bool { return !r.Gone && k.Version(r.Tag) != "" }
-	isPlain := func(r *Release) bool { return isServed(r) && IsVersion(k.Version(r.Tag)) } // v1.2 rather than chart-1.2
+	isPlain := func(r *Release) bool { return isServed(r) && versioning.IsVersion(k.Version(r.Tag)) } // v1.2 rather than chart-1.2
 	candidates := k.List.withVersion(version)
 	return cmp.Or(slicesx.Find(candidates, isPlain), slicesx.Find(candidates, isServed))
 }
@@ -106,7 +106,7 @@ func (k Known) rankSeries(line []*Release) []*Release {
 
 	series = slices.DeleteFunc(k.Releases(), func(r *Release) bool { return !k.inSeries(r) || !r.Stable() || r.Uploading })
 	series = k.withoutSuffixProducts(series)
-	slices.SortStableFunc(series, func(a, b *Release) int { return Compare(b.Version(), a.Version()) })
+	slices.SortStableFunc(series, func(a, b *Release) int { return versioning.Compare(b.Version(), a.Version()) })
 	return series
 }
 
@@ -129,7 +129,7 @@ func (k Known) Withdrawal(r *Release) *catalog.Withdrawal {
 	if len(k.Package.Withdrawn) == 0 {
 		return nil
 	}
-	return cmp.Or(revision.Withdrawal(k.Package, r.Version()), revision.Withdrawal(k.Package, k.Version(r.Tag)))
+	return cmp.Or(versioning.Withdrawal(k.Package, r.Version()), versioning.Withdrawal(k.Package, k.Version(r.Tag)))
 }
 
 // LatestWith returns the release to which "latest" leads for a file, or nil. name returns the file's name for a given version. A
@@ -151,17 +151,6 @@ func (k Known) HeldBack(r *Release, f *File) bool {
 // Withdrawn returns the message that clients get for a withdrawn version.
 func Withdrawn(p *catalog.Package, w *catalog.Withdrawal) string {
 	return fmt.Sprintf("%s %s was withdrawn: %s", p.Name, w.Version, w.Reason)
-}
-
-// WithdrawalOf returns the withdrawal that applies to text, which is a tag or any spelling of a version, or nil. The callback
-// "covers" reports whether a withdrawn version includes text.
-func WithdrawalOf(p *catalog.Package, covers func(version, text string) bool, text string) *catalog.Withdrawal {
-	for i, w := range p.Withdrawn {
-		if w.UndoneAt.IsZero() && covers(w.Version, text) {
-			return &p.Withdrawn[i]
-		}
-	}
-	return nil
 }
 
 // Replacement is a file whose content changed after its release.

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 func TestNodesAskTheLeaderRarely(t *testing.T) {
@@ -109,7 +110,7 @@ func TestInstallableVersions(t *testing.T) {
 		t.Errorf("got %v to confirm without a digest", list)
 	}
 	for version, want := range map[string]bool{"v1.1": true, "1.5": false, "1.6": false} {
-		if w := WithdrawalOf(k.Package, catalog.SameVersion, version); (w != nil) != want {
+		if w := versioning.Withdrawal(k.Package, version); (w != nil) != want {
 			t.Errorf("%s: got the withdrawal %v", version, w)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // List holds the releases and advisories of a project. A stored List is immutable.
@@ -149,7 +150,7 @@ func (r *Release) Names() (names []string) {
 }
 
 // Stable reports whether the release is neither flagged as a pre-release by its host nor named like one.
-func (r *Release) Stable() bool { return !r.Pre && !IsPreRelease(r.Version()) }
+func (r *Release) Stable() bool { return !r.Pre && !versioning.IsPreRelease(r.Version()) }
 
 // start returns when the release's first hour began, during which its files may still change (see [uploadTime]).
 func (r *Release) start() time.Time { return timex.Latest(r.Published, r.Appeared) }
@@ -293,7 +294,7 @@ func (r *Release) changed(f *File, was string, at time.Time, inPlace bool) {
 // watches reports whether a file must keep its content. Files under moving tags such as nightly may change. So may checksums,
 // signatures and feeds, which are regenerated when a file is added.
 func (r *Release) watches(name string) bool {
-	_, version := SplitTag(r.Tag)
+	_, version := versioning.SplitTag(r.Tag)
 	return version != "" && !movingTag.MatchString(r.Tag) && event.FileReason("/"+name, "") == ""
 }
 
@@ -311,20 +312,20 @@ func (l *List) lacksFiles(r *Release) bool {
 // Lacking returns the highest stable release below r, and the names of that release's files that r lacks. If all names differ and
 // r contains at least as many files, the files count as renamed rather than missing.
 func (l *List) Lacking(r *Release) (before *Release, names []string) {
-	product, version := SplitTag(r.Tag)
+	product, version := versioning.SplitTag(r.Tag)
 	suffixes := ProductSuffixes(l.Releases)
 
 	highest := ""
 	for i := range l.Releases {
 		o := &l.Releases[i]
-		p, v := SplitTag(o.Tag)
+		p, v := versioning.SplitTag(o.Tag)
 		isSameProduct := p == product && suffixes[o.Tag] == suffixes[r.Tag]
 		isAvailable := !o.Gone && !o.Uploading
 		if !isSameProduct || !isAvailable || !o.Stable() {
 			continue
 		}
-		isEarlier := Compare(v, version) < 0
-		if isEarlier && (before == nil || Compare(v, highest) > 0) {
+		isEarlier := versioning.Compare(v, version) < 0
+		if isEarlier && (before == nil || versioning.Compare(v, highest) > 0) {
 			before, highest = o, v
 		}
 	}
@@ -370,6 +371,6 @@ func (l *List) settle(now time.Time) {
 
 // Version returns the version as people write it, without the product and "v", or the whole tag if the tag contains no version.
 func (r *Release) Version() string {
-	_, version := SplitTag(r.Tag)
+	_, version := versioning.SplitTag(r.Tag)
 	return cmp.Or(version, r.Tag)
 }

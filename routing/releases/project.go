@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
@@ -143,39 +144,7 @@ type Product struct {
 	Before, After string // the text before and after the version in a tag
 }
 
-var (
-	versionText = regexp.MustCompile(`^v?[0-9][0-9A-Za-z.+~_-]{0,63}$`)
-
-	// preRelease recognizes versions such as 1.2.0-rc.1, 1.3-SNAPSHOT, 2.0b3 and 2.0.0-M1. Single letters count only right after
-	// the numbers, because hashes of commits have them too.
-	preRelease = regexp.MustCompile(`(?i)[-._+0-9](?:alpha|beta|rc|pre|preview|dev|snapshot|nightly|canary|next|milestone|test)(?:[-._+0-9]|$)|` +
-		`(?:^v?|\.)[0-9]+[-._]?(?:(?:a|b|m|cr)[0-9]{1,3}|ea)(?:[-._+]|dev|$)`)
-
-	// tagForms split a tag into product and version. The first form matches tags such as cli@1.2.0 and k3s-v1.2, and the second
-	// tags such as go1.26 and r26.
-	tagForms = []*regexp.Regexp{regexp.MustCompile(`^(|.*?[-_@/])[vV]?([0-9]+\.[0-9].*)$`), regexp.MustCompile(`^([^0-9]*?)[vV]?([0-9].*)$`)}
-
-	variable = regexp.MustCompile(`\{[^}]*\}`)
-)
-
-// IsVersion reports whether a text has the form of a version, such as v1.2.
-func IsVersion(text string) bool { return versionText.MatchString(text) }
-
-// IsPreRelease reports whether a version has the name of a pre-release.
-func IsPreRelease(version string) bool { return preRelease.MatchString(version) }
-
-// PreReleasePattern returns the regular expression of [IsPreRelease], for SQL.
-func PreReleasePattern() string { return preRelease.String() }
-
-// SplitTag returns the name of the product and the version in a tag. Both are empty for tags such as nightly.
-func SplitTag(tag string) (product, version string) {
-	for _, form := range tagForms {
-		if m := form.FindStringSubmatch(tag); m != nil {
-			return m[1], m[2]
-		}
-	}
-	return "", ""
-}
+var variable = regexp.MustCompile(`\{[^}]*\}`)
 
 // Version returns the version in a tag, spelled as in the path of a download. It returns "" if the tag doesn't belong to the
 // product.
@@ -184,7 +153,7 @@ func (p Product) Version(tag string) string {
 	if !ok {
 		return ""
 	}
-	if version, ok = strings.CutSuffix(version, p.After); !ok || p.Before != "" && !IsVersion(version) {
+	if version, ok = strings.CutSuffix(version, p.After); !ok || p.Before != "" && !versioning.IsVersion(version) {
 		return "" // for example, "vscode-1.2" isn't version "scode-1.2"
 	}
 	return version

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Ranges are free text. They have bounds, such as ">= 1.0", and single versions, with or without separators.
@@ -29,7 +29,7 @@ var (
 
 // isClear reports whether a text is clearly a version, so that it can be compared with others.
 func isClear(version string) bool {
-	return IsVersion(version) && clearVersion.MatchString(version) && !untagged.MatchString(version)
+	return versioning.IsVersion(version) && clearVersion.MatchString(version) && !untagged.MatchString(version)
 }
 
 // versionRange describes the versions that an advisory affects. It contains a version if any of its parts does.
@@ -106,7 +106,7 @@ func (r versionRange) contains(version string) (verdict Verdict, at position) {
 		var below, above *bound // the bounds nearest to the version
 		for i := range part.bounds {
 			b := &part.bounds[i]
-			c := Compare(version, b.version)
+			c := versioning.Compare(version, b.version)
 			rest, begins := strings.CutPrefix(bare, b.version)
 			within := begins && strings.HasPrefix(rest, ".") // as 8.1 is within 8
 			if b.wildcard && within {
@@ -123,10 +123,10 @@ func (r versionRange) contains(version string) (verdict Verdict, at position) {
 				verdict = max(verdict, Unknown) // "<= 8" may mean 8.0 or 8.x
 			case b.single:
 			case c > 0 || c == 0 && b.upper != b.included:
-				if below == nil || Compare(b.version, below.version) > 0 || Compare(b.version, below.version) == 0 && !b.upper {
+				if below == nil || versioning.Compare(b.version, below.version) > 0 || versioning.Compare(b.version, below.version) == 0 && !b.upper {
 					below = b
 				}
-			case above == nil || Compare(b.version, above.version) < 0 || Compare(b.version, above.version) == 0 && b.upper:
+			case above == nil || versioning.Compare(b.version, above.version) < 0 || versioning.Compare(b.version, above.version) == 0 && b.upper:
 				above = b
 			}
 		}
@@ -147,5 +147,5 @@ func (r versionRange) contains(version string) (verdict Verdict, at position) {
 
 // differInSuffix reports whether a version and a bound have the same numbers, and suffixes that don't tell their order.
 func differInSuffix(version, bound string) bool {
-	return variables.CompareVersions(version, bound) == 0 && !IsPreRelease(version) && !IsPreRelease(bound) && !strings.Contains(bound, "+")
+	return versioning.CompareNumbers(version, bound) == 0 && !versioning.IsPreRelease(version) && !versioning.IsPreRelease(bound) && !strings.Contains(bound, "+")
 }

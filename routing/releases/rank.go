@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Offer is a version that a host lists: a release, the files of a Python version, or an image's tag.
@@ -53,20 +54,20 @@ func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	for i, o := range offers {
 		isHeldBack := o.Stopped || o.Unmarked
 		mayStay := mayOverrideMark && o.isStable() && !isHeldBack
-		if mayStay && Compare(o.Version, limit) > 0 && cameShortlyBefore(offers, i, marked) {
+		if mayStay && versioning.Compare(o.Version, limit) > 0 && cameShortlyBefore(offers, i, marked) {
 			limit, rule = o.Version, NotGoingBack
 		}
 	}
 
 	for i, o := range offers {
-		withinLimit := marked < 0 || o.Marked || Compare(o.Version, limit) <= 0
+		withinLimit := marked < 0 || o.Marked || versioning.Compare(o.Version, limit) <= 0
 		if withinLimit && !o.Stopped && (o.isStable() || o.Marked) {
 			order = append(order, i)
 		}
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return Compare(offers[b].Version, offers[a].Version) })
+	slices.SortStableFunc(order, func(a, b int) int { return versioning.Compare(offers[b].Version, offers[a].Version) })
 
-	if mayOverrideMark && IsPreRelease(offers[marked].Version) {
+	if mayOverrideMark && versioning.IsPreRelease(offers[marked].Version) {
 		stable := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return i == marked || offers[i].Unmarked })
 		if len(stable) > 0 {
 			return stable, StableInstead
@@ -75,7 +76,7 @@ func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	return order, rule
 }
 
-func (o *Offer) isStable() bool { return !o.Pre && !IsPreRelease(o.Version) }
+func (o *Offer) isStable() bool { return !o.Pre && !versioning.IsPreRelease(o.Version) }
 
 // cameShortlyBefore reports whether an offer was published within [backportWindow] before another.
 func cameShortlyBefore(offers []Offer, i, other int) bool {
@@ -104,18 +105,18 @@ func (k Known) line() line {
 	}
 
 	bare := l.hasBareTags(p)
-	own := func(tag string) bool { return p.Version(tag) != "" && (!bare || IsVersion(tag)) }
+	own := func(tag string) bool { return p.Version(tag) != "" && (!bare || versioning.IsVersion(tag)) }
 
 	// In a repository with several products, the marked release may belong to any product, and is often just the most recent.
 	usesMark := own(l.Marked) && (strings.TrimSuffix(p.Before, "v") == "" || !p.Shares(l.recent()))
-	markedProduct, markedVersion := SplitTag(l.Marked)
+	markedProduct, markedVersion := versioning.SplitTag(l.Marked)
 	marksOther := usesMark && k.PassesOver(l.Marked)
 
 	var listed []*Release
 	var offers []Offer
 	for i := range l.Releases {
 		r := &l.Releases[i]
-		if product, _ := SplitTag(r.Tag); !own(r.Tag) || usesMark && product != markedProduct {
+		if product, _ := versioning.SplitTag(r.Tag); !own(r.Tag) || usesMark && product != markedProduct {
 			continue
 		}
 		if key.skipsSuffixes && l.suffixProducts().byTag[r.Tag] != "" {
@@ -151,7 +152,7 @@ func (k Known) line() line {
 // hasBareTags reports whether a product's tags are plain versions. A route that adds no prefix to the version matches every tag.
 // But if some of the repository's tags are plain versions, the prefixed tags belong to other products.
 func (l *List) hasBareTags(p Product) bool {
-	return p.Before == "" && slices.ContainsFunc(l.Releases[:min(len(l.Releases), 100)], func(r Release) bool { return IsVersion(r.Tag) })
+	return p.Before == "" && slices.ContainsFunc(l.Releases[:min(len(l.Releases), 100)], func(r Release) bool { return versioning.IsVersion(r.Tag) })
 }
 
 // noteUnmarked records which releases the maintainer holds back by not marking them as latest. It is called before l.Marked changes
@@ -162,12 +163,12 @@ func (l *List) noteUnmarked(tag string, now time.Time) {
 		return
 	}
 
-	_, version := SplitTag(tag)
+	_, version := versioning.SplitTag(tag)
 	for i := range l.Releases {
 		r := &l.Releases[i]
-		isSuccessor := r.Published.After(before.Published) && Compare(r.Version(), before.Version()) > 0
+		isSuccessor := r.Published.After(before.Published) && versioning.Compare(r.Version(), before.Version()) > 0
 		passedOver := r.Stable() && isSuccessor && now.After(r.settled())
-		isStillAhead := Compare(r.Version(), version) > 0 || IsPreRelease(version)
+		isStillAhead := versioning.Compare(r.Version(), version) > 0 || versioning.IsPreRelease(version)
 		r.Unmarked = (r.Unmarked || passedOver) && isStillAhead
 	}
 }

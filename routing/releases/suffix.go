@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // A repository may release a second product under a tag suffix, such as v1.3.0-ui alongside v1.2.0. Only the file names
@@ -23,9 +24,9 @@ var suffixWord = regexp.MustCompile(`\b[a-z][a-z0-9]*`)
 
 // suffixWords returns the words after the numbers of a tag that may name a product.
 func suffixWords(tag string) []string {
-	_, version := SplitTag(tag)
+	_, version := versioning.SplitTag(tag)
 	words := suffixWord.FindAllString(install.Words(version), -1)
-	return slices.DeleteFunc(words, func(w string) bool { return IsPreRelease("1-"+w) || buildID.MatchString(w) })
+	return slices.DeleteFunc(words, func(w string) bool { return versioning.IsPreRelease("1-"+w) || buildID.MatchString(w) })
 }
 
 // findSuffixProducts finds the products that are released under a tag suffix. It parses file names only if some tags have a suffix.
@@ -47,7 +48,7 @@ func findSuffixProducts(list []Release) *suffixProducts {
 			continue
 		}
 
-		prefix, _ := SplitTag(r.Tag)
+		prefix, _ := versioning.SplitTag(r.Tag)
 		if _, ok := plain[prefix]; !ok {
 			plain[prefix] = plainPrograms(list, prefix)
 		}
@@ -82,7 +83,7 @@ func programsOf(r *Release) []string {
 func plainPrograms(list []Release, prefix string) []string {
 	for i := range list {
 		r := &list[i]
-		product, version := SplitTag(r.Tag)
+		product, version := versioning.SplitTag(r.Tag)
 		if r.Gone || product != prefix || version == "" || len(suffixWords(r.Tag)) > 0 {
 			continue
 		}

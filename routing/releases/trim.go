@@ -3,6 +3,8 @@ package releases
 import (
 	"cmp"
 	"slices"
+
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // A [List] must fit into one secret of the catalog. This file decides what to leave out of a list that is too large.
@@ -35,7 +37,7 @@ func (l *List) byNeed(used []Product) (current, old []*Release) {
 		if r.Tag == l.Marked || slices.ContainsFunc(r.Files, func(f File) bool { return !f.Replaced.IsZero() }) {
 			choose(r)
 		}
-		if product, version := SplitTag(r.Tag); !r.Gone {
+		if product, version := versioning.SplitTag(r.Tag); !r.Gone {
 			newest = append(newest, candidate{r, product + " " + suffixes[r.Tag], version})
 		}
 	}
@@ -44,7 +46,7 @@ func (l *List) byNeed(used []Product) (current, old []*Release) {
 		if a.product != b.product {
 			return cmp.Compare(a.product, b.product)
 		}
-		return Compare(b.version, a.version)
+		return versioning.Compare(b.version, a.version)
 	})
 
 	// chooseFirst chooses the first keptPerLine candidates of each product.

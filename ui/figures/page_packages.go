@@ -172,7 +172,7 @@ func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Pack
 	}
 	if rows, err := s.opts.Reports.Top(ctx, st.additive().query(), st.split.By, longList); err == nil && !chosen {
 		st.split.Values = [maxLines]*string{}
-		for _, version := range adoption.Notable(adoption.WithoutBuilds(p, rows), firstLines-1) {
+		for _, version := range adoption.Notable(adoption.WithoutCommitsAndDates(p, rows), firstLines-1) {
 			st.split.addFirst(version)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // runtime is the interpreter that the packages of a type run on.
@@ -70,6 +70,6 @@ func runtimeBars(byLine map[string]int64) (bars []bar) {
 		bars = append(bars, bar{Label: line, Count: byLine[line], Width: barWidth(float64(byLine[line]) / float64(longest))})
 	}
 
-	slices.SortFunc(bars, func(a, b bar) int { return releases.Compare(b.Label, a.Label) })
+	slices.SortFunc(bars, func(a, b bar) int { return versioning.Compare(b.Label, a.Label) })
 	return bars
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/releases/withdraw"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/routing/tools/paste"
@@ -116,7 +116,7 @@ func (s *handler) answer(ctx context.Context, user *catalog.User, e table.Explan
 		return unsure(e, "This download can’t be checked.", "You don’t have access to this host’s routes.")
 	}
 
-	a := &Answer{URL: withoutScheme(e.URL), Package: e.Package, Verdict: draft.Judge(ctx, e, s.opts.Origins.Check, withdraw.Of)}
+	a := &Answer{URL: withoutScheme(e.URL), Package: e.Package, Verdict: draft.Judge(ctx, e, s.opts.Origins.Check, versioning.Withdrawal)}
 	if e.Package == nil {
 		return a
 	}

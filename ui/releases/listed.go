@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/releases/withdraw"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/ui/figures"
 )
 
@@ -18,7 +18,7 @@ func (s *Pages) Listed(ctx context.Context, p *catalog.Package) (list []figures.
 	latest := s.latest(p, all)
 	for i, r := range all {
 		list = append(list, figures.Release{
-			Release: r, Latest: slices.Contains(latest, r.Version), Withdrawn: withdraw.Of(p, r.Version) != nil,
+			Release: r, Latest: slices.Contains(latest, r.Version), Withdrawn: versioning.Withdrawal(p, r.Version) != nil,
 			Vulnerable: i < marked && len(s.Finder.Lists.Security(p, r.Version).Advisories) > 0,
 		})
 	}

@@ -12,13 +12,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/manage"
@@ -138,7 +138,7 @@ func (s *Pages) vulnerableInstallations(ctx context.Context, p *catalog.Package)
 
 // isVulnerable reports whether an advisory affects a version as it was recorded.
 func (s *Pages) isVulnerable(p *catalog.Package, version string) bool {
-	return s.Finder.Lists.Security(p, problems.Comparable(p, version)).Verdict == releases.Affected
+	return s.Finder.Lists.Security(p, versioning.ForAdvisories(p, version)).Verdict == releases.Affected
 }
 
 type listPage struct {
@@ -186,7 +186,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	all, err := s.Finder.Releases(r.Context(), p)
 	data.Missing = whyMissing(p, len(all), err)
 	for _, stop := range p.Withdrawn { // list withdrawn releases even if the host has deleted them
-		if stop.UndoneAt.IsZero() && !slices.ContainsFunc(all, func(r withdraw.Release) bool { return withdraw.Covers(p, stop.Version, r.Version) }) {
+		if stop.UndoneAt.IsZero() && !slices.ContainsFunc(all, func(r withdraw.Release) bool { return versioning.Covers(p, stop.Version, r.Version) }) {
 			all = append(all, withdraw.Release{Version: stop.Version})
 		}
 	}
@@ -263,7 +263,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 // row returns a release with its downloads.
 func (s *Pages) row(data *listPage, r withdraw.Release, downloads []report.Row) row {
 	p := data.Package
-	row := row{Release: r, Withdrawal: withdraw.Of(p, r.Version), Pre: r.Pre || releases.IsPreRelease(r.Version)}
+	row := row{Release: r, Withdrawal: versioning.Withdrawal(p, r.Version), Pre: r.Pre || versioning.IsPreRelease(r.Version)}
 	row.Share = data.Shares.Percent(data.counting, r.Version)
 
 	var recorded []string

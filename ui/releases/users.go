@@ -7,12 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/withdraw"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -45,15 +43,15 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 		switch {
 		case s.isVulnerable(p, version):
 			return adoption.Vulnerable
-		case withdraw.Of(p, version) != nil:
+		case versioning.Withdrawal(p, version) != nil:
 			return adoption.Withdrawn
-		case established != "" && adoption.Major(version) != "" && releases.Compare(problems.Comparable(p, version), established) < 0:
+		case established != "" && versioning.Major(version) != "" && versioning.Compare(versioning.ForAdvisories(p, version), established) < 0:
 			return adoption.Replaced
 		}
 		return adoption.None
 	}
 
-	lineOf := u.chooseLine(data, adoption.WithoutBuilds(p, downloads), line)
+	lineOf := u.chooseLine(data, adoption.WithoutCommitsAndDates(p, downloads), line)
 	var versions []string
 	for _, d := range downloads {
 		if u.Line == "" && concern(d.Key) != adoption.None || u.Line != "" && lineOf(d.Key) == u.Line {
@@ -103,7 +101,7 @@ func (u *users) chooseLine(data *listPage, downloads []report.Row, chosen string
 	all, lineOf := adoption.Lines(downloads)
 	major, _, isMinor := strings.Cut(chosen, ".")
 	if isMinor {
-		lineOf = adoption.Minor
+		lineOf = versioning.Minor
 	}
 
 	lines := firstLines(all, major, chosen)

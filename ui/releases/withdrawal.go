@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
@@ -40,7 +41,7 @@ func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog
 		return err
 	}
 	version := strings.TrimSpace(r.FormValue("version"))
-	if stop := withdraw.Of(f.Package, version); stop != nil {
+	if stop := versioning.Withdrawal(f.Package, version); stop != nil {
 		if err := page.Outdated(r); err != nil { // the withdrawal may have been undone
 			return page.Unavailable(err)
 		}
@@ -53,7 +54,7 @@ func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog
 	if data.Plan, err = s.Finder.Plan(r.Context(), f.Package, version); err != nil {
 		data.Unknown, status = err.Error(), http.StatusUnprocessableEntity
 	} else {
-		verdict := s.Finder.Lists.Security(f.Package, problems.Comparable(f.Package, data.Plan.Previous)).Verdict
+		verdict := s.Finder.Lists.Security(f.Package, versioning.ForAdvisories(f.Package, data.Plan.Previous)).Verdict
 		data.Risky, data.Unchecked = verdict == releases.Affected, verdict == releases.Unknown
 	}
 	return s.Render(w, r, status, "withdraw.gohtml", data)
@@ -122,8 +123,8 @@ func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 
 	// Pulls of a build tag, such as a commit or a date, may be attributed to a release with the same digest. So if such a tag was
 	// withdrawn, count by recorded version instead.
-	isBuild := withdraw.Builds(p, slicesx.Map(parts, func(part report.Part) string { return part.Key }))
-	if isBuild(data.Withdrawal.Version) {
+	isCommitOrDate := versioning.CommitsAndDates(p, slicesx.Map(parts, func(part report.Part) string { return part.Key }))
+	if isCommitOrDate(data.Withdrawal.Version) {
 		by = report.ByVersion
 		parts, err = s.Reports.Breakdown(ctx, q, by, maxVersions)
 	}
@@ -133,7 +134,7 @@ func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 		if adoption.MayBelongTo(p, data.Withdrawal.Version, part.Key) {
 			data.Unresolved += part.Downloads
 		}
-		if part.Downloads == 0 || !withdraw.Covers(p, data.Withdrawal.Version, part.Key) {
+		if part.Downloads == 0 || !versioning.Covers(p, data.Withdrawal.Version, part.Key) {
 			continue
 		}
 		if versions == nil || part.First.Before(total.First) {

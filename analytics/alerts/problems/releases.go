@@ -5,16 +5,14 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 const (
@@ -109,20 +107,10 @@ func (f *Finder) readReleases(ctx context.Context, last releaseFacts) (facts rel
 func Unconfirmed(p *catalog.Package, known []releases.Known) (list []releases.Replacement) {
 	for _, k := range known {
 		list = append(list, slices.DeleteFunc(k.Unconfirmed(), func(r releases.Replacement) bool {
-			return slices.Contains(list, r) || revision.Withdrawal(p, r.Release.Version()) != nil
+			return slices.Contains(list, r) || versioning.Withdrawal(p, r.Release.Version()) != nil
 		})...)
 	}
 	return list
-}
-
-// Comparable returns a recorded version of a package in the form for which advisories are looked up.
-func Comparable(p *catalog.Package, version string) string {
-	if p.Type == catalog.Docker {
-		if version = container.VersionOf(version); strings.Count(version, ".") < 2 && !releases.IsPreRelease(version) {
-			version += ".9999" // a moving tag such as 1.4 counts as the newest release of its line
-		}
-	}
-	return version
 }
 
 func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []releases.Known) error {
@@ -135,7 +123,7 @@ func (f *Finder) countVulnerable(ctx context.Context, pf *packageFacts, known []
 	matchers := slicesx.Map(known, releases.Known.Matcher)
 	for _, row := range rows {
 		affected := func(m *releases.Matcher) bool {
-			return m.Security(Comparable(pf.p, row.Key)).Verdict == releases.Affected
+			return m.Security(versioning.ForAdvisories(pf.p, row.Key)).Verdict == releases.Affected
 		}
 		if row.Count > 0 && slices.ContainsFunc(matchers, affected) {
 			pf.versions, pf.downloads = append(pf.versions, row.Key), pf.downloads+row.Count

@@ -4,7 +4,6 @@ package adoption
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,8 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/protocol/container"
-	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -34,25 +32,9 @@ const (
 	oldAfter     = 90   // days since a version was replaced
 )
 
-var numbered = regexp.MustCompile(`^[vV]?(([0-9]+)(?:\.[0-9]+)?)(?:[.+~-]|$)`)
-
-// Minor returns the first two numbers of a version, and Major the first. Both are empty for tags such as latest.
-func Minor(version string) string { return submatch(version, 1) }
-
-// Major returns the first number of a version. See [Minor].
-func Major(version string) string { return submatch(version, 2) }
-
-func submatch(version string, i int) string {
-	groups := numbered.FindStringSubmatch(version)
-	if groups == nil {
-		return ""
-	}
-	return groups[i]
-}
-
 func isStable(r withdraw.Release) bool {
-	hasMinor := Minor(r.Version) != Major(r.Version)
-	return hasMinor && !r.Pre && !releases.IsPreRelease(r.Version)
+	hasMinor := versioning.Minor(r.Version) != ""
+	return hasMinor && !r.Pre && !versioning.IsPreRelease(r.Version)
 }
 
 // Spread returns a sentence about how fast the newest minor version is adopted, or "". It compares that version's share at the end of
@@ -80,7 +62,7 @@ func minorSeries(ctx context.Context, reports Reports, p *catalog.Package, q rep
 
 	series, err := reports.Stack(ctx, q, report.Day, report.ByResolvedVersion, maxRecorded)
 	return slicesx.Map(series, func(v report.ValueSeries) report.ValueSeries {
-		v.Key = Minor(container.VersionOf(v.Key))
+		v.Key = versioning.Minor(versioning.OfTag(v.Key))
 		return v
 	}), err
 }
@@ -112,7 +94,7 @@ func newHistory(series []report.ValueSeries) *history {
 // visited last and determines its release day. The parameter "start" is the first day of the history.
 func (h *history) addReleases(listed []withdraw.Release, start time.Time) {
 	for _, r := range listed {
-		minor := Minor(r.Version)
+		minor := versioning.Minor(r.Version)
 		if !isStable(r) || h.byMinor[minor] == nil {
 			continue
 		}
@@ -223,16 +205,16 @@ func isOutLongEnough(r withdraw.Release, weeks []report.ValueSeries, now time.Ti
 // Lines returns the release lines of the downloaded versions, highest first, and a function that maps a version to its line. Lines
 // are major versions, or minor versions if only one major version was downloaded.
 func Lines(downloads []report.Row) (lines []string, of func(version string) string) {
-	majors := downloadedLines(downloads, Major)
+	majors := downloadedLines(downloads, versioning.Major)
 	if len(majors) > 1 {
-		return majors, Major
+		return majors, versioning.Major
 	}
-	return downloadedLines(downloads, Minor), Minor
+	return downloadedLines(downloads, versioning.Minor), versioning.Minor
 }
 
 // MinorLines returns the downloaded minor versions of a major version, the highest first.
 func MinorLines(downloads []report.Row, major string) []string {
-	return slices.DeleteFunc(downloadedLines(downloads, Minor), func(line string) bool { return !strings.HasPrefix(line, major+".") })
+	return slices.DeleteFunc(downloadedLines(downloads, versioning.Minor), func(line string) bool { return !strings.HasPrefix(line, major+".") })
 }
 
 // downloadedLines returns the lines that have downloads, the highest first.
@@ -248,14 +230,14 @@ func downloadedLines(downloads []report.Row, lineOf func(version string) string)
 	return lines
 }
 
-func highestFirst(a, b string) int { return releases.Compare(b, a) }
+func highestFirst(a, b string) int { return versioning.Compare(b, a) }
 
 // Notable returns downloaded versions in the order in which a chart should show them: the n highest, and then the others in their
 // original order. Rarely downloaded versions may be typos, so they are never among the n highest.
 func Notable(downloads []report.Row, n int) (list []string) {
 	for _, d := range downloads {
 		isRare := d.Count*200 < downloads[0].Count
-		if Major(d.Key) != "" && !isRare {
+		if versioning.Major(d.Key) != "" && !isRare {
 			list = append(list, d.Key)
 		}
 	}
@@ -327,7 +309,7 @@ func Users(pairs []report.Pair, concern func(version string) Concern) (list []Us
 func (u User) MovedTo(pairs []report.Pair) (version string) {
 	last := u.Last.AddDate(0, 0, 6)
 	for _, p := range pairs {
-		if p.Keys[0] == u.Company && p.Last.After(last) && Major(p.Keys[1]) != "" {
+		if p.Keys[0] == u.Company && p.Last.After(last) && versioning.Major(p.Keys[1]) != "" {
 			version, last = p.Keys[1], p.Last
 		}
 	}

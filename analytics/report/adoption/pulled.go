@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Pulled is a version of an image with all its variants, or a tag that names no version, such as latest.
@@ -20,7 +20,7 @@ type Pulled struct {
 func (s Shares) Pulled(period []report.Row) []*Pulled {
 	byVersion := map[string]*Pulled{}
 	ofTag := func(tag string) *Pulled {
-		version := cmp.Or(container.VersionOf(tag), tag)
+		version := cmp.Or(versioning.OfTag(tag), tag)
 		if byVersion[version] == nil {
 			byVersion[version] = &Pulled{Version: version}
 		}

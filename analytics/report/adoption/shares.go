@@ -8,6 +8,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -88,7 +89,7 @@ func (s Shares) Headline(p *catalog.Package, listed []withdraw.Release) string {
 
 	rows := withdraw.NewRows(p, listed)
 	for _, r := range listed {
-		if isStable(r) && withdraw.Of(p, r.Version) == nil && s.Count(rows, r.Version) > 0 {
+		if isStable(r) && versioning.Withdrawal(p, r.Version) == nil && s.Count(rows, r.Version) > 0 {
 			return r.Version + " has " + s.Percent(rows, r.Version) + " of the downloads in " + days + "."
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -25,7 +25,7 @@ func Unresolved(p *catalog.Package, listed []withdraw.Release, pulls []report.Ro
 	}
 
 	for _, row := range pulls {
-		if !report.IsFullVersion(row.Key) && !isListed[container.VersionOf(row.Key)] {
+		if !versioning.IsFullTag(row.Key) && !isListed[versioning.OfTag(row.Key)] {
 			n += row.Count
 		}
 	}
@@ -35,17 +35,17 @@ func Unresolved(p *catalog.Package, listed []withdraw.Release, pulls []report.Ro
 // MayBelongTo reports whether pulls with the given resolved version may have delivered the release, even though they aren't
 // counted toward that release. Pulls of latest, 1.4 or a commit may belong to 1.4.2, but pulls of 1.3 or 1.4.1 can't.
 func MayBelongTo(p *catalog.Package, release, resolved string) bool {
-	if p.Type != catalog.Docker || report.IsFullVersion(resolved) || withdraw.Covers(p, release, resolved) {
+	if p.Type != catalog.Docker || versioning.IsFullTag(resolved) || versioning.Covers(p, release, resolved) {
 		return false
 	}
 
-	line := container.VersionOf(resolved)
-	isBuild := withdraw.Builds(p, []string{release})
-	return line == "" || isBuild(line) || strings.HasPrefix(catalog.BareVersion(release), line+".")
+	line := versioning.OfTag(resolved)
+	isCommitOrDate := versioning.CommitsAndDates(p, []string{release})
+	return line == "" || isCommitOrDate(line) || strings.HasPrefix(catalog.BareVersion(release), line+".")
 }
 
-// WithoutBuilds filters a list of downloads by version, dropping tags that name a commit or a date. See [withdraw.Builds].
-func WithoutBuilds(p *catalog.Package, downloads []report.Row) []report.Row {
-	isBuild := withdraw.Builds(p, slicesx.Map(downloads, func(r report.Row) string { return r.Key }))
-	return slices.DeleteFunc(slices.Clone(downloads), func(r report.Row) bool { return isBuild(r.Key) })
+// WithoutCommitsAndDates filters a list of downloads by version, dropping tags that name a commit or a date. See [versioning.CommitsAndDates].
+func WithoutCommitsAndDates(p *catalog.Package, downloads []report.Row) []report.Row {
+	isCommitOrDate := versioning.CommitsAndDates(p, slicesx.Map(downloads, func(r report.Row) string { return r.Key }))
+	return slices.DeleteFunc(slices.Clone(downloads), func(r report.Row) bool { return isCommitOrDate(r.Key) })
 }

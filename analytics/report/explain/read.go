@@ -3,13 +3,12 @@ package explain
 import (
 	"context"
 	"math"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/trend"
-	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Reports returns counts. See [report.Reader].
@@ -134,8 +133,8 @@ func (r Reader) Releases(ctx context.Context, q report.Query) ([]Release, error)
 
 	isHighestSoFar := func(i int) bool {
 		for j, other := range versions {
-			cameEarlier := firstDays[j] < firstDays[i] && numbered.MatchString(other.Key)
-			if cameEarlier && releases.Compare(other.Key, versions[i].Key) >= 0 {
+			cameEarlier := firstDays[j] < firstDays[i] && isNumbered(other.Key)
+			if cameEarlier && versioning.Compare(other.Key, versions[i].Key) >= 0 {
 				return false
 			}
 		}
@@ -145,7 +144,7 @@ func (r Reader) Releases(ctx context.Context, q report.Query) ([]Release, error)
 	var found []Release
 	for i, v := range versions {
 		afterFirstWeek := firstDays[i]-began >= week
-		if numbered.MatchString(v.Key) && afterFirstWeek && isHighestSoFar(i) {
+		if isNumbered(v.Key) && afterFirstWeek && isHighestSoFar(i) {
 			day := report.StartOfDay(q.From.Year(), q.From.Month(), q.From.Day()+firstDays[i], zone)
 			found = append(found, Release{Package: q.PackageID, Version: v.Key, Time: day})
 		}
@@ -159,5 +158,5 @@ func utcDay(t time.Time) time.Time { return report.StartOfDay(t.Year(), t.Month(
 // maxVersions is the number of most downloaded versions among which releases are looked for.
 const maxVersions = 40
 
-// numbered matches versions, but not tags such as latest.
-var numbered = regexp.MustCompile(`^[vV]?[0-9]+\.[0-9]`)
+// isNumbered reports whether a recorded version is a version, and not a tag such as latest.
+func isNumbered(version string) bool { return versioning.Minor(version) != "" }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // A range is "1.*", or bounds such as ">=1.2 <1.6". Only the numbers that a bound names are compared, because people ask about
@@ -20,9 +20,6 @@ var (
 
 	// tagOfLine matches a version such as 1.x. That isn't treated as a range, because images have tags of this form.
 	tagOfLine = regexp.MustCompile(`^v?(\d+(?:\.\d+)*)(?:\.[xX])+$`)
-
-	// versionNumbers captures the leading numbers of a version. It doesn't match a commit such as 4f2a9c1.
-	versionNumbers = regexp.MustCompile(`^[vV]?(\d+(?:\.\d+)+|\d+\b)`)
 )
 
 // bound is one condition of a range.
@@ -64,18 +61,18 @@ func isMeantAsRange(d report.Dimension, text string) bool {
 
 // admits reports whether a recorded version meets the condition.
 func (b bound) admits(version string) bool {
-	m := versionNumbers.FindStringSubmatch(version)
-	if m == nil {
+	numbers := versioning.Numbers(version)
+	if numbers == "" {
 		return false
 	}
 
-	has, named := strings.Split(m[1], "."), strings.Split(b.version, ".")
+	has, named := strings.Split(numbers, "."), strings.Split(b.version, ".")
 	standsForWholeLine := len(has) == 1 && len(named) > 1 && has[0] == named[0] // the tag 1 is neither before nor after 1.6
 	if standsForWholeLine {
 		return false
 	}
 
-	order := variables.CompareVersions(strings.Join(has[:min(len(has), len(named))], "."), b.version)
+	order := versioning.CompareNumbers(strings.Join(has[:min(len(has), len(named))], "."), b.version)
 	return strings.Contains(b.operator, map[int]string{-1: "<", 0: "=", 1: ">"}[order])
 }
 

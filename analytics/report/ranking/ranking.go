@@ -7,7 +7,6 @@ import (
 	"context"
 	"iter"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +19,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Reports returns statistics. See [report.Reader].
@@ -229,9 +228,6 @@ func (r Reader) wholeBuckets() report.Span {
 	}
 }
 
-// numbered matches versions, but not tags such as latest, 1.2-alpine or a commit.
-var numbered = regexp.MustCompile(`^v?\d+(\.\d+)+$`)
-
 // latest returns the latest release of a package, and its day if that is known. Without a stored list of releases,
 // it is the highest version that was downloaded, because a page can't ask the origins of fifty packages.
 func (r Reader) latest(p *catalog.Package, downloads []report.Pair) (version string, day time.Time) {
@@ -249,11 +245,11 @@ func (r Reader) latest(p *catalog.Package, downloads []report.Pair) (version str
 		began = timex.Earliest(began, d.First)
 
 		// A single download may be a typing error.
-		isRelease := d.Count > 1 && numbered.MatchString(candidate) && revision.Withdrawal(p, candidate) == nil
+		isRelease := d.Count > 1 && versioning.IsPlainRelease(candidate) && versioning.Withdrawal(p, candidate) == nil
 		if !isRelease {
 			continue
 		}
-		if version == "" || releases.Compare(candidate, version) > 0 {
+		if version == "" || versioning.Compare(candidate, version) > 0 {
 			version, day = candidate, d.First
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
-
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -251,27 +249,5 @@ func TestReadFileNames(t *testing.T) {
 	}
 	if platform, _ := NormalizePlatform("MINGW64_NT-10.0"); platform != "windows" {
 		t.Errorf("Git Bash reports %q, want windows", platform)
-	}
-}
-
-func TestCompareVersions(t *testing.T) {
-	for _, tt := range []struct {
-		a, b string
-		want int
-	}{
-		{"1.9", "1.10", -1},
-		{"3.14.0", "v3.13.3", 1},
-		{"1.2", "1.2.0", 0},
-		{"1.2.0-rc.1", "1.2.0", 0},
-		{"1.1.1w", "1.1.1", 0},
-		{"2", "1.9.9", 1},
-		{"1.2.1", "1.2", 1},
-		{"20240102", "20240101", 1},
-		{"", "1", -1},
-		{"beta", "1.0", -1},
-		{"1.02", "1.2", 0},
-	} {
-		assert.Equal(t, tt.want, CompareVersions(tt.a, tt.b), "CompareVersions(%q, %q)", tt.a, tt.b)
-		assert.Equal(t, -tt.want, CompareVersions(tt.b, tt.a), "CompareVersions(%q, %q)", tt.b, tt.a)
 	}
 }

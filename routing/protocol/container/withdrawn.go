@@ -1,7 +1,6 @@
 package container
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 const (
@@ -46,7 +45,7 @@ func (p *pull) deletedPackage() *catalog.Package {
 	if len(withdrawn) == 0 {
 		return nil
 	}
-	return &catalog.Package{Name: p.target.name, Withdrawn: withdrawn}
+	return &catalog.Package{Name: p.target.name, Type: catalog.Docker, Withdrawn: withdrawn}
 }
 
 // avoidWithdrawn refuses the tags of withdrawn versions, and other tags that point to a withdrawn image.
@@ -71,7 +70,7 @@ func (p *pull) avoidWithdrawn() error {
 
 	// The name of the tag may be enough to decide.
 	tag := p.target.reference
-	withdrawal := releases.WithdrawalOf(pkg, Covers, tag)
+	withdrawal := versioning.Withdrawal(pkg, tag)
 	candidates := comparedWith(pkg, tag)
 	if withdrawal != nil && !p.upstream.mayNeedCredentials() {
 		return withdrawnError(pkg, withdrawal)
@@ -118,18 +117,18 @@ func (p *pull) avoidWithdrawn() error {
 // lists the tags of w that point to this digest. The result keeps their variant: for 1.4.2-alpine, it may be 1.4.1-alpine. ok is
 // false if the requested tag isn't a moving tag, or if the previous version isn't known to have a different image.
 func (p *pull) previousTag(pkg *catalog.Package, w *catalog.Withdrawal, sameImage []string, digest string) (tag string, ok bool) {
-	previous := revision.Instead(pkg, w.Version)
+	previous := versioning.Instead(pkg, w.Version)
 	if previous == "" {
 		return "", false
 	}
 
 	for _, withdrawnTag := range sameImage {
-		before, after, ok := cutVersion(w.Version, withdrawnTag)
+		before, after, ok := versioning.CutTag(withdrawnTag, w.Version)
 		if !ok || !movesBack(p.target.reference, before+after, w.Version, previous) {
 			continue
 		}
 
-		instead := before + tagOf(previous) + after
+		instead := before + versioning.InTag(previous) + after
 		known, err := p.knownDigest(instead)
 		if err == nil && known != "" && known != digest {
 			return instead, true
@@ -178,7 +177,7 @@ func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, er
 	if len(digests) == 0 {
 		digests = map[string]string{}
 		for _, form := range tagForms(p.target.reference) {
-			tag := form.before + tagOf(w.Version) + form.after
+			tag := form.before + versioning.InTag(w.Version) + form.after
 			digests[tag], err = p.knownDigest(tag)
 			if err != nil {
 				return nil, err
@@ -191,7 +190,7 @@ func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, er
 			list = append(list, tag)
 		}
 	}
-	slices.SortFunc(list, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	slices.SortFunc(list, versioning.ComparePlainness)
 	return list, nil
 }
 
@@ -203,8 +202,8 @@ var errWithdrawn = errors.New("the version was withdrawn")
 // same image.
 func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
 	var line string
-	if versionTag.MatchString(tag) {
-		line = VersionOf(tag)
+	if versioning.BeginsWithVersion(tag) {
+		line = versioning.OfTag(tag)
 	}
 
 	var stored, others []*catalog.Withdrawal
@@ -213,7 +212,7 @@ func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
 		if undone {
 			continue
 		}
-		otherLine := strings.Contains(line, ".") && !inLine(line, w.Version)
+		otherLine := strings.Contains(line, ".") && !versioning.InLine(line, w.Version)
 		if otherLine {
 			continue
 		}
@@ -225,7 +224,7 @@ func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
 		}
 	}
 
-	slices.SortFunc(others, func(a, b *catalog.Withdrawal) int { return releases.Compare(b.Version, a.Version) })
+	slices.SortFunc(others, func(a, b *catalog.Withdrawal) int { return versioning.Compare(b.Version, a.Version) })
 	return append(stored, others[:min(len(others), maxCompared)]...)
 }
 
@@ -315,7 +314,7 @@ func (p *pull) listedTags(body []byte) ([]byte, error) {
 	if pkg := p.withdrawals(); pkg != nil {
 		var names []string
 		if err := json.Unmarshal(list["tags"], &names); err == nil {
-			isWithdrawn := func(tag string) bool { return releases.WithdrawalOf(pkg, Covers, tag) != nil }
+			isWithdrawn := func(tag string) bool { return versioning.Withdrawal(pkg, tag) != nil }
 			list["tags"], _ = json.Marshal(slices.DeleteFunc(names, isWithdrawn))
 		}
 	}

@@ -13,23 +13,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
-
-func TestTagsOfAVersion(t *testing.T) {
-	for tag, version := range map[string]string{
-		"1.4.2": "1.4.2", "v1.4.2": "1.4.2", "1.4.2-alpine3.19": "1.4.2", "1.4.2_7": "1.4.2", "1.4.2-rc.1": "1.4.2-rc.1", "1.4.2-rc.1-alpine": "1.4.2-rc.1",
-		"1.4.20": "1.4.20", "1.4.2.1": "1.4.2.1", "1.4-slim": "1.4", "latest": "", "1a2b3c4": "",
-		"distroless-1.4.2": "1.4.2", "ubi9_v1.4.2-arm64": "1.4.2", "distroless-1.4.2-rc.1": "1.4.2-rc.1", "distroless-11.4.2": "11.4.2",
-		"2.0-cuda-1.4.2": "2.0", "alpine-3.19": "", "sha-1234567": "", "latest-cuda-12.1.0": "",
-		"stable-cuda-12.1.0": "", "main-slim-python-3.11.4": "", "edge-node-1.4.2": "1.4.2",
-		"stable-arm64-cuda-12.1.0": "", "stable-ubuntu22.04-cuda-12.1.0": "", "stable-v1.4.2-cuda-12.1.0": "1.4.2",
-		"stable-1.4.2": "1.4.2", "main-slim-1.4.2": "1.4.2", "stable-cuda-v1.4.2": "1.4.2", "server-cuda-1.4.2": "1.4.2",
-		"2031-04-05": "2031-04-05", "2031-04-05-alpine": "2031-04-05",
-	} {
-		assert.Equal(t, version, VersionOf(tag), "version of tag %s", tag)
-		assert.Equal(t, version == "1.4.2", Covers("1.4.2", tag), "whether 1.4.2 covers tag %s", tag)
-	}
-}
 
 func TestWithdrawnTagsAreRefusedAndMovingOnesGoBack(t *testing.T) {
 	for name, wrap := range map[string][]func(*backend, http.Handler) http.Handler{"redirects": nil, "proxies": {withTokens}} {
@@ -94,7 +79,7 @@ func TestWithdrawnImagesAreKnownAfterTheirTagsWereDeleted(t *testing.T) {
 	} {
 		img := image(t)
 		for tag := range strings.FieldsSeq(tags) {
-			if digests[tag] = digest(t, img); Covers(w.Version, tag) {
+			if digests[tag] = digest(t, img); versioning.OfTag(tag) == w.Version {
 				before.pushDirect(t, "acme/app:"+tag, img)
 			} else {
 				after.pushDirect(t, "acme/app:"+tag, img)

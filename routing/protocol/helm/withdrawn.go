@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // filtered is an index without the withdrawn versions of a package.
@@ -49,7 +49,7 @@ func (x *Index) filter(p *catalog.Package) *Index {
 	isWithdrawn := func(chart *yaml.Node) bool {
 		version := valueOf(chart, "version").Value
 		release, _, _ := strings.Cut(version, "+")
-		return revision.Withdrawal(p, version) != nil || revision.Withdrawal(p, release) != nil
+		return versioning.Withdrawal(p, version) != nil || versioning.Withdrawal(p, release) != nil
 	}
 
 	changed := false

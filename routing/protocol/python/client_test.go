@@ -21,7 +21,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // makeWheel returns a wheel (PEP 427) with one module.
@@ -150,7 +150,7 @@ func TestPipInstallsThroughTheGateway(t *testing.T) {
 		}
 		// pip requests the page, from version 23.2 on the metadata of the chosen file, and the file.
 		want := "index-fetch , index-fetch 1.0, binary-download 1.0"
-		if variables.CompareVersions(strings.Fields(pip(t, "--version"))[1], "23.2") < 0 {
+		if versioning.CompareNumbers(strings.Fields(pip(t, "--version"))[1], "23.2") < 0 {
 			want = "index-fetch , binary-download 1.0"
 		}
 		if got := strings.Join(types, ", "); got != want {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // candidate is a release whose package files belong in the index, if there is room.
@@ -68,7 +69,7 @@ func (r *Repositories) Takes(release *releases.Release) bool { return hasPackage
 
 // exclusion returns why the package files of a release can't be listed, or "".
 func exclusion(k releases.Known, r *releases.Release) string {
-	switch _, version := releases.SplitTag(r.Tag); {
+	switch _, version := versioning.SplitTag(r.Tag); {
 	case version == "": // a tag that moves, such as nightly
 		return noVersion
 	case k.Withdrawal(r) != nil:
@@ -90,12 +91,12 @@ func candidatesOf(f format, k releases.Known, now time.Time) (list []*candidate)
 		if r.Stable() {
 			c.suite = Stable
 		}
-		c.product, c.version = releases.SplitTag(r.Tag)
+		c.product, c.version = versioning.SplitTag(r.Tag)
 		c.isNew = len(list) < newReleases && now.Sub(r.Published) < newAge
 		list = append(list, c)
 	}
 
-	slices.SortStableFunc(list, func(a, b *candidate) int { return releases.Compare(b.version, a.version) })
+	slices.SortStableFunc(list, func(a, b *candidate) int { return versioning.Compare(b.version, a.version) })
 	seen := lines{}
 	for i, c := range list {
 		c.position, c.rank = i, seen.rank(c)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 var tagLink = regexp.MustCompile(`href="([^"]+/releases/tag/[^"]+)"`)
@@ -87,7 +88,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 			return "", err
 		case released != nil:
 			newest = cmp.Or(append(released, "")...)
-		case releases.IsPreRelease(newest): // there is no feed, as in GitLab before version 17
+		case versioning.IsPreRelease(newest): // there is no feed, as in GitLab before version 17
 			newest = ""
 		}
 	}
@@ -96,7 +97,7 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 		if err != nil && newest == "" {
 			return "", err
 		}
-		if releases.Compare(highest, newest) > 0 {
+		if versioning.Compare(highest, newest) > 0 {
 			newest = highest
 		}
 	}
@@ -173,7 +174,7 @@ func (v *Versions) newest(ctx context.Context, p *project) (string, error) {
 	if p.text != "" {
 		text, err := releases.ReadText(ctx, v.transport, p.text, 1<<10)
 		text, _, _ = strings.Cut(strings.TrimSpace(text), "\n")
-		if text = strings.TrimSpace(text); !releases.IsVersion(text) {
+		if text = strings.TrimSpace(text); !versioning.IsVersion(text) {
 			return "", err
 		}
 		return p.Before + strings.TrimPrefix(text, p.Before), err
@@ -192,7 +193,7 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 	// The feed contains only recent releases. The host's HTML pages go back further but are large, so avoid reading them if a
 	// version is already known.
 	if known != "" && known != Name {
-		if len(versions) == 0 || releases.Compare(known, versions[0]) > 0 && !strings.Contains(string(f), anyValue) && !v.lacks(ctx, f, known) {
+		if len(versions) == 0 || versioning.Compare(known, versions[0]) > 0 && !strings.Contains(string(f), anyValue) && !v.lacks(ctx, f, known) {
 			return known, nil
 		}
 	}
@@ -201,8 +202,8 @@ func (v *Versions) highest(ctx context.Context, p *project, f file, known string
 
 // isPreRelease reports whether a version, which may be a whole tag, has the name of a pre-release.
 func isPreRelease(version string) bool {
-	_, version = releases.SplitTag(version)
-	return releases.IsPreRelease(version)
+	_, version = versioning.SplitTag(version)
+	return versioning.IsPreRelease(version)
 }
 
 // stableBefore returns the highest stable version below a pre-release that the host calls the latest, or "".
@@ -210,12 +211,12 @@ func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known stri
 	tags, _, feedErr := p.Project.Feed(ctx, v.transport, v.now())
 
 	// If the route adds no prefix to the tag, its versions are whole tags, which may belong to other products.
-	prefix, limit := releases.SplitTag(pre)
+	prefix, limit := versioning.SplitTag(pre)
 	choose := func(tags []string) (chosen string) {
 		highest := ""
 		for _, version := range p.Versions(tags) {
-			product, numbers := releases.SplitTag(version)
-			if product == prefix && releases.Compare(numbers, highest) > 0 && releases.Compare(numbers, limit) < 0 {
+			product, numbers := versioning.SplitTag(version)
+			if product == prefix && versioning.Compare(numbers, highest) > 0 && versioning.Compare(numbers, limit) < 0 {
 				chosen, highest = version, numbers
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -19,7 +20,7 @@ const maxWords = 3
 
 // numberOf strips the prefix, such as v or rocket-v, that a version carries if its route takes whole tags.
 func numberOf(version string) string {
-	_, number := releases.SplitTag(version)
+	_, number := versioning.SplitTag(version)
 	return cmp.Or(number, version)
 }
 

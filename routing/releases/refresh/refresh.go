@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -45,7 +46,7 @@ type final struct{ error }
 // Wait polls the releases of a package until this node serves a version, which may be given as its tag. If the context ends first,
 // the error explains why the version isn't served. Wait fails immediately if a person must act.
 func (w *Waiter) Wait(ctx context.Context, p *catalog.Package, version string) (Served, error) {
-	if withdrawal := withdraw.Of(p, version); withdrawal != nil {
+	if withdrawal := versioning.Withdrawal(p, version); withdrawal != nil {
 		return Served{}, withdrawn(withdrawal)
 	}
 	attempt := w.attemptListed
@@ -83,7 +84,7 @@ func shortened(ctx context.Context, pause time.Duration) time.Duration {
 func (w *Waiter) attemptListed(ctx context.Context, p *catalog.Package, version string) (Served, error) {
 	listed, err := w.Versions(ctx, p)
 	for _, r := range listed {
-		if withdraw.Covers(p, version, r.Version) || slices.Contains(r.Tags, version) {
+		if versioning.Covers(p, version, r.Version) || slices.Contains(r.Tags, version) {
 			return Served{Version: r.Version}, nil
 		}
 	}

@@ -14,9 +14,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
-	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // maxLookups is how many digests are requested at once.
@@ -90,7 +89,7 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 	listed := found.sorted(p)
 	known := found.withOthers(p, week, year).sorted(p)
 	if !slices.ContainsFunc(known, func(r Release) bool {
-		return Covers(p, plan.Version, r.Version) || slices.Contains(r.Tags, plan.Version)
+		return versioning.Covers(p, plan.Version, r.Version) || slices.Contains(r.Tags, plan.Version)
 	}) {
 		e := &UnknownError{Version: version, Unanswered: plan.Unanswered}
 		i, _ := slices.BinarySearchFunc(known, Release{Version: plan.Version}, orderOf(p, known))
@@ -111,7 +110,7 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 		plan.WeeklyDownloads = -1
 	}
 	for recorded, n := range week {
-		if Covers(p, plan.Version, recorded) {
+		if versioning.Covers(p, plan.Version, recorded) {
 			plan.WeeklyDownloads += n
 		}
 	}
@@ -120,7 +119,9 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 	if len(listed) == 0 {
 		listed = versions{}.withOthers(p, common(year)).withoutBuilds(p).sorted(p)
 	}
-	plan.Previous = Latest(p, listed, func(v string) bool { return releases.Compare(v, plan.Version) >= 0 || Covers(p, plan.Version, v) })
+	plan.Previous = Latest(p, listed, func(v string) bool {
+		return versioning.Compare(v, plan.Version) >= 0 || versioning.Covers(p, plan.Version, v)
+	})
 	if plan.Previous != "" && s.sharesImage(ctx, p, plan, found[plan.Previous]) {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("Tags such as latest that have this image will be refused, because %s has the same digest. "+
 			"Move them to another image first.", plan.Previous))
@@ -146,7 +147,7 @@ func (s *Finder) addTags(ctx context.Context, p *catalog.Package, plan *Plan, fo
 // addFiles adds the stopped versions and their files.
 func (p *Plan) addFiles(pkg *catalog.Package, known []Release) {
 	for _, r := range known {
-		if !Covers(pkg, p.Version, r.Version) {
+		if !versioning.Covers(pkg, p.Version, r.Version) {
 			if strings.HasPrefix(r.Version, p.Version+"+") {
 				p.Continues = append(p.Continues, fmt.Sprintf("Files of %q, which is another version. Helm indexes and update checks do treat it as withdrawn.", r.Version))
 			}
@@ -181,7 +182,7 @@ func (s *Finder) addNames(ctx context.Context, p *catalog.Package, plan *Plan, d
 
 // stopped returns the tags or versions that the withdrawal covers, sorted.
 func (p *Plan) stopped(pkg *catalog.Package, texts iter.Seq[string]) []string {
-	return slices.DeleteFunc(slices.Sorted(texts), func(text string) bool { return !Covers(pkg, p.Version, text) })
+	return slices.DeleteFunc(slices.Sorted(texts), func(text string) bool { return !versioning.Covers(pkg, p.Version, text) })
 }
 
 // StopsOtherVersions reports whether Versions contains anything other than the withdrawn version itself.
@@ -245,9 +246,9 @@ func (v versions) withOthers(p *catalog.Package, downloads ...map[string]int64) 
 	}
 	for _, version := range others {
 		if p.Type == catalog.Docker {
-			version = container.VersionOf(version)
+			version = versioning.OfTag(version)
 		}
-		if releases.IsVersion(version) {
+		if versioning.IsVersion(version) {
 			v.add(version, time.Time{})
 		}
 	}
@@ -257,7 +258,7 @@ func (v versions) withOthers(p *catalog.Package, downloads ...map[string]int64) 
 // withoutBuilds removes builds such as 1.1.0-1.el9 if their release is among the versions too.
 func (v versions) withoutBuilds(p *catalog.Package) versions {
 	maps.DeleteFunc(v, func(version string, _ *Release) bool {
-		release := revision.Strip(version)
+		release := versioning.WithoutBuild(version)
 		return p.Type == catalog.File && release != version && v[release] != nil
 	})
 	return v
@@ -304,7 +305,7 @@ func routeContinues(r *catalog.Route) string {
 		_, _, isLatest := releases.CutLatestLink(outgoing)
 		_, tag, hasTag := strings.Cut(outgoing, "/releases/download/")
 		tag, _, _ = strings.Cut(tag, "/")
-		_, fixedVersion := releases.SplitTag(tag)
+		_, fixedVersion := versioning.SplitTag(tag)
 		tagMoves := tag != "" && fixedVersion == "" && !strings.ContainsAny(tag, "{*")
 
 		switch {

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // Rows assigns downloads to the rows of a list of releases.
@@ -25,7 +25,7 @@ func NewRows(p *catalog.Package, listed []Release) Rows {
 // Counts reports whether a recorded version counts for a release. A build such as 1.2.0-1 counts for 1.2.0,
 // unless it has a row of its own.
 func (r Rows) Counts(release, recorded string) bool {
-	if !Covers(r.pkg, release, recorded) {
+	if !versioning.Covers(r.pkg, release, recorded) {
 		return false
 	}
 
@@ -33,7 +33,7 @@ func (r Rows) Counts(release, recorded string) bool {
 	case catalog.Python:
 		return true // a Python version has several spellings
 	case catalog.Docker:
-		recorded = container.VersionOf(recorded) // otherwise, the tag 2026-12-30 would also count for a moving tag 2026
+		recorded = versioning.OfTag(recorded) // otherwise, the tag 2026-12-30 would also count for a moving tag 2026
 	}
 	hasOwnRow := r.listed[rowKey(recorded)]
 	return !hasOwnRow || catalog.SameVersion(release, recorded)

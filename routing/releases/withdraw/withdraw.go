@@ -12,10 +12,9 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // lookupTimeout limits each wait for an origin or a report. It is short because a withdrawal is urgent.
@@ -56,30 +55,12 @@ type File struct {
 	Unconfirmed string `json:"unconfirmed,omitempty" doc:"SHA-256 of a replacement that no person has confirmed"`
 }
 
-// Covers reports whether withdrawing a version of a package also stops downloads of text, which is a tag or a version as it was
-// recorded.
-func Covers(p *catalog.Package, version, text string) bool {
-	switch p.Type {
-	case catalog.Docker:
-		return container.Covers(version, text)
-	case catalog.Python:
-		return python.Covers(version, text)
-	}
-	return revision.Covers(p, version, text)
-}
-
-// Of returns the withdrawal that stops a tag or version of a package, or nil.
-func Of(p *catalog.Package, text string) *catalog.Withdrawal {
-	covers := func(version, text string) bool { return Covers(p, version, text) }
-	return cmp.Or(p.Withdrawal(text), releases.WithdrawalOf(p, covers, text))
-}
-
 // Latest returns the version that a client gets if it names none, or "". skip leaves out further versions, and may be nil.
 func Latest(p *catalog.Package, list []Release, skip func(version string) bool) string {
-	isBuild := buildsAmong(p, list)
+	isCommitOrDate := commitsAndDatesAmong(p, list)
 	offers := slicesx.Map(list, func(r Release) releases.Offer {
-		stopped := r.Yanked || Of(p, r.Version) != nil || skip != nil && skip(r.Version)
-		return releases.Offer{Version: r.Version, Pre: r.Pre, Stopped: stopped || isBuild(r.Version)}
+		stopped := r.Yanked || versioning.Withdrawal(p, r.Version) != nil || skip != nil && skip(r.Version)
+		return releases.Offer{Version: r.Version, Pre: r.Pre, Stopped: stopped || isCommitOrDate(r.Version)}
 	})
 	if order, _ := releases.Rank(offers, false); len(order) > 0 {
 		return list[order[0]].Version
@@ -104,7 +85,7 @@ func (v versions) add(version string, published time.Time) *Release {
 func (v versions) sorted(p *catalog.Package) (list []Release) {
 	moving := map[string]bool{"": true}
 	for version := range v {
-		if numbers := strings.Split(version, "."); p.Type == catalog.Docker && !releases.IsPreRelease(version) {
+		if numbers := strings.Split(version, "."); p.Type == catalog.Docker && !versioning.IsPreRelease(version) {
 			for i := 1; i < min(len(numbers), 3); i++ {
 				moving[strings.Join(numbers[:i], ".")] = true
 			}

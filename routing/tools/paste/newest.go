@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/install"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // tagPrefix returns what comes before the version in the project's tags, such as v. It is empty if the tags have different prefixes, so
@@ -16,7 +17,7 @@ import (
 func (p *Project) tagPrefix(listed []releases.Release) string {
 	newest := p.newest(listed)
 	tag := cmp.Or(p.tag, newest.Tag)
-	product, version := releases.SplitTag(tag)
+	product, version := versioning.SplitTag(tag)
 	if version == "" {
 		return ""
 	}
@@ -45,9 +46,9 @@ func (p *Project) tagSuffix(listed []releases.Release) string {
 // contain stable builds, and its product must either be named after the repository or be the only product with builds. If the
 // route omitted this product's tag prefix, "latest" would stay at v1.2 after the tags became rocket-v2.0, or lead to a Helm chart.
 func (p *Project) isMainProgram(r releases.Release, listed []releases.Release) bool {
-	product, _ := releases.SplitTag(r.Tag)
+	product, _ := versioning.SplitTag(r.Tag)
 	isOtherProgram := func(other releases.Release) bool {
-		name, _ := releases.SplitTag(other.Tag)
+		name, _ := versioning.SplitTag(other.Tag)
 		return name != product && p.hasStableBuilds(other)
 	}
 	return p.hasStableBuilds(r) && (p.isOfProduct(r) || !slices.ContainsFunc(listed, isOtherProgram))
@@ -60,7 +61,7 @@ func (p *Project) CanJudge(listed []releases.Release) bool {
 
 // hasStableBuilds reports whether a release is a stable version with something to install.
 func (p *Project) hasStableBuilds(r releases.Release) bool {
-	_, version := releases.SplitTag(r.Tag)
+	_, version := versioning.SplitTag(r.Tag)
 	return version != "" && r.Stable() && p.offersOf(r) != Offers{}
 }
 
@@ -87,12 +88,12 @@ func (p *Project) newest(listed []releases.Release) releases.Release {
 // isOfProduct reports whether a release belongs to the same product as the pasted tag. If no tag was pasted, the product must have
 // no name, or the repository's name.
 func (p *Project) isOfProduct(r releases.Release) bool {
-	product, version := releases.SplitTag(r.Tag)
+	product, version := versioning.SplitTag(r.Tag)
 	if version == "" {
 		return false
 	}
 	if p.tag != "" {
-		wanted, _ := releases.SplitTag(p.tag)
+		wanted, _ := versioning.SplitTag(p.tag)
 		return product == wanted
 	}
 	return product == "" || strings.EqualFold(strings.TrimRight(product, "-_@/"), p.Name())

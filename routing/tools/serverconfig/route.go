@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/releases/withdraw"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
@@ -311,7 +311,7 @@ func (w *writer) project(s *site, r *table.Rule) {
 	}
 	var files []catalog.PythonFile
 	for _, f := range index.Files {
-		if withdrawal := withdraw.Of(r.Package, f.Version); withdrawal != nil {
+		if withdrawal := versioning.Withdrawal(r.Package, f.Version); withdrawal != nil {
 			s.add(response{about: about, expr: project + "/" + quote(f.FileName) + "(?:[?]|$)", code: gone, text: goneText(r.Package, withdrawal)})
 		} else if f.Domain == "" || f.Domain == s.name {
 			files = append(files, f)

@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/revision"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -19,8 +19,8 @@ var (
 	// unsafeText matches all characters that may mean something to Caddy, nginx or a browser.
 	unsafeText = regexp.MustCompile(`[^A-Za-z0-9 .,:-]`)
 
-	// escapedSuffix is [revision.Suffix] for URLs, in which apt percent-encodes "~" and "+".
-	escapedSuffix = strings.Replace(revision.Suffix, "[~+]", "(?:[~+]|%7E|%2B)", 1)
+	// escapedSuffix is [versioning.BuildSuffix] for URLs, in which apt percent-encodes "~" and "+".
+	escapedSuffix = strings.Replace(versioning.BuildSuffix, "[~+]", "(?:[~+]|%7E|%2B)", 1)
 
 	// exprTokens matches the tokens of a regular expression that may contain a parenthesis: escapes, character classes, and the
 	// opening and closing parentheses of groups.
@@ -48,8 +48,8 @@ func withdrawals(r *table.Rule) func(yield func(expr, text string) bool) {
 // withdrawn returns the responses for the withdrawn versions that one expression of a route matches.
 func (w *writer) withdrawn(r *table.Rule, m match) (list []response) {
 	_, tag, _ := releases.Locate(*r.Route.OutgoingURL)
-	if _, fixed := releases.SplitTag(tag); revision.Withdrawal(r.Package, fixed) != nil {
-		return []response{{about: r.String(), expr: m.expr + end(m), code: gone, text: goneText(r.Package, revision.Withdrawal(r.Package, fixed))}}
+	if _, fixed := versioning.SplitTag(tag); versioning.Withdrawal(r.Package, fixed) != nil {
+		return []response{{about: r.String(), expr: m.expr + end(m), code: gone, text: goneText(r.Package, versioning.Withdrawal(r.Package, fixed))}}
 	}
 	named := slices.IndexFunc(m.groups, func(name string) bool { return name == variables.Version || r.Overrides[name] == variables.Version })
 	for version, text := range withdrawals(r) {
