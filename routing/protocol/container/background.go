@@ -2,9 +2,12 @@ package container
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"strings"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -30,10 +33,10 @@ type Lookups struct{ handler *Handler }
 // NewLookups returns lookups with the origins and the stored credentials of the handler.
 func (h *Handler) NewLookups() *Lookups {
 	limited := &lookupBudget{
-		Origins:  h.origins,
-		pulls:    h.pauses,
-		limiters: lru.New[string, *rate.Limiter](maxRegistries),
-		paused:   lru.New[string, time.Time](maxRegistries),
+		Origins: h.origins,
+		pulls:   h.pauses,
+		hosts:   lru.New[string, *hostBudget](maxRegistries),
+		paused:  lru.New[string, time.Time](maxRegistries),
 	}
 	return &Lookups{New(Options{Origins: limited, Vault: h.vault, PlainCredentials: h.plainCredentials})}
 }
@@ -41,6 +44,9 @@ func (h *Handler) NewLookups() *Lookups {
 // Tags is like [Handler.Tags].
 func (l *Lookups) Tags(ctx context.Context, pkg *catalog.Package) ([]string, error) {
 	all, err := l.handler.Tags(ctx, pkg)
+	if errors.Is(err, ErrListTooLong) {
+		return nil, err
+	}
 	return all, backgroundError(err)
 }
 
@@ -64,8 +70,33 @@ type lookupBudget struct {
 	Origins
 	pulls *pauses // the pauses of pulls; lookups obey them, but never add to them
 
-	limiters lru.Cache[string, *rate.Limiter] // by host
-	paused   lru.Cache[string, time.Time]     // until when, by host
+	hosts  lru.Cache[string, *hostBudget]
+	paused lru.Cache[string, time.Time] // until when, by host
+}
+
+// hostBudget is the rate limit at one host.
+type hostBudget struct {
+	limiter *rate.Limiter
+
+	// laterPages lets only one list at a time queue at the limiter for a page after its first. So long lists together leave at
+	// least every second request to other lookups.
+	laterPages *semaphore.Weighted
+}
+
+func newHostBudget() *hostBudget {
+	return &hostBudget{rate.NewLimiter(rate.Every(lookupInterval), lookupBurst), semaphore.NewWeighted(1)}
+}
+
+// wait blocks until the request may be sent.
+func (b *hostBudget) wait(req *http.Request) error {
+	isLaterPage := strings.HasSuffix(req.URL.Path, "/tags/list") && req.URL.RawQuery != firstPageQuery
+	if isLaterPage {
+		if err := b.laterPages.Acquire(req.Context(), 1); err != nil {
+			return err
+		}
+		defer b.laterPages.Release(1)
+	}
+	return sleep(req, b.limiter.Reserve().Delay())
 }
 
 // Transport implements [Origins].
@@ -83,8 +114,7 @@ func (b *lookupBudget) RoundTrip(req *http.Request) (*http.Response, error) {
 		return pausedResponse(req, left), nil
 	}
 
-	limiter := getOrCreate(b.limiters, host, func() *rate.Limiter { return rate.NewLimiter(rate.Every(lookupInterval), lookupBurst) })
-	if err := sleep(req, limiter.Reserve().Delay()); err != nil {
+	if err := getOrCreate(b.hosts, host, newHostBudget).wait(req); err != nil {
 		return nil, err
 	}
 

@@ -45,6 +45,26 @@ func rewriteLinks(lines []string, base *url.URL, repository, name string) string
 	return strings.Join(out, ", ")
 }
 
+// nextPage returns the query of the link to a list's next page, or "". Some registries also link to the previous page.
+func nextPage(lines []string) string {
+	for _, line := range lines {
+		for {
+			target, params, rest, ok := cutLink(line)
+			if !ok {
+				break
+			}
+			line = rest
+
+			params = strings.ToLower(params)
+			if strings.Contains(params, "next") || !strings.Contains(params, "rel") {
+				_, query, _ := strings.Cut(target, "?")
+				return query
+			}
+		}
+	}
+	return ""
+}
+
 // cutLink removes the first link: <target>, and its parameters up to an unquoted comma.
 func cutLink(s string) (target, params, rest string, ok bool) {
 	s = strings.TrimLeft(s, " \t,")

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -216,33 +215,4 @@ func (h *Handler) Digest(ctx context.Context, pkg *catalog.Package, tag string) 
 		return digest, nil
 	}
 	return "", badAnswer("it doesn't tell the digest of a tag")
-}
-
-// maxTagPages is how many pages of a list [Handler.Tags] reads.
-const maxTagPages = 20
-
-// Tags returns the tags of a package's image, including the tags of withdrawn versions. If a later page fails, it returns the
-// tags that it has read so far, and the error.
-func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) (all []string, err error) {
-	p := h.ownPull(pkg, http.MethodGet, target{kind: tags})
-	p.onward.query = "n=1000"
-
-	for page := 0; page < maxTagPages && p.onward.query != ""; page++ {
-		resp, _, err := p.fetch(ctx)
-		if err != nil {
-			return all, err
-		}
-
-		var list struct{ Tags []string }
-		err = json.NewDecoder(io.LimitReader(resp.Body, maxList)).Decode(&list)
-		discard(resp)
-		if err != nil {
-			return all, badAnswer("its list of tags is invalid")
-		}
-		all = append(all, slices.DeleteFunc(list.Tags, func(tag string) bool { return !validTag.MatchString(tag) })...)
-
-		next, _, _, _ := cutLink(resp.Header.Get("Link"))
-		_, p.onward.query, _ = strings.Cut(next, "?")
-	}
-	return all, nil
 }

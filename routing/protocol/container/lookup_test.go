@@ -47,7 +47,7 @@ func TestListsOfTagsAndPlatforms(t *testing.T) {
 		}
 		s.answers["tags/list?last=page-two"] = "200 <html>"
 		got, err := s.Tags(s.t.Context(), s.pkg)
-		assert.Len(s.t, got, 1, "tags with a broken second page")
+		assert.Empty(s.t, got, "tags with a broken second page")
 		assert.Error(s.t, err, "with a broken second page")
 	})
 }
