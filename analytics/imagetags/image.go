@@ -1,14 +1,11 @@
 package imagetags
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
-	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
 const (
@@ -17,8 +14,6 @@ const (
 	// The search schedule is lost on a restart, so every digest then looks as if it had never been searched for. To avoid
 	// prioritizing all of them, only digests that were pulled within freshTime count as new.
 	freshTime = 10 * time.Minute
-
-	maxLikely = 10 // limits image.likely, because a release can have a hundred variants
 )
 
 // image holds the unresolved pulls of a package, and the state of the search for their tags.
@@ -27,7 +22,8 @@ type image struct {
 	wanted []wanted
 	pulls  int64 // total of all wanted digests
 
-	searched time.Time // when the last search began
+	listing  *listing  // set until a search has its list of tags
+	searched time.Time // when the last search got its list
 	likely   []string  // the tags that this search asks for next
 	others   []string  // the tags that it asks for afterwards, until all digests are found
 
@@ -59,10 +55,19 @@ func (w wanted) isDue() bool {
 	return waited >= 24*time.Hour && w.Last.After(w.searched)
 }
 
+// base returns 4.0.19 if the digest was pulled by a tag such as 4.0.19.2979, and otherwise "". For such a pull, the only question is
+// whether that release has the same digest.
+func (w wanted) base() string { return versioning.Base(versioning.OfTag(w.Asked)) }
+
 func (w wanted) isNew() bool { return w.searches == 0 && time.Since(w.Last) < freshTime }
 
 // update replaces the wanted digests. Those that stay keep their schedule.
 func (img *image) update(p *catalog.Package, pulled []Pulled) {
+	hasMoved := img.pkg != nil && (p.Image.Registry != img.pkg.Image.Registry || p.Image.Repository != img.pkg.Image.Repository)
+	if hasMoved {
+		img.stopListing()
+	}
+
 	before := img.wanted
 	img.pkg, img.wanted, img.pulls = p, nil, 0
 
@@ -94,7 +99,9 @@ func (img *image) urgency() urgency {
 	switch {
 	case time.Now().Before(img.pausedUntil):
 		return idle
-	case len(img.likely) > 0:
+	case img.listing != nil && !img.listing.isDone():
+		return idle
+	case img.listing != nil, len(img.likely) > 0:
 		return hasLikelyTags
 	case img.needsSearch() && slices.ContainsFunc(img.wanted, wanted.isNew):
 		return hasNewDigest
@@ -123,59 +130,16 @@ func (img *image) noteSearch() {
 	}
 }
 
-// chooseTags sets the tags to look up, highest release first. The likely tags belong to the highest release, and to the releases
-// that the pulled moving tags usually point to. These releases may have been rebuilt, so their tags are looked up even if the
-// store already knows them.
-func (img *image) chooseTags(listed, known []string) {
-	all := withdraw.ImageReleases(img.pkg, listed)
-
-	isLikely := map[string]bool{}
-	for _, w := range img.wanted {
-		isLikely[followedBy(w.Asked, all)] = true
-	}
-	isKnown := map[string]bool{}
-	for _, tag := range known {
-		isKnown[tag] = true
-	}
-
-	img.likely, img.others = nil, nil
-	for i, r := range all {
-		slices.SortFunc(r.Tags, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }) // variants last
-		if i == 0 || isLikely[r.Version] {
-			img.likely = append(img.likely, r.Tags...)
-		} else {
-			img.others = append(img.others, slices.DeleteFunc(r.Tags, func(tag string) bool { return isKnown[tag] })...)
-		}
-	}
-
-	if len(img.likely) > maxLikely {
-		img.likely, img.others = img.likely[:maxLikely], slices.Concat(img.likely[maxLikely:], img.others)
-	}
-	img.dropNeedlessTags()
-}
-
-// followedBy returns the highest stable version that fits a moving tag, or "". For example, any version fits "latest", and 1.4.2
-// fits "1.4-alpine".
-func followedBy(tag string, all []withdraw.Release) string {
-	line := versioning.OfTag(tag)
-	for _, r := range all {
-		fits := line == "" || strings.HasPrefix(r.Version+".", line+".")
-		if fits && !versioning.IsPreRelease(r.Version) {
-			return r.Version
-		}
-	}
-	return ""
-}
-
 // noteTag records that the store knows a tag of a digest.
 func (img *image) noteTag(tag, digest string) {
 	if versioning.IsFinalTag(tag) {
 		img.wanted = slices.DeleteFunc(img.wanted, func(w wanted) bool { return w.Digest == digest })
 	}
 
-	beginsWithVersion := versioning.BeginsWithVersion(tag)
 	for i, w := range img.wanted {
-		if w.Digest == digest && beginsWithVersion {
+		namesDigest := w.Digest == digest && versioning.BeginsWithVersion(tag)
+		isBase := w.base() != "" && w.base() == versioning.OfTag(tag)
+		if namesDigest || isBase {
 			img.wanted[i].found = true
 		}
 	}
@@ -184,7 +148,8 @@ func (img *image) noteTag(tag, digest string) {
 
 // dropNeedlessTags ends a search that has found its digests.
 func (img *image) dropNeedlessTags() {
-	if len(img.wanted) == 0 {
+	mayGetPlainerTag := func(w wanted) bool { return w.base() == "" || !w.found }
+	if !slices.ContainsFunc(img.wanted, mayGetPlainerTag) {
 		img.likely = nil
 	}
 	if !slices.ContainsFunc(img.wanted, func(w wanted) bool { return !w.found }) {

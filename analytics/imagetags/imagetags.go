@@ -11,6 +11,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -74,12 +75,16 @@ type Finder struct {
 	Logger     *slog.Logger
 
 	images map[string]*image // images with unresolved pulls, by package ID
+
+	listings sync.WaitGroup // the lists of tags that are being read
 }
 
 func (f *Finder) String() string { return "image tags" }
 
 // Serve looks for tags until ctx ends.
 func (f *Finder) Serve(ctx context.Context) error {
+	defer f.stopListings()
+
 	pause := interval
 	for loop.Sleep(ctx, pause) == nil {
 		began := time.Now()
@@ -94,6 +99,14 @@ func (f *Finder) Serve(ctx context.Context) error {
 		f.takeTurn(ctx)
 	}
 	return ctx.Err()
+}
+
+// stopListings abandons all lists of tags that are being read, and waits until their requests have ended.
+func (f *Finder) stopListings() {
+	for _, img := range f.images {
+		img.stopListing()
+	}
+	f.listings.Wait()
 }
 
 // update replaces the unresolved pulls of all images, and forgets the images that have none.
@@ -119,6 +132,12 @@ func (f *Finder) update(pulled []Pulled) {
 
 		images[id] = cmp.Or(f.images[id], new(image))
 		images[id].update(p, list)
+	}
+
+	for id, img := range f.images {
+		if images[id] == nil {
+			img.stopListing()
+		}
 	}
 	f.images = images
 }
@@ -159,6 +178,9 @@ func (f *Finder) askRegistry(ctx context.Context, images []*image) {
 		switch {
 		case errors.Is(err, container.ErrLimited):
 			img.pausedUntil = time.Now().Add(limitedPause) // the pause may concern only this repository
+		case errors.Is(err, container.ErrListTooLong):
+			f.Logger.Warn("cannot find the releases of an image's pulls", "package", img.pkg.Name, "err", err)
+			img.likely, img.others = nil, nil
 		case err != nil:
 			f.Logger.Debug("cannot look up the tags of an image", "package", img.pkg.Name, "err", err)
 			img.likely, img.others = nil, nil
@@ -168,7 +190,10 @@ func (f *Finder) askRegistry(ctx context.Context, images []*image) {
 
 // step asks the registry one question: for the list of tags, or for the digest of the next tag.
 func (f *Finder) step(ctx context.Context, img *image) error {
-	if img.needsSearch() {
+	switch {
+	case img.listing != nil:
+		return f.useList(ctx, img)
+	case img.needsSearch():
 		return f.beginSearch(ctx, img)
 	}
 
@@ -191,7 +216,7 @@ func (f *Finder) step(ctx context.Context, img *image) error {
 	return f.learn(ctx, img, tag, digest)
 }
 
-// beginSearch lists the tags of an image, and chooses those to ask for.
+// beginSearch starts to list the tags of an image.
 func (f *Finder) beginSearch(ctx context.Context, img *image) error {
 	// The owner may have deleted the tags of a withdrawn release, or the whole image. The catalog still records the digests of
 	// withdrawn tags, so use those.
@@ -204,13 +229,20 @@ func (f *Finder) beginSearch(ctx context.Context, img *image) error {
 		}
 	}
 
-	listed, err := f.Registries.Tags(ctx, img.pkg)
+	f.startListing(ctx, img)
+	return storeErr
+}
+
+// useList chooses the tags to ask for, once the listing of an image has ended.
+func (f *Finder) useList(ctx context.Context, img *image) error {
+	listed, err := img.listing.tags, img.listing.err
+	img.listing = nil
 	if errors.Is(err, container.ErrLimited) {
 		return err
 	}
 
 	img.noteSearch()
-	if err := cmp.Or(storeErr, err); err != nil {
+	if err != nil {
 		return err
 	}
 

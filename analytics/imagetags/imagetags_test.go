@@ -115,6 +115,11 @@ func (w *world) Transport() http.RoundTripper { return w }
 func (w *world) Up(string) bool { return true }
 
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.HasPrefix(r.URL.Path, "/v2/acme/silent/") {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	last := path.Base(r.URL.Path)
@@ -132,6 +137,9 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	case r.Header.Get("Authorization") == "":
 		answer.Header().Set("Www-Authenticate", `Bearer realm="https://registry.test/token",service="registry"`)
 		answer.WriteHeader(http.StatusUnauthorized)
+	case strings.HasPrefix(r.URL.Path, "/v2/acme/endless/"):
+		answer.Header().Set("Link", fmt.Sprintf(`<%s?last=%d>; rel="next"`, r.URL.Path, time.Now().UnixNano()+int64(len(w.requests))))
+		answer.WriteString(`{"tags": ["sha-1"]}`)
 	case last == "list":
 		json.NewEncoder(answer).Encode(map[string]any{"tags": slices.Sorted(maps.Keys(w.tags))})
 	case r.Method != http.MethodHead:
@@ -357,5 +365,57 @@ func TestOtherTagsOfADigestDoNotHideItsRelease(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		w.expectTag("kite", "old", "2.0.0")
+	})
+}
+
+func TestSlowOrLongListHoldsUpOnlyItsOwnImage(t *testing.T) {
+	for _, image := range []string{"silent", "endless"} {
+		t.Run(image, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.push("new", "2.0.0", "latest")
+				w.pull(image, "latest", 1000)
+				w.pull("kite", "latest", 1)
+
+				time.Sleep(90 * time.Second)
+				w.expectTag("kite", "new", "2.0.0")
+			})
+		})
+	}
+}
+
+func TestPlainestTagsComeBeforeOtherVariants(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		for _, tag := range strings.Fields("1.0.0 1.0.0-arm 1.1.0 1.1.0-arm 1.2.0 1.2.0-arm") {
+			w.push(tag, tag)
+		}
+		w.push("tonight", "nightly")
+		w.pull("kite", "nightly", 1)
+
+		w.expectQuestions(time.Minute, "list 1.2.0 1.2.0-arm 1.1.0 1.0.0 1.1.0-arm 1.0.0-arm")
+	})
+}
+
+func TestPulledVariantIsFoundAmongManyOthers(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		for i := range 100 {
+			w.push(fmt.Sprint("variant", i), fmt.Sprint("2.0.0-os", i))
+		}
+		w.push("wanted", "2.0.0-distroless", "distroless")
+		w.pull("kite", "distroless", 1)
+
+		time.Sleep(time.Minute)
+		w.expectTag("kite", "wanted", "2.0.0-distroless")
+	})
+}
+
+func TestPinnedBuildIsComparedOnlyWithItsRelease(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.push("older", "6.0.0")
+		w.push("repaired", "6.1.0")
+		w.push("repair", "6.1.0.1")
+		w.push("new", "6.2.0")
+		w.pull("kite", "6.1.0.1", 1)
+
+		w.expectQuestions(time.Hour, "list 6.2.0 6.1.0 list")
 	})
 }
