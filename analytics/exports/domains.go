@@ -86,6 +86,6 @@ func (s *statement) ofCompany(q *Query) {
 	s.in("company", q.namesOfDomain)
 	s.Add(")")
 
-	byName, args, _ := report.Where([]report.Filter{{Dimension: report.ByCompany, Values: []string{q.Company}}}) // can't fail for a known dimension
+	byName, args, _ := report.Where([]report.Filter{{Dimension: report.ByCompany, Values: []string{q.Company}}}, nil) // can't fail for a known dimension
 	s.Add(" OR (true"+byName+"))", args...)
 }

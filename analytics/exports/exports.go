@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	query "github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -35,10 +36,18 @@ var (
 	ErrQuery = errors.New("can't export this")
 )
 
+// Store is the database that exports read.
+type Store interface {
+	query.Store
+
+	// Catalog returns the catalog that the store knows, or nil.
+	Catalog() *catalog.View
+}
+
 // Options of an [Exporter]. Zero values take the defaults.
 type Options struct {
-	Store query.Store // if nil, every method returns ErrDisabled
-	Dir   string      // the only directory to which the store may write files
+	Store Store  // if nil, every method returns ErrDisabled
+	Dir   string // the only directory to which the store may write files
 
 	// Rows is the maximum number of rows in memory; default 20,000, about 20 MB.
 	Rows int64
@@ -232,7 +241,8 @@ func (e *Exporter) send(ctx context.Context, w io.Writer, q Query, releaseRunnin
 
 func (e *Exporter) write(ctx context.Context, w io.Writer, q Query) (rows int64, err error) {
 	q.names = e.opts.Store.Names(ctx)
-	if q.filter, q.values, err = report.Where(q.Filters); err != nil {
+	types := report.TypesOf(e.opts.Store.Catalog(), report.Query{Owner: q.Owner, Filters: q.Filters})
+	if q.filter, q.values, err = report.Where(q.Filters, types); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrQuery, err)
 	}
 	x := &export{opts: e.opts, q: &q, w: w}

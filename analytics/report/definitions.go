@@ -161,6 +161,11 @@ func (s *Statement) where(q Query, known knownSpellings) {
 
 // filter adds a filter for rows.
 func (s *Statement) filter(f Filter, known knownSpellings) {
+	if f.namesReleases() {
+		s.releaseFilter(f, known.types, columns[ByResolvedVersion])
+		return
+	}
+
 	column := func() { s.dimension(f.Dimension) }
 	if f.namesCompanies() {
 		column = func() { s.Add(columns[ByCompany]) }

@@ -137,10 +137,10 @@ func (p *plan) events(ctx context.Context, q Query, expressions []string, before
 
 // Where returns filters as a condition on rows of the "events" view, with its parameters. Exports use it to select the rows that
 // reports count. The condition starts with " AND ", or is empty.
-func Where(filters []Filter) (condition string, args []any, err error) {
+func Where(filters []Filter, types PackageTypes) (condition string, args []any, err error) {
 	var s Statement
 	for _, f := range filters {
-		s.filter(f, nil)
+		s.filter(f, knownSpellings{types: types})
 	}
 	return s.Text, s.Args, check(filters)
 }

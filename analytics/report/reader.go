@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // ErrDisabled is returned by every method of a [Reader] on a node without a store.
@@ -39,6 +41,15 @@ func (r *Reader) names(ctx context.Context) *Names {
 		return nil
 	}
 	return db.Names(ctx)
+}
+
+// catalog returns the catalog that the store knows, or nil.
+func (r *Reader) catalog() *catalog.View {
+	db, ok := r.db.(interface{ Catalog() *catalog.View })
+	if !ok {
+		return nil
+	}
+	return db.Catalog()
 }
 
 // maxRows is the maximum length of a list.

@@ -173,7 +173,7 @@ func TestInvalidQueriesAreErrors(t *testing.T) {
 	} {
 		assert.ErrorIs(t, err, report.ErrQuery, name)
 	}
-	if _, _, err := report.Where(only("nope", "x")); !errors.Is(err, report.ErrQuery) {
+	if _, _, err := report.Where(only("nope", "x"), nil); !errors.Is(err, report.ErrQuery) {
 		t.Errorf("filter of an export: %v", err)
 	}
 

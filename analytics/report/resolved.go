@@ -74,10 +74,18 @@ var preferredTag = "arg_min(image_tag, (" + strings.Join([]string{
 	"image_tag",
 }, ", ") + "))"
 
-// resolvedVersion returns the expression of [ByResolvedVersion] for a table with package_id, digest and a column of versions.
+// buildTags lists the builds of releases, such as 4.0.19.2979 for 4.0.19, each with the tags of its release that have had the same
+// digest as one of its own.
+var buildTags = "SELECT image_id, build AS pulled, image_tag FROM image_tags JOIN (SELECT image_id, image_digest, " +
+	versioning.OfTagSQL("image_tag") + " AS build FROM image_tags WHERE image_tag LIKE '%.%.%.%') USING (image_id, image_digest)" +
+	" WHERE nullif(" + versioning.BaseSQL("build") + ", '') = " + versioning.OfTagSQL("image_tag")
+
+// resolvedVersion returns the expression of [ByResolvedVersion] for a table with package_id, digest and a column of versions. A pull
+// by a moving tag is looked up by its digest, and a pull that names a version is looked up among the builds.
 func resolvedVersion(column string) string {
-	return "coalesce((SELECT " + preferredTag + " FROM image_tags WHERE image_id = package_id AND image_digest = digest" +
-		" AND NOT " + versioning.IsFullTagSQL(column) + "), " + column + ")"
+	tags := "SELECT image_id, image_digest AS pulled, image_tag FROM image_tags UNION ALL " + buildTags
+	pulled := "if(" + versioning.IsFullTagSQL(column) + ", " + versioning.OfTagSQL(column) + ", digest)"
+	return "coalesce((SELECT " + preferredTag + " FROM (" + tags + ") WHERE image_id = package_id AND pulled = " + pulled + "), " + column + ")"
 }
 
 // The table rollup_digest is rollup_version with the digest as a second key. For each package and day, it holds either all counts
@@ -91,9 +99,10 @@ const DigestRollupTables = `CREATE TABLE IF NOT EXISTS rollup_digest (day DATE N
 CREATE TABLE IF NOT EXISTS rollup_lacks_digest (day DATE NOT NULL);
 `
 
-// resolvedRollup has the columns of rollup_version, with resolved versions as its keys.
-var resolvedRollup = "(FROM rollup_version ANTI JOIN rollup_digest USING (day, package_id)" +
-	" UNION ALL BY NAME SELECT * EXCLUDE (version, digest), " + resolvedVersion("version") + " AS key FROM rollup_digest)"
+// resolvedRollup has the columns of rollup_version, with resolved versions as its keys, and the recorded ones as "version".
+var resolvedRollup = "(SELECT * EXCLUDE (digest), " + resolvedVersion("version") + " AS key FROM (" +
+	"SELECT * EXCLUDE (key), key AS version FROM rollup_version ANTI JOIN rollup_digest USING (day, package_id)" +
+	" UNION ALL BY NAME FROM rollup_digest))"
 
 // DigestRollupStatement fills rollup_digest for the days [first, end), given as days since 1970.
 func DigestRollupStatement(first, end int64) Statement {

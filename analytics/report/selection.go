@@ -40,7 +40,7 @@ const OfImport = `list_contains(string_split(import_id, ' '), ?)`
 func (s Selection) Rows(names *Names) Statement {
 	rows := s.unfiltered(names.Owned(s.Owner, RowSubject))
 	for _, f := range s.Filters {
-		rows.filter(f, nil)
+		rows.filter(f, knownSpellings{})
 	}
 	return rows
 }

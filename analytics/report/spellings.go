@@ -26,13 +26,16 @@ func selectSpellings(names []string) (s Statement) {
 // foundSpellings is the result of [selectSpellings] for the values of a filter.
 type foundSpellings struct{ values, spellings []string }
 
-// knownSpellings holds the spellings that a transaction has looked up. It may be nil.
-type knownSpellings []foundSpellings
+// knownSpellings holds what filters need to match other spellings of their values. The zero value is ready for use.
+type knownSpellings struct {
+	companies []foundSpellings // those that the transaction has looked up
+	types     PackageTypes     // decide the spellings of releases
+}
 
 // listOf returns the content of "IN (…)" for some companies. If their spellings have been looked up, the result is a list of
 // constants, which DuckDB can apply while it scans. Otherwise, it is a subquery, which stays correct when new spellings arrive.
 func (known knownSpellings) listOf(names []string) Statement {
-	for _, found := range known {
+	for _, found := range known.companies {
 		if slices.Equal(found.values, names) {
 			return Statement{Text: placeholders("?", len(found.spellings)), Args: toAny(found.spellings)}
 		}
@@ -60,7 +63,7 @@ func (p *plan) findSpellings(ctx context.Context) error {
 		}
 
 		slices.Sort(spellings)
-		p.spellings = append(p.spellings, foundSpellings{f.Values, slices.Compact(spellings)})
+		p.spellings.companies = append(p.spellings.companies, foundSpellings{f.Values, slices.Compact(spellings)})
 	}
 	return nil
 }

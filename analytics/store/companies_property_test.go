@@ -69,7 +69,7 @@ func TestFiltersOnCompaniesAgreeWithAModel(t *testing.T) {
 			assert.Equal(t, int64(len(passing)), totals.Downloads, "downloads with the filters %+v from %s", q.Filters, source)
 		}
 
-		condition, args, err := report.Where(q.Filters)
+		condition, args, err := report.Where(q.Filters, nil)
 		require.NoError(t, err)
 		got := query(t, s, "SELECT count(*) FROM events WHERE true"+condition, args...)
 		if got != strconv.Itoa(len(passing)) {

@@ -105,6 +105,7 @@ const (
 
 // Unresolved implements [imagetags.Store]. It finds the pulls in month files by their daily totals.
 func (s *Store) Unresolved(ctx context.Context, before time.Time) (list []imagetags.Pulled, err error) {
+	namesItsRelease := versioning.IsFullTagSQL("asked") + " AND " + versioning.BaseSQL(versioning.OfTagSQL("asked")) + " = ''"
 	query := `WITH pulls AS (
 			SELECT package_id, digest, version, downloads AS n, (day + 1)::TIMESTAMP AS time FROM rollup_digest SEMI JOIN rolled_days USING (day)
 			UNION ALL SELECT package_id, digest, version, 1, time FROM events_raw WHERE counted AND exclusion IS NULL AND package_id IS NOT NULL
@@ -113,7 +114,7 @@ func (s *Store) Unresolved(ctx context.Context, before time.Time) (list []imaget
 			SELECT package_id, digest, coalesce(version, '') AS asked, sum(n)::BIGINT AS n, max(time) AS last FROM pulls WHERE digest IS NOT NULL GROUP BY ALL)
 		SELECT package_id, digest, asked, n, last
 		FROM pulled LEFT JOIN image_tags ON image_id = package_id AND image_digest = digest
-		GROUP BY package_id, digest, asked, n, last HAVING NOT bool_or(` + versioning.IsFullTagSQL("asked") + ` OR ` + versioning.IsFinalTagSQL("image_tag") + `)
+		GROUP BY package_id, digest, asked, n, last HAVING NOT bool_or(` + namesItsRelease + ` OR ` + versioning.IsFinalTagSQL("image_tag") + `)
 		QUALIFY row_number() OVER (PARTITION BY package_id ORDER BY last DESC, n DESC, digest, asked) <= ?
 		ORDER BY last::DATE DESC, n DESC, digest, asked LIMIT ?`
 

@@ -102,6 +102,9 @@ func (s *Store) Names(ctx context.Context) *report.Names {
 	return s.names.Load()
 }
 
+// Catalog returns the last catalog that [Store.Identify] got, or nil.
+func (s *Store) Catalog() *catalog.View { return s.identities.present() }
+
 // CurrentNames returns today's owner and names for each combination in the rows, including those that have expired.
 func (s *Store) CurrentNames(ctx context.Context) (map[report.Subject]report.Subject, error) {
 	s.refreshNames(ctx)
