@@ -73,7 +73,7 @@ func (n *clusterLayer) newReleases(c *cluster.Cluster, origins *origin.Pool) rel
 
 // newWithdrawals returns the finder of what a withdrawal of a version would affect.
 func (n *clusterLayer) newWithdrawals(index *python.Handler, images *container.Handler) *withdraw.Finder {
-	return &withdraw.Finder{
+	finder := &withdraw.Finder{
 		Lists:     n.releases.lists,
 		Python:    index.Files,
 		Tags:      images.Tags,
@@ -81,6 +81,11 @@ func (n *clusterLayer) newWithdrawals(index *python.Handler, images *container.H
 		Downloads: n.downloadsByVersion,
 		Names:     n.downloadedNames,
 	}
+	n.stack.Push("lists of tags", func(context.Context) error {
+		finder.Close()
+		return nil
+	})
+	return finder
 }
 
 // newTagFinder returns the actor that finds the releases of pulled digests, or nil on a node without a store.
@@ -100,7 +105,7 @@ func (n *gatewayLayer) newTagFinder() *imagetags.Finder {
 
 // newWaiter returns the waiter for release jobs.
 func (n *clusterLayer) newWaiter(versions *withdraw.Finder) *refresh.Waiter {
-	return &refresh.Waiter{Lists: n.releases.lists, Repositories: n.releases.repositories, Versions: versions.Releases}
+	return &refresh.Waiter{Lists: n.releases.lists, Repositories: n.releases.repositories, Versions: versions.Releases, HasTag: versions.HasTag}
 }
 
 // downloadsByVersion returns the downloads of a package in the last days.

@@ -44,8 +44,11 @@ func (a *API) releases() {
 func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 	finder, list := c.api.opts.Releases, []PackageRelease{}
 	found, err := finder.Releases(c.Context(), c.pkg)
-	if err != nil {
-		c.Warn("the host didn't answer, so releases may be missing")
+	switch {
+	case errors.Is(err, withdraw.ErrReading):
+		c.Warn(err.Error() + ", so releases may be missing; try again in a minute")
+	case err != nil:
+		c.Warn("the host didn't answer, so releases may be missing: " + err.Error())
 	}
 	for _, w := range c.pkg.Withdrawn { // the package's host may no longer list a withdrawn version
 		if w.UndoneAt.IsZero() && !slices.ContainsFunc(found, func(r withdraw.Release) bool { return versioning.Covers(c.pkg, w.Version, r.Version) }) {
@@ -75,16 +78,11 @@ const (
 
 func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withdraw.Plan], error) {
 	b, finder := in.Body, c.api.opts.Releases
-	plan, err := finder.Plan(c.Context(), c.pkg, b.Version)
+	plan, err := finder.Plan(c.Context(), c.pkg, b.Version, b.Previous)
 	if err != nil {
 		return nil, invalid("unknown-version", "", err.Error())
 	}
-	if b.Previous != "" && len(plan.Unanswered) == 0 {
-		if _, err := finder.Plan(c.Context(), c.pkg, b.Previous); err != nil {
-			return nil, invalid("unknown-version", "", err.Error())
-		}
-	}
-	if plan.Previous = cmp.Or(catalog.BareVersion(b.Previous), plan.Previous); b.DryRun {
+	if b.DryRun {
 		return &output[*withdraw.Plan]{Body: plan}, nil
 	}
 	reason := b.Reason

@@ -176,7 +176,7 @@ func (c *withdrawCommand) Run(ctx context.Context, env *environment) error {
 		return usage("missing --reason, which clients show; for example: --reason 'Contains a stolen token'")
 	}
 	in, plan := api.WithdrawalBody{Version: c.Version, Reason: c.Reason, Previous: c.Previous, DryRun: c.DryRun || !c.Yes}, new(withdraw.Plan)
-	if err := c.releases(ctx, http.MethodPost, "/withdrawals", in, plan); err != nil {
+	if err := c.send(ctx, env, in, plan); err != nil {
 		return err
 	}
 	if _, err := fmt.Fprint(env.stdout, planText(name, plan)); err != nil || c.DryRun {
@@ -187,12 +187,29 @@ func (c *withdrawCommand) Run(ctx context.Context, env *environment) error {
 			return errors.New("nothing was stopped; answer y, or add --yes")
 		}
 		in.DryRun, in.Previous = false, plan.Previous
-		if err := c.releases(ctx, http.MethodPost, "/withdrawals", in, plan); err != nil {
+		if err := c.send(ctx, env, in, plan); err != nil {
 			return err
 		}
 	}
 	_, err := fmt.Fprintln(env.stdout, name, "is withdrawn.")
 	return err
+}
+
+// waitNoticeDelay is how long a withdrawal may take before the command says what it is waiting for.
+const waitNoticeDelay = 2 * time.Second
+
+// send requests a withdrawal or its preview. If that takes long, it tells the user why.
+func (c *withdrawCommand) send(ctx context.Context, env *environment, in api.WithdrawalBody, plan *withdraw.Plan) error {
+	done := make(chan error, 1)
+	go func() { done <- c.releases(ctx, http.MethodPost, "/withdrawals", in, plan) }()
+
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(waitNoticeDelay):
+		fmt.Fprintln(env.stderr, "Waiting for the list of releases, for up to 30 seconds...")
+		return <-done
+	}
 }
 
 // planText describes what withdrawing a version does.

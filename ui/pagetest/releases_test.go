@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -124,6 +125,25 @@ func TestWithdrawingShowsThePlanFirst(t *testing.T) {
 	assert.Equal(t, "Broken", w.Reason, "reason of the withdrawal")
 	assert.Equal(t, fake.Member, w.By, "author of the withdrawal")
 	assert.NotNil(t, s.agent().Withdrawal("4.2.0"), "the earlier withdrawal of 4.2.0")
+}
+
+func TestPreviewOfAWithdrawalSaysThatItWaitsForTheRegistry(t *testing.T) {
+	var isSlow atomic.Bool
+	isSlow.Store(true)
+	s := open(t, func(w *fake.World) {
+		list := w.Releases.Tags
+		w.Releases.Tags = func(ctx context.Context, p *catalog.Package) ([]string, error) {
+			if isSlow.Swap(false) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return list(ctx, p)
+		}
+	}).as(fake.Member)
+
+	waiting := s.see("/releases/withdraw?package=p-server&version=4.2.1")
+	waiting.want("Waiting for the registry’s list of tags").lacks("What this stops")
+	s.see(waiting.link("load the preview")).want("4.2.0 takes its place")
 }
 
 func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"embed"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -292,6 +293,10 @@ func whyMissing(p *catalog.Package, listed int, err error) string {
 	switch {
 	case p.Type == catalog.File && len(releases.Products(p)) == 0:
 		return "No route of this package leads to releases on GitHub, GitLab, Gitea or Forgejo, so there is no list."
+	case errors.Is(err, withdraw.ErrReading) && listed > 0:
+		return "This list may be out of date, because the registry is still sending its list of tags."
+	case errors.Is(err, withdraw.ErrReading):
+		return "The registry is still sending its list of tags. Reload this page in a minute."
 	case err != nil && listed > 0:
 		return "This list may be out of date. The last attempt to read it failed: " + err.Error() + "."
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -32,7 +33,12 @@ type withdrawPage struct {
 	Reason  string
 
 	Risky, Unchecked bool // the previous version is vulnerable, or may be
+
+	WaitingFor string // the version whose plan isn't ready; the browser requests the page again
 }
+
+// previewWait is how long the preview of an image's withdrawal may take before the page says that it is waiting.
+const previewWait = 3 * time.Second
 
 // withdrawal shows what withdrawing a version would do or, once it is withdrawn, who has downloaded it.
 func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
@@ -50,12 +56,27 @@ func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog
 	if !f.MayEdit {
 		return page.ErrReadOnly
 	}
+
+	ctx := r.Context()
+	answersEarly := f.Package.Type == catalog.Docker && r.Method == http.MethodGet && !r.URL.Query().Has("wait")
+	if answersEarly {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, previewWait)
+		defer cancel()
+	}
+
 	data, status := withdrawPage{frame: f, Reason: r.PostFormValue("reason")}, page.StatusOf(no)
-	if data.Plan, err = s.Finder.Plan(r.Context(), f.Package, version); err != nil {
+	plan, err := s.Finder.Plan(ctx, f.Package, version, "")
+	switch {
+	case answersEarly && ctx.Err() != nil:
+		// Browsers keep showing this page while they load the next.
+		w.Header().Set("Refresh", "0; url=?"+r.URL.Query().Encode()+"&wait=1")
+		data.WaitingFor = version
+	case err != nil:
 		data.Unknown, status = err.Error(), http.StatusUnprocessableEntity
-	} else {
-		verdict := s.Finder.Lists.Security(f.Package, versioning.ForAdvisories(f.Package, data.Plan.Previous)).Verdict
-		data.Risky, data.Unchecked = verdict == releases.Affected, verdict == releases.Unknown
+	default:
+		verdict := s.Finder.Lists.Security(f.Package, versioning.ForAdvisories(f.Package, plan.Previous)).Verdict
+		data.Plan, data.Risky, data.Unchecked = plan, verdict == releases.Affected, verdict == releases.Unknown
 	}
 	return s.Render(w, r, status, "withdraw.gohtml", data)
 }
@@ -66,7 +87,7 @@ func (s *Pages) withdraw(_ http.ResponseWriter, r *http.Request, user *catalog.U
 		return "", err
 	}
 	const failureText = "Nothing was stopped."
-	plan, err := s.Finder.Plan(r.Context(), p, r.FormValue("version"))
+	plan, err := s.Finder.Plan(r.Context(), p, r.FormValue("version"), r.PostFormValue("previous"))
 	if err != nil {
 		return "", &page.Refused{Message: failureText} // the page shows the reason
 	}
@@ -134,7 +155,7 @@ func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 		if adoption.MayBelongTo(p, data.Withdrawal.Version, part.Key) {
 			data.Unresolved += part.Downloads
 		}
-		if part.Downloads == 0 || !versioning.Covers(p, data.Withdrawal.Version, part.Key) {
+		if part.Downloads == 0 || !versioning.Delivered(p, data.Withdrawal, part.Key) {
 			continue
 		}
 		if versions == nil || part.First.Before(total.First) {

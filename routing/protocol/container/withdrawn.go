@@ -124,7 +124,7 @@ func (p *pull) previousTag(pkg *catalog.Package, w *catalog.Withdrawal, sameImag
 
 	for _, withdrawnTag := range sameImage {
 		before, after, ok := versioning.CutTag(withdrawnTag, w.Version)
-		if !ok || !movesBack(p.target.reference, before+after, w.Version, previous) {
+		if !ok || !movesBack(p.target.reference, before+versioning.Variant(previous)+after, w.Version, previous) {
 			continue
 		}
 
@@ -199,7 +199,7 @@ var errWithdrawn = errors.New("the version was withdrawn")
 
 // comparedWith returns the withdrawals whose digests must be compared with a tag's digest. It leaves a withdrawal out if the tag
 // names a different version or release line. If 1.4.2 is withdrawn, the tags 1.4.1 and 1.3 are served even if they point to the
-// same image.
+// same image. But 1.4.2.7 is compared, because with the same image it is a build of 1.4.2.
 func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
 	var line string
 	if versioning.BeginsWithVersion(tag) {
@@ -212,7 +212,8 @@ func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
 		if undone {
 			continue
 		}
-		otherLine := strings.Contains(line, ".") && !versioning.InLine(line, w.Version)
+		mayBeBuild := catalog.SameVersion(versioning.Base(line), w.Version)
+		otherLine := strings.Contains(line, ".") && !versioning.InLine(line, w.Version) && !mayBeBuild
 		if otherLine {
 			continue
 		}

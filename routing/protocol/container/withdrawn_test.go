@@ -188,3 +188,29 @@ func TestListsWithoutWithdrawnTagsAreNotTheRegistrys(t *testing.T) {
 		assert.Empty(s.t, length, "Content-Length for HEAD of a filtered tag list")
 	})
 }
+
+func TestBuildsStopWithTheirRelease(t *testing.T) {
+	for name, digests := range map[string]map[string]string{
+		"with stored digests":    {"6.2.0": sum("bad"), "6.2.0.71-r9": sum("bad")},
+		"without stored digests": nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			scripted(t, catalog.Image{}, func(s *script) {
+				s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "6.2.0", Digests: digests}}
+				s.answers = map[string]string{"/manifests/6.2.0": "200 bad", "/manifests/6.2.0.71-r9": "200 bad", "/manifests/6.2.0.72": "200 repair"}
+
+				s.expect("GET manifests/6.2.0.71-r9", "403")
+				s.expect("GET manifests/6.2.0.72", "200 repair")
+			})
+		})
+	}
+}
+
+func TestWithdrawnVariantGoesBackToTheSameVariant(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "6.2.0-slim", Previous: "6.1.0-slim", Digests: map[string]string{"v6.2.0-slim": sum("bad")}}}
+		s.answers = map[string]string{"/manifests/slim": "200 bad", "/manifests/v6.1.0-slim": "200 good"}
+
+		s.expect("GET manifests/slim", "200 good")
+	})
+}

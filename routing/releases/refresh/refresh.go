@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +23,9 @@ type Waiter struct {
 
 	// Versions returns what the index of a Python package or the registry of an image lists.
 	Versions func(context.Context, *catalog.Package) ([]withdraw.Release, error)
+
+	// HasTag reports whether the registry of an image has the tag of a version. See [withdraw.Finder.HasTag].
+	HasTag func(ctx context.Context, p *catalog.Package, version string) bool
 }
 
 // Served is a release that the gateway serves.
@@ -82,14 +84,19 @@ func shortened(ctx context.Context, pause time.Duration) time.Duration {
 
 // attemptListed looks for a version of a Python package or an image.
 func (w *Waiter) attemptListed(ctx context.Context, p *catalog.Package, version string) (Served, error) {
-	listed, err := w.Versions(ctx, p)
-	for _, r := range listed {
-		if versioning.Covers(p, version, r.Version) || slices.Contains(r.Tags, version) {
-			return Served{Version: r.Version}, nil
-		}
+	// A list of tags can take minutes. It is needed only for a release whose tags all have a prefix or a variant.
+	if p.Type == catalog.Docker && w.HasTag(ctx, p, version) {
+		return Served{Version: versioning.OfTag(versioning.InTag(version))}, nil
 	}
+
+	listed, err := w.Versions(ctx, p)
 	if err != nil {
 		return Served{}, fmt.Errorf("cannot read the versions at its origin: %w", err)
+	}
+	for _, r := range listed {
+		if r.Has(p, version) {
+			return Served{Version: r.Version}, nil
+		}
 	}
 	return Served{}, errors.New("its origin doesn't list this version; publish it there first")
 }

@@ -56,7 +56,7 @@ func newWaiter(t *testing.T, readings []reading) *Waiter {
 		return 0, errors.Join(next.err, store.Save(ctx, 1, catalog.ReleaseLists+string(q.Project), list))
 	})
 	t.Cleanup(func() { lists.Close(t.Context()) })
-	return &Waiter{Lists: lists, Versions: func(context.Context, *catalog.Package) ([]withdraw.Release, error) {
+	return &Waiter{Lists: lists, HasTag: hasTag, Versions: func(context.Context, *catalog.Package) ([]withdraw.Release, error) {
 		return []withdraw.Release{{Version: "1.0"}}, nil
 	}}
 }
@@ -76,6 +76,7 @@ func TestWaitEndsWithTheReleaseOrTheReason(t *testing.T) {
 	replaced := release("1.1", "rocket-linux-amd64")
 	replaced.Files[0].Replaced = time.Now()
 	installer := func(p *catalog.Package) { p.Installer = new(catalog.Installer) }
+	image := func(p *catalog.Package) { p.Type = catalog.Docker }
 	python := func(p *catalog.Package) { p.Type = catalog.Python }
 
 	for name, tt := range map[string]struct {
@@ -114,6 +115,8 @@ func TestWaitEndsWithTheReleaseOrTheReason(t *testing.T) {
 				p.Routes = []catalog.Route{{OutgoingURL: new("https://files.test/{version}"), FailoverOrigins: []string{*p.Routes[0].OutgoingURL}}}
 			},
 		},
+		"the tag of an image":   {version: "v7.1.0", change: image, served: Served{Version: "7.1.0"}},
+		"in a list of tags":     {version: "1.0", change: image, served: Served{Version: "1.0"}},
 		"in a Python index":     {version: "1.0.0", change: python, served: Served{Version: "1.0"}},
 		"not in a Python index": {version: "1.1", change: python, err: "doesn't list", timesOut: true},
 	} {
@@ -137,4 +140,9 @@ func TestWaitEndsWithTheReleaseOrTheReason(t *testing.T) {
 			})
 		})
 	}
+}
+
+// hasTag is a registry that has the tag 7.1.0, which its list of tags lacks.
+func hasTag(_ context.Context, _ *catalog.Package, version string) bool {
+	return catalog.SameVersion(version, "7.1.0")
 }

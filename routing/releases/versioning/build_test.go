@@ -48,6 +48,17 @@ func TestABuildsOwnWithdrawalComesFirst(t *testing.T) {
 	}
 }
 
+func TestAWithdrawalKnowsTheBuildsOfAnImageByItsStoredTags(t *testing.T) {
+	p := &catalog.Package{Type: catalog.Docker, Withdrawn: []catalog.Withdrawal{
+		{Version: "6.2.0", Digests: map[string]string{"6.2.0": "a", "6.2.0.71-r9": "a"}},
+	}}
+	for tag, want := range map[string]bool{"6.2.0.71-r9": true, "arm64-6.2.0.71-r8": true, "6.2.0.72": false, "6.2.0.71-rc1": false} {
+		if got := Withdrawal(p, tag) != nil; got != want {
+			t.Errorf("whether %s is withdrawn: got %t, want %t", tag, got, want)
+		}
+	}
+}
+
 func TestVersionInsteadOfAWithdrawnOne(t *testing.T) {
 	p := &catalog.Package{Type: catalog.File, Withdrawn: []catalog.Withdrawal{
 		{Version: "1.3", Previous: "1.2"},

@@ -2,7 +2,6 @@ package withdraw
 
 import (
 	"slices"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -29,20 +28,4 @@ func orderOf(p *catalog.Package, list []Release) func(a, b Release) int {
 		}
 		return versioning.Compare(b.Version, a.Version)
 	}
-}
-
-// ImageReleases returns the releases among the tags of an image, the highest first, without commits and dates.
-func ImageReleases(p *catalog.Package, tags []string) []Release {
-	list := versionsOfTags(tags).sorted(p)
-	isCommitOrDate := commitsAndDatesAmong(p, list)
-	return slices.DeleteFunc(list, func(r Release) bool { return isCommitOrDate(r.Version) })
-}
-
-func versionsOfTags(tags []string) versions {
-	found := versions{}
-	for _, tag := range tags {
-		r := found.add(versioning.OfTag(tag), time.Time{})
-		r.Tags = append(r.Tags, tag)
-	}
-	return found
 }

@@ -36,7 +36,7 @@ func TestCommitsAndDatesComeLast(t *testing.T) {
 				t.Errorf("the latest is %q, want %q", got, tt.latest)
 			}
 			for tag := range strings.FieldsSeq(tt.tags) {
-				if _, err := finder.Plan(t.Context(), image, tag); err != nil {
+				if _, err := finder.Plan(t.Context(), image, tag, ""); err != nil {
 					t.Errorf("%s can't be withdrawn: %v", tag, err)
 				}
 			}

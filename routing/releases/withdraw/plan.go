@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -58,8 +56,9 @@ func (e *UnknownError) Error() string {
 }
 
 // Plan returns what withdrawing a version would do, or an [*UnknownError]. A version is known if the host, the catalog or the
-// recorded downloads mention it.
-func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (*Plan, error) {
+// recorded downloads mention it. If previous isn't empty, it replaces the version before. For an image, Plan waits up to
+// [ListTimeout] for the list of tags.
+func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version, previous string) (*Plan, error) {
 	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var week, year map[string]int64
@@ -81,26 +80,29 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 	// The releases found so far omit products under a tag suffix. But a client that names such a version still gets it, so it must
 	// be possible to withdraw it.
 	for _, k := range s.Lists.Of(p) {
-		if r := k.Release(plan.Version); p.Type == catalog.File && r != nil && k.PassesOver(r.Tag) {
-			found.addListed(k, r)
+		for _, named := range []string{plan.Version, catalog.BareVersion(previous)} {
+			if r := k.Release(named); p.Type == catalog.File && r != nil && k.PassesOver(r.Tag) {
+				found.addListed(k, r)
+			}
 		}
 	}
 
 	listed := found.sorted(p)
-	known := found.withOthers(p, week, year).sorted(p)
-	if !slices.ContainsFunc(known, func(r Release) bool {
-		return versioning.Covers(p, plan.Version, r.Version) || slices.Contains(r.Tags, plan.Version)
-	}) {
-		e := &UnknownError{Version: version, Unanswered: plan.Unanswered}
-		i, _ := slices.BinarySearchFunc(known, Release{Version: plan.Version}, orderOf(p, known))
-		for _, r := range known[max(0, i-2):min(len(known), i+2)] {
-			e.Nearest = append(e.Nearest, r.Version)
+	known := maps.Clone(found).withOthers(p, week, year).sorted(p)
+	if unknown := plan.checkKnown(p, known, version); unknown != nil {
+		lacksList := p.Type == catalog.Docker && err != nil
+		if !lacksList || !s.HasTag(ctx, p, plan.Version) {
+			return nil, unknown
 		}
-		return nil, e
+	}
+	if previous != "" && len(plan.Unanswered) == 0 {
+		if unknown := plan.checkKnown(p, known, previous); unknown != nil {
+			return nil, unknown
+		}
 	}
 
 	if p.Type == catalog.Docker {
-		s.addTags(ctx, p, plan, found, err == nil)
+		s.addTags(ctx, p, plan, found)
 	} else {
 		plan.addFiles(p, known)
 		s.addNames(ctx, p, plan, year)
@@ -109,39 +111,57 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version string) (
 	if weekErr != nil {
 		plan.WeeklyDownloads = -1
 	}
+	withdrawal := plan.Withdrawal("")
 	for recorded, n := range week {
-		if versioning.Covers(p, plan.Version, recorded) {
+		if versioning.Delivered(p, &withdrawal, recorded) {
 			plan.WeeklyDownloads += n
 		}
 	}
 
 	// Use the downloaded versions only if the host lists none, because clients may request versions that don't exist.
-	if len(listed) == 0 {
+	fromDownloads := len(listed) == 0
+	if fromDownloads {
 		listed = versions{}.withOthers(p, common(year)).withoutBuilds(p).sorted(p)
 	}
-	plan.Previous = Latest(p, listed, func(v string) bool {
-		return versioning.Compare(v, plan.Version) >= 0 || versioning.Covers(p, plan.Version, v)
-	})
-	if plan.Previous != "" && s.sharesImage(ctx, p, plan, found[plan.Previous]) {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("Tags such as latest that have this image will be refused, because %s has the same digest. "+
-			"Move them to another image first.", plan.Previous))
+
+	switch {
+	case previous != "":
+		plan.Previous = catalog.BareVersion(previous)
+	case p.Type == catalog.Docker:
+		plan.Previous = s.previousImage(ctx, p, plan, found, listed)
+	default:
+		plan.Previous = plan.previousAmong(p, listed)
 	}
+
+	isGuess := previous == "" && plan.Previous != "" && fromDownloads && err != nil
+	if isGuess {
+		plan.Unanswered = append(plan.Unanswered, "The previous version, "+plan.Previous+", is taken from the recorded downloads. Check that it is the right one.")
+	}
+	s.warnOfSameImage(ctx, p, plan, found)
 	return plan, nil
 }
 
-// addTags adds the stopped tags of an image to a plan, and their digests if the list of tags is complete.
-func (s *Finder) addTags(ctx context.Context, p *catalog.Package, plan *Plan, found versions, isComplete bool) {
-	for _, r := range found {
-		plan.Tags = append(plan.Tags, plan.stopped(p, slices.Values(r.Tags))...)
+// checkKnown returns an [*UnknownError] if none of the known releases has the version.
+func (p *Plan) checkKnown(pkg *catalog.Package, known []Release, version string) error {
+	bare := catalog.BareVersion(strings.TrimSpace(version))
+	if slices.ContainsFunc(known, func(r Release) bool { return r.Has(pkg, bare) }) {
+		return nil
 	}
-	slices.Sort(plan.Tags)
 
-	if isComplete {
-		plan.digests = s.digests(ctx, p, plan.Tags)
+	e := &UnknownError{Version: version, Unanswered: p.Unanswered}
+	i, _ := slices.BinarySearchFunc(known, Release{Version: bare}, orderOf(pkg, known))
+	for _, r := range known[max(0, i-2):min(len(known), i+2)] {
+		e.Nearest = append(e.Nearest, r.Version)
 	}
-	if plan.digests == nil {
-		plan.Continues = append(plan.Continues, "Tags such as latest once the version's tags are deleted, because their digests are unknown. Move such tags first.")
-	}
+	return e
+}
+
+// previousAmong returns the highest stable release that is lower than the plan's version and isn't stopped with it, or "".
+func (p *Plan) previousAmong(pkg *catalog.Package, releases []Release) string {
+	withdrawal := p.Withdrawal("")
+	return Latest(pkg, releases, func(version string) bool {
+		return versioning.Compare(version, p.Version) >= 0 || versioning.Delivered(pkg, &withdrawal, version)
+	})
 }
 
 // addFiles adds the stopped versions and their files.
@@ -188,48 +208,6 @@ func (p *Plan) stopped(pkg *catalog.Package, texts iter.Seq[string]) []string {
 // StopsOtherVersions reports whether Versions contains anything other than the withdrawn version itself.
 func (p *Plan) StopsOtherVersions() bool {
 	return slices.ContainsFunc(p.Versions, func(v string) bool { return v != p.Version })
-}
-
-// sharesImage reports whether the previous release, which may be nil, shares an image digest with the version to withdraw.
-func (s *Finder) sharesImage(ctx context.Context, p *catalog.Package, plan *Plan, previous *Release) bool {
-	if previous == nil || len(plan.digests) == 0 {
-		return false
-	}
-
-	withdrawn := slices.Collect(maps.Values(plan.digests))
-	for _, digest := range s.digests(ctx, p, previous.Tags) {
-		if slices.Contains(withdrawn, digest) {
-			return true
-		}
-	}
-	return false
-}
-
-// digests returns the digests of all tags, or nil if any is unavailable. Given a partial result, nodes wouldn't look up the
-// missing digests.
-func (s *Finder) digests(ctx context.Context, p *catalog.Package, tags []string) map[string]string {
-	if len(tags) == 0 || len(tags) > catalog.MaxWithdrawnTags {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	found := make([]string, len(tags))
-	asking, ctx := errgroup.WithContext(ctx)
-	asking.SetLimit(maxLookups)
-	for i, tag := range tags {
-		asking.Go(func() (err error) {
-			found[i], err = s.Digest(ctx, p, tag)
-			return err
-		})
-	}
-	if asking.Wait() != nil {
-		return nil
-	}
-	digests := make(map[string]string, len(tags))
-	for i, tag := range tags {
-		digests[tag] = found[i]
-	}
-	return digests
 }
 
 // withOthers adds the versions that the catalog names, and those that were downloaded.

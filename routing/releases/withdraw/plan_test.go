@@ -21,7 +21,7 @@ func planAfter(t *testing.T, downloaded ...string) *Plan {
 		return counts, nil
 	}}
 
-	plan, err := finder.Plan(t.Context(), &catalog.Package{Type: catalog.File}, "1.2.0")
+	plan, err := finder.Plan(t.Context(), &catalog.Package{Type: catalog.File}, "1.2.0", "")
 	require.NoError(t, err)
 	return plan
 }

@@ -10,14 +10,18 @@ import (
 // Rows assigns downloads to the rows of a list of releases.
 type Rows struct {
 	pkg    *catalog.Package
-	listed map[string]bool // by [rowKey]
+	listed map[string]bool   // by [rowKey]
+	builds map[string]string // the release of each build of an image
 }
 
 // NewRows returns the rows for the listed releases of a package.
 func NewRows(p *catalog.Package, listed []Release) Rows {
-	rows := Rows{pkg: p, listed: map[string]bool{}}
+	rows := Rows{pkg: p, listed: map[string]bool{}, builds: map[string]string{}}
 	for _, r := range listed {
 		rows.listed[rowKey(r.Version)] = true
+		for _, build := range r.Builds {
+			rows.builds[build] = r.Version
+		}
 	}
 	return rows
 }
@@ -25,6 +29,9 @@ func NewRows(p *catalog.Package, listed []Release) Rows {
 // Counts reports whether a recorded version counts for a release. A build such as 1.2.0-1 counts for 1.2.0,
 // unless it has a row of its own.
 func (r Rows) Counts(release, recorded string) bool {
+	if len(r.builds) > 0 && strings.Contains(recorded, release) && r.builds[versioning.OfTag(recorded)] == release {
+		return true
+	}
 	if !versioning.Covers(r.pkg, release, recorded) {
 		return false
 	}
@@ -33,7 +40,7 @@ func (r Rows) Counts(release, recorded string) bool {
 	case catalog.Python:
 		return true // a Python version has several spellings
 	case catalog.Docker:
-		recorded = versioning.OfTag(recorded) // otherwise, the tag 2026-12-30 would also count for a moving tag 2026
+		recorded = versioning.ReleaseKey(catalog.Docker, recorded) // a tag may have several versions, as in version-5.2.3_v2.0.13
 	}
 	hasOwnRow := r.listed[rowKey(recorded)]
 	return !hasOwnRow || catalog.SameVersion(release, recorded)

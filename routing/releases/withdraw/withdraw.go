@@ -8,10 +8,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
@@ -20,11 +22,11 @@ import (
 // lookupTimeout limits each wait for an origin or a report. It is short because a withdrawal is urgent.
 const lookupTimeout = 3 * time.Second
 
-// Finder finds the versions of packages. Its functions return when their context ends.
+// Finder finds the versions of packages. Its functions return when their context ends. It is safe for concurrent use.
 type Finder struct {
 	Lists  *releases.Lists
 	Python func(context.Context, *catalog.Package) ([]python.File, error)
-	Tags   func(context.Context, *catalog.Package) ([]string, error)
+	Tags   func(context.Context, *catalog.Package) ([]string, error) // returns the whole list, or an error
 	Digest func(ctx context.Context, p *catalog.Package, tag string) (string, error)
 
 	// Downloads returns the downloads by version over the given number of recent days. For an image, the version is the tag of the
@@ -33,6 +35,9 @@ type Finder struct {
 
 	// Names returns the names of the charts or packages that appear in the stored downloads of the given versions. It may be nil.
 	Names func(ctx context.Context, p *catalog.Package, versions []string) ([]string, error)
+
+	createImages sync.Once
+	images       *origin.Cache[imageKey, imageList] // see [Finder.imageLists]
 }
 
 // Release is a version of a package.
@@ -41,6 +46,8 @@ type Release struct {
 	Published time.Time `json:"published,omitzero"`
 	Files     []File    `json:"files,omitempty"`
 	Tags      []string  `json:"tags,omitempty"` // of an image
+
+	Builds []string `json:"builds,omitempty" doc:"Longer versions of an image that have the same digest, such as 4.0.19.2979 for 4.0.19"`
 
 	Pre bool `json:"pre,omitempty"` // its host calls it a pre-release
 
@@ -85,12 +92,13 @@ func (v versions) add(version string, published time.Time) *Release {
 func (v versions) sorted(p *catalog.Package) (list []Release) {
 	moving := map[string]bool{"": true}
 	for version := range v {
-		if numbers := strings.Split(version, "."); p.Type == catalog.Docker && !versioning.IsPreRelease(version) {
-			for i := 1; i < min(len(numbers), 3); i++ {
-				moving[strings.Join(numbers[:i], ".")] = true
+		if p.Type == catalog.Docker {
+			for _, line := range linesOf(version) {
+				moving[line] = true
 			}
 		}
 	}
+
 	for _, version := range slices.Sorted(maps.Keys(v)) {
 		if !moving[version] {
 			list = append(list, *v[version])
@@ -100,22 +108,41 @@ func (v versions) sorted(p *catalog.Package) (list []Release) {
 	return list
 }
 
-// Releases returns the releases that the hosts of a package list, the highest first. It may return a partial list together with an
-// error.
+// linesOf returns the moving tags that an image's version implies: 1 and 1.4 for 1.4.2. A pre-release implies them only if it
+// begins a line, because 1.4 may be a release of its own before 1.4.1-rc.1.
+func linesOf(version string) (lines []string) {
+	numbers := strings.Split(versioning.Numbers(version), ".")
+	for i := 1; i < min(len(numbers), 3); i++ {
+		beginsLine := strings.Trim(strings.Join(numbers[i:], ""), "0") == ""
+		if beginsLine || !versioning.IsPreRelease(version) {
+			lines = append(lines, strings.Join(numbers[:i], "."))
+		}
+	}
+	return lines
+}
+
+// Releases returns the releases that the hosts of a package list, the highest first. It waits only briefly. Together with an
+// error, it may return an earlier list, or the releases of only some of the hosts.
 func (s *Finder) Releases(ctx context.Context, p *catalog.Package) ([]Release, error) {
+	if p.Type == catalog.Docker {
+		return s.imageReleases(ctx, p)
+	}
+
 	found, err := s.listed(ctx, p)
 	return found.sorted(p), err
 }
 
+// listed asks the hosts of a package for its releases.
 func (s *Finder) listed(ctx context.Context, p *catalog.Package) (found versions, err error) {
+	if p.Type == catalog.Docker {
+		return s.freshTags(ctx, p)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+
 	found = versions{}
 	switch p.Type {
-	case catalog.Docker:
-		var tags []string
-		tags, err = s.Tags(ctx, p)
-		found = versionsOfTags(tags)
 	case catalog.Python:
 		var files []python.File
 		files, err = s.Python(ctx, p)

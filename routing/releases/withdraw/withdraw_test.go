@@ -71,7 +71,7 @@ func TestPlans(t *testing.T) {
 					return strings.Fields("1 1.4 1.4.0 1.4.1 1.4.2 v1.4.2-alpine 1.4.2-rc.1 1.4.20 distroless-1.4.20 latest"), nil
 				},
 				Digest: func(ctx context.Context, _ *catalog.Package, tag string) (string, error) {
-					if tag == tt.down && hangs(ctx, tag) {
+					if hangs(ctx, "host") || tag == tt.down && hangs(ctx, tag) {
 						return "", ctx.Err()
 					}
 					return "of:" + tag, nil
@@ -92,7 +92,7 @@ func TestPlans(t *testing.T) {
 					return map[string]int64{"1.4.2": 20, "v1.4.2": 10, "1.3": 5, "latest": 7, "": 1}, nil
 				},
 			}
-			plan, err := s.Plan(t.Context(), tt.p, tt.version)
+			plan, err := s.Plan(t.Context(), tt.p, tt.version, "")
 			got := fmt.Sprint(err)
 			if err == nil {
 				got = fmt.Sprintf("%s after %s: %v, %d downloads, %v; %s", plan.Version, plan.Previous, append(plan.Tags, plan.Files...), plan.WeeklyDownloads,
@@ -159,7 +159,7 @@ func TestReleasesOfAllHostsAreMerged(t *testing.T) {
 		assert.Equal(t, want, got, "merged releases")
 		assert.Error(t, err, "the error of the first host must be reported")
 
-		plan, err := s.Plan(t.Context(), p, "1.10")
+		plan, err := s.Plan(t.Context(), p, "1.10", "")
 		require.NoError(t, err)
 		assert.Equal(t, catalog.Withdrawal{Version: "1.10", Reason: "Broken", Previous: "1.8"}, plan.Withdrawal("Broken"), "planned withdrawal")
 		assert.Len(t, plan.Files, 2, "files of the plan")
@@ -194,7 +194,7 @@ func TestPlansHaveOnlyDigestsThatAreCompleteAndFit(t *testing.T) {
 				Digest:    func(context.Context, *catalog.Package, string) (string, error) { return "d", nil },
 				Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil },
 			}
-			plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, "1.0")
+			plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, "1.0", "")
 			require.NoError(t, err, "%d tags, error %v", tt.tags, tt.err)
 			assert.Len(t, plan.Withdrawal("").Digests, tt.want, "%d tags, error %v: digests", tt.tags, tt.err)
 			assert.Equal(t, tt.err != nil, plan.Unanswered != nil, "%d tags, error %v: whether the plan reports a missing answer", tt.tags, tt.err)
@@ -222,7 +222,7 @@ func TestPlanWarnsIfTheVersionBeforeIsTheSameImage(t *testing.T) {
 	}
 
 	for version, want := range map[string]int{"1.1": 0, "1.2": 1} {
-		plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, version)
+		plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, version, "")
 		require.NoError(t, err, version)
 		assert.Len(t, plan.Warnings, want, "%s: Warnings", version)
 	}

@@ -30,6 +30,9 @@ document.addEventListener("htmx:sendError", (event) => {
 // A form outlives its response, unlike a panel.
 document.addEventListener("submit", (event) => event.target.classList.remove("stale"));
 
+// A form whose answer can take long says what it is waiting for.
+document.addEventListener("submit", (event) => event.target.querySelector("[data-while-sending]")?.removeAttribute("hidden"));
+
 // Polling would close the details of a failure while somebody reads them.
 document.addEventListener("htmx:beforeSwap", ({ detail }) => {
   const isRead = detail.target.matches("[hx-trigger^=every][hx-select]:has(.failure-details[open])");
