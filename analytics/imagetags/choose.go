@@ -15,26 +15,26 @@ const maxLikely = 10 // limits image.likely, because a release can have a hundre
 // store already knows them.
 //
 // Most clients pin the digest of a release's plainest tag, so that tag of every release comes before the remaining variants.
-func (img *image) chooseTags(listed, known []string) {
+func (img *image) chooseTags(listed, stored []string) {
 	all := basesFirst(withdraw.ImageReleases(img.pkg, listed))
-	isKnown := map[string]bool{}
-	for _, tag := range known {
-		isKnown[tag] = true
+	known := map[string]bool{}
+	for _, tag := range stored {
+		known[tag] = true
 	}
 
-	img.skipPinnedBuilds(all, isKnown)
-	isLikely := img.likelyReleases(all)
+	img.skipPinnedBuilds(all, known)
+	likely := img.likelyReleases(all)
 
 	var best, likelyVariants, plainest, variants []string
 	for _, r := range all {
 		slices.SortFunc(r.Tags, versioning.ComparePlainness)
 		for i, tag := range r.Tags {
 			switch {
-			case isLikely[r.Version] && (i == 0 || img.isPulledVariant(tag, r.Version)):
+			case likely[r.Version] && (i == 0 || img.isPulledVariant(tag, r.Version)):
 				best = append(best, tag)
-			case isLikely[r.Version]:
+			case likely[r.Version]:
 				likelyVariants = append(likelyVariants, tag)
-			case isKnown[tag]:
+			case known[tag]:
 			case i == 0:
 				plainest = append(plainest, tag)
 			default:
@@ -45,8 +45,8 @@ func (img *image) chooseTags(listed, known []string) {
 
 	room := min(max(maxLikely-len(best), 0), len(likelyVariants))
 	ordered := slices.Concat(best, likelyVariants[:room], plainest, likelyVariants[room:], variants)
-	likely := min(len(best)+room, maxLikely)
-	img.likely, img.others = ordered[:likely], ordered[likely:]
+	end := min(len(best)+room, maxLikely)
+	img.likely, img.others = ordered[:end], ordered[end:]
 	img.dropNeedlessTags()
 }
 
@@ -70,8 +70,8 @@ func basesFirst(highestFirst []withdraw.Release) (all []withdraw.Release) {
 
 // likelyReleases returns the versions whose tags are looked up first.
 func (img *image) likelyReleases(all []withdraw.Release) map[string]bool {
-	isLikely := map[string]bool{}
-	add := func(version string) { isLikely[version], isLikely[versioning.Base(version)] = true, true }
+	likely := map[string]bool{}
+	add := func(version string) { likely[version], likely[versioning.Base(version)] = true, true }
 
 	if len(all) > 0 {
 		add(all[0].Version)
@@ -81,23 +81,23 @@ func (img *image) likelyReleases(all []withdraw.Release) map[string]bool {
 		case base == "":
 			add(followedBy(w.Asked, all))
 		case !w.found:
-			isLikely[base] = true
+			likely[base] = true
 		}
 	}
-	return isLikely
+	return likely
 }
 
 // skipPinnedBuilds ends the search for pulls of a tag such as 4.0.19.2979 if there is nothing to learn: the registry has no
 // 4.0.19, or the store knows its tags.
-func (img *image) skipPinnedBuilds(all []withdraw.Release, isKnown map[string]bool) {
-	isUnknown := map[string]bool{}
+func (img *image) skipPinnedBuilds(all []withdraw.Release, known map[string]bool) {
+	unknown := map[string]bool{}
 	for _, r := range all {
-		isUnknown[r.Version] = slices.ContainsFunc(r.Tags, func(tag string) bool { return !isKnown[tag] })
+		unknown[r.Version] = slices.ContainsFunc(r.Tags, func(tag string) bool { return !known[tag] })
 	}
 
 	for i, w := range img.wanted {
 		if base := w.base(); base != "" {
-			img.wanted[i].found = !isUnknown[base]
+			img.wanted[i].found = !unknown[base]
 		}
 	}
 }

@@ -46,7 +46,7 @@ type Store interface {
 
 // Registries answers questions about images. See [container.Lookups].
 type Registries interface {
-	Tags(ctx context.Context, p *catalog.Package) ([]string, error)
+	Tags(ctx context.Context, p *catalog.Package, continues func()) ([]string, error)
 	Digest(ctx context.Context, p *catalog.Package, tag string) (string, error)
 }
 

@@ -137,7 +137,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	case r.Header.Get("Authorization") == "":
 		answer.Header().Set("Www-Authenticate", `Bearer realm="https://registry.test/token",service="registry"`)
 		answer.WriteHeader(http.StatusUnauthorized)
-	case strings.HasPrefix(r.URL.Path, "/v2/acme/endless/"):
+	case strings.HasPrefix(r.URL.Path, "/v2/acme/endless"):
 		answer.Header().Set("Link", fmt.Sprintf(`<%s?last=%d>; rel="next"`, r.URL.Path, time.Now().UnixNano()+int64(len(w.requests))))
 		answer.WriteString(`{"tags": ["sha-1"]}`)
 	case last == "list":
@@ -417,5 +417,18 @@ func TestPinnedBuildIsComparedOnlyWithItsRelease(t *testing.T) {
 		w.pull("kite", "6.1.0.1", 1)
 
 		w.expectQuestions(time.Hour, "list 6.2.0 6.1.0 list")
+	})
+}
+
+func TestImageWaitsOnlyForTheFirstPagesOfLongLists(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.push("new", "2.0.0", "latest")
+		for i := range 6 {
+			w.pull(fmt.Sprint("endless", i), "latest", 1000)
+		}
+		w.pull("kite", "latest", 1)
+
+		time.Sleep(150 * time.Second)
+		w.expectTag("kite", "new", "2.0.0")
 	})
 }

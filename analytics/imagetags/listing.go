@@ -2,11 +2,12 @@ package imagetags
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
-// listPatience is how long the other images of a registry wait for a list of tags. It covers the rate limit's pauses before a
-// token and a short list.
+// listPatience is how long the other images of a registry wait for the first page of a list of tags. It covers the rate
+// limit's pauses before a token and that page.
 const listPatience = 15 * time.Second
 
 // listing is a list of tags that is read in the background, so that a slow or long list holds up only its own image.
@@ -17,20 +18,22 @@ type listing struct {
 	err    error
 }
 
-// startListing begins to read the tags of an image, and waits for at most [listPatience].
+// startListing begins to read the tags of an image, and waits for their first page.
 func (f *Finder) startListing(ctx context.Context, img *image) {
 	ctx, cancel := context.WithCancel(ctx)
 	l, p := &listing{cancel: cancel, done: make(chan struct{})}, img.pkg
 	img.listing = l
 
+	hasMorePages := make(chan struct{})
 	f.listings.Go(func() {
 		defer cancel()
 		defer close(l.done)
-		l.tags, l.err = f.Registries.Tags(ctx, p)
+		l.tags, l.err = f.Registries.Tags(ctx, p, sync.OnceFunc(func() { close(hasMorePages) }))
 	})
 
 	select {
 	case <-l.done:
+	case <-hasMorePages:
 	case <-time.After(listPatience):
 	}
 }

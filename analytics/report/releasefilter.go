@@ -50,21 +50,21 @@ func (s *Statement) releaseFilter(f Filter, types PackageTypes, resolved string)
 		s.Add("NOT ")
 	}
 
-	// The lambda gives the expression a name, so that its subquery runs once.
-	s.Add("(list_transform([coalesce(" + resolved + ", '')], lambda spelling: ")
+	// DuckDB evaluates a subquery once for each combination of package, version and digest, instead of once for each row.
+	s.Add("((SELECT ")
 	s.isAnyOf("spelling", f.Values)
 	s.Add(" OR CASE WHEN spelling = '' THEN false")
 	for _, kind := range typesWithBuilds {
 		if ids := types[kind]; len(ids) > 0 {
 			s.Add(" WHEN ")
-			s.isAnyOf("package_id", ids)
+			s.isAnyOf("spelled_in", ids)
 			s.Add(" THEN ")
 			s.isOfAnyRelease(kind, f.Values)
 		}
 	}
 	s.Add(" ELSE ")
 	s.isOfAnyRelease("", f.Values)
-	s.Add(" END)[1]")
+	s.Add(" END FROM (SELECT coalesce(" + resolved + ", '') AS spelling, package_id AS spelled_in))")
 
 	// The pulls of a build such as 4.0.19.2979 resolve to its release, but its own tag still finds them.
 	builds := slices.DeleteFunc(slices.Clone(f.Values), func(tag string) bool { return versioning.Base(versioning.OfTag(tag)) == "" })
@@ -86,12 +86,11 @@ func (s *Statement) isOfAnyRelease(kind catalog.PackageType, values []string) {
 	s.isAnyOf(versioning.ReleaseKeySQL(kind, "spelling"), keys)
 }
 
-// isAnyOf adds the condition that an expression has one of the values. It doesn't use IN, which DuckDB turns into a join for a long
-// list, because a lambda can't contain a join.
+// isAnyOf adds the condition that an expression has one of the values.
 func (s *Statement) isAnyOf(expression string, values []string) {
 	if len(values) == 0 {
 		s.Add("false")
 		return
 	}
-	s.Add("list_contains(["+placeholders("?", len(values))+"]::VARCHAR[], "+expression+")", toAny(values)...)
+	s.Add(expression+" IN ("+placeholders("?", len(values))+")", toAny(values)...)
 }

@@ -48,7 +48,7 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 	case errors.Is(err, withdraw.ErrReading):
 		c.Warn(err.Error() + ", so releases may be missing; try again in a minute")
 	case err != nil:
-		c.Warn("the host didn't answer, so releases may be missing: " + err.Error())
+		c.Warn("the releases can't be read from their host, so some may be missing: " + err.Error())
 	}
 	for _, w := range c.pkg.Withdrawn { // the package's host may no longer list a withdrawn version
 		if w.UndoneAt.IsZero() && !slices.ContainsFunc(found, func(r withdraw.Release) bool { return versioning.Covers(c.pkg, w.Version, r.Version) }) {

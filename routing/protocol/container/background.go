@@ -5,12 +5,14 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/lru"
 	"github.com/tallygate/tallygate/routing/origin"
 )
@@ -41,9 +43,9 @@ func (h *Handler) NewLookups() *Lookups {
 	return &Lookups{New(Options{Origins: limited, Vault: h.vault, PlainCredentials: h.plainCredentials})}
 }
 
-// Tags is like [Handler.Tags].
-func (l *Lookups) Tags(ctx context.Context, pkg *catalog.Package) ([]string, error) {
-	all, err := l.handler.Tags(ctx, pkg)
+// Tags is like [Handler.Tags]. It calls the function "continues" after each page that isn't the last.
+func (l *Lookups) Tags(ctx context.Context, pkg *catalog.Package, continues func()) ([]string, error) {
+	all, err := l.handler.readTags(ctx, pkg, continues)
 	if errors.Is(err, ErrListTooLong) {
 		return nil, err
 	}
@@ -78,23 +80,38 @@ type lookupBudget struct {
 type hostBudget struct {
 	limiter *rate.Limiter
 
-	// laterPages lets only one list at a time queue at the limiter for a page after its first. So long lists together leave at
-	// least every second request to other lookups.
+	// laterPages lets only one list at a time wait for a page after its first.
 	laterPages *semaphore.Weighted
+
+	hasOtherWork atomic.Bool // whether another request came after the last such page
 }
 
+// laterPagePause is how long a list waits before a further page while there are other lookups. So long lists together leave three
+// of four requests to them, and get all requests when nothing else needs any.
+const laterPagePause = 3 * lookupInterval
+
 func newHostBudget() *hostBudget {
-	return &hostBudget{rate.NewLimiter(rate.Every(lookupInterval), lookupBurst), semaphore.NewWeighted(1)}
+	return &hostBudget{limiter: rate.NewLimiter(rate.Every(lookupInterval), lookupBurst), laterPages: semaphore.NewWeighted(1)}
 }
 
 // wait blocks until the request may be sent.
 func (b *hostBudget) wait(req *http.Request) error {
 	isLaterPage := strings.HasSuffix(req.URL.Path, "/tags/list") && req.URL.RawQuery != firstPageQuery
-	if isLaterPage {
-		if err := b.laterPages.Acquire(req.Context(), 1); err != nil {
+	if !isLaterPage {
+		b.hasOtherWork.Store(true)
+		return sleep(req, b.limiter.Reserve().Delay())
+	}
+
+	if err := b.laterPages.Acquire(req.Context(), 1); err != nil {
+		return err
+	}
+	defer b.laterPages.Release(1)
+
+	givesWay := b.hasOtherWork.Swap(false)
+	if givesWay {
+		if err := loop.Sleep(req.Context(), laterPagePause); err != nil {
 			return err
 		}
-		defer b.laterPages.Release(1)
 	}
 	return sleep(req, b.limiter.Reserve().Delay())
 }

@@ -17,7 +17,7 @@ func TestFailedLookupsDoNotMarkARegistryAsDown(t *testing.T) {
 
 	const attempts = 10
 	for range attempts {
-		if _, err := g.NewLookups().Tags(t.Context(), pkg); err == nil { // each has a new budget
+		if _, err := g.NewLookups().Tags(t.Context(), pkg, func() {}); err == nil { // each has a new budget
 			t.Fatal("the lookup succeeded")
 		}
 	}

@@ -45,24 +45,25 @@ func rewriteLinks(lines []string, base *url.URL, repository, name string) string
 	return strings.Join(out, ", ")
 }
 
-// nextPage returns the query of the link to a list's next page, or "". Some registries also link to the previous page.
-func nextPage(lines []string) string {
+// nextPage returns the query of the link to a list's next page, or "". Some registries also link to the previous page. ok is false
+// if there may be a next page that can't be requested.
+func nextPage(lines []string) (query string, ok bool) {
 	for _, line := range lines {
-		for {
+		for strings.Trim(line, " \t,") != "" {
 			target, params, rest, ok := cutLink(line)
 			if !ok {
-				break
+				return "", false
 			}
 			line = rest
 
 			params = strings.ToLower(params)
 			if strings.Contains(params, "next") || !strings.Contains(params, "rel") {
-				_, query, _ := strings.Cut(target, "?")
-				return query
+				_, query, _ = strings.Cut(target, "?")
+				return query, query != ""
 			}
 		}
 	}
-	return ""
+	return "", true
 }
 
 // cutLink removes the first link: <target>, and its parameters up to an unquoted comma.

@@ -39,17 +39,24 @@ var (
 	errTooManyBytes = fmt.Errorf("%w: it is larger than 32 MiB; delete unused tags at the registry", ErrListTooLong)
 
 	errSlowPage = refuse(http.StatusGatewayTimeout, codeUnavailable, "the registry took more than 20 seconds to send a page of tags")
+
+	errRepeatedPage = badAnswer("its list of tags has the same page twice")
 )
 
 // Tags returns all tags of a package's image, including the tags of withdrawn versions. It never returns a part of the list,
 // because registries list tags by name or age, so the missing part usually has the newest releases.
 func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) ([]string, error) {
+	return h.readTags(ctx, pkg, func() {})
+}
+
+// readTags is [Handler.Tags]. It calls the function "continues" after each page that isn't the last.
+func (h *Handler) readTags(ctx context.Context, pkg *catalog.Package, continues func()) ([]string, error) {
 	list := &tagList{pull: h.ownPull(pkg, http.MethodGet, target{kind: tags}), bytesLeft: maxTagBytes}
 	requested := map[string]bool{}
 
 	for query := firstPageQuery; query != ""; {
 		if requested[query] {
-			return nil, badAnswer("its list of tags has the same page twice")
+			return nil, errRepeatedPage
 		}
 		if len(requested) == maxTagPages {
 			return nil, errTooManyPages
@@ -59,6 +66,9 @@ func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) ([]string, err
 		next, err := list.readPage(ctx, query)
 		if err != nil {
 			return nil, err
+		}
+		if next != "" {
+			continues()
 		}
 		query = next
 	}
@@ -74,8 +84,8 @@ type tagList struct {
 	last      string // the last entry
 	bytesLeft int64
 
-	hasLinks   bool // the registry has named a next page
-	guessesEnd bool // it names no pages, so the current page is requested only because the previous one was full
+	hasLinks  bool // the registry has named a next page
+	isProbing bool // it names no pages, so the current page is requested only because the previous one was full
 }
 
 // readPage adds the tags of one page, and returns the query of the next page, or "" at the end of the list.
@@ -85,7 +95,7 @@ func (l *tagList) readPage(ctx context.Context, query string) (next string, err 
 
 	l.pull.onward.query = query
 	resp, from, err := l.pull.fetch(ctx)
-	if l.guessesEnd && refusesCursor(err) {
+	if l.isProbing && refusesCursor(err) {
 		return "", nil
 	}
 	if err != nil {
@@ -114,27 +124,32 @@ func (l *tagList) readPage(ctx context.Context, query string) (next string, err 
 		return "", badAnswer("its list of tags is invalid")
 	}
 
-	return l.nextQuery(resp.Header, query, l.entries-entriesBefore, l.last != lastBefore), nil
+	entries := l.entries - entriesBefore
+	if l.isProbing && entries > 0 && l.last == lastBefore {
+		return "", errRepeatedPage // the registry cuts its list, and ignores "last"
+	}
+	return l.nextQuery(resp.Header, query, entries)
 }
 
-// nextQuery returns the query of the page after the one with the given header, query and number of entries, or "". The parameter
-// "advanced" is whether that page ended with another tag than the page before it.
-func (l *tagList) nextQuery(header http.Header, query string, entries int, advanced bool) string {
-	next := nextPage(header["Link"])
-	if next == query && entries == 0 {
-		return ""
-	}
-	if next != "" {
-		l.hasLinks, l.guessesEnd = true, false
-		return next
+// nextQuery returns the query of the page after the one with the given header, query and number of entries, or "".
+func (l *tagList) nextQuery(header http.Header, query string, entries int) (string, error) {
+	next, ok := nextPage(header["Link"])
+	switch {
+	case !ok:
+		return "", badAnswer("its link to the next page of tags is invalid")
+	case next == query && entries == 0:
+		return "", nil
+	case next != "":
+		l.hasLinks, l.isProbing = true, false
+		return next, nil
 	}
 
 	// The distribution specification lets a registry send no links. Its list then continues after each full page.
-	l.guessesEnd = !l.hasLinks && entries == tagsPerPage && advanced
-	if l.guessesEnd {
-		return firstPageQuery + "&last=" + url.QueryEscape(l.last)
+	l.isProbing = !l.hasLinks && entries == tagsPerPage
+	if l.isProbing {
+		return firstPageQuery + "&last=" + url.QueryEscape(l.last), nil
 	}
-	return ""
+	return "", nil
 }
 
 // refusesCursor reports whether an error means that the registry doesn't accept a tag as the parameter "last". Such a registry

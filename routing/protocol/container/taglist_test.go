@@ -130,7 +130,12 @@ func TestBrokenListOfTagsIsAnError(t *testing.T) {
 		"more than 2,000 pages":  numberedTags(3000, 1, nextLink),
 		"larger than 32 MiB":     withBody(`{"manifest": "`, &endless{text: "a"}),
 		"is invalid":             secondPage(withBody(`{"tags": ["101"`, strings.NewReader(""))),
-		"answered 503":         secondPage(func(r *http.Request) *http.Response { return reply(r, http.StatusServiceUnavailable, "") }),
+		"answered 503":           secondPage(func(r *http.Request) *http.Response { return reply(r, http.StatusServiceUnavailable, "") }),
+		"link to the next page":  numberedTags(150, 100, `/v2/acme/app/tags/list?last=%d; rel="next"`),
+		"has the same page": func(r *http.Request) *http.Response {
+			r.URL.RawQuery = "" // it ignores the cursor
+			return numberedTags(1500, tagsPerPage, "")(r)
+		},
 		"the same page twice": secondPage(func(r *http.Request) *http.Response {
 			return reply(r, http.StatusOK, `{"tags": ["101"]}`, "Link", fmt.Sprintf(nextLink, 100))
 		}),
@@ -166,7 +171,7 @@ func TestEachPageOfTagsHasADeadline(t *testing.T) {
 	})
 }
 
-func TestLongListsLeaveHalfOfTheLookupsToOthers(t *testing.T) {
+func TestLongListsLeaveMostOfTheLookupsToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := make(chan string, 1000)
 		registry := pagedRegistry(func(r *http.Request) *http.Response {
@@ -179,7 +184,7 @@ func TestLongListsLeaveHalfOfTheLookupsToOthers(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		for range 5 {
-			go lookups.Tags(ctx, pkg)
+			go lookups.Tags(ctx, pkg, func() {})
 		}
 		for ctx.Err() == nil {
 			lookups.Digest(ctx, pkg, "1")
@@ -192,6 +197,6 @@ func TestLongListsLeaveHalfOfTheLookupsToOthers(t *testing.T) {
 		}
 		all := len(methods)
 		heads := len(slices.DeleteFunc(methods, func(method string) bool { return method != http.MethodHead }))
-		assert.GreaterOrEqual(t, heads, all/2-5, "requests for digests among %d", all)
+		assert.GreaterOrEqual(t, heads, all*2/3, "requests for digests among %d", all)
 	})
 }

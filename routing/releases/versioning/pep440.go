@@ -18,7 +18,7 @@ var (
 	leadingZeros = regexp.MustCompile(`\b0+`)
 )
 
-// comparable440 normalizes a version for comparison under PEP 440. The first result is the same for all pep440Words of the public
+// comparable440 normalizes a version for comparison under PEP 440. The first result is the same for all spellings of the public
 // version. The second is the local version, such as "+cpu", or "".
 func comparable440(version string) (public, local string) {
 	version = strings.ToLower(version)

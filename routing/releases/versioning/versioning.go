@@ -15,7 +15,7 @@ import (
 // commits have them too.
 const (
 	preReleaseWord    = `(?i:alpha|beta|rc|pre|preview|dev|snapshot|nightly|canary|next|milestone|test)`
-	preReleaseLetters = `(?i:(?:a|b|m|cr)[0-9]{1,3}|ea)`
+	preReleaseLetters = `(?i:(?:a|b|m|cr)[0-9]{1,3}|ea|edge[.][0-9]+)`
 )
 
 var (
