@@ -40,8 +40,8 @@ type Withdrawal struct {
 	// provides one. It may be empty.
 	Previous string `json:"previous,omitempty"`
 
-	// Digests maps the image tags of this version to their digests. The digests identify the image after its tags were deleted at
-	// the registry. Storing a package only adds tags.
+	// Digests maps the image tags of this version to their digests, and also the moving tags that had one of them. They identify
+	// the image after its tags were deleted at the registry. Storing a package only adds tags.
 	Digests map[string]string `json:"digests,omitempty"`
 
 	// The remaining fields are set when the command is applied.

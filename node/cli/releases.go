@@ -187,8 +187,14 @@ func (c *withdrawCommand) Run(ctx context.Context, env *environment) error {
 			return errors.New("nothing was stopped; answer y, or add --yes")
 		}
 		in.DryRun, in.Previous = false, plan.Previous
-		if err := c.send(ctx, env, in, plan); err != nil {
+		confirmed := new(withdraw.Plan)
+		if err := c.send(ctx, env, in, confirmed); err != nil {
 			return err
+		}
+		for _, text := range confirmed.Unanswered {
+			if !slices.Contains(plan.Unanswered, text) {
+				fmt.Fprintln(env.stderr, "warning:", text)
+			}
 		}
 	}
 	_, err := fmt.Fprintln(env.stdout, name, "is withdrawn.")
@@ -207,7 +213,7 @@ func (c *withdrawCommand) send(ctx context.Context, env *environment, in api.Wit
 	case err := <-done:
 		return err
 	case <-time.After(waitNoticeDelay):
-		fmt.Fprintln(env.stderr, "Waiting for the list of releases, for up to 30 seconds...")
+		fmt.Fprintln(env.stderr, "Waiting for the list of releases. An image's list of tags can take up to 30 seconds...")
 		return <-done
 	}
 }
@@ -232,6 +238,9 @@ func planText(name string, plan *withdraw.Plan) string {
 	lines := slices.Concat([]string{"Withdrawing " + name + " stops:"}, stops)
 	text := strings.Join(lines, "\n  ") + "\nIt can't stop:\n  " + strings.Join(plan.Continues, "\n  ") + "\n"
 	previous := "The version before it is " + cmp.Or(plan.Previous, "unknown") + "."
+	if len(plan.MovingTags) > 0 {
+		previous += " These tags go back to it: " + strings.Join(plan.MovingTags, ", ") + "."
+	}
 	return text + strings.Join(slices.Concat(plan.Warnings, plan.Unanswered, []string{previous}), "\n") + "\n"
 }
 

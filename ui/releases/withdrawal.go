@@ -91,6 +91,13 @@ func (s *Pages) withdraw(_ http.ResponseWriter, r *http.Request, user *catalog.U
 	if err != nil {
 		return "", &page.Refused{Message: failureText} // the page shows the reason
 	}
+
+	// The package may have changed while the plan waited for the registry.
+	p, err = s.EditablePackage(user, p.ID)
+	if err != nil {
+		return "", err
+	}
+
 	changed := *p
 	changed.Withdraw(plan.Withdrawal(r.PostFormValue("reason")))
 	return link("withdraw", p, [2]string{"version", plan.Version}), s.save(r, &changed, failureText)
@@ -142,7 +149,7 @@ func (s *Pages) countWithdrawn(ctx context.Context, data *withdrawnPage) error {
 	by := report.ReleaseDimension(p)
 	parts, err := s.Reports.Breakdown(ctx, q, by, maxVersions)
 
-	// Pulls of a build tag, such as a commit or a date, may be attributed to a release with the same digest. So if such a tag was
+	// Pulls of a tag that names a commit or a date may be attributed to a release with the same digest. So if such a tag was
 	// withdrawn, count by recorded version instead.
 	isCommitOrDate := versioning.CommitsAndDates(p, slicesx.Map(parts, func(part report.Part) string { return part.Key }))
 	if isCommitOrDate(data.Withdrawal.Version) {

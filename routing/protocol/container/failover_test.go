@@ -335,7 +335,7 @@ func TestRedirectsOfListsKeepTheirQuery(t *testing.T) {
 func TestSecondFailoverIsCheckedForWithdrawals(t *testing.T) {
 	scripted(t, catalog.Image{FailoverRegistries: []string{"f.test", "g.test"}}, func(s *script) {
 		s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.4.2", Digests: map[string]string{"1.4.2": sum("bad")}}}
-		s.answers, s.down["r.test"] = map[string]string{"f.test": "200 good", "g.test": "200 bad"}, true
+		s.answers, s.down["r.test"] = map[string]string{"f.test": "200 good", "g.test": "200 bad", "/manifests/1.4.2": "200 bad"}, true
 		s.expect("GET manifests/sha256:"+strings.Repeat("0", 64), "302 https://f.test/")
 		s.mirrored.Put("https://f.test/v2/acme/app/manifests/latest", false, hasTagTTL) // after one failed request
 		s.expect("GET manifests/latest", "502")

@@ -205,14 +205,10 @@ func (h *Handler) ownPull(pkg *catalog.Package, method string, t target) *pull {
 func (h *Handler) Digest(ctx context.Context, pkg *catalog.Package, tag string) (string, error) {
 	p := h.ownPull(pkg, http.MethodHead, target{kind: manifest, reference: tag})
 	p.onward.out.Set("Accept", anyManifest)
-	resp, _, err := p.fetch(ctx)
-	if err != nil {
-		return "", err
-	}
-	defer discard(resp)
 
-	if digest := digestOf(resp); digest != "" {
-		return digest, nil
+	digest, err := p.headDigest(ctx)
+	if err == nil && digest == "" {
+		return "", badAnswer("it doesn't tell the digest of a tag")
 	}
-	return "", badAnswer("it doesn't tell the digest of a tag")
+	return digest, err
 }

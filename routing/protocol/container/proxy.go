@@ -152,7 +152,7 @@ func (p *pull) learnFrom(resp *http.Response, ep endpoint, body []byte, empty bo
 			return err
 		}
 	}
-	if err := p.recheck(digest); err != nil {
+	if err := p.recheck(ep, digest); err != nil {
 		return err
 	}
 

@@ -92,7 +92,7 @@ func (p *pull) serveStale(err error) error {
 	if h == nil || p.target.kind != manifest {
 		return err
 	}
-	if p.recheck(h.digest) != nil {
+	if p.recheck(ep, h.digest) != nil {
 		return err // the copy may be of a withdrawn version
 	}
 
@@ -130,7 +130,7 @@ const staleWarning = `299 - "The registry did not confirm this manifest; it may 
 
 // writeCached responds with a manifest from the cache, or one that was just fetched.
 func (p *pull) writeCached(h *cachedManifest, ep endpoint, outcome string) error {
-	if err := p.recheck(h.digest); err != nil {
+	if err := p.recheck(ep, h.digest); err != nil {
 		return err
 	}
 

@@ -1,24 +1,20 @@
 package container
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
-const (
-	maxCompared  = 10 // how many withdrawn versions without stored digests are compared with a tag, highest first
-	withdrawnTTL = time.Minute
-)
+// deletedTagTime is how long after a withdrawal its moving tags are served although the registry has deleted them. It ends, so
+// that an owner can retire such a tag.
+const deletedTagTime = 30 * 24 * time.Hour
 
 // withdrawals returns the image's package if any of its versions are withdrawn. Otherwise, it returns nil.
 func (p *pull) withdrawals() *catalog.Package {
@@ -71,18 +67,19 @@ func (p *pull) avoidWithdrawn() error {
 	// The name of the tag may be enough to decide.
 	tag := p.target.reference
 	withdrawal := versioning.Withdrawal(pkg, tag)
-	candidates := comparedWith(pkg, tag)
 	if withdrawal != nil && !p.upstream.mayNeedCredentials() {
 		return withdrawnError(pkg, withdrawal)
 	}
-	if withdrawal == nil && len(candidates) == 0 {
+	if withdrawal == nil && len(comparedWith(pkg, tag)) == 0 {
 		return nil
 	}
 
 	// Ask the registry for the tag's digest. This also checks that the client may access the image, so that unauthorized clients
 	// don't learn the reason for a withdrawal.
-	digest, err := p.forTag(tag).digest(p.r.Context())
+	digest, at, err := p.servedDigest(p.r.Context())
 	switch {
+	case withdrawal == nil && isMissing(err) && p.replaceDeletedTag(pkg):
+		return nil
 	case err != nil:
 		return err
 	case withdrawal != nil:
@@ -90,51 +87,89 @@ func (p *pull) avoidWithdrawn() error {
 	case digest == "":
 		return nil
 	}
+	return p.avoidImage(pkg, p.sighting(at, digest))
+}
 
-	for _, w := range candidates {
-		sameImage, err := p.tagsWith(w, digest)
-		if err != nil {
-			return err
-		}
-		if len(sameImage) == 0 {
-			continue
-		}
-
-		previous, ok := p.previousTag(pkg, w, sameImage, digest)
-		if !ok {
-			return withdrawnError(pkg, w)
-		}
-		p.target.reference = previous
-		p.onward.target.reference = previous
+// avoidImage changes or refuses a request whose tag has the image of a withdrawn version.
+func (p *pull) avoidImage(pkg *catalog.Package, served servedTag) error {
+	found, err := p.findWithdrawn(pkg, served)
+	if err != nil {
+		return err
+	}
+	if found == nil {
+		p.checkedDigest = served.digest
 		return nil
 	}
 
-	p.checkedDigest = digest
+	previous, isSameImage := p.previousTag(pkg, found, served.digest)
+
+	// The owner may have pointed the withdrawn tag to the previous image too. The stored digests show that this isn't the bad one.
+	wasRolledBack := isSameImage && !found.isStored && len(found.Digests) > 0
+	if previous == "" || isSameImage && !wasRolledBack {
+		return withdrawnError(pkg, found.Withdrawal)
+	}
+
+	p.requestTag(previous)
 	return nil
 }
 
-// previousTag returns the tag to serve if the requested tag points to digest, an image of the withdrawn version w. sameImage
-// lists the tags of w that point to this digest. The result keeps their variant: for 1.4.2-alpine, it may be 1.4.1-alpine. ok is
-// false if the requested tag isn't a moving tag, or if the previous version isn't known to have a different image.
-func (p *pull) previousTag(pkg *catalog.Package, w *catalog.Withdrawal, sameImage []string, digest string) (tag string, ok bool) {
-	previous := versioning.Instead(pkg, w.Version)
-	if previous == "" {
-		return "", false
+// replaceDeletedTag changes the request for a moving tag that the registry no longer has, and reports whether it did. Some
+// registries delete all tags of an image together, so deleting a withdrawn image would end latest.
+func (p *pull) replaceDeletedTag(pkg *catalog.Package) bool {
+	tag := p.target.reference
+
+	var last *catalog.Withdrawal // the most recent that had the tag
+	for _, w := range comparedWith(pkg, tag) {
+		hadTag := w.Digests[tag] != "" && time.Since(w.At) < deletedTagTime
+		if hadTag && (last == nil || w.At.After(last.At)) {
+			last = w
+		}
+	}
+	if last == nil {
+		return false
 	}
 
-	for _, withdrawnTag := range sameImage {
-		before, after, ok := versioning.CutTag(withdrawnTag, w.Version)
-		if !ok || !movesBack(p.target.reference, before+versioning.Variant(previous)+after, w.Version, previous) {
+	digest := last.Digests[tag]
+	previous, isSameImage := p.previousTag(pkg, &withdrawnImage{last, tagsWith(last.Digests, digest), true}, digest)
+	if previous == "" || isSameImage {
+		return false
+	}
+
+	p.requestTag(previous)
+	return true
+}
+
+func isMissing(err error) bool {
+	e, ok := errors.AsType[*refusal](err)
+	return ok && e.status == http.StatusNotFound
+}
+
+// requestTag makes the pull serve another tag.
+func (p *pull) requestTag(tag string) {
+	p.target.reference = tag
+	p.onward.target.reference = tag
+}
+
+// previousTag returns the tag to serve instead of the requested one, which has a withdrawn image with the given digest. It returns
+// "" if the requested tag can't move back, or if the previous version has no such tag. isSameImage is true if the only such tag has
+// that digest too.
+func (p *pull) previousTag(pkg *catalog.Package, found *withdrawnImage, digest string) (tag string, isSameImage bool) {
+	previous := versioning.Instead(pkg, found.Version)
+	for _, withdrawnTag := range found.tags {
+		instead := versioning.TagInstead(p.target.reference, withdrawnTag, found.Version, previous)
+		if instead == "" {
 			continue
 		}
 
-		instead := before + versioning.InTag(previous) + after
-		known, err := p.knownDigest(instead)
-		if err == nil && known != "" && known != digest {
-			return instead, true
+		switch p.digestOfPrevious(instead) {
+		case "":
+		case digest:
+			tag, isSameImage = instead, true
+		default:
+			return instead, false
 		}
 	}
-	return "", false
+	return tag, isSameImage
 }
 
 // withdrawnError returns the response to a request for a withdrawn version.
@@ -142,14 +177,14 @@ func withdrawnError(pkg *catalog.Package, w *catalog.Withdrawal) error {
 	return refuse(http.StatusForbidden, codeDenied, releases.Withdrawn(pkg, w)).because(errWithdrawn)
 }
 
-// recheck returns an error if the requested tag is about to be served with a withdrawn image.
+// recheck returns an error if the requested tag is about to be served with a withdrawn image from a registry.
 //
 // The first check isn't always enough. Suppose that [pull.avoidWithdrawn] finds a good digest for latest at the image's registry.
 // The registry then answers the GET with 429, and a failover that lags behind still has the withdrawn image as latest. The tag
 // can also move between the two requests, or come from an older entry of the cache.
 //
 // The error counts as a failure of the registry, so that the next registry is tried.
-func (p *pull) recheck(digest string) error {
+func (p *pull) recheck(at endpoint, digest string) error {
 	pkg := p.withdrawals()
 	if pkg == nil || p.target.byDigest() {
 		return nil
@@ -158,146 +193,15 @@ func (p *pull) recheck(digest string) error {
 		return nil
 	}
 
-	for _, w := range comparedWith(pkg, p.target.reference) {
-		sameImage, err := p.tagsWith(w, digest)
-		if err != nil {
-			return err
-		}
-		if len(sameImage) > 0 {
-			return refuse(http.StatusServiceUnavailable, codeUnavailable, "a registry of this image has a withdrawn version under this tag; try again")
-		}
+	found, err := p.findWithdrawn(pkg, p.sighting(at, digest))
+	if found != nil {
+		return refuse(http.StatusServiceUnavailable, codeUnavailable, "a registry of this image has a withdrawn version under this tag; try again")
 	}
-	return nil
-}
-
-// tagsWith returns the tags of a withdrawn version that point to digest, the shortest first. Withdrawals from catalog files, or
-// made while the registry was down, may have no digests: the registry is then asked for the likely tags.
-func (p *pull) tagsWith(w *catalog.Withdrawal, digest string) (list []string, err error) {
-	digests := w.Digests
-	if len(digests) == 0 {
-		digests = map[string]string{}
-		for _, form := range tagForms(p.target.reference) {
-			tag := form.before + versioning.InTag(w.Version) + form.after
-			digests[tag], err = p.knownDigest(tag)
-			if err != nil {
-				return nil, err
-			}
-		}
-	}
-
-	for tag, d := range digests {
-		if d == digest {
-			list = append(list, tag)
-		}
-	}
-	slices.SortFunc(list, versioning.ComparePlainness)
-	return list, nil
+	return err
 }
 
 // errWithdrawn marks the refusal of a withdrawn version, so that it isn't recorded as a failure of the registry.
 var errWithdrawn = errors.New("the version was withdrawn")
-
-// comparedWith returns the withdrawals whose digests must be compared with a tag's digest. It leaves a withdrawal out if the tag
-// names a different version or release line. If 1.4.2 is withdrawn, the tags 1.4.1 and 1.3 are served even if they point to the
-// same image. But 1.4.2.7 is compared, because with the same image it is a build of 1.4.2.
-func comparedWith(pkg *catalog.Package, tag string) []*catalog.Withdrawal {
-	var line string
-	if versioning.BeginsWithVersion(tag) {
-		line = versioning.OfTag(tag)
-	}
-
-	var stored, others []*catalog.Withdrawal
-	for i, w := range pkg.Withdrawn {
-		undone := !w.UndoneAt.IsZero()
-		if undone {
-			continue
-		}
-		mayBeBuild := catalog.SameVersion(versioning.Base(line), w.Version)
-		otherLine := strings.Contains(line, ".") && !versioning.InLine(line, w.Version) && !mayBeBuild
-		if otherLine {
-			continue
-		}
-
-		if len(w.Digests) > 0 {
-			stored = append(stored, &pkg.Withdrawn[i])
-		} else {
-			others = append(others, &pkg.Withdrawn[i])
-		}
-	}
-
-	slices.SortFunc(others, func(a, b *catalog.Withdrawal) int { return versioning.Compare(b.Version, a.Version) })
-	return append(stored, others[:min(len(others), maxCompared)]...)
-}
-
-// forTag returns a copy of the pull that asks for another tag. It may outlive the request.
-func (p *pull) forTag(tag string) *pull {
-	q := *p
-	q.target.reference = tag
-	q.onward.target.reference = tag
-	q.onward.method = http.MethodHead
-
-	q.onward.out = outgoing(p.r, q.target)
-	q.onward.out.Del("If-None-Match")
-	q.onward.out.Del("If-Modified-Since")
-	return &q
-}
-
-// digest returns the digest of the manifest that the client would get, or "" if the registry doesn't report it.
-func (p *pull) digest(ctx context.Context) (digest string, err error) {
-	if p.private {
-		resp, _, err := p.fetch(ctx)
-		if err != nil {
-			return "", err
-		}
-		defer discard(resp)
-		return digestOf(resp), nil
-	}
-
-	accept := p.onward.out.Get("Accept")
-	allFailed, err := p.tryEach(ctx, func(ep endpoint, _ error) error {
-		h, err := p.onward.fetchShared(ctx, ep, keyOfManifest(ep, p.target, accept), accept)
-		if err == nil {
-			digest = h.digest
-		} else if errors.As(err, new(*redirectError)) {
-			return nil
-		}
-		return err
-	})
-
-	stale, _ := p.findStale(p.upstream.endpoints, false)
-	if allFailed && stale != nil {
-		return stale.digest, nil
-	}
-	return digest, err
-}
-
-// knownDigest returns the digest of a version's tag, or "" if no digest is known. The last digest is remembered while the
-// registry is down, and after the tag was deleted. All clients can share this cache, because a client gets here only after it was
-// allowed to read the moving tag.
-func (p *pull) knownDigest(tag string) (string, error) {
-	q := p.forTag(tag)
-	key := keyOfManifest(p.upstream.endpoints[0], q.target, q.onward.out.Get("Accept"))
-	known := p.handler.versionDigests.Entry(key)
-	if time.Now().Before(known.Until) || !validTag.MatchString(tag) {
-		return known.Value, nil
-	}
-
-	fetch := func(ctx context.Context) (string, time.Duration, error) {
-		digest, err := q.digest(ctx)
-		if answered(err) && !isBusy(err) {
-			// The tag is gone or denied, but a moving tag may still have its image.
-			return known.Value, withdrawnTTL, nil
-		}
-		return digest, withdrawnTTL, err
-	}
-	e, err := p.handler.versionDigests.Refresh(p.r.Context(), key, known, origin.Gateways(p.r.Header), origin.Forever, fetch)
-
-	everAnswered := !e.Checked.IsZero()
-	if everAnswered {
-		return e.Value, nil
-	}
-	return e.Value, err
-}
 
 // listedTags returns the body of tags/list with the client's name of the repository, and without withdrawn versions.
 // All other fields are unchanged.

@@ -166,7 +166,7 @@ func TestMovingTagsGoBackOnlyToAnotherImage(t *testing.T) {
 	} {
 		scripted(t, catalog.Image{}, func(s *script) {
 			s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Previous: tt.previous}}
-			for i := range maxCompared { // only the highest are compared
+			for i := range maxLookedUp { // only the highest are compared
 				s.pkg.Withdrawn = slices.Insert(s.pkg.Withdrawn, 0, catalog.Withdrawal{Version: fmt.Sprint("0.", i)})
 			}
 			s.answers = map[string]string{"/manifests/latest": "200 bad", sum("bad"): "200 bad", "/manifests/1.0": "200 bad", "/manifests/v1.2": tt.atWithdrawn, "/manifests/v1.1": tt.atPrevious}

@@ -121,7 +121,7 @@ func Variant(version string) string {
 func CutTag(tag, version string) (before, after string, ok bool) {
 	version = InTag(version)
 	for i := range len(tag) {
-		if i > 0 && !IsSeparator(rune(tag[i-1])) {
+		if i > 0 && !isSeparator(rune(tag[i-1])) {
 			continue
 		}
 
@@ -131,7 +131,7 @@ func CutTag(tag, version string) (before, after string, ok bool) {
 		}
 
 		after = rest[len(version):]
-		endsWord := after == "" || IsSeparator(rune(after[0]))
+		endsWord := after == "" || isSeparator(rune(after[0]))
 		followsOtherVersion := i > 0 && BeginsWithVersion(tag)
 		continues := len(extract(rest, beforeVariant)) > len(version)
 		if endsWord && !followsOtherVersion && !continues {
@@ -141,8 +141,8 @@ func CutTag(tag, version string) (before, after string, ok bool) {
 	return "", "", false
 }
 
-// IsSeparator reports whether a character separates the words of a tag.
-func IsSeparator(r rune) bool { return r == '-' || r == '_' }
+// isSeparator reports whether a character separates the words of a tag.
+func isSeparator(r rune) bool { return r == '-' || r == '_' }
 
 // ComparePlainness orders tags so that the plainest comes first: 1.4.2 before 1.4.2-alpine and distroless-1.4.2.
 func ComparePlainness(a, b string) int {

@@ -38,11 +38,13 @@ func Stops(p *catalog.Package, w *catalog.Withdrawal, recorded string) bool {
 }
 
 // Delivered reports whether a download that counts for a version or tag got what a withdrawal stops. That is more than [Stops] if
-// a build such as 4.0.19.2979 was withdrawn, because its pulls count for 4.0.19.
+// a build or a variant was withdrawn: the pulls of 4.0.19.2979 count for 4.0.19, and those of 1.5.0-alpine for 1.5.0 if that has the
+// same image.
 func Delivered(p *catalog.Package, w *catalog.Withdrawal, counted string) bool {
 	base := Base(OfTag(w.Version))
 	isBuild := base != "" && hasTagOf(w, base)
-	return Stops(p, w, counted) || isBuild && Covers(p, base, counted)
+	hasSameImage := w.Digests[counted] != "" && IsFullTag(counted)
+	return Stops(p, w, counted) || hasSameImage || isBuild && Covers(p, base, counted)
 }
 
 // hasTagOf reports whether a withdrawal has stored a tag of the version.

@@ -17,8 +17,9 @@ const (
 	maxComparedTags     = 3 // of each version
 )
 
-// mergeBuilds moves builds into their releases. It looks only at the versions that the function "wanted" accepts.
-func (s *Finder) mergeBuilds(ctx context.Context, p *catalog.Package, found versions, wanted func(version string) bool) {
+// mergeBuilds moves builds into their releases. It looks only at the versions that the function "wanted" accepts, and returns
+// those that it has compared.
+func (s *Finder) mergeBuilds(ctx context.Context, p *catalog.Package, found versions, wanted func(version string) bool) []string {
 	var candidates []string
 	for version := range found {
 		if found.baseOf(version) != nil && wanted(version) {
@@ -40,6 +41,7 @@ func (s *Finder) mergeBuilds(ctx context.Context, p *catalog.Package, found vers
 			found.mergeBuild(version)
 		}
 	}
+	return candidates
 }
 
 // isBuild reports whether a listed version is known to have the same digest as its base.
@@ -48,7 +50,7 @@ func (s *Finder) isBuild(ctx context.Context, p *catalog.Package, found versions
 	if base == nil {
 		return false
 	}
-	return shareDigest(s.digests(ctx, p, plainest(found[version].Tags)), s.digests(ctx, p, plainest(base.Tags)))
+	return shareDigest(s.digests(ctx, p, likeliestTags(found[version].Tags)), s.digests(ctx, p, likeliestTags(base.Tags)))
 }
 
 // baseOf returns the release of which a version may be a build. It is nil unless the registry lists both.
@@ -72,9 +74,9 @@ func (v versions) mergeBuild(build string) {
 	delete(v, build)
 }
 
-// plainest returns the tags of a version that are most likely to have its current image. Of 4.0.19.2979-ls315 and -ls316, that is
+// likeliestTags returns the tags of a version that are most likely to have its current image. Of 4.0.19.2979-ls315 and -ls316, that is
 // the later one.
-func plainest(tags []string) []string {
+func likeliestTags(tags []string) []string {
 	hasPrefix := func(tag string) int {
 		if versioning.BeginsWithVersion(tag) {
 			return 0

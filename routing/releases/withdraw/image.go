@@ -17,9 +17,9 @@ import (
 const (
 	readingTimeout = 30 * time.Minute // for a whole list of tags
 
-	// slowListTTL is how long the result of a slow reading is reused. A list that arrives while its page waits is read for each
-	// view, so that a new tag shows at once.
-	slowListTTL = time.Minute
+	// costlyListTTL is how long a slow or long list is reused. Other lists are read for each view, so that a new tag shows at once.
+	costlyListTTL = time.Minute
+	longList      = 10_000 // tags
 
 	maxKeptTags = 500_000 // of all images together; about 30 MB
 )
@@ -30,10 +30,12 @@ var ErrReading = errors.New("the registry is still sending its list of tags")
 // imageKey identifies a list of tags. It includes the package, because reading may need the credentials of its owner.
 type imageKey struct{ packageID, owner, registry, repository string }
 
-// imageList is what the last reading of an image's tags left behind.
+// imageList is the result of reading an image's tags. It is shared, and never changed.
 type imageList struct {
-	releases []Release // of the last whole list; shared, and never changed
-	err      error     // of the last reading
+	releases []Release // of the last whole list
+	tags     int       // the length of that list
+	compared []string  // the versions that may be builds, and whose digests were compared
+	err      error     // of the last attempt
 }
 
 // size returns the number of tags, plus one so that an empty list counts too.
@@ -70,9 +72,9 @@ func (s *Finder) imageReleases(ctx context.Context, p *catalog.Package) ([]Relea
 
 	read := func(ctx context.Context) (list imageList, ttl time.Duration, _ error) {
 		began := time.Now()
-		list = s.readImage(ctx, p, last.Value.releases)
-		if time.Since(began) >= lookupTimeout {
-			ttl = slowListTTL
+		list = s.readImage(ctx, p, last.Value)
+		if time.Since(began) >= lookupTimeout || list.tags >= longList {
+			ttl = costlyListTTL
 		}
 		return list, ttl, nil
 	}
@@ -84,21 +86,28 @@ func (s *Finder) imageReleases(ctx context.Context, p *catalog.Package) ([]Relea
 	return slices.Clone(fresh.Value.releases), cmp.Or(fresh.Value.err, err)
 }
 
-// readImage reads the tags of an image. The parameter "before" is the last whole list, which may be nil.
-func (s *Finder) readImage(ctx context.Context, p *catalog.Package, before []Release) imageList {
+// readImage reads the tags of an image. The parameter "before" is the previous result, which may be zero.
+func (s *Finder) readImage(ctx context.Context, p *catalog.Package, before imageList) imageList {
 	tags, err := s.Tags(ctx, p)
 	if err != nil {
-		return imageList{before, err}
+		before.err = err
+		return before
 	}
 
 	found := versionsOfTags(tags)
-	for _, r := range before {
+	for _, r := range before.releases {
 		for _, build := range r.Builds {
 			found.mergeBuild(build)
 		}
 	}
-	s.mergeBuilds(ctx, p, found, func(string) bool { return true })
-	return imageList{releases: found.sorted(p)}
+
+	// Compare a version again only after a push.
+	var compared []string
+	if len(tags) == before.tags {
+		compared = before.compared
+	}
+	added := s.mergeBuilds(ctx, p, found, func(version string) bool { return !slices.Contains(compared, version) })
+	return imageList{releases: found.sorted(p), tags: len(tags), compared: slices.Concat(compared, added)}
 }
 
 // ImageReleases returns the releases among the tags of an image, the highest first, without commits and dates. It knows no
@@ -138,18 +147,13 @@ func (s *Finder) HasTag(ctx context.Context, p *catalog.Package, version string)
 	})
 }
 
-// digests returns the digests of all tags, or nil if any is unavailable. Given a partial result, nodes wouldn't look up the
-// missing digests.
+// digests returns the digests of those tags for which the registry answers in time.
 func (s *Finder) digests(ctx context.Context, p *catalog.Package, tags []string) map[string]string {
-	if len(tags) == 0 || len(tags) > catalog.MaxWithdrawnTags {
-		return nil
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 
 	found := make([]string, len(tags))
-	asking, ctx := errgroup.WithContext(ctx)
+	var asking errgroup.Group
 	asking.SetLimit(maxLookups)
 	for i, tag := range tags {
 		asking.Go(func() (err error) {
@@ -157,13 +161,13 @@ func (s *Finder) digests(ctx context.Context, p *catalog.Package, tags []string)
 			return err
 		})
 	}
-	if asking.Wait() != nil {
-		return nil
-	}
+	_ = asking.Wait() // callers notice a missing tag
 
 	digests := make(map[string]string, len(tags))
 	for i, tag := range tags {
-		digests[tag] = found[i]
+		if found[i] != "" {
+			digests[tag] = found[i]
+		}
 	}
 	return digests
 }

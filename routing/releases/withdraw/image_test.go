@@ -170,6 +170,10 @@ func TestPlansOfImages(t *testing.T) {
 		{"a repair goes back to what it repaired", repaired, "6.2.0.1", "6.2.0.1", "6.2.0"},
 		{"a variant goes back to the same variant", variants, "v6.2.0-slim", "v6.2.0-slim", "6.0.0-slim"},
 		{"the first of a variant goes back to its release", variants, "6.2.0-ubi", "v6.2.0-ubi", "6.2.0"},
+		{"the same image stops with a variant", []string{"6.1.0-slim", "6.2.0-slim 6.2.0-slim12", "6.2.0"}, "6.2.0-slim", "6.2.0-slim 6.2.0-slim12", "6.1.0-slim"},
+		{"a numbered build goes back to the one before", []string{"6.1-929", "6.2-900", "6.2-929 6.2 latest"}, "6.2-929", "6.2 6.2-929", "6.2-900"},
+		{"a variant may be a prefix", []string{"tiny-6.1.0", "6.1.1", "tiny-6.2.0 tiny"}, "tiny-6.2.0", "tiny-6.2.0", "tiny-6.1.0"},
+		{"each tag has the number of its build", []string{"6.1.0_7-jdk", "6.1.0_7-jre", "6.2.0_9-jdk latest"}, "6.2.0", "6.2.0_9-jdk", "6.1.0_7-jdk"},
 		{"pre-releases stay", []string{"6.1.0", "6.2.0-b2", "6.2.0"}, "6.2.0", "6.2.0", "6.1.0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -221,5 +225,61 @@ func TestNamedPreviousVersionMustBeKnown(t *testing.T) {
 
 		_, err = r.Plan(t.Context(), r.image, "1.2.0", "0.9.0")
 		assert.ErrorContains(t, err, `"0.9.0" is unknown`)
+	})
+}
+
+// withdraw adds the plan of a version to the image.
+func (r *registry) withdraw(t *testing.T, version string) *Plan {
+	t.Helper()
+	plan, err := r.Plan(t.Context(), r.image, version, "")
+	require.NoError(t, err)
+
+	r.image.Withdraw(plan.Withdrawal("Broken"))
+	return plan
+}
+
+func TestPreviousVersionAvoidsEarlierWithdrawals(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		builds        []string
+		first, second string
+		want          string
+	}{
+		{"an earlier build of a withdrawn release", []string{"6.0.0", "6.1.0.7", "6.1.0.8 6.1.0", "6.2.0"}, "6.1.0", "6.2.0", "6.0.0"},
+		{"the release of a withdrawn build", []string{"6.1.0.0", "6.1.0.1", "6.1.0.2 6.1.0"}, "6.1.0.2", "6.1.0.1", "6.1.0.0"},
+	} {
+		withRegistry(t, tt.builds, func(t *testing.T, r *registry) {
+			r.withdraw(t, tt.first)
+			assert.Equal(t, tt.want, r.withdraw(t, tt.second).Previous, tt.name)
+		})
+	}
+}
+
+func TestRepeatedWithdrawalWithoutAListKeepsItsPreviousVersion(t *testing.T) {
+	withRegistry(t, []string{"1.0.0", "1.1.0", "1.2.0"}, func(t *testing.T, r *registry) {
+		r.withdraw(t, "1.2.0")
+		r.change(func() { r.listTime, r.downloads = time.Hour, map[string]int64{"1.0.0": 5} })
+
+		assert.Equal(t, "1.1.0", r.withdraw(t, "1.2.0").Previous)
+	})
+}
+
+func TestPlanStoresTheMovingTagsThatGoBack(t *testing.T) {
+	builds := []string{"1.9.0", "1.9.0-slim", "2.0.0 2.0 latest lts sha-4f2a9c1", "2.0.0-slim slim", "nightly"}
+	withRegistry(t, builds, func(t *testing.T, r *registry) {
+		plan := r.withdraw(t, "2.0.0")
+
+		assert.Equal(t, []string{"slim", "latest"}, plan.MovingTags)
+		assert.Equal(t, []string{"2.0.0", "2.0.0-slim", "latest", "slim"}, slices.Sorted(maps.Keys(r.image.Withdrawn[0].Digests)), "stored tags")
+		require.Len(t, plan.Warnings, 1)
+		assert.Contains(t, plan.Warnings[0], "go back to: 2.0, lts.")
+	})
+}
+
+func TestLatestIsStoredWithoutAListOfTags(t *testing.T) {
+	withRegistry(t, []string{"v1.1.0", "v1.2.0 latest"}, func(t *testing.T, r *registry) {
+		r.change(func() { r.listTime, r.downloads = time.Hour, map[string]int64{"v1.1.0": 5} })
+
+		assert.Equal(t, []string{"latest"}, r.withdraw(t, "1.2.0").MovingTags)
 	})
 }

@@ -27,12 +27,13 @@ type Plan struct {
 	Names           []string `json:"names,omitempty" doc:"Charts or packages that are stopped, if the kept downloads of these versions have several names"`
 	Files           []string `json:"files,omitempty" doc:"Files that are stopped"`
 	Tags            []string `json:"tags,omitempty" doc:"Tags that are stopped"`
+	MovingTags      []string `json:"moving_tags,omitempty" doc:"Tags such as latest that have the withdrawn image, and go back to the previous version"`
 	WeeklyDownloads int64    `json:"weekly_downloads" doc:"Downloads of the last seven days; -1: unknown"`
 	Continues       []string `json:"continues" doc:"What the gateway can't stop"`
 	Warnings        []string `json:"warnings,omitempty" doc:"What else will stop working"`
 	Unanswered      []string `json:"unanswered,omitempty" doc:"Why the plan may be incomplete"`
 
-	digests map[string]string // of all Tags, or nil
+	digests map[string]string // of Tags and MovingTags, as far as they are known
 }
 
 // Withdrawal returns the withdrawal to add to the package.
@@ -95,7 +96,7 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version, previous
 			return nil, unknown
 		}
 	}
-	if previous != "" && len(plan.Unanswered) == 0 {
+	if previous != "" && len(plan.Unanswered) == 0 && found[catalog.BareVersion(previous)] == nil {
 		if unknown := plan.checkKnown(p, known, previous); unknown != nil {
 			return nil, unknown
 		}
@@ -124,20 +125,25 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version, previous
 		listed = versions{}.withOthers(p, common(year)).withoutBuilds(p).sorted(p)
 	}
 
+	isGuess, before := fromDownloads && err != nil, p.Withdrawal(plan.Version)
 	switch {
 	case previous != "":
-		plan.Previous = catalog.BareVersion(previous)
+		plan.Previous, isGuess = catalog.BareVersion(previous), false
+	case isGuess && before != nil && before.Previous != "": // a repeated withdrawal knows no better than the first
+		plan.Previous, isGuess = before.Previous, false
 	case p.Type == catalog.Docker:
 		plan.Previous = s.previousImage(ctx, p, plan, found, listed)
 	default:
 		plan.Previous = plan.previousAmong(p, listed)
 	}
-
-	isGuess := previous == "" && plan.Previous != "" && fromDownloads && err != nil
-	if isGuess {
+	if isGuess && plan.Previous != "" {
 		plan.Unanswered = append(plan.Unanswered, "The previous version, "+plan.Previous+", is taken from the recorded downloads. Check that it is the right one.")
 	}
-	s.warnOfSameImage(ctx, p, plan, found)
+
+	if p.Type == catalog.Docker {
+		s.addMovingTags(ctx, p, plan, found)
+		plan.limitDigests(p, err == nil)
+	}
 	return plan, nil
 }
 
@@ -156,20 +162,12 @@ func (p *Plan) checkKnown(pkg *catalog.Package, known []Release, version string)
 	return e
 }
 
-// previousAmong returns the highest stable release that is lower than the plan's version and isn't stopped with it, or "".
-func (p *Plan) previousAmong(pkg *catalog.Package, releases []Release) string {
-	withdrawal := p.Withdrawal("")
-	return Latest(pkg, releases, func(version string) bool {
-		return versioning.Compare(version, p.Version) >= 0 || versioning.Delivered(pkg, &withdrawal, version)
-	})
-}
-
 // addFiles adds the stopped versions and their files.
 func (p *Plan) addFiles(pkg *catalog.Package, known []Release) {
 	for _, r := range known {
 		if !versioning.Covers(pkg, p.Version, r.Version) {
 			if strings.HasPrefix(r.Version, p.Version+"+") {
-				p.Continues = append(p.Continues, fmt.Sprintf("Files of %q, which is another version. Helm indexes and update checks do treat it as withdrawn.", r.Version))
+				p.Continues = append(p.Continues, fmt.Sprintf("Files of %q, which is another version. Helm indexes, pages of Python links and update checks do treat it as withdrawn.", r.Version))
 			}
 			continue
 		}
@@ -256,7 +254,11 @@ func common(downloads map[string]int64) map[string]int64 {
 func continues(p *catalog.Package) (list []string) {
 	switch p.Type {
 	case catalog.Docker:
-		return []string{"Pulls by digest, and from " + p.Image.Registry + " itself. Delete the image there.", "Copies in other registries and on clients."}
+		list = []string{"Pulls by digest, and from " + p.Image.Registry + " itself. Delete the image there.", "Copies in other registries and on clients."}
+		if len(p.Image.Mirrors)+len(p.Image.FailoverRegistries) > 0 {
+			list = append(list, "Tags such as latest at a mirror or failover that has other digests and lacks the version's own tag. Move such tags there.")
+		}
+		return list
 	case catalog.Python:
 		return []string{"Installations from PyPI or another index, also with --extra-index-url. Yank or delete the release there.", "Copies in the caches of clients."}
 	case catalog.File:

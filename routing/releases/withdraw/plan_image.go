@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -42,72 +41,67 @@ func (s *Finder) addTags(ctx context.Context, p *catalog.Package, plan *Plan, fo
 			plan.Tags = append(plan.Tags, plan.stopped(p, slices.Values(r.Tags))...)
 		}
 	}
-	plan.digests = s.digests(ctx, p, plan.Tags)
 
-	// If the version is itself a build, the tags of its release stop for as long as they have its image.
-	if base := found.baseOf(versioning.OfTag(plan.Version)); base != nil && plan.digests != nil {
-		withdrawn := slices.Collect(maps.Values(plan.digests))
-		for tag, digest := range s.digests(ctx, p, base.Tags) {
-			if slices.Contains(withdrawn, digest) && len(plan.digests) < catalog.MaxWithdrawnTags {
-				plan.Tags = append(plan.Tags, tag)
-				plan.digests[tag] = digest
-			}
-		}
+	asked := slices.SortedFunc(slices.Values(plan.Tags), versioning.ComparePlainness)
+	if len(found) == 0 {
+		asked = versioning.FollowedTags("latest", &catalog.Withdrawal{Version: plan.Version})
 	}
+	plan.digests = s.digests(ctx, p, asked[:min(len(asked), catalog.MaxWithdrawnTags)])
+	if len(found) == 0 {
+		plan.Tags = slices.Collect(maps.Keys(plan.digests))
+	}
+
+	plan.addSameImages(s.digests(ctx, p, plan.otherTagsOfRelease(found)))
 	slices.Sort(plan.Tags)
 
-	if plan.digests == nil {
-		plan.Continues = append(plan.Continues, "Tags such as latest once the version's tags are deleted, because their digests are unknown. Move such tags first.")
+	for _, version := range slices.Sorted(maps.Keys(found)) {
+		if versioning.Base(version) == plan.Version {
+			plan.Continues = append(plan.Continues, "Tags of "+version+", which is another release, because it has another digest.")
+		}
 	}
 }
 
-// previousImage returns the version to which moving tags go back, or "". It chooses among the given releases.
-func (s *Finder) previousImage(ctx context.Context, p *catalog.Package, plan *Plan, found versions, releases []Release) string {
-	if previous := previousVariant(p, plan.Version, releases); previous != "" {
-		return previous
+// otherTagsOfRelease returns the remaining tags of the release, if the plan's version is only a variant or a build of it.
+func (p *Plan) otherTagsOfRelease(found versions) (tags []string) {
+	release := versioning.OfTag(p.Version)
+	for _, r := range []*Release{found[release], found.baseOf(release)} {
+		if r != nil && release != "" {
+			tags = append(tags, r.Tags...)
+		}
 	}
-
-	// The moving tags have the forms of the release's tags, such as 4.0.18-alpine, so the release stands for its builds.
-	previous := plan.previousAmong(p, releases)
-	for s.isBuild(ctx, p, found, previous) {
-		base := versioning.Base(previous)
-		releases = slices.DeleteFunc(slices.Clone(releases), func(r Release) bool { return versioning.Base(r.Version) == base })
-		previous = plan.previousAmong(p, releases)
-	}
-	return previous
+	return slices.DeleteFunc(tags, func(tag string) bool { return slices.Contains(p.Tags, tag) })
 }
 
-// previousVariant returns 1.4.0-alpine for a version such as 1.5.0-alpine. It returns "" if the version names no variant, or no
-// lower release has that variant.
-func previousVariant(p *catalog.Package, version string, releases []Release) string {
-	variant := versioning.Variant(version)
-	if variant == "" {
-		return ""
+// addSameImages adds those of the given tags that have a withdrawn image. They stop for as long as they have it.
+func (p *Plan) addSameImages(digests map[string]string) {
+	withdrawn := slices.Collect(maps.Values(p.digests))
+	for tag, digest := range digests {
+		if slices.Contains(withdrawn, digest) {
+			p.Tags = append(p.Tags, tag)
+			p.digests[tag] = digest
+		}
 	}
-
-	release := versioning.OfTag(version)
-	withVariant := slices.DeleteFunc(slices.Clone(releases), func(r Release) bool { return r.tagsOf(p, r.Version+variant) == nil })
-	previous := Latest(p, withVariant, func(other string) bool {
-		return versioning.Compare(other, release) >= 0 || versioning.Withdrawal(p, other+variant) != nil
-	})
-	if previous == "" {
-		return ""
-	}
-	return previous + variant
 }
 
-// warnOfSameImage adds a warning if the previous version has the image that is withdrawn.
-func (s *Finder) warnOfSameImage(ctx context.Context, p *catalog.Package, plan *Plan, found versions) {
-	previous := found[versioning.OfTag(plan.Previous)]
-	if plan.Previous == "" || previous == nil || plan.digests == nil {
-		return
+// limitDigests leaves as many digests in a plan as the catalog stores, and says what a withdrawal can't stop without the others.
+// The parameter "hasList" is whether the registry has listed its tags.
+func (p *Plan) limitDigests(pkg *catalog.Package, hasList bool) {
+	// Withdrawing a version again adds to its stored tags.
+	kept := map[string]string{}
+	if before := pkg.Withdrawal(p.Version); before != nil {
+		maps.Copy(kept, before.Digests)
+	}
+	for _, tag := range slices.SortedFunc(maps.Keys(p.digests), versioning.ComparePlainness) {
+		if len(kept) < catalog.MaxWithdrawnTags && kept[tag] == "" {
+			kept[tag] = p.digests[tag]
+		}
 	}
 
-	served := slices.DeleteFunc(previous.tagsOf(p, plan.Previous), func(tag string) bool { return slices.Contains(plan.Tags, tag) })
-	if shareDigest(plan.digests, s.digests(ctx, p, served)) {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("Tags such as latest that have this image will be refused, because %s has the same digest. "+
-			"Move them to another image first.", plan.Previous))
+	isUnknown := func(tag string) bool { return kept[tag] == "" }
+	if !hasList || len(kept) == 0 || slices.ContainsFunc(p.Tags, isUnknown) {
+		p.Continues = append(p.Continues, "Tags such as latest once the version's tags are deleted, because not all of their digests are known. Move such tags first.")
 	}
+	p.digests = kept
 }
 
 // tagsOf returns the tags of the release that a version covers. The version may name a variant.

@@ -32,7 +32,7 @@ func TestPlans(t *testing.T) {
 			p: image, version: "v1.4.2",
 			want: "1.4.2 after 1.4.1: [1.4.2 v1.4.2-alpine], 30 downloads, map[1.4.2:of:1.4.2 v1.4.2-alpine:of:v1.4.2-alpine]",
 		},
-		{p: image, version: "1.4.2", down: "v1.4.2-alpine", want: "[1.4.2 v1.4.2-alpine], 30 downloads, map[]; Tags such as latest"},
+		{p: image, version: "1.4.2", down: "v1.4.2-alpine", want: "[1.4.2 v1.4.2-alpine], 30 downloads, map[1.4.2:of:1.4.2]; Tags such as latest"},
 		{p: image, version: "1.4.20", want: "[1.4.20 distroless-1.4.20], 0 downloads"},
 		{p: image, version: "1.4.1", want: "1.4.1 after 1.4.0: [1.4.1], 0 downloads"},
 		{p: image, version: "1.4", want: `Version "1.4" is unknown. The nearest are 1.4.1.9, 1.4.1, 1.4.0, 1.3.`},
@@ -178,26 +178,18 @@ func TestPythonReleaseIsAsOldAsItsFirstFile(t *testing.T) {
 	assert.Equal(t, want, got, "releases")
 }
 
-func TestPlansHaveOnlyDigestsThatAreCompleteAndFit(t *testing.T) {
-	for _, tt := range []struct {
-		tags, want int
-		err        error
-	}{{catalog.MaxWithdrawnTags, catalog.MaxWithdrawnTags, nil}, {catalog.MaxWithdrawnTags + 1, 0, nil}, {1, 0, context.DeadlineExceeded}} {
-		synctest.Test(t, func(t *testing.T) {
-			s := &Finder{
-				Tags: func(context.Context, *catalog.Package) (list []string, _ error) {
-					for i := range tt.tags {
-						list = append(list, fmt.Sprint("1.0-os", i))
-					}
-					return list, tt.err
-				},
-				Digest:    func(context.Context, *catalog.Package, string) (string, error) { return "d", nil },
-				Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil },
-			}
-			plan, err := s.Plan(t.Context(), &catalog.Package{Type: catalog.Docker, Image: new(catalog.Image)}, "1.0", "")
-			require.NoError(t, err, "%d tags, error %v", tt.tags, tt.err)
-			assert.Len(t, plan.Withdrawal("").Digests, tt.want, "%d tags, error %v: digests", tt.tags, tt.err)
-			assert.Equal(t, tt.err != nil, plan.Unanswered != nil, "%d tags, error %v: whether the plan reports a missing answer", tt.tags, tt.err)
+func TestPlanStoresAsManyDigestsAsFit(t *testing.T) {
+	for tags, namesLimit := range map[int]bool{catalog.MaxWithdrawnTags: false, catalog.MaxWithdrawnTags + 1: true} {
+		var builds []string
+		for i := range tags {
+			builds = append(builds, fmt.Sprint("1.0-os", i))
+		}
+
+		withRegistry(t, builds, func(t *testing.T, r *registry) {
+			plan, err := r.Plan(t.Context(), r.image, "1.0", "")
+			require.NoError(t, err)
+			assert.Len(t, plan.Withdrawal("").Digests, catalog.MaxWithdrawnTags, "digests of %d tags", tags)
+			assert.Equal(t, namesLimit, strings.Contains(strings.Join(plan.Continues, " "), "not all of their digests"), "whether %d tags are too many", tags)
 		})
 	}
 }
@@ -214,9 +206,11 @@ func TestYankedVersionIsNotTheLatest(t *testing.T) {
 }
 
 func TestPlanWarnsIfTheVersionBeforeIsTheSameImage(t *testing.T) {
-	digests := map[string]string{"1.0": "a", "1.1": "b", "1.2": "b"}
+	digests := map[string]string{"1.0": "a", "1.1": "b", "1.2": "b", "latest": "b"}
 	s := &Finder{
-		Tags:      func(context.Context, *catalog.Package) ([]string, error) { return []string{"1.0", "1.1", "1.2"}, nil },
+		Tags: func(context.Context, *catalog.Package) ([]string, error) {
+			return []string{"1.0", "1.1", "1.2", "latest"}, nil
+		},
 		Digest:    func(_ context.Context, _ *catalog.Package, tag string) (string, error) { return digests[tag], nil },
 		Downloads: func(context.Context, *catalog.Package, int) (map[string]int64, error) { return nil, nil },
 	}
