@@ -222,11 +222,11 @@ func (fakePython) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.
 	fakeHandler("python").ServeHTTP(w, r, host, record)
 }
 
-func (p fakePython) Links(r *http.Request, at string, change func(string) string) ([]byte, error) {
+func (p fakePython) Links(r *http.Request, at string, change, yank func(string) string) ([]byte, error) {
 	if p.links != nil {
 		return p.links(at, change)
 	}
-	return p.Python.Links(r, at, change)
+	return p.Python.Links(r, at, change, yank)
 }
 
 func (p fakePython) Part(w http.ResponseWriter, r *http.Request, at string) int {
@@ -292,7 +292,7 @@ func rocketCatalog(p catalog.Package) []catalog.Op {
 	ops := testCatalog()
 	site := &ops[slices.IndexFunc(ops, func(op catalog.Op) bool { return op.Package != nil && op.Package.Name == "site" })]
 
-	p.ID, p.Owner, p.Name, p.Type, p.Domains = site.Package.ID, "acme", "rocket", catalog.File, site.Package.Domains
+	p.ID, p.Owner, p.Name, p.Type, p.Domains = site.Package.ID, "acme", "rocket", cmp.Or(p.Type, catalog.File), site.Package.Domains
 	for i := range p.Routes {
 		r := &p.Routes[i]
 		r.ID, r.Kind = fmt.Sprint("r", i), r.Kind.For(r.IncomingPath)

@@ -1,7 +1,9 @@
 package routing
 
 import (
+	"cmp"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +32,7 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 		return
 	}
 
-	location, host, err := g.chooseOrigin(rq)
+	location, host, err := g.chooseLocation(rq)
 	if err != nil {
 		g.notFound(rq)
 		return
@@ -44,7 +46,7 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 		g.redirect(rq) // sends the file itself, unless its version is withdrawn
 		return
 	default:
-		rq.sendRedirect(location)
+		rq.sendRedirect(g.opts.Releases.FollowLink(location))
 	}
 	g.recordDownload(rq, location, host)
 }
@@ -119,6 +121,7 @@ func (g *Gateway) serveHelmChart(rq *request) {
 		g.redirectUnlistedChart(rq)
 		return
 	}
+	chart = cmp.Or(rq.latestLink(chart).Instead, chart)
 	if w := rq.withdrawalOf(chart); w != nil {
 		rq.refuseWithdrawn(w)
 		return
@@ -139,13 +142,16 @@ func (g *Gateway) serveHelmChart(rq *request) {
 // It also tries the mirrors for other places, because Helm caches an index for a long time. A laptop may get the index from the
 // mirror for China, and then install a chart a week later while it is in Germany.
 func (g *Gateway) findChart(rq *request, link string) (string, error) {
-	var failure error
+	var indexes []string
 	for i := range rq.match.Rule.Route.Origins() {
-		location, _, err := rq.match.Expand(i)
-		if err != nil {
-			continue
+		if location, host, err := rq.match.Expand(i); err == nil {
+			served, _ := rq.avoidWithdrawn(location, host)
+			indexes = append(indexes, served, location) // a client may still have the index of the withdrawn release
 		}
+	}
 
+	var failure error
+	for _, location := range slices.Compact(indexes) {
 		chart, err := g.opts.Helm.Chart(rq.r.Context(), location, link)
 		if err != nil {
 			failure = err

@@ -104,7 +104,7 @@ func (p *Previewer) ApplyWithdrawals(m *table.Match, escapedPath, query, locatio
 		kind:    ruleKind(m.Rule),
 	}}
 
-	location = p.gateway.avoidWithdrawn(rq, location)
+	location, _ = rq.avoidWithdrawn(location, "")
 	return location, rq.withdrawalOf(location)
 }
 

@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -17,8 +19,9 @@ type Python interface {
 	// ServeHTTP serves the package index of a host, at the paths under /simple/.
 	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
 
-	// Links fetches the page of links at a URL, and replaces each link with change(link).
-	Links(r *http.Request, at string, change func(string) string) ([]byte, error)
+	// Links fetches the page of links at a URL, and replaces each link with change(link). It yanks a file if yank returns a reason
+	// for its new link.
+	Links(r *http.Request, at string, change, yank func(string) string) ([]byte, error)
 
 	// Part responds with the requested range of the file at a URL, or redirects there.
 	Part(w http.ResponseWriter, r *http.Request, at string) (status int)
@@ -50,13 +53,13 @@ func isPythonLinks(rq *request) bool {
 // servePythonLinks serves the origin's page of links, rewritten to point at the gateway. If there is no such page, it redirects to
 // the origin.
 func (g *Gateway) servePythonLinks(rq *request) {
-	location, host, err := g.chooseOrigin(rq)
+	location, host, err := g.chooseLocation(rq)
 	if err != nil || rq.isFromGateway() {
 		g.redirect(rq)
 		return
 	}
 
-	page, err := g.opts.Python.Links(rq.r, location, rq.linkThroughGateway)
+	page, err := g.opts.Python.Links(rq.r, location, rq.linkThroughGateway, rq.reasonToYank)
 	if err != nil {
 		g.redirect(rq)
 		return
@@ -91,6 +94,28 @@ func (rq *request) linkThroughGateway(link string) string {
 		}
 	}
 	return link
+}
+
+// reasonToYank returns the reason of the withdrawal that stops a linked file, or "". Installers pass over a yanked file, and take
+// the previous version. That applies to each file that the gateway refuses, and to all files whose version Python takes for a
+// withdrawn one, such as 1.2.0+cpu.
+func (rq *request) reasonToYank(link string) string {
+	p := rq.match.Rule.Package
+	if !p.HasWithdrawals() {
+		return ""
+	}
+
+	link, _, _ = strings.Cut(link, "#")
+	asPython := &catalog.Package{Type: catalog.Python, Withdrawn: p.Withdrawn}
+	w := versioning.Withdrawal(asPython, python.VersionOfFile(fileNameOf(link)))
+	if w == nil && strings.HasPrefix(link, "/") {
+		w, _ = WithdrawalAt(rq.host, link)
+	}
+
+	if w == nil {
+		return ""
+	}
+	return w.Reason
 }
 
 // redirectsTo reports whether target, a path and query on the request's host, matches a route of the request's package that

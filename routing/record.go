@@ -130,7 +130,7 @@ func namesVersionAndPlatform(vars []table.Var) bool {
 
 // setVariables sets the variables of e, and the columns that they define.
 func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overrides map[string]string) {
-	if d := set.Dropped(); d > 0 {
+	if d := set.Dropped(); d > 0 && rq.gateway != nil {
 		rq.gateway.metrics.dropped.Add(float64(d))
 	}
 

@@ -20,14 +20,13 @@ func (g *Gateway) redirect(rq *request) {
 	}
 
 	g.correctSpelling(&rq.match)
-	location, host, err := g.chooseOrigin(rq)
+	location, host, err := g.chooseLocation(rq)
 	if err != nil {
 		// A variable's value would change the folder or the host of the outgoing URL.
 		g.notFound(rq)
 		return
 	}
 
-	location = g.avoidWithdrawn(rq, location)
 	if w := rq.withdrawalOf(location); w != nil {
 		rq.refuseWithdrawn(w)
 		return

@@ -246,7 +246,7 @@ func (r *Replayer) findAtAnyHost() (how *replay, rule *table.Rule, leftOut strin
 // findAt matches the current request at a host. how is nil if nothing serves it there.
 func (r *Replayer) findAt(host *table.Host) (how *replay, rule *table.Rule) {
 	rq := &r.rq
-	rq.host, rq.inRepository = host, nil
+	rq.host, rq.inRepository, rq.latestLinks = host, nil, nil
 	rq.path, rq.query = target(rq.r)
 
 	// Record the host name that the client used, unless it is missing or an IP address.

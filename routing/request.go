@@ -7,6 +7,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -14,7 +15,7 @@ import (
 // clientRequest is a request with data about its client, and the response's status. A copy of it
 // stays valid after the response, unlike a [request].
 type clientRequest struct {
-	gateway *Gateway
+	gateway *Gateway // nil only within [WithdrawalAt]
 	w       http.ResponseWriter
 	r       *http.Request
 	now     time.Time
@@ -28,7 +29,6 @@ type clientRequest struct {
 	fetchedFrom []string // the hosts that were asked for a file that the gateway has sent
 
 	sentFile    bool // the gateway sent the origin's file itself, instead of a redirect
-	fellBack    bool // the host's latest release is withdrawn, so its latest link was replaced
 	otherTarget bool // a logged request may have received a different version than its route leads to today
 
 	unrecorded []event.Variable // becomes [event.Source.Unrecorded] for the next event
@@ -47,6 +47,8 @@ type request struct {
 	scratch table.Match
 
 	inRepository []*catalog.Package // see [request.repositoryPackages]
+
+	latestLinks []releases.LatestLink // see [request.latestLink]
 
 	// download is the event of a redirect. It is reused because a new event would account for a fifth of the memory that a request
 	// allocates.
@@ -69,6 +71,7 @@ const maxKeptParams = 256
 func (rq *request) reset() {
 	rq.clientRequest = clientRequest{}
 	rq.table, rq.host, rq.inRepository = nil, nil, nil
+	rq.latestLinks = rq.latestLinks[:0]
 
 	// Don't keep the memory for a very long query.
 	if cap(rq.match.Extra) > maxKeptParams {

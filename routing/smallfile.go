@@ -125,12 +125,14 @@ func (g *Gateway) sourcesOf(rq *request, preferred fileSource) []fileSource {
 			continue
 		}
 
-		other := fileSource{g.avoidWithdrawn(rq, location), host, i == rq.match.Mirrors()}
+		location, host = rq.avoidWithdrawn(location, host)
+		isFirst := i == rq.match.Mirrors()
+		known := slices.IndexFunc(sources, func(s fileSource) bool { return s.location == location })
 		switch {
-		case other.location == preferred.location:
-			sources[0] = other
-		case rq.withdrawalOf(other.location) == nil:
-			sources = append(sources, other)
+		case known >= 0:
+			sources[known].isFirst = sources[known].isFirst || isFirst
+		case rq.withdrawalOf(location) == nil:
+			sources = append(sources, fileSource{location, host, isFirst})
 		}
 	}
 	return sources

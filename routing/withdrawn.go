@@ -55,6 +55,23 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 	return w
 }
 
+// WithdrawalAt returns the route of a host that matches a path and query, and the withdrawal for which the gateway refuses it. Each
+// may be nil. It knows no lists of releases, so it doesn't resolve "latest".
+func WithdrawalAt(host *table.Host, target string) (*catalog.Withdrawal, *table.Rule) {
+	rq := &request{host: host, clientRequest: clientRequest{r: &http.Request{Method: http.MethodGet}}}
+	rq.path, rq.query, _ = strings.Cut(target, "?")
+	if !host.Match(rq.path, rq.query, &rq.match) {
+		return nil, nil
+	}
+
+	location, _, err := rq.match.Location(0)
+	if err != nil {
+		return nil, rq.match.Rule
+	}
+	rq.kind = ruleKind(rq.match.Rule)
+	return rq.withdrawalOf(location), rq.match.Rule
+}
+
 // refuseWithdrawn responds with 410 and the reason for a withdrawal, and records that.
 func (rq *request) refuseWithdrawn(w *catalog.Withdrawal) {
 	message := releases.Withdrawn(rq.match.Rule.Package, w)

@@ -47,7 +47,7 @@ func TestChecksumAtAHostsLatestLinkFollowsItsFile(t *testing.T) {
 	lists := NewLists(l.opts.Store, func(context.Context, Question) (time.Duration, error) { return time.Minute, nil })
 	defer lists.Close(t.Context())
 	for _, name := range []string{"linux.tgz", "linux.tgz.sha256"} {
-		got := lists.AvoidWithdrawn(l.known(0).Package, gitHub+"acme/rocket/releases/latest/download/"+name)
+		got := lists.ResolveLatestLink(l.known(0).Package, gitHub+"acme/rocket/releases/latest/download/"+name).Instead
 		if want := gitHub + "acme/rocket/releases/download/v1.2/" + name; got != want {
 			t.Errorf("URL for a latest link after 1.3 was withdrawn: got %s, want %s", got, want)
 		}

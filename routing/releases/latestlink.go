@@ -31,54 +31,57 @@ func CutLatestLink(link string) (project Project, escapedName string, ok bool) {
 	return "", "", false
 }
 
-// AvoidWithdrawn takes a host's own link to a file of its latest release. If that release is withdrawn, it returns the URL to use
-// instead. Otherwise, it returns the link unchanged. It doesn't block.
-func (l *Lists) AvoidWithdrawn(p *catalog.Package, link string) string {
-	products, marked, name := l.behindLatestLink(p, link)
-	if marked == nil {
-		return link
-	}
+// LatestLink is what a host's own link to a file of its latest release leads to.
+type LatestLink struct {
+	URL string // the link; empty if a location is no such link
 
-	for _, k := range products {
-		if k.Withdrawal(marked) != nil {
-			nameIn := func(string) string { return name }
-			r := cmp.Or(k.ForFile(nameIn).LatestWith(nameIn), marked)
-			return k.Project.URL(r, cmp.Or(r.File(name), &File{Name: name}))
-		}
-	}
-	return link
+	// Instead is the file's URL in an earlier release, if the latest one is withdrawn. If no earlier release has the file, it is the
+	// URL in the withdrawn release, which the gateway then refuses.
+	Instead string
+
+	// Version is the release that clients get. It is empty if that release is unknown or lacks the file.
+	Version string
 }
 
-// VersionBehind returns the version to which a host's link to its latest release leads. It is empty for other links, and
-// if that release is unknown or lacks the file. It doesn't wait.
-func (l *Lists) VersionBehind(p *catalog.Package, link string) string {
-	_, marked, name := l.behindLatestLink(p, link)
-	if marked.File(name) == nil {
-		return ""
-	}
-	return marked.Version()
-}
-
-// behindLatestLink resolves a host's own link to a file of its latest release. It returns the package's products in the link's
-// project, the release that the host marks as latest (nil if unknown), and the file's name. It also starts a refresh of the list of
-// releases, for later requests.
-func (l *Lists) behindLatestLink(p *catalog.Package, link string) (products []Known, marked *Release, name string) {
-	project, name, ok := CutLatestLink(link)
+// ResolveLatestLink looks up a location that may be a host's link to its latest release. It doesn't wait, but starts a refresh of
+// the list of releases, for later requests.
+func (l *Lists) ResolveLatestLink(p *catalog.Package, location string) LatestLink {
+	project, name, ok := CutLatestLink(location)
 	if !ok {
-		return nil, nil, ""
+		return LatestLink{}
 	}
 	name, _ = url.PathUnescape(name)
+	link := LatestLink{URL: location}
 
-	products = slices.DeleteFunc(l.Of(p), func(k Known) bool { return k.Project != project })
+	products := slices.DeleteFunc(l.Of(p), func(k Known) bool { return k.Project != project })
 	if len(products) == 0 {
-		return nil, nil, ""
+		return link
 	}
 	_ = l.Ask(context.Background(), Question{Project: project}, 0)
 
 	list := products[0].List
-	isLiteralTag := list.Release("latest") != nil && strings.Contains(link, "/download/latest/")
-	if list == nil || isLiteralTag {
-		return nil, nil, ""
+	isLiteralTag := list.Release("latest") != nil && strings.Contains(location, "/download/latest/")
+	if list == nil || isLiteralTag || list.Release(list.Marked) == nil {
+		return link
 	}
-	return products, list.Release(list.Marked), name
+	marked := list.Release(list.Marked)
+
+	for _, k := range products {
+		if k.Withdrawal(marked) != nil {
+			r := cmp.Or(k.latestWithFile(name), marked)
+			link.Instead, link.Version = k.Project.URL(r, cmp.Or(r.File(name), &File{Name: name})), r.Version()
+			return link
+		}
+	}
+
+	if marked.File(name) != nil {
+		link.Version = marked.Version()
+	}
+	return link
+}
+
+// latestWithFile returns the release to which "latest" leads for a file whose name has no version, or nil.
+func (k Known) latestWithFile(name string) *Release {
+	nameIn := func(string) string { return name }
+	return k.ForFile(nameIn).LatestWith(nameIn)
 }

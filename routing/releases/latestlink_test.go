@@ -37,7 +37,7 @@ func TestVersionBehindAHostsLatestLink(t *testing.T) {
 		"acme/skates/releases/latest/download/linux.tgz":   "",
 		"acme/rocket/releases/download/latest/linux.tgz":   "",
 	} {
-		if got := lists.VersionBehind(l.known(0).Package, gitHub+path); got != want {
+		if got := lists.ResolveLatestLink(l.known(0).Package, gitHub+path).Version; got != want {
 			t.Errorf("%s: got %q, want %q", path, got, want)
 		}
 	}

@@ -615,25 +615,25 @@ func TestInstallerFindsItsProduct(t *testing.T) {
 func TestHostsLatestLinkAvoidsAWithdrawnVersion(t *testing.T) {
 	const link = "https://github.com/acme/rocket/releases/latest/download/latest.yml"
 	l := newLeader(t, link)
-	if got := l.lists.AvoidWithdrawn(l.known(0).Package, link); got != link {
+	if got := l.lists.ResolveLatestLink(l.known(0).Package, link).Instead; got != "" {
 		t.Errorf("before the first reading: got %s", got)
 	}
 	l.release("v1.0", "latest.yml")
 	l.release("v1.1", "latest.yml", "rocket-linux-amd64")
 	l.after(day)
 	l.withdraw("1.1")
-	if other := strings.Replace(link, "rocket", "anvil", 1); l.lists.AvoidWithdrawn(l.known(0).Package, other) != other {
+	if other := strings.Replace(link, "rocket", "anvil", 1); l.lists.ResolveLatestLink(l.known(0).Package, other).Instead != "" {
 		t.Error("a link to another project was changed")
 	}
 
-	got := l.lists.AvoidWithdrawn(l.known(0).Package, strings.Replace(link, ".yml", "%2Eyml?from=1.0", 1))
+	got := l.lists.ResolveLatestLink(l.known(0).Package, strings.Replace(link, ".yml", "%2Eyml?from=1.0", 1)).Instead
 	assert.Equal(t, "https://github.com/acme/rocket/releases/download/v1.0/latest.yml", got, "link that avoids the withdrawn version")
 
 	if got := l.installs(); got != "rocket0 1.1 was withdrawn: Broken" {
 		t.Errorf("without another version, the installer says %q", got)
 	}
 	l.release("v1.2", "latest.yml", "rocket-linux-amd64")
-	if got := l.lists.AvoidWithdrawn(l.after(interval).Package, link); got != link {
+	if got := l.lists.ResolveLatestLink(l.after(interval).Package, link).Instead; got != "" {
 		t.Errorf("after the next release: got %s", got)
 	}
 }

@@ -355,7 +355,7 @@ func TestConflictsEqualComparingAllRules(t *testing.T) {
 				if r.Kind == CatchAllRule && (o.Kind == CatchAllRule || r.prefix() <= o.prefix()) {
 					return o.Kind == CatchAllRule && o.key() == r.key()
 				}
-				return o.pattern != nil && slices.ContainsFunc(r.requests(values), o.pattern.matches)
+				return o.pattern != nil && slices.ContainsFunc(r.Requests(values), o.pattern.matches)
 			}
 			if matches(r, sampleValues, o) || matches(o, sampleValues[:1], r) {
 				want = append(want, fmt.Sprint(r.ref(), o.ref()))

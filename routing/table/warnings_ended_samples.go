@@ -11,7 +11,7 @@ import (
 
 // sampleTargets returns paths with queries that stand for all requests of a route. Some may not match it.
 func (r *Rule) sampleTargets() []string {
-	targets := r.requests(sampleValues)
+	targets := r.Requests(sampleValues)
 	if r.Kind != RegexpRule {
 		return targets
 	}

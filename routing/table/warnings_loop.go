@@ -45,7 +45,7 @@ func (t *Table) Loop(p *catalog.Package, route *catalog.Route, origin int, here 
 // loopFrom returns the redirects of a request for the route's rule on a host, or nil if some sample request doesn't loop.
 func (w *walker) loopFrom(host *Host, rule *Rule) []hop {
 	var loop []hop
-	for _, target := range rule.requests(sampleValues) {
+	for _, target := range rule.Requests(sampleValues) {
 		hops, ends := w.follow(host, target)
 		if ends {
 			return nil
@@ -70,8 +70,8 @@ func (t *Table) hostFor(name, owner string) *Host {
 	return t.claimed(name, owner)
 }
 
-// requests returns sample paths, with queries, that a rule may serve. Each filler in turn is used as the value of all variables.
-func (r *Rule) requests(fillers []string) (targets []string) {
+// Requests returns sample paths, with queries, that a rule may serve. Each filler in turn is used as the value of all variables.
+func (r *Rule) Requests(fillers []string) (targets []string) {
 	if r.Kind == RegexpRule {
 		for _, path := range r.rest.re.samples(fillers) {
 			target := template.EscapePath(path)
@@ -258,7 +258,7 @@ func (w *walker) canExit(loop []hop) bool {
 
 // exitsThrough reports whether the hops can redirect some request to the rule "exit", such that the chain of redirects ends.
 func (w *walker) exitsThrough(hops []hop, exit *Rule) bool {
-	for _, target := range exit.requests(sampleValues) {
+	for _, target := range exit.Requests(sampleValues) {
 		first, ok := requestTo(hops, target)
 		if !ok {
 			continue

@@ -277,7 +277,7 @@ func (s *overlapSearch) matching(r *Rule, values []string, h *Host, yield func(o
 	}
 
 	s.request.search.except = r.pattern
-	for _, target := range r.requests(values) {
+	for _, target := range r.Requests(values) {
 		s.samples++
 		enough := false
 		h.matching(target, &s.request, func(o *patternRule) bool {

@@ -63,6 +63,9 @@ func parseFileName(name, project string) distribution {
 	return distribution{}
 }
 
+// VersionOfFile returns the version in the name of a wheel or a source distribution, or "".
+func VersionOfFile(name string) string { return parseFileName(name, "").version }
+
 // splitSuffix splits a file name into its stem and its kind of distribution. kind is "" if the suffix is unknown.
 func splitSuffix(name string) (stem, kind string) {
 	for _, s := range suffixes {

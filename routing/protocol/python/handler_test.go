@@ -446,6 +446,8 @@ func TestSmallPartsOfFilesAreTransferred(t *testing.T) {
 	}
 }
 
+func yankNothing(string) string { return "" }
+
 func TestChangeLinks(t *testing.T) {
 	const page = `<!doctype html><!-- a --><A HREF="rocket-1.0.whl#sha256=1" data-requires-python="&gt;=3.9">rocket &amp; co</A><a href=../x.whl>x</a><a name="b">b</a>`
 	want := `<!doctype html><!-- a --><a href="[https://origin.example/whl/cu118/rocket/rocket-1.0.whl#sha256=1]" data-requires-python="&gt;=3.9">rocket &amp; co</A><a href="[https://origin.example/whl/cu118/x.whl]">x</a><a name="b">b</a>`
@@ -462,7 +464,7 @@ func TestChangeLinks(t *testing.T) {
 		"origin": want, "file": "", "missing": "", "down": "",
 		"based": `<base href="https://based.example/b/"><link href=s><a href="%zz"><a href="[https://based.example/b/x.whl]"/>`,
 	} {
-		got, err := h.Links(httptest.NewRequest("GET", "/", nil), "https://"+host+".example/whl/cu118/rocket/", func(link string) string { return "[" + link + "]" })
+		got, err := h.Links(httptest.NewRequest("GET", "/", nil), "https://"+host+".example/whl/cu118/rocket/", func(link string) string { return "[" + link + "]" }, yankNothing)
 		assert.Equal(t, want, string(got), "%s: page with changed links", host)
 		if want == "" {
 			assert.Error(t, err, host)
@@ -482,7 +484,7 @@ func TestChangedLinksAnnounceOnlyMetadataThatIsBesideThem(t *testing.T) {
 	}
 
 	const want = `<a href="/dl/r.whl#sha256=1" data-core-metadata="true"><a href="/wheel/r.whl">`
-	if got := string(changeLinks([]byte(page), url.URL{}, change)); got != want {
+	if got := string(changeLinks([]byte(page), url.URL{}, change, yankNothing)); got != want {
 		t.Errorf("page with changed links: got %s, want %s", got, want)
 	}
 }

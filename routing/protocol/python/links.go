@@ -24,8 +24,8 @@ var errNoLinks = errors.New("the origin has no page with links")
 
 // Links fetches a page of links, and replaces each link with the result of the function "change", which receives the link's
 // absolute URL. If the page were redirected instead, relative links would bypass the gateway, because installers resolve them
-// against the final URL.
-func (h *Handler) Links(r *http.Request, at string, change func(string) string) ([]byte, error) {
+// against the final URL. If the function "yank" returns a reason for a changed link, the file is marked as yanked (PEP 592).
+func (h *Handler) Links(r *http.Request, at string, change, yank func(string) string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), headTimeout)
 	defer cancel()
 	resp, err := h.request(ctx, http.MethodGet, at, origin.Via(r.Header), nil)
@@ -40,11 +40,11 @@ func (h *Handler) Links(r *http.Request, at string, change func(string) string) 
 	if err != nil {
 		return nil, err
 	}
-	return changeLinks(data, *resp.Request.URL, change), nil
+	return changeLinks(data, *resp.Request.URL, change, yank), nil
 }
 
 // changeLinks changes the links of a page, and keeps all other bytes.
-func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
+func changeLinks(page []byte, base url.URL, change, yank func(string) string) []byte {
 	var out bytes.Buffer
 	z := html.NewTokenizer(bytes.NewReader(page))
 	for {
@@ -58,7 +58,7 @@ func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
 			continue
 		}
 		token := z.Token()
-		changed, losesMetadata := false, false
+		changed, losesMetadata, yanked := false, false, ""
 		for i, a := range token.Attr {
 			if a.Key != "href" || token.Data != "a" && token.Data != "base" {
 				continue
@@ -74,6 +74,7 @@ func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
 				continue
 			}
 			token.Attr[i].Val = change(link.String())
+			yanked = yank(token.Attr[i].Val)
 			if slices.ContainsFunc(token.Attr, announcesMetadata) {
 				losesMetadata = change(metadataOf(link.String())) != metadataOf(token.Attr[i].Val)
 			}
@@ -83,6 +84,10 @@ func changeLinks(page []byte, base url.URL, change func(string) string) []byte {
 		// drop the announcement.
 		if losesMetadata {
 			token.Attr = slices.DeleteFunc(token.Attr, announcesMetadata)
+		}
+		if yanked != "" {
+			token.Attr = slices.DeleteFunc(token.Attr, func(a html.Attribute) bool { return a.Key == "data-yanked" })
+			token.Attr = append(token.Attr, html.Attribute{Key: "data-yanked", Val: yanked})
 		}
 		if changed {
 			out.WriteString(token.String())

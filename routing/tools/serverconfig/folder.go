@@ -31,6 +31,6 @@ func (w *writer) otherSlash(h *table.Host, r *table.Rule) []response {
 		route.OutgoingURL = &location // without the * of a catch-all
 	}
 
-	list, _ := w.route(&table.Rule{Kind: table.TemplateRule, Package: r.Package, Route: &route}) // it fails only where the route itself does
+	list, _ := w.route(&table.Rule{Kind: table.TemplateRule, Package: r.Package, Route: &route}, withdrawalOfRoute(h, r)) // it fails only where the route itself does
 	return list
 }

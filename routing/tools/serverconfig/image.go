@@ -2,12 +2,15 @@ package serverconfig
 
 import (
 	"html"
+	"maps"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -66,11 +69,25 @@ func (w *writer) image(s *site, r *table.Rule) {
 	} else {
 		s.tokens = append(s.tokens, response{about: "token for " + img.about, expr: scope, code: "200", text: noToken})
 	}
-	for version, text := range withdrawals(r) {
-		s.images = append(s.images, image{about: img.about, expr: "^/v2/(?:" + names + ")/manifests/(?:[A-Za-z][^/]*[-_])?" + version + "(?:[-_].*)?$", gone: text})
+	for _, withdrawal := range withdrawals(r) {
+		expr := "^/v2/(?:" + names + ")/manifests/(?:[A-Za-z][^/]*[-_])?" + stoppedVersions(r.Package, withdrawal) + "(?:[-_].*)?$"
+		s.images = append(s.images, image{about: img.about, expr: expr, gone: goneText(r.Package, withdrawal)})
 		w.differ(img.about, "tags such as latest may lead to withdrawn versions, and pre-releases of these get 410")
 	}
 	s.images = append(s.images, img)
+}
+
+// stoppedVersions returns an expression for the withdrawn version of an image and its builds, such as 4.0.19.2979.
+func stoppedVersions(p *catalog.Package, w *catalog.Withdrawal) string {
+	versions := []string{versionExpr(w.Version)}
+	for _, tag := range slices.Sorted(maps.Keys(w.Digests)) {
+		build := versionExpr(versioning.OfTag(tag))
+		isBuild := versioning.Stops(p, w, tag) && !versioning.Covers(p, w.Version, tag)
+		if isBuild && !slices.Contains(versions, build) {
+			versions = append(versions, build)
+		}
+	}
+	return "(?:" + strings.Join(versions, "|") + ")"
 }
 
 // encodedNames adapts a regular expression for image names, so that it matches the names as they are encoded in a query.

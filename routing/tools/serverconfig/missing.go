@@ -11,7 +11,8 @@ import (
 var alwaysMissing = []string{
 	"That log has the addresses of clients. There are no badges. Downloads always go to the first origin.",
 	"Paths reach the origin as clients encode them. Amazon S3 reads a + in them as a space.",
-	`In URLs, "latest" isn't replaced by the newest version.`,
+	`In URLs, "latest" isn't replaced by the newest version, and a version must be spelled as at the origin: v1.2 doesn't lead to 1.2.`,
+	"Hosts under a former base domain or an owner's former name aren't served.",
 	"Addresses with a doubled slash aren't served, nor folders with variables whose last slash differs from their route.",
 	"There are no front pages, no events of npm packages, and no responses to CORS preflight requests.",
 	"Helm indexes and pages for pip --find-links come from the origin unchanged, so their links may bypass this server.",

@@ -24,8 +24,9 @@ type match struct {
 	slashes []string // names of groups whose values may contain a slash
 }
 
-// route returns the responses of a template, regular expression, event rule or catch-all.
-func (w *writer) route(r *table.Rule) ([]response, error) {
+// route returns the responses of a template, regular expression, event rule or catch-all. The parameter "whole" is the result of
+// [withdrawalOfRoute].
+func (w *writer) route(r *table.Rule, whole *catalog.Withdrawal) ([]response, error) {
 	if r.Route.Kind == catalog.CheckRoute && r.Route.OutgoingURL == nil {
 		return nil, errors.New("not included, because the newest version changes; serve a file there that has it")
 	}
@@ -57,7 +58,7 @@ func (w *writer) route(r *table.Rule) ([]response, error) {
 			return nil, fmt.Errorf("not included, because its outgoing URL %w", err)
 		}
 		if r.Route.Kind != catalog.CheckRoute {
-			list = append(list, w.withdrawn(r, m)...)
+			list = append(list, w.withdrawn(r, m, whole)...)
 		}
 		// The rest of the query is passed on.
 		rest := "$" + strconv.Itoa(len(m.groups)+1)
@@ -292,8 +293,13 @@ func (w *writer) project(s *site, r *table.Rule) {
 	project := "^/simple/" + strings.ReplaceAll(index.Project, "-", "[-_.]+")
 	about := r.String()
 	if index.RepositoryURL != "" {
-		for version, text := range withdrawals(r) {
-			s.add(response{about: about, expr: project + "/[^/?]+-" + version + "(?:[-+]|%2B|[.](?:tar|zip))", code: gone, text: text})
+		for _, withdrawal := range withdrawals(r) {
+			release, local, _ := strings.Cut(withdrawal.Version, "+")
+			version := versionExpr(versioning.ReleaseKey(catalog.Python, release)) + "(?:[.]0)*" // 1.4 is also 1.4.0
+			if local != "" || versioning.Numbers(release) != catalog.BareVersion(release) {
+				version = versionExpr(withdrawal.Version)
+			}
+			s.add(response{about: about, expr: project + "/[^/?]+-" + version + "(?:[-+]|%2B|[.](?:tar|zip))", code: gone, text: goneText(r.Package, withdrawal)})
 			w.differ(about, "installers find withdrawn versions on the origin's page; yank them there")
 		}
 		s.add(response{about: about, expr: "(?i)" + project + "/?(?:[?]|$)", code: found, text: strings.ReplaceAll(index.RepositoryURL+index.Project+"/", "$", "%24")})

@@ -93,6 +93,10 @@ func Write(ctx context.Context, out io.Writer, t *table.Table, o Options) error 
 			w.missingOrder(h)
 		}
 	}
+	for _, former := range t.FormerBases() {
+		w.differ("hosts under "+former, "not included, because that is a former base domain; add their names to the sites")
+	}
+
 	b := bufio.NewWriter(out)
 	fmt.Fprintf(b, "%s%s configuration for the addresses of a Tallygate catalog.\n", comment, map[string]string{"caddy": "Caddy", "nginx": "nginx"}[o.Format])
 	fmt.Fprintf(b, "%sTo count downloads, run: tallygate import --owner OWNER --follow %s\n", comment, rotatedLogs(o.Format))
@@ -172,7 +176,7 @@ func (w *writer) host(h *table.Host) {
 			continue
 		}
 		w.missingOnRoute(r)
-		list, err := w.route(r)
+		list, err := w.route(r, withdrawalOfRoute(h, r))
 		if err != nil {
 			w.differ(r.String(), err.Error())
 			continue

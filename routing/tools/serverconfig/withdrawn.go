@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -18,9 +18,6 @@ const gone = "410"
 var (
 	// unsafeText matches all characters that may mean something to Caddy, nginx or a browser.
 	unsafeText = regexp.MustCompile(`[^A-Za-z0-9 .,:-]`)
-
-	// escapedSuffix is [versioning.BuildSuffix] for URLs, in which apt percent-encodes "~" and "+".
-	escapedSuffix = strings.Replace(versioning.BuildSuffix, "[~+]", "(?:[~+]|%7E|%2B)", 1)
 
 	// exprTokens matches the tokens of a regular expression that may contain a parenthesis: escapes, character classes, and the
 	// opening and closing parentheses of groups.
@@ -32,46 +29,99 @@ func goneText(p *catalog.Package, w *catalog.Withdrawal) string {
 	return "# " + unsafeText.ReplaceAllStringFunc(releases.Withdrawn(p, w), func(c string) string { return fmt.Sprintf("&#%d;", []rune(c)[0]) })
 }
 
-// withdrawals yields a regular expression and the response body for each withdrawn version of a rule's package.
-func withdrawals(r *table.Rule) func(yield func(expr, text string) bool) {
-	return func(yield func(expr, text string) bool) {
-		for i := 0; r.Package != nil && i < len(r.Package.Withdrawn); i++ {
-			w := &r.Package.Withdrawn[i]
-			expr := strings.NewReplacer(".", "[.]", "+", "(?:[+_]|%2B)", "!", "(?:!|%21)").Replace(catalog.BareVersion(w.Version))
-			if w.UndoneAt.IsZero() && !yield("(?i:v?"+expr+")", goneText(r.Package, w)) {
-				return
-			}
-		}
+// withdrawals returns the withdrawals in force of a rule's package.
+func withdrawals(r *table.Rule) (list []*catalog.Withdrawal) {
+	if r.Package == nil {
+		return nil
 	}
-}
 
-// withdrawn returns the responses for the withdrawn versions that one expression of a route matches.
-func (w *writer) withdrawn(r *table.Rule, m match) (list []response) {
-	_, tag, _ := releases.Locate(*r.Route.OutgoingURL)
-	if _, fixed := versioning.SplitTag(tag); versioning.Withdrawal(r.Package, fixed) != nil {
-		return []response{{about: r.String(), expr: m.expr + end(m), code: gone, text: goneText(r.Package, versioning.Withdrawal(r.Package, fixed))}}
-	}
-	named := slices.IndexFunc(m.groups, func(name string) bool { return name == variables.Version || r.Overrides[name] == variables.Version })
-	for version, text := range withdrawals(r) {
-		for i, name := range m.groups {
-			other := "[^?/&]*"
-			if name == "*" || slices.Contains(m.slashes, name) || strings.Contains(r.Route.IncomingPath, "{+"+name+"}") {
-				other = "[^?]*"
-			}
-			value := version
-			if strings.Contains(version, "[.]") { // only dotted versions get a suffix: 2026-12-30 isn't a build of 2026
-				value += "(?:" + escapedSuffix + "[^?/&]*)?"
-			}
-			if named < 0 {
-				value = "(?:" + other + "[-_/@])?" + value + "(?:(?:/|[-_.][A-Za-z])" + other + ")?"
-				w.differ(r.String(), "all addresses with a withdrawn version in a variable get 410, also pages and its pre-releases")
-			} else if i != named {
-				continue
-			}
-			list = append(list, response{about: r.String(), expr: replaceGroup(m.expr, i, value) + end(m), code: gone, text: text})
+	for i, w := range r.Package.Withdrawn {
+		if w.UndoneAt.IsZero() {
+			list = append(list, &r.Package.Withdrawn[i])
 		}
 	}
 	return list
+}
+
+var versionInURL = strings.NewReplacer(".", "[.]", "+", "(?:[+_]|%2B)", "!", "(?:!|%21)")
+
+// versionExpr returns a regular expression for a version in a URL, with or without "v".
+func versionExpr(version string) string {
+	return "(?i:v?" + versionInURL.Replace(catalog.BareVersion(version)) + ")"
+}
+
+// withdrawalOfRoute returns the withdrawal that stops a route whatever its variables are, or nil. That is the case if the route's own
+// path or its outgoing URL has the version. It asks the gateway's rule about requests whose variables have no version.
+func withdrawalOfRoute(h *table.Host, r *table.Rule) *catalog.Withdrawal {
+	if len(withdrawals(r)) == 0 {
+		return nil
+	}
+
+	for _, target := range r.Requests([]string{"x.zip", "x", "0"}) {
+		if w, matched := routing.WithdrawalAt(h, target); w != nil && matched == r {
+			return w
+		}
+	}
+	return nil
+}
+
+// withdrawn returns the responses for the withdrawn versions that one expression of a route matches. The parameter "whole" is the
+// result of [withdrawalOfRoute].
+func (w *writer) withdrawn(r *table.Rule, m match, whole *catalog.Withdrawal) (list []response) {
+	refuse := func(expr string, withdrawal *catalog.Withdrawal) {
+		list = append(list, response{about: r.String(), expr: expr, code: gone, text: goneText(r.Package, withdrawal)})
+	}
+
+	if whole != nil {
+		if len(m.groups) > 0 {
+			w.differ(r.String(), "all its addresses get 410, also pages, because it leads to a withdrawn version")
+		}
+		refuse(m.expr+end(m), whole)
+		return list
+	}
+
+	named := slices.IndexFunc(m.groups, func(name string) bool { return name == variables.Version || r.Overrides[name] == variables.Version })
+	for _, withdrawal := range withdrawals(r) {
+		if named >= 0 {
+			refuse(replaceGroup(m.expr, named, withBuilds(withdrawal.Version))+end(m), withdrawal)
+			continue
+		}
+
+		for i := range m.groups {
+			refuse(replaceGroup(m.expr, i, m.valueWith(r, i, withdrawal.Version))+end(m), withdrawal)
+			w.differ(r.String(), "pages and other products with a withdrawn version in their name get 410 too, and a version that is spelled in "+
+				"another way, such as 1_2_0, isn't found; delete withdrawn files at the origin")
+		}
+		if !m.query {
+			refuse(m.expr+"[?](?:.*&)?version="+withBuilds(withdrawal.Version)+"(?:&|$)", withdrawal)
+		}
+	}
+	return list
+}
+
+// withBuilds returns an expression for a variable that has a version or one of its builds.
+func withBuilds(version string) string {
+	if !strings.Contains(version, ".") {
+		return versionExpr(version) // 2026-12-30 isn't a build of 2026
+	}
+	return versionExpr(version) + "(?:" + escapedSuffix + "[^?/&]*)?"
+}
+
+// valueWith returns an expression for the values of the i-th group that have a version in the name of a file or folder.
+func (m *match) valueWith(r *table.Rule, i int, version string) string {
+	ends := "?"
+	if m.query {
+		ends = "?&"
+	}
+	isDottedOrDate := strings.Contains(version, ".") || len(version) >= len("20261230")
+	value := nameWith(versionExpr(version), isDottedOrDate, "/"+ends)
+
+	name := m.groups[i]
+	hasSlashes := name == "*" || slices.Contains(m.slashes, name) || strings.Contains(r.Route.IncomingPath, "{+"+name+"}")
+	if hasSlashes {
+		return "(?:[^" + ends + "]*/)?" + value + "(?:/[^" + ends + "]*)?"
+	}
+	return value
 }
 
 // replaceGroup replaces the content of the n-th capturing group in an expression, counting from 0.
