@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -39,8 +40,6 @@ var (
 	errTooManyBytes = fmt.Errorf("%w: it is larger than 32 MiB; delete unused tags at the registry", ErrListTooLong)
 
 	errSlowPage = refuse(http.StatusGatewayTimeout, codeUnavailable, "the registry took more than 20 seconds to send a page of tags")
-
-	errRepeatedPage = badAnswer("its list of tags has the same page twice")
 )
 
 // Tags returns all tags of a package's image, including the tags of withdrawn versions. It never returns a part of the list,
@@ -56,7 +55,7 @@ func (h *Handler) readTags(ctx context.Context, pkg *catalog.Package, continues 
 
 	for query := firstPageQuery; query != ""; {
 		if requested[query] {
-			return nil, errRepeatedPage
+			return nil, badAnswer("its list of tags has the same page twice")
 		}
 		if len(requested) == maxTagPages {
 			return nil, errTooManyPages
@@ -126,7 +125,9 @@ func (l *tagList) readPage(ctx context.Context, query string) (next string, err 
 
 	entries := l.entries - entriesBefore
 	if l.isProbing && entries > 0 && l.last == lastBefore {
-		return "", errRepeatedPage // the registry cuts its list, and ignores "last"
+		// The registry ignores "last", but may have cut its list at "n". So ask for everything at once.
+		*l = tagList{pull: l.pull, bytesLeft: l.bytesLeft}
+		return "n=" + strconv.Itoa(maxTags+1), nil
 	}
 	return l.nextQuery(resp.Header, query, entries)
 }

@@ -93,6 +93,18 @@ func TestFullPageIsTheEndIfTheRegistryRefusesTagsAsCursors(t *testing.T) {
 	assert.Len(t, got, tagsPerPage)
 }
 
+func TestListOfARegistryThatIgnoresTheCursorIsWhole(t *testing.T) {
+	registry := pagedRegistry(func(r *http.Request) *http.Response {
+		n, _ := strconv.Atoi(r.URL.Query().Get("n"))
+		r.URL.RawQuery = ""
+		return numberedTags(1500, n, "")(r)
+	})
+
+	got, err := registry.tags(t.Context())
+	require.NoError(t, err)
+	assert.Len(t, got, 1500)
+}
+
 // endless repeats a text for ever, and counts the bytes that were read.
 type endless struct {
 	text string
@@ -133,7 +145,7 @@ func TestBrokenListOfTagsIsAnError(t *testing.T) {
 		"answered 503":           secondPage(func(r *http.Request) *http.Response { return reply(r, http.StatusServiceUnavailable, "") }),
 		"link to the next page":  numberedTags(150, 100, `/v2/acme/app/tags/list?last=%d; rel="next"`),
 		"has the same page": func(r *http.Request) *http.Response {
-			r.URL.RawQuery = "" // it ignores the cursor
+			r.URL.RawQuery = "" // it ignores both the cursor and the size of the page
 			return numberedTags(1500, tagsPerPage, "")(r)
 		},
 		"the same page twice": secondPage(func(r *http.Request) *http.Response {

@@ -120,6 +120,6 @@ func (r Release) Has(p *catalog.Package, version string) bool {
 		return true
 	}
 
-	release := versioning.OfTag(version)
+	release := versioning.OfTag(versioning.InTag(version))
 	return (release == r.Version || slices.Contains(r.Builds, release)) && r.tagsOf(p, version) != nil
 }
