@@ -132,6 +132,7 @@ func TestTheLastGoodCopyIsSentOnlyWhileTheOriginFails(t *testing.T) {
 			{smallfile.TTL, 500, "200 copy 2"},
 			{24 * time.Hour, 429, "200 copy 2"},
 			{smallfile.TTL, 200, "200 copy 5"},
+			{smallfile.TTL, 402, "200 copy 5"},
 			{smallfile.TTL, 403, "404 "}, // as S3 answers for a deleted file
 			{smallfile.TTL, 500, "503 "},
 		} {

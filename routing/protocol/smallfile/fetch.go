@@ -51,10 +51,11 @@ func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*
 	}
 	defer resp.Body.Close()
 
+	answer := origin.AnswerOf(resp)
 	switch {
 	case resp.StatusCode == http.StatusNotModified && isConditional:
 		return known, nil
-	case isRefusal(resp):
+	case answer.Withheld():
 		return &File{Refusal: resp.StatusCode}, nil
 	case resp.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("the origin answered %d", resp.StatusCode)
@@ -62,16 +63,6 @@ func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*
 		return &File{TooLarge: true}, nil
 	}
 	return read(f.fetcher, resp, url)
-}
-
-// isRefusal reports whether an origin that works won't give out a file. The status alone doesn't show that: S3 answers 403 for a
-// deleted file, but GitHub answers 403 for too many requests.
-func isRefusal(resp *http.Response) bool {
-	status := resp.StatusCode
-	asksToWait := resp.Header.Get("Retry-After") != "" || resp.Header.Get("X-Ratelimit-Remaining") == "0"
-	isChallenge := resp.Header.Get("Cf-Mitigated") != ""
-	isTemporary := status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || asksToWait || isChallenge
-	return status >= http.StatusBadRequest && status < http.StatusInternalServerError && !isTemporary
 }
 
 // read returns the file of a response with the status 200.

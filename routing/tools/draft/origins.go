@@ -13,7 +13,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -255,18 +254,14 @@ func (o *Origins) files(ctx context.Context, host *table.Host, p *catalog.Packag
 
 const (
 	maxFiles = 5
-	maxHops  = 8
 	agent    = "tallygate-check"
 )
 
 // follow requests a URL and follows redirects.
 func (o *Origins) follow(ctx context.Context, f Finding, address string) Finding {
-	status, err := o.status(ctx, http.MethodHead, address)
-	if err == nil && (status == http.StatusMethodNotAllowed || status == http.StatusForbidden || status == http.StatusNotImplemented) {
-		// Some object stores sign URLs only for GET.
-		status, err = o.status(ctx, http.MethodGet, address)
-	}
-	f.Unsure = errors.Is(err, origin.ErrPrivateAddress) || status == http.StatusUnauthorized
+	a, err := origin.RequestFile(ctx, o.Transport, address)
+	f.Unsure = errors.Is(err, origin.ErrPrivateAddress) || a.Status == http.StatusUnauthorized || a.Temporary && !a.Limited
+
 	switch {
 	case errors.Is(err, origin.ErrPrivateAddress):
 		f.Text = "The server has a private IP address, and the gateway connects only to public ones."
@@ -277,41 +272,21 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string) Finding
 	case errors.Is(err, origin.ErrBadRedirect):
 		f.Text = "The server redirects too often, or to an invalid URL."
 	case err != nil:
-		f.Text = "The request failed: " + err.Error() + "."
-	case status < 300:
+		f.Text = "The request failed: connect to " + origin.HostOf(address) + ": " + err.Error() + "."
+	case a.Silent:
+		f.Text = "The server redirects to " + cmp.Or(a.Host, "a URL") + ", which doesn’t respond."
+	case a.Status == 0:
+		f.Text = "The server redirects too often, or to a URL that the gateway can’t follow."
+	case a.Served():
 		f.Found, f.Text = true, "File found."
-	case status == http.StatusNotFound || status == http.StatusGone:
+	case a.Limited:
+		f.Text = "The server’s rate limit or quota is exceeded."
+	case a.Missing():
 		f.Text = "The server has no file at this URL."
-	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+	case a.Withheld() && (a.Status == http.StatusUnauthorized || a.Status == http.StatusForbidden):
 		f.Text = "The server denies access without credentials."
 	default:
-		f.Text = fmt.Sprintf("The server responded with status %d.", status)
+		f.Text = fmt.Sprintf("The server responded with status %d.", a.Status)
 	}
 	return f
-}
-
-func (o *Origins) status(ctx context.Context, method, address string) (int, error) {
-	r, err := http.NewRequestWithContext(ctx, method, address, nil)
-	if err != nil {
-		return 0, err
-	}
-	r.Header.Set("User-Agent", agent)
-	if method == http.MethodGet {
-		r.Header.Set("Range", "bytes=0-0")
-	}
-	for range maxHops {
-		resp, err := o.Transport.RoundTrip(r)
-		if err != nil {
-			return 0, fmt.Errorf("connect to %s: %w", r.URL.Host, err)
-		}
-		_, _ = io.CopyN(io.Discard, resp.Body, 1<<10) // so that the connection can be reused
-		_ = resp.Body.Close()
-		if !origin.IsRedirect(resp.StatusCode) {
-			return resp.StatusCode, nil
-		}
-		if r, err = origin.Next(resp); err != nil {
-			return 0, err
-		}
-	}
-	return 0, origin.ErrBadRedirect
 }
