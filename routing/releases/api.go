@@ -74,6 +74,7 @@ type gitHubRelease struct {
 	Published time.Time `json:"published_at"`
 	Pre       bool      `json:"prerelease"`
 	Draft     bool      `json:"draft"`
+	Immutable bool      `json:"immutable"`
 	Assets    []struct {
 		ID        int64     `json:"id"`
 		Name      string    `json:"name"`
@@ -88,7 +89,7 @@ type gitHubRelease struct {
 var digestText = regexp.MustCompile(`^sha256:([0-9a-f]{64})$`)
 
 func (g gitHubRelease) release() Release {
-	r := Release{Tag: g.Tag, Published: g.Published.UTC(), Pre: g.Pre, draft: g.Draft}
+	r := Release{Tag: g.Tag, Published: g.Published.UTC(), Pre: g.Pre, Immutable: g.Immutable, draft: g.Draft}
 	for _, a := range g.Assets {
 		f := File{Name: a.Name, ID: a.ID, Size: a.Size, Downloads: a.Downloads, Uploaded: a.Uploaded.UTC()}
 		if m := digestText.FindStringSubmatch(a.Digest); m != nil {

@@ -45,6 +45,7 @@ type Release struct {
 	// Appeared is when the host began to list the release, if that is known to be later than Published.
 	Appeared time.Time `json:"appeared,omitzero"`
 
+	Immutable bool `json:"immutable,omitempty"` // the host allows no more uploads
 	Unmarked  bool `json:"unmarked,omitempty"`  // the maintainer didn't mark it as latest, and then marked a lower version
 	Uploading bool `json:"uploading,omitempty"` // it is new, and lacks files that the previous release has
 	Trimmed   bool `json:"trimmed,omitempty"`   // its files didn't fit into the list
@@ -158,8 +159,14 @@ func (r *Release) start() time.Time { return timex.Latest(r.Published, r.Appeare
 // settled returns when the first hour of a release ends. After that, its files must keep their content.
 func (r *Release) settled() time.Time { return r.start().Add(uploadTime) }
 
-// MayBeNew reports whether a release is in its first hour, or its host doesn't tell when it was published.
-func (r *Release) MayBeNew(now time.Time) bool { return r.start().IsZero() || now.Before(r.settled()) }
+// isComplete reports whether a release has files, and can't get any more.
+func (r *Release) isComplete() bool { return r.Immutable && len(r.Files) > 0 }
+
+// MayGetFiles reports whether more files are worth waiting for: the release isn't complete, and it is in its first hour or its host
+// doesn't tell when it was published.
+func (r *Release) MayGetFiles(now time.Time) bool {
+	return !r.isComplete() && (r.start().IsZero() || now.Before(r.settled()))
+}
 
 // clone returns a copy that may be changed. l may be nil.
 func (l *List) clone() *List {
@@ -303,8 +310,12 @@ var (
 	buildID   = regexp.MustCompile(`[0-9a-f]{7,}|[0-9]{6,}`)
 )
 
-// lacksFiles reports whether a release lacks any file that the highest stable release below it contains.
+// lacksFiles reports whether a release isn't complete, and lacks any file that the highest stable release below it contains.
 func (l *List) lacksFiles(r *Release) bool {
+	if r.isComplete() {
+		return false
+	}
+
 	_, names := l.Lacking(r)
 	return len(names) > 0
 }

@@ -96,7 +96,7 @@ func (n *node) wait(d time.Duration) {
 
 	list := &releases.List{Marked: n.host.latest, Releases: n.uploaded}
 	_, lacking := list.Lacking(&list.Releases[0])
-	list.Releases[0].Uploading = len(lacking) > 0 && list.Releases[0].MayBeNew(time.Now())
+	list.Releases[0].Uploading = len(lacking) > 0 && list.Releases[0].MayGetFiles(time.Now())
 	require.NoError(n.t, n.store.Save(n.t.Context(), 1, catalog.ReleaseLists+site+"/acme/rocket", list))
 }
 

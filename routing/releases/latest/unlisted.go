@@ -23,7 +23,7 @@ type step struct {
 // appear in the list.
 func (v *Versions) withChecksums(ctx context.Context, known releases.Known, f file, release *releases.Release) string {
 	version := versionOf(known, release)
-	if !release.MayBeNew(v.now()) {
+	if !release.MayGetFiles(v.now()) {
 		return version
 	}
 

@@ -55,6 +55,9 @@ func checkFiles(k releases.Known, r *releases.Release) error {
 	}
 
 	if len(r.Names()) == 0 && !slices.ContainsFunc(k.Package.Routes, leadsToSources) {
+		if r.Immutable {
+			return final{errors.New("it has no files, and is immutable; upload the files of the next release to its draft, and publish it after that")}
+		}
 		return errors.New("it has no files; upload them")
 	}
 
