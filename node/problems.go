@@ -259,7 +259,7 @@ func (n *gatewayLayer) registryFaults() (faults faultList) {
 		switch {
 		case p.RefusesPassword():
 			f.Kind = problems.PasswordRefused
-		case p.LimitIsNear():
+		case p.LimitIsNear(), p.LimitIsReached():
 			f.Kind = problems.RegistryLimit
 		}
 		faults = append(faults, f)

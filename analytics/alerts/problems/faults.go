@@ -58,7 +58,7 @@ const (
 
 	PasswordRefused = "password-refused" // by a registry
 	RegistrySetup   = "registry-setup"   // any other fault of credentials for a registry
-	RegistryLimit   = "registry-limit"   // a registry's limit is nearly used up
+	RegistryLimit   = "registry-limit"   // a registry's limit is used up, or nearly so
 
 	ForgeTokenRefused = "forge-token-refused"
 	ForgeLimit        = "forge-limit" // a forge's limit leaves packages without a list of releases

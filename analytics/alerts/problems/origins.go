@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
 const (
@@ -301,7 +302,7 @@ func credentialCommand(owner string) string {
 	return "`tallygate credential set --owner " + owner + "`"
 }
 
-// limitProblem returns a problem for a registry's rate limit that the given packages have nearly used up. It returns nothing if
+// limitProblem returns a problem for a registry's rate limit that the given packages have used up, or nearly so. It returns nothing if
 // their credential was updated after the fault was last seen.
 func (v viewer) limitProblem(f sharedFault, ids []string) List {
 	cr := cmp.Or(v.credential(f.Owner, f.Host), v.credential("", f.Host))
@@ -313,11 +314,18 @@ func (v viewer) limitProblem(f sharedFault, ids []string) List {
 	p.Packages = ids
 	p.Title, p.Cause = "Pulls from "+f.Host+" are close to its rate limit", f.Host+": "+f.Detail+"."
 	p.Effect = "Once it is reached, pulls of " + v.what(ids) + " fail unless they are cached."
+	isReached := container.Problem{Detail: f.Detail}.LimitIsReached()
+	if isReached {
+		p.Title, p.Notify = "Pulls from "+f.Host+" have reached its rate limit", true
+		p.Effect = "Pulls of " + v.what(ids) + " fail unless they are cached, or a failover registry has them."
+	}
 	if v.operator() {
 		p.Nodes = f.nodes
 	}
 
 	switch {
+	case isReached:
+		p.Action = v.edit(ids, "Edit package", "Check the account’s password and its own limit, or add a failover registry.")
 	case cr != nil:
 		p.Action = v.edit(ids, "Edit package", "Use an account with a higher limit, or add a failover registry.")
 	case v.operator():

@@ -287,6 +287,14 @@ func TestProblems(t *testing.T) {
 			},
 			"warning registry-limit: Pulls from quay.io are close to its rate limit | Once it is reached, pulls of acme/worker fail unless they are cached. | ",
 		},
+		"a registry's limit is reached despite an account": {
+			func(w *world) {
+				const detail = "its limit for anonymous pulls is used up, and the stored account doesn't help"
+				w.node(0).Faults = []Fault{{Kind: RegistryLimit, Host: "quay.io", Owner: "acme", Detail: detail, At: now}}
+			},
+			"warning registry-limit: Pulls from quay.io have reached its rate limit | " +
+				"Pulls of acme/worker fail unless they are cached, or a failover registry has them. | Edit package",
+		},
 		"a failover registry is down": {
 			func(w *world) { w.down(0, 0); w.node(0).Origins[0].Host = "quay.io"; w.nowhere = true },
 			"warning origin-down: quay.io has been unavailable since 11:00 UTC | Downloads of acme/worker go to the next origin, if there is one. | Edit package",

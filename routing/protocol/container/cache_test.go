@@ -240,17 +240,18 @@ func TestCachedTagOutlivesFaultsOfItsRegistry(t *testing.T) {
 }
 
 func TestTokenThatEndsEarlyIsReplacedOnce(t *testing.T) {
-	for _, status := range []string{"400", "403"} {
+	// A GET follows a 403, to find out whether a quota is exhausted.
+	for status, sent := range map[string]string{"400": " after [HEAD]", "403": " after [HEAD GET]"} {
 		scripted(t, catalog.Image{}, func(s *script) {
 			s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t", "expires_in": 3600}`, "as t /manifests/1": "200 a"}
 			s.expect(headTag, "200 after [HEAD]")
 			time.Sleep(time.Minute)
 			s.answers = map[string]string{"/token": `200 {"token": "u", "expires_in": 3600}`, "as t /manifests/1": status, "as u /manifests/1": "200 a", "/manifests/2": status}
 			s.expect(headTag, "200 after [HEAD HEAD]")
-			s.expect("HEAD manifests/2", status+" after [HEAD]")
+			s.expect("HEAD manifests/2", status+sent)
 			time.Sleep(time.Minute)
 			s.answers["/token"] = map[string]string{"400": "403", "403": "503"}[status]
-			s.expect("HEAD manifests/2", status+" after [HEAD]")
+			s.expect("HEAD manifests/2", status+sent)
 			s.expect(headTag, "200 after [HEAD]")
 			s.answers["/token"] = "hang" // and isn't asked again so soon
 			start := time.Now()
@@ -589,7 +590,7 @@ func TestExpiredManifestIsConfirmedByItsDigest(t *testing.T) {
 		s.expect(get+`|If-None-Match: "e"`, "304 after []")
 		time.Sleep(publicTTL)
 		s.answers[sum("a")] = "503"
-		warnings := s.expect(get, "200 a after [HEAD]").Header()["Warning"]
+		warnings := s.expect(get, "200 a after [HEAD GET]").Header()["Warning"]
 		if assert.Len(s.t, warnings, 2, "want the registry's warning and the gateway's") {
 			assert.Equal(s.t, staleWarning, warnings[1], "the gateway's warning")
 		}

@@ -55,6 +55,10 @@ func (p *pull) mayLack(first endpoint) bool {
 	return len(p.upstream.endpoints) > 1 && p.upstream.isMirror(first)
 }
 
+// errNoReferrers is the answer if the registries that work have no referrers, although one that has failed may have some. Docker 29
+// asks for the referrers of each image from buildx, and ends the pull after any other error.
+var errNoReferrers = refuse(http.StatusNotFound, codeManifestUnknown, "manifest unknown")
+
 // serveFromNext continues without the first endpoint, which lacks what was requested.
 //
 // For example, the image's registry R is down, its failover F lacks a tag, and a second failover G has the tag. The client then
@@ -63,11 +67,16 @@ func (p *pull) mayLack(first endpoint) bool {
 func (p *pull) serveFromNext() error {
 	u := &p.upstream
 	ownIsDown := len(u.ownIfDown()) > 0
+
+	lacking := p.unavailable
+	if p.target.asksForReferrers() {
+		lacking = errNoReferrers
+	}
 	switch {
 	case !ownIsDown && !u.isMirror(u.endpoints[0]):
-		return p.unavailable
+		return lacking
 	case len(u.endpoints) == 1:
-		return p.serveStale(p.unavailable)
+		return p.serveStale(lacking)
 	}
 
 	u.endpoints = u.endpoints[1:]
@@ -149,12 +158,13 @@ func (s *upstream) ownIfDown() []endpoint {
 //   - M fails in any way, even with 404: R is tried, because a mirror may lack images.
 //   - R answers 404: that is the response, and F isn't tried.
 //   - R fails or answers 429: F is tried, which may have another rate limit.
-//   - F then answers 404: the response is R's error, because R may have the image.
+//   - F then answers 404: the response is R's error, because R may have the image. For referrers, it is [errNoReferrers].
 //
 // If the endpoint has already failed for this request, the function receives that error as "unreached". Otherwise, it receives
 // nil.
 func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached error) error) (allFailed bool, err error) {
 	unavailable, unreached := p.unavailable, p.unreached
+	lacksReferrers := false
 	for _, ep := range p.upstream.endpoints {
 		if err = try(ep, unreached); err == nil {
 			return false, nil
@@ -173,6 +183,11 @@ func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached erro
 
 		p.handler.logger.Debug("registry failed", "origin", ep.host, "err", err)
 		unreached = nil
+		lacksReferrers = lacksReferrers || isMissing(err) && p.target.asksForReferrers()
+	}
+
+	if lacksReferrers {
+		return true, errNoReferrers
 	}
 	return true, cmp.Or(unavailable, err)
 }
@@ -187,10 +202,22 @@ func answered(err error) bool {
 	return errors.As(err, &e) && e.status < http.StatusInternalServerError
 }
 
+// isMissing reports whether a registry answered 404.
+func isMissing(err error) bool {
+	e, ok := errors.AsType[*refusal](err)
+	return ok && e.status == http.StatusNotFound
+}
+
+// isForbidden reports whether a registry denied access with 403.
+func isForbidden(err error) bool {
+	e, ok := errors.AsType[*refusal](err)
+	return ok && e.status == http.StatusForbidden && !e.isOverQuota
+}
+
 // isBusy reports whether a registry rejected a request because of a rate limit or quota.
 func isBusy(err error) bool {
 	var e *refusal
-	return errors.As(err, &e) && isLimit(e.status)
+	return errors.As(err, &e) && (isLimit(e.status) || e.isOverQuota)
 }
 
 func isLimit(status int) bool {

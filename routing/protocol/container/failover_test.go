@@ -24,6 +24,7 @@ func TestFailoverToAnotherRegistry(t *testing.T) {
 		{failure: "refuse", want: "502"},
 		{failure: "hang", want: "504"},
 		{failure: "402", want: "402"},
+		{failure: "403 the quota is exceeded", want: "403"},
 		{failure: "429|Retry-After: 60", want: "429"},
 	} {
 		scripted(t, catalog.Image{FailoverRegistries: []string{"lacking.test", "copy.test"}}, func(s *script) {
@@ -44,6 +45,48 @@ func TestFailoverToAnotherRegistry(t *testing.T) {
 			s.expect("GET blobs/"+someSHA256, tt.want)
 		})
 	}
+}
+
+func TestFailoverAnswersHEADWhileAQuotaIsExhausted(t *testing.T) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"copy.test"}}, func(s *script) {
+		s.answers = map[string]string{"r.test": "403 the quota is exceeded", "HEAD r.test/v2/acme/app/manifests/1": "403", "copy.test": "200 a"}
+		s.expect("HEAD manifests/1", "200")
+	})
+}
+
+func TestFailoverMayHaveNoReferrers(t *testing.T) {
+	fallbackTag := strings.Replace(someSHA256, ":", "-", 1)
+	for _, isKnownDown := range []bool{false, true} {
+		for _, root := range []string{"403", "200"} { // the gateway proxies, or it redirects
+			scripted(t, catalog.Image{FailoverRegistries: []string{"copy.test"}}, func(s *script) {
+				s.answers = map[string]string{"r.test": "refuse", "copy.test/v2/": root, "copy.test/v2/acme/app/manifests/1": "200 a"}
+				s.down["r.test"] = isKnownDown
+
+				s.expect("GET referrers/"+someSHA256, "404")
+				s.ask(getTag) // shows that the repository is open
+				s.expect("GET manifests/"+fallbackTag, "404")
+				s.expect("GET manifests/"+fallbackTag+".sig", "502")
+			})
+		}
+	}
+}
+
+func TestSecondFailoverIsAskedForReferrers(t *testing.T) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"lacking.test", "copy.test"}}, func(s *script) {
+		s.answers = map[string]string{"r.test": "refuse", "copy.test/v2/acme/app/referrers/" + someSHA256: "200 signatures"}
+		s.expect("GET referrers/"+someSHA256, "200 signatures")
+	})
+}
+
+func TestRegistryThatDoesNotAnswerHEADGetsNoGET(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.answers["/manifests/1"] = "200 a"
+		s.expect(getTag, "200 a")
+		time.Sleep(tagTTL)
+
+		s.answers["/manifests/1"] = "refuse"
+		s.expect(getTag, "200 stale a after [HEAD]")
+	})
 }
 
 func TestNotFoundDoesNotFailOver(t *testing.T) {

@@ -205,6 +205,9 @@ func (a *registryRequest) fetchFrom(ctx context.Context, ep endpoint) (*http.Res
 		if err != nil || a.authenticated() {
 			return resp, err
 		}
+		if a.isLimitedHeadAtHub(resp) {
+			return a.headWithAccount(ctx, a.at, resp)
+		}
 
 		next, ok := a.registryRedirect(ctx, resp)
 		if !ok {

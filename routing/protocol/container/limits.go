@@ -44,6 +44,12 @@ const (
 	accountLimitIsNear   = "its limit for the stored account is nearly used up"
 )
 
+// accountDoesNotHelp is the [Problem.Detail] for a limit that is used up although an account is stored.
+const accountDoesNotHelp = "its limit for anonymous pulls is used up, and the stored account doesn't help"
+
+// LimitIsReached reports whether the problem is a rate limit that is used up although an account is stored.
+func (p Problem) LimitIsReached() bool { return p.Detail == accountDoesNotHelp }
+
 // LimitIsNear reports whether the problem is a rate limit that is nearly used up.
 func (p Problem) LimitIsNear() bool {
 	return p.Detail == anonymousLimitIsNear || p.Detail == accountLimitIsNear

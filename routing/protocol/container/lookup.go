@@ -206,7 +206,7 @@ func (h *Handler) Digest(ctx context.Context, pkg *catalog.Package, tag string) 
 	p := h.ownPull(pkg, http.MethodHead, target{kind: manifest, reference: tag})
 	p.onward.out.Set("Accept", anyManifest)
 
-	digest, err := p.headDigest(ctx)
+	digest, err := p.fetchDigest(ctx)
 	if err == nil && digest == "" {
 		return "", badAnswer("it doesn't tell the digest of a tag")
 	}

@@ -56,10 +56,10 @@ func TestManifestFromTheDiskNeedsAConfirmation(t *testing.T) {
 		{name: "by tag", registry: 200, client: 200, asked: "HEAD"},
 		{name: "by digest", path: "app/manifests/" + digestOfText(keptIndex), registry: 200, client: 200, asked: "HEAD"},
 		{name: "in another repository", path: "tool/manifests/latest", registry: 200, client: 200, asked: "GET"},
-		{name: "the image needs a login", registry: 401, client: 401, asked: "HEAD"},
+		{name: "the image needs a login", registry: 401, client: 401, asked: "HEAD GET"},
 		{name: "the image is forbidden", registry: 403, client: 403, asked: "HEAD GET"},
 		{name: "the image is deleted", registry: 404, client: 404, asked: "HEAD GET"},
-		{name: "the registry is down", path: "app/manifests/" + digestOfText(keptIndex), registry: 500, client: 502, asked: "HEAD"},
+		{name: "the registry is down", path: "app/manifests/" + digestOfText(keptIndex), registry: 500, client: 502, asked: "HEAD GET"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			opts := withFolder(t)
@@ -77,7 +77,7 @@ func TestManifestFromTheDiskNeedsAConfirmation(t *testing.T) {
 }
 
 func TestPullWorksIfTheRegistryRefusesOnlyHEAD(t *testing.T) {
-	for _, status := range []int{http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed} {
+	for _, status := range []int{400, 401, 403, 404, 405, 500, 502, 503} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
 			opts := withFolder(t)
 			pullAndStop(t, opts)

@@ -39,6 +39,11 @@ func (t target) byDigest() bool { return strings.IndexByte(t.reference, ':') >= 
 // isList reports whether the target is a list of tags or referrers. Only lists have a query.
 func (t target) isList() bool { return t.kind == tags || t.kind == referrers }
 
+// asksForReferrers reports whether the target is a list of referrers, or the tag that replaces it at registries without that API.
+func (t target) asksForReferrers() bool {
+	return t.kind == referrers || t.kind == manifest && referrersTag.MatchString(t.reference)
+}
+
 // rest returns the path after the repository, for a request to a registry. Tags and digests need no
 // escaping.
 func (t target) rest() string {
@@ -159,6 +164,7 @@ func validName(name string) bool {
 var (
 	nameGrammar   = regexp.MustCompile(`^[a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*$`)
 	validTag      = regexp.MustCompile("^(?:" + reference.TagRegexp.String() + ")$")
+	referrersTag  = regexp.MustCompile(`^sha(?:256|512)-[0-9a-f]{64}$`)
 	digestGrammar = regexp.MustCompile("^(?:" + reference.DigestRegexp.String() + ")$")
 )
 

@@ -40,6 +40,8 @@ type refusal struct {
 	message string // for the client
 	header  http.Header
 	cause   error // for the log; may be nil
+
+	isOverQuota bool // the registry's 403 is for a limit or quota, and says nothing about access
 }
 
 func refuse(status int, code, message string) *refusal {
@@ -190,6 +192,7 @@ func refusalOf(resp *http.Response, t target, ep endpoint) *refusal {
 		status = http.StatusBadGateway
 	}
 
+	isOverQuota := status == http.StatusForbidden && origin.AnswerOf(resp).Limited
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBody))
 	var parsed errorBody
 	if json.Unmarshal(body, &parsed) == nil && len(parsed.Errors) > 0 && status < 500 {
@@ -204,6 +207,7 @@ func refusalOf(resp *http.Response, t target, ep endpoint) *refusal {
 	}
 
 	e := refuse(status, code, message).because(fmt.Errorf("%s answered %d", ep.host, resp.StatusCode))
+	e.isOverQuota = isOverQuota
 	e.retryAfter(resp)
 	contentRange := resp.Header.Get("Content-Range")
 	if contentRange != "" && status == http.StatusRequestedRangeNotSatisfiable {

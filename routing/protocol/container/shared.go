@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/routing/origin"
 )
@@ -58,7 +57,7 @@ func (a *registryRequest) fetchShared(ctx context.Context, ep endpoint, key mani
 
 		switch {
 		case errors.Is(err, errNotPublic):
-			a.handler.manifests.deniedAt.Add(ep, time.Now())
+			a.handler.manifests.deny(ep)
 		case errors.Is(err, errLarge):
 			a.handler.manifests.tooLarge.Put(key, struct{}{}, largeTTL)
 		}
@@ -70,29 +69,38 @@ func (a *registryRequest) fetchShared(ctx context.Context, ep endpoint, key mani
 // registries don't count these requests.
 func (a *registryRequest) refresh(ctx context.Context, ep endpoint, key manifestKey, method string) (*cachedManifest, error) {
 	onlyHeader := method == http.MethodHead
+
+	var headErr error
 	if onlyHeader || a.handler.manifests.mayHave(key) {
 		h, err := a.head(ctx, ep, key)
-		if err == nil && (onlyHeader || h.body != nil) {
+		switch {
+		case err == nil && (onlyHeader || h.body != nil):
 			return h, nil
-		}
-		if err != nil && (onlyHeader || getWouldFail(err)) {
+		case isForbidden(err):
+			// Only the body of a GET tells a denial from an exhausted quota.
+		case err != nil && (onlyHeader || getWouldFail(err)):
 			return nil, err
 		}
+		headErr = err
 	}
 
 	h, err := a.get(ctx, ep, key)
-	if isBusy(err) {
-		if h, ok := a.getWithStoredCredential(ctx, ep, key); ok {
-			return h, nil
-		}
+	isUndecided := err != nil && !errors.Is(err, errLarge) && (isBusy(err) || !answered(err))
+	switch {
+	case isUndecided && errors.Is(headErr, errNotPublic):
+		return nil, headErr // the image may have become private, so no cached copy may be served
+	case isBusy(err):
+		return a.getWithAccount(ctx, ep, key, err)
 	}
 	return h, err
 }
 
-// getWouldFail reports whether the error of a HEAD request makes a GET pointless: the registry has
-// failed, is busy or requires credentials. After other refusals, such as 404 or 405, the GET decides.
+// getWouldFail reports whether the error of a HEAD request makes a GET pointless: the registry is busy, or hasn't responded. After
+// any other refusal the GET decides, because some registries answer HEAD with 401, 404, 405 or 502, and serve GET.
 func getWouldFail(err error) bool {
-	return !answered(err) || isBusy(err) || errors.Is(err, errNotPublic)
+	_, isRefusal := errors.AsType[*refusal](err)
+	hasResponded := isRefusal || errors.Is(err, errNotPublic)
+	return isBusy(err) || !hasResponded
 }
 
 // request requests a manifest anonymously. It returns an error unless the response contains the manifest or, for HEAD, its
@@ -219,8 +227,8 @@ func (a *registryRequest) checkResponse(resp *http.Response, ep endpoint, key ma
 
 	if resp.StatusCode != http.StatusOK {
 		e := refusalOf(resp, a.target, ep)
-		if e.status == http.StatusForbidden {
-			a.handler.manifests.deniedAt.Add(ep, time.Now())
+		if isForbidden(e) {
+			a.handler.manifests.deny(ep)
 		}
 		return e
 	}
@@ -241,77 +249,4 @@ func headerOf(resp *http.Response, digest string) http.Header {
 	// Always set, because net/http would otherwise guess the type.
 	header["Content-Type"] = []string{safeContentType(resp.Header.Get("Content-Type"))}
 	return header
-}
-
-// getWithStoredCredential fetches a public manifest with a stored credential, after the registry's rate limit for anonymous
-// requests was reached.
-//
-// The result may be cached for all clients although it was fetched with a credential, because the registry has just returned its
-// digest to an anonymous HEAD request. Apart from the body, everything that clients get comes from that anonymous response. If
-// the anonymous request fails, nothing is fetched.
-func (a *registryRequest) getWithStoredCredential(ctx context.Context, ep endpoint, key manifestKey) (*cachedManifest, bool) {
-	cr, ok := a.handler.credentialForLimits(a.owner, ep)
-	if !ok {
-		return nil, false
-	}
-
-	// The credential has a limit too.
-	pause := pauseKey{
-		account:    cr.account(),
-		server:     ep.root(),
-		operation:  http.MethodGet + " " + manifest.String(),
-		repository: ep.repository,
-	}
-	if a.handler.pauses.left(pause) > 0 {
-		return nil, false
-	}
-
-	// Ask anonymously for the digest. Its manifest may be cached already.
-	public, err := a.head(ctx, ep, key)
-	if err != nil || public.body != nil {
-		return public, err == nil
-	}
-	if _, known := compute(public.digest, nil); !known {
-		return nil, false
-	}
-
-	// Fetch exactly that digest.
-	byDigest := &registryRequest{
-		handler: a.handler,
-		target:  target{kind: manifest, name: a.target.name, reference: public.digest},
-		method:  http.MethodGet,
-		out: http.Header{
-			"User-Agent":      {userAgent},
-			"Accept-Encoding": {"identity"},
-			"Via":             a.out["Via"],
-			"Accept":          {anyManifest},
-		},
-		token:      clientToken{kind: tokenGateway},
-		owner:      a.owner,
-		credential: cr,
-	}
-	resp, err := byDigest.fetchAt(ctx, ep)
-	if err != nil {
-		a.handler.logger.Debug("cannot use the stored credential", "origin", ep.host, "err", err)
-		return nil, false
-	}
-	defer discard(resp)
-	if resp.StatusCode != http.StatusOK {
-		return nil, false
-	}
-
-	body, err := a.readKept(ctx, resp)
-	if err != nil || !hasDigest(body, public.digest) {
-		return nil, false
-	}
-
-	h := &cachedManifest{
-		digest: public.digest,
-		header: public.header,
-		length: int64(len(body)),
-		body:   body,
-	}
-	a.handler.manifests.keep(key, h)
-	a.learn(ep, h)
-	return h, true
 }

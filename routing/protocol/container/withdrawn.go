@@ -139,11 +139,6 @@ func (p *pull) replaceDeletedTag(pkg *catalog.Package) bool {
 	return true
 }
 
-func isMissing(err error) bool {
-	e, ok := errors.AsType[*refusal](err)
-	return ok && e.status == http.StatusNotFound
-}
-
 // requestTag makes the pull serve another tag.
 func (p *pull) requestTag(tag string) {
 	p.target.reference = tag

@@ -170,7 +170,7 @@ func (p *pull) digestAt(ctx context.Context, at endpoint, tag string, notBefore 
 
 	// This bypasses the cache of manifests, which may still have the tag's image from before a rebuild.
 	fetch := func(ctx context.Context) (string, time.Duration, error) {
-		digest, err := q.headDigest(ctx)
+		digest, err := q.askDigest(ctx)
 		if answered(err) && !isBusy(err) {
 			// The tag is gone or denied, but a moving tag may still have its image.
 			return known.Value, withdrawnTTL, nil
@@ -202,8 +202,8 @@ func (p *pull) forTag(tag string) *pull {
 	return &q
 }
 
-// headDigest sends the pull's request, and returns the digest in the response, or "".
-func (p *pull) headDigest(ctx context.Context) (string, error) {
+// fetchDigest sends the pull's request, and returns the digest in the response, or "".
+func (p *pull) fetchDigest(ctx context.Context) (string, error) {
 	resp, _, err := p.fetch(ctx)
 	if err != nil {
 		return "", err
@@ -212,18 +212,42 @@ func (p *pull) headDigest(ctx context.Context) (string, error) {
 	return digestOf(resp), nil
 }
 
+// askDigest is like [pull.fetchDigest], but asks again with GET if the registry may refuse only HEAD.
+func (p *pull) askDigest(ctx context.Context) (string, error) {
+	digest, err := p.fetchDigest(ctx)
+	if !mayRefuseOnlyHead(err) {
+		return digest, err
+	}
+
+	p.onward.method = http.MethodGet
+	return p.fetchDigest(ctx)
+}
+
+// mayRefuseOnlyHead reports whether a tag's digest should be requested with GET after this result of HEAD. A 404 is believed,
+// because many of the tags that are compared don't exist.
+func mayRefuseOnlyHead(err error) bool {
+	return err != nil && !getWouldFail(err) && !isMissing(err)
+}
+
 // servedDigest returns the digest of the manifest that the client would get, and the registry that has it. The digest is "" if
 // the registry doesn't report it.
 func (p *pull) servedDigest(ctx context.Context) (digest string, at endpoint, err error) {
 	q := p.forTag(p.target.reference)
 	if p.private {
-		digest, err = q.headDigest(ctx)
+		digest, err = q.askDigest(ctx)
 		return digest, p.upstream.own, err
 	}
 
 	accept := q.onward.out.Get("Accept")
 	allFailed, err := q.tryEach(ctx, func(ep endpoint, _ error) error {
-		h, err := q.onward.fetchShared(ctx, ep, keyOfManifest(ep, q.target, accept), accept)
+		key := keyOfManifest(ep, q.target, accept)
+		h, err := q.onward.fetchShared(ctx, ep, key, accept)
+		if p.r.Method == http.MethodGet && mayRefuseOnlyHead(err) {
+			get := q.onward
+			get.method = http.MethodGet
+			h, err = get.fetchShared(ctx, ep, key, accept)
+		}
+
 		if err == nil {
 			digest, at = h.digest, ep
 		} else if errors.As(err, new(*redirectError)) {

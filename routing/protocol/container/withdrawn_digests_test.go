@@ -139,3 +139,15 @@ func TestImageOfAWithdrawnVariantStopsUnderItsOtherTags(t *testing.T) {
 		s.expect("GET manifests/6.2.0", "200 full")
 	})
 }
+
+func TestWithdrawalHoldsAtARegistryThatRefusesHEAD(t *testing.T) {
+	for _, status := range []string{"401", "405", "502"} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.withdrawAtRegistry()
+			for _, tag := range []string{"1.4.1", "1.4.2", "latest"} {
+				s.answers["HEAD /manifests/"+tag] = status
+			}
+			s.expect("GET manifests/latest", "200 good")
+		})
+	}
+}
