@@ -38,6 +38,7 @@ func (n *clusterLayer) newPublisher() *publish.Publisher {
 			return n.previewer.ApplyWithdrawals(m, escapedPath, query, location)
 		},
 		Located: n.hasNetworkDatabase,
+		Lacks:   n.origins.Lacks,
 		Problem: func(packageID, scheme, host string) string {
 			return n.origins.Problem(packageID, origin.At(scheme, container.RegistryHost(host)))
 		},

@@ -46,7 +46,7 @@ func (g *Gateway) chooseOrigin(rq *request) (location, host string, err error) {
 	return firstLocation, firstHost, nil
 }
 
-// isUp reports whether the origin of a location responds and serves the matched package. host is the location's host.
+// isUp reports whether the origin of a location responds, serves the matched package, and may have the file. host is the location's host.
 func (g *Gateway) isUp(m *table.Match, location, host string) bool {
 	scheme, _, _ := strings.Cut(location, "://")
 	at := origin.At(scheme, host)
@@ -54,5 +54,5 @@ func (g *Gateway) isUp(m *table.Match, location, host string) bool {
 	if p := m.Rule.Package; p != nil && !g.opts.Origins.Serves(p.ID, at) {
 		return false
 	}
-	return g.opts.Origins.Up(at)
+	return !g.opts.Origins.Lacks(location) && g.opts.Origins.Up(at)
 }

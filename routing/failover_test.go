@@ -76,13 +76,15 @@ func TestClientsAreSentToTheirMirror(t *testing.T) {
 	g := newTestGateway(t, withCatalog(t, ops), func(o *routing.Options) { o.Locate = inCountry })
 	for _, tt := range []struct {
 		country, target, want string
-		down                  string // origins, separated by spaces
+		down                  string // origins, and files that they lack, separated by spaces
 	}{
 		{country: "CN", target: "/files/1/skates-linux.tar.gz", want: "https://one.cn/1"},
 		{country: "DE", target: "/files/1/skates-linux.tar.gz", want: "https://origin.example/linux/skates-1.tar.gz"},
 		{target: "/files/1/skates-linux.tar.gz", want: "https://origin.example/linux/skates-1.tar.gz"},
 		{country: "JP", target: "/rx/1.0/linux", want: "https://two.asia/1.0"},
 		{country: "CN", target: "/safe/x", want: "https://two.asia/x", down: "one.cn"},
+		{country: "CN", target: "/safe/x", want: "https://two.asia/x", down: "https://one.cn/x"},
+		{country: "CN", target: "/safe/y", want: "https://one.cn/y", down: "https://one.cn/x"},
 		{country: "CN", target: "/safe/x", want: "https://one.example/x", down: "one.cn two.asia"},
 		{country: "CN", target: "/safe/x", want: "https://two.example/x", down: "one.cn two.asia one.example"},
 		{country: "DE", target: "/safe/x", want: "https://two.example/x", down: "one.example"},

@@ -193,6 +193,8 @@ type origins map[string]bool // true: down
 
 func (o origins) Up(host string) bool { return !o[host] }
 
+func (o origins) Lacks(url string) bool { return o[url] }
+
 func (o origins) Serves(packageID, host string) bool { return !o[packageID+" "+host] }
 
 // fakeHandler replaces the handlers of images and Python packages.

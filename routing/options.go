@@ -170,4 +170,7 @@ type Origins interface {
 
 	// Serves reports whether an origin serves the files of a package.
 	Serves(packageID, origin string) bool
+
+	// Lacks reports whether a mirror is known to lack the file at a URL.
+	Lacks(url string) bool
 }

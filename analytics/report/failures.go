@@ -143,6 +143,7 @@ const redirected = " AND type = '" + event.BinaryDownload + "' AND package_id IS
 type Redirect struct {
 	PackageID string `json:"package_id"`
 	Path      string `json:"path"`
+	Version   string `json:"version,omitempty"` // of the last download
 
 	// The fields below are from the download with the fewest variables.
 	Domain    string   `json:"domain"`
@@ -156,8 +157,9 @@ func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redi
 	q.names = r.names(ctx)
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {
 		var s Statement
-		s.Add(`SELECT package_id, path, coalesce(example.domain, ''), coalesce(example.names, []), coalesce(example.agent, '') FROM (
-			SELECT package_id, path, count(*) AS downloads,
+		s.Add(`SELECT package_id, path, coalesce(version, ''),
+			coalesce(example.domain, ''), coalesce(example.names, []), coalesce(example.agent, '') FROM (
+			SELECT package_id, path, count(*) AS downloads, arg_max(version, time) AS version,
 				arg_min({'domain': domain, 'names': map_keys(variables), 'agent': user_agent}, coalesce(cardinality(variables), 0)) AS example`)
 		s.from(p, q)
 		s.Add(redirected+` AND path IS NOT NULL GROUP BY package_id, path HAVING min(origin_id) <> max(origin_id))
@@ -166,7 +168,7 @@ func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redi
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var f Redirect
 			var names []any
-			err := rows.Scan(&f.PackageID, &f.Path, &f.Domain, &names, &f.UserAgent)
+			err := rows.Scan(&f.PackageID, &f.Path, &f.Version, &f.Domain, &names, &f.UserAgent)
 			for _, name := range names {
 				text, _ := name.(string)
 				f.Variables = append(f.Variables, text)

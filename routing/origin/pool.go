@@ -21,6 +21,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -78,8 +79,9 @@ type Pool struct {
 	health  health
 	watched watchList
 
-	files    atomic.Pointer[fileChecks]
-	suspects chan string
+	files         atomic.Pointer[fileChecks]
+	changingFiles sync.Mutex // held while files is replaced
+	suspects      chan string
 
 	dialer  *net.Dialer // to origins
 	direct  *http.Transport

@@ -34,6 +34,9 @@ type FileChecks struct {
 	Changed  time.Time `json:"changed"`  // when this result was made; identifies it
 	Origins  []string  `json:"origins"`  // that were asked for files, see [Key]
 	Refusals []Refusal `json:"refusals"` // at most one for each package and origin
+
+	// Lacking are the URLs of files that their mirrors don't have. They may contain secret keys, so only nodes may see them.
+	Lacking []string `json:"lacking,omitempty"`
 }
 
 // fileChecks is an immutable index of [FileChecks], for fast lookups.
@@ -41,13 +44,35 @@ type fileChecks struct {
 	FileChecks
 	origins map[string]bool // that serve all files
 	refused map[refusedKey]bool
+	lacking map[string][]string // the queries of the lacking URLs, by the part before the query
 }
 
 type refusedKey struct{ packageID, origin string }
 
 // SetFileChecks replaces the results of requests for files.
 func (p *Pool) SetFileChecks(c FileChecks) {
-	f := &fileChecks{FileChecks: c, origins: make(map[string]bool, len(c.Origins)), refused: make(map[refusedKey]bool, len(c.Refusals))}
+	p.changingFiles.Lock()
+	defer p.changingFiles.Unlock()
+	p.storeFileChecks(c)
+}
+
+// ChangeFileChecks replaces a part of the results. The function "change" must not modify the lists that it receives.
+func (p *Pool) ChangeFileChecks(change func(*FileChecks)) {
+	p.changingFiles.Lock()
+	defer p.changingFiles.Unlock()
+
+	c := p.FileChecks()
+	change(&c)
+	c.Changed = time.Now().UTC()
+	p.storeFileChecks(c)
+}
+
+func (p *Pool) storeFileChecks(c FileChecks) {
+	f := &fileChecks{FileChecks: c, origins: map[string]bool{}, refused: map[refusedKey]bool{}, lacking: map[string][]string{}}
+	for _, url := range c.Lacking {
+		file, query, _ := strings.Cut(url, "?")
+		f.lacking[file] = append(f.lacking[file], query)
+	}
 	for _, o := range c.Origins {
 		f.origins[o] = true
 	}
@@ -73,6 +98,24 @@ func (p *Pool) FileChecks() FileChecks {
 func (p *Pool) Serves(packageID, origin string) bool {
 	f := p.files.Load()
 	return f == nil || len(f.refused) == 0 || !f.refused[refusedKey{packageID, Key(origin)}]
+}
+
+// Lacks reports whether a mirror is known to lack the file at a URL. The URL may end with further query parameters of a client.
+// Lacks takes no lock and allocates nothing.
+func (p *Pool) Lacks(url string) bool {
+	f := p.files.Load()
+	if f == nil || len(f.lacking) == 0 {
+		return false
+	}
+
+	file, query, _ := strings.Cut(url, "?")
+	for _, checked := range f.lacking[file] {
+		further, ok := strings.CutPrefix(query, checked)
+		if checked == "" || ok && (further == "" || further[0] == '&') {
+			return true
+		}
+	}
+	return false
 }
 
 // Suspects returns a channel that receives origins whose front page starts or stops returning

@@ -105,6 +105,7 @@ func (discard) Enrich(*event.Event, routing.Source)         {}
 type allUp struct{}
 
 func (allUp) Up(string) bool             { return true }
+func (allUp) Lacks(string) bool          { return false }
 func (allUp) Serves(string, string) bool { return true }
 
 type noImages struct{}

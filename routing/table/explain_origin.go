@@ -162,6 +162,9 @@ func (e *explainer) problem(r *Rule, location string) (host, problem string) {
 	}
 
 	host = rest[:strings.IndexAny(rest+"/", "/?#")]
+	if e.opts.Lacks != nil && e.opts.Lacks(location) {
+		return host, "lacks this file"
+	}
 	if e.opts.Problem == nil {
 		return host, ""
 	}

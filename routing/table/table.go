@@ -58,6 +58,9 @@ type Options struct {
 	// Problem is nil, all origins are used.
 	Problem func(packageID, scheme, host string) string
 
+	// Lacks reports whether a mirror is known to lack the file at a URL, for explanations. It may be nil.
+	Lacks func(url string) bool
+
 	// Located reports whether countries and networks of clients are known, for explanations. If Located is nil, they are assumed to
 	// be known.
 	Located func() bool

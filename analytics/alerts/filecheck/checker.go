@@ -9,7 +9,7 @@
 // parameters are left out.
 //
 // The package also finds origins that currently refuse to serve these files, for example because a quota is exceeded, so that
-// clients are sent to the next origin.
+// clients are sent to the next origin. And it finds the files that a mirror lacks.
 package filecheck
 
 import (
@@ -92,6 +92,9 @@ type file struct {
 	recorded time.Time // when status was recorded
 }
 
+// fails reports whether the file is missing or unavailable at its origin.
+func (f *file) fails() bool { return f.status != 0 || !f.missing.IsZero() }
+
 // target is where clients are redirected to.
 type target struct {
 	location string // URL; empty if unknown
@@ -114,22 +117,22 @@ func New(o Options) *Checker { return &Checker{opts: o, clients: useragent.New()
 // Run checks files until ctx ends.
 func (c *Checker) Run(ctx context.Context, _ uint64) error {
 	c.files, c.hosts = nil, map[string]*host{}
-	origins := newOrigins(&c.opts)
+	origins, mirrors := newOrigins(&c.opts), newMirrors(c.opts.Origins)
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { origins.run(ctx) })
+	running.Go(func() { mirrors.run(ctx) })
+
 	var update time.Time
 	for {
 		if now := time.Now(); !now.Before(update) {
 			if err := c.update(ctx, now); err != nil {
 				c.opts.Logger.Debug("cannot read which files to check", "err", err)
 			} else {
-				select {
-				case origins.updates <- c.fileSets(ctx):
-				case <-ctx.Done():
-				}
+				send(ctx, origins.updates, c.fileSets(ctx))
+				send(ctx, mirrors.updates, c.mirroredFiles(ctx))
 			}
 			// The slower an update is, the longer the pause after it, so that updates take about 1% of the time at most.
 			elapsed := time.Since(now)
@@ -145,6 +148,13 @@ func (c *Checker) Run(ctx context.Context, _ uint64) error {
 		if loop.Sleep(ctx, max(pace, time.Until(next))) != nil {
 			return ctx.Err()
 		}
+	}
+}
+
+func send[T any](ctx context.Context, to chan<- T, value T) {
+	select {
+	case to <- value:
+	case <-ctx.Done():
 	}
 }
 
@@ -271,7 +281,7 @@ func (c *Checker) fileSets(ctx context.Context) (list []*fileSet) {
 				others = general[i+1:]
 			}
 			location, host, err := m.Expand(i)
-			if err != nil || mirror && (f.status != 0 || !f.missing.IsZero()) {
+			if err != nil || mirror && f.fails() {
 				continue
 			}
 			scheme, _, _ := strings.Cut(location, "://")

@@ -281,7 +281,7 @@ func (o *origins) served(s *fileSet, a *origin.Answer, now time.Time) (changed b
 
 // share publishes the current refusals in this node's origin pool, from which the other nodes copy them.
 func (o *origins) share() {
-	checks := origin.FileChecks{Changed: time.Now().UTC()}
+	var checks origin.FileChecks
 	for _, s := range o.fileSets {
 		checks.Origins = append(checks.Origins, s.origin)
 		if s.refusal != nil {
@@ -293,7 +293,7 @@ func (o *origins) share() {
 	slices.SortFunc(checks.Refusals, func(a, b origin.Refusal) int {
 		return strings.Compare(a.Origin+" "+a.PackageID, b.Origin+" "+b.PackageID)
 	})
-	o.pool.SetFileChecks(checks)
+	o.pool.ChangeFileChecks(func(c *origin.FileChecks) { c.Origins, c.Refusals = checks.Origins, checks.Refusals })
 }
 
 // name returns the name of a package for the log.
