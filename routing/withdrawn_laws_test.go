@@ -281,7 +281,7 @@ func serveReleases(w http.ResponseWriter, r *http.Request) {
 	}
 
 	switch name := path.Base(r.URL.Path); {
-	case strings.Contains(r.URL.Path, "/files/latest/"):
+	case strings.Contains(r.URL.Path, "/files/latest/"), name == "1.4.1": // no fix is released yet
 		http.NotFound(w, r)
 	case strings.Contains(r.URL.Path, "/manifests/"):
 		manifest := manifestAt(r.URL.Host, version)

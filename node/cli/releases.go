@@ -239,7 +239,7 @@ func planText(name string, plan *withdraw.Plan) string {
 	text := strings.Join(lines, "\n  ") + "\nIt can't stop:\n  " + strings.Join(plan.Continues, "\n  ") + "\n"
 	previous := "The version before it is " + cmp.Or(plan.Previous, "unknown") + "."
 	if len(plan.MovingTags) > 0 {
-		previous += " These tags go back to it: " + strings.Join(plan.MovingTags, ", ") + "."
+		previous += " These tags will serve that version: " + strings.Join(plan.MovingTags, ", ") + "."
 	}
 	return text + strings.Join(slices.Concat(plan.Warnings, plan.Unanswered, []string{previous}), "\n") + "\n"
 }

@@ -5,6 +5,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 func TestCompanionSuffix(t *testing.T) {
@@ -33,6 +38,24 @@ func TestExtensionOf(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", names, got, want)
 		}
 	}
+}
+
+func TestLatestLinkNamesItsReleaseAfterTheWithdrawnOneIsDeleted(t *testing.T) {
+	const releases = gitHub + "acme/rocket/releases/"
+	l := newLeader(t, routes["GitHub"])
+	l.release("v1.1", "linux.tgz")
+	l.release("v1.2", "linux.tgz")
+	l.after(day)
+	l.withdraw("1.2")
+
+	known := l.known(0)
+	list := known.List.clone()
+	list.Marked, list.Release("v1.2").Gone = "v1.1", true
+	require.NoError(t, l.opts.Store.Save(t.Context(), 1, catalog.ReleaseLists+string(known.Project), list))
+
+	lists := NewLists(l.opts.Store, func(context.Context, Question) (time.Duration, error) { return time.Minute, nil })
+	defer lists.Close(t.Context())
+	assert.Equal(t, releases+"download/v1.1/linux.tgz", lists.ResolveLatestLink(known.Package, releases+"latest/download/linux.tgz").Instead)
 }
 
 func TestChecksumAtAHostsLatestLinkFollowsItsFile(t *testing.T) {

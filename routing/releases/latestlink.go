@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
 // CutLatestLink splits a host's own link to a file of its latest release.
@@ -35,7 +36,7 @@ func CutLatestLink(link string) (project Project, escapedName string, ok bool) {
 type LatestLink struct {
 	URL string // the link; empty if a location is no such link
 
-	// Instead is the file's URL in an earlier release, if the latest one is withdrawn. If no earlier release has the file, it is the
+	// Instead is the file's URL in an earlier release, if the highest one is withdrawn. If no earlier release has the file, it is the
 	// URL in the withdrawn release, which the gateway then refuses.
 	Instead string
 
@@ -67,17 +68,39 @@ func (l *Lists) ResolveLatestLink(p *catalog.Package, location string) LatestLin
 	marked := list.Release(list.Marked)
 
 	for _, k := range products {
-		if k.Withdrawal(marked) != nil {
-			r := cmp.Or(k.latestWithFile(name), marked)
-			link.Instead, link.Version = k.Project.URL(r, cmp.Or(r.File(name), &File{Name: name})), r.Version()
-			return link
+		r := marked
+		switch {
+		case k.Withdrawal(marked) != nil:
+			r = cmp.Or(k.latestWithFile(name), marked)
+		case !k.withdrewLaterRelease(marked):
+			continue
 		}
+		link.Instead, link.Version = k.Project.URL(r, cmp.Or(r.File(name), &File{Name: name})), r.Version()
+		return link
 	}
 
 	if marked.File(name) != nil {
 		link.Version = marked.Version()
 	}
 	return link
+}
+
+// withdrewLaterRelease reports whether a stable release of the same product above r is withdrawn. After the host has deleted that
+// release or moved its mark back, mirrors and caches may still have it under the latest link.
+func (k Known) withdrewLaterRelease(r *Release) bool {
+	product, _ := versioning.SplitTag(r.Tag)
+	for _, w := range k.Package.Withdrawn {
+		if !w.UndoneAt.IsZero() || versioning.Compare(w.Version, r.Version()) <= 0 {
+			continue
+		}
+
+		for _, later := range k.List.withVersion(w.Version) {
+			if laterProduct, _ := versioning.SplitTag(later.Tag); laterProduct == product && later.Stable() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // latestWithFile returns the release to which "latest" leads for a file whose name has no version, or nil.

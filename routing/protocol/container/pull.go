@@ -38,6 +38,9 @@ type pull struct {
 	// checkedDigest is the digest of the requested tag, if it was compared with withdrawn versions.
 	checkedDigest string
 
+	// mayLackAccess is true if the registry's 404 for the requested tag may hide a private image from this client.
+	mayLackAccess bool
+
 	// noDeadlines is true once w has turned out not to support write deadlines.
 	noDeadlines bool
 }

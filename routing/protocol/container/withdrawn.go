@@ -78,7 +78,7 @@ func (p *pull) avoidWithdrawn() error {
 	// don't learn the reason for a withdrawal.
 	digest, at, err := p.servedDigest(p.r.Context())
 	switch {
-	case withdrawal == nil && isMissing(err) && p.replaceDeletedTag(pkg):
+	case withdrawal == nil && p.isDeleted(err) && p.replaceDeletedTag(pkg):
 		return nil
 	case err != nil:
 		return err
@@ -87,7 +87,7 @@ func (p *pull) avoidWithdrawn() error {
 	case digest == "":
 		return nil
 	}
-	return p.avoidImage(pkg, p.sighting(at, digest))
+	return p.avoidImage(pkg, p.noteServed(at, digest))
 }
 
 // avoidImage changes or refuses a request whose tag has the image of a withdrawn version.
@@ -101,16 +101,28 @@ func (p *pull) avoidImage(pkg *catalog.Package, served servedTag) error {
 		return nil
 	}
 
-	previous, isSameImage := p.previousTag(pkg, found, served.digest)
-
-	// The owner may have pointed the withdrawn tag to the previous image too. The stored digests show that this isn't the bad one.
-	wasRolledBack := isSameImage && !found.isStored && len(found.Digests) > 0
-	if previous == "" || isSameImage && !wasRolledBack {
+	previous := p.previousTag(pkg, found, served.digest)
+	if previous == "" {
 		return withdrawnError(pkg, found.Withdrawal)
 	}
 
 	p.requestTag(previous)
 	return nil
+}
+
+// noImage is the digest under which [pull.noteServed] remembers a deleted tag.
+const noImage = "deleted"
+
+// isDeleted reports whether the registry lacks the requested tag, given its answer. While the registry fails, its last answer holds.
+func (p *pull) isDeleted(answer error) bool {
+	if isMissing(answer) {
+		p.noteServed(p.upstream.own, noImage)
+		return true
+	}
+
+	last, _ := p.handler.servedTags.Get(p.manifestKey(p.upstream.own))
+	fails := answer != nil && (!answered(answer) || isBusy(answer))
+	return fails && last.digest == noImage
 }
 
 // replaceDeletedTag changes the request for a moving tag that the registry no longer has, and reports whether it did. Some
@@ -130,8 +142,9 @@ func (p *pull) replaceDeletedTag(pkg *catalog.Package) bool {
 	}
 
 	digest := last.Digests[tag]
-	previous, isSameImage := p.previousTag(pkg, &withdrawnImage{last, tagsWith(last.Digests, digest), true}, digest)
-	if previous == "" || isSameImage {
+	p.mayLackAccess = p.upstream.mayNeedCredentials()
+	previous := p.previousTag(pkg, &withdrawnImage{Withdrawal: last, tags: tagsWith(last.Digests, digest)}, digest)
+	if previous == "" {
 		return false
 	}
 
@@ -146,9 +159,8 @@ func (p *pull) requestTag(tag string) {
 }
 
 // previousTag returns the tag to serve instead of the requested one, which has a withdrawn image with the given digest. It returns
-// "" if the requested tag can't move back, or if the previous version has no such tag. isSameImage is true if the only such tag has
-// that digest too.
-func (p *pull) previousTag(pkg *catalog.Package, found *withdrawnImage, digest string) (tag string, isSameImage bool) {
+// "" if the requested tag can't move back, or if the previous version has no such tag with another image.
+func (p *pull) previousTag(pkg *catalog.Package, found *withdrawnImage, digest string) string {
 	previous := versioning.Instead(pkg, found.Version)
 	for _, withdrawnTag := range found.tags {
 		instead := versioning.TagInstead(p.target.reference, withdrawnTag, found.Version, previous)
@@ -156,15 +168,11 @@ func (p *pull) previousTag(pkg *catalog.Package, found *withdrawnImage, digest s
 			continue
 		}
 
-		switch p.digestOfPrevious(instead) {
-		case "":
-		case digest:
-			tag, isSameImage = instead, true
-		default:
-			return instead, false
+		if other := p.digestOfPrevious(instead); other != "" && other != digest {
+			return instead
 		}
 	}
-	return tag, isSameImage
+	return ""
 }
 
 // withdrawnError returns the response to a request for a withdrawn version.
@@ -188,7 +196,7 @@ func (p *pull) recheck(at endpoint, digest string) error {
 		return nil
 	}
 
-	found, err := p.findWithdrawn(pkg, p.sighting(at, digest))
+	found, err := p.findWithdrawn(pkg, p.noteServed(at, digest))
 	if found != nil {
 		return refuse(http.StatusServiceUnavailable, codeUnavailable, "a registry of this image has a withdrawn version under this tag; try again")
 	}

@@ -31,8 +31,8 @@ type servedTag struct {
 	since  time.Time // when this node first saw the tag with this digest
 }
 
-// sighting notes that the requested tag has a digest at a registry.
-func (p *pull) sighting(at endpoint, digest string) servedTag {
+// noteServed notes that the requested tag has a digest at a registry.
+func (p *pull) noteServed(at endpoint, digest string) servedTag {
 	key := p.manifestKey(at)
 	seen, _ := p.handler.servedTags.Get(key)
 	if seen.digest != digest {
@@ -42,11 +42,10 @@ func (p *pull) sighting(at endpoint, digest string) servedTag {
 	return seen
 }
 
-// withdrawnImage is the finding that a tag has the image of a withdrawn version.
+// withdrawnImage describes the withdrawn version whose image a tag has.
 type withdrawnImage struct {
 	*catalog.Withdrawal
-	tags     []string // the tags that have, or had, the same digest; the plainest first
-	isStored bool     // the withdrawal has stored that digest
+	tags []string // the tags that have, or had, the same digest; the plainest first
 }
 
 // findWithdrawn returns the withdrawn version whose image the requested tag has, or nil. It compares the stored digests first.
@@ -55,7 +54,7 @@ func (p *pull) findWithdrawn(pkg *catalog.Package, served servedTag) (*withdrawn
 	candidates := comparedWith(pkg, p.target.reference)
 	for _, w := range candidates {
 		if tags := tagsWith(w.Digests, served.digest); tags != nil {
-			return &withdrawnImage{w, tags, true}, nil
+			return &withdrawnImage{w, tags}, nil
 		}
 	}
 
@@ -71,14 +70,35 @@ func (p *pull) findWithdrawn(pkg *catalog.Package, served servedTag) (*withdrawn
 	// Withdrawals from catalog files, or made while the registry was down, have no stored digests that could decide instead.
 	var undecided error
 	for i, w := range candidates {
-		if tags := tagsWith(current[i], served.digest); tags != nil {
-			return &withdrawnImage{w, tags, false}, nil
+		if tags := tagsWith(current[i], served.digest); tags != nil && !p.wasRepointed(pkg, w, tags[0], served) {
+			return &withdrawnImage{w, tags}, nil
 		}
 		if len(w.Digests) == 0 {
 			undecided = cmp.Or(undecided, errs[i])
 		}
 	}
 	return nil, undecided
+}
+
+// wasRepointed reports whether a tag of a withdrawn version has got the served image from another release, and not from a rebuild.
+// Owners point such a tag back to the previous release or on to the fix, and 1.2 becomes a moving tag once 1.2.1 exists. Without
+// stored digests, the tag may still have the bad image, which those releases would then share.
+func (p *pull) wasRepointed(pkg *catalog.Package, w *catalog.Withdrawal, tag string, served servedTag) bool {
+	if len(w.Digests) == 0 {
+		return false
+	}
+
+	digestOf := func(version string) string {
+		other := versioning.TagInstead("latest", tag, w.Version, version)
+		if other == "" || versioning.Withdrawal(pkg, other) != nil {
+			return ""
+		}
+		digest, _ := p.digestAt(p.r.Context(), served.at, other, served.since) // without an answer, it counts as a rebuild
+		return digest
+	}
+
+	next, firstOfLine := versioning.Successors(w.Version)
+	return digestOf(versioning.Instead(pkg, w.Version)) == served.digest || digestOf(next) == served.digest || digestOf(firstOfLine) != ""
 }
 
 // comparedWith returns the withdrawals whose digests must be compared with a tag's digest, the highest first. It leaves a withdrawal
@@ -154,12 +174,15 @@ func (p *pull) digestOfPrevious(tag string) string {
 }
 
 // digestAt returns the digest of a version's tag at one registry, or "" if no digest is known. It asks again after a minute, and if
-// its answer is older than notBefore. The last digest is remembered while the registry is down, and after the tag was deleted. All
-// clients can share this cache, because a client gets here only after the registry has answered it about the moving tag.
+// its answer is older than notBefore. The last digest is remembered while the registry is down, and after the tag was deleted.
 func (p *pull) digestAt(ctx context.Context, at endpoint, tag string, notBefore time.Time) (string, error) {
 	q := p.forTag(tag)
 	q.upstream.endpoints, q.unavailable, q.unreached = []endpoint{at}, nil, nil
 	q.onward.out.Set("User-Agent", userAgent)
+
+	if p.mayLackAccess { // so its 404 must not be remembered for other clients
+		return q.askDigest(ctx)
+	}
 
 	key := q.manifestKey(at)
 	known := p.handler.versionDigests.Entry(key)
@@ -179,12 +202,16 @@ func (p *pull) digestAt(ctx context.Context, at endpoint, tag string, notBefore 
 	}
 	e, err := p.handler.versionDigests.Refresh(ctx, key, known, origin.Gateways(p.r.Header), origin.Forever, fetch)
 
-	everAnswered := !e.Checked.IsZero()
-	if everAnswered {
+	if e.Value != "" {
 		return e.Value, nil
 	}
 	if pulled := p.handler.manifests.get(key, false, true); pulled != nil {
 		return pulled.digest, nil
+	}
+
+	everAnswered := !e.Checked.IsZero()
+	if everAnswered {
+		return "", nil
 	}
 	return "", err
 }

@@ -151,3 +151,59 @@ func TestWithdrawalHoldsAtARegistryThatRefusesHEAD(t *testing.T) {
 		})
 	}
 }
+
+func TestFixIsServedAlthoughTheWithdrawnTagPointsToIt(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.withdrawAtRegistry()
+		s.push("fixed", "1.4.3", "1.4.2", "latest", "main")
+
+		s.expect("GET manifests/latest", "200 fixed")
+		s.expect("GET manifests/main", "200 fixed")
+		s.expect("GET manifests/1.4.2", "403")
+	})
+}
+
+func TestWithdrawnTagThatBecomesAReleaseLineStopsNoFix(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Previous: "1.1", Digests: map[string]string{"1.2": sum("bad")}}}
+		s.push("good", "1.1")
+		for _, fix := range []string{"1.2.1", "1.2.2"} {
+			s.push(fix, fix, "1.2", "latest")
+			time.Sleep(tagTTL)
+			s.expect("GET manifests/latest", "200 "+fix)
+		}
+	})
+}
+
+func TestTagsOfThePreviousImageAreServedAfterARollback(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.withdrawAtRegistry()
+		s.push("good", "1.4.2", "prod")
+		s.expect("GET manifests/prod", "200 good")
+	})
+}
+
+func TestDeletedMovingTagOutlivesAnOutage(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.withdrawAtRegistry()
+		s.answers = map[string]string{"/manifests/1.4.1": "200 good"}
+		s.expect("GET manifests/latest", "200 good")
+
+		time.Sleep(time.Hour)
+		s.answers = map[string]string{"r.test": "503"}
+		s.expect("GET manifests/latest", "200 stale good")
+	})
+}
+
+func TestClientWithoutAccessHidesNoPreviousVersion(t *testing.T) {
+	scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+		s.withdrawAtRegistry()
+		forMembers := s.answers
+
+		s.answers = map[string]string{} // the registry hides the image with 404
+		s.expect("GET manifests/latest", "404")
+
+		s.answers = forMembers
+		s.expect("GET manifests/latest", "200 good")
+	})
+}

@@ -3,6 +3,7 @@ package python
 import (
 	"compress/gzip"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -506,6 +507,22 @@ func TestPagesAreSentInTheRequestedFormatAndMayBeCached(t *testing.T) {
 	var n recorder
 	do(h, host, &n, "GET", "/simple/rocket-skates/")
 	assert.Equal(t, "index.example", n.all()[0].OriginHost, "OriginHost of the event")
+}
+
+func TestFindLinksOfUVLacksYankedFiles(t *testing.T) {
+	h := newHandler(t, Options{Transport: origins{"files.example": func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		fmt.Fprint(w, `<a href="good.whl"></a><a href="bad.whl"></a>`)
+	}}})
+	r := httptest.NewRequest(http.MethodGet, "/wheels/", nil)
+	r.Header = http.Header{"User-Agent": {"uv/0.9.0"}, "Accept": {"text/html"}}
+	require.True(t, WantsLinks(r))
+
+	reasons := map[string]string{"/bad.whl": "Broken"}
+	toGateway := func(link string) string { return strings.TrimPrefix(link, "https://files.example") }
+	page, err := h.Links(r, "https://files.example/", toGateway, func(link string) string { return reasons[link] })
+	require.NoError(t, err)
+	assert.Equal(t, `<a href="/good.whl"></a></a>`, string(page))
 }
 
 func TestOnlyGETsOfInstallersWantLinks(t *testing.T) {

@@ -17,7 +17,13 @@ import (
 // WantsLinks reports whether a Python installer asks for a page of links, either for pip install --find-links or from an index
 // that a file route serves. Such requests are recognized by the simple API's media types in Accept, which no other request lists.
 func WantsLinks(r *http.Request) bool {
-	return r.Method == http.MethodGet && strings.Contains(strings.Join(r.Header["Accept"], ","), "application/vnd.pypi.simple.")
+	listsSimpleAPI := strings.Contains(strings.Join(r.Header["Accept"], ","), "application/vnd.pypi.simple.")
+	return r.Method == http.MethodGet && (listsSimpleAPI || isFindLinksOfUV(r))
+}
+
+// isFindLinksOfUV reports whether uv asks for the page of --find-links. It accepts only HTML there, and ignores yanked marks.
+func isFindLinksOfUV(r *http.Request) bool {
+	return strings.HasPrefix(r.UserAgent(), "uv/") && r.Header.Get("Accept") == "text/html"
 }
 
 var errNoLinks = errors.New("the origin has no page with links")
@@ -40,10 +46,24 @@ func (h *Handler) Links(r *http.Request, at string, change, yank func(string) st
 	if err != nil {
 		return nil, err
 	}
+
+	if isFindLinksOfUV(r) {
+		change = withoutYanked(change, yank)
+	}
 	return changeLinks(data, *resp.Request.URL, change, yank), nil
 }
 
-// changeLinks changes the links of a page, and keeps all other bytes.
+// withoutYanked returns a function like "change" that removes the links of yanked files.
+func withoutYanked(change, yank func(string) string) func(string) string {
+	return func(link string) string {
+		if link = change(link); yank(link) != "" {
+			return ""
+		}
+		return link
+	}
+}
+
+// changeLinks changes the links of a page, and keeps all other bytes. It removes a link that is changed to "".
 func changeLinks(page []byte, base url.URL, change, yank func(string) string) []byte {
 	var out bytes.Buffer
 	z := html.NewTokenizer(bytes.NewReader(page))
@@ -58,7 +78,7 @@ func changeLinks(page []byte, base url.URL, change, yank func(string) string) []
 			continue
 		}
 		token := z.Token()
-		changed, losesMetadata, yanked := false, false, ""
+		changed, isRemoved, losesMetadata, yanked := false, false, false, ""
 		for i, a := range token.Attr {
 			if a.Key != "href" || token.Data != "a" && token.Data != "base" {
 				continue
@@ -74,7 +94,7 @@ func changeLinks(page []byte, base url.URL, change, yank func(string) string) []
 				continue
 			}
 			token.Attr[i].Val = change(link.String())
-			yanked = yank(token.Attr[i].Val)
+			isRemoved, yanked = token.Attr[i].Val == "", yank(token.Attr[i].Val)
 			if slices.ContainsFunc(token.Attr, announcesMetadata) {
 				losesMetadata = change(metadataOf(link.String())) != metadataOf(token.Attr[i].Val)
 			}
@@ -89,9 +109,11 @@ func changeLinks(page []byte, base url.URL, change, yank func(string) string) []
 			token.Attr = slices.DeleteFunc(token.Attr, func(a html.Attribute) bool { return a.Key == "data-yanked" })
 			token.Attr = append(token.Attr, html.Attribute{Key: "data-yanked", Val: yanked})
 		}
-		if changed {
+		switch {
+		case isRemoved:
+		case changed:
 			out.WriteString(token.String())
-		} else {
+		default:
 			out.Write(raw)
 		}
 	}

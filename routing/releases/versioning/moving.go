@@ -3,6 +3,7 @@ package versioning
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -43,7 +44,8 @@ func TagInstead(moving, withdrawnTag, from, to string) string {
 		}
 	}
 
-	// "to" may name the build of a whole release, as 17.0.8_7-jdk does, because that number can't be derived from 17.0.9_9-jdk.
+	// The build's number in 17.0.8_7-jdk can't be derived from 17.0.9_9-jdk, so "to" may be that whole tag. It then applies to the
+	// same variant, and other variants use only its release.
 	if variant != "" && Variant(from) == "" {
 		if withoutBuildNumbers(variant) == withoutBuildNumbers(after) {
 			return before + InTag(to)
@@ -51,6 +53,22 @@ func TagInstead(moving, withdrawnTag, from, to string) string {
 		to = OfTag(to)
 	}
 	return before + InTag(to) + after
+}
+
+// Successors returns the versions that a fix of a release usually gets: 1.3 and 1.2.1 for 1.2. firstOfLine is "" for a version of
+// three numbers, and both are "" for one that isn't plain.
+func Successors(version string) (next, firstOfLine string) {
+	numbers := strings.Split(catalog.BareVersion(version), ".")
+	last, err := strconv.Atoi(numbers[len(numbers)-1])
+	if err != nil || !IsPlainRelease(version) {
+		return "", ""
+	}
+
+	if len(numbers) < 3 {
+		firstOfLine = strings.Join(numbers, ".") + ".1"
+	}
+	numbers[len(numbers)-1] = strconv.Itoa(last + 1)
+	return strings.Join(numbers, "."), firstOfLine
 }
 
 // namesLineOf reports whether a word of a moving tag is a release line of a version, or the release of a variant such as 8.7-929.

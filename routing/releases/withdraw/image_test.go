@@ -264,15 +264,33 @@ func TestRepeatedWithdrawalWithoutAListKeepsItsPreviousVersion(t *testing.T) {
 	})
 }
 
-func TestPlanStoresTheMovingTagsThatGoBack(t *testing.T) {
+func TestPlanStoresTheMovingTags(t *testing.T) {
 	builds := []string{"1.9.0", "1.9.0-slim", "2.0.0 2.0 latest lts sha-4f2a9c1", "2.0.0-slim slim", "nightly"}
 	withRegistry(t, builds, func(t *testing.T, r *registry) {
 		plan := r.withdraw(t, "2.0.0")
 
 		assert.Equal(t, []string{"slim", "latest"}, plan.MovingTags)
-		assert.Equal(t, []string{"2.0.0", "2.0.0-slim", "latest", "slim"}, slices.Sorted(maps.Keys(r.image.Withdrawn[0].Digests)), "stored tags")
+		assert.Equal(t, []string{"2.0", "2.0.0", "2.0.0-slim", "latest", "lts", "slim"}, slices.Sorted(maps.Keys(r.image.Withdrawn[0].Digests)), "stored tags")
 		require.Len(t, plan.Warnings, 1)
-		assert.Contains(t, plan.Warnings[0], "go back to: 2.0, lts.")
+		assert.Contains(t, plan.Warnings[0], "fall back to: 2.0, lts.")
+	})
+}
+
+func TestSecondWithdrawalKnowsTheTagsThatTheFirstSentBack(t *testing.T) {
+	withRegistry(t, []string{"1.3.9", "1.4.0", "1.4.1 1.4 latest"}, func(t *testing.T, r *registry) {
+		r.withdraw(t, "1.4.1")
+		plan := r.withdraw(t, "1.4.0")
+
+		assert.Equal(t, []string{"latest"}, plan.MovingTags)
+		require.Len(t, plan.Warnings, 1)
+		assert.Contains(t, plan.Warnings[0], "fall back to: 1.4.")
+	})
+}
+
+func TestSecondWithdrawalNamesThePreviousBuild(t *testing.T) {
+	withRegistry(t, []string{"17.0.7_7-jdk", "17.0.8_7-jdk", "17.0.9_9-jdk latest"}, func(t *testing.T, r *registry) {
+		require.Equal(t, "17.0.8_7-jdk", r.withdraw(t, "17.0.9").Previous, "after the first withdrawal")
+		assert.Equal(t, "17.0.7_7-jdk", r.withdraw(t, "17.0.8").Previous)
 	})
 }
 

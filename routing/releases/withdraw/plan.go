@@ -34,6 +34,9 @@ type Plan struct {
 	Unanswered      []string `json:"unanswered,omitempty" doc:"Why the plan may be incomplete"`
 
 	digests map[string]string // of Tags and MovingTags, as far as they are known
+
+	// replacesBuild is true if another withdrawal falls back to one build of this version, and so needs a build of the previous one.
+	replacesBuild bool
 }
 
 // Withdrawal returns the withdrawal to add to the package.
@@ -129,7 +132,7 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version, previous
 	switch {
 	case previous != "":
 		plan.Previous, isGuess = catalog.BareVersion(previous), false
-	case isGuess && before != nil && before.Previous != "": // a repeated withdrawal knows no better than the first
+	case isGuess && before != nil && before.Previous != "": // keep the stored previous version instead of guessing
 		plan.Previous, isGuess = before.Previous, false
 	case p.Type == catalog.Docker:
 		plan.Previous = s.previousImage(ctx, p, plan, found, listed)
@@ -256,7 +259,7 @@ func continues(p *catalog.Package) (list []string) {
 	case catalog.Docker:
 		list = []string{"Pulls by digest, and from " + p.Image.Registry + " itself. Delete the image there.", "Copies in other registries and on clients."}
 		if len(p.Image.Mirrors)+len(p.Image.FailoverRegistries) > 0 {
-			list = append(list, "Tags such as latest at a mirror or failover that has other digests and lacks the version's own tag. Move such tags there.")
+			list = append(list, "Tags such as latest at a mirror or failover that has other digests and lacks the version's own tag. Point them to another image in that registry.")
 		}
 		return list
 	case catalog.Python:

@@ -97,7 +97,8 @@ func (p *Plan) limitDigests(pkg *catalog.Package, hasList bool) {
 		}
 	}
 
-	isUnknown := func(tag string) bool { return kept[tag] == "" }
+	// A stored digest never changes, so that of a rebuild can't be added.
+	isUnknown := func(tag string) bool { return kept[tag] == "" || p.digests[tag] != "" && p.digests[tag] != kept[tag] }
 	if !hasList || len(kept) == 0 || slices.ContainsFunc(p.Tags, isUnknown) {
 		p.Continues = append(p.Continues, "Tags such as latest once the version's tags are deleted, because not all of their digests are known. Move such tags first.")
 	}

@@ -47,10 +47,39 @@ func (s *Finder) findMovingTags(ctx context.Context, p *catalog.Package, plan *P
 		return cmp.Or(cmp.Compare(rank[a], rank[b]), versioning.ComparePlainness(a, b))
 	})
 
-	withdrawn := slices.Collect(maps.Values(plan.digests))
 	moving := s.digests(ctx, p, candidates[:min(len(candidates), maxMovingTags)])
+	plan.followEarlierWithdrawals(p, moving)
+
+	withdrawn := slices.Collect(maps.Values(plan.digests))
 	maps.DeleteFunc(moving, func(_, digest string) bool { return !slices.Contains(withdrawn, digest) })
 	return moving
+}
+
+// followEarlierWithdrawals changes the digests of the moving tags that other withdrawals send back to the plan's version, so that
+// "moving" has the images that clients get.
+func (p *Plan) followEarlierWithdrawals(pkg *catalog.Package, moving map[string]string) {
+	for _, w := range pkg.Withdrawn {
+		if !w.UndoneAt.IsZero() {
+			continue
+		}
+
+		previous := versioning.Instead(pkg, w.Version)
+		for tag, digest := range w.Digests {
+			hasMovedOn := moving[tag] != "" && moving[tag] != digest
+			if hasMovedOn || !versioning.MayFollow(tag, w.Version) || versioning.Withdrawal(pkg, tag) != nil {
+				continue
+			}
+
+			for _, withdrawnTag := range versioning.FollowedTags(tag, &w) {
+				served := p.digests[versioning.TagInstead(tag, withdrawnTag, w.Version, previous)]
+				if served != "" && w.Digests[withdrawnTag] == digest {
+					moving[tag] = served
+					p.replacesBuild = p.replacesBuild || versioning.Variant(previous) != ""
+					break
+				}
+			}
+		}
+	}
 }
 
 // usualMovingTags returns the moving tags to try if the registry's list is unavailable.
@@ -77,7 +106,7 @@ func (p *Plan) namePreviousBuild(moving map[string]string, listed []string) {
 		if p.digests[tag] != digest || instead == "" {
 			continue
 		}
-		if slices.Contains(listed, instead) {
+		if slices.Contains(listed, instead) && !p.replacesBuild {
 			return
 		}
 		build = cmp.Or(build, highestLike(tag, listed))
@@ -89,7 +118,8 @@ func (p *Plan) namePreviousBuild(moving map[string]string, listed []string) {
 }
 
 // addMovingTags says what happens to the moving tags that have a withdrawn image, and stores them with the withdrawal. Some registries
-// delete all tags of an image together, and the gateway then still knows that latest existed.
+// delete all tags of an image together, and the gateway then still knows that latest existed. It may add a build's number to the
+// previous version.
 func (s *Finder) addMovingTags(ctx context.Context, p *catalog.Package, plan *Plan, found versions) {
 	moving := s.findMovingTags(ctx, p, plan, found)
 
@@ -122,11 +152,9 @@ func (s *Finder) addMovingTags(ctx context.Context, p *catalog.Package, plan *Pl
 		}
 	}
 	if len(refused) > 0 {
-		plan.Warnings = append(plan.Warnings, "These tags have the withdrawn image and will be refused, because the gateway finds no other image for them "+
-			"to go back to: "+strings.Join(refused, ", ")+". Move them to another image first.")
+		plan.Warnings = append(plan.Warnings, "These tags have the withdrawn image and will be refused, because they have no previous image "+
+			"to fall back to: "+strings.Join(refused, ", ")+". Move them to another image first.")
 	}
 
-	for _, tag := range plan.MovingTags {
-		plan.digests[tag] = moving[tag]
-	}
+	maps.Copy(plan.digests, moving)
 }
