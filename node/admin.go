@@ -108,6 +108,7 @@ func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options 
 		Releases: n.withdrawals,
 
 		Previewer:    n.previewer,
+		CheckOrigins: n.originChecks().Check,
 		AwaitRelease: n.newWaiter(n.withdrawals).Wait,
 
 		Reports:       n.analytics.Reports(),
@@ -128,6 +129,11 @@ func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options 
 		Version:    version.Version,
 		Logger:     n.component("api"),
 	}
+}
+
+// originChecks returns what asks origins whether they have a package's content.
+func (n *adminLayer) originChecks() *draft.Origins {
+	return &draft.Origins{Images: n.images, Python: n.index, Gateway: n.previewer, Transport: n.origins.Transport()}
 }
 
 // newPages returns the admin pages. apiFor returns the API as the user of a session sees it.
@@ -160,6 +166,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			Exports:     n.analytics.Exports(),
 			Live:        n.analytics,
 			Setup:       n.operations,
+			NotFound:    n.operations.NotFound,
 			Counters:    publiccounts.New(n.releases.publicCounts).Of,
 			CountersOff: !n.settings.PublicCounts,
 
@@ -170,7 +177,8 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			Editor:    editor,
 			Table:     n.publisher.Table,
 			Locate:    n.analytics.Enricher().Locate,
-			Origins:   &draft.Origins{Images: n.images, Python: n.index, Transport: n.origins.Transport()},
+			Origins:   n.originChecks(),
+			Gateway:   n.previewer,
 			Domains:   n.domains,
 			Notify:    n.notify,
 			Badges:    n.base,

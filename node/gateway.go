@@ -11,7 +11,6 @@ import (
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/event/useragent"
-	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
@@ -29,18 +28,6 @@ func (n *clusterLayer) newPublisher() *publish.Publisher {
 		BaseDomain: n.settings.BaseDomain,
 		Reserved: func(a *catalog.Address, path string) bool {
 			return address.Reserved(n.settings.SignIn.AdminURL, a, path)
-		},
-		Latest: func(m *table.Match) (string, error) {
-			return n.latest.Resolve(context.Background(), m)
-		},
-		CorrectSpelling: func(m *table.Match) { n.previewer.CorrectSpelling(m) },
-		ApplyWithdrawals: func(m *table.Match, escapedPath, query, location string) (string, *catalog.Withdrawal) {
-			return n.previewer.ApplyWithdrawals(m, escapedPath, query, location)
-		},
-		Located: n.hasNetworkDatabase,
-		Lacks:   n.origins.Lacks,
-		Problem: func(packageID, scheme, host string) string {
-			return n.origins.Problem(packageID, origin.At(scheme, container.RegistryHost(host)))
 		},
 	}
 	return publish.New(opts, n.component("publish"), n.registry, n.hook)
@@ -90,7 +77,12 @@ func (n *clusterLayer) newImages(control *access.Control, helpers []credentialHe
 func (n *storageLayer) locator() func(*http.Request) catalog.Place {
 	sources := source.New(n.settings.Proxies)
 	enricher := n.analytics.Enricher()
-	return func(r *http.Request) catalog.Place { return enricher.Locate(sources.Resolve(r).Addr) }
+	return func(r *http.Request) catalog.Place {
+		if place, ok := routing.PreviewPlace(r.Context()); ok {
+			return place
+		}
+		return enricher.Locate(sources.Resolve(r).Addr)
+	}
 }
 
 // newRoutes returns the handler for the requests to the gateway that pass the [middleware].
@@ -107,6 +99,7 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		Clients:        useragent.New(),
 		Origins:        n.origins,
 		Locate:         n.locator(),
+		HasNetworks:    n.hasNetworkDatabase,
 		Containers:     images,
 		Python:         index,
 		Helm:           helm.New(n.origins.Transport(), n.component("helm")),

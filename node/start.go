@@ -158,9 +158,6 @@ type clusterLayer struct {
 	cluster   *cluster.Cluster
 	releases  releaseParts
 
-	// previewer is nil until [buildGateway] sets it. The routing table needs it for explanations, which only the admin layer asks for.
-	previewer *routing.Previewer
-
 	confirmed access.Confirmations               // follows the commits from the first one on
 	departure atomic.Pointer[context.CancelFunc] // see lastCopy
 
@@ -262,6 +259,7 @@ type gatewayLayer struct {
 
 	proxies   *source.Proxies
 	unmatched *unmatched.Counter
+	previewer *routing.Previewer
 	prober    *probe.Prober // of all members' gateways
 	outages   *uptime.Outages
 

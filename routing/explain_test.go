@@ -1,7 +1,10 @@
 package routing_test
 
 import (
+	"fmt"
 	"net/http"
+	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -34,11 +37,11 @@ func TestExplanationsAgreeWithTheGatewayAboutReleases(t *testing.T) {
 
 	previewer, err := routing.NewPreviewer(g.Gateway)
 	require.NoError(t, err)
-	rules, err := table.Build(storeWith(p).View(), table.Options{
-		CorrectSpelling:  previewer.CorrectSpelling,
-		ApplyWithdrawals: previewer.ApplyWithdrawals,
-	})
+	rules, err := table.Build(storeWith(p).View(), table.Options{})
 	require.NoError(t, err)
+	explain := func(path string) table.Explanation {
+		return previewer.Explain(t.Context(), rules, routing.Question{Method: http.MethodGet, URL: "go.acme.com" + path})
+	}
 
 	for _, tt := range []struct{ name, path string }{
 		{name: "in a variable", path: "/dl/1.4.2/linux.tgz"},
@@ -51,8 +54,8 @@ func TestExplanationsAgreeWithTheGatewayAboutReleases(t *testing.T) {
 		t.Run("withdrawn version "+tt.name, func(t *testing.T) {
 			assert.Regexp(t, "^410 ", g.ask(t, http.MethodGet, tt.path), "the gateway's response")
 
-			e := rules.Explain(http.MethodGet, "go.acme.com"+tt.path, nil)
-			assert.Equal(t, "The response is 410 Gone, because rocket 1.4.2 was withdrawn: Broken", e.Failure, "explained failure")
+			e := explain(tt.path)
+			assert.Contains(t, e.Failure, "The response is 410 Gone: rocket 1.4.2 was withdrawn: Broken", "explained failure")
 		})
 	}
 
@@ -67,9 +70,94 @@ func TestExplanationsAgreeWithTheGatewayAboutReleases(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			assert.Contains(t, g.ask(t, http.MethodGet, tt.path), "302 "+tt.location, "the gateway's response")
 
-			e := rules.Explain(http.MethodGet, "go.acme.com"+tt.path, nil)
+			e := explain(tt.path)
 			assert.Empty(t, e.Failure, "explained failure")
 			assert.Equal(t, tt.location, e.Location, "explained location")
 		})
 	}
+}
+
+func TestSummaries(t *testing.T) {
+	s := newSite(t, true)
+	s.origins["down.test"] = true
+
+	for address, want := range map[string]string{
+		"GET go.acme.com/dl/latest/" + program: "The latest version is 1.3.0.",
+		"GET go.acme.com/get":                  "The route fills in the version 1.3.0.",
+		"GET go.acme.com/newest":               "The host's latest release was withdrawn, so clients get an earlier one.",
+		"GET go.acme.com/get.sh":               "The gateway sends the file itself, unless it is too large.",
+		"GET go.acme.com/safe/a.tgz":           "down.test is down. Clients from CN get a mirror.",
+		"GET go.acme.com/q?v=..":               "The request can't be redirected",
+		"GET go.acme.com/install.sh":           "This is the install script of rocket.",
+		"GET go.acme.com/":                     "the front page of go.acme.com.",
+		"GET go.acme.com/dll/1.3.0/a.tgz":      "so the response is 404. The nearest is /dl/{version}/{file}.",
+		"GET go.acme.com/simple/rockit/":       "The nearest is /simple/rocket/.",
+		"GET go.acme.com/v2/rockit/tags/list":  "NAME_UNKNOWN. The nearest is rocket.",
+		"GET og.acme.com/get":                  "Did you mean the host go.acme.com?",
+		"GET pending.test/":                    "acme has packages there, but the domain is neither verified nor added by an operator.",
+		"GET Bücher.test/":                     "xn--bcher-kva.test is not served",
+		"GET http://%zz/":                      "This is not a URL.",
+
+		"GET go.acme.com/v2/rocket/manifests/1.4.0":  "was withdrawn: Broken",
+		"GET go.acme.com/v2/private/manifests/1.4.0": "was withdrawn: Broken",
+		"GET go.acme.com/v2/private/manifests/1.3.0": "Clients without credentials get 401",
+
+		"POST go.acme.com/events":                "The event /events of acme/usage serves it.",
+		"POST go.acme.com/package-event/install": "This is an npm install event",
+	} {
+		method, url, _ := strings.Cut(address, " ")
+		assert.Contains(t, s.explain(routing.Question{Method: method, URL: url}).Summary, want, address)
+	}
+}
+
+func TestExplanationNamesTheClientsMirror(t *testing.T) {
+	s := newSite(t, false)
+	from := func(place catalog.Place) table.Explanation {
+		return s.explain(routing.Question{Method: http.MethodGet, URL: "go.acme.com/safe/a.tgz", Client: &place})
+	}
+
+	assert.Equal(t, "https://copy.test/a.tgz", from(catalog.Place{Country: "CN"}).Location)
+	assert.Contains(t, from(catalog.Place{Country: "CN"}).Summary, "This client gets the mirror for CN.")
+	assert.Contains(t, from(catalog.Place{Country: "DE"}).Summary, "No mirror is for this client.")
+	assert.Contains(t, from(catalog.Place{Addr: netip.IPv6Loopback()}).Summary, "whose country is unknown.")
+
+	s.origins["https://copy.test/a.tgz"] = true
+	assert.Contains(t, from(catalog.Place{Country: "CN"}).Summary, "copy.test lacks this file. So this client gets the general origin.")
+}
+
+func TestPrivateImageIsNotCalledFailing(t *testing.T) {
+	e := newSite(t, false).explain(routing.Question{Method: http.MethodGet, URL: "go.acme.com/v2/private/manifests/1.3.0"})
+	assert.False(t, e.Fails, e.Summary)
+}
+
+func TestStrangersLearnNothingFromAnExplanation(t *testing.T) {
+	s := newSite(t, true)
+	stranger := func(string, *catalog.Package) bool { return false }
+
+	for _, a := range addresses() {
+		e := s.explain(routing.Question{Method: a.method, URL: a.url, Viewer: stranger})
+		told := strings.ReplaceAll(fmt.Sprint(e.Summary, e.Failure, e.Location, e.Candidates, e.NearestHosts), e.Host, "")
+
+		assert.NotRegexp(t, `rocket|usage|Broken|git\.test|\{file\}|acme`, told, a.url)
+		assert.Nil(t, e.Package, a.url)
+	}
+	assert.Zero(t, s.asked.Load(), "requests to origins")
+}
+
+func TestExplanationsRecordNothing(t *testing.T) {
+	s := newSite(t, true)
+	for _, a := range addresses() {
+		s.explain(routing.Question{Method: a.method, URL: a.url})
+	}
+
+	assert.Empty(t, s.recorder.take(), "events")
+	assert.Empty(t, s.unmatched.All(), "patterns of 404s")
+}
+
+func TestDraftFetchesNoContent(t *testing.T) {
+	s := newSite(t, false)
+	for _, a := range addresses() {
+		s.explain(routing.Question{Method: a.method, URL: a.url, IsDraft: true})
+	}
+	assert.Zero(t, s.asked.Load(), "requests for files, indexes and manifests")
 }

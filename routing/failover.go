@@ -51,8 +51,8 @@ func (g *Gateway) isUp(m *table.Match, location, host string) bool {
 	scheme, _, _ := strings.Cut(location, "://")
 	at := origin.At(scheme, host)
 
-	if p := m.Rule.Package; p != nil && !g.opts.Origins.Serves(p.ID, at) {
+	if p := m.Rule.Package; p != nil && (!g.opts.Origins.Serves(p.ID, at) || g.opts.Origins.Lacks(p.ID, location)) {
 		return false
 	}
-	return !g.opts.Origins.Lacks(location) && g.opts.Origins.Up(at)
+	return g.opts.Origins.Up(at)
 }

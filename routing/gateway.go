@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Gateway is the handler of the gateway listener. It is safe for concurrent use.
@@ -69,21 +70,20 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer g.finish(rq)
 
 	rq.read()
-	if r.Method == http.MethodConnect || r.Method == http.MethodTrace {
-		rq.notAllowed("GET, HEAD, POST")
-		return
-	}
-
-	rq.table = g.opts.Table()
-	if rq.table == nil {
+	t := g.opts.Table()
+	if t == nil {
 		rq.unavailable("The gateway is still starting. Try again in a moment.")
 		return
 	}
 
-	rq.client.Host = g.currentHost(rq.table, rq.client.Host)
-	rq.host = rq.table.Host(rq.client.Host)
-
+	rq.findHost(t)
 	rq.findHandler().serve(g, rq)
+}
+
+// findHost looks up the request's host in a table.
+func (rq *request) findHost(t *table.Table) {
+	rq.client.Host = rq.gateway.currentHost(t, rq.client.Host)
+	rq.table, rq.host = t, t.Host(rq.client.Host)
 }
 
 // begin returns the state of a new request, which [Gateway.finish] releases.

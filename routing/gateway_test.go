@@ -193,7 +193,14 @@ type origins map[string]bool // true: down
 
 func (o origins) Up(host string) bool { return !o[host] }
 
-func (o origins) Lacks(url string) bool { return o[url] }
+func (o origins) Lacks(_, url string) bool { return o[url] }
+
+func (o origins) Problem(packageID, host string) string {
+	if o.Up(host) && o.Serves(packageID, host) {
+		return ""
+	}
+	return "is down"
+}
 
 func (o origins) Serves(packageID, host string) bool { return !o[packageID+" "+host] }
 

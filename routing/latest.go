@@ -21,7 +21,8 @@ func isLatest(rq *request) bool {
 // In two cases, the client gets an error instead: if the route is a short link, or if the lookup failed and the origin is a
 // release host such as GitHub.
 func (g *Gateway) serveLatest(rq *request) {
-	_, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // Resolve logs its errors
+	version, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // Resolve logs its errors
+	rq.steps.noteLatest(version, err)
 
 	if err != nil && rq.match.Rule.Route.Version != "" {
 		rq.refuseShortLink(err)

@@ -11,12 +11,14 @@ import (
 // chooseLocation is [Gateway.chooseOrigin], but avoids a withdrawn release behind a host's own link to its latest release, such as
 // GitHub's /releases/latest/download/.
 func (g *Gateway) chooseLocation(rq *request) (location, host string, err error) {
-	location, host, err = g.chooseOrigin(rq)
+	chosen, host, err := g.chooseOrigin(rq)
 	if err != nil {
+		rq.steps.noteInvalidLocation(err)
 		return "", "", err
 	}
 
-	location, host = rq.avoidWithdrawn(location, host)
+	location, host = rq.avoidWithdrawn(chosen, host)
+	rq.steps.noteLocation(chosen, location)
 	return location, host, nil
 }
 

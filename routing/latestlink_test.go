@@ -75,9 +75,13 @@ func gatewayWithReleases(t *testing.T, p catalog.Package, list *releases.List) *
 }
 
 // storeWith returns a store for lists of releases, on a catalog that has one package.
-func storeWith(p catalog.Package) *webapi.Store {
+func storeWith(p catalog.Package) *webapi.Store { return storeOf(rocketCatalog(p)) }
+
+func storeOf(ops []catalog.Op) *webapi.Store {
 	c := catalog.NewStore()
-	c.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, rocketCatalog(p)...))
+	if result, _ := c.Apply(catalog.NewCommand(now, catalog.Actor{Kind: "local", Operator: true}, ops...)); result.Err() != nil {
+		panic(result.Err())
+	}
 
 	store := &webapi.Store{View: c.View, Sealer: unsealed{}, Actor: catalog.Actor{Kind: "node"}}
 	store.ProposeAs = func(_ context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {

@@ -29,6 +29,12 @@ func (g *Gateway) notFound(rq *request) {
 		"Check the spelling. The owner can see which routes were tried with: tallygate explain URL")
 }
 
+func isUnsupportedMethod(rq *request) bool {
+	return rq.r.Method == http.MethodConnect || rq.r.Method == http.MethodTrace
+}
+
+func (g *Gateway) refuseMethod(rq *request) { rq.notAllowed("GET, HEAD, POST") }
+
 func isUnknownHost(rq *request) bool { return rq.host == nil }
 
 // unknownHost responds to requests for an unknown host.

@@ -72,6 +72,9 @@ type Options struct {
 	// Front returns the handler for "/" on an owner's host if no route serves that path. It returns nil if the host has no front page.
 	Front func(*table.Host) http.Handler
 
+	// HasNetworks reports whether Locate knows the countries and networks of clients. If it is nil, Locate does.
+	HasNetworks func() bool
+
 	// Unmatched counts requests that nothing serves.
 	Unmatched *unmatched.Counter
 
@@ -171,6 +174,9 @@ type Origins interface {
 	// Serves reports whether an origin serves the files of a package.
 	Serves(packageID, origin string) bool
 
-	// Lacks reports whether a mirror is known to lack the file at a URL.
-	Lacks(url string) bool
+	// Lacks reports whether a package's mirror is known to lack the file at a URL.
+	Lacks(packageID, url string) bool
+
+	// Problem returns why the clients of a package aren't sent to an origin, such as "is down", or "". Only explanations use it.
+	Problem(packageID, origin string) string
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// handler serves one kind of request. To add a protocol, write its match and serve functions in a file named after it, and add a
-// line to one of the lists below. In each list, the first handler that matches serves the request.
+// handler serves one kind of request. To add a protocol, write its match and serve functions in a file named after it, describe it
+// in explain_subject.go, and add a line to one of the lists below.
+// In each list, the first handler that matches serves the request.
 type handler struct {
 	name string
 
@@ -21,56 +22,60 @@ type handler struct {
 
 	// replay records such a request from an access log. If replay is nil, the logged request is treated as if no route matched.
 	replay *replay
+
+	// describe says what would serve a request, for explanations. Like match, it changes nothing that serve would see.
+	describe func(*request) subject
 }
 
 // onEveryHost is tried first. It handles all requests for unknown hosts, so the other lists can rely on request.host being set.
 var onEveryHost = []handler{
-	{"npm install event", isNPMInstall, (*Gateway).serveNPMInstall, nil},
-	{"gateway's own page", isBasePage, (*Gateway).serveBase, nil},
-	{"health check", isHealthCheck, (*Gateway).serveBase, nil},
-	{"unknown host", isUnknownHost, (*Gateway).unknownHost, nil},
+	{"unsupported method", isUnsupportedMethod, (*Gateway).refuseMethod, nil, describeNothing},
+	{"npm install event", isNPMInstall, (*Gateway).serveNPMInstall, nil, describeNPMInstall},
+	{"gateway's own page", isBasePage, (*Gateway).serveBase, nil, describeBasePage},
+	{"health check", isHealthCheck, (*Gateway).serveBase, nil, describeBasePage},
+	{"unknown host", isUnknownHost, (*Gateway).unknownHost, nil, describeUnknownHost},
 }
 
 // onStaticHost is for static.BASE.
 var onStaticHost = []handler{
-	{"tracking pixel", isPixelPath, (*Gateway).servePixel, loggedPixel},
+	{"tracking pixel", isPixelPath, (*Gateway).servePixel, loggedPixel, describePixel},
 }
 
 // onDockerHost is for OWNER.docker.BASE.
 var onDockerHost = []handler{
-	{"images", isImageOnDockerHost, (*Gateway).serveImages, loggedImage},
+	{"images", isImageOnDockerHost, (*Gateway).serveImages, loggedImage, describeImage},
 }
 
 // The next three lists are for hosts with routes: OWNER.gateway.BASE and custom domains.
 
 // beforeRoutes is tried before the request is matched with the host's routes.
 var beforeRoutes = []handler{
-	{"images", isImageBesideRoutes, (*Gateway).serveImages, loggedImage},
-	{"tracking pixel", isPixelBesideRoutes, (*Gateway).servePixel, loggedPixel},
-	{"Helm chart", isHelmChart, (*Gateway).serveHelmChart, nil},
+	{"images", isImageBesideRoutes, (*Gateway).serveImages, loggedImage, describeImage},
+	{"tracking pixel", isPixelBesideRoutes, (*Gateway).servePixel, loggedPixel, describePixel},
+	{"Helm chart", isHelmChart, (*Gateway).serveHelmChart, nil, describeHelmChart},
 }
 
 // besideRoutes lists the protocols with fixed paths. Only some routes take precedence over these paths, so the list is tried
 // after the routes are matched. request.match.Rule is the rule that matches, or nil.
 var besideRoutes = []handler{
-	{"Python package index", isPythonIndex, (*Gateway).servePythonIndex, loggedPython},
-	{"install script", isInstaller, (*Gateway).serveInstaller, nil},
-	{"apt or rpm repository", isRepository, (*Gateway).serveRepository, nil},
+	{"Python package index", isPythonIndex, (*Gateway).servePythonIndex, loggedPython, describePythonIndex},
+	{"install script", isInstaller, (*Gateway).serveInstaller, nil, describeInstaller},
+	{"apt or rpm repository", isRepository, (*Gateway).serveRepository, nil, describeRepository},
 }
 
 // onRoute lists the ways to serve a rule that matches. request.match.Rule and request.kind are set.
 var onRoute = []handler{
-	{"short link", isShortLink, (*Gateway).serveLatest, loggedFile},
-	{"Helm index", isHelmIndex, (*Gateway).serveHelmIndex, loggedFile},
-	{"Python page of links", isPythonLinks, (*Gateway).servePythonLinks, loggedFile},
-	{"latest version", isLatest, (*Gateway).serveLatest, loggedFile},
-	{"redirect", hasOrigin, (*Gateway).redirect, loggedFile},
-	{"update check", isUpdateCheck, (*Gateway).serveUpdateCheck, loggedFile},
-	{"collected events", always, (*Gateway).collectEvents, loggedEvent},
+	{"short link", isShortLink, (*Gateway).serveLatest, loggedFile, describeRoute},
+	{"Helm index", isHelmIndex, (*Gateway).serveHelmIndex, loggedFile, describeRoute},
+	{"Python page of links", isPythonLinks, (*Gateway).servePythonLinks, loggedFile, describeRoute},
+	{"latest version", isLatest, (*Gateway).serveLatest, loggedFile, describeRoute},
+	{"redirect", hasOrigin, (*Gateway).redirect, loggedFile, describeRoute},
+	{"update check", isUpdateCheck, (*Gateway).serveUpdateCheck, loggedFile, describeRoute},
+	{"collected events", always, (*Gateway).collectEvents, loggedEvent, describeRoute},
 }
 
 // noHandler responds if nothing in the lists matches.
-var noHandler = &handler{"front page, or not found", always, (*Gateway).notFound, nil}
+var noHandler = &handler{"front page, or not found", always, (*Gateway).notFound, nil, describeNotFound}
 
 func always(*request) bool { return true }
 

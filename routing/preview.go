@@ -16,6 +16,7 @@ import (
 // origins just as a client's request would. Previewer is safe for concurrent use.
 type Previewer struct {
 	gateway *Gateway
+	drafts  *Gateway // for tables that aren't saved; it shares no cache with clients
 }
 
 // NewPreviewer returns a Previewer with the table, releases and origins of a gateway.
@@ -26,7 +27,7 @@ func NewPreviewer(g *Gateway) (*Previewer, error) {
 	opts.TrustedProxies = nil
 	opts.SmallFiles = opts.SmallFiles.Separate() // so that many previews can't use up the limits for real clients
 	opts.Locate = func(r *http.Request) catalog.Place {
-		place, _ := r.Context().Value(placeKey{}).(catalog.Place)
+		place, _ := PreviewPlace(r.Context())
 		return place
 	}
 
@@ -34,11 +35,23 @@ func NewPreviewer(g *Gateway) (*Previewer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Previewer{gateway: own}, nil
+
+	opts.Registerer, opts.Latest = prometheus.NewRegistry(), opts.Latest.Separate()
+	drafts, err := New(opts)
+	if err != nil {
+		return nil, err
+	}
+	return &Previewer{gateway: own, drafts: drafts}, nil
 }
 
 // placeKey is the key of the client's place in the context of a preview.
 type placeKey struct{}
+
+// PreviewPlace returns the place of the client that a preview stands for, if ctx is that of a preview.
+func PreviewPlace(ctx context.Context) (place catalog.Place, ok bool) {
+	place, ok = ctx.Value(placeKey{}).(catalog.Place)
+	return place, ok
+}
 
 // FrontPage is [Served.Route] for the front page of a host.
 const FrontPage = "front page"
@@ -60,19 +73,10 @@ func (p *Previewer) Hosts(t *table.Table, name string) []*table.Host {
 
 // Serve responds to r as if the host were already being served and the client were at the given place. The host must come from
 // the table t. The request must have an absolute URL, as for an [http.Client].
-func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table, host *table.Host, client catalog.Place) (served Served) {
-	r = r.Clone(context.WithValue(r.Context(), placeKey{}, client))
-	r.Header.Set("Dnt", "1") // no part of the gateway records, logs or counts such a request
-	r.RequestURI, r.Body = r.URL.RequestURI(), http.NoBody
-	if r.URL.Scheme == "https" {
-		r.TLS = new(tls.ConnectionState)
-	}
+func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table, host *table.Host, client catalog.Place) Served {
+	rq := p.gateway.beginPreview(w, r, client)
+	defer p.gateway.finish(rq)
 
-	g := p.gateway
-	rq := g.begin(w, r)
-	defer g.finish(rq)
-
-	rq.read()
 	rq.table, rq.host, rq.client.Host = t, host, host.Name()
 	if t.Reserves(host.Name(), rq.path) {
 		rq.sendMessage(http.StatusNotFound, "The gateway uses this path itself.")
@@ -80,32 +84,33 @@ func (p *Previewer) Serve(w http.ResponseWriter, r *http.Request, t *table.Table
 	}
 
 	h := rq.findHandler()
+	rq.servePreview(h)
+	return rq.servedBy(h)
+}
+
+// beginPreview returns the state of a request that no part of the gateway records, logs or counts.
+func (g *Gateway) beginPreview(w http.ResponseWriter, r *http.Request, client catalog.Place) *request {
+	r = r.Clone(context.WithValue(r.Context(), placeKey{}, client))
+	r.Header.Set("Dnt", "1")
+	r.RequestURI, r.Body = r.URL.RequestURI(), http.NoBody
+	if r.URL.Scheme == "https" {
+		r.TLS = new(tls.ConnectionState)
+	}
+
+	rq := g.begin(w, r)
+	rq.read()
+	return rq
+}
+
+// servePreview calls a handler, whose response the writer may cut short.
+func (rq *request) servePreview(h *handler) {
 	defer func() {
-		// A handler panics with ErrAbortHandler if w refuses the body.
+		// A handler panics with ErrAbortHandler if the writer refuses the body.
 		if fault := recover(); fault != nil && fault != http.ErrAbortHandler { //nolint:errorlint // as net/http compares it
 			panic(fault)
 		}
-		served = rq.servedBy(h)
 	}()
-	h.serve(g, rq)
-	return served
-}
-
-// CorrectSpelling implements [table.Options.CorrectSpelling].
-func (p *Previewer) CorrectSpelling(m *table.Match) { p.gateway.correctSpelling(m) }
-
-// ApplyWithdrawals implements [table.Options.ApplyWithdrawals], for a client that sends no headers.
-func (p *Previewer) ApplyWithdrawals(m *table.Match, escapedPath, query, location string) (string, *catalog.Withdrawal) {
-	rq := &request{match: *m, clientRequest: clientRequest{
-		gateway: p.gateway,
-		r:       &http.Request{Method: http.MethodGet},
-		path:    escapedPath,
-		query:   query,
-		kind:    ruleKind(m.Rule),
-	}}
-
-	location, _ = rq.avoidWithdrawn(location, "")
-	return location, rq.withdrawalOf(location)
+	h.serve(rq.gateway, rq)
 }
 
 // servedBy identifies the route or handler that responded to the request.

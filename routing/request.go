@@ -28,6 +28,8 @@ type clientRequest struct {
 
 	fetchedFrom []string // the hosts that were asked for a file that the gateway has sent
 
+	steps *steps // nil unless the request is being explained
+
 	sentFile    bool // the gateway sent the origin's file itself, instead of a redirect
 	otherTarget bool // a logged request may have received a different version than its route leads to today
 

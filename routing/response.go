@@ -26,6 +26,8 @@ func (rq *clientRequest) writeHeader(status int) {
 // sendMessage responds with a line of plain text. If the client requested a script, an error is sent in the form of a script,
 // because curl without -f passes the body to the shell. message must not contain a client's input.
 func (rq *clientRequest) sendMessage(status int, message string) {
+	rq.steps.noteMessage(message)
+
 	shell, isScript := shellOf(rq.path)
 	if isScript && status >= http.StatusBadRequest {
 		message = strings.TrimSpace(string(install.Failure(shell, message)))

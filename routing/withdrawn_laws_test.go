@@ -150,6 +150,7 @@ func channels() []channel {
 
 // servesNoReleases lists the other handlers, each with the reason why a withdrawal doesn't concern it.
 var servesNoReleases = map[string]string{
+	"unsupported method":       "it always answers with an error",
 	"npm install event":        "it only records an installation; npm's registry serves the package",
 	"gateway's own page":       "it serves pages, badges and the status",
 	"health check":             "it reports the node's state",
@@ -209,6 +210,17 @@ const program = "rocket-linux-amd64.tgz"
 
 func digestOfFile(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
 
+func badAndGoodReleases() *releases.List {
+	list := &releases.List{Marked: "v" + badVersion}
+	for _, version := range []string{badVersion, goodVersion} {
+		list.Releases = append(list.Releases, releases.Release{Tag: "v" + version, Files: []releases.File{
+			{Name: program, SHA256: digestOfFile(program + version)}, {Name: "rocket.deb", SHA256: digestOfFile(version)},
+			{Name: "index.yaml"}, {Name: "links.html"},
+		}})
+	}
+	return list
+}
+
 // gatewayAfterWithdrawal returns a gateway with the real protocols. Its client is in China, and the first origin is down if there
 // is a failover.
 func gatewayAfterWithdrawal(t *testing.T, p catalog.Package, where copies) *testGateway {
@@ -218,14 +230,7 @@ func gatewayAfterWithdrawal(t *testing.T, p catalog.Package, where copies) *test
 	}
 	store := storeWith(p)
 
-	list := &releases.List{Marked: "v" + badVersion}
-	for _, version := range []string{badVersion, goodVersion} {
-		list.Releases = append(list.Releases, releases.Release{Tag: "v" + version, Files: []releases.File{
-			{Name: program, SHA256: digestOfFile(program + version)}, {Name: "rocket.deb", SHA256: digestOfFile(version)},
-			{Name: "index.yaml"}, {Name: "links.html"},
-		}})
-	}
-	require.NoError(t, store.Save(t.Context(), 1, catalog.ReleaseLists+testProject, list))
+	require.NoError(t, store.Save(t.Context(), 1, catalog.ReleaseLists+testProject, badAndGoodReleases()))
 	lists := releases.NewLists(store, func(context.Context, releases.Question) (time.Duration, error) { return time.Hour, nil })
 
 	rules, err := table.Build(store.View(), table.Options{BaseDomain: base})

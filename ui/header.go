@@ -30,7 +30,7 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 	// Pages that every organization has stay open when another one is chosen.
 	menu := page.OwnerMenu{Current: owner, Action: "/", Keep: statistics}
 	switch path := r.URL.Path; path {
-	case "/packages", "/companies", "/events":
+	case "/packages", "/companies", "/events", "/events/failed":
 		menu.Action = path
 	case "/collections", "/domains", "/exclusions", "/pixels", "/segments", "/sql":
 		menu.Action, menu.Keep = path, others

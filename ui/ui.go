@@ -62,6 +62,12 @@ func New(opts Options) http.Handler {
 	opts.Figures.Links = func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks {
 		return manage.LinksOf(s, opts.Manage.Table(), user, p, saved)
 	}
+	opts.Figures.HostOwner = func(name string) string {
+		if routes := opts.Manage.Table(); routes != nil && routes.Host(name) != nil {
+			return routes.Host(name).Owner()
+		}
+		return ""
+	}
 	opts.Figures.Lookup = func(ctx context.Context, user *catalog.User, text string) *manage.Answer {
 		return manage.Lookup(ctx, s, opts.Manage, user, text)
 	}

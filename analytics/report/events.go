@@ -106,6 +106,9 @@ func (p *plan) events(ctx context.Context, q Query, expressions []string, before
 	var found Statement
 	found.Add("(SELECT *")
 	found.from(p, q)
+	if q.OnlyFailed {
+		found.Add(" AND uncounted IN (?, ?)", event.Failed, event.Withdrawn)
+	}
 	if !before.Time.IsZero() {
 		found.Add(" AND (time < make_timestamp(?::BIGINT) OR coalesce(id::VARCHAR, '') < ?)", before.Time.UnixMicro(), before.ID)
 	}

@@ -139,7 +139,11 @@ func missingFiles(s *Statement, p *plan, q Query) {
 // redirected selects counted downloads that the gateway answered with a redirect.
 const redirected = " AND type = '" + event.BinaryDownload + "' AND package_id IS NOT NULL AND status BETWEEN 300 AND 399 AND " + Counted
 
-// Redirect is a file for which the gateway redirects clients to the origin.
+// fromOrigin is like redirected, but includes the small files that the gateway has fetched and sent itself.
+const fromOrigin = " AND type = '" + event.BinaryDownload + "' AND package_id IS NOT NULL AND " + Counted +
+	" AND (status BETWEEN 300 AND 399 OR status = 200 AND origin_host IS NOT NULL)"
+
+// Redirect is a file for which the gateway redirects clients to the origin, or which it fetches there for them.
 type Redirect struct {
 	PackageID string `json:"package_id"`
 	Path      string `json:"path"`
@@ -162,7 +166,7 @@ func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redi
 			SELECT package_id, path, count(*) AS downloads, arg_max(version, time) AS version,
 				arg_min({'domain': domain, 'names': map_keys(variables), 'agent': user_agent}, coalesce(cardinality(variables), 0)) AS example`)
 		s.from(p, q)
-		s.Add(redirected+` AND path IS NOT NULL GROUP BY package_id, path HAVING min(origin_id) <> max(origin_id))
+		s.Add(fromOrigin+` AND path IS NOT NULL GROUP BY package_id, path HAVING min(origin_id) <> max(origin_id))
 			ORDER BY downloads DESC, package_id, path LIMIT ?`, rowLimit(limit))
 
 		return p.each(ctx, &s, func(rows *sql.Rows) error {

@@ -41,6 +41,9 @@ type Query struct {
 	// ignore it.
 	Measure Measure
 
+	// OnlyFailed limits [Reader.Events] to downloads that were refused or have failed. Older nodes ignore it.
+	OnlyFailed bool `json:",omitempty"`
+
 	// MustResolve makes a report with [ByResolvedVersion] fail if an older node answers it. By default, that node is asked for [ByVersion].
 	MustResolve bool `json:"-"`
 

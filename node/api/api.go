@@ -31,6 +31,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/refresh"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 	"github.com/tallygate/tallygate/routing/table"
+	"github.com/tallygate/tallygate/routing/tools/draft"
 )
 
 // Options configure an [API].
@@ -50,8 +51,11 @@ type Options struct {
 
 	// Table returns the routing table, or nil before the first one. If Table is nil, no URL can be explained.
 	Table func() *table.Table
-	// Previewer computes how the gateway would answer a request, without recording it. If it is nil, the API offers no previews.
+	// Previewer computes how the gateway would answer a request, without recording it. If it is nil, the API offers no previews
+	// and no explanations.
 	Previewer *routing.Previewer
+	// CheckOrigins asks whether origins have a package's content. It is required with Previewer.
+	CheckOrigins draft.CheckFunc
 	// Locate returns where an address is. It may be nil.
 	Locate func(netip.Addr) catalog.Place
 

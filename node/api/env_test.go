@@ -17,12 +17,12 @@ import (
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
+	"github.com/tallygate/tallygate/routing/tools/draft"
 )
 
 // local is a catalog without consensus.
@@ -161,10 +161,6 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 		assert.NoError(tb, err)
 		return built
 	}
-	gateway, err := routing.New(routingtest.Options(tb, nil)) // previews bring their table
-	require.NoError(tb, err)
-	previewer, err := routing.NewPreviewer(gateway)
-	require.NoError(tb, err)
 	opts := Options{
 		Catalog: env.catalog,
 		Identify: func(r *http.Request) access.Identity {
@@ -172,8 +168,11 @@ func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
 			id, _ := control.Token(secret)
 			return id
 		},
-		Table:        routes,
-		Previewer:    previewer,
+		Table:     routes,
+		Previewer: routingtest.Previewer(tb),
+		CheckOrigins: func(context.Context, *catalog.Package, string) ([]draft.Finding, error) {
+			return []draft.Finding{{Origin: "origin.test", Found: true, Text: "File found."}}, nil
+		},
 		Releases:     downloaded,
 		AwaitRelease: awaitRelease,
 		Counters:     publiccounts.New(publiccounts.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,

@@ -3,7 +3,6 @@ package api
 import (
 	"fmt"
 	"net/http"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/table"
 )
 
 // The least rights with which an operation is allowed.
@@ -360,48 +358,4 @@ func TestIDsOfOthersLookMissing(t *testing.T) {
 	}
 	assert.Equal(t, before, env.catalog.View().Version(), "version of the catalog after the refused requests")
 	assert.GreaterOrEqual(t, requestCount, 30, "compared requests")
-}
-
-func TestExplanationsHideRulesOfOtherOwners(t *testing.T) {
-	e := table.Explanation{Owner: "acme", Summary: "globex redirects", Location: "https://globex.example/", Candidates: []table.Candidate{
-		{RuleRef: table.RuleRef{Owner: "globex", Pattern: "/secret"}, Wins: true}, {RuleRef: table.RuleRef{Owner: "acme", Pattern: "/{file}"}},
-	}}
-	want := Explanation{Summary: "no route of acme serves this URL", Candidates: []Candidate{{Owner: "acme", Pattern: "/{file}"}}}
-	if got := ownRules(e, "acme"); !reflect.DeepEqual(got, want) {
-		t.Errorf("explanation for acme when another owner's rule wins: got %+v, want %+v", got, want)
-	}
-	e.Owner, e.Candidates = "globex", e.Candidates[1:]
-	if got := ownRules(e, "acme"); !reflect.DeepEqual(got, want) {
-		t.Errorf("host of another owner: got %+v, want %+v", got, want)
-	}
-	env := newTestEnv(t)
-	env.as("ann", "POST", acme+"/file/routes", `{"incoming_path":"/m","outgoing_url":"https://o.example/","mirrors":[{"for":["CN"],"origin":"https://cn.example/"}]}`).expect(t, 201)
-	env.as("cid", "GET", "/v1/owners/acme/explain?client=CN&url=http://get.acme.dev/m", "").expect(t, 200,
-		`"location":"https://cn.example/"`, `"pattern":"/m","owner":"acme","package_id":"file","package":"rocket","matches":true,"wins":true`)
-}
-
-// cid has a permission for one package of joe, and kay for one of acme.
-func TestPermissionsConcernOnePackage(t *testing.T) {
-	env := newTestEnv(t)
-	env.as("joe", "POST", "/v2/packages/joe", `{"type":"npm","name":"hidden"}`).expect(t, 201)
-	env.as("cid", "GET", "/v2/packages/joe", "").expect(t, 200, "tool", "!hidden")
-	env.as("cid", "GET", "/v2/packages/joe/npm/hidden", "").expect(t, 404)
-	env.as("ann", "POST", acme+"/file/permissions", `{"username":"kay","permission_level":"admin"}`).expect(t, 204)
-	env.as("kay", "GET", acme+"/overview", "").expect(t, 200, "rocket", "!second")
-	env.as("kay", "GET", acme+"/file/rocket", "").expect(t, 200)
-	env.as("kay", "GET", acme+"?permission=admin", "").expect(t, 200, "rocket")
-	env.as("kay", "GET", acme+"?permission=owner", "").expect(t, 200, "!rocket")
-	env.as("cid", "GET", acme+"?permission=admin", "").expect(t, 200, `"results":[]`)
-	env.as("cid", "GET", "/v2/packages/joe/joes/permissions", "").expect(t, 200, `"username":"joe","permission_level":"owner"`, `"user_id":"user-bob","username":"bob","permission_level":"admin"`)
-	for query, want := range map[string]int{"": 422, "?package=rocket": 200, "?package=second": 422, "?package=file2": 422, "?package=file&filter=package=second": 422} {
-		env.as("kay", "GET", "/v1/reports/acme/totals"+query, "").expect(t, want)
-	}
-	env.as("kay", "DELETE", acme+"/file/invitations/invitation", "").expect(t, 404) // one of the organization
-	env.as("kay", "POST", "/v2/search", `{"query":""}`).expect(t, 200, "rocket", "!second", "!blog")
-	for _, path := range []string{"/v2/users/acme", "/v2/tracking-pixels/acme", "/v2/organizations/acme/members", "/v1/audit?owner=acme"} {
-		env.as("kay", "GET", path, "").expect(t, 404)
-	}
-	env.as("kay", "DELETE", acme+"/file/permissions/kay", "").expect(t, 204)
-	env.as("kay", "GET", acme+"/file", "").expect(t, 404)
-	env.as("cid", "DELETE", "/v2/organizations/acme/members/cid", "").expect(t, 204)
 }

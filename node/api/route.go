@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/table"
@@ -177,74 +176,4 @@ func hasRoutes(p *catalog.Package) error {
 		return nil
 	}
 	return invalid(catalog.CodeNotAFilePackage, "", "a "+string(p.Type)+" package has no routes")
-}
-
-// Explanation is the route that serves a URL, and why it was selected.
-type Explanation struct {
-	Owner   string `json:"owner,omitempty"`
-	Summary string `json:"summary"`
-
-	Location   string      `json:"location,omitempty"`
-	Counting   string      `json:"counting,omitempty" doc:"Whether a route of a file package counts the request as a download, in words"`
-	Candidates []Candidate `json:"candidates" nullable:"false"`
-}
-
-// Candidate is a rule that could serve a URL.
-type Candidate struct {
-	Kind      string `json:"kind"`
-	Pattern   string `json:"pattern"`
-	Owner     string `json:"owner"`
-	PackageID string `json:"package_id,omitempty"`
-	Package   string `json:"package,omitempty"`
-	Matches   bool   `json:"matches"`
-	Wins      bool   `json:"wins"`
-	Why       string `json:"why"`
-}
-
-func (a *API) explain() {
-	if a.opts.Table == nil {
-		return
-	}
-	register(a, operation{
-		method: http.MethodGet, subject: ofOwner, path: "/v1/owners/{owner}/explain", id: "explainOwn", tag: "Owners", ours: true,
-		summary: "Show which of the owner's routes serves a URL, and why", statuses: []int{http.StatusServiceUnavailable},
-	}, func(c *Call, in *struct {
-		URL    string `query:"url" required:"true" doc:"URL that a client requests"`
-		Method string `query:"method" doc:"HTTP method. Default: GET"`
-		Client string `query:"client" doc:"Address, country code or network (AS64500) of the client, which decides whether it gets a mirror"`
-	},
-	) (*output[Explanation], error) {
-		client, err := catalog.PlaceOf(in.Client, a.opts.Locate)
-		if err != nil {
-			return nil, &Error{Status: http.StatusBadRequest, Errors: []FieldError{{Field: "client", Message: err.Error()}}}
-		}
-		t := a.opts.Table()
-		if t == nil {
-			return nil, &Error{Status: http.StatusServiceUnavailable, Message: "the routing table is not ready yet; try again in a moment"}
-		}
-
-		all := t.Explain(cmp.Or(strings.ToUpper(in.Method), http.MethodGet), in.URL, client)
-		own := ownRules(all, c.owner)
-		if lack := effects.WhyUnserved(c.view, c.owner, all.Host); lack != "" && all.Owner == "" {
-			own.Owner, own.Summary = c.owner, lack
-		}
-		return &output[Explanation]{Body: own}, nil
-	})
-}
-
-// ownRules returns an explanation without other owners' rules. If another owner's rule is selected, the summary only states that
-// no route of this owner serves the URL.
-func ownRules(e table.Explanation, owner string) Explanation {
-	out := Explanation{Owner: e.Owner, Summary: e.Summary, Location: e.Location, Counting: e.Counting, Candidates: []Candidate{}}
-	if e.Owner != owner || slices.ContainsFunc(e.Candidates, func(c table.Candidate) bool { return c.Owner != owner && c.Wins }) {
-		out = Explanation{Summary: "no route of " + owner + " serves this URL", Candidates: []Candidate{}}
-	}
-	for _, c := range e.Candidates {
-		if c.Owner == owner {
-			out.Candidates = append(out.Candidates, Candidate{
-				Kind: c.Kind, Pattern: c.Pattern, Owner: c.Owner, PackageID: c.PackageID, Package: c.Package, Matches: c.Matches, Wins: c.Wins, Why: c.Why,
-			})
-		}
-	}
-	return out
 }

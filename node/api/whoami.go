@@ -2,6 +2,7 @@ package api
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -11,6 +12,7 @@ type Caller struct {
 	User          string                   `json:"user,omitempty" doc:"Absent on a node's socket"`
 	Operator      bool                     `json:"operator"`
 	Organizations []OrganizationMembership `json:"organizations" nullable:"false"`
+	GuestOf       []string                 `json:"guest_of,omitempty" doc:"Owners who have shared packages with the user"`
 	Token         *Token                   `json:"token,omitempty" doc:"The token of the request, without its secret"`
 
 	OnlyOrganization string `json:"only_organization,omitempty" doc:"For operators: the gateway's organization, if it has only one and no user owns packages"`
@@ -27,6 +29,11 @@ func (a *API) whoami() {
 			out.User = user.Name
 			for m := range c.view.MembershipsOfUser(user.ID) {
 				out.Organizations = append(out.Organizations, c.showMembership(m))
+			}
+			for permission := range c.view.PermissionsOfUser(user.ID) {
+				if p := c.view.Package(permission.PackageID); p != nil && !slices.Contains(out.GuestOf, p.Owner) {
+					out.GuestOf = append(out.GuestOf, p.Owner)
+				}
 			}
 		}
 		if out.Operator {

@@ -54,6 +54,7 @@ func (explainCommand) Help() string {
 
   tallygate explain https://get.acme.org/dl/1.4.2/linux.tgz
   tallygate explain get.acme.org/dl/latest/linux.tgz --client CN
+  tallygate explain 'docker pull get.acme.org/acme/rocket:1.4'
   tallygate explain --compare access.log
   tallygate explain --compare urls.txt --with https://get.acme.org`
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"strings"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
@@ -13,7 +14,7 @@ import (
 
 type explainCommand struct {
 	remote
-	URL    string `arg:"" optional:"" help:"URL that a client requests."`
+	URL    string `arg:"" optional:"" help:"URL that a client requests, or an install command in quotes, such as 'docker pull get.acme.org/acme/rocket'."`
 	Method string `env:"-" default:"GET" help:"HTTP method of the request. With --compare: GET or HEAD."`
 	Client string `env:"-" help:"IP address, country code (CN) or network (AS64500) of the client, for routes with mirrors."`
 	comparison
@@ -67,7 +68,7 @@ func (c *explainCommand) explainOwn(ctx context.Context, w io.Writer) error {
 	}
 
 	found := api.Explanation{Summary: "none of your routes serves this URL", Candidates: []api.Candidate{}}
-	for _, owner := range ownersOf(caller) {
+	for _, owner := range append(ownersOf(caller), caller.GuestOf...) {
 		var e api.Explanation
 		if err := c.ask(ctx, "GET", "/v1/owners/"+url.PathEscape(owner)+"/explain", c.query(), nil, &e); err != nil {
 			return err
@@ -76,14 +77,24 @@ func (c *explainCommand) explainOwn(ctx context.Context, w io.Writer) error {
 			found = e
 			break
 		}
+		found.NearestHosts = append(found.NearestHosts, e.NearestHosts...)
+	}
+	if found.Owner == "" && len(found.NearestHosts) > 0 {
+		found.Summary += "; did you mean the host " + strings.Join(found.NearestHosts, " or ") + "?"
 	}
 	if c.Output != "table" {
 		return c.encode(w, found)
 	}
 
 	lines := []string{found.Summary}
+	if found.Location != "" {
+		lines = append(lines, "→ "+found.Location)
+	}
 	if found.Counting != "" {
 		lines = append(lines, "Counted as a download: "+found.Counting)
+	}
+	if found.Verdict != nil {
+		lines = append(lines, found.Verdict.Line(found.Summary))
 	}
 	for _, route := range found.Candidates {
 		lines = append(lines, fmt.Sprintf("  %s %s: %s", route.Kind, route.Pattern, route.Why))

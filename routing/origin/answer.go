@@ -81,6 +81,7 @@ func (a *Answer) Describe(path string) string {
 
 // quotaErrors recognizes the reasons that hosts give for a 403 if a quota is exhausted or not paid:
 //
+//	Azure             <Code>AccountIsDisabled</Code>
 //	Backblaze B2      "code": "download_cap_exceeded"
 //	GitHub            You have exceeded a secondary rate limit. / This repository is over its data quota.
 //	Google Cloud      "reason": "rateLimitExceeded" / <Code>UserProjectAccountProblem</Code> / The billing account … is disabled
@@ -89,7 +90,7 @@ func (a *Answer) Describe(path string) string {
 //	S3                <Code>AccountProblem</Code>
 //
 // A private or missing object has another reason, such as AccessDenied.
-var quotaErrors = regexp.MustCompile(`(?i)quota|rate[ _-]?limit|(?:cap|limit)[ _-]?exceeded|exceeded (?:the|your|a) [a-z ]*limit|AccountProblem|billing account`)
+var quotaErrors = regexp.MustCompile(`(?i)quota|rate[ _-]?limit|(?:cap|limit)[ _-]?exceeded|exceeded (?:the|your|a) [a-z ]*limit|AccountProblem|AccountIsDisabled|billing account`)
 
 // limited reports whether a response means that a quota, rate limit or budget is exhausted.
 func limited(resp *http.Response) bool {
@@ -109,8 +110,10 @@ func asksToWait(resp *http.Response) bool {
 // maxReason is how many bytes of an error's body are searched for its reason.
 const maxReason = 4 << 10
 
-// reasonOf returns the beginning of a response's body, and leaves the body readable. Errors often repeat the requested path, so it
-// removes the names that would read as a reason, such as that of a project called ratelimit.
+var pageHeadings = regexp.MustCompile(`(?is)<title>.*?</title>|<h1.*?</h1>`)
+
+// reasonOf returns the beginning of a response's body, and leaves the body readable. Of a page it returns only the headings. Errors
+// often repeat the URL, so it removes the names that would read as a reason, such as that of a project called ratelimit.
 func reasonOf(resp *http.Response) string {
 	start, _ := io.ReadAll(io.LimitReader(resp.Body, maxReason)) // a part of the reason is better than none
 	resp.Body = struct {
@@ -119,10 +122,13 @@ func reasonOf(resp *http.Response) string {
 	}{io.MultiReader(bytes.NewReader(start), resp.Body), resp.Body}
 
 	reason := string(start)
+	if strings.HasPrefix(http.DetectContentType(start), "text/html") {
+		reason = strings.Join(pageHeadings.FindAllString(reason, -1), " ")
+	}
 	if resp.Request == nil {
 		return reason
 	}
-	for name := range strings.SplitSeq(resp.Request.URL.Path, "/") {
+	for _, name := range append(strings.Split(resp.Request.URL.Path, "/"), resp.Request.URL.Hostname()) {
 		if quotaErrors.MatchString(name) {
 			reason = strings.ReplaceAll(reason, name, "")
 		}

@@ -35,8 +35,13 @@ type FileChecks struct {
 	Origins  []string  `json:"origins"`  // that were asked for files, see [Key]
 	Refusals []Refusal `json:"refusals"` // at most one for each package and origin
 
-	// Lacking are the URLs of files that their mirrors don't have. They may contain secret keys, so only nodes may see them.
-	Lacking []string `json:"lacking,omitempty"`
+	Lacking []LackingFile `json:"lacking,omitempty"`
+}
+
+// LackingFile is a file that a package's mirror doesn't have.
+type LackingFile struct {
+	PackageID string `json:"package_id"`
+	URL       string `json:"url"` // it may contain a secret key, so only nodes may see it
 }
 
 // fileChecks is an immutable index of [FileChecks], for fast lookups.
@@ -44,7 +49,7 @@ type fileChecks struct {
 	FileChecks
 	origins map[string]bool // that serve all files
 	refused map[refusedKey]bool
-	lacking map[string][]string // the queries of the lacking URLs, by the part before the query
+	lacking map[LackingFile][]string // the queries of the lacking URLs, by the part before the query
 }
 
 type refusedKey struct{ packageID, origin string }
@@ -68,9 +73,10 @@ func (p *Pool) ChangeFileChecks(change func(*FileChecks)) {
 }
 
 func (p *Pool) storeFileChecks(c FileChecks) {
-	f := &fileChecks{FileChecks: c, origins: map[string]bool{}, refused: map[refusedKey]bool{}, lacking: map[string][]string{}}
-	for _, url := range c.Lacking {
-		file, query, _ := strings.Cut(url, "?")
+	f := &fileChecks{FileChecks: c, origins: map[string]bool{}, refused: map[refusedKey]bool{}, lacking: map[LackingFile][]string{}}
+	for _, file := range c.Lacking {
+		var query string
+		file.URL, query, _ = strings.Cut(file.URL, "?")
 		f.lacking[file] = append(f.lacking[file], query)
 	}
 	for _, o := range c.Origins {
@@ -100,16 +106,16 @@ func (p *Pool) Serves(packageID, origin string) bool {
 	return f == nil || len(f.refused) == 0 || !f.refused[refusedKey{packageID, Key(origin)}]
 }
 
-// Lacks reports whether a mirror is known to lack the file at a URL. The URL may end with further query parameters of a client.
+// Lacks reports whether a package's mirror is known to lack the file at a URL. The URL may end with further query parameters of a client.
 // Lacks takes no lock and allocates nothing.
-func (p *Pool) Lacks(url string) bool {
+func (p *Pool) Lacks(packageID, url string) bool {
 	f := p.files.Load()
 	if f == nil || len(f.lacking) == 0 {
 		return false
 	}
 
 	file, query, _ := strings.Cut(url, "?")
-	for _, checked := range f.lacking[file] {
+	for _, checked := range f.lacking[LackingFile{packageID, file}] {
 		further, ok := strings.CutPrefix(query, checked)
 		if checked == "" || ok && (further == "" || further[0] == '&') {
 			return true

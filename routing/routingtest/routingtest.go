@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
@@ -81,6 +82,17 @@ func Options(tb testing.TB, rules *table.Table) routing.Options {
 	}
 }
 
+// Previewer returns the previewer of a gateway with the default [Options]. Previews bring their own table.
+func Previewer(tb testing.TB) *routing.Previewer {
+	tb.Helper()
+	gateway, err := routing.New(Options(tb, nil))
+	require.NoError(tb, err)
+
+	previewer, err := routing.NewPreviewer(gateway)
+	require.NoError(tb, err)
+	return previewer
+}
+
 // Transport is an [http.RoundTripper] that answers requests by calling a handler function. It opens no connections, so it works in
 // a synctest bubble, where the gateway's timeouts don't depend on the machine's speed.
 type Transport func(http.ResponseWriter, *http.Request)
@@ -104,9 +116,10 @@ func (discard) Enrich(*event.Event, routing.Source)         {}
 
 type allUp struct{}
 
-func (allUp) Up(string) bool             { return true }
-func (allUp) Lacks(string) bool          { return false }
-func (allUp) Serves(string, string) bool { return true }
+func (allUp) Up(string) bool                { return true }
+func (allUp) Lacks(string, string) bool     { return false }
+func (allUp) Problem(string, string) string { return "" }
+func (allUp) Serves(string, string) bool    { return true }
 
 type noImages struct{}
 

@@ -1,6 +1,8 @@
 package table
 
 import (
+	"strings"
+
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/table/template"
@@ -152,10 +154,10 @@ func (r *Rule) routeID() string {
 }
 
 // HasMirrors reports whether some clients use other origins.
-func (r *Rule) HasMirrors() bool { return len(r.mirrorList()) > 0 }
+func (r *Rule) HasMirrors() bool { return len(r.Mirrors()) > 0 }
 
-// mirrorList returns the origins for certain clients.
-func (r *Rule) mirrorList() []catalog.Mirror {
+// Mirrors returns the origins for certain clients.
+func (r *Rule) Mirrors() []catalog.Mirror {
 	switch {
 	case r.Route != nil:
 		return r.Route.Mirrors
@@ -167,8 +169,8 @@ func (r *Rule) mirrorList() []catalog.Mirror {
 	return nil
 }
 
-// origins returns all origins: the general ones in their order, then the mirrors.
-func (r *Rule) origins() []string {
+// Origins returns all origins: the general ones in their order, then the mirrors.
+func (r *Rule) Origins() []string {
 	switch {
 	case r.Route != nil:
 		return r.Route.Origins()
@@ -227,3 +229,25 @@ func (r *Rule) ref() RuleRef {
 // request, calls fill for the rest, and records it. For clients that ask not to be tracked, and for
 // a nil rule, it does nothing. It may be called several times until the handler returns.
 type RecordFunc = func(rule *Rule, fill func(e *event.Event))
+
+// UsesPlainHTTP reports whether the registry of an image or collection is reached without TLS.
+func (r *Rule) UsesPlainHTTP() bool {
+	if r.Package != nil {
+		return r.Package.Image.PlainHTTP
+	}
+	return r.Collection.PlainHTTP
+}
+
+// MayNeedCredentials reports whether the rule is for an image or a collection that may be private.
+func (r *Rule) MayNeedCredentials() bool {
+	switch r.Kind {
+	case ImageRule:
+		return r.Package.Image.AllowPrivatePulls || r.Package.Image.ServeStored
+	case CollectionRule:
+		return r.Collection.AllowPrivatePulls || r.Collection.ServeStored
+	}
+	return false
+}
+
+// IsHelmIndex reports whether a path names the index of a Helm repository.
+func IsHelmIndex(path string) bool { return strings.HasSuffix(path, "/index.yaml") }

@@ -42,28 +42,6 @@ type Options struct {
 
 	// Reserved reports whether a path belongs to the gateway at its address. It may be nil.
 	Reserved func(a *catalog.Address, path string) bool
-
-	// Latest replaces "latest" in a match by the newest version, for explanations. If the match asks for "latest", it returns that
-	// version, or "" and the reason why the version is unknown. It may wait for the origin. If Latest is nil, nothing is replaced.
-	Latest func(*Match) (version string, err error)
-
-	// CorrectSpelling adds or removes the "v" of a version in a match as the gateway does, for explanations. It may be nil.
-	CorrectSpelling func(*Match)
-
-	// ApplyWithdrawals returns what the gateway does with a redirect to location, for explanations: where it sends the client, and
-	// the withdrawal that forbids it, if any. If ApplyWithdrawals is nil, nothing is withdrawn.
-	ApplyWithdrawals func(m *Match, escapedPath, query, location string) (string, *catalog.Withdrawal)
-
-	// Problem returns why clients of a package aren't sent to an origin, for explanations: "is down", for example, or "". If
-	// Problem is nil, all origins are used.
-	Problem func(packageID, scheme, host string) string
-
-	// Lacks reports whether a mirror is known to lack the file at a URL, for explanations. It may be nil.
-	Lacks func(url string) bool
-
-	// Located reports whether countries and networks of clients are known, for explanations. If Located is nil, they are assumed to
-	// be known.
-	Located func() bool
 }
 
 // Table contains the compiled rules of every host for one version of the catalog. It is immutable

@@ -10,6 +10,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -97,6 +99,7 @@ func TestBuiltInsFollowChangesBesideACatchAll(t *testing.T) {
 	site := onDomain("site", "/*", "")
 	routes := applyFile(t, store, site)
 
+	gateway := routingtest.Previewer(t)
 	const script, repository = "This is the install script of ", "This path belongs to the apt repository."
 	const redirect = "The catch-all /* of wind/site serves it."
 	kite := func(keys string) string { return onDomain("kite", "/kite", keys) }
@@ -113,7 +116,7 @@ func TestBuiltInsFollowChangesBesideACatchAll(t *testing.T) {
 		routes = routes.Update(store.View(), changes)
 
 		for path, want := range map[string]string{"/install.sh": step.script, "/apt/stable/InRelease": step.apt} {
-			got := routes.Explain("GET", "w.test"+path, nil)
+			got := gateway.Explain(t.Context(), routes, routing.Question{Method: "GET", URL: "w.test" + path, IsDraft: true})
 			isSelected := strings.HasPrefix(got.Candidates[0].Why, "Selected")
 			assert.Regexp(t, "^"+regexp.QuoteMeta(want), got.Summary, "%s after %s: summary", path, step.file)
 			assert.Equal(t, want == redirect, isSelected, "%s after %s: whether the catch-all is selected: %s", path, step.file, got.Candidates[0].Why)

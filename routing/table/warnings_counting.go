@@ -140,8 +140,8 @@ func (r *Rule) isScriptAtRoot() bool {
 	return r.Route.IncomingPath == "/" && variables.IsShellScript(address)
 }
 
-// countingOfFile is [Rule.Counting] for one request, which the route redirects to location.
-func (m *Match) countingOfFile(escapedPath, location string) string {
+// CountingOfFile is [Rule.Counting] for one request, which the route redirects to location.
+func (m *Match) CountingOfFile(escapedPath, location string) string {
 	file := m.File(escapedPath, location)
 	if !file.Chosen || !isDownloadRoute(m.Rule.Package, m.Rule) || m.Rule.Route.Counts != nil {
 		return m.Rule.Counting()

@@ -1,4 +1,4 @@
-// Package unmatched counts requests that nothing serves, so that an operator notices broken
+// Package unmatched counts requests that nothing serves, so that an operator or owner notices broken
 // links that many clients follow. It stores hosts and path patterns, up to a limit, and no data
 // about clients.
 package unmatched
@@ -6,12 +6,15 @@ package unmatched
 import (
 	"cmp"
 	"container/heap"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 // maxPatterns is how many patterns are stored. A pattern that accounts for more than 1/maxPatterns of all requests is always among them.
@@ -86,6 +89,21 @@ func (c *Counter) Top(n int) []Row {
 	return rows[:min(n, len(rows))]
 }
 
+// Sum adds up the rows of several counters, and sorts them.
+func Sum(lists ...[]Row) []Row {
+	sums := map[key]Row{}
+	for _, row := range slices.Concat(lists...) {
+		k := key{row.Host, row.Path}
+		row.Count += sums[k].Count
+		row.Last = timex.Latest(row.Last, sums[k].Last)
+		sums[k] = row
+	}
+
+	rows := slices.Collect(maps.Values(sums))
+	Sort(rows)
+	return rows
+}
+
 // Sort sorts rows by frequency, most frequent first.
 func Sort(rows []Row) {
 	slices.SortFunc(rows, func(a, b Row) int {
@@ -104,6 +122,14 @@ var (
 	numbers  = regexp.MustCompile(`[0-9]{4,}`)
 	secrets  = regexp.MustCompile(`[0-9A-Fa-f]{16,}|@|%40|:.*:`) // hashes, ids, people's and machines' addresses
 )
+
+var placeholders = regexp.MustCompile(`\{(?:version|number|id|address)\}|…`)
+
+// PlaceholderIn returns the first placeholder of a pattern, or "".
+func PlaceholderIn(pattern string) string { return placeholders.FindString(pattern) }
+
+// All returns all patterns, like [Counter.Top].
+func (c *Counter) All() []Row { return c.Top(maxPatterns) }
 
 // hostPattern replaces an IP address with a placeholder, because some proxies send the client's address as the host.
 func hostPattern(host string) string {

@@ -21,6 +21,7 @@ import (
 type eventsPage struct {
 	page.Layout
 	Bar     toolbar
+	Views   []activityView
 	Backlog *backlog
 	Frame   frame
 	Columns []columnChoice
@@ -135,7 +136,7 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 	st, columns := eventsState(r, st)
 	data := eventsPage{
 		Layout: s.Layout(r, st.user, "Activity", "events"), Bar: s.guestToolbar(st),
-		Action: st.list, Frame: frame{ID: "events"}, Exclusions: s.exclusionsURL(st),
+		Views: activityViews(st), Action: st.list, Frame: frame{ID: "events"}, Exclusions: s.exclusionsURL(st),
 	}
 	if s.Access.May(s.Session(r), catalog.ScopeExport) {
 		data.Bar.Files = []file{st.file("All rows", "/download/events")}

@@ -41,6 +41,7 @@ var destinations = []struct {
 }{
 	{"Overview", "statistics downloads packages images", "/", false},
 	{"Activity", "events requests pulls", "/events", false},
+	{"Failed requests", "404 errors refused", failedPath, false},
 	{"Companies", "customers", "/companies", false},
 	{"New package", "create add", "/packages/new", false},
 	{"Move images", "change registry", "/packages/registry", false},

@@ -278,7 +278,7 @@ func Kept(u *url.URL) (statistics, others [][2]string) {
 // hasFilters reports whether the page at path shows statistics, and therefore reads its URL parameters as filters.
 func hasFilters(path string) bool {
 	switch path {
-	case "/", packagesPath, "/events":
+	case "/", packagesPath, "/events", failedPath:
 		return true
 	}
 

@@ -27,7 +27,7 @@ type chip struct {
 
 func (st state) chips(names namer) []chip {
 	var chips []chip
-	isList := st.list == "/events" || st.list == "/companies" || st.company != ""
+	isList := st.list == "/events" || st.list == failedPath || st.list == "/companies" || st.company != ""
 	if isList && st.pkg != nil && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner { // guests have a menu instead
 		all := st
 		all.pkg = nil

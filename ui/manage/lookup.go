@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -9,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/releases/versioning"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/routing/tools/paste"
@@ -34,12 +35,15 @@ func Lookup(ctx context.Context, site *page.Site, opts Options, user *catalog.Us
 		return nil
 	}
 
-	e, err := s.likeliest(http.MethodGet, urls, nil)
+	e, err := s.explainPasted(ctx, routing.Question{Method: http.MethodGet, URL: text, Viewer: s.viewer(user)})
 	if err != nil {
 		return unsure(e, "This download can’t be checked.", page.Sentence("", err.Error()))
 	}
-	isElsewhere := e.Owner == "" && (e.Fails || len(urls) == 0) && !s.isClaimed(e.Host)
-	if isElsewhere {
+	isElsewhere := !e.Hidden && e.Owner == "" && e.Fails && !s.isClaimed(e.Host)
+	if len(urls) == 0 {
+		e = table.Explanation{} // such as pip install without an index
+	}
+	if len(urls) == 0 || isElsewhere {
 		return s.elsewhere(user, text, e, found)
 	}
 
@@ -48,18 +52,23 @@ func Lookup(ctx context.Context, site *page.Site, opts Options, user *catalog.Us
 	return a
 }
 
-// likeliest returns the explanation of the first URL that a package or collection serves. If none is served, it explains the first URL.
-func (s *handler) likeliest(method string, urls []string, client *catalog.Place) (best table.Explanation, err error) {
-	for i, u := range urls {
-		e, err := s.route(method, u, client)
-		if err != nil || e.Package != nil || e.Collection != nil {
-			return e, err
-		}
-		if i == 0 {
-			best = e
-		}
+var errNoTable = errors.New("this server has only just started; try again in a moment")
+
+// explainPasted explains a URL or an install command.
+func (s *handler) explainPasted(ctx context.Context, q routing.Question) (table.Explanation, error) {
+	routes := s.opts.Table()
+	if routes == nil {
+		return table.Explanation{}, errNoTable
 	}
-	return best, nil
+	return draft.ExplainPasted(ctx, s.opts.Gateway, routes, q), nil
+}
+
+// viewer returns what a user may see in explanations.
+func (s *handler) viewer(user *catalog.User) table.Viewer {
+	cat := s.Catalog()
+	return func(owner string, p *catalog.Package) bool {
+		return user.Operator || cat.Role(user.ID, owner) != "" || p != nil && cat.MaySee(user, p)
+	}
 }
 
 // isClaimed reports whether an owner has added a domain, verified or not.
@@ -81,6 +90,9 @@ func withoutScheme(u string) string {
 // if the user may see one. found may be nil.
 func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation, found *paste.Found) *Answer {
 	a := unsure(e, "This download doesn’t go through the gateway.", "It isn’t counted, and wasn’t checked.")
+	if len(e.NearestHosts) > 0 {
+		a.Detail += " Did you mean the host " + strings.Join(e.NearestHosts, " or ") + "?"
+	}
 	if found == nil {
 		return a
 	}
@@ -110,37 +122,18 @@ func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation
 
 // answer checks whether a request to one of the gateway's hosts works.
 func (s *handler) answer(ctx context.Context, user *catalog.User, e table.Explanation) *Answer {
-	cat := s.Catalog()
-	hasAccess := mayExplain(cat, user, &e) && (e.Package == nil || cat.MaySee(user, e.Package))
-	if !hasAccess {
-		return unsure(e, "This download can’t be checked.", "You don’t have access to this host’s routes.")
-	}
-
-	a := &Answer{URL: withoutScheme(e.URL), Package: e.Package, Verdict: draft.Judge(ctx, e, s.opts.Origins.Check, versioning.Withdrawal)}
+	a := &Answer{URL: withoutScheme(e.URL), Package: e.Package, Verdict: draft.Judge(ctx, e, s.opts.Origins.Check)}
 	if e.Package == nil {
 		return a
 	}
 
-	// Also look at the known problems. This node's test request can't reveal that other nodes can't reach the origin, or that the
-	// host's certificate or DNS records are wrong.
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	for _, p := range s.Attention(ctx, user, "", e.Package).List {
-		affectsOrigin := p.Check == problems.Origins && strings.HasPrefix(a.LeadsTo, p.Host+"/") && (a.Outcome != draft.Works || len(p.Nodes) > 0)
-		affectsHost := p.Host == e.Host && (p.Check == problems.Certificates || p.Check == problems.Domains)
-		if !affectsOrigin && !affectsHost {
-			continue
-		}
 
-		if a.Outcome == draft.Works {
-			a.Outcome = draft.Unsure
-			a.Title = "The origin responds to this server, but there is a problem."
-			a.Detail = p.Title + ". " + p.Cause
-		}
-		if p.Action.Path != "" {
-			a.Links = append(a.Links, page.Link{Label: p.Action.Label, Href: p.Action.Path})
-		}
-		break
+	var action problems.Action
+	a.Verdict, action = s.Attention(ctx, user, "", e.Package).List.Amend(a.Verdict, e.Host)
+	if action.Path != "" {
+		a.Links = append(a.Links, page.Link{Label: action.Label, Href: action.Path})
 	}
 	return a
 }

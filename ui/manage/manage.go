@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
@@ -40,6 +41,7 @@ type Options struct {
 	Table   func() *table.Table            // the current routes; nil: not ready yet
 	Locate  func(netip.Addr) catalog.Place // where an address is; may be nil
 	Origins Origins
+	Gateway *routing.Previewer // explains requests
 	Domains *domains.Verifier
 	Badges  http.Handler // public badges, for previews
 	Notify  *notify.Service

@@ -171,7 +171,7 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 		if isOffered {
 			data.take(found, chosen)
 		} else {
-			s.takeFree(user, &data, found)
+			s.takeFree(r.Context(), user, &data, found)
 		}
 	}
 
@@ -324,7 +324,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	rejected := errors.As(err, new(catalog.Refusal)) // after any other error, this node's catalog may be too stale to detect a duplicate
 	sentTwice := rejected && f.Version == 0 && saved != nil && isCreatedFrom(saved, p)
 	if isSetupForm(r) && (err == nil || sentTwice) {
-		return page.SeeOther(w, r, s.nextInSetup(f, cmp.Or(saved, p)))
+		return page.SeeOther(w, r, s.nextInSetup(r.Context(), f, cmp.Or(saved, p)))
 	}
 
 	savedWithReleases := err == nil && saved != nil && f.Project.Newest != ""
@@ -333,7 +333,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 	}
 	if err == nil {
 		q := [][2]string{{"saved", s.savedAs(base, p, f.Version == 0)}}
-		if f.Version == 0 && s.serves(user, f, p) {
+		if f.Version == 0 && s.serves(r.Context(), user, f, p) {
 			q = append(q, [2]string{"try", page.EscapeTarget(f.Sample)})
 		}
 		return page.SeeOther(w, r, display.URL(display.PackagePath(p), q))

@@ -1,12 +1,14 @@
 package manage
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/page"
@@ -38,7 +40,7 @@ func (s *handler) showSetupForm(w http.ResponseWriter, r *http.Request, status i
 	// usually have the same cause.
 	f := &form.Form
 	if saved := s.Catalog().PackageByName(f.Owner, f.Type, f.Name); saved != nil {
-		data.Continue = s.nextInSetup(f, saved)
+		data.Continue = s.nextInSetup(r.Context(), f, saved)
 		if form.Wrong("name") != nil {
 			data.NameRefused, form.Mistakes = true, mistakes{}
 		}
@@ -75,25 +77,25 @@ func hasMistakeInDetails(m mistakes) bool {
 }
 
 // nextInSetup returns the URL of the page that follows the creation of a package.
-func (s *handler) nextInSetup(f *packageForm, p *catalog.Package) string {
+func (s *handler) nextInSetup(ctx context.Context, f *packageForm, p *catalog.Package) string {
 	q := [][2]string{{"package", p.ID}}
 	if len(p.Repositories()) > 0 { // repositories aren't served until their keys are created on the README page
 		return display.URL("/releases/readme/setup", q)
 	}
 
 	// Without releases, the pasted file is the only one that is known.
-	if f.Project.Newest == "" && s.servesSaved(p, f.Sample) {
+	if f.Project.Newest == "" && s.servesSaved(ctx, p, f.Sample) {
 		q = append(q, [2]string{"try", page.EscapeTarget(f.Sample)})
 	}
 	return display.URL(firststeps.At(firststeps.Package).Next, q)
 }
 
 // servesSaved reports whether p is a file package that serves the given path under the current routes.
-func (s *handler) servesSaved(p *catalog.Package, path string) bool {
+func (s *handler) servesSaved(ctx context.Context, p *catalog.Package, path string) bool {
 	if p.Type != catalog.File || !strings.HasPrefix(path, "/") {
 		return false
 	}
 
-	found, err := s.route(http.MethodGet, s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+path, nil)
+	found, err := s.explainPasted(ctx, routing.Question{Method: http.MethodGet, URL: s.Gateway.URLScheme() + "://" + s.Gateway.Host(p) + path, IsDraft: true})
 	return err == nil && slices.ContainsFunc(found.Candidates, func(c table.Candidate) bool { return c.Wins && c.PackageID == p.ID })
 }

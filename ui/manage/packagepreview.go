@@ -5,12 +5,11 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/routing/tools/paste"
@@ -81,7 +80,7 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 	}
 
 	o.MayCheck = p.Type == catalog.Docker || p.Type == catalog.Python || p.Type == catalog.File
-	s.try(user, &o, f, p)
+	s.try(r.Context(), user, &o, f, p)
 	if o.Check && o.MayCheck {
 		s.checkOrigins(r.Context(), &o, f, p)
 	}
@@ -101,7 +100,7 @@ func (s *handler) withInstallerPath(p *catalog.Package) *catalog.Package {
 }
 
 // try sets the result of testing the sample URL.
-func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *catalog.Package) {
+func (s *handler) try(ctx context.Context, user *catalog.User, o *packagePreview, f *packageForm, p *catalog.Package) {
 	hasRoutes := p.Type == catalog.File || p.Type == catalog.Event
 	if !hasRoutes || f.Sample == "" {
 		return
@@ -131,15 +130,11 @@ func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *
 	if org != nil {
 		ops = []catalog.Op{{Organization: org}, {Package: p}}
 	}
-	found, err := s.route(method, target, nil, ops...)
 
-	viewer := user
-	if org != nil && found.Owner == org.Name {
-		// The future owner has no role in the new organization yet, so view it as an operator. This reveals only the form's own routes.
-		all := *user
-		all.Operator = true
-		viewer = &all
-	}
+	// The future owner of a new organization has no role in it yet.
+	sees := s.viewer(user)
+	viewer := func(owner string, p *catalog.Package) bool { return org != nil && owner == org.Name || sees(owner, p) }
+	found, err := s.explainDraft(ctx, routing.Question{Method: method, URL: target, Viewer: viewer}, ops)
 
 	var refusal catalog.Refusal
 	switch {
@@ -154,12 +149,28 @@ func (s *handler) try(user *catalog.User, o *packagePreview, f *packageForm, p *
 		}
 	case err != nil:
 		o.Why = page.Sentence("", err.Error())
-	case !mayExplain(s.Catalog(), viewer, &found):
-		o.Why = "You don’t have access to this host’s routes."
+	case found.Hidden:
+		o.Why = found.Summary
 	default:
-		o.Result = s.explanation(viewer, found)
+		o.Result = s.explanation(user, found)
 		o.Own = o.Result.Winner != nil && o.Result.Winner.PackageID == p.ID
 	}
+}
+
+// explainDraft explains a request as if the operations were applied.
+func (s *handler) explainDraft(ctx context.Context, q routing.Question, ops []catalog.Op) (table.Explanation, error) {
+	routes := s.opts.Table()
+	if routes == nil {
+		return table.Explanation{}, errNoTable
+	}
+
+	routes, err := draft.Table(s.Catalog(), routes, ops...)
+	if err != nil {
+		return table.Explanation{}, err
+	}
+
+	q.IsDraft = true
+	return s.opts.Gateway.Explain(ctx, routes, q), nil
 }
 
 func (s *handler) checkOrigins(ctx context.Context, o *packagePreview, f *packageForm, p *catalog.Package) {
@@ -189,142 +200,23 @@ func (s *handler) checkOrigins(ctx context.Context, o *packagePreview, f *packag
 }
 
 // serves reports whether the package serves the path to test.
-func (s *handler) serves(user *catalog.User, f *packageForm, p *catalog.Package) bool {
+func (s *handler) serves(ctx context.Context, user *catalog.User, f *packageForm, p *catalog.Package) bool {
 	if p.Type != catalog.File || !strings.HasPrefix(f.Sample, "/") {
 		return false
 	}
 	var o packagePreview
-	s.try(user, &o, f, p)
+	s.try(ctx, user, &o, f, p)
 	return o.Own
 }
 
 // takeFree fills the form with the first path for the pasted file that no other package uses, or
 // with the best one if all are used.
-func (s *handler) takeFree(user *catalog.User, page *packageEditPage, found *paste.Found) {
+func (s *handler) takeFree(ctx context.Context, user *catalog.User, page *packageEditPage, found *paste.Found) {
 	for i := range found.Forms {
 		page.take(found, i)
-		if s.serves(user, &page.Form, page.Form.packageOf(nil)) {
+		if s.serves(ctx, user, &page.Form, page.Form.packageOf(nil)) {
 			return
 		}
 	}
 	page.take(found, 0)
-}
-
-type explainPage struct {
-	page.Layout
-	URL     string
-	Method  string
-	Methods []string
-	Client  string // address, country or network
-	Error   string
-	Answer  *Answer // nil unless the method is GET
-	Result  *explanation
-}
-
-// explanation is a [table.Explanation] with links to the packages.
-type explanation struct {
-	table.Explanation
-	Winner *candidate
-	Others []candidate
-}
-
-type candidate struct {
-	table.Candidate
-	Href string // URL of the package's page; empty: none, or not visible to the user
-}
-
-// explainMethods are the methods that routes distinguish.
-var explainMethods = []string{http.MethodGet, http.MethodHead, http.MethodPost}
-
-func (s *handler) explain(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	v := r.URL.Query()
-	page := explainPage{
-		Layout:  s.Layout(r, user, "Explain", "packages"),
-		URL:     strings.TrimSpace(v.Get("url")),
-		Method:  v.Get("method"),
-		Methods: explainMethods,
-		Client:  strings.TrimSpace(v.Get("client")),
-	}
-	if !slices.Contains(explainMethods, page.Method) {
-		page.Method = http.MethodGet
-	}
-
-	if page.URL != "" {
-		urls, _ := paste.Requests(page.URL)
-		if len(urls) == 0 {
-			urls = []string{s.Gateway.URLScheme() + "://" + page.URL}
-		}
-
-		var found table.Explanation
-		client, err := catalog.PlaceOf(page.Client, s.opts.Locate)
-		if err == nil {
-			found, err = s.likeliest(page.Method, urls, client)
-		}
-
-		switch {
-		case err != nil:
-			page.Error = err.Error()
-		case !mayExplain(s.Catalog(), user, &found):
-			page.Error = "You don’t have access to this host’s routes."
-		default:
-			page.Result = s.explanation(user, found)
-			if page.Method == http.MethodGet {
-				page.Answer = s.answer(r.Context(), user, found)
-			}
-		}
-	}
-
-	return s.Render(w, r, http.StatusOK, "explain.gohtml", page)
-}
-
-// route returns the route that serves a request, or that would serve it after some changes.
-func (s *handler) route(method, target string, client *catalog.Place, ops ...catalog.Op) (table.Explanation, error) {
-	routes := s.opts.Table()
-	switch {
-	case routes == nil:
-		return table.Explanation{}, errors.New("this server has only just started; try again in a moment")
-	case len(ops) == 0:
-		return routes.Explain(method, target, client), nil
-	}
-	return draft.Explain(s.Catalog(), routes, method, target, client, ops...)
-}
-
-// mayExplain reports whether a user may see the routes of a host: operators, and owners of the
-// host or of the matching route. Everyone may see that no route matches, because a request shows
-// the same.
-func mayExplain(cat *catalog.View, user *catalog.User, e *table.Explanation) bool {
-	seesHost := user.Operator || cat.Role(user.ID, e.Owner) != ""
-	if seesHost || len(e.Candidates) == 0 {
-		return true
-	}
-	if e.Package != nil && cat.MaySee(user, e.Package) {
-		return true
-	}
-	return slices.ContainsFunc(e.Candidates, func(c table.Candidate) bool { return c.Wins && cat.Role(user.ID, c.Owner) != "" })
-}
-
-func (s *handler) explanation(user *catalog.User, e table.Explanation) *explanation {
-	cat := s.Catalog()
-	out := &explanation{Explanation: e}
-	isOutsider := e.Package != nil && !user.Operator && cat.Role(user.ID, e.Owner) == "" && cat.Role(user.ID, e.Package.Owner) == ""
-	if isOutsider {
-		out.Summary = "" // it may name routes of packages that aren't shared with the user
-	}
-
-	for _, c := range e.Candidates {
-		// Routes of other owners on a shared host stay hidden.
-		shown := candidate{Candidate: c}
-		if p := cat.Package(c.PackageID); p != nil && cat.MaySee(user, p) {
-			shown.Href = display.PackagePath(p)
-		} else if !user.Operator && cat.Role(user.ID, c.Owner) == "" {
-			continue
-		}
-
-		if c.Wins {
-			out.Winner = &shown
-		} else {
-			out.Others = append(out.Others, shown)
-		}
-	}
-	return out
 }

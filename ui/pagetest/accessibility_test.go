@@ -82,6 +82,7 @@ var otherPages = []look{
 	{"installer", installerPath, fake.Operator, fake.Released, ""},
 	{"overview with a segment", "/?owner=acme&version=3.9.21&version=3.9.22", fake.Operator, nil, openMenus},
 	{"events", "/events", fake.Operator, nil, `document.querySelector(".columns-menu").open = true`},
+	{"failed requests", "/events/failed", fake.Operator, nil, ""},
 	{"no events", "/events?client=nothing", fake.Operator, silent, ""},
 	{"companies", "/companies?period=90d", fake.Operator, nil, ""},
 	{"no companies", "/companies", fake.Operator, silent, ""},

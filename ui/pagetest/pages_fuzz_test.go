@@ -50,6 +50,7 @@ func FuzzPages(f *testing.F) {
 		}
 		opts := fake.Sample()
 		opts.Logger = quiet
+		opts.AddGateway(t)
 		defer opts.Live.Close()
 		site := ui.New(opts.Options)
 		send := func(method string, at *url.URL, body string, cookies []*http.Cookie) *http.Response {

@@ -122,7 +122,7 @@ func TestSearchAnswersURLsAndCommands(t *testing.T) {
 		{"pip install -i https://kim:secret@acme.gateway.tallygate.example/simple Acme_CLI==1", nil, []string{"example/simple/acme-cli/ This download works."}},
 		{"curl -fLO 'https://" + agent + "'", nil, []string{"This download works.", "Leads togithub.com/acme/agent/releases/download/"}},
 		{agent + "?a=1&b=2", missing, []string{"b=2 This download fails. github.com: The server has no file"}},
-		{strings.ReplaceAll(agent, "4.2.1", "4.2.0"), with(fake.Released, fake.Gateway(t)), []string{"fails.", "withdrawn: Contains a stolen token"}},
+		{strings.ReplaceAll(agent, "4.2.1", "4.2.0"), fake.Released, []string{"fails.", "withdrawn: Contains a stolen token"}},
 		{"curl -fsSL https://acme.gateway.tallygate.example/install/agent.sh | sh", fake.Released, []string{"This download works.", "acme/agent"}},
 		{"docker run --rm ghcr.io/acme/server", nil, []string{"doesn’t go through the gateway", "Use this instead: docker pull registry.acme.example/server"}},
 		{"npm i @acme/sdk", nil, []string{"Packageacme/@acme/sdk", "only when it is reported"}},

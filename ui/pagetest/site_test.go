@@ -54,6 +54,7 @@ func openWith(t *testing.T, change func(*fake.World), make func(ui.Options) http
 	opts.Figures.Exports = textExports{}
 	opts.Figures.Budget = time.Hour // include all panels in the page even on a busy machine
 	with(change)(opts)
+	opts.AddGateway(t)
 	opts.Operate.Problems.Find(t.Context(), problems.Fresh) // the cluster's page waits only shortly for the first checks
 
 	ctx, endStreams := context.WithCancel(context.WithoutCancel(t.Context()))

@@ -15,10 +15,14 @@ import (
 type mirroredFile struct {
 	fileSetKey
 	url   string
-	isNew bool // it belongs to the highest release among its package's checked files
+	isNew bool // it belongs to the highest stable release among its package's checked files, or to a later pre-release
 
 	checked time.Time // zero before the first request
 	verdict verdict
+}
+
+func (f *mirroredFile) id() origin.LackingFile {
+	return origin.LackingFile{PackageID: f.packageID, URL: f.url}
 }
 
 // verdict is what a mirror has last said about a file.
@@ -27,12 +31,13 @@ type verdict int
 const (
 	unknown verdict = iota
 	served
+	failed
 	missing
 	denied // a bucket answers 403 for a file that it lacks, but so does a mirror that only refuses the gateway
 )
 
 // next returns when the file should be checked again. New files are checked often, because mirrors get them late. Old files that
-// a mirror lacks probably stay away.
+// a mirror lacks are unlikely to appear.
 func (f *mirroredFile) next() time.Time {
 	if f.verdict == unknown || f.isNew && f.verdict != served {
 		return f.checked.Add(originInterval)
@@ -45,7 +50,7 @@ func (c *Checker) mirroredFiles(ctx context.Context) []*mirroredFile {
 	highest := map[string]string{} // by package
 	for _, f := range c.files {
 		isHigher := highest[f.PackageID] == "" || versioning.Compare(f.Version, highest[f.PackageID]) > 0
-		if isHigher && versioning.IsComparable(f.Version) && !f.fails() {
+		if isHigher && versioning.IsComparable(f.Version) && !versioning.IsPreRelease(f.Version) && !f.fails() {
 			highest[f.PackageID] = f.Version
 		}
 	}
@@ -57,6 +62,7 @@ func (c *Checker) mirroredFiles(ctx context.Context) []*mirroredFile {
 			continue
 		}
 
+		isNew := versioning.IsComparable(f.Version) && (highest[f.PackageID] == "" || versioning.Compare(f.Version, highest[f.PackageID]) >= 0)
 		origins := len(m.Rule.Route.Origins())
 		for i := origins - len(m.Rule.Route.Mirrors); i < origins; i++ {
 			url, host, err := m.Expand(i)
@@ -65,8 +71,8 @@ func (c *Checker) mirroredFiles(ctx context.Context) []*mirroredFile {
 			}
 
 			scheme, _, _ := strings.Cut(url, "://")
-			copied := &mirroredFile{fileSetKey: fileSetKey{f.PackageID, origin.Key(origin.At(scheme, host))}, url: url}
-			if copied.isNew = f.Version != "" && f.Version == highest[f.PackageID]; copied.isNew {
+			copied := &mirroredFile{fileSetKey: fileSetKey{f.PackageID, origin.Key(origin.At(scheme, host))}, url: url, isNew: isNew}
+			if isNew {
 				newFiles = append(newFiles, copied)
 			} else {
 				oldFiles = append(oldFiles, copied)
@@ -79,14 +85,15 @@ func (c *Checker) mirroredFiles(ctx context.Context) []*mirroredFile {
 // mirrors finds the files that mirrors lack. Their clients get these files from the next origin, and all other files from the
 // mirror, which may keep only recent releases. Only run uses its state.
 type mirrors struct {
-	pool    *origin.Pool
-	files   []*mirroredFile
-	paused  map[string]time.Time // until when a mirror that fails gets no requests, by [origin.Key]
-	updates chan []*mirroredFile
+	pool      *origin.Pool
+	files     []*mirroredFile
+	paused    map[string]time.Time // until when a mirror that fails gets no requests, by [origin.Key]
+	hasServed map[fileSetKey]bool  // whether a mirror has ever given the gateway a file of a package
+	updates   chan []*mirroredFile
 }
 
 func newMirrors(pool *origin.Pool) *mirrors {
-	return &mirrors{pool: pool, paused: map[string]time.Time{}, updates: make(chan []*mirroredFile, 1)}
+	return &mirrors{pool: pool, paused: map[string]time.Time{}, hasServed: map[fileSetKey]bool{}, updates: make(chan []*mirroredFile, 1)}
 }
 
 // run requests one file after another until ctx ends.
@@ -112,22 +119,22 @@ func (m *mirrors) run(ctx context.Context) {
 
 // update replaces the files, but keeps what is known about them. What the previous leader found applies until the first request.
 func (m *mirrors) update(files []*mirroredFile) {
-	before := map[string]*mirroredFile{}
+	before := map[origin.LackingFile]*mirroredFile{}
 	for _, f := range m.files {
-		before[f.url] = f
+		before[f.id()] = f
 	}
 
 	m.files = nil
-	listed := map[string]bool{} // several paths may lead to one file
+	listed := map[origin.LackingFile]bool{} // several paths may lead to one file
 	for _, f := range files {
-		if listed[f.url] {
+		if listed[f.id()] {
 			continue
 		}
-		listed[f.url] = true
+		listed[f.id()] = true
 
-		if old := before[f.url]; old != nil {
+		if old := before[f.id()]; old != nil {
 			f.checked, f.verdict = old.checked, old.verdict
-		} else if m.pool.Lacks(f.url) {
+		} else if m.pool.Lacks(f.packageID, f.url) {
 			f.verdict = missing
 		}
 		m.files = append(m.files, f)
@@ -160,35 +167,30 @@ func (m *mirrors) check(ctx context.Context, f *mirroredFile, now time.Time) {
 
 	f.checked = now
 	switch {
-	case err != nil || answer.Refused():
+	case err != nil || answer.Limited || answer.Temporary || answer.Silent:
 		// This says nothing about the file. [origins] and the health checks notice a mirror that fails.
 		m.paused[f.origin] = now.Add(max(originInterval, min(answer.Wait, longestWait)))
 	case answer.Served():
-		f.verdict = served
+		f.verdict, m.hasServed[f.fileSetKey] = served, true
 	case answer.Missing():
 		f.verdict = missing
-	default:
+	case answer.Withheld():
 		f.verdict = denied
+	case f.verdict == unknown:
+		f.verdict = failed
 	}
 	m.share()
 }
 
 // share publishes the lacking files in this node's origin pool, from which the other nodes copy them.
 func (m *mirrors) share() {
-	servesGateway := map[fileSetKey]bool{}
+	var lacking []origin.LackingFile
 	for _, f := range m.files {
-		if f.verdict == served {
-			servesGateway[f.fileSetKey] = true
+		if f.verdict == missing || f.verdict == denied && m.hasServed[f.fileSetKey] {
+			lacking = append(lacking, f.id())
 		}
 	}
-
-	var lacking []string
-	for _, f := range m.files {
-		if f.verdict == missing || f.verdict == denied && servesGateway[f.fileSetKey] {
-			lacking = append(lacking, f.url)
-		}
-	}
-	slices.Sort(lacking)
+	slices.SortFunc(lacking, func(a, b origin.LackingFile) int { return strings.Compare(a.PackageID+a.URL, b.PackageID+b.URL) })
 
 	if !slices.Equal(lacking, m.pool.FileChecks().Lacking) {
 		m.pool.ChangeFileChecks(func(c *origin.FileChecks) { c.Lacking = lacking })

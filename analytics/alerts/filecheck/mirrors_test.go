@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
 // testMirror is a mirror of the releases 1.1 to 1.40, of which the old ones have the most downloads.
@@ -65,7 +66,7 @@ func (m *testMirror) after(d time.Duration) {
 	}
 }
 
-func (m *testMirror) lacks(path string) bool { return m.pool.Lacks(m.url + path) }
+func (m *testMirror) lacks(path string) bool { return m.pool.Lacks("p", m.url+path) }
 
 // lacking returns the statuses of a mirror that answers with a status for one path, and serves all others.
 func lacking(path string, status int) func(string) int {
@@ -97,9 +98,20 @@ func TestMirrorIsPassedOverOnlyForTheFileThatItLacks(t *testing.T) {
 		m := newTestMirror(t, lacking("/1.7.tgz", status))
 		m.after(time.Minute)
 
-		assert.Equal(t, []string{m.url + "/1.7.tgz"}, m.pool.FileChecks().Lacking, "after status %d", status)
+		assert.Equal(t, []origin.LackingFile{{PackageID: "p", URL: m.url + "/1.7.tgz"}}, m.pool.FileChecks().Lacking, "after status %d", status)
 		assert.True(t, m.lacks("/1.7.tgz?utm_source=blog"), "with a client's query, after status %d", status)
 	}
+}
+
+func TestBrokenFileHoldsUpNoOtherChecks(t *testing.T) {
+	m := newTestMirror(t, func(path string) int {
+		if path == "/1.40.tgz" {
+			return http.StatusInternalServerError
+		}
+		return http.StatusNotFound
+	})
+	m.after(time.Minute)
+	assert.True(t, m.lacks("/1.39.tgz"))
 }
 
 func TestMirrorThatRefusesOnlyTheGatewayLacksNothing(t *testing.T) {
@@ -118,7 +130,7 @@ func TestLackingFilesSurviveAChangeOfTheLeader(t *testing.T) {
 
 func TestMirrorGetsFewRequests(t *testing.T) {
 	for name, status := range map[string]func(string) int{
-		"it fails": func(string) int { return http.StatusServiceUnavailable },
+		"it is busy": func(string) int { return http.StatusTooManyRequests },
 		"it keeps only the last release": func(path string) int {
 			if strings.HasPrefix(path, "/1.40") {
 				return http.StatusOK

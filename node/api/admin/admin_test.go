@@ -29,8 +29,10 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/certificates"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
+	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/routing/tools/serverconfig"
 )
 
@@ -60,9 +62,13 @@ func newFixture(t *testing.T) *fixture {
 		assert.NoError(t, err)
 		return built
 	}
+	unchecked := func(context.Context, *catalog.Package, string) ([]draft.Finding, error) { return nil, nil }
 	f.api = New(Options{
-		Options: api.Options{Catalog: c, Table: built, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler)},
-		Access:  f.access, Routes: publish.Checker{Table: built},
+		Options: api.Options{
+			Catalog: c, Table: built, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler),
+			Previewer: routingtest.Previewer(t), CheckOrigins: unchecked,
+		},
+		Access: f.access, Routes: publish.Checker{Table: built},
 		SQL: &sql.Runner{}, Status: func() wire.Status { return wire.Status{Name: "n1"} },
 		Ready: func() []wire.Check { return f.ready },
 		Pages: http.NotFoundHandler(),

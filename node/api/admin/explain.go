@@ -1,14 +1,13 @@
 package admin
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -23,11 +22,12 @@ func (a *API) explain(w http.ResponseWriter, c *api.Call) error {
 	if err != nil {
 		return &api.Error{Status: http.StatusBadRequest, Title: "client is invalid", Errors: []api.FieldError{{Field: "client", Message: err.Error()}}}
 	}
-	t := a.opts.Routes.Table()
-	if t == nil {
-		return &api.Error{Status: http.StatusServiceUnavailable, Title: "the routing table is not ready yet; try again in a moment"}
+
+	var e explanation
+	e.Explanation, e.Verdict, err = c.Explain(routing.Question{Method: q.Get("method"), URL: q.Get("url"), Client: client})
+	if err != nil {
+		return err
 	}
-	e := explanation{Explanation: t.Explain(cmp.Or(strings.ToUpper(q.Get("method")), http.MethodGet), q.Get("url"), client)}
 	e.Problems = a.problemsOf(&e.Explanation)
 	if q.Get("format") != "text" {
 		return writeJSON(w, e)
@@ -37,10 +37,11 @@ func (a *API) explain(w http.ResponseWriter, c *api.Call) error {
 	return nil
 }
 
-// explanation is the routing table's explanation, with problems of the selected rule.
+// explanation is the gateway's explanation, with the verdict and the problems of the selected rule.
 type explanation struct {
 	table.Explanation
-	Problems []string `json:"problems,omitempty"`
+	Verdict  *api.DownloadVerdict `json:"verdict,omitempty"`
+	Problems []string             `json:"problems,omitempty"`
 }
 
 // problemsOf returns problems with the registry of the image that a rule serves.
@@ -78,6 +79,9 @@ func writeExplanation(w io.Writer, e *explanation) {
 	}
 	if e.Counting != "" {
 		fmt.Fprintf(w, "Counted as a download: %s\n", e.Counting)
+	}
+	if e.Verdict != nil {
+		fmt.Fprintln(w, e.Verdict.Line(e.Summary))
 	}
 	for _, p := range e.Problems {
 		fmt.Fprintf(w, "! %s\n", p)

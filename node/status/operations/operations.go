@@ -7,9 +7,7 @@ import (
 	"context"
 	"crypto/x509"
 	"log/slog"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,7 +19,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster"
-	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/status/probe"
@@ -34,9 +31,10 @@ import (
 )
 
 const (
-	pathInsight = "/v1/insight" // requests a node's observations
-	pathDrain   = "/v1/drain"
-	pathReaches = "/v1/reaches" // asks a node whether an origin responds to it
+	pathNotFound = "/v1/not-found" // requests all patterns of a node's 404s
+	pathInsight  = "/v1/insight"   // requests a node's observations
+	pathDrain    = "/v1/drain"
+	pathReaches  = "/v1/reaches" // asks a node whether an origin responds to it
 
 	// operationsTimeout is the maximum time that a page waits for other nodes.
 	operationsTimeout = time.Second
@@ -124,6 +122,7 @@ type Operations struct {
 func New(opts Options) *Operations {
 	o := &Operations{opts: opts}
 	mux, _ := opts.Cluster.RPC()
+	mux.Handle(pathNotFound, rpc.Func(0, func(context.Context, struct{}) ([]unmatched.Row, error) { return o.opts.Unmatched.All(), nil }))
 	mux.Handle(pathInsight, rpc.Func(0, func(ctx context.Context, _ struct{}) (insight, error) { return o.insight(ctx), nil }))
 	mux.Handle(pathDrain, rpc.Func(0, func(_ context.Context, d draining) (struct{}, error) {
 		opts.Drain(d.On)
@@ -278,19 +277,11 @@ func (o *Operations) insights(ctx context.Context) map[string]insight {
 
 // allUnmatched adds up the nodes' counts of URLs without a route.
 func allUnmatched(insights map[string]insight) []unmatched.Row {
-	type key struct{ host, path string }
-	sums := map[key]unmatched.Row{}
+	var lists [][]unmatched.Row
 	for _, in := range insights {
-		for _, row := range in.Unmatched {
-			k := key{row.Host, row.Path}
-			if sum, ok := sums[k]; ok {
-				row.Count += sum.Count
-				row.Last = timex.Latest(row.Last, sum.Last)
-			}
-			sums[k] = row
-		}
+		lists = append(lists, in.Unmatched)
 	}
-	rows := slices.Collect(maps.Values(sums))
-	unmatched.Sort(rows)
+
+	rows := unmatched.Sum(lists...)
 	return rows[:min(len(rows), unmatchedRows)]
 }

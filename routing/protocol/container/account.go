@@ -40,7 +40,7 @@ func (a *registryRequest) getWithAccount(ctx context.Context, ep endpoint, key m
 		repository: ep.repository,
 	}
 	if a.handler.pauses.left(pause) > 0 {
-		a.reportUselessAccount(ep, limited)
+		a.reportAccountFailure(ep, limited)
 		return nil, limited
 	}
 
@@ -49,20 +49,21 @@ func (a *registryRequest) getWithAccount(ctx context.Context, ep endpoint, key m
 	switch {
 	case errors.Is(err, errNotPublic), isMissing(err) && ep.host == dockerHub.host:
 		return nil, err
+	case err != nil && ep.host == dockerHub.host:
+		return nil, limited // headWithAccount has reported it
 	case err != nil:
-		a.reportUselessAccount(ep, err)
+		a.reportAccountFailure(ep, err)
 		return nil, limited
 	case public.body != nil:
 		return public, nil
 	}
 	if _, known := compute(public.digest, nil); !known {
-		a.reportUselessAccount(ep, badAnswer("it names no digest"))
 		return nil, limited
 	}
 
 	body, err := a.withAccount(cr).getByDigest(ctx, ep, public.digest)
 	if err != nil {
-		a.reportUselessAccount(ep, err)
+		a.reportAccountFailure(ep, err)
 		return nil, limited
 	}
 	a.handler.problems.Remove(problemKey{ep.host, a.owner, accountDoesNotHelp})
@@ -112,7 +113,7 @@ func (a *registryRequest) headWithAccount(ctx context.Context, ep endpoint, limi
 
 	isPublic, err := a.isListable(ctx, ep)
 	if err != nil {
-		a.reportUselessAccount(ep, err)
+		a.reportAccountFailure(ep, err)
 		return limited, nil
 	}
 	if !isPublic {
@@ -122,13 +123,13 @@ func (a *registryRequest) headWithAccount(ctx context.Context, ep endpoint, limi
 
 	resp, err := a.withAccount(cr).fetchAt(ctx, ep)
 	if err != nil {
-		a.reportUselessAccount(ep, err)
+		a.reportAccountFailure(ep, err)
 		return limited, nil
 	}
 
 	hasHelped := resp.StatusCode < http.StatusBadRequest || resp.StatusCode == http.StatusNotFound
 	if !hasHelped {
-		a.reportUselessAccount(ep, refusalOf(resp, a.target, ep))
+		a.reportAccountFailure(ep, refusalOf(resp, a.target, ep))
 		discard(resp)
 		return limited, nil
 	}
@@ -161,17 +162,23 @@ func (a *registryRequest) isListable(ctx context.Context, ep endpoint) (bool, er
 		}
 		defer discard(resp)
 
-		if resp.StatusCode != http.StatusOK {
-			return false, 0, refusalOf(resp, list.target, ep)
+		if resp.StatusCode == http.StatusOK {
+			return true, listableTTL - time.Since(start), nil
 		}
-		return true, listableTTL - time.Since(start), nil
+
+		refused := refusalOf(resp, list.target, ep)
+		if isForbidden(refused) {
+			return false, deniedFor, nil
+		}
+		return false, 0, refused
 	})
 }
 
-// reportUselessAccount tells the owner that the stored account hasn't helped. err is the reason.
-func (a *registryRequest) reportUselessAccount(ep endpoint, err error) {
+// reportAccountFailure tells the owner that the stored account hasn't helped, if the reason is a limit or a refusal. Other errors
+// have nothing to do with the account.
+func (a *registryRequest) reportAccountFailure(ep endpoint, err error) {
 	a.handler.logger.Debug("cannot use the stored credential", "origin", ep.host, "err", err)
-	if !errors.Is(err, context.Canceled) && !errors.Is(err, errLarge) {
+	if isBusy(err) || isForbidden(err) || errors.Is(err, errStored) {
 		a.handler.reportProblem(ep, a.owner, accountDoesNotHelp)
 	}
 }

@@ -61,7 +61,7 @@ func TestWithdrawalHoldsWhileTheAccountTakesOver(t *testing.T) {
 }
 
 func TestPrivateImageStaysPrivateWhileAnonymousRequestsAreLimited(t *testing.T) {
-	for list, want := range map[string]string{"401": "401", "403": "429", "404": "429", "429": "429", "500": "429", "refuse": "429"} {
+	for list, want := range map[string]string{"401": "401", "403": "401", "404": "429", "429": "429", "500": "429", "refuse": "429"} {
 		for _, request := range []string{"HEAD manifests/1", getTag, "GET manifests/" + sum("a")} {
 			atItsLimit(t, "docker.io", func(s *script) {
 				s.answers["/tags/list"] = list
@@ -89,14 +89,36 @@ func TestImageThatTurnsPrivateEndsWithinAMinute(t *testing.T) {
 	})
 }
 
-func TestNoCopyIsServedIfHEADIsDeniedAndGETIsLimited(t *testing.T) {
+func TestNoCopyIsServedIfHEADIsDeniedAndGETFails(t *testing.T) {
+	for _, status := range []string{"404", "429", "503"} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.answers["/manifests/1"] = "200 a"
+			s.expect(getTag, "200 a")
+			time.Sleep(tagTTL)
+
+			s.answers = map[string]string{"HEAD /manifests/1": "401", "GET /manifests/1": status}
+			s.expect(getTag, status)
+			s.expect("GET manifests/"+sum("a"), "4")
+		})
+	}
+}
+
+func TestCopyIsServedWhileAQuotaIsExhausted(t *testing.T) {
 	scripted(t, catalog.Image{}, func(s *script) {
 		s.answers["/manifests/1"] = "200 a"
 		s.expect(getTag, "200 a")
 		time.Sleep(tagTTL)
 
-		s.answers = map[string]string{"HEAD /manifests/1": "401", "GET /manifests/1": usedUp}
-		s.expect(getTag, "401")
+		s.answers = map[string]string{"HEAD /manifests/1": "403", "GET /manifests/1": "403 the quota is exceeded"}
+		s.expect(getTag, "200 stale a")
+	})
+}
+
+func TestFailureOfTheRegistryIsNotBlamedOnTheAccount(t *testing.T) {
+	atItsLimit(t, "docker.io", func(s *script) {
+		s.answers["as bot /manifests/1"] = "502"
+		s.expect(getTag, "429")
+		assert.Empty(s.t, s.Problems())
 	})
 }
 

@@ -226,7 +226,12 @@ func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnsw
 	}
 	defer discard(resp)
 
-	switch resp.StatusCode {
+	status := resp.StatusCode
+	if origin.AnswerOf(resp).Limited {
+		status = http.StatusTooManyRequests
+	}
+
+	switch status {
 	case http.StatusOK:
 		return readToken(resp.Body)
 	case http.StatusUnauthorized, http.StatusForbidden:

@@ -54,6 +54,13 @@ func TestFailoverAnswersHEADWhileAQuotaIsExhausted(t *testing.T) {
 	})
 }
 
+func TestFailoverHelpsIfTheTokenServerReportsAQuota(t *testing.T) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"copy.test"}}, func(s *script) {
+		s.answers = map[string]string{"r.test": withToken, "/token": "403 the quota is exceeded", "copy.test/v2/acme/app/manifests/1": "200 a"}
+		s.expect(getTag, "200 a")
+	})
+}
+
 func TestFailoverMayHaveNoReferrers(t *testing.T) {
 	fallbackTag := strings.Replace(someSHA256, ":", "-", 1)
 	for _, isKnownDown := range []bool{false, true} {

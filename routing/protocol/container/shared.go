@@ -56,7 +56,7 @@ func (a *registryRequest) fetchShared(ctx context.Context, ep endpoint, key mani
 		}
 
 		switch {
-		case errors.Is(err, errNotPublic):
+		case isDenial(err):
 			a.handler.manifests.deny(ep)
 		case errors.Is(err, errLarge):
 			a.handler.manifests.tooLarge.Put(key, struct{}{}, largeTTL)
@@ -66,7 +66,7 @@ func (a *registryRequest) fetchShared(ctx context.Context, ep endpoint, key mani
 }
 
 // refresh requests a manifest from a registry. It tries HEAD first if that may be enough, because
-// registries don't count these requests.
+// registries don't count these requests. A client's HEAD is followed by a GET only after a 403.
 func (a *registryRequest) refresh(ctx context.Context, ep endpoint, key manifestKey, method string) (*cachedManifest, error) {
 	onlyHeader := method == http.MethodHead
 
@@ -85,15 +85,21 @@ func (a *registryRequest) refresh(ctx context.Context, ep endpoint, key manifest
 	}
 
 	h, err := a.get(ctx, ep, key)
-	isUndecided := err != nil && !errors.Is(err, errLarge) && (isBusy(err) || !answered(err))
-	switch {
-	case isUndecided && errors.Is(headErr, errNotPublic):
-		return nil, headErr // the image may have become private, so no cached copy may be served
-	case isBusy(err):
+
+	// Unless the GET contradicts a denial, the image may have become private, so no cached copy may be served.
+	isContradicted := err == nil || errors.Is(err, errLarge) || isForbidden(headErr) && isBusy(err)
+	if isDenial(headErr) && !isContradicted {
+		a.handler.manifests.deny(ep)
+	}
+
+	if isBusy(err) {
 		return a.getWithAccount(ctx, ep, key, err)
 	}
 	return h, err
 }
+
+// isDenial reports whether a registry has denied an anonymous request.
+func isDenial(err error) bool { return errors.Is(err, errNotPublic) || isForbidden(err) }
 
 // getWouldFail reports whether the error of a HEAD request makes a GET pointless: the registry is busy, or hasn't responded. After
 // any other refusal the GET decides, because some registries answer HEAD with 401, 404, 405 or 502, and serve GET.
@@ -210,7 +216,7 @@ func (a *registryRequest) head(ctx context.Context, ep endpoint, key manifestKey
 }
 
 // checkResponse returns an error unless a response contains a manifest. It removes the manifest from
-// the cache if it no longer exists or is no longer public.
+// the cache if it no longer exists.
 func (a *registryRequest) checkResponse(resp *http.Response, ep endpoint, key manifestKey) error {
 	switch {
 	case origin.IsRedirect(resp.StatusCode):
@@ -226,11 +232,7 @@ func (a *registryRequest) checkResponse(resp *http.Response, ep endpoint, key ma
 	}
 
 	if resp.StatusCode != http.StatusOK {
-		e := refusalOf(resp, a.target, ep)
-		if isForbidden(e) {
-			a.handler.manifests.deny(ep)
-		}
-		return e
+		return refusalOf(resp, a.target, ep)
 	}
 	return a.target.checkHeader(resp)
 }

@@ -250,7 +250,7 @@ func (p *pull) askDigest(ctx context.Context) (string, error) {
 	return p.fetchDigest(ctx)
 }
 
-// mayRefuseOnlyHead reports whether a tag's digest should be requested with GET after this result of HEAD. A 404 is believed,
+// mayRefuseOnlyHead reports whether a tag's digest should be requested with GET after this result of HEAD. A 404 is final,
 // because many of the tags that are compared don't exist.
 func mayRefuseOnlyHead(err error) bool {
 	return err != nil && !getWouldFail(err) && !isMissing(err)

@@ -85,6 +85,9 @@ func (w *Waiter) prepareInstaller(ctx context.Context, k releases.Known, r *rele
 			chosen = append(chosen, f)
 		}
 	}
+	if len(chosen) == 0 && r.Immutable {
+		return final{errors.New("it has no file for the installer, and is immutable; choose the files on the installer's page, or publish another release")}
+	}
 	if len(chosen) == 0 {
 		return errors.New("it has no file for the installer; upload one, or choose the files on the installer's page")
 	}

@@ -13,9 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -27,6 +29,15 @@ func file(routes ...catalog.Route) *catalog.Package {
 }
 
 func TestExplainDraft(t *testing.T) {
+	gateway := routingtest.Previewer(t)
+	explain := func(view *catalog.View, routed *table.Table, url string, client *catalog.Place, ops ...catalog.Op) (table.Explanation, error) {
+		changed, err := Table(view, routed, ops...)
+		if err != nil {
+			return table.Explanation{}, err
+		}
+		return gateway.Explain(t.Context(), changed, routing.Question{Method: http.MethodGet, URL: url, Client: client, IsDraft: true}), nil
+	}
+
 	store := catalog.NewStore()
 	existing := file(catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new("https://old.example/{version}")})
 	existing.ID, existing.Name = "old", "old"
@@ -39,23 +50,23 @@ func TestExplainDraft(t *testing.T) {
 	require.NoError(t, err)
 	edited := file(catalog.Route{IncomingPath: "/dl/{version}/x", OutgoingURL: new("https://new.example/{version}")})
 	edited.Domains = []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}
-	e, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", nil, catalog.Op{Package: edited})
+	e, err := explain(view, routed, "https://get.acme.test/dl/1.2/x", nil, catalog.Op{Package: edited})
 	require.NoError(t, err)
 	assert.Equal(t, "https://new.example/1.2", e.Location, "Location")
 
-	got := routed.Explain(http.MethodGet, "https://get.acme.test/dl/1.2/x", nil)
+	got := gateway.Explain(t.Context(), routed, routing.Question{Method: http.MethodGet, URL: "https://get.acme.test/dl/1.2/x"})
 	assert.Empty(t, got.Location, "the draft must not change the current table")
 	assert.Nil(t, store.View().Package("rocket"), "the draft must not change the catalog")
 
 	founded := catalog.Op{Organization: &catalog.Organization{ID: "n", Name: "new"}}
 	images := catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "new", Pattern: "*", Domain: "cr.new.test", Registry: "ghcr.io"}}
-	e, err = Explain(view, routed, http.MethodGet, "https://cr.new.test/v2/app/manifests/1", nil, founded, images)
+	e, err = explain(view, routed, "https://cr.new.test/v2/app/manifests/1", nil, founded, images)
 	require.NoError(t, err, "a collection of a new organization")
 	assert.NotNil(t, e.Collection, "a collection of a new organization: Collection")
 
 	edited.Routes[0].Mirrors = []catalog.Mirror{{For: []string{"CN"}, Origin: "https://m.example/{version}"}}
 	second := catalog.Op{Collection: &catalog.Collection{ID: "c", Owner: "acme", Pattern: "*", Domain: "get.acme.test", Registry: "ghcr.io"}}
-	e, err = Explain(view, routed, http.MethodGet, "https://get.acme.test/dl/1.2/x", &catalog.Place{Country: "CN"}, catalog.Op{Package: edited}, second)
+	e, err = explain(view, routed, "https://get.acme.test/dl/1.2/x", &catalog.Place{Country: "CN"}, catalog.Op{Package: edited}, second)
 	require.NoError(t, err, "a mirror, and two drafts at one domain")
 	assert.Equal(t, "https://m.example/1.2", e.Location, "a mirror, and two drafts at one domain: Location")
 
@@ -65,7 +76,7 @@ func TestExplainDraft(t *testing.T) {
 	}
 	edited.Routes[0].IncomingPath = "no path"
 	var refusal catalog.Refusal
-	if _, err := Explain(view, routed, http.MethodGet, "https://get.acme.test/", nil, catalog.Op{Package: edited}); !errors.As(err, &refusal) {
+	if _, err := explain(view, routed, "https://get.acme.test/", nil, catalog.Op{Package: edited}); !errors.As(err, &refusal) {
 		t.Errorf("got %v, want a catalog.Refusal", err)
 	}
 }
@@ -121,7 +132,7 @@ func TestCheckOrigins(t *testing.T) {
 	for _, private := range []bool{true, false} {
 		pool := origin.New(origin.Options{AllowPrivate: private, HeaderTimeout: time.Minute})
 		index := python.New(python.Options{Transport: pool.Transport(), Origins: pool})
-		o := &Origins{Images: container.New(container.Options{Origins: pool}), Python: index, Transport: pool.Transport()}
+		o := &Origins{Images: container.New(container.Options{Origins: pool}), Python: index, Gateway: routingtest.Previewer(t), Transport: pool.Transport()}
 		for _, tt := range []struct {
 			name   string
 			p      *catalog.Package

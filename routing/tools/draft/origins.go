@@ -19,6 +19,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/table"
@@ -32,6 +33,7 @@ type Server interface {
 // Origins checks the origins of packages.
 type Origins struct {
 	Images, Python Server
+	Gateway        *routing.Previewer
 	Transport      http.RoundTripper // the gateway's transport, which follows no redirects
 }
 
@@ -53,7 +55,7 @@ func (o *Origins) Check(ctx context.Context, p *catalog.Package, sample string) 
 	if servesNoFiles || listsOwnFiles {
 		return nil, nil
 	}
-	host, err := isolatedHost(p)
+	routes, host, err := isolated(p)
 	if err != nil || host == nil {
 		return nil, err
 	}
@@ -66,7 +68,7 @@ func (o *Origins) Check(ctx context.Context, p *catalog.Package, sample string) 
 	case catalog.Python:
 		list = append(list, o.project(ctx, host, p))
 	default:
-		return o.files(ctx, host, p, sample), nil
+		return o.files(ctx, routes, host, p, sample), nil
 	}
 	for _, m := range mirrored(p) {
 		found, err := o.Check(ctx, m, sample)
@@ -161,6 +163,8 @@ func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Packag
 		// Responses to HEAD have no body with the reason.
 		a = ask(ctx, o.Images, host, http.MethodGet, path, http.Header{"Accept": {manifestTypes}, "User-Agent": {agent}})
 	}
+
+	mayBePrivate := p.Image.AllowPrivatePulls || p.Image.ServeStored
 	switch {
 	case a.status == http.StatusOK:
 		f.Found = true
@@ -170,11 +174,12 @@ func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Packag
 			f.Text = "Image found, with the tag " + list.Tags[len(list.Tags)-1] + "."
 		}
 	case a.status == http.StatusNotFound && reference != "":
+		f.Unsure = mayBePrivate // some registries hide private images with 404
 		f.Text = "The registry has no image with this name and tag. Check both."
 	case a.status == http.StatusNotFound:
 		f.Text = "The registry has no image with this name."
 	case a.status == http.StatusUnauthorized || a.status == http.StatusForbidden:
-		f.Unsure = p.Image.AllowPrivatePulls || p.Image.ServeStored
+		f.Unsure = mayBePrivate
 		f.Text = "The registry requires credentials: the image is private, or its name is wrong."
 	case a.status == http.StatusTooManyRequests:
 		f.Text = "The registry’s rate limit is reached. Try again later."
@@ -218,7 +223,7 @@ func (o *Origins) project(ctx context.Context, host *table.Host, p *catalog.Pack
 
 // files requests the sample's file from each of its origins. Without a sample, it requests the files whose routes
 // have no variables.
-func (o *Origins) files(ctx context.Context, host *table.Host, p *catalog.Package, sample string) []Finding {
+func (o *Origins) files(ctx context.Context, routes *table.Table, host *table.Host, p *catalog.Package, sample string) []Finding {
 	var paths []string
 	if sample != "" {
 		paths = append(paths, sample)
@@ -231,22 +236,16 @@ func (o *Origins) files(ctx context.Context, host *table.Host, p *catalog.Packag
 	}
 	var out []Finding
 	for _, path := range paths[:min(len(paths), maxFiles)] {
-		path, query, _ := strings.Cut(path, "?")
-		m := new(table.Match)
-		if !host.Match(path, query, m) {
+		e := o.Gateway.Explain(ctx, routes, routing.Question{Method: http.MethodGet, URL: "https://" + host.Name() + path, IsDraft: true})
+		switch {
+		case e.Package == nil:
 			out = append(out, Finding{Asked: path, Text: "No route matches this path."})
-			continue
+		case e.Fails:
+			out = append(out, Finding{Asked: path, Text: e.Failure})
 		}
-		if m.Rule.Route.Version != "" {
-			continue // its file is only known once the releases are read
-		}
-		for i := range m.Rule.Route.Origins() {
-			location, at, err := m.Expand(i)
-			if err != nil {
-				out = append(out, Finding{Asked: path, Text: "This path can’t be redirected: " + err.Error() + "."})
-				continue
-			}
-			out = append(out, o.follow(ctx, Finding{Origin: at, Asked: location}, location))
+
+		for _, location := range e.Locations {
+			out = append(out, o.follow(ctx, Finding{Origin: origin.HostOf(location), Asked: location}, location))
 		}
 	}
 	return out

@@ -9,10 +9,9 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// Explain returns which rule would serve a request if the operations were applied to the view.
-// routed is the current table. Unverified domains are treated as verified, because the caller
-// is preparing for that. Errors: [catalog.Refusal].
-func Explain(view *catalog.View, routed *table.Table, method, url string, client *catalog.Place, ops ...catalog.Op) (table.Explanation, error) {
+// Table returns the table that would serve requests if the operations were applied to the view. routed is the current table.
+// Unverified domains are treated as verified, because the caller is preparing for that. Errors: [catalog.Refusal].
+func Table(view *catalog.View, routed *table.Table, ops ...catalog.Op) (*table.Table, error) {
 	// Organizations must exist before their domains, and domains before packages.
 	founded := 0
 	for founded < len(ops) && ops[founded].Organization != nil {
@@ -21,9 +20,9 @@ func Explain(view *catalog.View, routed *table.Table, method, url string, client
 	all := slices.Concat(ops[:founded], markAsserted(view, ops), ops[founded:])
 	next, changes, errs := view.Try(catalog.NewCommand(time.Now(), operator, all...))
 	if len(errs) > 0 {
-		return table.Explanation{}, catalog.Refusal(errs)
+		return nil, catalog.Refusal(errs)
 	}
-	return routed.Update(next, changes).Explain(method, url, client), nil
+	return routed.Update(next, changes), nil
 }
 
 // operator is the actor of temporary commands. Permissions are checked elsewhere.
@@ -59,9 +58,9 @@ func markAsserted(view *catalog.View, ops []catalog.Op) []catalog.Op {
 	return out
 }
 
-// isolatedHost returns the host of a package in a catalog without other objects, so that there are
+// isolated returns the table and the host of a package in a catalog without other objects, so that there are
 // no conflicts with names or domains.
-func isolatedHost(p *catalog.Package) (*table.Host, error) {
+func isolated(p *catalog.Package) (*table.Table, *table.Host, error) {
 	only := *p
 	only.ID, only.Domains, only.Meta = "draft", nil, catalog.Meta{}
 	only.Routes = append([]catalog.Route(nil), p.Routes...)
@@ -82,17 +81,17 @@ func isolatedHost(p *catalog.Package) (*table.Host, error) {
 	result, _ := store.Apply(catalog.NewCommand(time.Now(), operator,
 		catalog.Op{Organization: &catalog.Organization{ID: "draft", Name: only.Owner}}, catalog.Op{Package: &only}))
 	if err := result.Err(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	built, err := table.Build(store.View(), table.Options{BaseDomain: base})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	kind := ".gateway."
 	if p.Type == catalog.Docker {
 		kind = ".docker."
 	}
-	return built.Host(only.Owner + kind + base), nil
+	return built, built.Host(only.Owner + kind + base), nil
 }
 
 // base is a reserved domain (RFC 2606), so it doesn't conflict with real ones.

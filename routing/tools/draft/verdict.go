@@ -2,12 +2,14 @@ package draft
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -23,9 +25,10 @@ const (
 
 // Verdict is the result of checking a download, with an explanation for people.
 type Verdict struct {
-	Outcome       Outcome
-	Title, Detail string
-	LeadsTo       string // host and path at the origin; empty: none
+	Outcome Outcome `json:"outcome" enum:"works,unsure,fails" doc:"unsure: it works for some clients, or couldn't be checked"`
+	Title   string  `json:"title"`
+	Detail  string  `json:"detail"`
+	LeadsTo string  `json:"leads_to,omitempty" doc:"Host and path at the origin"`
 }
 
 // CheckFunc is [Origins.Check].
@@ -34,16 +37,17 @@ type CheckFunc func(ctx context.Context, p *catalog.Package, sample string) ([]F
 // judgeTimeout is the time limit for asking the origin, while a person waits.
 const judgeTimeout = 5 * time.Second
 
-// Judge checks whether the origin has the content that the explained request would get. The callback "withdrawal" returns the
-// withdrawal that stops an image's tag, or nil.
-func Judge(ctx context.Context, e table.Explanation, check CheckFunc, withdrawal func(*catalog.Package, string) *catalog.Withdrawal) Verdict {
+// Judge returns whether an explained request works. If the gateway doesn't refuse it, Judge checks whether the origin has the
+// content.
+func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
+	if e.Hidden {
+		return Verdict{Outcome: Unsure, Title: "This download can’t be checked.", Detail: e.Summary}
+	}
+
 	what := "This download"
 	p, sample := requested(e)
 	if p != nil && p.Image != nil {
 		what = "This pull"
-		if stop := withdrawal(p, sample); stop != nil {
-			e.Fails, e.Failure = true, p.Name+" "+stop.Version+" was withdrawn: "+stop.Reason
-		}
 	}
 	v := Verdict{Outcome: Works, Title: what + " works.", Detail: "The gateway answers it without an origin."}
 	if e.Fails {
@@ -68,10 +72,18 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc, withdrawal
 		return Verdict{Unsure, unchecked, findings[i].Text, v.LeadsTo}
 	case i > 0:
 		return Verdict{Unsure, what + " fails at a mirror.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
+	case isServedWithout(e, findings[i]):
+		return Verdict{Unsure, what + " works, but its origin doesn’t have it at the moment.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
 	default:
 		return Verdict{Fails, what + " fails.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
 	}
 	return v
+}
+
+// isServedWithout reports whether the gateway serves a request without the origin of a finding: from its cache, from a failover, or
+// with the previous version of a withdrawn image.
+func isServedWithout(e table.Explanation, f Finding) bool {
+	return e.Status == http.StatusOK || e.Location != "" && origin.HostOf(e.Location) != f.Origin
 }
 
 // requested returns a package and a sample that make [Origins.Check] ask for exactly the content of the explained request. The
@@ -89,11 +101,13 @@ func requested(e table.Explanation) (p *catalog.Package, sample string) {
 		return &catalog.Package{Owner: c.Owner, Name: name, Type: catalog.Docker, Image: image}, reference
 	case e.Package == nil:
 		return nil, ""
+	case e.Package.Image != nil:
+		return e.Package, reference
 	case e.Location != "": // with "latest" replaced, and at the origin that is used now
 		route := catalog.Route{ID: "file", IncomingPath: "/file", OutgoingURL: &e.Location}
 		return &catalog.Package{Owner: e.Package.Owner, Name: e.Package.Name, Type: catalog.File, Routes: []catalog.Route{route}}, route.IncomingPath
-	case e.Package.Image != nil || e.Package.Index != nil:
-		return e.Package, reference
+	case e.Package.Index != nil:
+		return e.Package, ""
 	}
 	return nil, ""
 }

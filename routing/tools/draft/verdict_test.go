@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -41,11 +42,11 @@ func TestJudgeAsksNoPrivateAddressUnlessAllowed(t *testing.T) {
 		for _, allowed := range []bool{false, true} {
 			asked.Store(false)
 			pool := origin.New(origin.Options{AllowPrivate: allowed, HeaderTimeout: time.Minute})
-			origins := &Origins{Images: container.New(container.Options{Origins: pool}), Transport: pool.Transport()}
+			origins := &Origins{Images: container.New(container.Options{Origins: pool}), Gateway: routingtest.Previewer(t), Transport: pool.Transport()}
 			patiently := func(_ context.Context, p *catalog.Package, sample string) ([]Finding, error) {
 				return origins.Check(t.Context(), p, sample)
 			}
-			v := Judge(t.Context(), e, patiently, (*catalog.Package).Withdrawal)
+			v := Judge(t.Context(), e, patiently)
 			pool.CloseIdle()
 
 			assert.Equal(t, allowed, asked.Load(), "%s (allowed: %t): whether the private address was asked", name, allowed)
@@ -90,7 +91,6 @@ func TestVerdicts(t *testing.T) {
 	}
 	pull := func(name, rest string, change ...func(*catalog.Image)) table.Explanation {
 		p := &catalog.Package{Owner: "acme", Name: "app", Type: catalog.Docker, Image: &catalog.Image{Registry: "cr.test", Repository: name}}
-		p.Withdrawn = []catalog.Withdrawal{{Version: "0.9", Reason: "Broken"}}
 		for _, change := range change {
 			change(p.Image)
 		}
@@ -118,8 +118,8 @@ func TestVerdicts(t *testing.T) {
 		"unsure o.test/private: The server has a private":                                       download("private"),
 		"unsure o.test/{: ": download("{"),
 		"works : The gateway answers it without an origin.": {URL: "https://get.test/x", Package: file()},
-		"fails : No route.":                                                          {Fails: true, Failure: "No route."},
-		"fails : app 0.9 was withdrawn: Broken":                                      pull("200", "/manifests/0.9"),
+		"fails : No route.": {Fails: true, Failure: "No route."},
+		"unsure o.test/500: o.test: The server responded":                            {URL: "https://get.test/x", Package: file(), Location: "https://o.test/500", Status: 200}, // from the cache
 		"works cr.test/200:1: cr.test has just answered. Image":                      pull("200", "/manifests/1"),
 		"works cr.test/200@sha256:0":                                                 pull("200", "/manifests/sha256:0"),
 		"works cr.test/200: cr.test has just answered. Image found, with the tag 2.": pull("200", "/tags/list"),
@@ -130,8 +130,8 @@ func TestVerdicts(t *testing.T) {
 		"fails cr.test/502:1: cr.test: The registry is down.":                        pull("502", "/manifests/1"),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			origins, began := &Origins{Images: network{}, Transport: network{}}, time.Now()
-			v := Judge(t.Context(), e, origins.Check, (*catalog.Package).Withdrawal)
+			origins, began := &Origins{Images: network{}, Gateway: routingtest.Previewer(t), Transport: network{}}, time.Now()
+			v := Judge(t.Context(), e, origins.Check)
 
 			got := fmt.Sprintf("%s %s: %s", v.Outcome, v.LeadsTo, v.Detail)
 			assert.Regexp(t, "^"+regexp.QuoteMeta(want), got, "verdict")
@@ -141,7 +141,7 @@ func TestVerdicts(t *testing.T) {
 	atMirror := func(context.Context, *catalog.Package, string) ([]Finding, error) {
 		return []Finding{{Found: true}, {Origin: "copy.test"}}, nil
 	}
-	v := Judge(t.Context(), pull("200", "/manifests/1"), atMirror, (*catalog.Package).Withdrawal)
+	v := Judge(t.Context(), pull("200", "/manifests/1"), atMirror)
 	assert.Equal(t, Unsure, v.Outcome, "Outcome")
 	assert.Equal(t, "This pull fails at a mirror.", v.Title, "Title")
 }

@@ -14,7 +14,7 @@ var alwaysMissing = []string{
 	`In URLs, "latest" isn't replaced by the newest version, and a version must be spelled as at the origin: v1.2 doesn't lead to 1.2.`,
 	"Hosts under a former base domain or an owner's former name aren't served.",
 	"Addresses with a doubled slash aren't served, nor folders with variables whose last slash differs from their route.",
-	"There are no front pages, no events of npm packages, and no responses to CORS preflight requests.",
+	"There are no front pages, no events of npm packages, and no responses to CORS preflight requests. Tracking pixels get no image.",
 	"Helm indexes and pages for pip --find-links come from the origin unchanged, so their links may bypass this server.",
 }
 

@@ -24,7 +24,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/admin"
-	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -75,10 +74,9 @@ type Store struct {
 	*catalog.Store
 	Fail error // returned by every change, if set
 
-	mu        sync.Mutex    // guards the fields below
-	routed    *catalog.View // the view that routes was built from
-	routes    *table.Table
-	previewer *routing.Previewer // nil without [Gateway]
+	mu     sync.Mutex    // guards the fields below
+	routed *catalog.View // the view that routes was built from
+	routes *table.Table
 }
 
 // Propose implements access.Catalog. It checks domains as the leader does, and finds no records.
@@ -117,12 +115,7 @@ func (s *Store) table() *table.Table {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if view := s.View(); view != s.routed {
-		opts := table.Options{BaseDomain: baseDomain}
-		if s.previewer != nil {
-			opts.CorrectSpelling, opts.ApplyWithdrawals = s.previewer.CorrectSpelling, s.previewer.ApplyWithdrawals
-		}
-
-		routes, err := table.Build(view, opts)
+		routes, err := table.Build(view, table.Options{BaseDomain: baseDomain})
 		if err != nil {
 			panic(err)
 		}
@@ -204,7 +197,7 @@ func Sample() *World {
 			Credits: func() []geo.Credit { return []geo.Credit{{Text: "IP geolocation by DB-IP", URL: "https://db-ip.com"}} },
 			Now:     func() time.Time { return Now },
 		},
-		Figures: figures.Options{Reports: w.Reports, Live: w.Live, Setup: w.Cluster},
+		Figures: figures.Options{Reports: w.Reports, Live: w.Live, Setup: w.Cluster, NotFound: notFound},
 		Manage: manage.Options{
 			Editor: api.NewEditor(api.Options{Catalog: w.Store, Table: w.Store.table, BaseDomain: baseDomain, Now: Clock}),
 			Table:  w.Store.table, Origins: Origins{{Origin: "ghcr.io", Asked: "acme/server", Found: true, Text: "Image found, with the tag 1.18.0."}}, Badges: http.HandlerFunc(serveBadge), PixelBase: func() string { return baseDomain },
