@@ -161,3 +161,34 @@ func TestDraftFetchesNoContent(t *testing.T) {
 	}
 	assert.Zero(t, s.asked.Load(), "requests for files, indexes and manifests")
 }
+
+func TestDraftHoldsNoReleaseBackForClients(t *testing.T) {
+	// The newest release lacks a file that only the draft has a route for.
+	host := func(w http.ResponseWriter, r *http.Request) {
+		switch path := r.URL.Path; {
+		case strings.HasSuffix(path, "/releases/latest"):
+			http.Redirect(w, r, testProject+"/releases/tag/v"+badVersion, http.StatusFound)
+		case strings.HasSuffix(path, ".atom"):
+			const entry = `<entry><link rel="alternate" href="` + testProject + `/releases/tag/v%s"/></entry>`
+			fmt.Fprintf(w, "<feed>"+entry+entry+"</feed>", badVersion, goodVersion)
+		case strings.HasSuffix(path, goodVersion+"/retired.zip"), strings.HasSuffix(path, "0/"+program):
+		default:
+			http.NotFound(w, r)
+		}
+	}
+	tableWith := func(file string) *table.Table {
+		route := catalog.Route{IncomingPath: "/dl/{version}", OutgoingURL: new(releaseFolder + file)}
+		rules, err := table.Build(storeWith(catalog.Package{Routes: []catalog.Route{route}}).View(), table.Options{})
+		require.NoError(t, err)
+		return rules
+	}
+
+	saved := tableWith(program)
+	g := newTestGateway(t, withLatest(t, host), func(o *routing.Options) { o.Table = func() *table.Table { return saved } })
+	previewer, err := routing.NewPreviewer(g.Gateway)
+	require.NoError(t, err)
+
+	draft := previewer.Explain(t.Context(), tableWith("retired.zip"), routing.Question{Method: http.MethodGet, URL: "go.acme.com/dl/latest", IsDraft: true})
+	require.Contains(t, draft.Location, goodVersion, "the draft's latest release")
+	assert.Contains(t, g.ask(t, http.MethodGet, "/dl/latest"), badVersion, "the clients' latest release")
+}

@@ -214,8 +214,10 @@ func badAndGoodReleases() *releases.List {
 	list := &releases.List{Marked: "v" + badVersion}
 	for _, version := range []string{badVersion, goodVersion} {
 		list.Releases = append(list.Releases, releases.Release{Tag: "v" + version, Files: []releases.File{
-			{Name: program, SHA256: digestOfFile(program + version)}, {Name: "rocket.deb", SHA256: digestOfFile(version)},
-			{Name: "index.yaml"}, {Name: "links.html"},
+			{Name: program, SHA256: digestOfFile(program + version)},
+			{Name: "rocket.deb", SHA256: digestOfFile(version)},
+			{Name: "index.yaml"},
+			{Name: "links.html"},
 		}})
 	}
 	return list

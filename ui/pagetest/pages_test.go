@@ -105,6 +105,7 @@ var visits = []struct {
 	{path: "/panel/top/variable", user: fake.Operator},
 	{path: "/panel/days?company=CERN", user: fake.Operator},
 	{path: "/events", user: fake.Operator},
+	{path: "/events/failed", user: fake.Operator},
 	{path: "/search?q=e", user: fake.Operator},
 	{path: "/manual/reference/sql"},
 	{path: "/manual/reference/sql", user: fake.Member},

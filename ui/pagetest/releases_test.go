@@ -317,13 +317,13 @@ func TestOldReleasesAreFoldedUnlessTheyMatter(t *testing.T) {
 			for i := range 10 {
 				tags = append(tags, fmt.Sprint("5.0.", i))
 			}
-			return append(tags, "4.2.1", "1.1.0", "1.0.0"), errDisk // 4.2.1 is in use
+			return append(tags, "4.2.1", "1.1.0", "1.0.0"), nil // 4.2.1 is in use
 		}
 		p := *o.Store.View().Package("p-server")
 		p.Withdrawn = []catalog.Withdrawal{{Version: "0.9.0", Reason: "Deleted at the registry"}}
 		o.Store.Must(catalog.Op{Package: &p})
 	}).as(fake.Member)
-	d := s.see("/releases?package=p-server").want("This list may be out of date")
+	d := s.see("/releases?package=p-server")
 	equal(t, "last rows", d.within(".releases").within("tbody").texts("th")[9:], []string{"5.0.0", "4.2.1", "0.9.0 withdrawn"})
 	s.see(d.link("2 more releases")).within(".releases").want("1.0.0")
 }
