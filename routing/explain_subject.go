@@ -64,7 +64,13 @@ func describeInstaller(rq *request) subject {
 
 func describeRepository(rq *request) subject {
 	what := "the " + string(table.RepositoryOf(rq.path)) + " repository"
-	return subject{Choice: table.Choice{Instead: what}, owner: rq.repositoryPackages()[0].Owner, summary: "This path belongs to " + what + "."}
+	packages := rq.repositoryPackages()
+
+	s := subject{Choice: table.Choice{Instead: what}, owner: packages[0].Owner, summary: "This path belongs to " + what + "."}
+	if len(packages) == 1 {
+		s.pkg = packages[0]
+	}
+	return s
 }
 
 func describePythonIndex(rq *request) subject {

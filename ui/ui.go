@@ -63,8 +63,8 @@ func New(opts Options) http.Handler {
 		return manage.LinksOf(s, opts.Manage.Table(), user, p, saved)
 	}
 	opts.Figures.HostOwner = func(name string) string {
-		if routes := opts.Manage.Table(); routes != nil && routes.Host(name) != nil {
-			return routes.Host(name).Owner()
+		if routes := opts.Manage.Table(); routes != nil {
+			return routes.OwnerOf(name)
 		}
 		return ""
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -77,6 +78,7 @@ func (c *explainCommand) explainOwn(ctx context.Context, w io.Writer) error {
 			found = e
 			break
 		}
+		found.Verdict = cmp.Or(found.Verdict, e.Verdict) // some URLs belong to no owner, such as the status page
 		found.NearestHosts = append(found.NearestHosts, e.NearestHosts...)
 	}
 	if found.Owner == "" && len(found.NearestHosts) > 0 {

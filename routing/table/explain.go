@@ -90,6 +90,15 @@ func (t *Table) UnservedReason(name string, viewer Viewer) string {
 	return fmt.Sprintf("%s is not served: it is neither a host of the gateway nor a domain that an owner has added.", name)
 }
 
+// OwnerOf returns the owner of a host that is served, or of a default host even if it has nothing to serve. Otherwise it returns "".
+func (t *Table) OwnerOf(name string) string {
+	if h := t.Host(name); h != nil {
+		return h.owner
+	}
+	owner, _, _ := t.ownHost(name)
+	return owner
+}
+
 // Claims returns each owner's [Host] for a host name, whether it is served or not. The served Host comes first.
 func (t *Table) Claims(name string) []*Host {
 	var claims []*Host

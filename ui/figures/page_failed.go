@@ -142,7 +142,7 @@ func (s *handler) addNotFound(ctx context.Context, st state, data *failedPage) {
 	data.LacksNodes = !complete
 	for _, row := range rows {
 		owner := s.opts.HostOwner(row.Host)
-		isShown := owner != "" && (shown == "" || owner == shown)
+		isShown := s.Catalog().HasOwner(owner) && (shown == "" || owner == shown)
 		if isShown && len(data.NotFound) < maxNotFound {
 			row.Last = row.Last.In(st.period.Zone)
 			data.NotFound = append(data.NotFound, notFoundRow{row, s.explainURL(row.Host + row.Path)})

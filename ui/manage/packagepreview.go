@@ -179,7 +179,7 @@ func (s *handler) checkOrigins(ctx context.Context, o *packagePreview, f *packag
 
 	sample := f.Sample
 	if p.Type == catalog.File {
-		if u, err := url.Parse(sample); err == nil && u.Host != "" {
+		if u, err := url.Parse(o.Tried); err == nil && u.Host != "" {
 			sample = u.RequestURI()
 		}
 	}

@@ -2,8 +2,13 @@ package draft
 
 import (
 	"context"
+	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/paste"
 )
@@ -11,15 +16,12 @@ import (
 // ExplainPasted is like [routing.Previewer.Explain], but the question's URL may be an install command, such as a docker pull line.
 // Of its URLs, it explains the first that a package or collection serves, or else the first.
 func ExplainPasted(ctx context.Context, gateway *routing.Previewer, t *table.Table, q routing.Question) (first table.Explanation) {
-	urls, _ := paste.Requests(q.URL)
-	if len(urls) == 0 {
-		return gateway.Explain(ctx, t, q)
-	}
-
-	for i, url := range urls {
+	text := strings.TrimSpace(q.URL)
+	for i, url := range urlsIn(text) {
 		q.URL = url
 		e := gateway.Explain(ctx, t, q)
 		if e.Package != nil || e.Collection != nil || e.Hidden {
+			addPinnedVersion(&e, text)
 			return e
 		}
 
@@ -29,4 +31,47 @@ func ExplainPasted(ctx context.Context, gateway *routing.Previewer, t *table.Tab
 		}
 	}
 	return first
+}
+
+var (
+	loneURL     = regexp.MustCompile(`^(?i:(https?://))(?:[^/@\s]*@)?(\S+)$`) // without its password
+	helmCommand = regexp.MustCompile(`\bhelm\s.*(?:repo\s+add|--repo)\b`)
+	pinned      = regexp.MustCompile(`\w\]?==([0-9][0-9A-Za-z.!+_-]*)(?:$|[\s'";])`)
+)
+
+// urlsIn returns the URLs that a text asks for, the likeliest first. It returns at least one, which may be invalid.
+func urlsIn(text string) []string {
+	if !strings.ContainsAny(text, " \t\r\n") {
+		text = table.ASCIIHost(text)
+	}
+	urls, _ := paste.Requests(text)
+
+	switch {
+	case loneURL.MatchString(text): // no shell reads it, so characters such as ; and $ belong to it
+		return slices.Compact(append([]string{loneURL.ReplaceAllString(text, "$1$2")}, urls...))
+	case len(urls) == 0:
+		return []string{text}
+	case helmCommand.MatchString(text):
+		for i := range urls {
+			urls[i] = strings.TrimSuffix(urls[i], "/") + "/index.yaml"
+		}
+	}
+	return urls
+}
+
+// addPinnedVersion says what becomes of the version in a command such as pip install rocket==1.2. The explained request is only for
+// the project's page.
+func addPinnedVersion(e *table.Explanation, command string) {
+	m := pinned.FindStringSubmatch(command)
+	if m == nil || e.Fails || e.Package == nil || e.Package.Index == nil {
+		return
+	}
+
+	w := versioning.Withdrawal(e.Package, m[1])
+	if w == nil {
+		e.Summary += " Only the project is checked, not whether it has the version " + m[1] + "."
+		return
+	}
+	e.Fails, e.Failure = true, releases.Withdrawn(e.Package, w)
+	e.Summary += " But the files of this version get 410: " + e.Failure
 }

@@ -83,7 +83,7 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 // isServedWithout reports whether the gateway serves a request without the origin of a finding: from its cache, from a failover, or
 // with the previous version of a withdrawn image.
 func isServedWithout(e table.Explanation, f Finding) bool {
-	return e.Status == http.StatusOK || e.Location != "" && origin.HostOf(e.Location) != f.Origin
+	return e.Status == http.StatusOK || strings.Contains(e.Location, "://") && origin.HostOf(e.Location) != f.Origin
 }
 
 // requested returns a package and a sample that make [Origins.Check] ask for exactly the content of the explained request. The
@@ -103,7 +103,7 @@ func requested(e table.Explanation) (p *catalog.Package, sample string) {
 		return nil, ""
 	case e.Package.Image != nil:
 		return e.Package, reference
-	case e.Location != "": // with "latest" replaced, and at the origin that is used now
+	case strings.Contains(e.Location, "://"): // the file, with "latest" replaced, and at the origin that is used now
 		route := catalog.Route{ID: "file", IncomingPath: "/file", OutgoingURL: &e.Location}
 		return &catalog.Package{Owner: e.Package.Owner, Name: e.Package.Name, Type: catalog.File, Routes: []catalog.Route{route}}, route.IncomingPath
 	case e.Package.Index != nil:
