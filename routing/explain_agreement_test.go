@@ -128,8 +128,12 @@ func (s *site) explain(q routing.Question) table.Explanation {
 
 // answer returns what a client gets.
 func (s *site) answer(a address) (status int, location string) {
-	w := httptest.NewRecorder()
-	s.ServeHTTP(w, httptest.NewRequest(a.method, a.url, nil))
+	w, r := httptest.NewRecorder(), httptest.NewRequest(a.method, a.url, nil)
+	if strings.HasPrefix(r.URL.Path, "/v2/") {
+		r.Header.Set("Accept", container.AnyManifest())
+	}
+
+	s.ServeHTTP(w, r)
 	return w.Code, w.Header().Get("Location")
 }
 
@@ -139,11 +143,14 @@ func (s *site) Up(host string) bool { return s.origins.Up(host) }
 func (s *site) Transport() http.RoundTripper {
 	return routingtest.Transport(func(w http.ResponseWriter, r *http.Request) {
 		s.asked.Add(1)
-		if strings.HasPrefix(r.URL.Path, "/v2/acme/private/") {
+		switch {
+		case strings.HasPrefix(r.URL.Path, "/v2/acme/private/"):
 			w.WriteHeader(http.StatusUnauthorized)
-			return
+		case strings.Contains(r.URL.Path, "/manifests/") && !strings.Contains(r.Header.Get("Accept"), "vnd.oci."):
+			w.WriteHeader(http.StatusNotFound) // as the reference registry does
+		default:
+			serveReleases(w, r)
 		}
-		serveReleases(w, r)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
@@ -17,7 +18,8 @@ import (
 // steps is what handlers note while a request is explained, because the response doesn't show it. The error for a script is a
 // script, and a file that the gateway sends has no Location. The methods do nothing on nil.
 type steps struct {
-	message string
+	message    string
+	withdrawal *catalog.Withdrawal // that a route has refused
 
 	latest    string // the version that "latest" stood for
 	latestErr error
@@ -29,6 +31,12 @@ type steps struct {
 func (s *steps) noteMessage(message string) {
 	if s != nil {
 		s.message = message
+	}
+}
+
+func (s *steps) noteWithdrawal(w *catalog.Withdrawal) {
+	if s != nil {
+		s.withdrawal = w
 	}
 }
 
@@ -53,6 +61,10 @@ func (s *steps) noteInvalidLocation(err error) {
 // serve calls the handler, and describes its response.
 func (x *explainer) serve(h *handler, w *response) {
 	rq := x.rq
+
+	if x.subject.Image != "" {
+		rq.r.Header.Set("Accept", container.AnyManifest())
+	}
 
 	// A registry may count the GET of a manifest as a pull. But only a GET has the reason for an error.
 	l, _ := container.ParseLogged(rq.path)
@@ -103,6 +115,8 @@ func (x *explainer) describeError(w *response) {
 		x.Fails, x.Failure = true, x.Summary
 	case s.locationErr != nil:
 		fail(x.Explanation, "The request can't be redirected ("+s.locationErr.Error()+"), so the response is 404.")
+	case s.withdrawal != nil:
+		fail(x.Explanation, "The response is 410 Gone, because "+releases.Withdrawn(x.rq.match.Rule.Package, s.withdrawal))
 	case x.mayNeedLogin():
 		x.describeLogin()
 	default:

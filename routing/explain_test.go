@@ -55,7 +55,7 @@ func TestExplanationsAgreeWithTheGatewayAboutReleases(t *testing.T) {
 			assert.Regexp(t, "^410 ", g.ask(t, http.MethodGet, tt.path), "the gateway's response")
 
 			e := explain(tt.path)
-			assert.Contains(t, e.Failure, "The response is 410 Gone: rocket 1.4.2 was withdrawn: Broken", "explained failure")
+			assert.Contains(t, e.Failure, "The response is 410 Gone, because rocket 1.4.2 was withdrawn: Broken", "explained failure")
 		})
 	}
 

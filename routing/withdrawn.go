@@ -74,6 +74,7 @@ func WithdrawalAt(host *table.Host, target string) (*catalog.Withdrawal, *table.
 
 // refuseWithdrawn responds with 410 and the reason for a withdrawal, and records that.
 func (rq *request) refuseWithdrawn(w *catalog.Withdrawal) {
+	rq.steps.noteWithdrawal(w)
 	message := releases.Withdrawn(rq.match.Rule.Package, w)
 
 	_, isScript := shellOf(rq.path)

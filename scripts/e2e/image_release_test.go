@@ -51,8 +51,8 @@ func TestPullsOfLatestCountForTheirRelease(t *testing.T) {
 	day := func(after int) string { return time.Now().UTC().AddDate(0, 0, after).Format(time.DateOnly) }
 	export, err := n.Fetch(http.MethodGet, "/v2/packages/acme/events?format=ndjson&counted=true&resolved_version=2.1.0&start_date="+day(-1)+"&end_date="+day(0), nil)
 	require.NoError(t, err)
-	if got := strings.Count(string(export), "\n"); got != 3 {
-		t.Errorf("the export has %d pulls, want 3", got)
+	if got := strings.Count(string(export), "\n"); got != 4 {
+		t.Errorf("the export has %d pulls, want 4 with that of alpine, as on the Releases page", got)
 	}
 	if got := n.Count(`SELECT count(*) FROM downloads JOIN digests USING (package_id, digest) WHERE tag = '2.1.0'`); got != 3 {
 		t.Errorf("SQL finds %d pulls, want 3", got)

@@ -22,6 +22,7 @@ import (
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -139,12 +140,6 @@ func ask(ctx context.Context, s Server, host *table.Host, method, path string, h
 	return a
 }
 
-// manifestTypes lists the media types that clients accept.
-var manifestTypes = strings.Join([]string{
-	"application/vnd.oci.image.index.v1+json", "application/vnd.oci.image.manifest.v1+json",
-	"application/vnd.docker.distribution.manifest.list.v2+json", "application/vnd.docker.distribution.manifest.v2+json",
-}, ", ")
-
 func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Package, reference string) Finding {
 	f := Finding{Origin: p.Image.Registry, Asked: p.Image.Repository}
 	method, path := http.MethodGet, "/v2/"+p.Image.PublicName()+"/tags/list"
@@ -155,13 +150,13 @@ func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Packag
 			f.Asked = p.Image.Repository + "@" + reference
 		}
 	}
-	a := ask(ctx, o.Images, host, method, path, http.Header{"Accept": {manifestTypes}, "User-Agent": {agent}})
+	a := ask(ctx, o.Images, host, method, path, http.Header{"Accept": {container.AnyManifest()}, "User-Agent": {agent}})
 	if a.status >= 300 && a.status < 400 {
 		return o.follow(ctx, f, a.header.Get("Location"))
 	}
 	if a.status >= http.StatusInternalServerError && method == http.MethodHead {
 		// Responses to HEAD have no body with the reason.
-		a = ask(ctx, o.Images, host, http.MethodGet, path, http.Header{"Accept": {manifestTypes}, "User-Agent": {agent}})
+		a = ask(ctx, o.Images, host, http.MethodGet, path, http.Header{"Accept": {container.AnyManifest()}, "User-Agent": {agent}})
 	}
 
 	mayBePrivate := p.Image.AllowPrivatePulls || p.Image.ServeStored

@@ -26,7 +26,8 @@ func ExplainPasted(ctx context.Context, gateway *routing.Previewer, t *table.Tab
 		}
 
 		// A command may name other URLs too, so prefer one whose host is served.
-		if i == 0 || first.Owner == "" && e.Owner != "" {
+		isElsewhere := first.Owner == "" && first.Fails
+		if i == 0 || isElsewhere && e.Owner != "" {
 			first = e
 		}
 	}
