@@ -82,7 +82,7 @@ func (c *Cluster) clusterRecordOps(view *catalog.View) []catalog.Op {
 		ClusterID:     c.ring.Key().ClusterID,
 		KeyGeneration: c.ring.Key().Generation(),
 		Authorities:   c.ring.Authorities(),
-		Format:        view.FormatOfPast(), // a restored catalog may have records that earlier releases can't read
+		Format:        view.FormatOfObjects(), // a restored catalog may have objects that earlier releases can't read
 	}
 	ops := []catalog.Op{{Cluster: record, IfVersion: new(uint64)}}
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/thejerf/suture/v4"
 
@@ -94,7 +93,7 @@ func (n *adminLayer) createFirstOperator(ctx context.Context) error {
 
 	actor := catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true}
 	if n.settings.AdminToken != "" {
-		return n.access.AddToken(ctx, actor, access.OperatorName, "TALLYGATE_ADMIN_TOKEN", n.settings.AdminToken, admin.AllScopes, time.Time{})
+		return n.access.AddToken(ctx, actor, access.OperatorName, n.settings.AdminToken, access.TokenRequest{Name: "TALLYGATE_ADMIN_TOKEN", Scopes: admin.AllScopes})
 	}
 
 	secret, expires, err := n.access.NewSignInLink(ctx, actor, access.OperatorName)

@@ -39,8 +39,8 @@ func ScopeOf(view *catalog.View, caller access.Identity, owner string) (scope Sc
 	case !view.HasOwner(owner):
 	case caller.Role(view, owner) != "":
 		return Scope{Owner: owner}, true
-	case caller.User != nil:
-		if shared := view.SharedPackages(caller.User.ID, owner); len(shared) > 0 {
+	default:
+		if shared := caller.SharedPackages(view, owner); len(shared) > 0 {
 			return Scope{Owner: owner, Packages: shared}, true
 		}
 	}

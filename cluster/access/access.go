@@ -210,20 +210,35 @@ func (c *Control) holder(userName string) (*catalog.User, []catalog.Op, error) {
 	return user, []catalog.Op{{User: user, IfVersion: new(uint64)}}, nil
 }
 
-// NewToken creates an API token for the named user and returns its secret, of which only the hash
-// is stored. A token with a zero expiry doesn't expire.
-func (c *Control) NewToken(ctx context.Context, actor catalog.Actor, userName, name string, scopes []catalog.Scope, expires time.Time) (secret string, err error) {
+// TokenRequest describes a new API token.
+type TokenRequest struct {
+	Name      string
+	Scopes    []catalog.Scope
+	ExpiresAt time.Time // zero: never
+	PackageID string    // limits the token to a package; may be empty
+}
+
+func (r TokenRequest) token(user *catalog.User, secret string) *catalog.Token {
+	return &catalog.Token{
+		ID: catalog.NewID(), UserID: user.ID, Hash: Hash(secret),
+		Name: r.Name, Scopes: r.Scopes, ExpiresAt: r.ExpiresAt, PackageID: r.PackageID,
+	}
+}
+
+// NewToken creates an API token for the named user and returns its secret, of which only the hash is stored.
+func (c *Control) NewToken(ctx context.Context, actor catalog.Actor, userName string, wanted TokenRequest) (secret string, err error) {
 	secret, _ = NewSecret(tokenPrefix)
-	return secret, c.AddToken(ctx, actor, userName, name, secret, scopes, expires)
+	return secret, c.AddToken(ctx, actor, userName, secret, wanted)
 }
 
 // AddToken stores a token whose secret the caller chose.
-func (c *Control) AddToken(ctx context.Context, actor catalog.Actor, userName, name, secret string, scopes []catalog.Scope, expires time.Time) error {
+func (c *Control) AddToken(ctx context.Context, actor catalog.Actor, userName, secret string, wanted TokenRequest) error {
 	user, ops, err := c.holder(userName)
 	if err != nil {
 		return err
 	}
-	token := &catalog.Token{ID: catalog.NewID(), UserID: user.ID, Name: name, Hash: Hash(secret), Scopes: scopes, ExpiresAt: expires}
+
+	token := wanted.token(user, secret)
 	if by := c.catalog.View().Token(actor.ID); actor.Kind == "token" && by != nil && EndsWith(token, by, actor.Operator) {
 		token.MadeBy = by.ID
 	}
@@ -258,6 +273,13 @@ func (c *Control) identityOf(view *catalog.View, t *catalog.Token) (Identity, bo
 		return Identity{}, false
 	}
 	c.uses.record(t, c.now())
+
+	// Code that only gets the user must not take a limited token for an operator.
+	if t.PackageID != "" && user.Operator {
+		plain := *user
+		plain.Operator = false
+		user = &plain
+	}
 	return Identity{User: user, Token: t}, true
 }
 
@@ -275,83 +297,6 @@ func (c *Control) expired(at time.Time) bool {
 
 func actorOf(u *catalog.User) catalog.Actor {
 	return catalog.Actor{Kind: "user", ID: u.ID, Name: u.Name, Operator: u.Operator}
-}
-
-// Identity is the sender of a request. The zero value is an anonymous one.
-type Identity struct {
-	User  *catalog.User
-	Token *catalog.Token // nil for sessions of people and the local socket
-	Local bool           // the node's own socket: the machine's operator
-
-	// Session is the browser's session, or nil. A session that was started with a token has the
-	// token's scopes; both fields are set in that case.
-	Session *catalog.Session
-}
-
-// Local is the identity of clients of the node's socket. Its file mode restricts them to the
-// machine's operator.
-var Local = Identity{Local: true}
-
-// Known reports whether the request is authenticated.
-func (id Identity) Known() bool { return id.Local || id.User != nil }
-
-// Operator reports whether the identity may manage the cluster.
-func (id Identity) Operator() bool {
-	return id.Local || (id.User != nil && id.User.Operator)
-}
-
-// May reports whether the identity has the scope. A token, or a session that was started with a token, has only that token's
-// scopes. Other sessions and the local socket have all scopes.
-func (id Identity) May(s catalog.Scope) bool {
-	if id.Token == nil {
-		return id.Known()
-	}
-	return slices.Contains(id.Token.Scopes, s)
-}
-
-// Actor returns the identity as the audit log records it.
-func (id Identity) Actor(requestID string) catalog.Actor {
-	a := catalog.Actor{Kind: "local", Operator: id.Operator(), RequestID: requestID}
-	if id.User != nil {
-		a.Kind, a.ID, a.Name = "user", id.User.ID, id.User.Name
-	}
-	if id.Token != nil {
-		a.Kind, a.ID = "token", id.Token.ID
-	}
-	if id.Session != nil {
-		a.SessionID = id.Session.ID
-	}
-	return a
-}
-
-// Role returns the identity's role for an owner's objects. Operators act as owners everywhere, users own their own objects, and
-// members of an organization have their membership's role. If the role is empty, the caller must not reveal that the owner exists.
-func (id Identity) Role(v *catalog.View, owner string) catalog.Role {
-	switch {
-	case id.Operator():
-		return catalog.RoleOwner
-	case id.User == nil:
-		return ""
-	}
-	return v.Role(id.User.ID, owner)
-}
-
-// PackageRole returns the identity's role for a package: [Identity.Role] for its owner, or a higher
-// one that a permission for this package grants.
-func (id Identity) PackageRole(v *catalog.View, p *catalog.Package) catalog.Role {
-	switch {
-	case id.Operator():
-		return catalog.RoleOwner
-	case id.User == nil:
-		return ""
-	}
-	return v.PackageRole(id.User.ID, p)
-}
-
-// MayGiveAway reports whether the identity may transfer a package to another owner; see
-// [catalog.View.MayGiveAway].
-func (id Identity) MayGiveAway(v *catalog.View, p *catalog.Package) bool {
-	return id.Operator() || id.User != nil && v.MayGiveAway(id.User.ID, p)
 }
 
 // useDelay is the interval at which a node records which tokens were used.

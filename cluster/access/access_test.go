@@ -70,7 +70,7 @@ func TestSecretsExpire(t *testing.T) {
 	c, clock := newControl(t)
 	link, expires, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
 	require.NoError(t, err)
-	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, clock.at.Add(time.Hour))
+	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}, ExpiresAt: clock.at.Add(time.Hour)})
 	require.NoError(t, err)
 	byToken, _, err := c.RedeemToken(t.Context(), token, "")
 	require.NoError(t, err)
@@ -103,7 +103,7 @@ func TestSecretsAreNotInterchangeable(t *testing.T) {
 	c, _ := newControl(t)
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, OperatorName)
 	require.NoError(t, err)
-	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", nil, time.Time{})
+	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, TokenRequest{Name: "ci"})
 	require.NoError(t, err)
 	for _, secret := range []string{link, token, "", "tgs_guess"} {
 		if _, ok := c.Authenticate(secret); ok {
@@ -129,7 +129,7 @@ func TestNoSignInLinkForUnknownUser(t *testing.T) {
 
 func TestTokenHasOnlyItsScopes(t *testing.T) {
 	c, _ := newControl(t)
-	secret, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	secret, err := c.NewToken(t.Context(), nodeActor, OperatorName, TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}})
 	require.NoError(t, err)
 	id, ok := c.Token(secret)
 	require.True(t, ok, "the token is valid")
@@ -173,7 +173,7 @@ func TestTokenUseIsRecordedRarely(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := catalog.NewStore()
 		c := New(Options{Catalog: local{store}})
-		secret, err := c.NewToken(t.Context(), catalog.Actor{Kind: "node"}, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+		secret, err := c.NewToken(t.Context(), catalog.Actor{Kind: "node"}, OperatorName, TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}})
 		require.NoError(t, err)
 		go c.Serve(t.Context())
 		token := func() *catalog.Token { return store.View().TokenByHash(Hash(secret)) }

@@ -409,23 +409,25 @@ func scopesOf(u *catalog.User) []catalog.Scope {
 
 // NewOwnToken creates an API token for the session's user and returns its secret, which can't be
 // read again. A token outlives the session, so it needs the current password unless the user has just signed in.
-func (c *Control) NewOwnToken(ctx context.Context, v Visit, secret, current, name string, scopes []catalog.Scope, expires time.Time) (token string, err error) {
+func (c *Control) NewOwnToken(ctx context.Context, v Visit, secret, current string, wanted TokenRequest) (token string, err error) {
 	o, err := c.own(secret)
 	if err != nil {
 		return "", err
 	}
 
 	switch {
-	case name == "":
+	case wanted.Name == "":
 		return "", &FieldError{Field: "token_name", Message: "must not be empty; enter what the token is for"}
-	case len(name) > catalog.MaxNameBytes:
+	case len(wanted.Name) > catalog.MaxNameBytes:
 		return "", &FieldError{Field: "token_name", Message: "is too long"}
-	case len(scopes) == 0:
+	case wanted.Name != catalog.Cleaned(wanted.Name):
+		return "", &FieldError{Field: "token_name", Message: "contains control characters or invisible ones; remove them"}
+	case len(wanted.Scopes) == 0:
 		return "", &FieldError{Field: "scopes", Message: "must not be empty; select at least one"}
-	case !expires.IsZero() && c.expired(expires):
+	case c.expired(wanted.ExpiresAt):
 		return "", &FieldError{Field: "expires", Message: "must be in the future"}
 	}
-	for _, s := range scopes {
+	for _, s := range wanted.Scopes {
 		if !slices.Contains(scopesOf(o.user), s) {
 			return "", &FieldError{Field: "scopes", Message: "include one that your role doesn’t allow"}
 		}
@@ -437,9 +439,8 @@ func (c *Control) NewOwnToken(ctx context.Context, v Visit, secret, current, nam
 		}
 	}
 
-	token, hash := NewSecret(tokenPrefix)
-	stored := &catalog.Token{ID: catalog.NewID(), UserID: o.user.ID, Name: name, Hash: hash, Scopes: scopes, ExpiresAt: expires}
-	return token, c.propose(ctx, c.Command(o.actor(), catalog.Op{Token: stored}))
+	token, _ = NewSecret(tokenPrefix)
+	return token, c.propose(ctx, c.Command(o.actor(), catalog.Op{Token: wanted.token(o.user, token)}))
 }
 
 // EndOwnToken revokes one of the user's own tokens on every node.

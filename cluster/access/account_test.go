@@ -91,7 +91,7 @@ func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
 	tc.user(c, "kim")
 	tc.user(c, "lou")
 	kim, lou := tc.signIn(c, "kim").Secret, tc.signIn(c, "lou").Secret
-	_, err := c.NewOwnToken(t.Context(), home, lou, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	_, err := c.NewOwnToken(t.Context(), home, lou, "", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}})
 	require.NoError(t, err)
 
 	theirs, err := c.Account(lou)
@@ -126,7 +126,7 @@ func TestUsersSeeAndEndOnlyTheirOwnSessionsAndTokens(t *testing.T) {
 	assert.False(t, c.May(kim, catalog.ScopeRead), "the session that was ended by its ID is valid")
 	assert.True(t, c.May(other, catalog.ScopeRead), "the session that ended another one is valid")
 
-	if _, err := c.NewOwnToken(t.Context(), home, kim, "", "ci", own.Scopes, time.Time{}); !errors.Is(err, ErrNoSession) {
+	if _, err := c.NewOwnToken(t.Context(), home, kim, "", TokenRequest{Name: "ci", Scopes: own.Scopes}); !errors.Is(err, ErrNoSession) {
 		t.Errorf("ended session: got %v, want %v", err, ErrNoSession)
 	}
 }
@@ -138,13 +138,13 @@ func TestNewOwnTokenRejectsInvalidFields(t *testing.T) {
 	session := tc.signIn(c, "kim").Secret
 	for field, make := range map[string]func() (string, error){
 		"scopes": func() (string, error) {
-			return c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeCluster}, time.Time{})
+			return c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeCluster}})
 		},
 		"token_name": func() (string, error) {
-			return c.NewOwnToken(t.Context(), home, session, "", "", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+			return c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "", Scopes: []catalog.Scope{catalog.ScopeRead}})
 		},
 		"expires": func() (string, error) {
-			return c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead}, tc.clock.at)
+			return c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}, ExpiresAt: tc.clock.at})
 		},
 	} {
 		var wrong *FieldError
@@ -153,10 +153,10 @@ func TestNewOwnTokenRejectsInvalidFields(t *testing.T) {
 			assert.Equal(t, field, wrong.Field, "rejected field")
 		}
 	}
-	if _, err := c.NewOwnToken(t.Context(), home, session, "", strings.Repeat("x", 300), []catalog.Scope{catalog.ScopeRead}, time.Time{}); err == nil {
+	if _, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: strings.Repeat("x", 300), Scopes: []catalog.Scope{catalog.ScopeRead}}); err == nil {
 		t.Error("a name of 300 characters was accepted")
 	}
-	_, err := c.NewOwnToken(t.Context(), home, session, "", "ci", nil, time.Time{})
+	_, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "ci"})
 	mustRejectField(t, err, "scopes", "must not be empty")
 }
 
@@ -165,7 +165,7 @@ func TestRevokedTokenIsInvalidOnEveryNode(t *testing.T) {
 	c, otherNode := tc.node(), tc.node()
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
-	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	token, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}})
 	require.NoError(t, err)
 	id, ok := otherNode.Token(token)
 	if !ok {
@@ -211,10 +211,10 @@ func TestReset(t *testing.T) {
 	user := tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
 	tc.factor(c, session)
-	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeWrite}, time.Time{})
+	token, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeWrite}})
 	require.NoError(t, err)
 	first, _ := c.Token(token)
-	_, err = c.NewToken(t.Context(), first.Actor(""), "kim", "made by ci", first.Token.Scopes, time.Time{})
+	_, err = c.NewToken(t.Context(), first.Actor(""), "kim", TokenRequest{Name: "made by ci", Scopes: first.Token.Scopes})
 	require.NoError(t, err)
 
 	_, expires, err := c.Reset(t.Context(), nodeActor, "kim")
@@ -374,11 +374,11 @@ func TestAnUnlockedScreenCreatesNoToken(t *testing.T) {
 	tc.clock.at = tc.clock.at.Add(freshSignIn + time.Second)
 
 	var field *FieldError
-	_, err := c.NewOwnToken(t.Context(), home, session, "", "ci", read, time.Time{})
+	_, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "ci", Scopes: read})
 	require.ErrorAs(t, err, &field, "without the password")
 	assert.Equal(t, "current", field.Field, "rejected field without the password")
 
-	_, err = c.NewOwnToken(t.Context(), home, session, testPassword, "ci", read, time.Time{})
+	_, err = c.NewOwnToken(t.Context(), home, session, testPassword, TokenRequest{Name: "ci", Scopes: read})
 	assert.NoError(t, err, "with the password")
 }
 
@@ -427,7 +427,7 @@ func TestAccount(t *testing.T) {
 		session, _, err = c.Redeem(t.Context(), link, "browser")
 		require.NoError(t, err)
 		name, expires := fmt.Sprint("ci", i), tc.clock.at.Add(time.Hour)
-		secret, err := c.NewOwnToken(t.Context(), home, session, "", name, want.Scopes[:2], expires)
+		secret, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: name, Scopes: want.Scopes[:2], ExpiresAt: expires})
 		require.NoError(t, err)
 		id, _ := c.Session(session)
 		token := tc.store.View().TokenByHash(Hash(secret))
@@ -459,7 +459,7 @@ func TestApprovingNeedsThePassword(t *testing.T) {
 	c := tc.node()
 	tc.operator(c, "kim")
 	session := tc.signIn(c, "kim").Secret
-	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}, time.Time{})
+	token, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}})
 	require.NoError(t, err)
 	byToken, _, err := c.RedeemToken(t.Context(), token, "")
 	require.NoError(t, err)

@@ -160,12 +160,12 @@ func (c *Control) Redeem(ctx context.Context, secret, userAgent string) (session
 	return opened.Secret, opened.Expires, err
 }
 
-// RedeemToken opens a session with an operator's API token, which needs the read scope. The session
+// RedeemToken opens a session with an operator's API token, which needs the read scope and can't be limited to a package. The session
 // has the token's scopes and ends with the token.
 func (c *Control) RedeemToken(ctx context.Context, secret, userAgent string) (sessionSecret string, expires time.Time, err error) {
 	defer func() { c.metrics.signIn(catalog.SignInByToken, err) }()
 	id, ok := c.Token(secret)
-	if !ok || !id.User.Operator || !id.May(catalog.ScopeRead) {
+	if !ok || !id.Operator() || !id.May(catalog.ScopeRead) {
 		return "", time.Time{}, ErrUnknownSecret
 	}
 	opened, session := c.begin(id.User, Visit{UserAgent: userAgent}, catalog.SignInByToken)

@@ -162,7 +162,7 @@ func TestOldestSessionEndsAboveTheLimit(t *testing.T) {
 func TestSessionByTokenIsLimitedToItsScopes(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
-	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	token, err := c.NewToken(t.Context(), nodeActor, OperatorName, TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}})
 	require.NoError(t, err)
 	session, _, err := c.RedeemToken(t.Context(), token, "")
 	require.NoError(t, err)
@@ -174,7 +174,7 @@ func TestSessionByTokenIsLimitedToItsScopes(t *testing.T) {
 	if _, err := c.ChangePassword(t.Context(), home, session, "", "a long enough one"); !errors.Is(err, ErrByToken) {
 		t.Errorf("ChangePassword: got %v, want %v", err, ErrByToken)
 	}
-	if _, err := c.NewOwnToken(t.Context(), home, session, "", "more", []catalog.Scope{catalog.ScopeWrite}, time.Time{}); !errors.Is(err, ErrByToken) {
+	if _, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "more", Scopes: []catalog.Scope{catalog.ScopeWrite}}); !errors.Is(err, ErrByToken) {
 		t.Errorf("NewOwnToken: got %v, want %v", err, ErrByToken)
 	}
 	require.NoError(t, c.propose(t.Context(), c.Command(nodeActor, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindToken, ID: id.Token.ID}})))
@@ -190,7 +190,7 @@ func TestOnlyOperatorTokensOpenSessions(t *testing.T) {
 	tc := newTestCluster(t)
 	c := tc.node()
 	tc.user(c, "kim")
-	token, err := c.NewToken(t.Context(), nodeActor, "kim", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	token, err := c.NewToken(t.Context(), nodeActor, "kim", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}})
 	require.NoError(t, err)
 	if _, _, err := c.RedeemToken(t.Context(), token, ""); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("error of redeeming the token of a user who isn't an operator: got %v, want %v", err, ErrUnknownSecret)
@@ -198,7 +198,7 @@ func TestOnlyOperatorTokensOpenSessions(t *testing.T) {
 	if n := tc.store.View().Count(catalog.KindSession); n != 0 {
 		t.Errorf("%d sessions were created", n)
 	}
-	token, err = c.NewToken(t.Context(), nodeActor, OperatorName, "ci", []catalog.Scope{catalog.ScopeWrite}, time.Time{})
+	token, err = c.NewToken(t.Context(), nodeActor, OperatorName, TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeWrite}})
 	require.NoError(t, err)
 	if _, _, err := c.RedeemToken(t.Context(), token, ""); !errors.Is(err, ErrUnknownSecret) {
 		t.Errorf("without the scope read: got %v, want %v", err, ErrUnknownSecret)
@@ -210,7 +210,7 @@ func TestDisablingAUserRevokesAllCredentials(t *testing.T) {
 	c := tc.node()
 	tc.user(c, "kim")
 	session := tc.signIn(c, "kim").Secret
-	token, err := c.NewOwnToken(t.Context(), home, session, "", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+	token, err := c.NewOwnToken(t.Context(), home, session, "", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}})
 	require.NoError(t, err)
 	link, _, err := c.NewSignInLink(t.Context(), nodeActor, "kim")
 	require.NoError(t, err)
@@ -414,7 +414,7 @@ func TestSecretsOfOtherNodesAreValidAtOnce(t *testing.T) {
 	create := map[string]func() (secret string, err error){
 		"session": func() (string, error) { return tc.signIn(here, "lou").Secret, nil },
 		"token": func() (string, error) {
-			return here.NewToken(t.Context(), nodeActor, "lou", "ci", []catalog.Scope{catalog.ScopeRead}, time.Time{})
+			return here.NewToken(t.Context(), nodeActor, "lou", TokenRequest{Name: "ci", Scopes: []catalog.Scope{catalog.ScopeRead}})
 		},
 		"sign-in link": func() (string, error) {
 			secret, _, err := here.NewSignInLink(t.Context(), nodeActor, "lou")

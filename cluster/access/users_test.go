@@ -17,7 +17,7 @@ func (tc *testCluster) operator(c *Control, name string) Identity {
 	tc.t.Helper()
 	_, err := c.CreateUser(tc.t.Context(), nodeActor, NewUser{Name: name, Operator: true, Password: testPassword})
 	require.NoError(tc.t, err)
-	secret, err := c.NewToken(tc.t.Context(), nodeActor, name, "laptop", []catalog.Scope{catalog.ScopeCluster}, time.Time{})
+	secret, err := c.NewToken(tc.t.Context(), nodeActor, name, TokenRequest{Name: "laptop", Scopes: []catalog.Scope{catalog.ScopeCluster}})
 	require.NoError(tc.t, err)
 	id, _ := c.Token(secret)
 	return id
@@ -96,10 +96,10 @@ func TestTokenEndsWithItsCreatorUnlessThatManagesTheCluster(t *testing.T) {
 	c := tc.node()
 	tc.operator(c, "kim")
 	for scope, want := range map[catalog.Scope]bool{catalog.ScopeCluster: true, catalog.ScopeWrite: false} {
-		secret, err := c.NewToken(t.Context(), nodeActor, "kim", "old", []catalog.Scope{scope}, time.Time{})
+		secret, err := c.NewToken(t.Context(), nodeActor, "kim", TokenRequest{Name: "old", Scopes: []catalog.Scope{scope}})
 		require.NoError(t, err)
 		old, _ := c.Token(secret)
-		secret, err = c.NewToken(t.Context(), old.Actor(""), "kim", "new", old.Token.Scopes, time.Time{})
+		secret, err = c.NewToken(t.Context(), old.Actor(""), "kim", TokenRequest{Name: "new", Scopes: old.Token.Scopes})
 		require.NoError(t, err)
 		require.NoError(t, c.propose(t.Context(), c.Command(nodeActor, remove(catalog.KindToken, old.Token.ID))))
 		if _, valid := c.Token(secret); valid != want {

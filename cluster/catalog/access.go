@@ -15,6 +15,9 @@ type Token struct {
 
 	ExpiresAt time.Time `json:"expires_at,omitzero"` // zero: never
 
+	// PackageID limits the token to one package; see [View.LimitedRole]. Since format 12.
+	PackageID string `json:"package_id,omitempty"`
+
 	// MadeBy is the ID of the token that created this token, if any. Deleting the creator deletes this token too, so that a thief
 	// can't keep access by creating another token.
 	MadeBy string `json:"made_by,omitempty"`
@@ -111,8 +114,9 @@ func (t *Token) cascade(tx *transaction, after object) {
 }
 
 func (t *Token) check(c *checker, before object) {
+	was, _ := before.(*Token)
 	t.LastUsedAt = time.Time{}
-	if was, ok := before.(*Token); ok {
+	if was != nil {
 		t.LastUsedAt = was.LastUsedAt // only [TokenUse] changes it
 	}
 
@@ -133,6 +137,7 @@ func (t *Token) check(c *checker, before object) {
 	t.ExpiresAt = t.ExpiresAt.UTC()
 
 	c.madeBy(t.MadeBy, t.UserID)
+	t.checkLimit(c, was)
 }
 
 // madeBy checks that the token which creates a token or a session belongs to the same user. tokenID may be empty.

@@ -12,7 +12,7 @@ import (
 
 // Format is the newest format of commands that this build can read. [FormatOf] and the members'
 // versions decide which one it writes.
-const Format = 11
+const Format = 12
 
 // Kind is a type of objects in the catalog.
 type Kind string
@@ -256,7 +256,7 @@ func (v *View) FormatFor(actor Actor, ops []Op) int {
 		format = max(format, OwnersFormat)
 	}
 
-	tx := &transaction{View: v, actor: actor}
+	tx := &transaction{View: v, actor: actor, limited: v.limitedToken(actor)}
 	for i := range ops {
 		if ops[i].Package != nil {
 			break // later exclusions were added by [Transfers], and need no newer format

@@ -174,7 +174,7 @@ const (
 	byOwner   indexName = "owner"   // owner, then the key that is unique for an owner
 	byUser    indexName = "user"    // user, then id
 	byHash    indexName = "hash"    // hash of a secret
-	byPackage indexName = "package" // package, then pixel
+	byPackage indexName = "package" // package, then pixel, user or token
 	byNotes   indexName = "notes"   // owner, then id, of packages with notes
 	byServed  indexName = "served"  // host and image or python project; of a login, issuer and subject
 
@@ -289,6 +289,12 @@ var schema = numbered(map[Kind][]index{
 	KindToken: {
 		of(byUser, func(t *Token) string { return join(t.UserID, t.ID) }),
 		of(byHash, func(t *Token) string { return t.Hash }),
+		of(byPackage, func(t *Token) string {
+			if t.PackageID == "" {
+				return ""
+			}
+			return join(t.PackageID, t.ID)
+		}),
 	},
 	KindSession: {
 		of(byUser, func(s *Session) string { return join(s.UserID, s.ID) }),

@@ -92,6 +92,8 @@ var features = []feature{
 	{MovedDomainsFormat, "platform URLs", inRoute(func(r Route) bool { return len(r.PlatformURLs) > 0 })},
 
 	{OwnersFormat, "listed default host", inPackage(func(p *Package) bool { return p.ListsDefaultHost })},
+
+	{LimitedTokenFormat, "token of one package", func(op *Op) bool { return op.Token != nil && op.Token.PackageID != "" }},
 }
 
 // inPackage returns a [feature.usedBy] for a feature of packages.

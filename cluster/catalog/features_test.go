@@ -68,6 +68,7 @@ var featureExamples = map[string]struct {
 	"link with installations":        {8, []Op{{Share: &Share{Installations: true}}}},
 	"discarded notes":                {10, []Op{{DiscardNotes: true}}},
 	"listed default host":            {11, []Op{{Package: &Package{ListsDefaultHost: true}}}},
+	"token of one package":           {12, []Op{{Token: &Token{PackageID: "p"}}}},
 	"first match":                    {8, []Op{{Package: &Package{FirstMatch: true}}}},
 	"proxied route":                  {8, []Op{withRoute(Route{AlwaysProxy: true})}},
 	"version of a route":             {8, []Op{withRoute(Route{Version: LatestVersion})}},

@@ -269,8 +269,13 @@ func (tx *transaction) actorUser() string {
 	return ""
 }
 
-// actorRole returns the actor's role for an owner; see [View.Role].
-func (tx *transaction) actorRole(owner string) Role { return tx.Role(tx.actorUser(), owner) }
+// actorRole returns the actor's role for an owner; see [View.Role]. A token of one package has none.
+func (tx *transaction) actorRole(owner string) Role {
+	if tx.limited != nil {
+		return ""
+	}
+	return tx.Role(tx.actorUser(), owner)
+}
 
 // isNew reports whether this command created an object.
 func (tx *transaction) isNew(o object) bool {

@@ -335,7 +335,7 @@ func (p *Package) onDomain(c *checker, field, name string) string {
 	return p.Domains[i].Name
 }
 
-// cascade follows the transfer or the deletion of a package. It deletes the permissions and links that the previous
+// cascade follows the transfer or the deletion of a package. It deletes the permissions, tokens and links that the previous
 // owner granted, and detaches that owner's pixels.
 func (p *Package) cascade(tx *transaction, after object) {
 	if after, ok := after.(*Package); ok {
@@ -346,6 +346,7 @@ func (p *Package) cascade(tx *transaction, after object) {
 	}
 
 	tx.removeAccess(p.ID)
+	removeAll(tx, tx.TokensOfPackage(p.ID))
 	tx.removeShares(p.Owner, func(s *Share) bool { return s.PackageID == p.ID })
 
 	for pixel := range tx.PixelsOfPackage(p.ID) {

@@ -161,6 +161,10 @@ func (tx *transaction) removeAccess(packageID string) {
 // organization's packages share domains, so a new address could capture another package's downloads, and a conflict would reveal
 // that package. It reports whether the change is allowed.
 func (c *checker) checkAddressChange(before, after *Package) bool {
+	if c.tx.limited != nil {
+		return c.checkLimitedChange(before, after)
+	}
+
 	staysInOrganization := before != nil && before.Owner == after.Owner && c.tx.Organization(before.Owner) != nil
 	if c.trusted() || !staysInOrganization {
 		return true
@@ -253,6 +257,10 @@ func (c *checker) authorize(before, after object) {
 	if c.trusted() {
 		return
 	}
+	if c.tx.limited != nil {
+		c.authorizeLimited(before, after)
+		return
+	}
 
 	for _, o := range [...]object{before, after} {
 		if o == nil {
@@ -285,6 +293,8 @@ func (tx *transaction) actorRevoked() string {
 		return ""
 	case a.Kind == "token" && tx.Token(a.ID) == nil:
 		return "this token was revoked"
+	case tx.limited != nil && a.Operator:
+		return "a token of one package never has an operator's rights"
 	case a.SessionID != "" && tx.Session(a.SessionID) == nil:
 		return "this session has ended; sign in again"
 	}

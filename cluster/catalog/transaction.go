@@ -59,6 +59,10 @@ type transaction struct {
 	*View
 	before *View // the state before the command; only this has the audit log
 	actor  Actor
+
+	// limited is the actor's token if it is limited to a package. It stays set if the command deletes the token.
+	limited *Token
+
 	now    time.Time
 	next   uint64 // version of the catalog after the command
 	format int    // of the command
@@ -70,12 +74,13 @@ type transaction struct {
 
 func newTransaction(before *View, cmd *Command) *transaction {
 	return &transaction{
-		View:   &View{db: before.db.edit()},
-		before: before,
-		actor:  cmd.Actor,
-		now:    cmd.Time.UTC().Round(0), // no monotonic clock
-		next:   before.version + 1,
-		format: cmd.Format,
+		View:    &View{db: before.db.edit()},
+		before:  before,
+		actor:   cmd.Actor,
+		limited: before.limitedToken(cmd.Actor),
+		now:     cmd.Time.UTC().Round(0), // no monotonic clock
+		next:    before.version + 1,
+		format:  cmd.Format,
 	}
 }
 
@@ -105,6 +110,8 @@ func (tx *transaction) run(ops []Op) {
 			c.fail("", CodeOperationInvalid, "operation %d must have exactly one object or a delete", i)
 		case obj != nil:
 			tx.put(c, obj, op.IfVersion)
+		case tx.limited != nil && op.Delete == nil:
+			c.refuseLimited(onlyItsPackage)
 		case op.Convert != nil:
 			tx.convert(c, op.Convert, op.IfVersion)
 		case op.Used != nil:

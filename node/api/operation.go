@@ -58,6 +58,10 @@ type operation struct {
 	// packageAdmins also admits admins of some packages of the owner. The operation checks what they may do.
 	packageAdmins bool
 
+	// limitedTokens admits tokens of one package, although the subject is [nobody] or [ofUser]. The operation must then
+	// ask [access.Identity] for the caller's rights, and not the user's memberships.
+	limitedTokens bool
+
 	// deletedOwners lets operators name an owner that no longer exists.
 	deletedOwners bool
 
@@ -215,8 +219,9 @@ func (a *API) guard(ctx huma.Context, next func(huma.Context)) {
 
 // Handle returns the handler for an operation that isn't part of the public API. The function serve reads and writes the bodies
 // itself. Callers need a token with the given scope. If the parameter "operators" is true, only operators are admitted.
+// Otherwise, serve must ask [access.Identity] for the caller's rights.
 func (a *API) Handle(operators bool, scope catalog.Scope, serve func(http.ResponseWriter, *Call) error) http.HandlerFunc {
-	op := &operation{subject: nobody, scope: scope}
+	op := &operation{subject: nobody, scope: scope, limitedTokens: !operators}
 	if operators {
 		op.subject = ofOperator
 	}
@@ -253,6 +258,10 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 	}
 
 	id = c.Caller
+	if id.Limited() && !op.admitsLimitedTokens() {
+		return c, LimitedToken("can't use this operation")
+	}
+
 	seen, scope := true, op.scope
 	switch op.subject {
 	case ofOwner, ofPackage:
@@ -286,6 +295,9 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 		}
 		c.owner = c.user.Name
 		c.role = id.Role(c.view, c.owner)
+		if id.Limited() && id.User.ID == c.user.ID {
+			c.role = catalog.RoleOwner // only for the operations with limitedTokens
+		}
 		seen = c.role != ""
 		if scope == catalog.ScopeWrite && (id.User == nil || id.User.ID != c.user.ID) {
 			scope = catalog.ScopeCluster // an operator who changes another user could then act as that user
@@ -308,10 +320,23 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 	return c, nil
 }
 
-// seesSome reports whether the caller has a permission for a package of the owner.
-func (c *Call) seesSome() bool {
-	return c.Caller.User != nil && len(c.view.SharedPackages(c.Caller.User.ID, c.owner)) > 0
+// admitsLimitedTokens reports whether a token of one package gets as far as the check of its role.
+func (op *operation) admitsLimitedTokens() bool {
+	switch op.subject {
+	case ofOwner, ofPackage, ofOrganization:
+		return true
+	default:
+		return op.limitedTokens
+	}
 }
+
+// LimitedToken returns the error for a token of one package. limit says what it can't do.
+func LimitedToken(limit string) error {
+	return forbidden("this token is limited to one package, and " + limit + "; use a token without that limit")
+}
+
+// seesSome reports whether the caller has a role for single packages of the owner.
+func (c *Call) seesSome() bool { return len(c.Caller.SharedPackages(c.view, c.owner)) > 0 }
 
 // failure returns the error to send to the caller. Errors other than [Error] are internal, unless
 // they are about the cluster: the cause is logged, and the caller gets the request's ID.

@@ -20,6 +20,8 @@ type Planning struct {
 	Owns    func(owner string) bool
 	Orphans *effects.OrphanSearch
 
+	Administers func(*catalog.Package) bool // may be nil
+
 	BaseDomain   string
 	CommonFormat func() int // may be nil
 }
@@ -34,7 +36,7 @@ func (p Planning) Prepare(doc *catalogfile.Document) catalogfile.PlanOptions {
 	}
 
 	options := catalogfile.PlanOptions{
-		Owner: p.Owner, Prune: p.Prune, Actor: p.Actor, Now: p.Now.UTC(), Owns: p.Owns, Orphans: p.Orphans.Find,
+		Owner: p.Owner, Prune: p.Prune, Actor: p.Actor, Now: p.Now.UTC(), Owns: p.Owns, Administers: p.Administers, Orphans: p.Orphans.Find,
 		NewID: catalog.NewID, Includes: table.PatternTakes, ReadFilters: filter.Reader{}.Exclusion, BaseDomain: p.BaseDomain,
 	}
 	if p.CommonFormat != nil {

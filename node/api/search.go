@@ -34,7 +34,7 @@ type FoundList struct {
 
 func (a *API) search() {
 	register(a, operation{
-		method: http.MethodPost, scope: catalog.ScopeRead, subject: nobody, path: "/v2/search", id: "search", tag: "Search",
+		method: http.MethodPost, scope: catalog.ScopeRead, subject: nobody, path: "/v2/search", id: "search", tag: "Search", limitedTokens: true,
 		summary: "Search the caller's packages and tracking pixels by part of their name",
 	}, func(c *Call, in *struct {
 		Body struct {
@@ -67,7 +67,7 @@ func (a *API) search() {
 // visible returns the objects of every owner that the caller belongs to; operators see the objects of all owners. If owner isn't
 // empty, the result is limited to that owner.
 func visible[O any](c *Call, owner string, all func() iter.Seq[O], of func(owner string) iter.Seq[O]) iter.Seq[O] {
-	if owner != "" && c.Caller.Role(c.view, owner) == "" {
+	if c.Caller.Limited() || owner != "" && c.Caller.Role(c.view, owner) == "" {
 		return func(func(O) bool) {}
 	}
 	if owner != "" {
@@ -98,11 +98,7 @@ func (c *Call) visiblePackages(owner string) iter.Seq[*catalog.Package] {
 		if c.Caller.Operator() {
 			return
 		}
-		for perm := range c.view.PermissionsOfUser(c.Caller.User.ID) {
-			p := c.view.Package(perm.PackageID)
-			if p == nil {
-				continue
-			}
+		for _, p := range c.Caller.SinglePackages(c.view) {
 			if owner != "" && p.Owner != owner {
 				continue
 			}

@@ -19,7 +19,7 @@ func (c *Call) administers(packageID string) bool {
 
 // administersSome reports whether the caller has the permission admin for a package of the owner.
 func (c *Call) administersSome() bool {
-	return c.Caller.User != nil && slices.ContainsFunc(c.view.SharedPackages(c.Caller.User.ID, c.owner), c.administers)
+	return slices.ContainsFunc(c.Caller.SharedPackages(c.view, c.owner), c.administers)
 }
 
 // mayChangeExclusion reports whether the caller may create or delete an exclusion of the owner.

@@ -12,7 +12,7 @@ type Caller struct {
 	User          string                   `json:"user,omitempty" doc:"Absent on a node's socket"`
 	Operator      bool                     `json:"operator"`
 	Organizations []OrganizationMembership `json:"organizations" nullable:"false"`
-	GuestOf       []string                 `json:"guest_of,omitempty" doc:"Owners who have shared packages with the user"`
+	GuestOf       []string                 `json:"guest_of,omitempty" doc:"Owners who have shared packages with the user, or the owner of the package to which the token is limited"`
 	Token         *Token                   `json:"token,omitempty" doc:"The token of the request, without its secret"`
 
 	OnlyOrganization string `json:"only_organization,omitempty" doc:"For operators: the gateway's organization, if it has only one and no user owns packages"`
@@ -20,22 +20,25 @@ type Caller struct {
 
 func (a *API) whoami() {
 	op := operation{
-		method: http.MethodGet, subject: nobody, path: "/v1/whoami", id: "getCaller", tag: "Users", ours: true,
+		method: http.MethodGet, subject: nobody, path: "/v1/whoami", id: "getCaller", tag: "Users", ours: true, limitedTokens: true,
 		summary: "Get the caller's name, organizations and token",
 	}
 	register(a, op, func(c *Call, _ *none) (*output[Caller], error) {
 		out := Caller{Operator: c.Caller.Operator(), Organizations: []OrganizationMembership{}}
 		if user := c.Caller.User; user != nil {
 			out.User = user.Name
+		}
+		if user := c.Caller.User; user != nil && !c.Caller.Limited() {
 			for m := range c.view.MembershipsOfUser(user.ID) {
 				out.Organizations = append(out.Organizations, c.showMembership(m))
 			}
-			for permission := range c.view.PermissionsOfUser(user.ID) {
-				if p := c.view.Package(permission.PackageID); p != nil && !slices.Contains(out.GuestOf, p.Owner) {
-					out.GuestOf = append(out.GuestOf, p.Owner)
-				}
+		}
+		for _, p := range c.Caller.SinglePackages(c.view) {
+			if !slices.Contains(out.GuestOf, p.Owner) {
+				out.GuestOf = append(out.GuestOf, p.Owner)
 			}
 		}
+
 		if out.Operator {
 			out.OnlyOrganization = c.view.OnlyOrganization()
 		}

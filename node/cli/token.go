@@ -35,8 +35,8 @@ func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
 		}
 		return t.Local().Format(time.DateTime)
 	}
-	return list(c.output, env.stdout, tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES", func(t wire.KnownToken) []any {
-		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt)}
+	return list(c.output, env.stdout, tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES,PACKAGE", func(t wire.KnownToken) []any {
+		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt), cmp.Or(t.Package, t.PackageID, "all")}
 	})
 }
 
@@ -89,6 +89,7 @@ type tokenCreateCommand struct {
 	User    string          `env:"-" help:"User whose permissions the token has. Default: you; for operators, the user operator." placeholder:"USER"`
 	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Commands that change objects need both read and write. Default: all that you have." placeholder:"SCOPE"`
 	Expires string          `env:"-" help:"Time until the token expires, such as 90d or 12h. Default: never; unless you are an operator, when your own token expires." placeholder:"DURATION"`
+	Package *string         `env:"-" help:"Limit the token to one package, such as acme/rocket. It then can't grant access, delete the package or change its addresses." placeholder:"OWNER/NAME"`
 }
 
 func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
@@ -99,6 +100,13 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 	}
 	if lifetime > 0 {
 		in.ExpiresAt = time.Now().Add(lifetime).UTC()
+	}
+
+	if c.Package != nil { // an empty value, as from an unset variable, must not create a token for all packages
+		in.PackageID, err = c.existingPackage(ctx, *c.Package)
+		if err != nil {
+			return err
+		}
 	}
 
 	var body any = in
@@ -115,6 +123,10 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 
+	if in.PackageID != "" && made.PackageID != in.PackageID {
+		return fmt.Errorf("this node can't limit tokens, so the new token %q has all your rights; delete it, and upgrade all nodes", c.Name)
+	}
+
 	if slices.Contains(c.Scopes, catalog.ScopeWrite) && !slices.Contains(c.Scopes, catalog.ScopeRead) {
 		fmt.Fprintln(env.stderr, "warning: commands such as update, delete and login also need the scope read; for them, create a token with --scopes read,write")
 	}
@@ -123,11 +135,33 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 	return err
 }
 
+// existingPackage returns the ID of the package OWNER/NAME or OWNER/TYPE/NAME.
+func (c *tokenCreateCommand) existingPackage(ctx context.Context, fullName string) (string, error) {
+	words := splitOwner(fullName)
+	if len(words) < 2 {
+		return "", usage("--package %s: name the package with its owner, such as acme/rocket", fullName)
+	}
+
+	id, err := c.packageID(ctx, words[0], words[1])
+	if err != nil {
+		return "", err
+	}
+
+	err = c.ask(ctx, "GET", "/v2/packages/"+url.PathEscape(words[0])+"/"+url.PathEscape(id), nil, nil, new(any))
+	if isNotFound(err) {
+		return "", usage("--package %s: no such package; `tallygate get packages %s` lists them", fullName, words[0])
+	}
+	return id, err
+}
+
 // ownTokenBody returns the request for another token of the caller. Its defaults are the most that the current token allows.
 func ownTokenBody(wanted wire.Token, current *api.Token) map[string]any {
 	body := map[string]any{"name": wanted.Name, "scopes": wanted.Scopes}
 	if len(wanted.Scopes) == 0 {
 		body["scopes"] = current.Scopes
+	}
+	if wanted.PackageID != "" {
+		body["package_id"] = wanted.PackageID
 	}
 
 	switch {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"rsc.io/qr"
 
@@ -33,8 +32,6 @@ func (s *handler) mountAccounts(mux *http.ServeMux) {
 	mux.Handle("POST /account/factor/confirm", s.Form(s.confirmFactor, s.account))
 	mux.Handle("POST /account/factor/remove", s.Form(s.removeFactor, s.account))
 	mux.Handle("POST /account/sessions/end", s.Form(s.endSession, s.account))
-	mux.Handle("POST /account/tokens", s.Form(s.newToken, s.account))
-	mux.Handle("POST /account/tokens/end", s.Form(s.endToken, s.account))
 }
 
 // maxCode is the longest code that is read, in bytes.
@@ -197,23 +194,12 @@ func fieldText(e *access.FieldError) string {
 
 type accountPage struct {
 	page.Layout
-	*page.Refused // never nil
-	Own           page.Presence
-	Picture       template.HTML // QR code of the app's secret
-	Grouped       string        // the app's secret in groups
-	Sessions      []sessionRow
-	Tokens        []tokenRow
-	Lives         []page.Choice // choices for a token's expiration
+	tokenPanel
+	Picture  template.HTML // QR code of the app's secret
+	Grouped  string        // the app's secret in groups
+	Sessions []sessionRow
 
 	Done string // message about the last change; may be empty
-}
-
-// Ticked reports whether the form of a new token has a scope selected. Before the form is submitted, only the first scope is selected.
-func (p accountPage) Ticked(i int, scope catalog.Scope) bool {
-	if p.Form.Has("days") {
-		return slices.Contains(p.Form["scope"], string(scope))
-	}
-	return i == 0
 }
 
 type sessionRow struct {
@@ -221,12 +207,6 @@ type sessionRow struct {
 	Browser string
 	How     string
 	Here    bool
-}
-
-type tokenRow struct {
-	*catalog.Token
-	Rights  string
-	Expired bool
 }
 
 // done has the messages about finished changes, by the parameter "done" of the URL.
@@ -245,7 +225,7 @@ func (s *handler) account(w http.ResponseWriter, r *http.Request, user *catalog.
 		return nil
 	}
 
-	data := accountPage{Layout: s.Layout(r, user, "Your account", "account"), Refused: cmp.Or(no, &page.Refused{}), Own: page.Presence{Account: a}}
+	data := accountPage{Layout: s.Layout(r, user, "Your account", "account"), tokenPanel: s.tokenPanel(user, a, nil, no)}
 	data.Path = "/account"
 	if no == nil {
 		data.Done = done[r.URL.Query().Get("done")]
@@ -264,12 +244,6 @@ func (s *handler) account(w http.ResponseWriter, r *http.Request, user *catalog.
 	for _, one := range a.Sessions {
 		data.Sessions = append(data.Sessions, sessionRow{one, browserName(one.UserAgent), methods[one.Method], one.ID == a.Session.ID})
 	}
-
-	for _, t := range a.Tokens {
-		expired := !t.ExpiresAt.IsZero() && !s.Now().Before(t.ExpiresAt)
-		data.Tokens = append(data.Tokens, tokenRow{t, strings.Join(slicesx.Strings(t.Scopes), ", "), expired})
-	}
-	data.Lives = []page.Choice{{Value: "30", Text: "30 days"}, {Value: "90", Text: "90 days"}, {Value: "365", Text: "1 year"}, {Value: "0", Text: "No expiration"}}
 
 	return s.RenderSecret(w, r, page.StatusOf(no), "account.gohtml", data)
 }
@@ -391,35 +365,4 @@ func (s *handler) endSession(w http.ResponseWriter, r *http.Request, _ *catalog.
 	}
 	err := s.Access.EndSession(r.Context(), s.Session(r), id)
 	return "/account?done=sessions", accountRefused(w, "sessions", err)
-}
-
-func (s *handler) newToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-	name := strings.TrimSpace(r.PostFormValue("token_name"))
-	scopes := slicesx.Map(r.PostForm["scope"], func(scope string) catalog.Scope { return catalog.Scope(scope) })
-
-	days, err := strconv.Atoi(r.PostFormValue("days"))
-	if err != nil || days < 0 || days > 3650 {
-		return "", accountRefused(w, "tokens", &access.FieldError{Field: "expires", Message: "is not one of the choices"})
-	}
-	var expires time.Time
-	if days > 0 {
-		expires = s.Now().Add(time.Duration(days) * 24 * time.Hour).UTC()
-	}
-
-	token, err := s.Access.NewOwnToken(r.Context(), s.visit(r), s.Session(r), r.PostFormValue("current"), name, scopes, expires)
-	if err != nil {
-		return "", accountRefused(w, "tokens", err)
-	}
-
-	s.ShowSecret(w, r, page.SecretPage{
-		Title2: "Save this token", Token: token,
-		Call: s.TokenCall(r, token, scopes),
-		Lead: "Copy the token now and store it securely: it won’t be shown again.",
-	})
-	return "", nil
-}
-
-func (s *handler) endToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-	err := s.Access.EndOwnToken(r.Context(), s.Session(r), r.PostFormValue("id"))
-	return "/account?done=tokens", accountRefused(w, "tokens", err)
 }

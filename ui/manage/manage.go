@@ -108,6 +108,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("POST /theme", s.Handler(s.setTheme))
 
 	s.mountAccounts(mux)
+	s.mountTokens(mux)
 	s.mountPeople(mux)
 	s.mountAccess(mux)
 	s.mountDomains(mux)
@@ -161,6 +162,7 @@ type PackageLinks struct {
 	BadgeImage string // URL of the badge
 	Edit       string // URL of the form; empty: the user may not change the package
 	Access     string // URL of the page with the people who have access; empty: the user may not change the package
+	Tokens     string // URL of the page with the package's tokens; empty like Access
 	History    string // URL of its changes; empty: the user may not read them
 	Saved      string // message after saving; may be empty
 	Hidden     bool   // the message in Saved is a warning that a route may not serve its URLs
@@ -192,7 +194,7 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 
 	if _, err := s.EditablePackage(user, p.ID); err == nil {
 		links.Edit = display.URL("/packages/edit", [][2]string{{"package", p.ID}})
-		links.Access = accessPath(p)
+		links.Access, links.Tokens = accessPath(p), tokensPath(p)
 	}
 	if s.MayEdit(user, p.Owner) {
 		links.History = display.URL("/history", [][2]string{{"package", p.ID}})

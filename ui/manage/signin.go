@@ -74,7 +74,9 @@ func (s *handler) tokenRefusal(secret string) string {
 	id, valid := s.Access.Token(secret)
 
 	switch {
-	case valid && !id.User.Operator:
+	case valid && id.Limited():
+		return "This token is limited to one package, so it works only in the API and the command line. Sign in with your password."
+	case valid && !id.Operator():
 		return "This token works in the API and the command line, but only an operator’s token can sign in here. Sign in with your password, or ask an operator for a sign-in link."
 	case valid:
 		return "This token lacks the scope “read”. Create one that has it."

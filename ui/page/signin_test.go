@@ -26,7 +26,7 @@ func (s *testSite) signIn(user string, scopes ...catalog.Scope) (opened access.O
 	if scopes == nil {
 		secret, _, err = s.Access.NewSignInLink(s.t.Context(), nodeActor, user)
 	} else {
-		secret, err = s.Access.NewToken(s.t.Context(), nodeActor, user, catalog.NewID(), scopes, time.Time{})
+		secret, err = s.Access.NewToken(s.t.Context(), nodeActor, user, access.TokenRequest{Name: catalog.NewID(), Scopes: scopes})
 		redeem = s.Access.RedeemToken
 	}
 	require.NoError(s.t, err)

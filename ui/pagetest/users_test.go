@@ -51,7 +51,7 @@ func TestUsersPageNeedsARecentSignInWithoutAPassword(t *testing.T) {
 func TestUsersPageNeedsNoPasswordWithAClusterToken(t *testing.T) {
 	s := open(t, nil)
 	scopes := []catalog.Scope{catalog.ScopeRead, catalog.ScopeCluster}
-	token, err := s.opts.Access.NewToken(t.Context(), access.Local.Actor(""), fake.Operator, "admin", scopes, time.Time{})
+	token, err := s.opts.Access.NewToken(t.Context(), access.Local.Actor(""), fake.Operator, access.TokenRequest{Name: "admin", Scopes: scopes})
 	require.NoError(t, err)
 	s.signIn("/sign-in", url.Values{"token": {token}})
 

@@ -39,7 +39,10 @@ func (p *planner) validate(plan *Plan, steps []*step) {
 func (p *planner) catalogErrors(plan *Plan) []*catalog.Error {
 	ops := plan.completed
 	errs := catalog.ValidateOps(p.view, p.opts.Actor, p.opts.Now, ops)
-	if p.opts.Check != nil {
+
+	// Further errors about a forbidden change, such as a conflict, could name packages that the actor may not see.
+	isForbidden := slices.ContainsFunc(errs, func(e *catalog.Error) bool { return e.Code == catalog.CodeForbidden })
+	if p.opts.Check != nil && (!isForbidden || len(p.guestOf) == 0) {
 		cmd := &catalog.Command{Format: catalog.FormatOf(ops), Time: p.opts.Now, Actor: p.opts.Actor, Ops: ops}
 		errs = append(errs, p.opts.Check(cmd)...)
 	}
@@ -128,9 +131,13 @@ func (p *planner) checkOwners() bool {
 	}
 	before := p.r.Count()
 
+	others := slices.DeleteFunc(slices.Clone(p.doc.Packages), p.admitSinglePackage)
 	for i := range p.doc.Organizations {
 		o := &p.doc.Organizations[i]
-		p.checkOwner(&o.Position, "name", o.Name)
+		onlyNamesOwner := p.guestOf[o.Name] && len(keysOf(&o.Organization)) == 1
+		if !onlyNamesOwner {
+			p.checkOwner(&o.Position, "name", o.Name)
+		}
 	}
 	for i := range p.doc.Users {
 		p.report(&p.doc.Users[i].Position, "name", "users are changed by operators", "leave them out")
@@ -146,7 +153,7 @@ func (p *planner) checkOwners() bool {
 	}
 
 	// The following entries can have IDs, with which an entry could take over another owner's object.
-	for _, k := range p.doc.Packages {
+	for _, k := range others {
 		p.checkOwner(&k.Position, "owner", k.Owner)
 		current := p.view.Package(k.ID)
 		if current != nil {
@@ -176,10 +183,35 @@ func (p *planner) checkOwners() bool {
 	return p.r.Count() == before
 }
 
+// admitSinglePackage reports whether an entry describes an existing package that the actor administers, without being an admin
+// of its owner. If so, it adds the owner to p.guestOf.
+func (p *planner) admitSinglePackage(k *Package) bool {
+	owner := cmp.Or(k.Owner, p.opts.Owner)
+	current := p.view.PackageByName(owner, k.Type, k.Name)
+	if current == nil || p.opts.Administers == nil || p.opts.Owns(owner) {
+		return false
+	}
+
+	namesAnother := k.ID != "" && k.ID != current.ID && !k.SoftID
+	if namesAnother || !p.opts.Administers(current) {
+		return false
+	}
+
+	if p.opts.Prune {
+		p.report(&k.Position, "name", fmt.Sprintf("only admins of %q can prune, because that deletes its other packages", owner), "leave out --prune")
+	}
+	p.guestOf[owner] = true
+	return true
+}
+
 // checkOwner reports an entry of an owner that the actor may not change.
 func (p *planner) checkOwner(pos *Position, field, owner string) {
 	owner = cmp.Or(owner, p.opts.Owner)
-	if owner != "" && !p.opts.Owns(owner) {
+	switch {
+	case owner == "" || p.opts.Owns(owner):
+	case p.guestOf[owner]:
+		p.report(pos, field, fmt.Sprintf("you may change only single packages of %q, and this entry isn't one of them", owner), "leave it out")
+	default:
 		p.report(pos, field, fmt.Sprintf("there is no organization or user %q of which you are an admin", owner),
 			"leave it out, or ask for the role admin; a new organization is created with `tallygate create organization`")
 	}

@@ -21,6 +21,17 @@ func Export(view *catalog.View, w io.Writer, owners ...string) error {
 	return ExportInOrder(view, w, func(p *catalog.Package) []catalog.Route { return p.Routes }, owners...)
 }
 
+// ExportPackage writes a catalog file with only one package, which an admin of that package can apply.
+func ExportPackage(w io.Writer, p *catalog.Package, routesOf func(*catalog.Package) []catalog.Route) error {
+	e := &exporter{w: bufio.NewWriter(w)}
+	fmt.Fprintf(e.w, "# One package at version %d, for \"tallygate apply -f\".\n", p.Version)
+
+	ordered := *p
+	ordered.Routes = routesOf(p)
+	e.entry("packages", keysOf(&ordered))
+	return e.w.Flush()
+}
+
 // ExportInOrder is [Export] with a function that returns the routes of a package in the order in which they are written.
 func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Package) []catalog.Route, owners ...string) error {
 	e := &exporter{w: bufio.NewWriterSize(w, 64<<10)}

@@ -38,6 +38,9 @@ type PlanOptions struct {
 	// everything.
 	Owns func(owner string) bool
 
+	// Administers reports whether the actor may change an existing package of an owner that Owns denies. It may be nil.
+	Administers func(*catalog.Package) bool
+
 	// Orphans is the argument of [catalog.IDs.WithOrphans]. It may be nil.
 	Orphans func() []catalog.Orphan
 

@@ -26,6 +26,7 @@ type planner struct {
 	unchanged int
 
 	owners    map[string]bool      // of the entries
+	guestOf   map[string]bool      // the owners of which the actor may change only single packages
 	kept      map[catalog.Ref]bool // objects that are in the document, or that it needs; they aren't pruned
 	positions map[string]*Position // first entry of each object, to find duplicates
 	fixedIDs  map[catalog.Ref]bool // objects whose IDs are in the file, and aren't soft
@@ -77,6 +78,7 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 		readErrors: make(map[string][]string),
 
 		owners:    make(map[string]bool),
+		guestOf:   make(map[string]bool),
 		kept:      make(map[catalog.Ref]bool, len(d.Packages)),
 		positions: make(map[string]*Position, len(d.Packages)),
 		fixedIDs:  make(map[catalog.Ref]bool),
@@ -192,6 +194,7 @@ func (p *planner) planOrganizations() {
 
 		var isNeeded bool
 		switch {
+		case p.guestOf[o.Name]: // the entry only names the owner of a package
 		case o.IfMissing:
 			isNeeded = !p.view.HasOwner(o.Name) && p.positions["organization\x00"+o.Name] == nil
 		case o.Name != "":

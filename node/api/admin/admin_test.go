@@ -16,7 +16,6 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
@@ -131,7 +130,7 @@ func (f *fixture) tokenOf(user string) string {
 
 func (f *fixture) token(scopes ...catalog.Scope) string {
 	f.t.Helper()
-	secret, err := f.access.NewToken(f.t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, "test", scopes, time.Time{})
+	secret, err := f.access.NewToken(f.t.Context(), catalog.Actor{Kind: "node", Operator: true}, access.OperatorName, access.TokenRequest{Name: "test", Scopes: scopes})
 	require.NoError(f.t, err)
 	return secret
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -75,8 +76,9 @@ type ApplyOptions struct {
 	// Users allows the file to create and change users.
 	Users bool
 
-	// Owns is [document.PlanOptions].Owns.
-	Owns func(owner string) bool
+	// Owns and Administers are as in [document.PlanOptions].
+	Owns        func(owner string) bool
+	Administers func(*catalog.Package) bool
 }
 
 // Applied lists the changes that were applied or, in a dry run, would be.
@@ -108,7 +110,7 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 
 	orphans := effects.NewOrphanSearch(ctx, o.Lookups, o.Actor)
 	options := api.Planning{
-		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Orphans: orphans,
+		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Administers: o.Administers, Orphans: orphans,
 		BaseDomain: o.BaseDomain, CommonFormat: o.CommonFormat,
 	}.Prepare(doc)
 
@@ -261,6 +263,9 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat, Lookups: a.opts.Lookups,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
+		Administers: func(p *catalog.Package) bool {
+			return c.Caller.PackageRole(a.opts.Catalog.View(), p).Includes(catalog.RoleAdmin)
+		},
 		Progress: func(done, total int) {
 			if flags["progress"] { // only on request, because some clients mistake a 102 for the final response
 				w.Header().Set(wire.ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))
@@ -316,15 +321,18 @@ func mistakes(problems []*document.Problem) error {
 }
 
 // export writes the catalog as a file for apply, or as the configuration of another web server. For
-// users who aren't operators, it contains what they could apply.
+// users who aren't operators, it contains the owners that they administer.
 func (a *API) export(w http.ResponseWriter, c *api.Call) error {
-	view := a.opts.Catalog.View()
+	view, format := a.opts.Catalog.View(), cmp.Or(c.URL.Query().Get("format"), "catalog")
+	if c.Caller.Limited() {
+		return exportOwnPackage(w, c, view, format)
+	}
+
 	var owners []string
 	if !c.Caller.Operator() {
 		owners = append(access.Organizations(view, c.Caller.User, catalog.RoleAdmin), c.Caller.User.Name)
 	}
-	format := c.URL.Query().Get("format")
-	if format == "" || format == "catalog" {
+	if format == "catalog" {
 		w.Header().Set("Content-Type", "application/yaml")
 		if t := a.opts.Routes.Table(); t != nil {
 			c.Warn(t.ExportWarnings(owners)...)
@@ -342,6 +350,17 @@ func (a *API) export(w http.ResponseWriter, c *api.Call) error {
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	return serverconfig.Write(c.Context(), w, t, serverconfig.Options{Format: format, Owners: owners, TokenServer: container.TokenServers(a.opts.OriginTransport)})
+}
+
+// exportOwnPackage writes the package of a limited token, as a file that the token can apply.
+func exportOwnPackage(w http.ResponseWriter, c *api.Call, view *catalog.View, format string) error {
+	p := view.Package(c.Caller.Token.PackageID)
+	if format != "catalog" || p == nil || !c.Caller.PackageRole(view, p).Includes(catalog.RoleAdmin) {
+		return api.LimitedToken("can only export that package's catalog file, if its user is an admin")
+	}
+
+	w.Header().Set("Content-Type", "application/yaml")
+	return document.ExportPackage(w, p, table.RoutesByPrecedence)
 }
 
 // commandResult is the response to a command.

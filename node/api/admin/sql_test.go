@@ -73,7 +73,7 @@ func TestSQLScope(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, result.Errors, "errors of the setup")
 
-	secret, err := f.access.NewToken(t.Context(), catalog.Actor{Kind: "node", Operator: true}, "kim", "test", []catalog.Scope{catalog.ScopeSQL}, time.Time{})
+	secret, err := f.access.NewToken(t.Context(), catalog.Actor{Kind: "node", Operator: true}, "kim", access.TokenRequest{Name: "test", Scopes: []catalog.Scope{catalog.ScopeSQL}})
 	require.NoError(t, err)
 	ask := func(token, owner string) string {
 		w := f.do(f.api.Remote(), "POST", "/v1/sql", fmt.Sprintf(`{"query":"from events","owner":%q}`, owner), "Authorization", "Bearer "+token)

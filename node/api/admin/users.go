@@ -176,6 +176,9 @@ func (a *API) mountTokens() {
 			if user := view.User(t.UserID); user != nil {
 				known.User = user.Name
 			}
+			if p := view.Package(t.PackageID); p != nil {
+				known.PackageID, known.Package = p.ID, p.Owner+"/"+p.Name
+			}
 			list = append(list, known)
 		}
 		return map[string]any{"tokens": list}, nil
@@ -197,7 +200,9 @@ func (a *API) newToken(c *api.Call, in *wire.Token) (*wire.Token, error) {
 		wrong("user", "no user is named "+in.User)
 	}
 	if len(in.Scopes) == 0 {
-		in.Scopes = slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool { return !c.Caller.May(s) })
+		in.Scopes = slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool {
+			return !c.Caller.May(s) || s == catalog.ScopeCluster && in.PackageID != ""
+		})
 	}
 	for _, s := range in.Scopes {
 		switch {
@@ -213,7 +218,12 @@ func (a *API) newToken(c *api.Call, in *wire.Token) (*wire.Token, error) {
 	if e.Errors != nil {
 		return nil, e
 	}
-	var err error
-	in.Secret, err = a.opts.Access.NewToken(c.Context(), c.Actor(), in.User, in.Name, in.Scopes, in.ExpiresAt)
-	return in, err
+
+	wanted := access.TokenRequest{Name: in.Name, Scopes: in.Scopes, ExpiresAt: in.ExpiresAt, PackageID: in.PackageID}
+	secret, err := a.opts.Access.NewToken(c.Context(), c.Actor(), in.User, wanted)
+	if err != nil {
+		return nil, userError(err)
+	}
+	in.Secret = secret
+	return in, nil
 }

@@ -78,8 +78,8 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 	return func(w http.ResponseWriter, r *http.Request) error {
 		view, owner := h.opts.View(), r.PathValue("owner")
 		id, p := identityOf(r.Context()), packageOf(view, owner, r.PathValue("id"))
-		if strings.HasPrefix(r.Pattern, "GET /v2/packages/{owner}/") && r.PathValue("id") == "" && id.User != nil {
-			if shared := view.SharedPackages(id.User.ID, owner); len(shared) > 0 {
+		if strings.HasPrefix(r.Pattern, "GET /v2/packages/{owner}/") && r.PathValue("id") == "" {
+			if shared := id.SharedPackages(view, owner); len(shared) > 0 {
 				p = view.Package(shared[0]) // any shared package passes the permission check; onlyPackages then omits unshared packages
 			}
 		}

@@ -30,8 +30,8 @@ func (h *Handler) viewerOf(r *http.Request, scope catalog.Scope, role catalog.Ro
 
 	var shared []string
 	err := h.admit(r, nil, scope, role)
-	if user := identityOf(r.Context()).User; err != nil && user != nil {
-		for _, id := range view.SharedPackages(user.ID, owner) {
+	if err != nil {
+		for _, id := range identityOf(r.Context()).SharedPackages(view, owner) {
 			if h.admit(r, view.Package(id), scope, catalog.RoleAdmin) == nil {
 				shared = append(shared, id)
 			}

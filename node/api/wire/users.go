@@ -57,6 +57,8 @@ type KnownToken struct {
 	CreatedAt time.Time       `json:"created_at,omitzero"`
 	ExpiresAt time.Time       `json:"expires_at,omitzero"`
 	LastUsed  time.Time       `json:"last_used_at,omitzero"` // with a precision of one hour; zero: never
+	PackageID string          `json:"package_id,omitempty"`  // to which the token is limited
+	Package   string          `json:"package,omitempty"`     // that package as OWNER/NAME
 }
 
 // Token is the response to the creation of an API token. Only this response contains the secret.
@@ -66,4 +68,5 @@ type Token struct {
 	Secret    string          `json:"secret"`
 	Scopes    []catalog.Scope `json:"scopes"`
 	ExpiresAt time.Time       `json:"expires_at,omitzero"`
+	PackageID string          `json:"package_id,omitempty"` // limits the token to a package
 }

@@ -1,0 +1,81 @@
+package api
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/tallygate/tallygate/cluster/access"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// limitedToken creates a token of the operator for one package, and returns its secret.
+func (env *testEnv) limitedToken(packageID string) string {
+	const secret = "tgt_limited"
+	scopes := slices.DeleteFunc(slices.Clone(allScopes), func(s catalog.Scope) bool { return s == catalog.ScopeCluster })
+	env.apply(catalog.Op{Token: &catalog.Token{ID: "limited", UserID: "user-root", Name: "job", Hash: access.Hash(secret), Scopes: scopes, PackageID: packageID}})
+	return secret
+}
+
+// packageIn returns the ID of the package that a request of the table [rights] is about, or else of one that acme owns.
+func packageIn(op *operation, path string) string {
+	wanted := slices.Index(strings.Split(op.path, "/"), "{package_id}")
+	if wanted < 0 {
+		return "file"
+	}
+	path, _, _ = strings.Cut(path, "?")
+	return strings.Split(path, "/")[wanted]
+}
+
+// limitedTokensMay lists the operations whose request in the table [rights] succeeds with a token of the package that it is about.
+// A new operation fails the test until it is listed here, or refuses such tokens.
+var limitedTokensMay = strings.Fields(`
+	getCaller search explainOwn getTokens createToken getExclusions
+	getPackages getPackagesOverview getPackageByName getPackageById getPackageEntry
+	getPackageDomains getPackageDomain getPackageRoutes getPackageRoute getPackageTrackingPixels
+	getPackagePermissions getPackageInvitations
+	getReleases withdrawVersion refreshReleases
+	getPackageNotes getPackageNote createPackageNote updatePackageNote deletePackageNote
+	getPublicCounts createPublicCount deletePublicCount
+`)
+
+func TestALimitedTokenUsesOnlyTheListedOperations(t *testing.T) {
+	for _, op := range newTestEnv(t).api.operations {
+		t.Run(op.id, func(t *testing.T) {
+			env, right := newTestEnv(t), rights[op.id]
+			token := env.limitedToken(packageIn(&op, right.path))
+
+			got := env.do(token, op.method, strings.Replace(right.path, "/users/ann", "/users/root", 1), right.body)
+
+			assert.Equal(t, slices.Contains(limitedTokensMay, op.id), got.Code < http.StatusBadRequest, "%d %.300s", got.Code, got.Body)
+		})
+	}
+}
+
+func TestALimitedTokenChangesNothingOfOtherPackages(t *testing.T) {
+	for _, op := range newTestEnv(t).api.operations {
+		t.Run(op.id, func(t *testing.T) {
+			env, right := newTestEnv(t), rights[op.id]
+			token := env.limitedToken("hackage") // no request of the table is about it
+			before := env.catalog.View().Version()
+
+			env.do(token, op.method, right.path, right.body)
+
+			assert.Equal(t, before, env.catalog.View().Version())
+		})
+	}
+}
+
+func TestTokensOfALimitedTokenHaveItsLimit(t *testing.T) {
+	const path = "/v1/users/root/tokens"
+	env := newTestEnv(t)
+	token := env.limitedToken("file")
+
+	env.do(token, "POST", path, `{"name":"next","scopes":["read"]}`).expect(t, http.StatusCreated, `"package":"acme/rocket"`)
+	env.do(token, "POST", path, `{"name":"next","scopes":["read"],"package_id":"npm"}`).expect(t, http.StatusForbidden, "another package")
+	env.do(token, "GET", path, "").expect(t, http.StatusOK, `"next"`, "!tgt_root")
+	env.do(token, "DELETE", path+"/tgt_root", "").expect(t, http.StatusNotFound)
+}
