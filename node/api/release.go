@@ -77,12 +77,18 @@ const (
 )
 
 func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withdraw.Plan], error) {
+	// Other operations take the dry run from the query, and a token can't undo a withdrawal that was meant as a trial.
+	isDryRun, err := IsDryRun(WithoutEmptyDryRun(c.URL.RawQuery))
+	if err != nil {
+		return nil, invalidParameter(DryRunParam, err.Error())
+	}
+
 	b, finder := in.Body, c.api.opts.Releases
 	plan, err := finder.Plan(c.Context(), c.pkg, b.Version, b.Previous)
 	if err != nil {
 		return nil, invalid("unknown-version", "", err.Error())
 	}
-	if b.DryRun {
+	if b.DryRun || isDryRun {
 		return &output[*withdraw.Plan]{Body: plan}, nil
 	}
 	reason := b.Reason

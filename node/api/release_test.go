@@ -22,6 +22,15 @@ var downloaded = &withdraw.Finder{Downloads: func(context.Context, *catalog.Pack
 
 const withdrawals = "/v1/releases/acme/file/withdrawals"
 
+func TestADryRunInTheQueryWithdrawsNothing(t *testing.T) {
+	env := newTestEnv(t)
+	for query, want := range map[string]string{"dry_run=true": `"previous":"1.1"`, "dry_run": "dry_run must be true or false"} {
+		got := env.as("bob", "POST", withdrawals+"?"+query, `{"version":"1.2","reason":"x"}`)
+		assert.Contains(t, got.Body.String(), want, "response to %s", query)
+		assert.Nil(t, env.catalog.View().Package("file").Withdrawn, "withdrawals after %s", query)
+	}
+}
+
 func TestWithdrawAVersion(t *testing.T) {
 	env := newTestEnv(t)
 	for body, want := range map[string]string{

@@ -319,6 +319,21 @@ func TestInvalidRequests(t *testing.T) {
 	}
 }
 
+func TestApplyChangesNothingIfADryRunMayBeMeant(t *testing.T) {
+	f := newFixture(t)
+	for _, query := range []string{
+		"dry_run", "prune=true&dry_run", "dry%5Frun", "dry_run=&dry_run", "dry_run=false&dry_run", "dry-run", "dryRun", "dryRun=",
+		"prune=true;dry_run=true", "dry_run=true%",
+	} {
+		f.expect("POST", "/v1/apply?"+query, goodFile, 400, "wrong dry_run")
+	}
+	f.expect("POST", "/v1/apply?dry_run=&dry-run=true", goodFile, 200)
+	f.expect("GET", "/v1/pixels?owner=acme", "", 404)
+
+	f.expect("POST", "/v1/apply?dry_run=&prune=", goodFile, 200)
+	f.expect("GET", "/v1/pixels?owner=acme", "", 200)
+}
+
 func TestApplyExplainExportPixels(t *testing.T) {
 	f := newFixture(t)
 	f.expect("POST", "/v1/apply?name=c.yaml&dry_run=true", goodFile, 200, "+ package acme/file/rocket")

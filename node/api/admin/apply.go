@@ -220,8 +220,7 @@ func onlyMismatches(errs []*catalog.Error) bool {
 
 func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	q := c.URL.Query()
-	q[wire.DryRunParam] = slices.DeleteFunc(q[wire.DryRunParam], func(value string) bool { return value == "" }) // an empty value means unset, as for the other flags
-	dryRun, err := wire.IsDryRun(q)
+	dryRun, err := api.IsDryRun(api.WithoutEmptyDryRun(c.URL.RawQuery))
 	if err != nil {
 		return &api.Error{Status: http.StatusBadRequest, Title: "wrong " + wire.DryRunParam, Message: err.Error()}
 	}

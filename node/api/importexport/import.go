@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -105,7 +106,7 @@ func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (i
 	}
 
 	var err error
-	if q.DryRun, err = wire.IsDryRun(query); err != nil {
+	if q.DryRun, err = api.IsDryRun(r.URL.RawQuery); err != nil {
 		return q, invalidParameter(err.Error())
 	}
 

@@ -354,6 +354,8 @@ func TestDamagedLogsAreNamed(t *testing.T) {
 func TestInvalidParametersOfLogs(t *testing.T) {
 	env := newTestEnv(t)
 	for path, want := range map[string]string{
+		importPath + "?dry_run":                "true or false",
+		importPath + "?dry_run=true;x":         "nothing was stored",
 		importPath + "?dry_run=perhaps":        "true or false",
 		importPath + "?domain=get.other.test":  "use one of: acme.gateway.",
 		importPath + "?domain=https://a.test/": "must be a name",

@@ -42,10 +42,19 @@ var booleans = []string{"counted", "bots", progressParam, wire.AllParam}
 // Other parameters get a warning, even if they look misspelled, because clients that were written for Scarf must keep working.
 func withCheckedParameters(serve operation) operation {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		isStrict := api.IsStrict(r) && identityOf(r.Context()).Known() // a missing token is reported first
+		isKnown := identityOf(r.Context()).Known() // a missing token is reported first
+		isStrict := isKnown && api.IsStrict(r)
 
 		query, malformed := url.ParseQuery(r.URL.RawQuery)
 		documented := documentedParameters()[r.Pattern]
+
+		// The operation doesn't get malformed parameters, so it can't refuse one that asks for a dry run.
+		if isKnown && malformed != nil && slices.Contains(documented, wire.DryRunParam) {
+			if _, err := api.IsDryRun(r.URL.RawQuery); err != nil {
+				return invalidParameter(err.Error())
+			}
+		}
+
 		unknown := removeUnknown(query, documented)
 		if isStrict && len(unknown) > 0 {
 			remedy := "it has none"
@@ -79,7 +88,7 @@ func withCheckedParameters(serve operation) operation {
 // removeUnknown removes the parameters that aren't documented, and returns their names.
 func removeUnknown(query url.Values, documented []string) (unknown []string) {
 	if slices.Contains(documented, wire.DryRunParam) {
-		documented = slices.Concat(documented, wire.DryRunSpellings)
+		documented = slices.Concat(documented, api.DryRunSpellings)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(query)) {

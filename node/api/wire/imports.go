@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/node/api"
 )
 
 // KeyHeader identifies a body, so that a repeated one is recognized on any node
@@ -23,7 +24,7 @@ const ImportMedia = "application/vnd.tallygate.import"
 
 // The query parameters of an import. All but the first are for access logs.
 const (
-	DryRunParam    = "dry_run"
+	DryRunParam    = api.DryRunParam
 	LogFormatParam = "log_format"
 	FieldsParam    = "fields"
 	DomainParam    = "domain"
