@@ -19,7 +19,7 @@ func (v viewer) backupProblems(c *Cluster) List {
 	}
 
 	// The node that makes the backups may be one that didn't answer.
-	if slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Report == nil }) {
+	if state.Silence() != "" {
 		return nil
 	}
 	if list := v.statisticsOnOneDisk(state); list != nil {

@@ -65,6 +65,17 @@ func TestBackedUpMeansThatALostServerCanBeRestored(t *testing.T) {
 	}
 }
 
+func TestTheCheckOfBackupsNamesTheNodeThatIsAway(t *testing.T) {
+	w := newWorld(t)
+	for i := range w.cluster.Nodes {
+		w.node(i).Observed = Observed{}
+	}
+	w.away(1, time.Minute)
+
+	got, _ := (&Findings{nodes: nodeFacts{Cluster: w.cluster, at: now}}).describe(Backups)
+	assert.Equal(t, "unknown while "+w.node(1).Name+" doesn’t respond", got, "summary of the check")
+}
+
 func TestPackagesNeedABackupWithoutStatisticsToo(t *testing.T) {
 	w := newWorld(t)
 	w.cluster.Nodes = w.cluster.Nodes[:1]

@@ -17,6 +17,8 @@ type BackupState struct {
 	localCatalog, localStatistics time.Time
 
 	onlyStore *Node // nil unless exactly one node has the statistics
+
+	silent []string // the names of the members that didn't answer
 }
 
 // BackupStateOf combines what the members of a cluster report.
@@ -34,6 +36,9 @@ func BackupStateOf(nodes []Node) BackupState {
 		if n.Analytics {
 			stores = append(stores, n)
 		}
+		if n.Report == nil {
+			s.silent = append(s.silent, n.Name)
+		}
 	}
 
 	if len(stores) == 1 {
@@ -43,6 +48,15 @@ func BackupStateOf(nodes []Node) BackupState {
 		s.catalog = timex.Latest(s.catalog, s.localCatalog)
 	}
 	return s
+}
+
+// Silence names the members that didn't answer, such as "eu2 doesn’t respond", or returns "" if all did. A backup is recorded only
+// on the node that made it, so there may then be a later or more complete backup than the state shows.
+func (s BackupState) Silence() string {
+	if len(s.silent) == 0 {
+		return ""
+	}
+	return some(s.silent) + verb(s.silent, " doesn’t respond", " don’t respond")
 }
 
 // Complete returns the time up to which both the catalog and the statistics are backed up. It is zero if either isn't.

@@ -102,6 +102,9 @@ func (s *Findings) describe(check Check) (text string, unused bool) {
 		if last := state.Complete(); !last.IsZero() {
 			return "last at " + viewer{now: c.at}.moment(last), false
 		}
+		if state.Silence() != "" {
+			return "unknown while " + state.Silence(), true
+		}
 		return cmp.Or(state.Flaw(), "none known"), true
 	}
 	return "unknown", true

@@ -294,13 +294,22 @@ func (o *Operations) downloadStep(ctx context.Context) firststeps.Step {
 }
 
 func (o *Operations) backupStep(ctx context.Context) firststeps.Step {
-	state := problems.BackupStateOf(o.Nodes(ctx))
-	last := state.Complete()
+	return backupStepOf(problems.BackupStateOf(o.Nodes(ctx)))
+}
+
+func backupStepOf(state problems.BackupState) firststeps.Step {
+	last, silence := state.Complete(), state.Silence()
+	made := last.UTC().Format("2 Jan 2006, 15:04") + " UTC"
 
 	s := firststeps.Step{Name: firststeps.Backup, Title: "Backup", Done: !last.IsZero()}
 	switch {
+	case s.Done && silence != "":
+		s.Detail = "The last known backup is from " + made + ". There may be a later one, because " + silence + "."
 	case s.Done:
-		s.Detail = "The last backup is from " + last.UTC().Format("2 Jan 2006, 15:04") + " UTC."
+		s.Detail = "The last backup is from " + made + "."
+	case silence != "":
+		s.Detail = "The last backup is unknown while " + silence + ". Only the node that made a backup has a record of it."
+		s.Todo = "Look for one where you keep your backups, or run `tallygate backup FILE`."
 	case state.Flaw() != "":
 		s.Detail = "The last backup is " + state.Flaw() + "."
 		s.Todo = "Download a complete one on the Backup page, or run `tallygate backup FILE` with a file on another disk."
