@@ -94,7 +94,7 @@ func HasAllEvents(dir string) bool {
 }
 
 // Change locks the data directory of a stopped node, and calls do. Files that root creates there are given to the directory's owner,
-// who runs the node. If do fails, Change removes what it created itself: the lock file, and the directory if it is empty.
+// who runs the node; see [withHandover]. If do fails, Change removes what it created itself: the lock file, and the directory if it is empty.
 func Change(dir string, do func() error) error {
 	lockPath := filepath.Join(dir, lockFile)
 	hadDir, hadLock := exists(dir), exists(lockPath)
@@ -103,7 +103,7 @@ func Change(dir string, do func() error) error {
 		return err
 	}
 
-	err = errors.Join(do(), giveToOwner(dir))
+	err = withHandover(dir, do)
 	if err != nil && !hadLock {
 		_ = os.Remove(lockPath) // the error of do is the one that matters
 	}
@@ -116,24 +116,4 @@ func Change(dir string, do func() error) error {
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
-}
-
-func giveToOwner(dir string) error {
-	info, err := os.Stat(dir)
-	if err != nil {
-		return err
-	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || os.Geteuid() != 0 || owner.Uid == 0 {
-		return nil
-	}
-
-	// The directory may be a symbolic link to another disk. The trailing slash makes WalkDir follow the link.
-	give := func(path string, _ fs.DirEntry, err error) error {
-		return errors.Join(err, os.Lchown(path, int(owner.Uid), int(owner.Gid)))
-	}
-	if err := filepath.WalkDir(dir+"/", give); err != nil {
-		return fmt.Errorf("give new files to the owner of the data directory: %w", err)
-	}
-	return nil
 }
