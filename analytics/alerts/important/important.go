@@ -21,7 +21,8 @@ type Change struct {
 	Actor catalog.Actor
 	Time  time.Time
 
-	// Roles maps user IDs to the roles that the users had for the package or the owner before the change.
+	// Roles maps user IDs to the roles that the users had for the package or the owner before the change. Operators count
+	// as admins.
 	Roles map[string]catalog.Role
 
 	origins *originChange // if set, What depends on which origins the owner has used
@@ -38,6 +39,9 @@ func (c *Change) Concerns(userID string) bool {
 // needed a closer look. The caller then needn't save its position in the log, because repeating the call is cheap.
 func After(view *catalog.View, number uint64) (changes []*Change, examined bool) {
 	commands := commandsAfter(view, number)
+	if len(commands) == 0 {
+		return nil, false
+	}
 
 	state := newState(view)
 	for _, entries := range slices.Backward(commands) {
@@ -48,7 +52,7 @@ func After(view *catalog.View, number uint64) (changes []*Change, examined bool)
 	slices.Reverse(changes)
 
 	state.describeNewOrigins(changes)
-	return slices.DeleteFunc(changes, func(c *Change) bool { return c.What == "" || !isPerson(c.Actor) }), len(commands) > 0
+	return slices.DeleteFunc(changes, func(c *Change) bool { return c.What == "" || !isPerson(c.Actor) }), true
 }
 
 // commandsAfter returns the audit entries after the given number, grouped by command. It starts at the first command that may
@@ -86,6 +90,7 @@ func isPerson(a catalog.Actor) bool { return a.Kind == "user" || a.Kind == "toke
 func (s *state) undo(entries []*catalog.AuditEntry) (changes []*Change) {
 	for _, e := range entries {
 		s.undoName(e)
+		s.undoOperator(e)
 	}
 
 	// Revert packages before permissions, because the description of a permission may need the name of a deleted package.

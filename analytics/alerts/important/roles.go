@@ -93,11 +93,32 @@ func (s *state) rolesIn(scope catalog.Ref) map[string]catalog.Role {
 	return roles
 }
 
-// rolesFor returns the highest role of each user for an owner, or for one of its packages.
+// undoOperator reverts an entry that made a user an operator, or took that right away.
+func (s *state) undoOperator(e *catalog.AuditEntry) {
+	if e.Kind != catalog.KindUser {
+		return
+	}
+
+	type user struct{ Operator bool }
+	switch {
+	case decode[user](e.Before).Operator:
+		s.operators[e.ID] = true
+	case decode[user](e.After).Operator:
+		delete(s.operators, e.ID)
+	}
+}
+
+// rolesFor returns the highest role of each user for an owner, or for one of its packages. Operators count as admins, because
+// an organization that they created with a catalog file may have no members at all.
 func (s *state) rolesFor(ownerID, packageID string) map[string]catalog.Role {
 	roles := maps.Clone(s.rolesIn(catalog.Ref{Kind: catalog.KindOrganization, ID: ownerID}))
 	if s.view.User(ownerID) != nil {
 		roles[ownerID] = catalog.RoleOwner
+	}
+	for userID := range s.operators {
+		if !roles[userID].Includes(catalog.RoleAdmin) {
+			roles[userID] = catalog.RoleAdmin
+		}
 	}
 	if packageID == "" {
 		return roles

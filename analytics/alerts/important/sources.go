@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // source is a package or a collection: something that leads users to origins. It is zero if it doesn't exist.
@@ -178,12 +179,15 @@ func (s *state) originsOfOwner(ownerID string) map[string]bool {
 	return origins
 }
 
-// maxNamed is the maximum number of origins that one sentence names.
-const maxNamed = 5
+const (
+	// maxNamed is the maximum number of origins that one sentence names.
+	maxNamed = 5
+
+	// maxOriginLength is the length at which a sentence cuts an origin off. It leaves room for the longest host name.
+	maxOriginLength = 300
+)
 
 func enumerate(origins []string) string {
-	if len(origins) > maxNamed {
-		return fmt.Sprintf("%s and %d more", strings.Join(origins[:maxNamed], ", "), len(origins)-maxNamed)
-	}
-	return strings.Join(origins, ", ")
+	clip := func(origin string) string { return text.Clip(origin, maxOriginLength) }
+	return text.Some(slicesx.Map(origins, clip), maxNamed)
 }

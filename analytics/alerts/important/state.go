@@ -17,9 +17,18 @@ type state struct {
 	sources  map[catalog.Ref]source
 	grants   map[catalog.Ref]grant
 	roles    map[catalog.Ref]map[string]catalog.Role // by organization or package, and by the user's ID
+
+	operators map[string]bool // the IDs of all operators
 }
 
 func newState(view *catalog.View) *state {
+	operators := map[string]bool{}
+	for user := range view.Users() {
+		if user.Operator {
+			operators[user.ID] = true
+		}
+	}
+
 	return &state{
 		view:     view,
 		ownerIDs: map[string]string{},
@@ -27,6 +36,8 @@ func newState(view *catalog.View) *state {
 		sources:  map[catalog.Ref]source{},
 		grants:   map[catalog.Ref]grant{},
 		roles:    map[catalog.Ref]map[string]catalog.Role{},
+
+		operators: operators,
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 // maxChangesText is the length in bytes at which a message stops listing changes and only counts the rest. Chats truncate long texts.
 const maxChangesText = 3000
 
-// announceChanges queues messages about new important changes for their recipients. The same catalog command saves how far the
-// audit log has been read, so a change of leader neither loses nor repeats a message.
+// announceChanges queues messages about new important changes for their recipients. It saves how far the audit log has been
+// read together with the messages, so a change of leader loses none. See [Service.storeAnnounced].
 func (s *Service) announceChanges(ctx context.Context, term uint64, view *catalog.View) error {
 	var recipients []*Subscription
 

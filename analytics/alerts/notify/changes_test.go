@@ -26,16 +26,28 @@ type team struct {
 }
 
 func newTeam(t *testing.T) *team {
-	w := &team{newWorld(t), newWebhook(t)}
+	w := newTeamWithoutWebhook(t)
+	w.hook = newWebhook(t)
+	w.subscribeTo(w.node(), w.hook, WeeklySummary)
+	return w
+}
+
+func newTeamWithoutWebhook(t *testing.T) *team {
+	w := &team{world: newWorld(t)}
 	token := func(user, digit string) catalog.Op {
 		return catalog.Op{Token: &catalog.Token{ID: "t-" + user, UserID: "u-" + user, Name: "release", Hash: strings.Repeat(digit, 64), Scopes: []catalog.Scope{catalog.ScopeWrite}}}
 	}
 	w.must(catalog.Op{User: &catalog.User{ID: "u-lee", Name: "lee"}}, withRole("lee", catalog.RoleOwner), token("lee", "1"), token("kim", "2"))
 	w.must(fileAt("rocket", "acme/rocket", "1.0"))
 
-	w.subscribeTo(w.node(), w.hook, WeeklySummary)
 	w.round(w.node())
 	return w
+}
+
+// listen subscribes a user to acme.
+func (w *team) listen(user, webhookURL string) *Subscription {
+	w.t.Helper()
+	return w.mustSubscribe(w.node(), &Subscription{UserID: "u-" + user, OwnerID: "o-acme", Channel: Webhook, Address: webhookURL, Kinds: []Kind{WeeklySummary}})
 }
 
 func withRole(user string, role catalog.Role) catalog.Op {
@@ -160,6 +172,44 @@ func TestMembersHearOfNoImportantChange(t *testing.T) {
 	w.must(withRole("kim", catalog.RoleMember))
 	w.change(leesToken, fileAt("rocket", "other/rocket", "1.0"), withRole("kim", catalog.RoleAdmin))
 	w.expect("")
+}
+
+func TestOperatorsWhoSubscribeCountAsAdmins(t *testing.T) {
+	operator := func(is bool) catalog.Op {
+		return catalog.Op{User: &catalog.User{ID: "u-kim", Name: "kim", Operator: is}}
+	}
+	elsewhere := fileAt("rocket", "other/rocket", "1.0")
+	asOperator := func(a catalog.Actor) catalog.Actor {
+		a.Operator = true
+		return a
+	}
+	const told = "1 important change. The package rocket was pointed at github.com/other/rocket,"
+
+	for name, tt := range map[string]struct {
+		act  func(*team)
+		want string
+	}{
+		"another user's change":    {func(w *team) { w.change(leesToken, elsewhere) }, told},
+		"the operator's token":     {func(w *team) { w.change(asOperator(kimsToken), elsewhere) }, told},
+		"the operator in person":   {func(w *team) { w.change(asOperator(kimOnPages), elsewhere) }, ""},
+		"an operator until then":   {func(w *team) { w.change(leesToken, elsewhere); w.must(operator(false)) }, told},
+		"no longer an operator":    {func(w *team) { w.must(operator(false)); w.change(leesToken, elsewhere) }, ""},
+		"an operator and a member": {func(w *team) { w.must(withRole("kim", catalog.RoleMember)); w.change(leesToken, elsewhere) }, told},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newTeam(t)
+			w.must(operator(true), catalog.Op{User: &catalog.User{ID: "u-eve", Name: "eve", Operator: true}}, deleting(catalog.KindMembership, "m-kim"))
+
+			tt.act(w)
+			w.expect(tt.want)
+		})
+	}
+}
+
+func TestLongOriginsAreCutOff(t *testing.T) {
+	w := newTeam(t)
+	w.change(leesToken, fileAt("rocket", "other/"+strings.Repeat("x", 1900), "1.0"))
+	w.expect("xxx…, which acme wasn't using.")
 }
 
 func TestASubscriptionEndsAfterTheMessageAboutItsEnd(t *testing.T) {

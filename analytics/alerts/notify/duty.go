@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
 
 const (
@@ -37,13 +35,8 @@ const (
 	// maxAge is how long delivery of a message is tried.
 	maxAge = 3 * day
 
-	// maxPending is the maximum number of undelivered messages of a subscription.
-	maxPending = 20
-
 	minPause = interval // between two attempts
 	maxPause = time.Hour
-
-	senders = 8 // subscriptions that are delivered at the same time
 )
 
 // progress is what the leader remembers of a subscription.
@@ -52,6 +45,7 @@ type progress struct {
 	pause       time.Duration
 	mailer      *mailer // the mailer used in the last attempt to send e-mail, or nil
 	isWaiting   bool    // the log already says that messages are held until the heartbeat is resumed
+	isSending   bool    // the outbox has an attempt whose result isn't recorded yet
 
 	workingSince map[string]time.Time // when each failure ended, by its key in Subscription.Failing
 	firstSeen    map[string]time.Time // when each cluster problem was first seen, by Failure.Key
@@ -82,20 +76,23 @@ func (p *progress) backOff(err error, now time.Time) {
 func (s *Service) Run(ctx context.Context, term uint64) error {
 	defer s.setUnusable(false)
 
+	ctx, cancel := context.WithCancel(ctx)
+	out := s.newOutbox(term)
+	defer out.senders.Wait()
+	defer cancel()
+
 	seen := make(map[string]*progress)
 	var announced uint64
-	for {
+	for ctx.Err() == nil {
 		announced = s.announce(ctx, term, announced)
-		s.round(ctx, term, seen)
-
-		if err := loop.Sleep(ctx, interval); err != nil {
-			return ctx.Err()
-		}
+		s.round(ctx, term, seen, out)
+		out.recordUntil(ctx, time.After(interval))
 	}
+	return ctx.Err()
 }
 
-// round stores new messages, and then sends those that are due.
-func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progress) {
+// round stores new messages, and hands those that are due to the outbox. It doesn't wait for their delivery.
+func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progress, out *outbox) {
 	announced := s.opts.View()
 	if err := s.announceChanges(ctx, term, announced); err != nil {
 		s.logger.Debug("important changes not stored; trying again", "err", err)
@@ -107,9 +104,6 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 
 	known := make(map[string]bool, len(subscriptions))
 	origins := sync.OnceValues(func() (FailuresOf, error) { return s.opts.Failures(ctx) })
-
-	var sending sync.WaitGroup
-	slots := make(chan struct{}, senders)
 
 	for _, sub := range subscriptions {
 		if ctx.Err() != nil {
@@ -129,19 +123,9 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 		} else if !s.update(ctx, term, sub, about, origins, p) {
 			continue
 		}
-		if len(sub.Pending) == 0 || !s.mayAttempt(sub, p) {
-			continue
-		}
-
-		slots <- struct{}{}
-		sending.Go(func() {
-			defer func() { <-slots }()
-			s.deliver(ctx, term, sub, p)
-		})
+		out.sendNext(ctx, sub, p)
 	}
 
-	sending.Wait()
-	s.watchUsable(subscriptions)
 	maps.DeleteFunc(seen, func(id string, _ *progress) bool { return !known[id] })
 }
 
@@ -307,10 +291,6 @@ func (s *Service) collect(ctx context.Context, sub *Subscription, about subject,
 
 	wasDown := s.collectOutages(sub, about)
 	periodEnded := s.collectPeriodic(ctx, sub, about)
-
-	if len(sub.Pending) > maxPending {
-		sub.Pending = sub.Pending[len(sub.Pending)-maxPending:]
-	}
 	return changed || wasDown || periodEnded
 }
 
@@ -427,71 +407,4 @@ func (s *Service) collectRecoveries(sub *Subscription, kind Kind, about subject,
 		}
 	}
 	return changed
-}
-
-// deliver sends the pending messages of a subscription in order.
-func (s *Service) deliver(ctx context.Context, term uint64, sub *Subscription, p *progress) {
-	for len(sub.Pending) > 0 && ctx.Err() == nil {
-		// Check the user's access again, because sending the earlier messages may have taken minutes.
-		if !sub.mayGet(s.opts.View(), sub.Pending[0]) {
-			return // the next round removes the messages that may no longer be sent
-		}
-
-		m := sub.Pending[0]
-		err := s.send(ctx, sub, m)
-		if ctx.Err() != nil {
-			return // the next leader repeats the message
-		}
-		if err != nil {
-			s.recordUndelivered(ctx, term, sub, p, err)
-			return
-		}
-
-		if s.followsCluster(sub) {
-			s.setUnusable(false) // even if the next message fails
-		}
-
-		sub.Pending = sub.Pending[1:]
-		sub.Problem = ""
-		stored := s.store(ctx, term, sub)
-		if !stored {
-			return
-		}
-		p.nextAttempt, p.pause = time.Time{}, 0
-	}
-}
-
-// recordUndelivered delays the next attempt, and stores why the first pending message wasn't delivered.
-func (s *Service) recordUndelivered(ctx context.Context, term uint64, sub *Subscription, p *progress, err error) {
-	m := sub.Pending[0]
-	now := s.opts.Now()
-	p.backOff(err, now)
-	s.logger.Warn("notification not delivered", "subscription", sub.ID, "message", m.ID, "pause", p.pause, "err", err)
-
-	problem := err.Error()
-	switch {
-	case asksToStop(err, sub.Channel):
-		sub.Confirmed = false
-		sub.Pending = nil
-		problem += "; no more messages are sent until a test message arrives"
-	case now.Sub(m.CreatedAt) > maxAge:
-		sub.Pending = sub.Pending[1:]
-	case sub.Problem == problem:
-		return // it is already stored
-	}
-
-	sub.Problem = problem
-	s.store(ctx, term, sub)
-}
-
-// asksToStop reports whether a webhook wants no more messages. Standard Webhooks signal this with status 410, and Discord also
-// with 404.
-func asksToStop(err error, channel Channel) bool {
-	rejected, ok := errors.AsType[*statusError](err)
-	if !ok {
-		return false
-	}
-
-	deletedAtDiscord := channel == Discord && rejected.code == http.StatusNotFound
-	return rejected.code == http.StatusGone || deletedAtDiscord
 }

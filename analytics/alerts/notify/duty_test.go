@@ -27,7 +27,7 @@ func TestPausesGrowWhileAWebhookFails(t *testing.T) {
 		before := len(hook.received())
 		for want, d := range []time.Duration{pause - time.Second, time.Second} {
 			w.now = w.now.Add(d)
-			if s.round(t.Context(), 1, seen); len(hook.received()) != before+want {
+			if s.roundWithDeliveries(t.Context(), seen); len(hook.received()) != before+want {
 				t.Fatalf("%d attempts around a pause of %v, want %d", len(hook.received())-before, pause, want)
 			}
 		}
@@ -94,7 +94,7 @@ func TestUnreadableFailuresAreNoRecovery(t *testing.T) {
 	seen := map[string]*progress{}
 	w.fail("ghcr.io")
 	for range 3 {
-		s.round(t.Context(), 1, seen)
+		s.roundWithDeliveries(t.Context(), seen)
 		w.now, w.failures, w.broken = w.now.Add(time.Hour), nil, errors.New("no analytics node")
 	}
 	if got := hook.values("kind"); !slices.Equal(got, []string{"origin-failure"}) {

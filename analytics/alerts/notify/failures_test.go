@@ -44,7 +44,7 @@ func TestFailuresAndRecoveriesOfOriginsAreReportedOnce(t *testing.T) {
 		}
 
 		before := len(hook.received())
-		s.round(t.Context(), 1, seen)
+		s.roundWithDeliveries(t.Context(), seen)
 
 		var messages []string
 		for _, m := range hook.received()[before:] {
@@ -67,9 +67,9 @@ func TestFailuresAndRecoveriesOfDomainsAreReportedOnce(t *testing.T) {
 	w, s, hook, _ := setup(t, Webhook, OriginFailure, DomainFailure)
 	seen := make(map[string]*progress)
 	twoRounds := func(between time.Duration) {
-		s.round(t.Context(), 1, seen)
+		s.roundWithDeliveries(t.Context(), seen)
 		w.now = w.now.Add(between)
-		s.round(t.Context(), 1, seen)
+		s.roundWithDeliveries(t.Context(), seen)
 	}
 
 	w.domains = []Failure{{Key: "get.acme.org", Since: w.now.Add(-time.Hour), Title: "get.acme.org is about to stop working.", Detail: "Fix the records."}}
@@ -103,7 +103,7 @@ func TestOperatorsGetEachProblemOfTheClusterOnce(t *testing.T) {
 	after := func(pause time.Duration, want ...string) {
 		t.Helper()
 		w.now = w.now.Add(pause)
-		s.round(t.Context(), 1, seen)
+		s.roundWithDeliveries(t.Context(), seen)
 		var got []string
 		for _, m := range hook.received() {
 			got = append(got, m["kind"].(string)+" "+m["problem"].(string))

@@ -41,11 +41,11 @@ func TestResumedMailReportsOnlyProblemsThatAreStillOpen(t *testing.T) {
 	s.opts.StoredMail = func() (*Mail, error) { return nil, ErrMailPaused }
 	for _, host := range []string{"over.example.org", "open.example.org"} {
 		w.fail(host)
-		s.round(t.Context(), 1, map[string]*progress{})
+		s.roundWithDeliveries(t.Context(), map[string]*progress{})
 	}
 
 	s.opts.StoredMail = func() (*Mail, error) { return server, nil }
-	s.round(t.Context(), 1, map[string]*progress{})
+	s.roundWithDeliveries(t.Context(), map[string]*progress{})
 	headers, _ := box.wantMessages(t, 2) // the first asks for the confirmation
 	assert.Contains(t, headers[1].Get("Subject"), "open.example.org", "subject")
 }

@@ -42,7 +42,8 @@ const (
 	kindAdvisory         Kind = "advisory"
 )
 
-// kindImportantChange goes to the same subscriptions as messages about releases, but only if the user is an admin or owner.
+// kindImportantChange goes to the same subscriptions as messages about releases, but only if the user is an admin, an owner or
+// an operator.
 const kindImportantChange Kind = "important-change"
 
 // Kinds of messages about the subscription itself.

@@ -204,24 +204,6 @@ func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Pack
 	return errors.Join(s.storeAnnounced(ctx, term, record, announced, recipients), more)
 }
 
-// storeAnnounced stores the record of what was announced, and the recipients with their new messages, in one command.
-func (s *Service) storeAnnounced(ctx context.Context, term uint64, record *catalog.Secret, announced any, recipients []*Subscription) error {
-	cmd, err := s.seal(record.ID, record.Name, record.Version, announced)
-	if err != nil {
-		return err
-	}
-	for _, sub := range recipients {
-		saved, err := s.save(sub)
-		if err != nil {
-			return err
-		}
-		cmd.Ops = append(cmd.Ops, saved.Ops...)
-	}
-
-	result, err := s.opts.ProposeAs(ctx, term, cmd)
-	return errors.Join(err, result.Err())
-}
-
 // readAnnounced returns the secret that records a package's announced news, and the time of each item by key. If no such secret
 // is stored, it returns a new, empty secret.
 func (s *Service) readAnnounced(view *catalog.View, p *catalog.Package) (record *catalog.Secret, announced map[string]time.Time, err error) {

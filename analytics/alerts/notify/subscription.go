@@ -296,8 +296,12 @@ func (s *Service) Get(userID, id string) (*Subscription, error) {
 	return s.read(view, secret(view, userID, id))
 }
 
-// save returns the command that stores a subscription. The command fails if the subscription has changed since it was read.
+// save returns the command that stores a subscription. The command fails if the subscription has changed since it was read. save
+// drops the pending messages for which the subscription has no room.
 func (s *Service) save(sub *Subscription) (*catalog.Command, error) {
+	if err := sub.trimPending(); err != nil {
+		return nil, err
+	}
 	return s.seal(sub.ID, sub.secretName(), sub.version, sub)
 }
 

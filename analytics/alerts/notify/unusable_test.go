@@ -123,7 +123,7 @@ func TestOnlyTestsAreSentWhileTheHeartbeatIsPaused(t *testing.T) {
 	seen := map[string]*progress{}
 	for _, pause := range []time.Duration{7 * day, time.Hour} {
 		w.now = w.now.Add(pause)
-		w.leader.round(t.Context(), 1, seen)
+		w.leader.roundWithDeliveries(t.Context(), seen)
 		disk.round(t.Context())
 	}
 	w.hook.wantRequests(t, 0)
@@ -134,6 +134,6 @@ func TestOnlyTestsAreSentWhileTheHeartbeatIsPaused(t *testing.T) {
 	// The summary has waited, but not the problem, which is over.
 	w.failures = nil
 	w.leader.opts.Paused = func() bool { return false }
-	w.leader.round(t.Context(), 1, seen)
+	w.leader.roundWithDeliveries(t.Context(), seen)
 	wantFields(t, w.hook.wantRequests(t, 2)[1], map[string]any{"kind": string(WeeklySummary)})
 }
