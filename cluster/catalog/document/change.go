@@ -173,6 +173,50 @@ func takeSummary(list string, element *keys) (id, summary string) {
 	return "", strings.Join(words, " ")
 }
 
+// Line is a value that a change removes or adds.
+type Line struct {
+	Removed bool
+	Field   string // as in a catalog file: "routes[/dl/{version}].redirect_status"
+	Value   string // quoted if it has control characters
+}
+
+// Diff returns the fields that differ between two versions of an object: first in the order of the new ones, then those that
+// are gone. It ignores the order of lists. Both arguments are pointers to a catalog type, or nil.
+func Diff(before, after any) []Line { return diffKeys(keysOf(before), keysOf(after)) }
+
+func diffKeys(was, is keys) (lines []Line) {
+	add := func(removed bool, name, value string) {
+		if strings.ContainsFunc(value, unicode.IsControl) {
+			value = strconv.Quote(value)
+		}
+		if value != "" {
+			lines = append(lines, Line{Removed: removed, Field: name, Value: value})
+		}
+	}
+
+	before, after := appendFields(nil, "", was), appendFields(nil, "", is)
+	old := make(map[[2]string]string, len(before))
+	for _, f := range before {
+		old[[2]string{f.name, f.element}] = f.value
+	}
+
+	for _, f := range after {
+		id := [2]string{f.name, f.element}
+		if old[id] != f.value {
+			add(true, f.name, old[id])
+			add(false, f.name, f.value)
+		}
+		delete(old, id)
+	}
+
+	for _, f := range before {
+		if _, gone := old[[2]string{f.name, f.element}]; gone {
+			add(true, f.name, f.value)
+		}
+	}
+	return lines
+}
+
 // diffWriter writes the lines of a diff. The buffer keeps errors until it is flushed.
 type diffWriter struct {
 	w     *bufio.Writer
@@ -185,65 +229,35 @@ func (d *diffWriter) change(c Change) {
 	switch c.Action {
 	case Create:
 		d.line('+', title)
-		for _, f := range appendFields(nil, "", keysBelowTitle(c)) {
-			d.field('+', f.name, f.value)
-		}
+		d.fields(diffKeys(nil, keysBelowTitle(c)))
 	case Delete:
 		d.line('-', title)
 	case Update:
+		lines := Diff(c.Before, c.After)
+		if len(lines) == 0 {
+			const name = "order of routes, domains or files"
+			lines = []Line{{Removed: true, Field: name, Value: "previous order"}, {Field: name, Value: "order in the file"}}
+		}
+
 		d.line('~', title)
-		d.update(appendFields(nil, "", keysOf(c.Before)), appendFields(nil, "", keysOf(c.After)))
+		d.fields(lines)
 	}
 }
 
-// update writes the fields that differ: first in the order of the new ones, then those that are gone.
-func (d *diffWriter) update(before, after []field) {
-	old := make(map[[2]string]string, len(before))
-	for _, f := range before {
-		old[[2]string{f.name, f.element}] = f.value
-	}
-
-	differs := false
-	for _, f := range after {
-		id := [2]string{f.name, f.element}
-		if old[id] != f.value {
-			differs = true
-			d.field('-', f.name, old[id])
-			d.field('+', f.name, f.value)
-		}
-		delete(old, id)
-	}
-
-	for _, f := range before {
-		_, gone := old[[2]string{f.name, f.element}]
-		if gone {
-			differs = true
-			d.field('-', f.name, f.value)
-		}
-	}
-
-	if !differs {
-		const name = "order of routes, domains or files"
-		d.field('-', name, "previous order")
-		d.field('+', name, "order in the file")
-	}
-}
-
-// field writes a field, unless it has no value. It shortens the value and escapes control characters.
-func (d *diffWriter) field(sign byte, name, value string) {
-	if value == "" {
-		return
-	}
-
+// fields writes the lines below a title, and shortens their values.
+func (d *diffWriter) fields(lines []Line) {
 	const most = 160
-	if strings.ContainsFunc(value, unicode.IsControl) {
-		value = strconv.Quote(value)
-	}
-	if utf8.RuneCountInString(value) > most {
-		value = string([]rune(value)[:most]) + "…"
-	}
+	for _, l := range lines {
+		if utf8.RuneCountInString(l.Value) > most {
+			l.Value = string([]rune(l.Value)[:most]) + "…"
+		}
 
-	d.line(sign, "  "+name+": "+value)
+		sign := byte('+')
+		if l.Removed {
+			sign = '-'
+		}
+		d.line(sign, "  "+l.Field+": "+l.Value)
+	}
 }
 
 var diffColors = map[byte]string{'+': "\x1b[32m", '-': "\x1b[31m", '~': "\x1b[33m"}
