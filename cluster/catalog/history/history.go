@@ -1,5 +1,5 @@
-// Package history reads the audit log by request, and selects what concerns one package, domain or person. Its
-// callers decide whose entries someone may read.
+// Package history reads the audit log by request, and selects what concerns one package, domain or person. It also
+// describes the changes of packages, and works out how to undo them. Its callers decide whose entries someone may read.
 package history
 
 import (
