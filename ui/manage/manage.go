@@ -121,6 +121,7 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 	mux.Handle("GET /packages/edit", s.SignedIn(s.editPackage))
 	mux.Handle("POST /packages/edit", s.SignedIn(s.savePackage))
 	mux.Handle("POST /packages/delete", s.SignedIn(s.deletePackage))
+	mux.Handle("POST /packages/undo", s.Form(s.undoChange, undoRefused))
 	mux.Handle("POST /packages/outlook", s.SignedIn(s.previewPart))
 
 	mux.Handle("GET /collections", s.SignedIn(s.collections))

@@ -396,6 +396,8 @@ func savedMessage(p *catalog.Package, word string) string {
 	switch {
 	case word == "true", word == Transferred:
 		return "Saved. The changes are live."
+	case word == undone:
+		return "Change undone. The earlier settings are live."
 	case word == "continued":
 		return "Package created. It keeps the counts previously recorded under this name."
 	case word != "false":

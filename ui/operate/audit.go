@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/catalog/history"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -44,16 +45,19 @@ type auditPage struct {
 // auditRow is a change as people read it.
 type auditRow struct {
 	*catalog.AuditEntry
-	Who    string
-	How    string // "with the token “release pipeline”"; empty: signed in
-	Did    string // "changed"
-	Verb   string // Did, or a better word for it
-	Label  string // the name of the object
-	Thing  string // "package"
-	Of     string // the owner, if the object's name doesn't include it
-	Gist   string // what an update was about: "website", "to ghcr.io"
-	Fields []auditField
-	Whole  string // URL of the whole entry, if values are shortened
+	Who   string
+	How   string // "with the token “release pipeline”"; empty: signed in
+	Did   string // "changed"
+	Verb  string // Did, or a better word for it
+	Label string // the name of the object
+	Thing string // "package"
+	Of    string // the owner, if the object's name doesn't include it
+	Gist  string // what an update was about: "website", "to ghcr.io"
+	Whole string // URL of the whole entry, if values are shortened
+	Undo  string // the key of the change, if the page offers to undo it
+
+	Lines  []document.Line // the change of a package, as apply prints it
+	Fields []auditField    // what Lines doesn't show
 }
 
 // auditField has a field's values before and after the change; empty: not set.
@@ -64,6 +68,7 @@ const (
 	auditPerPage    = 50
 	auditRowBytes   = 150       // of the HTML around a change or a field
 	auditValueBytes = 2000      // longer values are shortened
+	auditLinesBytes = 40 << 10  // size of one change's lines as HTML; further lines are left out
 	auditPageBytes  = 400 << 10 // total size of the values as HTML; the change that reaches this limit is the page's last
 )
 
@@ -205,6 +210,11 @@ func (s *handler) describeChange(view *catalog.View, e *catalog.AuditEntry) audi
 	case "node":
 		row.Who, row.How = "The gateway", ""
 	}
+
+	var inLines map[string]bool
+	row.Lines, inLines = history.Lines(e)
+
+	var changed []string // labels of all fields
 	was, is := e.Changed()
 	before, after := auditValues(view, e.Kind, was), auditValues(view, e.Kind, is)
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
@@ -213,17 +223,20 @@ func (s *handler) describeChange(view *catalog.View, e *catalog.AuditEntry) audi
 		if before[name] == "" && after[name] == "" || name == "user_id" || name == "organization_id" {
 			continue // a secret, or an id whose name is in the row's title
 		}
-		row.Fields = append(row.Fields, auditField{Name: auditLabel(name), Before: before[name], After: after[name]})
+		changed = append(changed, auditLabel(name))
+		if !inLines[name] {
+			row.Fields = append(row.Fields, auditField{Name: auditLabel(name), Before: before[name], After: after[name]})
+		}
 	}
 	for _, name := range e.Secrets {
+		changed = append(changed, auditLabel(name))
 		row.Fields = append(row.Fields, auditField{Name: auditLabel(name), Before: "(secret)", After: "(new secret)"})
 	}
+
 	if direction := imagemove.Direction(e); direction != "" {
 		row.Gist = "moved " + direction
-	} else if e.Action() == "update" && len(row.Fields) <= 3 {
-		for _, f := range row.Fields {
-			row.Gist = strings.TrimPrefix(row.Gist+", "+strings.ToLower(f.Name), ", ")
-		}
+	} else if e.Action() == "update" && len(changed) <= 3 {
+		row.Gist = strings.ToLower(strings.Join(changed, ", "))
 	}
 	if e.Kind == catalog.KindSetup && after["backup_requested"] != "" {
 		row.Verb, row.Thing, row.Gist = "requested", "backup of the", ""
@@ -305,17 +318,30 @@ func (s *handler) describeCorrection(view *catalog.View, row *auditRow) {
 	}
 }
 
-// shorten shortens long values, and returns the size of all values as HTML.
+// shorten shortens long values and long lists of lines, and returns the size of the row as HTML.
 func (r *auditRow) shorten() (size int, shortened bool) {
-	for i := range r.Fields {
-		for _, value := range []*string{&r.Fields[i].Before, &r.Fields[i].After} {
-			if len(*value) > auditValueBytes {
-				*value, shortened = strings.ToValidUTF8((*value)[:auditValueBytes], "")+"…", true
+	fit := func(texts ...*string) {
+		size += auditRowBytes
+		for _, text := range texts {
+			if len(*text) > auditValueBytes {
+				*text, shortened = strings.ToValidUTF8((*text)[:auditValueBytes], "")+"…", true
 			}
-			size += len(template.HTMLEscapeString(*value)) + len("#43;")*strings.Count(*value, "+") // templates also escape +
+			size += len(template.HTMLEscapeString(*text)) + len("#43;")*strings.Count(*text, "+") // templates also escape +
 		}
 	}
-	return size, shortened
+
+	for i := range r.Lines {
+		if size >= auditLinesBytes {
+			r.Lines, shortened = r.Lines[:i], true
+			break
+		}
+		fit(&r.Lines[i].Field, &r.Lines[i].Value)
+	}
+
+	for i := range r.Fields {
+		fit(&r.Fields[i].Before, &r.Fields[i].After)
+	}
+	return auditRowBytes + size, shortened
 }
 
 // auditLabel returns the label of a field of the catalog.

@@ -22,6 +22,8 @@ type historyPage struct {
 	Back page.Link
 	Lead string
 	changes
+
+	OffersUndo bool // the page is about a package, and the session may change it
 }
 
 // changes are rows of the audit log.
@@ -46,10 +48,12 @@ func (s *handler) history(w http.ResponseWriter, r *http.Request, user *catalog.
 	view, v := s.Catalog(), r.URL.Query()
 	data, owner, here := historyPage{}, v.Get("owner"), "people"
 	var about history.Subject
+	var undoable *catalog.Package
 	switch p, d, person := view.Package(v.Get("package")), view.Domain(v.Get("domain")), view.UserByName(v.Get("person")); {
 	case p != nil && view.MaySee(user, p):
 		owner, here, about = p.Owner, "overview", history.Package(view, p.ID)
 		data.Name, data.Back, data.Lead = p.Name, page.Link{Label: p.Name, Href: display.PackagePath(p)}, "Changes to the package and who can access it."
+		undoable = p
 	case d != nil && (user.Operator || view.Role(user.ID, d.Owner) != ""):
 		owner, here, about = d.Owner, "domains", history.Domain(d.Name)
 		data.Name, data.Lead = d.Name, "Changes to the domain and what it serves."
@@ -79,7 +83,25 @@ func (s *handler) history(w http.ResponseWriter, r *http.Request, user *catalog.
 		v.Set("before", before)
 		return "/history?" + v.Encode()
 	})
+	if undoable != nil && s.Access.May(s.Session(r), catalog.ScopeWrite) {
+		data.OffersUndo = true
+		data.offerUndo(history.Undos(view, undoable))
+	}
 	return s.Render(w, r, http.StatusOK, "history.gohtml", data)
+}
+
+// offerUndo marks the changes that can be undone.
+func (c *changes) offerUndo(undos []history.Undo) {
+	keys := map[uint64]string{}
+	for _, u := range undos {
+		keys[u.Change.Number] = history.Key(u.Change)
+	}
+
+	for _, row := range c.Rows {
+		for i := range row.Parts {
+			row.Parts[i].Undo = keys[row.Parts[i].Number]
+		}
+	}
 }
 
 func errAuditForAdmins(owner string) error {
@@ -112,7 +134,8 @@ func (s *handler) listChanges(view *catalog.View, requests iter.Seq[history.Requ
 				part.Whole = display.URL("/v1/audit", [][2]string{{"before", number(e.Number + 1)}, {"owner", owner}, {"per_page", "1"}})
 			}
 			row.Parts = append(row.Parts, part)
-			if size += bytes + auditRowBytes*(1+len(part.Fields)); size >= auditPageBytes {
+			size += bytes
+			if size >= auditPageBytes {
 				break
 			}
 		}

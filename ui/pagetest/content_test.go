@@ -103,6 +103,7 @@ func TestPageContent(t *testing.T) {
 		{"draining node", op, "/cluster/n2?done=drained", nil, ""},
 		{"sql", organizer, "/sql?owner=nova", nil, "form"},
 		{"audit log", organizer, "/audit?owner=orbit&from=2026-11-22&to=2026-11-24", nil, ""},
+		{"history of a package", organizer, siteHistory, redirectingTo(mistypedURL), ""},
 		{"history of a person", op, "/history?person=kim", nil, ""},
 
 		{"releases", member, agentReleases, fake.Released, ""},
