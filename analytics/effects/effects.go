@@ -1,7 +1,8 @@
 // Package effects finds the consequences of a catalog change that its author may not expect.
 //
 // The API, `tallygate apply` and the admin pages all use [Of] to find the effects. The first two make the change, and show its effects
-// as warnings. Pages first ask for a [Confirmation] if an address would no longer be served, or if a transfer would change figures.
+// as warnings. Pages first ask for a [Confirmation] if an address would no longer be served, if downloads would fail at a
+// new destination, or if a transfer would change figures.
 package effects
 
 import (
@@ -30,6 +31,7 @@ type Change struct {
 	Table   *table.Table   // the routing table for Before; nil if nothing is served yet
 	Lookups report.Lookups // may be nil
 	Orphans *OrphanSearch  // the search that chose the IDs of new objects; may be nil
+	Trial   *Trial         // may be nil
 
 	CommonFormat func() int // returns the newest format that all members can read; may be nil
 }
@@ -37,13 +39,15 @@ type Change struct {
 // Of returns the effects of a change, beginning with the addresses that will no longer be served. It doesn't apply the change.
 func Of(ctx context.Context, c Change) List {
 	cmd := c.Command
-	after := sync.OnceValue(func() *catalog.View {
-		next, _ := c.Before.Preview(cmd.Actor, cmd.Time, cmd.Ops)
+	preview := sync.OnceValues(func() (*catalog.View, []catalog.Change) { return c.Before.Preview(cmd.Actor, cmd.Time, cmd.Ops) })
+	after := func() *catalog.View {
+		next, _ := preview()
 		return next
-	})
+	}
 
 	return slices.Concat(
 		Preview(c),
+		c.destinations(ctx, preview),
 		collisions(c.Before, c.Table, c.Caller, c.Table.NewCollisions(c.Before, cmd)),
 		listOf(RestoredCounts, c.Orphans.warnings(c.Before, cmd.Ops)),
 		c.exclusions(ctx),

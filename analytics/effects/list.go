@@ -25,6 +25,8 @@ const (
 	IncompleteSearch                  // there may be more overlaps
 	DoubtfulRoute                     // a route doesn't do what it seems to say
 	SharedLimit                       // all users of an image share a registry's limit
+	BrokenDownloads                   // a new destination doesn't serve what clients have recently downloaded
+	UntriedDestination                // a new destination, the old one or the statistics didn't answer
 )
 
 // total returns a sentence that counts the effects of the kind.
@@ -34,6 +36,10 @@ func (k Kind) total(n int) string {
 		return fmt.Sprintf("this change ends %d addresses", n)
 	case Collision:
 		return fmt.Sprintf("this change causes %d collisions of routes with installers or repositories", n)
+	case BrokenDownloads:
+		return fmt.Sprintf("this change breaks downloads of %d packages", n)
+	case UntriedDestination:
+		return fmt.Sprintf("the new destinations of %d packages couldn't be tried", n)
 	default:
 		return fmt.Sprintf("this change causes %d such warnings", n)
 	}
@@ -47,7 +53,7 @@ type Effect struct {
 	Ended      *table.EndedAddress // may be nil
 	Exclusions []string            // IDs of the exclusions that Text names
 
-	needsConfirmation bool   // clients lose an address, or a transfer changes figures
+	needsConfirmation bool   // clients lose an address or a download, or a transfer changes figures
 	gist              string // Text without generated IDs, which differ on each attempt; empty if Text contains none
 }
 

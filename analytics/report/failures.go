@@ -27,6 +27,11 @@ type Failure struct {
 	Domain string `json:"domain,omitempty"`
 	Path   string `json:"path,omitempty"`
 
+	// Moved is true if the file or tag worked until a change of the package sent it to Origin. If only the outgoing URL for a
+	// platform is affected, Platform names it.
+	Moved    bool   `json:"moved,omitempty"`
+	Platform string `json:"platform,omitempty"`
+
 	// Answer is set if the origin currently refuses files of the package, for example because a quota is exceeded. It holds a
 	// text such as "answered 429 to /1.2/linux.tgz".
 	Answer   string    `json:"answer,omitempty"`
@@ -48,7 +53,7 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 	scan := func(rows *sql.Rows) error {
 		var f Failure
 		var since, last int64
-		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer)
+		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer, &f.Moved, &f.Platform)
 		f.Since, f.Last = time.UnixMicro(since).UTC(), time.UnixMicro(last).UTC()
 		list = append(list, f)
 		return err
@@ -109,7 +114,7 @@ func failedPackages(s *Statement, p *plan, q Query) {
 	s.Add(download+` AND uncounted IS DISTINCT FROM '`+event.Failed+`' AND package_id IN (SELECT package_id FROM failures) GROUP BY ALL),
 		any_worked AS (SELECT package_id, is_layer, max(last) AS last FROM worked GROUP BY package_id, is_layer)
 		SELECT f.package_id, coalesce(arg_max(f.origin_host, f.time), ''), '', '', arg_max(f.status, f.time), count(*),
-			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time)
+			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time), false, ''
 		FROM failures f LEFT JOIN (SELECT package_id, subject, max(last) AS last FROM worked GROUP BY ALL) w
 				ON w.package_id = f.package_id AND w.subject IS NOT DISTINCT FROM f.subject
 			LEFT JOIN any_worked a ON a.package_id = f.package_id AND a.is_layer = f.is_layer
@@ -121,19 +126,27 @@ func failedPackages(s *Statement, p *plan, q Query) {
 // began, in UTC and in the format [time.DateTime].
 const Since = "since"
 
-// missingFiles adds the query for downloaded files whose latest check failed, and the number of downloads that were redirected to
-// them since the first failed check.
+// Moved is the name of a variable that marks an [event.FileCheck] as the trial of a changed destination. These checks and the
+// regular ones fail and recover independently of each other.
+const Moved = "moved"
+
+// missingFiles adds the query for files whose latest check failed, and the number of downloads that were redirected to them since
+// the first failed check. A file that nobody has downloaded in the period is left out, unless a change has broken it.
 func missingFiles(s *Statement, p *plan, q Query) {
-	s.Add(`WITH missing AS MATERIALIZED (SELECT package_id, path, arg_max(domain, time) AS domain, arg_max(origin_host, time) AS origin_host,
+	s.Add(`WITH missing AS MATERIALIZED (SELECT package_id, path, variables['` + Moved + `'] IS NOT NULL AS moved,
+		arg_max(domain, time) AS domain, arg_max(origin_host, time) AS origin_host, arg_max(coalesce(platform, ''), time) AS platform,
 		arg_max(coalesce(status, 0), time) AS status, arg_max(try_cast(variables['` + Since + `'] AS TIMESTAMP), time) AS since, max(time) AS last`)
 	s.from(p, q)
-	s.Add(" AND type = '" + event.FileCheck + "' GROUP BY package_id, path HAVING arg_max(coalesce(status, 0), time) >= 400), redirected AS (SELECT package_id, path, time")
+	s.Add(" AND type = '" + event.FileCheck + "' GROUP BY package_id, path, moved HAVING arg_max(coalesce(status, 0), time) >= 400),")
+	s.Add(" redirected AS (SELECT package_id, path, time")
 	s.from(p, q)
 	s.Add(redirected + ` AND path IN (SELECT path FROM missing))
 		SELECT m.package_id, coalesce(m.origin_host, ''), coalesce(m.domain, ''), m.path, m.status,
-			count(*) FILTER (r.time >= coalesce(m.since, m.last)) AS requests, epoch_us(coalesce(m.since, m.last)), epoch_us(m.last), 0, false
-		FROM missing m JOIN redirected r ON r.package_id = m.package_id AND r.path = m.path
-		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path`)
+			count(*) FILTER (r.time >= coalesce(m.since, m.last)) AS requests, epoch_us(coalesce(m.since, m.last)), epoch_us(m.last),
+			0, false, m.moved, m.platform
+		FROM missing m LEFT JOIN redirected r ON r.package_id = m.package_id AND r.path = m.path
+		WHERE m.moved OR r.path IS NOT NULL
+		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path, m.moved`)
 }
 
 // redirected selects counted downloads that the gateway answered with a redirect.
@@ -142,6 +155,10 @@ const redirected = " AND type = '" + event.BinaryDownload + "' AND package_id IS
 // fromOrigin is like redirected, but includes the small files that the gateway has fetched and sent itself.
 const fromOrigin = " AND type = '" + event.BinaryDownload + "' AND package_id IS NOT NULL AND " + Counted +
 	" AND (status BETWEEN 300 AND 399 OR status = 200 AND origin_host IS NOT NULL)"
+
+// byTag selects the requests for an image's tag that have succeeded. Most of them aren't counted, because clients send HEAD for the
+// tag and then pull its digest.
+const byTag = " AND type = '" + event.ManifestFetch + "' AND package_id IS NOT NULL AND status < 400 AND reference NOT LIKE '%:%'"
 
 // Redirect is a file for which the gateway redirects clients to the origin, or which it fetches there for them.
 type Redirect struct {
@@ -158,6 +175,11 @@ type Redirect struct {
 // Redirects returns the files of the query to which several clients were redirected, most downloads first. It leaves out paths
 // that only one client requested, because they may be personal.
 func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redirect, err error) {
+	downloads := fromOrigin
+	if q.WithTags {
+		downloads = byTag
+	}
+
 	q.names = r.names(ctx)
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {
 		var s Statement
@@ -166,7 +188,7 @@ func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redi
 			SELECT package_id, path, count(*) AS downloads, arg_max(version, time) AS version,
 				arg_min({'domain': domain, 'names': map_keys(variables), 'agent': user_agent}, coalesce(cardinality(variables), 0)) AS example`)
 		s.from(p, q)
-		s.Add(fromOrigin+` AND path IS NOT NULL GROUP BY package_id, path HAVING min(origin_id) <> max(origin_id))
+		s.Add(downloads+` AND path IS NOT NULL GROUP BY package_id, path HAVING min(origin_id) <> max(origin_id))
 			ORDER BY downloads DESC, package_id, path LIMIT ?`, rowLimit(limit))
 
 		return p.each(ctx, &s, func(rows *sql.Rows) error {

@@ -44,6 +44,9 @@ type Query struct {
 	// OnlyFailed limits [Reader.Events] to downloads that were refused or have failed. Older nodes ignore it.
 	OnlyFailed bool `json:",omitempty"`
 
+	// WithTags makes [Reader.Redirects] list the tags of images instead of files. Older nodes ignore it.
+	WithTags bool `json:",omitempty"`
+
 	// MustResolve makes a report with [ByResolvedVersion] fail if an older node answers it. By default, that node is asked for [ByVersion].
 	MustResolve bool `json:"-"`
 

@@ -16,6 +16,7 @@ type Answer struct {
 	Status  int           // after redirects; zero: unknown
 	Host    string        // the host that a redirect led to, if it differs from the requested host
 	Silent  bool          // the target of a redirect didn't respond
+	IsPage  bool          // the content is a web page
 	Limited bool          // a quota, rate limit or budget is exhausted
 	Wait    time.Duration // how long the origin asks us to wait before the next request; zero if unspecified
 
@@ -26,7 +27,7 @@ type Answer struct {
 
 // AnswerOf judges a response. The response's body can still be read afterwards.
 func AnswerOf(resp *http.Response) Answer {
-	a := Answer{Status: resp.StatusCode, Limited: limited(resp)}
+	a := Answer{Status: resp.StatusCode, Limited: limited(resp), IsPage: strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html")}
 	if a.Refused() {
 		a.Wait = RetryAfter(resp)
 	}

@@ -10,6 +10,9 @@
 //
 // The package also finds origins that currently refuse to serve these files, for example because a quota is exceeded, so that
 // clients are sent to the next origin. And it finds the files that a mirror lacks.
+//
+// A [Tester] asks the new destination of a changed package for a few recent downloads. It is used before the change is saved, and
+// by the leader afterwards. Because the old destination serves these files, one failure is enough evidence.
 package filecheck
 
 import (
@@ -27,9 +30,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
-	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin"
-	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -42,6 +43,7 @@ type Options struct {
 	Recorder Recorder
 	Origins  *origin.Pool
 	Latest   *latest.Versions // resolves "latest" the same way as the gateway
+	Tester   *Tester
 	Logger   *slog.Logger
 }
 
@@ -68,8 +70,6 @@ const (
 	// An origin is down after this many requests without a response, over at least this time.
 	failuresToDown = 3
 	silenceToDown  = 15 * time.Minute
-
-	maxPath = 1024 // bytes; events may truncate longer paths
 )
 
 // Checker checks files while this node is the leader. Only [Checker.Run] uses its state.
@@ -124,6 +124,7 @@ func (c *Checker) Run(ctx context.Context, _ uint64) error {
 	defer cancel()
 	running.Go(func() { origins.run(ctx) })
 	running.Go(func() { mirrors.run(ctx) })
+	running.Go(func() { newMoves(&c.opts).run(ctx) })
 
 	var update time.Time
 	for {
@@ -191,7 +192,7 @@ func (c *Checker) update(ctx context.Context, now time.Time) error {
 		add(r).Redirect = r
 	}
 	for _, r := range failures {
-		if r.Path == "" {
+		if r.Path == "" || r.Moved {
 			continue
 		}
 		f := add(report.Redirect{PackageID: r.PackageID, Path: r.Path, Domain: r.Domain})
@@ -230,34 +231,11 @@ func (c *Checker) due(now time.Time) (due *file) {
 
 // match finds the route of a file. It returns false if the URL isn't known from the path.
 func (c *Checker) match(ctx context.Context, f *file, m *table.Match) bool {
-	h := c.opts.Table().Host(f.Domain)
-	mayBeTruncated := len(f.Path) > maxPath
-	isChart := strings.Contains(f.Path, "/"+helm.File+"/") // a chart's URL is in the index
-	if h == nil || mayBeTruncated || isChart {
-		return false
-	}
-	if !h.Match(f.Path, "", m) {
+	if !matchRoute(c.opts.Table(), c.clients, f.Redirect, m) {
 		return false
 	}
 
-	isSamePackage := m.Rule.Package != nil && m.Rule.Package.ID == f.PackageID
-	if !isSamePackage || m.Rule.Route == nil {
-		return false
-	}
-
-	client := c.clients.Recognize(f.UserAgent)
-	m.ChoosePlatform(client.Platform)
-
-	// Any variable outside this list came from the query string, which may affect where clients are redirected to.
-	known := slices.Concat(m.Vars, client.Extra, []event.Variable{{Name: variables.PackageName}, {Name: variables.CI}})
-	if m.Rule.Package.Apt {
-		known = append(known, event.Variable{Name: variables.Distro}, event.Variable{Name: variables.DistroVersion})
-	}
-	for _, name := range f.Variables {
-		if !slices.ContainsFunc(known, func(v event.Variable) bool { return v.Name == name }) {
-			return false
-		}
-	}
+	m.ChoosePlatform(c.clients.Recognize(f.UserAgent).Platform)
 	_, _ = c.opts.Latest.Resolve(ctx, m) // without a version, clients are redirected to "latest" itself
 	return true
 }
@@ -419,12 +397,17 @@ func (c *Checker) record(f *file, status int, since, now time.Time) {
 		return
 	}
 	f.status, f.recorded = status, now
+	c.opts.Recorder.Record(checkEvent(p, f.Redirect, f.host, status, since, now))
+}
+
+// checkEvent returns the event for a file's failure at a host, or for its recovery if status is 0.
+func checkEvent(p *catalog.Package, f report.Redirect, host string, status int, since, now time.Time) *event.Event {
 	e := &event.Event{
-		Type: event.FileCheck, Uncounted: event.Check, Time: now.UTC(), Status: status, OriginHost: f.host, UserAgent: origin.CheckAgent,
+		Type: event.FileCheck, Uncounted: event.Check, Time: now.UTC(), Status: status, OriginHost: host, UserAgent: origin.CheckAgent,
 		Owner: p.Owner, PackageID: p.ID, Package: p.Name, PackageType: string(p.Type), Domain: f.Domain, Path: f.Path,
 	}
 	if status != 0 {
 		e.Variables = []event.Variable{{Name: report.Since, Value: since.UTC().Format(time.DateTime)}}
 	}
-	c.opts.Recorder.Record(e)
+	return e
 }

@@ -169,8 +169,8 @@ func about(kind, host string, failed failures) Problem {
 	return p
 }
 
-// originProblems returns one problem for each cause. Failed downloads are first attributed to the registry faults and outages that
-// nodes report, which explain them best. The remaining failures become problems of their own.
+// originProblems returns one problem for each cause. Failed downloads are first attributed to changed destinations, and to the
+// registry faults and outages that nodes report, which explain them best. The remaining failures become problems of their own.
 func (v viewer) originProblems(facts failureFacts, c *nodeFacts) (list List) {
 	var failed failures
 	for _, f := range facts.list {
@@ -178,6 +178,8 @@ func (v viewer) originProblems(facts failureFacts, c *nodeFacts) (list List) {
 			failed = append(failed, f)
 		}
 	}
+
+	list = v.moveProblems(&failed)
 	for _, f := range c.faults() {
 		if f.ofRegistry() {
 			list = append(list, v.registryProblem(f, c, &failed)...)

@@ -39,7 +39,12 @@ func (h *Handler) AskDigest(ctx context.Context, image *catalog.Image, as, refer
 		return Head{}, err
 	}
 	defer discard(resp)
+
 	kind := resp.Header.Get("Content-Type")
+	isWebPage := digestOf(resp) == "" && strings.HasPrefix(kind, "text/html") // of a host that isn't a registry
+	if isWebPage {
+		return Head{}, ErrMissing
+	}
 	return Head{Digest: digestOf(resp), Single: strings.Contains(kind, ".manifest.v")}, nil
 }
 

@@ -1,0 +1,207 @@
+package filecheck
+
+import (
+	"context"
+	"errors"
+	"html"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// Download is a file or a tag that several clients have downloaded.
+type Download struct {
+	report.Redirect
+	Platform string // selects one of the route's URLs for platforms; empty for the general URL
+}
+
+// destination is where the gateway sends the clients of a download.
+type destination struct {
+	address string // differs between two destinations that differ; it may contain a secret
+	host    string
+	route   string // ID; empty for images and Python projects
+
+	// ask returns 200, [Lacks], [Denies], [NoDNSRecord] or [noAnswer].
+	ask func(ctx context.Context) int
+}
+
+// What a destination says about a download. Events store these as their status.
+const (
+	Lacks       = http.StatusNotFound
+	Denies      = http.StatusForbidden
+	NoDNSRecord = http.StatusBadGateway
+
+	noAnswer = 0 // a timeout, a limit or an error, none of which says anything about the file
+)
+
+func isFailure(status int) bool { return status != noAnswer && status != http.StatusOK }
+
+// destinationOf returns where a table sends a download. It returns false if the package doesn't serve the download, or if the path
+// doesn't determine the destination.
+func (t *Tester) destinationOf(routes *table.Table, d Download) (destination, bool) {
+	p := routes.PackageByID(d.PackageID)
+	switch {
+	case p == nil:
+		return destination{}, false
+	case p.Image != nil:
+		tag := path.Base(d.Path)
+		return t.imageDestination(p, tag), versioning.Withdrawal(p, tag) == nil
+	case d.Version != "" && versioning.Withdrawal(p, d.Version) != nil:
+		return destination{}, false
+	case p.Index != nil:
+		name, err := url.PathUnescape(path.Base(d.Path))
+		return t.pythonDestination(p.Index, name), err == nil
+	default:
+		return t.routeDestination(routes, d)
+	}
+}
+
+func (t *Tester) routeDestination(routes *table.Table, d Download) (destination, bool) {
+	m := new(table.Match)
+	if !matchRoute(routes, t.clients, d.Redirect, m) {
+		return destination{}, false
+	}
+	m.ChoosePlatform(d.Platform)
+
+	unresolved, host, err := m.Location(0)
+	if err != nil {
+		return destination{}, false
+	}
+
+	ask := func(ctx context.Context) int {
+		_, lookupErr := t.opts.Latest.Resolve(ctx, m)
+		location, _, err := m.Location(0)
+		if err != nil {
+			return noAnswer
+		}
+
+		status := t.askFile(ctx, location)
+		versionIsUnknown := lookupErr != nil && !errors.Is(lookupErr, latest.ErrNone)
+		if status == Lacks && versionIsUnknown {
+			return noAnswer
+		}
+		return status
+	}
+	return destination{unresolved, host, m.Rule.Route.ID, ask}, true
+}
+
+// binaryFile matches the names of files that are never web pages.
+var binaryFile = regexp.MustCompile(`(?i)\.(t?gz|xz|bz2|zst|tar|zip|7z|deb|rpm|apk|whl|jar|exe|msi|dmg|pkg|appimage|iso|sh|ps1)(\?|$)`)
+
+func (t *Tester) askFile(ctx context.Context, location string) int {
+	answer, err := origin.RequestFile(ctx, t.opts.Transport, location)
+	if answer.Served() && answer.IsPage && binaryFile.MatchString(location) {
+		return Lacks // many web hosts send their front page in place of any missing file
+	}
+	return statusOf(answer, err)
+}
+
+func statusOf(answer origin.Answer, err error) int {
+	isDenied := answer.Status == http.StatusUnauthorized || answer.Status == http.StatusForbidden
+	switch {
+	case err != nil:
+		return statusOfError(err)
+	case answer.Served():
+		return http.StatusOK
+	case answer.Missing():
+		return Lacks
+	case answer.Withheld() && isDenied:
+		return Denies
+	}
+	return noAnswer
+}
+
+func statusOfError(err error) int {
+	lookup, isLookup := errors.AsType[*net.DNSError](err)
+	switch {
+	case errors.Is(err, container.ErrMissing):
+		return Lacks
+	case errors.Is(err, container.ErrDenied), errors.Is(err, container.ErrNoPassword):
+		return Denies
+	case isLookup && lookup.IsNotFound && !errors.Is(err, origin.ErrUnresolved): // a proxy may know names that this node doesn't
+		return NoDNSRecord
+	}
+	return noAnswer
+}
+
+func (t *Tester) imageDestination(p *catalog.Package, tag string) destination {
+	ask := func(ctx context.Context) int {
+		_, err := t.opts.Registries.AskDigest(ctx, p.Image, "", tag)
+
+		// Some registries hide a private image with 404.
+		mayBePrivate := errors.Is(err, container.ErrDenied) || errors.Is(err, container.ErrMissing)
+		if mayBePrivate && p.Image.ServeStored {
+			_, err = t.opts.Registries.AskDigest(ctx, p.Image, p.Owner, tag)
+		}
+
+		if err != nil {
+			return statusOfError(err)
+		}
+		return http.StatusOK
+	}
+	return destination{address: imageAddress(p.Image), host: p.Image.Registry, ask: ask}
+}
+
+func imageAddress(image *catalog.Image) string {
+	if image.PlainHTTP {
+		return "http://" + image.Registry + "/" + image.Repository
+	}
+	return image.Registry + "/" + image.Repository
+}
+
+func (t *Tester) pythonDestination(index *catalog.PythonProject, fileName string) destination {
+	if i := slices.IndexFunc(index.Files, func(f catalog.PythonFile) bool { return f.FileName == fileName }); i >= 0 {
+		location := index.Files[i].URL
+		return destination{address: location, host: origin.HostOf(location), ask: func(ctx context.Context) int { return t.askFile(ctx, location) }}
+	}
+	if index.RepositoryURL == "" {
+		return destination{host: "the package's list of files", ask: func(context.Context) int { return Lacks }}
+	}
+
+	page := index.RepositoryURL + index.Project + "/"
+	return destination{address: page, host: origin.HostOf(page), ask: func(ctx context.Context) int { return t.askIndex(ctx, page, fileName) }}
+}
+
+// maxIndexPage limits the size of a project's page in a package index, in bytes.
+const maxIndexPage = 16 << 20
+
+// askIndex checks whether a project's page in a package index lists a file.
+func (t *Tester) askIndex(ctx context.Context, page, fileName string) int {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
+	if err != nil {
+		return noAnswer
+	}
+	req.Header = http.Header{"User-Agent": {origin.CheckAgent}, "Dnt": {"1"}, "Accept": {"text/html, */*;q=0.1"}}
+
+	resp, err := origin.Follow(t.opts.Transport, req, func(*http.Request) bool { return true })
+	if err != nil {
+		return statusOfError(err)
+	}
+	defer resp.Body.Close()
+
+	if answer := origin.AnswerOf(resp); !answer.Served() {
+		return statusOf(answer, nil)
+	}
+
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxIndexPage))
+	switch {
+	case strings.Contains(html.UnescapeString(string(body)), fileName):
+		return http.StatusOK
+	case err != nil || len(body) == maxIndexPage:
+		return noAnswer
+	}
+	return Lacks
+}

@@ -1,0 +1,248 @@
+package filecheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/releases/latest"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+const (
+	trialPeriod = 7 * 24 * time.Hour // downloads within this period are tried
+	maxTried    = 5                  // downloads of one package
+
+	queriesAtOnce  = 4  // packages whose downloads are read at the same time
+	packagesAtOnce = 16 // packages whose destinations are asked at the same time
+)
+
+// TesterOptions configure a [Tester].
+type TesterOptions struct {
+	Reports interface {
+		Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
+	}
+	Registries interface {
+		AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (container.Head, error)
+	}
+	Transport http.RoundTripper // the gateway's transport, which follows no redirects
+	Latest    *latest.Versions  // resolves "latest" the same way as the gateway; may be nil
+}
+
+// Tester tries the new destinations of packages with files and tags that several clients have downloaded. A path that only one
+// client has requested may be personal, so it is never sent anywhere. A Tester is safe for concurrent use.
+type Tester struct {
+	opts    TesterOptions
+	clients *useragent.Recognizer
+}
+
+// NewTester returns a tester.
+func NewTester(o TesterOptions) *Tester { return &Tester{opts: o, clients: useragent.New()} }
+
+// Move is a change of a package that may send its downloads elsewhere.
+type Move struct {
+	PackageID     string
+	Before, After *table.Table
+}
+
+// Destinations returns a text that changes whenever a package's downloads may lead elsewhere. It may contain secrets.
+func Destinations(p *catalog.Package) string {
+	var b strings.Builder
+	switch {
+	case p.Image != nil:
+		b.WriteString(imageAddress(p.Image))
+	case p.Index != nil:
+		fmt.Fprintln(&b, p.Index.RepositoryURL, p.Index.Project)
+		for _, f := range p.Index.Files {
+			fmt.Fprintln(&b, f.FileName, f.URL)
+		}
+	case p.Type == catalog.File:
+		fmt.Fprintln(&b, p.FirstMatch)
+		for i := range p.Routes {
+			if r := &p.Routes[i]; r.OutgoingURL != nil {
+				fmt.Fprintln(&b, r.Domain, r.IncomingPath, r.Version, *r.OutgoingURL, r.PlatformURLs)
+			}
+		}
+	}
+	return b.String()
+}
+
+// Outcome is the result of trying a [Move]. It is empty if all downloads work, or if there is nothing to try.
+type Outcome struct {
+	Broken []Broken
+
+	Silent    string // a host that gave no usable answer, or ""
+	NoHistory bool   // the statistics gave no answer
+}
+
+// IsComplete reports whether everything that should be tried has been.
+func (o Outcome) IsComplete() bool { return o.Silent == "" && !o.NoHistory }
+
+// Broken is a download that the old destination serves, and the new one doesn't.
+type Broken struct {
+	Download
+	Host   string // the new destination
+	Status int    // [Lacks], [Denies] or [NoDNSRecord]
+}
+
+// Cause returns the beginning of a sentence about a broken download, which the download's name completes.
+func Cause(host string, status int) string {
+	switch status {
+	case Denies:
+		return host + " denies access to"
+	case NoDNSRecord:
+		return host + " has no DNS record, so it can't serve"
+	}
+	return host + " lacks"
+}
+
+// NameOf returns what people call a download: an image's tag, a Python project's file, or else its path. platform may be empty.
+func NameOf(p *catalog.Package, downloadPath, platform string) string {
+	switch {
+	case p.Image != nil:
+		return "the tag " + path.Base(downloadPath)
+	case p.Index != nil:
+		return path.Base(downloadPath)
+	case platform != "":
+		return downloadPath + " for " + platform
+	}
+	return downloadPath
+}
+
+// Try returns an outcome for each move. Whatever hasn't answered when ctx ends counts as silent.
+func (t *Tester) Try(ctx context.Context, moves []Move) []Outcome {
+	outcomes := make([]Outcome, len(moves))
+	querying, asking := make(chan struct{}, queriesAtOnce), make(chan struct{}, packagesAtOnce)
+
+	var group sync.WaitGroup
+	for i, move := range moves {
+		querying <- struct{}{}
+		group.Go(func() {
+			downloads, err := t.downloads(ctx, move)
+			<-querying
+			outcomes[i].NoHistory = err != nil && !errors.Is(err, report.ErrDisabled)
+
+			if moved := t.choose(move, downloads); len(moved) > 0 {
+				asking <- struct{}{}
+				outcomes[i] = compare(ctx, moved)
+				<-asking
+			}
+		})
+	}
+	group.Wait()
+	return outcomes
+}
+
+// downloads returns the recent downloads of a package, most downloaded first.
+func (t *Tester) downloads(ctx context.Context, move Move) ([]report.Redirect, error) {
+	p := move.Before.PackageByID(move.PackageID)
+	if p == nil {
+		return nil, nil
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	q := report.Query{Owner: p.Owner, PackageID: p.ID, From: time.Now().Add(-trialPeriod), WithTags: p.Image != nil}
+	return t.opts.Reports.Redirects(ctx, q, maxFiles)
+}
+
+// Popular returns the path of a package's most frequent recent download, or "" if there is none.
+func (t *Tester) Popular(ctx context.Context, routes *table.Table, packageID string) string {
+	downloads, _ := t.downloads(ctx, Move{PackageID: packageID, Before: routes}) // without statistics, there is nothing to propose
+	for _, r := range downloads {
+		if _, ok := t.destinationOf(routes, Download{Redirect: r}); ok {
+			return r.Path
+		}
+	}
+	return ""
+}
+
+// movedDownload is a download whose destination changes.
+type movedDownload struct {
+	Download
+	from, to destination
+}
+
+// choose returns up to [maxTried] downloads whose destination changes. It takes them from all outgoing URLs in turn, so that a busy
+// route doesn't hide a mistake in a quiet one.
+func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload {
+	platforms := platformsOf(move)
+	rounds := make([][]movedDownload, maxTried)
+	taken := map[[2]string]int{} // by route and platform
+	seen := map[string]bool{}    // several paths may lead to one file
+
+	for _, r := range downloads {
+		for _, platform := range platforms {
+			d := Download{r, platform}
+			from, wasServed := t.destinationOf(move.Before, d)
+			to, isServed := t.destinationOf(move.After, d)
+			if !wasServed || !isServed || from.address == to.address {
+				continue
+			}
+
+			file, outgoing := to.address+" "+path.Base(r.Path), [2]string{to.route, platform}
+			if round := taken[outgoing]; round < maxTried && !seen[file] {
+				rounds[round] = append(rounds[round], movedDownload{d, from, to})
+				taken[outgoing]++
+			}
+			seen[file] = true
+		}
+	}
+
+	all := slices.Concat(rounds...)
+	return all[:min(len(all), maxTried)]
+}
+
+// platformsOf returns "" for the general URLs, followed by the platforms that have their own before or after a move.
+func platformsOf(move Move) []string {
+	platforms := map[string]bool{"": true}
+	for _, p := range []*catalog.Package{move.Before.PackageByID(move.PackageID), move.After.PackageByID(move.PackageID)} {
+		for i := 0; p != nil && i < len(p.Routes); i++ {
+			for platform := range p.Routes[i].PlatformURLs {
+				platforms[platform] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(platforms))
+}
+
+// compare asks the new destinations, and the old ones for what the new ones don't serve.
+func compare(ctx context.Context, moved []movedDownload) (o Outcome) {
+	before, after := make([]int, len(moved)), make([]int, len(moved))
+
+	var group sync.WaitGroup
+	for i, d := range moved {
+		group.Go(func() {
+			after[i] = d.to.ask(ctx)
+			if isFailure(after[i]) {
+				before[i] = d.from.ask(ctx)
+			}
+		})
+	}
+	group.Wait()
+
+	for i, d := range moved {
+		switch {
+		case after[i] == noAnswer:
+			o.Silent = d.to.host
+		case after[i] == http.StatusOK:
+		case before[i] == noAnswer:
+			o.Silent = d.from.host
+		case before[i] == http.StatusOK:
+			o.Broken = append(o.Broken, Broken{d.Download, d.to.host, after[i]})
+		}
+	}
+	return o
+}

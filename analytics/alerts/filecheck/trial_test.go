@@ -1,0 +1,228 @@
+package filecheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// world is a catalog with one package, its statistics, and all hosts. A host has everything, unless its name or lacking says otherwise.
+type world struct {
+	t         *testing.T
+	store     *catalog.Store
+	table     *table.Table
+	tester    *Tester
+	downloads []report.Redirect
+	failures  []report.Failure
+	queryErr  error
+	events    []string
+
+	mu      sync.Mutex // guards the fields below
+	lacking []string   // URLs without a scheme, or their beginnings
+	asked   []string
+}
+
+func newWorld(t *testing.T, p *catalog.Package, paths ...string) *world {
+	w := &world{t: t, store: catalog.NewStore()}
+	w.tester = NewTester(TesterOptions{Reports: w, Registries: w, Transport: w})
+	w.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: p})
+
+	for _, path := range paths {
+		w.downloads = append(w.downloads, report.Redirect{PackageID: "p", Path: path, Domain: domain})
+	}
+	return w
+}
+
+func (w *world) apply(ops ...catalog.Op) {
+	w.t.Helper()
+	result, _ := w.store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
+	require.NoError(w.t, result.Err())
+
+	var err error
+	w.table, err = table.Build(w.store.View(), table.Options{BaseDomain: "base.test"})
+	require.NoError(w.t, err)
+}
+
+// try changes the package, and tries the change.
+func (w *world) try(p *catalog.Package) Outcome {
+	before := w.table
+	w.apply(catalog.Op{Package: p})
+
+	ctx, cancel := context.WithTimeout(w.t.Context(), 3*time.Second)
+	defer cancel()
+	return w.tester.Try(ctx, []Move{{"p", before, w.table}})[0]
+}
+
+func (w *world) Redirects(context.Context, report.Query, int) ([]report.Redirect, error) {
+	return w.downloads, w.queryErr
+}
+
+func (w *world) Failures(context.Context, report.Query, int) ([]report.Failure, error) {
+	return w.failures, nil
+}
+
+func (w *world) Record(e *event.Event) {
+	w.events = append(w.events, fmt.Sprint(e.Path, " ", e.Status))
+}
+
+func (w *world) lacks(address string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if !slices.Contains(w.asked, address) {
+		w.asked = append(w.asked, address)
+	}
+	return slices.ContainsFunc(w.lacking, func(start string) bool { return strings.HasPrefix(address, start) })
+}
+
+func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer := httptest.NewRecorder()
+	switch lacks := w.lacks(r.URL.Host + r.URL.Path); {
+	case lacks:
+		answer.WriteHeader(http.StatusNotFound)
+	case r.URL.Host == "silent.test":
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	case r.URL.Host == "unknown.test":
+		return nil, &net.OpError{Op: "dial", Err: &net.DNSError{IsNotFound: true}}
+	case r.URL.Host == "proxied.test":
+		return nil, fmt.Errorf("%w: %w", origin.ErrUnresolved, &net.DNSError{IsNotFound: true})
+	case r.URL.Host == "private.test":
+		answer.WriteHeader(http.StatusForbidden)
+	case r.URL.Host == "limited.test":
+		answer.WriteHeader(http.StatusTooManyRequests)
+	case r.URL.Host == "website.test", strings.HasPrefix(r.URL.Path, "/simple/"):
+		answer.Header().Set("Content-Type", "text/html")
+		answer.WriteString("<a>rocket-1.0&#43;cpu.tar.gz</a>")
+	}
+
+	resp := answer.Result()
+	resp.Request = r
+	return resp, nil
+}
+
+func (w *world) AskDigest(_ context.Context, image *catalog.Image, as, tag string) (container.Head, error) {
+	switch {
+	case w.lacks(imageAddress(image) + ":" + tag):
+		return container.Head{}, container.ErrMissing
+	case strings.HasPrefix(image.Registry, "private") && as == "":
+		return container.Head{}, container.ErrDenied
+	}
+	return container.Head{}, nil
+}
+
+// filesAt returns a file package. routes has pairs of an incoming path and an outgoing URL without its scheme.
+func filesAt(routes ...string) *catalog.Package {
+	p := &catalog.Package{ID: "p", Owner: "acme", Name: "rocket", Type: catalog.File}
+	for pair := range slices.Chunk(routes, 2) {
+		route := catalog.Route{ID: fmt.Sprint("r", len(p.Routes)), IncomingPath: pair[0], OutgoingURL: new("https://" + pair[1])}
+		if strings.HasSuffix(pair[0], "*") {
+			route.Kind = catalog.CatchAllRoute
+		}
+		p.Routes = append(p.Routes, route)
+	}
+	return p
+}
+
+func imageAt(registry string, stored bool) *catalog.Package {
+	image := &catalog.Image{Registry: registry, Repository: "acme/rocket", PrivatePulls: catalog.PrivatePulls{ServeStored: stored}}
+	return &catalog.Package{ID: "p", Owner: "acme", Name: "rocket", Type: catalog.Docker, Image: image}
+}
+
+func projectAt(host string) *catalog.Package {
+	index := &catalog.PythonProject{Project: "rocket", RepositoryURL: "https://" + host + "/simple/"}
+	return &catalog.Package{ID: "p", Owner: "acme", Name: "rocket", Type: catalog.Python, Index: index}
+}
+
+func describe(o Outcome) string {
+	texts := slicesx.Map(o.Broken, func(b Broken) string {
+		return strings.TrimSpace(fmt.Sprint(b.Host, " ", b.Status, " ", b.Path, " ", b.Platform))
+	})
+	if o.Silent != "" {
+		texts = append(texts, o.Silent+" is silent")
+	}
+	return strings.Join(texts, "; ")
+}
+
+func TestTrialFindsWhatOnlyTheOldDestinationServes(t *testing.T) {
+	at := func(host string) *catalog.Package { return filesAt("/dl/{file}", host+"/{file}") }
+	forWindows := at("old.test")
+	forWindows.Routes[0].PlatformURLs = map[string]string{"windows": "https://private.test/{file}"}
+
+	const file, tag, wheel = "/dl/a.tgz", "/v2/acme/rocket/manifests/1.2", "/simple/rocket/rocket-1.0%2Bcpu.tar.gz"
+	for name, tt := range map[string]struct {
+		from, to *catalog.Package
+		path     string
+		lacking  []string
+		want     string
+	}{
+		"complete move":         {from: at("old.test"), to: at("new.test"), path: file},
+		"missing file":          {from: at("old.test"), to: at("new.test"), path: file, lacking: []string{"new.test"}, want: "new.test 404 " + file},
+		"file never existed":    {from: at("old.test"), to: at("new.test"), path: file, lacking: []string{"new.test", "old.test"}},
+		"denied":                {from: at("old.test"), to: at("private.test"), path: file, want: "private.test 403 " + file},
+		"no DNS record":         {from: at("old.test"), to: at("unknown.test"), path: file, want: "unknown.test 502 " + file},
+		"only a proxy may know": {from: at("old.test"), to: at("proxied.test"), path: file, want: "proxied.test is silent"},
+		"front page":            {from: at("old.test"), to: at("website.test"), path: file, want: "website.test 404 " + file},
+		"link to a page":        {from: at("old.test"), to: at("website.test"), path: "/dl/docs"},
+		"new host hangs":        {from: at("old.test"), to: at("silent.test"), path: file, want: "silent.test is silent"},
+		"new host limits":       {from: at("old.test"), to: at("limited.test"), path: file, want: "limited.test is silent"},
+		"old host hangs":        {from: at("silent.test"), to: at("private.test"), path: file, want: "silent.test is silent"},
+		"away from a dead host": {from: at("silent.test"), to: at("new.test"), path: file},
+		"URL for one platform":  {from: at("old.test"), to: forWindows, path: file, want: "private.test 403 " + file + " windows"},
+		"catch-all":             {from: filesAt("/*", "old.test/*"), to: filesAt("/*", "private.test/*"), path: file, want: "private.test 403 " + file},
+		"more specific route":   {from: at("old.test"), to: filesAt("/dl/{file}", "old.test/{file}", file, "private.test/a"), path: file, want: "private.test 403 " + file},
+
+		"image is copied":     {from: imageAt("old.test", false), to: imageAt("new.test", false), path: tag},
+		"missing tag":         {from: imageAt("old.test", false), to: imageAt("new.test", false), path: tag, lacking: []string{"new.test"}, want: "new.test 404 " + tag},
+		"image turns private": {from: imageAt("old.test", false), to: imageAt("private.test", false), path: tag, want: "private.test 403 " + tag},
+		"stored password":     {from: imageAt("private.test", true), to: imageAt("private2.test", true), path: tag},
+
+		"index lists the file": {from: projectAt("old.test"), to: projectAt("new.test"), path: wheel},
+		"missing project":      {from: projectAt("old.test"), to: projectAt("new.test"), path: wheel, lacking: []string{"new.test"}, want: "new.test 404 " + wheel},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, tt.from, tt.path)
+				w.lacking = tt.lacking
+
+				assert.Equal(t, tt.want, describe(w.try(tt.to)))
+			})
+		})
+	}
+}
+
+func TestTrialTakesFiveFilesFromAllChangedRoutes(t *testing.T) {
+	paths := []string{"/same/1", "/busy/1", "/busy/2", "/busy/3", "/busy/4", "/busy/5", "/busy/6", "/quiet/1"}
+	w := newWorld(t, filesAt("/same/{f}", "old.test/s/{f}", "/busy/{f}", "old.test/b/{f}", "/quiet/{f}", "old.test/q/{f}"), paths...)
+
+	w.try(filesAt("/same/{f}", "old.test/s/{f}", "/busy/{f}", "new.test/b/{f}", "/quiet/{f}", "new.test/q/{f}"))
+
+	assert.ElementsMatch(t, []string{"new.test/b/1", "new.test/b/2", "new.test/b/3", "new.test/b/4", "new.test/q/1"}, w.asked)
+}
+
+func TestTrialSaysThatTheStatisticsDidNotAnswer(t *testing.T) {
+	w := newWorld(t, filesAt("/dl/{file}", "old.test/{file}"))
+	w.queryErr = errors.New("no analytics node")
+
+	assert.Equal(t, Outcome{NoHistory: true}, w.try(filesAt("/dl/{file}", "new.test/{file}")))
+}

@@ -1,0 +1,102 @@
+package effects
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/alerts/filecheck"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// trialTime is how long a change waits for its new destinations. It leaves some of the promised three seconds for the rest.
+const trialTime = 2750 * time.Millisecond
+
+// Trial tries the new destinations of one request. It runs once, even if the request has to plan its change again.
+type Trial struct {
+	tester *filecheck.Tester // nil if the trial has run, or if files aren't checked
+	found  List
+}
+
+// NewTrial returns a trial. It finds nothing if tester is nil.
+func NewTrial(tester *filecheck.Tester) *Trial { return &Trial{tester: tester} }
+
+// destinations returns an effect for each package whose new destination lacks recent downloads, or couldn't be tried.
+func (c Change) destinations(ctx context.Context, preview func() (*catalog.View, []catalog.Change)) List {
+	if c.Trial == nil || c.Table == nil {
+		return nil
+	}
+	if c.Trial.tester == nil || !slices.ContainsFunc(c.Command.Ops, c.mayMove) {
+		return c.Trial.found
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, trialTime)
+	defer cancel()
+
+	view, changes := preview()
+	after := c.Table.Update(view, changes)
+
+	var moves []filecheck.Move
+	seen := map[string]bool{} // a transfer has two operations for the same package
+	for i := range c.Command.Ops {
+		op := c.Command.Ops[i]
+		if c.mayMove(op) && !seen[op.Package.ID] && view.Package(op.Package.ID) != nil {
+			seen[op.Package.ID] = true
+			moves = append(moves, filecheck.Move{PackageID: op.Package.ID, Before: c.Table, After: after})
+		}
+	}
+
+	var broken, untried List
+	for i, outcome := range c.Trial.tester.Try(ctx, moves) {
+		p := view.Package(moves[i].PackageID)
+		switch {
+		case len(outcome.Broken) > 0:
+			// Which files are tried may differ on the next attempt, so a confirmation applies to the destinations.
+			gist := p.ID + " " + filecheck.Destinations(p)
+			broken = append(broken, Effect{Kind: BrokenDownloads, Text: brokenText(p, outcome.Broken), needsConfirmation: true, gist: gist})
+		case !outcome.IsComplete():
+			untried = append(untried, Effect{Kind: UntriedDestination, Text: untriedText(p, outcome)})
+		}
+	}
+
+	c.Trial.tester, c.Trial.found = nil, append(broken, untried...)
+	return c.Trial.found
+}
+
+// mayMove reports whether an operation may send the downloads of an existing package elsewhere.
+func (c Change) mayMove(op catalog.Op) bool {
+	if op.Package == nil {
+		return false
+	}
+	was := c.Before.Package(op.Package.ID)
+	return was != nil && filecheck.Destinations(was) != filecheck.Destinations(op.Package)
+}
+
+// brokenText names no URL of a destination, because that may contain a secret.
+func brokenText(p *catalog.Package, broken []filecheck.Broken) string {
+	var causes []string
+	names := map[string][]string{}
+	for _, b := range broken {
+		cause := filecheck.Cause(b.Host, b.Status)
+		if names[cause] == nil {
+			causes = append(causes, cause)
+		}
+		names[cause] = append(names[cause], filecheck.NameOf(p, b.Path, b.Platform))
+	}
+
+	for i, cause := range causes {
+		causes[i] = cause + " " + strings.Join(names[cause], ", ")
+	}
+	return fmt.Sprintf("%s/%s: recent downloads fail at the new destination, although the old one serves them: %s; "+
+		"correct the destination, or copy what is missing there", p.Owner, p.Name, strings.Join(causes, "; "))
+}
+
+func untriedText(p *catalog.Package, outcome filecheck.Outcome) string {
+	reason := outcome.Silent + " gave no usable answer in time"
+	if outcome.NoHistory {
+		reason = "the statistics gave no answer in time"
+	}
+	return fmt.Sprintf("%s/%s: the new destination couldn't be tried with recent downloads, because %s; try a download yourself", p.Owner, p.Name, reason)
+}
