@@ -113,6 +113,7 @@ func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options 
 
 		Reports:       n.analytics.Reports(),
 		Lookups:       n.analytics.Reports(),
+		Tester:        n.destinationTester(),
 		RecordedAs:    importExport.RecordedAs,
 		Counters:      publiccounts.New(n.releases.publicCounts).Of,
 		Problem:       n.cluster.StuckDuties,
@@ -142,7 +143,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 	editor := api.NewEditor(api.Options{
 		Catalog: n.cluster, Check: n.routeChecker().Check, Table: n.publisher.Table, Lookups: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain,
 
-		CommonFormat: n.cluster.CommonFormat,
+		Tester: n.destinationTester(), CommonFormat: n.cluster.CommonFormat,
 	})
 
 	opts := ui.Options{
@@ -178,6 +179,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			Table:     n.publisher.Table,
 			Locate:    n.analytics.Enricher().Locate,
 			Origins:   n.originChecks(),
+			Tester:    n.destinationTester(),
 			Gateway:   n.previewer,
 			Domains:   n.domains,
 			Notify:    n.notify,

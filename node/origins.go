@@ -30,8 +30,18 @@ const (
 	fileChecksAge      = 10 * time.Minute // maximum age of results without a leader
 )
 
+// destinationTester returns what tries the new destinations of packages, or nil if files aren't checked.
+func (n *gatewayLayer) destinationTester() *filecheck.Tester {
+	if !n.settings.CheckFiles {
+		return nil
+	}
+	return filecheck.NewTester(filecheck.TesterOptions{
+		Reports: n.analytics.Reports(), Registries: n.images, Transport: n.origins.Transport(), Latest: n.latest,
+	})
+}
+
 // checkFiles is a duty of the leader.
-func (n *clusterLayer) checkFiles(ctx context.Context, term uint64) error {
+func (n *gatewayLayer) checkFiles(ctx context.Context, term uint64) error {
 	if !n.settings.CheckFiles {
 		// Publish empty results, so that all nodes drop the results of an earlier leader.
 		n.origins.SetFileChecks(origin.FileChecks{Changed: time.Now().UTC()})
@@ -46,6 +56,7 @@ func (n *clusterLayer) checkFiles(ctx context.Context, term uint64) error {
 		Recorder: n.analytics.Recorder(),
 		Origins:  n.origins,
 		Latest:   n.latest,
+		Tester:   n.destinationTester(),
 		Logger:   n.component("files"),
 	})
 	return checker.Run(ctx, term)

@@ -18,6 +18,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/tallygate/tallygate/analytics/alerts/filecheck"
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
@@ -99,6 +100,9 @@ type Options struct {
 
 	// Lookups are used to find out how changes affect stored events. It may be nil.
 	Lookups report.Lookups
+
+	// Tester tries the new destinations of packages. It may be nil.
+	Tester *filecheck.Tester
 
 	// RecordedAs returns the ID under which the events of an owner's import were recorded, or an [Error] if the import can't be
 	// undone. If RecordedAs is nil, the import's own ID is used.

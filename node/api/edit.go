@@ -16,7 +16,7 @@ import (
 // callers know; an edit contains whole objects, and can change several at once.
 type Editor struct{ api *API }
 
-// NewEditor returns an editor. Of the options, it uses Catalog, Check, Table, Lookups, BaseDomain, CommonFormat and Now.
+// NewEditor returns an editor. Of the options, it uses Catalog, Check, Table, Lookups, Tester, BaseDomain, CommonFormat and Now.
 func NewEditor(opts Options) *Editor {
 	if opts.Now == nil {
 		opts.Now = time.Now
@@ -27,29 +27,33 @@ func NewEditor(opts Options) *Editor {
 // editable lists the kinds of objects that pages may change.
 var editable = []catalog.Kind{catalog.KindPackage, catalog.KindPixel, catalog.KindCollection, catalog.KindDomain}
 
-// Edit puts and deletes packages, pixels, collections and domains, either all or none, and returns when they are served here. It
-// also claims the domains that packages name for their owner. If an object no longer has the version that its operation expects,
+// Edit puts and deletes packages, pixels, collections and domains, either all or none, and returns the effects once they
+// are served here. It also claims the domains that packages name for their owner. If an object no longer has the version that its operation expects,
 // Edit briefly waits for the concurrent change to reach this node, and then refuses. The error is a [catalog.Refusal] with
 // indexes into ops, an *[effects.Unconfirmed], or the reason why the cluster can't be changed.
-func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string, confirmed effects.Confirmation, ops ...catalog.Op) error {
+func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string, confirmed effects.Confirmation, ops ...catalog.Op) (effects.List, error) {
 	view := e.api.opts.Catalog.View()
 	orphans := effects.NewOrphanSearch(ctx, e.api.opts.Lookups, id.Actor(requestID))
 	cmd, from, err := e.command(view, id, requestID, ops, orphans.Find)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := e.validate(view, cmd, from); err != nil {
-		return err
+		return nil, err
 	}
 
 	found := effects.Of(ctx, effects.Change{
 		Command: cmd, Caller: id, Before: view, Table: e.api.table(), Lookups: e.api.opts.Lookups, Orphans: orphans,
-		CommonFormat: e.api.opts.CommonFormat,
+		Trial: effects.NewTrial(e.api.opts.Tester), CommonFormat: e.api.opts.CommonFormat,
 	})
 	if err := confirmed.Check(found); err != nil {
-		return err
+		return nil, err
 	}
+	return found, e.propose(ctx, cmd, from)
+}
 
+// propose applies the command of an edit.
+func (e *Editor) propose(ctx context.Context, cmd *catalog.Command, from []int) error {
 	result, err := e.api.opts.Catalog.Propose(ctx, cmd)
 	if err != nil || len(result.Errors) == 0 {
 		return err

@@ -29,9 +29,13 @@ func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List
 		return nil, nil
 	}
 
+	if c.trial == nil {
+		c.trial = effects.NewTrial(c.api.opts.Tester)
+	}
+
 	list := effects.Of(c.Context(), effects.Change{
 		Command: cmd, Caller: c.Caller, Before: before, Table: c.api.table(), Lookups: c.api.opts.Lookups, Orphans: c.orphanSearch,
-		CommonFormat: c.api.opts.CommonFormat,
+		Trial: c.trial, CommonFormat: c.api.opts.CommonFormat,
 	})
 	if !effects.Allowed(c.Context(), list) {
 		return nil, &Error{Status: http.StatusConflict, Message: "the change needs a confirmation"}
@@ -41,7 +45,7 @@ func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List
 
 // WarnOf adds effects to the header of the response.
 func (c *Call) WarnOf(list effects.List) {
-	c.Warn(list.Limit(maxEndedInHeader, effects.EndedAddress, effects.Collision).Limit(maxWarnings).Texts()...)
+	c.Warn(list.Limit(maxEndedInHeader, effects.EndedAddress, effects.Collision, effects.BrokenDownloads, effects.UntriedDestination).Limit(maxWarnings).Texts()...)
 }
 
 // orphans returns this request's search for orphaned packages and pixels, and creates the search on first use.

@@ -254,7 +254,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 		data.OwnHost = s.Gateway.WithPort(p.DefaultHost(s.Gateway.Base()))
 	}
 	if data.Saved != "" && data.waits() && len(data.Commands) > 0 && p.Type != catalog.NPM {
-		data.Saved, data.Hidden = "Package saved. It will be served once its domain’s TXT record is set. See Domains for the DNS records.", true
+		data.Saved, data.Warns = "Package saved. It will be served once its domain’s TXT record is set. See Domains for the DNS records.", true
 		if p.ListsDefaultHost {
 			data.Saved = "Package saved. It is served at " + data.OwnHost + ", and at its domain once the TXT record is set. See Domains for the DNS records."
 		}

@@ -210,7 +210,7 @@ func (s *handler) submit(w http.ResponseWriter, r *http.Request, user *catalog.U
 // edit applies operations as the signed-in user, all or none.
 func (s *handler) edit(r *http.Request, request string, ops []catalog.Op) error {
 	id, _ := s.Access.Session(s.Session(r))
-	err := s.editor.Edit(r.Context(), id, request, page.Confirmed(r), ops...)
+	_, err := s.editor.Edit(r.Context(), id, request, page.Confirmed(r), ops...)
 	refusal, refused := errors.AsType[catalog.Refusal](err)
 	switch {
 	case err == nil, page.QuestionOf(err) != nil:

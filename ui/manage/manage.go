@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/alerts/filecheck"
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -41,6 +42,7 @@ type Options struct {
 	Table   func() *table.Table            // the current routes; nil: not ready yet
 	Locate  func(netip.Addr) catalog.Place // where an address is; may be nil
 	Origins Origins
+	Tester  *filecheck.Tester  // knows recent downloads; nil if files aren't checked
 	Gateway *routing.Previewer // explains requests
 	Domains *domains.Verifier
 	Badges  http.Handler // public badges, for previews
@@ -76,7 +78,7 @@ type Editor interface {
 	// [page.Site.Ask] because it checks versions and supports all fields. Refused changes return a
 	// catalog.Refusal, and those that the user has to confirm first an error for [page.QuestionOf].
 	// Any other error means that the cluster can't be changed at the moment.
-	Edit(ctx context.Context, id access.Identity, requestID string, confirmed effects.Confirmation, ops ...catalog.Op) error
+	Edit(ctx context.Context, id access.Identity, requestID string, confirmed effects.Confirmation, ops ...catalog.Op) (effects.List, error)
 
 	// Refused returns the refusal that Edit would return, without changing anything.
 	Refused(id access.Identity, ops ...catalog.Op) error
@@ -140,12 +142,13 @@ func Register(mux *http.ServeMux, site *page.Site, opts Options) {
 
 // change applies a form's operations as the signed-in user. See [Editor.Edit].
 func (s *handler) change(r *http.Request, ops ...catalog.Op) error {
-	return s.changeConfirmed(r, page.Confirmed(r), ops...)
+	_, err := s.changeConfirmed(r, page.Confirmed(r), ops...)
+	return err
 }
 
-func (s *handler) changeConfirmed(r *http.Request, confirmed effects.Confirmation, ops ...catalog.Op) error {
+func (s *handler) changeConfirmed(r *http.Request, confirmed effects.Confirmation, ops ...catalog.Op) (effects.List, error) {
 	if err := page.Outdated(r); err != nil {
-		return err
+		return nil, err
 	}
 
 	id, _ := s.Access.Session(s.Session(r))
@@ -166,7 +169,7 @@ type PackageLinks struct {
 	Tokens     string // URL of the page with the package's tokens; empty like Access
 	History    string // URL of its changes; empty: the user may not read them
 	Saved      string // message after saving; may be empty
-	Hidden     bool   // the message in Saved is a warning that a route may not serve its URLs
+	Warns      bool   // the message in Saved is a warning
 }
 
 // maxWarnings limits the message after saving.
@@ -178,12 +181,13 @@ func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.P
 	links := PackageLinks{
 		Notify: display.URL("/notifications", [][2]string{{"package", p.ID}}),
 		Saved:  savedMessage(p, saved),
+		Warns:  saved == broken || saved == untried,
 	}
 
 	if links.Saved != "" {
 		notice := RouteNotice(s, routes, user, p)
 		if notice != "" {
-			links.Saved, links.Hidden = notice, true
+			links.Saved, links.Warns = notice, true
 		}
 	}
 

@@ -314,7 +314,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 		}
 	}
 
-	err = s.change(r, catalog.Op{Package: p, IfVersion: &f.Version})
+	caused, err := s.changeConfirmed(r, page.Confirmed(r), catalog.Op{Package: p, IfVersion: &f.Version})
 	data.Question = page.QuestionOf(err)
 	if data.Question != nil {
 		return s.showPackageForm(w, r, user, http.StatusConflict, &data)
@@ -329,10 +329,10 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 
 	savedWithReleases := err == nil && saved != nil && f.Project.Newest != ""
 	if savedWithReleases {
-		return page.SeeOther(w, r, display.URL("/releases/readme", [][2]string{{"package", saved.ID}, {"saved", s.savedAs(base, p, true)}}))
+		return page.SeeOther(w, r, display.URL("/releases/readme", [][2]string{{"package", saved.ID}, {"saved", s.savedAs(base, p, true, caused)}}))
 	}
 	if err == nil {
-		q := [][2]string{{"saved", s.savedAs(base, p, f.Version == 0)}}
+		q := [][2]string{{"saved", s.savedAs(base, p, f.Version == 0, caused)}}
 		if f.Version == 0 && s.serves(r.Context(), user, f, p) {
 			q = append(q, [2]string{"try", page.EscapeTarget(f.Sample)})
 		}
@@ -380,13 +380,23 @@ func (s *handler) checkPath(f *packageForm, base *catalog.Package) string {
 // Transferred is the URL parameter "saved" after a package got another owner.
 const Transferred = "transferred"
 
+// Values of the URL parameter "saved" whose message is a warning.
+const (
+	broken  = "broken"
+	untried = "untried"
+)
+
 // savedAs returns the URL parameter "saved" for the package of a form. base may be nil.
-func (s *handler) savedAs(base, p *catalog.Package, isNew bool) string {
+func (s *handler) savedAs(base, p *catalog.Package, isNew bool, caused effects.List) string {
 	switch {
 	case isNew && s.Catalog().Package(p.ID) == nil: // the package was saved under an earlier ID, whose events it continues
 		return "continued"
 	case base != nil && base.Owner != p.Owner:
 		return Transferred
+	case len(caused.Only(effects.BrokenDownloads)) > 0:
+		return broken
+	case len(caused.Only(effects.UntriedDestination)) > 0:
+		return untried
 	}
 	return strconv.FormatBool(!isNew)
 }
@@ -396,6 +406,10 @@ func savedMessage(p *catalog.Package, word string) string {
 	switch {
 	case word == "true", word == Transferred:
 		return "Saved. The changes are live."
+	case word == broken:
+		return "Saved. The changes are live, and some downloads fail at the new destination. You can undo the change in History."
+	case word == untried:
+		return "Saved. The changes are live, but the new destination couldn’t be tried: a server or the statistics gave no answer in time. Try a download yourself."
 	case word == undone:
 		return "Change undone. The earlier settings are live."
 	case word == "continued":
@@ -458,7 +472,7 @@ func (s *handler) deletePackage(w http.ResponseWriter, r *http.Request, user *ca
 	}
 
 	version, _ := strconv.ParseUint(r.PostFormValue("version"), 10, 64)
-	err = s.changeConfirmed(r, effects.Confirmation{All: true}, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}, IfVersion: &version})
+	_, err = s.changeConfirmed(r, effects.Confirmation{All: true}, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}, IfVersion: &version})
 	if err == nil {
 		return page.SeeOther(w, r, display.URL("/", [][2]string{{"owner", p.Owner}, {"deleted", display.PackageName(p)}}))
 	}

@@ -1,10 +1,12 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"net/url"
+	"path"
 	"strings"
 	"time"
 
@@ -33,8 +35,9 @@ type packagePreview struct {
 	Own    bool   // a route of this package matches
 	Why    string // reason for a missing result
 
-	Check     bool // check the origins
-	MayCheck  bool // the package type has origins
+	Check     bool   // check the origins
+	MayCheck  bool   // the package type has origins
+	Proposed  string // the path or tag of a recent download, which is checked if the form has no sample
 	Findings  []draft.Finding
 	Unchecked string // reason for missing findings
 }
@@ -80,6 +83,10 @@ func (s *handler) previewPackage(r *http.Request, user *catalog.User, f *package
 	}
 
 	o.MayCheck = p.Type == catalog.Docker || p.Type == catalog.Python || p.Type == catalog.File
+	if o.Check && f.Sample == "" && base != nil {
+		o.Proposed = s.popularDownload(r.Context(), base)
+	}
+
 	s.try(r.Context(), user, &o, f, p)
 	if o.Check && o.MayCheck {
 		s.checkOrigins(r.Context(), &o, f, p)
@@ -173,6 +180,26 @@ func (s *handler) explainDraft(ctx context.Context, q routing.Question, ops []ca
 	return s.opts.Gateway.Explain(ctx, routes, q), nil
 }
 
+// proposalTime is how long a check waits for the statistics.
+const proposalTime = 3 * time.Second
+
+// popularDownload returns the path or tag that a package's clients have recently downloaded most, or "".
+func (s *handler) popularDownload(ctx context.Context, p *catalog.Package) string {
+	routes := s.opts.Table()
+	if s.opts.Tester == nil || routes == nil || p.Type == catalog.Python {
+		return ""
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, proposalTime)
+	defer cancel()
+
+	popular := s.opts.Tester.Popular(ctx, routes, p.ID)
+	if popular != "" && p.Type == catalog.Docker {
+		return path.Base(popular)
+	}
+	return popular
+}
+
 func (s *handler) checkOrigins(ctx context.Context, o *packagePreview, f *packageForm, p *catalog.Package) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
@@ -185,7 +212,7 @@ func (s *handler) checkOrigins(ctx context.Context, o *packagePreview, f *packag
 	}
 
 	var err error
-	o.Findings, err = s.opts.Origins.Check(ctx, p, sample)
+	o.Findings, err = s.opts.Origins.Check(ctx, p, cmp.Or(sample, o.Proposed))
 
 	var refusal catalog.Refusal
 	switch {

@@ -19,7 +19,7 @@ func SavePackage(s *page.Site, editor Editor, r *http.Request, p *catalog.Packag
 	}
 
 	id, _ := s.Access.Session(s.Session(r))
-	err := editor.Edit(r.Context(), id, catalog.NewID(), page.Confirmed(r), catalog.Op{Package: p, IfVersion: new(p.Version)})
+	_, err := editor.Edit(r.Context(), id, catalog.NewID(), page.Confirmed(r), catalog.Op{Package: p, IfVersion: new(p.Version)})
 	if err == nil || page.QuestionOf(err) != nil {
 		return err
 	}

@@ -96,6 +96,7 @@ func TestPageContent(t *testing.T) {
 		{"organization with packages", op, "/organizations/orbit/settings", nil, ""},
 		{"users", op, "/users", with(staffed, func(o *fake.World) { o.Store.RequireCode("kim") }), ""},
 		{"account", op, "/account", func(o *fake.World) { o.SignIn(op) }, ""},
+		{"tokens of a package", organizer, "/packages/tokens?package=p-site", nil, ""},
 		{"notifications", member, "/notifications?package=p-server", nil, ""},
 
 		{"cluster", op, "/cluster", troubled, ""},

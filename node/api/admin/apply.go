@@ -60,6 +60,9 @@ type ApplyOptions struct {
 	// Lookups are used to find out how the changes affect stored events. It may be nil.
 	Lookups report.Lookups
 
+	// Trial tries new destinations. It may be nil.
+	Trial *effects.Trial
+
 	Name     string // of the file, for messages
 	Data     []byte
 	Manifest bool   // the file is a gateway manifest instead of a catalog file
@@ -181,7 +184,7 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 	change := effects.Change{
 		Command:      &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()},
 		CommonFormat: o.CommonFormat,
-		Caller:       o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans,
+		Caller:       o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Trial: o.Trial,
 	}
 	if o.Table != nil {
 		change.Table = o.Table()
@@ -262,6 +265,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat, Lookups: a.opts.Lookups,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
+		Trial: effects.NewTrial(a.opts.Tester),
 		Administers: func(p *catalog.Package) bool {
 			return c.Caller.PackageRole(a.opts.Catalog.View(), p).Includes(catalog.RoleAdmin)
 		},
@@ -296,7 +300,7 @@ const maxWarnTime = time.Second
 
 // shortened limits the ended addresses and the collisions in a list of effects, for the body of a response.
 func shortened(list effects.List) effects.List {
-	return list.Limit(maxEnded, effects.EndedAddress, effects.Collision)
+	return list.Limit(maxEnded, effects.EndedAddress, effects.Collision, effects.BrokenDownloads, effects.UntriedDestination)
 }
 
 // mistakes returns an error with the first errors of a file, and the number of the others.
