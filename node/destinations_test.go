@@ -52,8 +52,8 @@ func TestAMistypedDestinationIsNamedAndBecomesAProblem(t *testing.T) {
 	awaitText(t, "lacks the tag 1.2", dryRun)
 
 	n.apply(catalogAt(host, "typo"))
-	awaitText(t, "has broken downloads of 2 packages", n.shows("/v2/problems"))
+	awaitText(t, "has broken downloads of 2 packages", n.shows("/v1/health"))
 
 	n.apply(catalogAt(host, "old"))
-	awaitText(t, "false", func() string { return fmt.Sprint(strings.Contains(n.shows("/v2/problems")(), "broken-destination")) })
+	awaitText(t, "false", func() string { return fmt.Sprint(strings.Contains(n.shows("/v1/health")(), "broken-destination")) })
 }

@@ -470,7 +470,7 @@ func TestChangeGivesUpIfOthersAreAlwaysFirst(t *testing.T) {
 func TestTimesOfTokens(t *testing.T) {
 	env := newTestEnv(t)
 	used := time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)
-	got := showToken(nil, &catalog.Token{LastUsedAt: used})
+	got := showToken(&Call{view: catalog.NewStore().View()}, &catalog.Token{LastUsedAt: used})
 	assert.Nil(t, got.ExpiresAt, "ExpiresAt")
 	require.NotNil(t, got.LastUsed, "LastUsed")
 	assert.WithinDuration(t, used, time.Time(*got.LastUsed), 0, "LastUsed")

@@ -175,7 +175,7 @@ var visits = []struct {
 	{path: "/sign-in/link?secret=x"},
 	{path: "/sign-in/link"},
 	{path: "/account", user: fake.Operator},
-	{path: "/packages/tokens?package=p-site", user: fake.Organizer},
+	{path: "/packages/tokens?package=p-site", user: fake.Organizer, status: sampleOnly},
 	{path: "/account?done=password", user: fake.Member},
 	{path: "/account?" + url.Values{"done": {nasty[0]}}.Encode(), user: fake.Member},
 	{path: "/invitation?secret=" + fake.InvitationLink},
