@@ -31,6 +31,7 @@ type Failure struct {
 	// platform is affected, Platform names it.
 	Moved    bool   `json:"moved,omitempty"`
 	Platform string `json:"platform,omitempty"`
+	Version  string `json:"version,omitempty"` // of such a file
 
 	// Answer is set if the origin currently refuses files of the package, for example because a quota is exceeded. It holds a
 	// text such as "answered 429 to /1.2/linux.tgz".
@@ -53,7 +54,7 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 	scan := func(rows *sql.Rows) error {
 		var f Failure
 		var since, last int64
-		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer, &f.Moved, &f.Platform)
+		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer, &f.Moved, &f.Platform, &f.Version)
 		f.Since, f.Last = time.UnixMicro(since).UTC(), time.UnixMicro(last).UTC()
 		list = append(list, f)
 		return err
@@ -114,7 +115,7 @@ func failedPackages(s *Statement, p *plan, q Query) {
 	s.Add(download+` AND uncounted IS DISTINCT FROM '`+event.Failed+`' AND package_id IN (SELECT package_id FROM failures) GROUP BY ALL),
 		any_worked AS (SELECT package_id, is_layer, max(last) AS last FROM worked GROUP BY package_id, is_layer)
 		SELECT f.package_id, coalesce(arg_max(f.origin_host, f.time), ''), '', '', arg_max(f.status, f.time), count(*),
-			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time), false, ''
+			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time), false, '', ''
 		FROM failures f LEFT JOIN (SELECT package_id, subject, max(last) AS last FROM worked GROUP BY ALL) w
 				ON w.package_id = f.package_id AND w.subject IS NOT DISTINCT FROM f.subject
 			LEFT JOIN any_worked a ON a.package_id = f.package_id AND a.is_layer = f.is_layer
@@ -134,7 +135,8 @@ const Moved = "moved"
 // the first failed check. A file that nobody has downloaded in the period is left out, unless a change has broken it.
 func missingFiles(s *Statement, p *plan, q Query) {
 	s.Add(`WITH missing AS MATERIALIZED (SELECT package_id, path, variables['` + Moved + `'] IS NOT NULL AS moved,
-		arg_max(domain, time) AS domain, arg_max(origin_host, time) AS origin_host, arg_max(coalesce(platform, ''), time) AS platform,
+		arg_max(domain, time) AS domain, arg_max(origin_host, time) AS origin_host,
+		arg_max(coalesce(platform, ''), time) AS platform, arg_max(coalesce(version, ''), time) AS version,
 		arg_max(coalesce(status, 0), time) AS status, arg_max(try_cast(variables['` + Since + `'] AS TIMESTAMP), time) AS since, max(time) AS last`)
 	s.from(p, q)
 	s.Add(" AND type = '" + event.FileCheck + "' GROUP BY package_id, path, moved HAVING arg_max(coalesce(status, 0), time) >= 400),")
@@ -143,7 +145,7 @@ func missingFiles(s *Statement, p *plan, q Query) {
 	s.Add(redirected + ` AND path IN (SELECT path FROM missing))
 		SELECT m.package_id, coalesce(m.origin_host, ''), coalesce(m.domain, ''), m.path, m.status,
 			count(*) FILTER (r.time >= coalesce(m.since, m.last)) AS requests, epoch_us(coalesce(m.since, m.last)), epoch_us(m.last),
-			0, false, m.moved, m.platform
+			0, false, m.moved, m.platform, m.version
 		FROM missing m LEFT JOIN redirected r ON r.package_id = m.package_id AND r.path = m.path
 		WHERE m.moved OR r.path IS NOT NULL
 		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path, m.moved`)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/history"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/table"
@@ -39,8 +40,9 @@ type moves struct {
 
 // pendingMove is a change that hasn't been tried completely.
 type pendingMove struct {
-	before      *table.Table
-	version     uint64 // of the changed package
+	before      *table.Table // may be nil, or lack the package; see [moves.tableBefore]
+	first       uint64       // the audit entry of the change
+	version     uint64       // of the changed package
 	next, until time.Time
 }
 
@@ -52,11 +54,14 @@ type brokenDownload struct {
 	version               uint64 // of the package at the last check
 }
 
+// newMoves begins with the changes of the last minutes, because the previous leader may not have tried them.
 func newMoves(o *Options) *moves {
-	m := &moves{opts: o, routes: o.Table(), pending: map[string]*pendingMove{}, broken: map[brokenKey]*brokenDownload{}, adopt: time.Now()}
-	for e := range o.View().Audit(catalog.AuditQuery{}) {
-		m.lastChange = e.Number // the newest comes first
-		break
+	m := &moves{opts: o, pending: map[string]*pendingMove{}, broken: map[brokenKey]*brokenDownload{}, adopt: time.Now()}
+	for e := range o.View().Audit(catalog.AuditQuery{}) { // the newest comes first
+		if time.Since(e.Time) > retryTime {
+			m.lastChange = e.Number
+			break
+		}
 	}
 	return m
 }
@@ -87,29 +92,31 @@ func (m *moves) noticeChanges(now time.Time) {
 	view := m.opts.View()
 	for e := range view.AuditAfter(m.lastChange) {
 		m.lastChange = e.Number
-		if e.Kind != catalog.KindPackage || view.Package(e.ID) == nil || before == nil {
+		p := view.Package(e.ID)
+		if e.Kind != catalog.KindPackage || e.Action() == "create" || p == nil {
 			continue
 		}
 
 		// After two quick changes, the destination before the first one is what clients know to work.
 		move := m.pending[e.ID]
 		if move == nil {
-			move = &pendingMove{before: before}
+			move = &pendingMove{before: before, first: e.Number}
 			m.pending[e.ID] = move
 		}
-		move.version, move.next, move.until = view.Package(e.ID).Version, now, now.Add(retryTime)
+		move.version, move.next, move.until = p.Version, now, now.Add(retryTime)
 	}
 }
 
 // due returns the pending moves to try, those that have waited longest first. It drops the changes that have moved nothing.
 func (m *moves) due(now time.Time) (due []Move) {
 	for id, move := range m.pending {
-		was, p := move.before.PackageByID(id), m.routes.PackageByID(id)
+		move.before = m.tableBefore(id, move)
+		p := m.routes.PackageByID(id)
 		switch {
-		case was == nil || p == nil || now.After(move.until):
+		case move.before == nil || now.After(move.until):
 			delete(m.pending, id)
-		case p.Version < move.version: // the table doesn't have the change yet
-		case Destinations(was) == Destinations(p):
+		case p == nil || p.Version < move.version: // the table doesn't have the change yet
+		case Destinations(move.before.PackageByID(id)) == Destinations(p):
 			delete(m.pending, id)
 		case !move.next.After(now):
 			due = append(due, Move{id, move.before, m.routes})
@@ -118,6 +125,26 @@ func (m *moves) due(now time.Time) (due []Move) {
 
 	slices.SortFunc(due, func(a, b Move) int { return m.pending[a.PackageID].next.Compare(m.pending[b.PackageID].next) })
 	return due[:min(len(due), maxRound)]
+}
+
+// tableBefore returns a table that has a package as it was before a move, or nil. If this leader never had such a table, it rebuilds
+// the package from the audit log.
+func (m *moves) tableBefore(id string, move *pendingMove) *table.Table {
+	if move.before != nil && move.before.PackageByID(id) != nil {
+		return move.before
+	}
+
+	view := m.opts.View()
+	p := view.Package(id)
+	if p != nil {
+		p = history.Before(view, p, move.first)
+	}
+	if p == nil {
+		return nil
+	}
+
+	t, _, _ := table.BuildSubset(view.With([]catalog.Op{{Package: p}}), table.Options{BaseDomain: m.routes.BaseDomain()}, p.Owner, p)
+	return t // nil after an error
 }
 
 func (m *moves) tryPending(ctx context.Context, now time.Time) {
@@ -199,7 +226,7 @@ func (m *moves) record(b *brokenDownload, now time.Time) {
 	b.recorded = now
 
 	e := checkEvent(m.routes.PackageByID(b.PackageID), b.Redirect, b.Host, b.Status, b.since, now)
-	e.Platform = b.Platform
+	e.Platform, e.Version = b.Platform, b.Version
 	e.Variables = append(e.Variables, event.Variable{Name: report.Moved, Value: "true"})
 	m.opts.Recorder.Record(e)
 }
@@ -223,7 +250,7 @@ func (m *moves) adoptRecorded(ctx context.Context, now time.Time) {
 	for _, f := range failures {
 		key := brokenKey{f.PackageID, f.Path}
 		if f.Moved && m.broken[key] == nil {
-			download := Download{report.Redirect{PackageID: f.PackageID, Path: f.Path, Domain: f.Domain}, f.Platform}
+			download := Download{report.Redirect{PackageID: f.PackageID, Path: f.Path, Domain: f.Domain, Version: f.Version}, f.Platform}
 			m.broken[key] = &brokenDownload{Broken: Broken{download, f.Origin, f.Status}, since: f.Since, recorded: f.Last}
 		}
 	}

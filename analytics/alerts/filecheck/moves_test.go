@@ -82,6 +82,14 @@ func TestLeaderRepeatsATrialWithoutAnswer(t *testing.T) {
 	assert.Equal(t, []string{"/a.tgz 404"}, l.after(retryInterval))
 }
 
+func TestNextLeaderTriesAMoveThatHappenedJustBefore(t *testing.T) {
+	l := newLeader(t)
+	l.moveTo("new.test")
+
+	l.moves = newMoves(l.moves.opts)
+	assert.Equal(t, []string{"/a.tgz 404"}, l.after(time.Second))
+}
+
 func TestNextLeaderEndsARecordedFailure(t *testing.T) {
 	l := newLeader(t)
 	l.failures = []report.Failure{{PackageID: "p", Origin: "new.test", Domain: domain, Path: "/a.tgz", Status: Lacks, Moved: true, Since: l.now, Last: l.now}}

@@ -22,7 +22,11 @@ import (
 
 const (
 	trialPeriod = 7 * 24 * time.Hour // downloads within this period are tried
-	maxTried    = 5                  // downloads of one package
+	maxTried    = 5                  // downloads of one package that its new destinations are asked for
+
+	// Limits for finding downloads that the old destinations serve.
+	maxCandidates = 40
+	siftTime      = time.Second
 
 	queriesAtOnce  = 4  // packages whose downloads are read at the same time
 	packagesAtOnce = 16 // packages whose destinations are asked at the same time
@@ -41,7 +45,7 @@ type TesterOptions struct {
 }
 
 // Tester tries the new destinations of packages with files and tags that several clients have downloaded. A path that only one
-// client has requested may be personal, so it is never sent anywhere. A Tester is safe for concurrent use.
+// source has requested may be personal, so it isn't tried. A Tester is safe for concurrent use.
 type Tester struct {
 	opts    TesterOptions
 	clients *useragent.Recognizer
@@ -135,7 +139,7 @@ func (t *Tester) Try(ctx context.Context, moves []Move) []Outcome {
 
 			if moved := t.choose(move, downloads); len(moved) > 0 {
 				asking <- struct{}{}
-				outcomes[i] = compare(ctx, moved)
+				outcomes[i] = compare(ctx, sift(ctx, moved))
 				<-asking
 			}
 		})
@@ -175,11 +179,11 @@ type movedDownload struct {
 	from, to destination
 }
 
-// choose returns up to [maxTried] downloads whose destination changes. It takes them from all outgoing URLs in turn, so that a busy
+// choose returns up to [maxCandidates] downloads whose destination changes. It takes them from all outgoing URLs in turn, so that a busy
 // route doesn't hide a mistake in a quiet one.
 func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload {
 	platforms := platformsOf(move)
-	rounds := make([][]movedDownload, maxTried)
+	rounds := make([][]movedDownload, maxCandidates)
 	taken := map[[2]string]int{} // by route and platform
 	seen := map[string]bool{}    // several paths may lead to one file
 
@@ -193,7 +197,7 @@ func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload 
 			}
 
 			file, outgoing := to.address+" "+path.Base(r.Path), [2]string{to.route, platform}
-			if round := taken[outgoing]; round < maxTried && !seen[file] {
+			if round := taken[outgoing]; round < maxCandidates && !seen[file] {
 				rounds[round] = append(rounds[round], movedDownload{d, from, to})
 				taken[outgoing]++
 			}
@@ -202,7 +206,37 @@ func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload 
 	}
 
 	all := slices.Concat(rounds...)
-	return all[:min(len(all), maxTried)]
+	return all[:min(len(all), maxCandidates)]
+}
+
+// sift returns the first [maxTried] downloads that their old destinations may serve. The most requested paths needn't exist: a
+// catch-all also redirects the guesses of scanners.
+func sift(ctx context.Context, candidates []movedDownload) (kept []movedDownload) {
+	if len(candidates) <= maxTried {
+		return candidates
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, siftTime)
+	defer cancel()
+
+	for batch := range slices.Chunk(candidates, maxTried) {
+		statuses := make([]int, len(batch))
+		var group sync.WaitGroup
+		for i, d := range batch {
+			group.Go(func() { statuses[i] = d.from.ask(ctx) })
+		}
+		group.Wait()
+
+		for i, d := range batch {
+			if !isFailure(statuses[i]) {
+				kept = append(kept, d)
+			}
+		}
+		if len(kept) >= maxTried {
+			return kept[:maxTried]
+		}
+	}
+	return kept
 }
 
 // platformsOf returns "" for the general URLs, followed by the platforms that have their own before or after a move.

@@ -217,7 +217,8 @@ func TestTrialTakesFiveFilesFromAllChangedRoutes(t *testing.T) {
 
 	w.try(filesAt("/same/{f}", "old.test/s/{f}", "/busy/{f}", "new.test/b/{f}", "/quiet/{f}", "new.test/q/{f}"))
 
-	assert.ElementsMatch(t, []string{"new.test/b/1", "new.test/b/2", "new.test/b/3", "new.test/b/4", "new.test/q/1"}, w.asked)
+	askedOfNew := slices.DeleteFunc(w.asked, func(address string) bool { return strings.HasPrefix(address, "old.test") })
+	assert.ElementsMatch(t, []string{"new.test/b/1", "new.test/b/2", "new.test/b/3", "new.test/b/4", "new.test/q/1"}, askedOfNew)
 }
 
 func TestTrialSaysThatTheStatisticsDidNotAnswer(t *testing.T) {
@@ -225,4 +226,13 @@ func TestTrialSaysThatTheStatisticsDidNotAnswer(t *testing.T) {
 	w.queryErr = errors.New("no analytics node")
 
 	assert.Equal(t, Outcome{NoHistory: true}, w.try(filesAt("/dl/{file}", "new.test/{file}")))
+}
+
+func TestPathsThatNeverExistedDontUseUpTheTrial(t *testing.T) {
+	w := newWorld(t, filesAt("/*", "old.test/*"), "/x1.zip", "/x2.zip", "/x3.zip", "/x4.zip", "/x5.zip", "/x6.zip", "/real.tgz")
+	w.lacking = []string{"old.test/x", "new.test"}
+
+	broken := w.try(filesAt("/*", "new.test/*")).Broken
+	require.Len(t, broken, 1)
+	assert.Equal(t, "/real.tgz", broken[0].Path)
 }

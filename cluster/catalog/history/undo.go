@@ -55,6 +55,23 @@ func Undos(view *catalog.View, p *catalog.Package) (undos []Undo) {
 	return undos
 }
 
+// Before returns a package as it was before the change with the given number, or nil if the log can't restore it.
+func Before(view *catalog.View, p *catalog.Package, number uint64) *catalog.Package {
+	changes := changesOf(view, p.ID)
+	for i, c := range changes {
+		if c.Number < number {
+			break
+		}
+		if p == nil || c.Action() == "create" || c.isIncomplete() {
+			return nil
+		}
+
+		fields := slices.DeleteFunc(c.fields(), func(name string) bool { return name == "events" || slices.Contains(decisions, name) })
+		p = restorePackage(objectOf(encode(p)), c, fields, changes[i+1:])
+	}
+	return p
+}
+
 // IsUndone reports whether the next change of the same fields has reversed the change with the given [Key], and is still in force.
 func IsUndone(view *catalog.View, p *catalog.Package, key string) bool {
 	changes := changesOf(view, p.ID)
