@@ -18,6 +18,10 @@ const trialTime = 2750 * time.Millisecond
 type Trial struct {
 	tester *filecheck.Tester // nil if the trial has run, or if files aren't checked
 	found  List
+
+	// Unlock, if set, is called before the trial waits for other hosts, and the function that it returns afterwards. A caller that
+	// holds a lock can thus keep one slow host from delaying the changes of others.
+	Unlock func() (lock func())
 }
 
 // NewTrial returns a trial. It finds nothing if tester is nil.
@@ -49,7 +53,7 @@ func (c Change) destinations(ctx context.Context, preview func() (*catalog.View,
 	}
 
 	var broken, untried List
-	for i, outcome := range c.Trial.tester.Try(ctx, moves) {
+	for i, outcome := range c.Trial.try(ctx, moves) {
 		p := view.Package(moves[i].PackageID)
 		switch {
 		case len(outcome.Broken) > 0:
@@ -63,6 +67,14 @@ func (c Change) destinations(ctx context.Context, preview func() (*catalog.View,
 
 	c.Trial.tester, c.Trial.found = nil, append(broken, untried...)
 	return c.Trial.found
+}
+
+func (t *Trial) try(ctx context.Context, moves []filecheck.Move) []filecheck.Outcome {
+	if t.Unlock != nil {
+		lock := t.Unlock()
+		defer lock()
+	}
+	return t.tester.Try(ctx, moves)
 }
 
 // mayMove reports whether an operation may send the downloads of an existing package elsewhere.
@@ -94,7 +106,7 @@ func brokenText(p *catalog.Package, broken []filecheck.Broken) string {
 }
 
 func untriedText(p *catalog.Package, outcome filecheck.Outcome) string {
-	reason := outcome.Silent + " gave no usable answer in time"
+	reason := outcome.Silent + " is unreachable or gave no usable answer in time"
 	if outcome.NoHistory {
 		reason = "the statistics gave no answer in time"
 	}

@@ -256,7 +256,7 @@ func (v *View) FormatFor(actor Actor, ops []Op) int {
 		format = max(format, OwnersFormat)
 	}
 
-	tx := &transaction{View: v, actor: actor, limited: v.limitedToken(actor)}
+	tx := &transaction{View: v, actor: actor, limited: v.LimitedToken(actor)}
 	for i := range ops {
 		if ops[i].Package != nil {
 			break // later exclusions were added by [Transfers], and need no newer format

@@ -39,8 +39,8 @@ func (v *View) FormatOfObjects() int {
 	return v.FormatOfPast()
 }
 
-// limitedToken returns the actor's token if it is limited to a package, and otherwise nil.
-func (v *View) limitedToken(a Actor) *Token {
+// LimitedToken returns the actor's token if it is limited to a package, and otherwise nil.
+func (v *View) LimitedToken(a Actor) *Token {
 	if a.Kind != "token" {
 		return nil
 	}

@@ -77,7 +77,7 @@ func newTransaction(before *View, cmd *Command) *transaction {
 		View:    &View{db: before.db.edit()},
 		before:  before,
 		actor:   cmd.Actor,
-		limited: before.limitedToken(cmd.Actor),
+		limited: before.LimitedToken(cmd.Actor),
 		now:     cmd.Time.UTC().Round(0), // no monotonic clock
 		next:    before.version + 1,
 		format:  cmd.Format,

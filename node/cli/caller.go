@@ -37,12 +37,14 @@ func (c *remote) ownerOrDefault(ctx context.Context, named, syntax string) (stri
 	return defaultOwner(caller, "name an organization with `"+syntax+"`")
 }
 
-// defaultOwner returns the owner to use if a command names none: the caller's only organization. Without a membership, an
-// operator gets the gateway's only organization or a usage error, and any other user gets their own name. A member of several
+// defaultOwner returns the owner to use if a command names none: the owner of a limited token's package, or else the caller's
+// only organization. Without a membership, an operator gets the gateway's only organization or a usage error, and any other user gets their own name. A member of several
 // organizations gets a usage error that begins with prompt and lists the organizations.
 func defaultOwner(caller *api.Caller, prompt string) (string, error) {
 	names := slicesx.Map(caller.Organizations, func(m api.OrganizationMembership) string { return m.OrganizationName })
 	switch {
+	case caller.Token != nil && caller.Token.Package != "":
+		return splitOwner(caller.Token.Package)[0], nil
 	case len(names) == 1:
 		return names[0], nil
 	case len(names) > 1:

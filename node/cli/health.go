@@ -38,6 +38,9 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 	if needsOperator(err) {
 		return errors.New("only operators can check all owners and nodes; to check your own packages, run `tallygate health OWNER`")
 	}
+	if isNotFound(err) && owner != "" {
+		return fmt.Errorf("owner %s not found, or you aren't a member; with access to single packages, their pages show their problems", owner)
+	}
 	if err != nil {
 		return err
 	}

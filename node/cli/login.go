@@ -226,6 +226,9 @@ func (who *identity) rows() [][2]string {
 			token = "from your login"
 		}
 		token = fmt.Sprintf("%q %s; scopes: %s", t.Name, token, strings.Join(slicesx.Strings(t.Scopes), ", "))
+		if t.Package != "" {
+			token += "; only for " + t.Package
+		}
 		if t.ExpiresAt != nil {
 			token += "; expires " + time.Time(*t.ExpiresAt).Format(time.DateOnly)
 		}

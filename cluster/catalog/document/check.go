@@ -42,7 +42,7 @@ func (p *planner) catalogErrors(plan *Plan) []*catalog.Error {
 
 	// Further errors about a forbidden change, such as a conflict, could name packages that the actor may not see.
 	isForbidden := slices.ContainsFunc(errs, func(e *catalog.Error) bool { return e.Code == catalog.CodeForbidden })
-	if p.opts.Check != nil && (!isForbidden || len(p.guestOf) == 0) {
+	if p.opts.Check != nil && (!isForbidden || len(p.onlyPackagesOf) == 0) {
 		cmd := &catalog.Command{Format: catalog.FormatOf(ops), Time: p.opts.Now, Actor: p.opts.Actor, Ops: ops}
 		errs = append(errs, p.opts.Check(cmd)...)
 	}
@@ -134,7 +134,7 @@ func (p *planner) checkOwners() bool {
 	others := slices.DeleteFunc(slices.Clone(p.doc.Packages), p.admitSinglePackage)
 	for i := range p.doc.Organizations {
 		o := &p.doc.Organizations[i]
-		onlyNamesOwner := p.guestOf[o.Name] && len(keysOf(&o.Organization)) == 1
+		onlyNamesOwner := p.onlyPackagesOf[o.Name] && len(keysOf(&o.Organization)) == 1
 		if !onlyNamesOwner {
 			p.checkOwner(&o.Position, "name", o.Name)
 		}
@@ -184,7 +184,7 @@ func (p *planner) checkOwners() bool {
 }
 
 // admitSinglePackage reports whether an entry describes an existing package that the actor administers, without being an admin
-// of its owner. If so, it adds the owner to p.guestOf.
+// of its owner. If so, it adds the owner to p.onlyPackagesOf.
 func (p *planner) admitSinglePackage(k *Package) bool {
 	owner := cmp.Or(k.Owner, p.opts.Owner)
 	current := p.view.PackageByName(owner, k.Type, k.Name)
@@ -200,17 +200,22 @@ func (p *planner) admitSinglePackage(k *Package) bool {
 	if p.opts.Prune {
 		p.report(&k.Position, "name", fmt.Sprintf("only admins of %q can prune, because that deletes its other packages", owner), "leave out --prune")
 	}
-	p.guestOf[owner] = true
+	p.onlyPackagesOf[owner] = true
 	return true
 }
 
 // checkOwner reports an entry of an owner that the actor may not change.
 func (p *planner) checkOwner(pos *Position, field, owner string) {
 	owner = cmp.Or(owner, p.opts.Owner)
+	token := p.view.LimitedToken(p.opts.Actor)
 	switch {
 	case owner == "" || p.opts.Owns(owner):
-	case p.guestOf[owner]:
+	case p.onlyPackagesOf[owner]:
 		p.report(pos, field, fmt.Sprintf("you may change only single packages of %q, and this entry isn't one of them", owner), "leave it out")
+	case token != nil:
+		limit := p.view.Package(token.PackageID) // such a token ends with its package
+		p.report(pos, field, fmt.Sprintf("the token works only for the %s package %s/%s", limit.Type, limit.Owner, limit.Name),
+			"leave this entry out, or correct it if the package was renamed")
 	default:
 		p.report(pos, field, fmt.Sprintf("there is no organization or user %q of which you are an admin", owner),
 			"leave it out, or ask for the role admin; a new organization is created with `tallygate create organization`")

@@ -25,12 +25,12 @@ type planner struct {
 	steps     []*step
 	unchanged int
 
-	owners    map[string]bool      // of the entries
-	guestOf   map[string]bool      // the owners of which the actor may change only single packages
-	kept      map[catalog.Ref]bool // objects that are in the document, or that it needs; they aren't pruned
-	positions map[string]*Position // first entry of each object, to find duplicates
-	fixedIDs  map[catalog.Ref]bool // objects whose IDs are in the file, and aren't soft
-	softKeys  map[string]bool      // unique keys of desired objects with a soft ID
+	owners         map[string]bool      // of the entries
+	onlyPackagesOf map[string]bool      // the owners of which the actor may change only single packages
+	kept           map[catalog.Ref]bool // objects that are in the document, or that it needs; they aren't pruned
+	positions      map[string]*Position // first entry of each object, to find duplicates
+	fixedIDs       map[catalog.Ref]bool // objects whose IDs are in the file, and aren't soft
+	softKeys       map[string]bool      // unique keys of desired objects with a soft ID
 
 	claims    map[claim]*desiredClaim
 	claimList []*desiredClaim           // in the order of the file
@@ -77,12 +77,12 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 		trusted:    opts.Actor.Operator || opts.Actor.Kind == "local" || opts.Actor.Kind == "node",
 		readErrors: make(map[string][]string),
 
-		owners:    make(map[string]bool),
-		guestOf:   make(map[string]bool),
-		kept:      make(map[catalog.Ref]bool, len(d.Packages)),
-		positions: make(map[string]*Position, len(d.Packages)),
-		fixedIDs:  make(map[catalog.Ref]bool),
-		softKeys:  make(map[string]bool),
+		owners:         make(map[string]bool),
+		onlyPackagesOf: make(map[string]bool),
+		kept:           make(map[catalog.Ref]bool, len(d.Packages)),
+		positions:      make(map[string]*Position, len(d.Packages)),
+		fixedIDs:       make(map[catalog.Ref]bool),
+		softKeys:       make(map[string]bool),
 
 		claims: make(map[claim]*desiredClaim),
 		moved:  make(map[claim]*catalog.Domain),
@@ -194,7 +194,7 @@ func (p *planner) planOrganizations() {
 
 		var isNeeded bool
 		switch {
-		case p.guestOf[o.Name]: // the entry only names the owner of a package
+		case p.onlyPackagesOf[o.Name]: // the entry only names the owner of a package
 		case o.IfMissing:
 			isNeeded = !p.view.HasOwner(o.Name) && p.positions["organization\x00"+o.Name] == nil
 		case o.Name != "":

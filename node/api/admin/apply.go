@@ -261,11 +261,18 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	case <-c.Context().Done():
 		return c.Context().Err()
 	}
+
+	trial := effects.NewTrial(a.opts.Tester)
+	trial.Unlock = func() func() {
+		<-a.applying
+		return func() { a.applying <- struct{}{} }
+	}
+
 	applied, err := Apply(c.Context(), ApplyOptions{
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat, Lookups: a.opts.Lookups,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
-		Trial: effects.NewTrial(a.opts.Tester),
+		Trial: trial,
 		Administers: func(p *catalog.Package) bool {
 			return c.Caller.PackageRole(a.opts.Catalog.View(), p).Includes(catalog.RoleAdmin)
 		},
