@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/variables"
@@ -51,11 +52,16 @@ func (x erasure) scope() Scope {
 		column, id = "pixel_id", x.PixelID
 	}
 
-	return Scope{
-		Condition: column + " = ? AND (map_contains(variables, ?) OR " + report.HasMatchingURL + ")",
-		Args:      []string{id, x.Variable, variables.ParameterPattern(x.Variable)},
-		Erases:    true,
-	}
+	mayHaveItem := report.MayHaveItem(x.Variable)
+
+	rows := report.Statement{}
+	rows.Add(column+" = ? AND (map_contains(variables, ?)", id, x.Variable)
+	rows.Add(" OR "+mayHaveItem.Text, mayHaveItem.Args...)
+	rows.Add(" OR "+report.HasMatchingURL+")", variables.ParameterPattern(x.Variable))
+
+	scope := scopeOf(rows)
+	scope.Erases = true
+	return scope
 }
 
 // Erase applies the erasures of an event's package and pixel. It removes each erased variable, hides its value in the other
@@ -71,6 +77,7 @@ func (r *Rules) erase(e *event.Event, owner string) {
 	for _, x := range r.erasuresOf(e) {
 		r.eraseParameter(e, owner, x.Variable) // first, so that all URLs get a placeholder if one needs it
 		r.eraseVariable(e, owner, x)
+		r.eraseItems(e, owner, x)
 	}
 }
 
@@ -80,13 +87,35 @@ func (r *Rules) eraseVariable(e *event.Event, owner string, x erasure) {
 		return
 	}
 
-	value := e.Variable(x.Variable)
+	before, value := *e, e.Variable(x.Variable)
 	e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), isErased)
 	if value != "" {
 		e.Path = x.pathWithout(e, value)
 		x.clearColumns(e, value)
 		r.hide(e, owner, x.Variable, value)
 	}
+
+	if items.IsItem(x.Variable) { // the catalog lets an exclusion name its list
+		r.keepExclusions(e, &before, owner)
+	}
+}
+
+// eraseItems removes the items of an erased list.
+func (r *Rules) eraseItems(e *event.Event, owner string, x erasure) {
+	isErased := func(v event.Variable) bool { return v.Name != x.Variable && items.Covers(x.Variable, v.Name) }
+	if !slices.ContainsFunc(e.Variables, isErased) {
+		return
+	}
+
+	before := *e
+	e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), isErased)
+	for _, v := range before.Variables {
+		if isErased(v) && v.Value != "" {
+			x.clearColumns(e, v.Value)
+			r.hide(e, owner, x.Variable, v.Value)
+		}
+	}
+	r.keepExclusions(e, &before, owner) // the catalog lets an exclusion name a single item
 }
 
 // eraseParameter removes a parameter from all URLs of an event.
@@ -136,7 +165,7 @@ func (r *Rules) HideErased(e *event.Event, sent []event.Variable) {
 	}
 
 	for _, v := range sent {
-		isErased := slices.ContainsFunc(r.erasuresOf(e), func(x erasure) bool { return x.Variable == v.Name })
+		isErased := slices.ContainsFunc(r.erasuresOf(e), func(x erasure) bool { return items.Covers(x.Variable, v.Name) })
 		if isErased && v.Value != "" && e.Variable(v.Name) == "" {
 			r.hide(e, e.Owner, v.Name, v.Value)
 		}
@@ -202,18 +231,23 @@ func (x erasure) clearColumns(e *event.Event, value string) {
 	}
 
 	// Platform and architecture may also come from the User-Agent, so they are cleared only if this variable fills them.
-	platform, arch := "", ""
+	// A file's variables, and those of older events, were read without the names that only programs use.
 	switch x.Column() {
 	case variables.Platform, variables.OS:
-		platform, arch = variables.NormalizePlatform(value)
+		for _, name := range []string{value, variables.ReportedPlatform(value)} {
+			platform, arch := variables.NormalizePlatform(name)
+			clearIf(&e.Platform, platform)
+			clearIf(&e.Arch, arch)
+		}
 	case "arch":
-		arch = variables.NormalizeArch(value)
+		clearIf(&e.Arch, variables.NormalizeArch(value))
+		clearIf(&e.Arch, variables.NormalizeArch(variables.ReportedArch(value)))
 	}
-	if e.Platform == platform {
-		e.Platform = ""
-	}
-	if e.Arch == arch {
-		e.Arch = ""
+}
+
+func clearIf(column *string, value string) {
+	if *column == value {
+		*column = ""
 	}
 }
 
@@ -234,9 +268,11 @@ func (x erasure) pathWithout(e *event.Event, value string) string {
 	var subject template.Subject
 	var captures template.Captures
 	if e.Path != "" && subject.Reset(e.Path, "") {
-		for _, t := range x.paths {
-			if t.MatchPath(&subject, &captures) {
-				return t.String()
+		for _, subject.AllowsEmpty = range []bool{false, true} { // in the order in which the gateway tries them
+			for _, t := range x.paths {
+				if t.MatchPath(&subject, &captures) {
+					return t.String()
+				}
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func (r *Rules) addExclusion(x *catalog.Exclusion) {
 
 // Selection returns which events a valid exclusion covers. It ignores the exclusion's address range.
 func Selection(x *catalog.Exclusion) report.Selection {
-	s := report.Selection{Owner: x.Owner, PackageID: x.PackageID, ImportID: x.Import, Filters: filter.OfExclusion(x.Query)}
+	s := report.Selection{Owner: x.Owner, PackageID: x.PackageID, ImportID: x.Import, Filters: filter.OfExclusion(x)}
 	s.From, s.To = x.Period()
 	return s
 }

@@ -34,6 +34,8 @@ type Exclusion struct {
 	Import string `json:"import,omitempty"` // the ID that the events of an import have
 	CIDR   string `json:"cidr,omitempty"`   // applies to new events only, and permanently: addresses aren't stored
 
+	QueryFormat int `json:"query_format,omitempty"` // see [ListsFormat]
+
 	PackageID string `json:"package_id,omitempty"`
 
 	// From and To are dates in UTC, or times (RFC 3339). From is inclusive. A date in To is inclusive, and a
@@ -213,8 +215,8 @@ func (x *Exclusion) checkQuery(c *checker) {
 		if !isVariable && !slices.Contains(FilterNames, name) {
 			c.fail("query", CodeTextInvalid, "%s is not a filter; %s", quoted(name), syntax.DidYouMean(name, FilterNames))
 		}
-		if name == resolvedVersion {
-			c.fail("query", CodeTextInvalid, "%s", ErrResolvedExclusion)
+		if err := RefuseInExclusion(name); err != nil {
+			c.fail("query", CodeTextInvalid, "%s", err)
 		}
 	}
 	c.count("query", values, maxQueryValues, "values", "divide them among several exclusions")

@@ -31,7 +31,9 @@ func (x *Exclusion) CopyFor(owner, packageID string) *Exclusion {
 	filters := slices.DeleteFunc(strings.Split(x.Query, "&"), func(part string) bool {
 		return (&Exclusion{Query: part}).hasFilter("package")
 	})
-	return &Exclusion{Owner: owner, PackageID: packageID, Query: strings.Join(filters, "&"), Import: x.Import, From: x.From, To: x.To}
+	return &Exclusion{
+		Owner: owner, PackageID: packageID, Query: strings.Join(filters, "&"), QueryFormat: x.QueryFormat, Import: x.Import, From: x.From, To: x.To,
+	}
 }
 
 // withExclusions inserts operations after each operation that gives an owner a package, a pixel or a

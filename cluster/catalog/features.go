@@ -94,6 +94,9 @@ var features = []feature{
 	{OwnersFormat, "listed default host", inPackage(func(p *Package) bool { return p.ListsDefaultHost })},
 
 	{LimitedTokenFormat, "token of one package", func(op *Op) bool { return op.Token != nil && op.Token.PackageID != "" }},
+
+	{ListsFormat, "exclusion by items", func(op *Op) bool { return op.Exclusion != nil && op.Exclusion.QueryFormat != 0 }},
+	{ListsFormat, "segment by items or path", func(op *Op) bool { return op.Segment != nil && op.Segment.QueryFormat != 0 }},
 }
 
 // inPackage returns a [feature.usedBy] for a feature of packages.

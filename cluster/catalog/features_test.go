@@ -69,6 +69,8 @@ var featureExamples = map[string]struct {
 	"discarded notes":                {10, []Op{{DiscardNotes: true}}},
 	"listed default host":            {11, []Op{{Package: &Package{ListsDefaultHost: true}}}},
 	"token of one package":           {12, []Op{{Token: &Token{PackageID: "p"}}}},
+	"exclusion by items":             {12, []Op{{Exclusion: &Exclusion{QueryFormat: ListsFormat}}}},
+	"segment by items or path":       {12, []Op{{Segment: &Segment{QueryFormat: ListsFormat}}}},
 	"first match":                    {8, []Op{{Package: &Package{FirstMatch: true}}}},
 	"proxied route":                  {8, []Op{withRoute(Route{AlwaysProxy: true})}},
 	"version of a route":             {8, []Op{withRoute(Route{Version: LatestVersion})}},

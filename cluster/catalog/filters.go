@@ -15,12 +15,36 @@ var filterFormats = map[string]int{
 	"network_type": 1, "package": 1, "page": 1, "platform": 1, "region": 1, "sender": 1, "state": 1, "type": 1, "version": 1,
 
 	resolvedVersion: 11,
+
+	pathFilter: 1, // it has no effect in a segment without [ListsFormat]
 }
 
-const resolvedVersion = "resolved_version"
+const (
+	resolvedVersion = "resolved_version"
+	pathFilter      = "path"
+)
 
-// ErrResolvedExclusion explains why segments may filter by resolved_version, but exclusions may not.
-var ErrResolvedExclusion = errors.New("exclusions can't filter by resolved_version, because the release of a pull may become known later; filter by version instead")
+// notInExclusions has the filters that only segments may have, each with the reason.
+var notInExclusions = map[string]error{
+	resolvedVersion: errors.New("exclusions can't filter by resolved_version, because the release of a pull may become known later; filter by version instead"),
+	pathFilter:      errors.New("exclusions can't filter by path, because erasing a variable rewrites paths; filter by a variable of the route instead"),
+}
+
+// RefuseInExclusion returns why exclusions can't have a filter, or nil if they can.
+func RefuseInExclusion(filter string) error { return notInExclusions[filter] }
+
+// ListsFormat is the format from which a filter on a variable matches any item of a list, and from which segments can filter by
+// path. A query that was stored without it keeps its meaning.
+const ListsFormat = 12
+
+// QueryFormat returns the QueryFormat for a new exclusion or segment. common is the newest format that all members can read.
+func QueryFormat(query string, common int) int {
+	x := Exclusion{Query: query}
+	if x.hasFilter(pathFilter) || len(x.variables()) > 0 && common >= ListsFormat {
+		return ListsFormat
+	}
+	return 0
+}
 
 // FilterNames are the filters of a query, besides "variable:NAME", sorted.
 var FilterNames = slices.Sorted(maps.Keys(filterFormats))

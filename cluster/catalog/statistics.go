@@ -9,6 +9,8 @@ type Segment struct {
 	Name  string `json:"name"`  // unique within an owner
 	Query string `json:"query"` // of the page's address: "country=DE&client!=pip"
 
+	QueryFormat int `json:"query_format,omitempty"` // see [ListsFormat]
+
 	Meta
 }
 

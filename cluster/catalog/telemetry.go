@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/items"
 )
 
 // Telemetry defines which data is recorded from the events of an event package, or the update checks of a file package.
@@ -72,24 +74,38 @@ func (p *Package) TelemetrySettings() Telemetry {
 // Restricts reports whether some variables are not recorded as they are sent. t may be nil.
 func (t *Telemetry) Restricts() bool { return t != nil && (t.InstallationID != "" || t.Declared) }
 
+// IsID reports whether a stored name is that of the installation ID, or of an item of it. t may be nil.
+func (t *Telemetry) IsID(name string) bool {
+	return t != nil && t.InstallationID != "" && items.Covers(t.InstallationID, name)
+}
+
+// Lists reports whether Variables has a stored name, or the list of which it is an item. t may be nil.
+func (t *Telemetry) Lists(name string) bool { return t != nil && items.AnyCovers(t.Variables, name) }
+
 // Declares reports whether the package declares its variables, and name is a declared or a default variable. The installation ID
 // never counts as declared. t may be nil.
 func (t *Telemetry) Declares(name string) bool {
-	if t == nil || !t.Declared || name == t.InstallationID {
+	if t == nil || !t.Declared || t.IsID(name) {
 		return false
 	}
-	return slices.Contains(t.Variables, name) || slices.Contains(defaultVariables, name)
+	return t.Lists(name) || slices.Contains(defaultVariables, name)
 }
 
 // Keeps reports whether the named variable is recorded with an event. t may be nil.
 func (t *Telemetry) Keeps(name string) bool {
+	if t != nil && t.Declared {
+		return t.Declares(name)
+	}
+	return !t.IsID(name)
+}
+
+// keepsByName is [Telemetry.Keeps] for commands before [ListsFormat], in which a list doesn't stand for its items.
+func (t *Telemetry) keepsByName(name string) bool {
 	if t == nil {
 		return true
 	}
-	if t.Declared {
-		return t.Declares(name)
-	}
-	return name != t.InstallationID
+	isNamed := slices.Contains(t.Variables, name) || slices.Contains(defaultVariables, name)
+	return name != t.InstallationID && (isNamed || !t.Declared)
 }
 
 // HasUpdateChecks reports whether a route of the package is one for update checks.
@@ -99,6 +115,10 @@ func (p *Package) HasUpdateChecks() bool {
 
 // TakesTelemetry reports whether running programs report to the package, with events or update checks.
 func (p *Package) TakesTelemetry() bool { return p.Type == Event || p.HasUpdateChecks() }
+
+// HasVariablesOfDownloads reports whether reports describe the variables of the package's downloads, because it is a file package
+// without update checks.
+func (p *Package) HasVariablesOfDownloads() bool { return p.Type == File && !p.HasUpdateChecks() }
 
 // checkTelemetry checks the settings. Its errors name the keys of catalog files and of the API, which aren't nested.
 func (p *Package) checkTelemetry(c *checker, before *Package) {
@@ -130,13 +150,18 @@ func (p *Package) checkTelemetry(c *checker, before *Package) {
 // checkExclusionsKeepVariables refuses to drop a variable that an exclusion needs. Without it, "variable:env!=production" would
 // match all new events.
 func (p *Package) checkExclusionsKeepVariables(c *checker, before *Telemetry) {
+	keeps := (*Telemetry).Keeps
+	if c.tx.format < ListsFormat {
+		keeps = (*Telemetry).keepsByName
+	}
+
 	for x := range c.tx.ExclusionsOf(p.Owner) {
 		if x.PackageID != "" && x.PackageID != p.ID {
 			continue
 		}
 
 		for _, name := range x.variables() {
-			if before.Keeps(name) && !p.Telemetry.Keeps(name) {
+			if keeps(before, name) && !keeps(p.Telemetry, name) {
 				c.fail("variables", CodeOperationInvalid, "must have %s, because exclusion %s filters by it; declare it, or delete that exclusion first", quoted(name), quoted(x.ID))
 			}
 		}

@@ -99,9 +99,9 @@ func (p *planner) planExclusion(desired *catalog.Exclusion, pos *Position) {
 	}
 
 	if current != nil {
-		desired.ID, desired.Meta = current.ID, current.Meta
+		desired.ID, desired.Meta, desired.QueryFormat = current.ID, current.Meta, current.QueryFormat
 	} else {
-		desired.ID = p.opts.NewID()
+		desired.ID, desired.QueryFormat = p.opts.NewID(), catalog.QueryFormat(desired.Query, p.opts.Format)
 	}
 	p.put(catalog.Op{Exclusion: desired}, exclusionName(desired), current, desired, desired.Version, step{pos: pos, rank: rankExclusion})
 }

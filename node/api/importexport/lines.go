@@ -123,7 +123,9 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 // parse parses a line. As on the gateway, variables that the package doesn't record don't count towards the size limits.
 func (l *lines) parse(line []byte, now time.Time) ([]collect.Object, *collect.Fault) {
 	objects, fault := collect.Parse(line, nil, l.limits, now)
-	if fault == nil || fault.Status != http.StatusRequestEntityTooLarge {
+	isTooLarge := fault != nil && fault.Status == http.StatusRequestEntityTooLarge
+	hasLostItems := len(objects) > 0 && objects[0].Dropped > 0
+	if !isTooLarge && !hasLostItems {
 		return objects, fault
 	}
 

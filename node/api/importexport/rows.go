@@ -28,6 +28,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 	"github.com/tallygate/tallygate/routing/source"
 )
 
@@ -301,8 +302,7 @@ func (a artifact) asksFor(name string) bool {
 	}
 
 	isOfRoute := slices.ContainsFunc(a.pkg.Routes, func(r catalog.Route) bool { return strings.Contains(r.IncomingPath, name) })
-	isDeclared := a.pkg.Telemetry != nil && slices.Contains(a.pkg.Telemetry.Variables, name)
-	return isOfRoute || isDeclared
+	return isOfRoute || a.pkg.Telemetry.Lists(name)
 }
 
 // row returns a new event for a row.
@@ -327,9 +327,11 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 
 	e.Type = cmp.Or(event.Cut(r.get("type"), collect.MaxType), e.Type) // an export has the types as they were stored
 	r.lines.builder.Describe(e, &o, r.lines.entrance(e))
-	if p := r.get("platform"); p != "" {
-		variables.SetPlatform(e, p)
+	platform := r.get("platform")
+	if telemetry.Concerns(e) && !r.own {
+		platform = variables.ReportedPlatform(platform)
 	}
+	variables.SetPlatform(e, platform)
 
 	e.SourceID, e.EndpointID = pseudonym(r.get("origin_id")), pseudonym(r.get("endpoint_id"))
 	if country := r.get("origin_country"); len(country) == 2 {

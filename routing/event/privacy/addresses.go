@@ -22,7 +22,7 @@ func dropVariablesWithAddresses(e *event.Event, t *catalog.Telemetry, c Client) 
 	knowsClient := client.IsValid() || c.Vetted
 
 	dropVariables(e, func(v event.Variable) bool {
-		expected := knowsClient && t != nil && slices.Contains(t.Variables, v.Name)
+		expected := knowsClient && t.Lists(v.Name)
 		return containsAddress(v, e.Version, expected, client)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
@@ -33,8 +34,14 @@ type Client struct {
 func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 	CleanURLs(e)
 
+	sent := e.Variables
 	if t.Restricts() {
 		dropUndeclared(e, t)
+	}
+	for _, v := range sent {
+		if items.IsItem(v.Name) && t.IsID(v.Name) && v.Value != "" {
+			hideInstallation(e, t.InstallationID, v.Value)
+		}
 	}
 	if c.Installation != "" {
 		hideInstallation(e, t.InstallationID, c.Installation)
@@ -64,16 +71,29 @@ func CleanURLs(e *event.Event) {
 
 	// Only the page needs cleaning. Credentials were removed from other variables when they were added, except from variables that
 	// the owner has declared.
-	cleaned := variables.SentPage(page)
-	if e.Type == event.PixelFetch { // a website's script may send its whole URL, such as the link in a newsletter
-		cleaned = variables.WithoutMailAddresses(cleaned)
-	}
+	pages := sentPages(e)
 	RewriteURLs(e, func(address string) string {
-		if address == page {
-			return cleaned
+		if !slices.Contains(pages, address) {
+			return address
+		}
+
+		address = variables.SentPage(address)
+		if e.Type == event.PixelFetch { // a website's script may send its whole URL, such as the link in a newsletter
+			address = variables.WithoutMailAddresses(address)
 		}
 		return address
 	})
+}
+
+// sentPages returns the page of an event, and the later values of its variable if the query has repeated it.
+func sentPages(e *event.Event) []string {
+	pages := []string{e.Page}
+	for _, v := range e.Variables {
+		if items.IsItem(v.Name) && e.Variable(items.List(v.Name)) == e.Page {
+			pages = append(pages, v.Value)
+		}
+	}
+	return pages
 }
 
 // RewriteURLs rewrites each text of an event that may be a URL: the referrer, the page and the values of variables. Rewriting

@@ -1,6 +1,10 @@
 package variables
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/items"
+)
 
 // clickIDs are query parameters by which advertisers, newsletters and trackers mark a
 // single click or reader. They identify people, and make one page look like many, so they
@@ -33,6 +37,7 @@ var clickIDs = map[string]bool{
 }
 
 func isClickID(name string) bool {
+	name = items.List(name)
 	name = name[strings.LastIndexAny(name, ".;")+1:]                          // as in cookies._ga, and after &amp;
 	return clickIDs[strings.ToLower(name)] || strings.HasPrefix(name, "_ga_") // Google uses a different suffix for each website
 }

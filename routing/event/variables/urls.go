@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/tallygate/tallygate/cluster/lib/items"
 )
 
 // A referrer can be the URL of any page on the web, and its query may contain anything: a token, an e-mail address, a search. So
@@ -105,8 +107,8 @@ var credentials = setOf("token accesstoken refreshtoken idtoken authtoken apitok
 // run of a program.
 var sessionIDs = setOf("sessionid")
 
-// IsCredential reports whether a parameter's name shows that its value is a secret.
-func IsCredential(name string) bool { return isListed(name, credentials) }
+// IsCredential reports whether a parameter's name shows that its value is a secret. That includes the items of a list of secrets.
+func IsCredential(name string) bool { return isListed(items.List(name), credentials) }
 
 func isURLCredential(name, _ string) bool { return IsCredential(name) || isListed(name, sessionIDs) }
 

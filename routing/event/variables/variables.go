@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -28,12 +29,12 @@ const (
 // OS is an alternative name for the variable [Platform]. If an event has both, Platform takes precedence.
 const OS = "os"
 
-// Set collects variables within the limits. The zero Set is empty and ready to use. It is not safe
-// for concurrent use.
+// Set collects variables within the limits. The items of lists get the room that the other variables leave. The zero Set is empty
+// and ready to use. It is not safe for concurrent use.
 type Set struct {
-	list    []event.Variable
-	bytes   int
-	dropped int
+	list         []event.Variable
+	count, bytes int // of the variables that aren't items
+	dropped      int
 }
 
 // In returns an empty Set that reuses the memory of list.
@@ -51,10 +52,11 @@ func (s *Set) Add(name, value string) {
 	if name == "" || isClickID(name) {
 		return
 	}
-	if len(name) > MaxName || len(s.list) >= MaxCount {
+	if len(name) > MaxName || s.count == MaxCount {
 		s.dropped++
 		return
 	}
+
 	name, value = strings.ToValidUTF8(name, "\uFFFD"), event.Cut(WithoutClickIDs(value), MaxValue)
 	if s.bytes+len(name)+len(value) > MaxBytes {
 		s.dropped++
@@ -65,8 +67,24 @@ func (s *Set) Add(name, value string) {
 			return
 		}
 	}
-	s.bytes += len(name) + len(value)
+
+	if !items.IsItem(name) {
+		s.count++
+		s.bytes += len(name) + len(value)
+	}
 	s.list = append(s.list, event.Variable{Name: name, Value: value})
+	if len(s.list) > MaxUntrimmed {
+		s.trim()
+	}
+}
+
+// trim drops the items for which there is no room.
+func (s *Set) trim() {
+	before := len(s.list)
+	if before > s.count {
+		s.list = TrimLists(s.list)
+		s.dropped += before - len(s.list)
+	}
 }
 
 // AddAll adds variables in their order.
@@ -86,11 +104,15 @@ func (s *Set) AddParameter(name, value string) {
 }
 
 // Dropped returns the number of variables that exceeded the limits.
-func (s *Set) Dropped() int { return s.dropped }
+func (s *Set) Dropped() int {
+	s.trim()
+	return s.dropped
+}
 
 // List returns the variables, sorted by name and without duplicates. The Set is empty afterwards
 // and doesn't reuse the slice.
 func (s *Set) List() []event.Variable {
+	s.trim()
 	list := s.list
 	*s = Set{}
 	if len(list) < 2 {
@@ -113,7 +135,13 @@ const (
 // value is ignored, so that other data (the client's platform, the Referer as page) is kept.
 //
 // The variables themselves are not modified.
-func Fill(e *event.Event, overrides map[string]string) {
+func Fill(e *event.Event, overrides map[string]string) { fill(e, overrides, false) }
+
+// FillReported is [Fill] for what a running program reports. It also understands the names by which programs know their
+// system; see [ReportedPlatform].
+func FillReported(e *event.Event, overrides map[string]string) { fill(e, overrides, true) }
+
+func fill(e *event.Event, overrides map[string]string, isReported bool) {
 	var page, platform, system, version, arch string
 	var own [3]string
 	for i := range e.Variables {
@@ -151,10 +179,15 @@ func Fill(e *event.Event, overrides map[string]string) {
 	if version = cmp.Or(own[2], version); version != "" {
 		e.Version = version
 	}
+
+	platform = cmp.Or(own[1], platform)
+	if isReported {
+		system, platform, arch = ReportedPlatform(system), ReportedPlatform(platform), ReportedArch(arch)
+	}
 	if system != "" {
 		setSystem(e, system)
 	}
-	if platform = cmp.Or(own[1], platform); platform != "" {
+	if platform != "" {
 		SetPlatform(e, platform)
 	}
 	if arch != "" {

@@ -6,8 +6,10 @@ import (
 	"mime"
 	"net/http"
 	"regexp"
+	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/routing/table/template"
 )
 
@@ -42,9 +44,17 @@ func formAsJSON(form []byte) []byte {
 	fields.Reset("", string(bytes.TrimRight(form, "\r\n")))
 
 	var members [][]byte
+	repeats := items.Repeats{}
 	fields.Params(func(name, value string) {
-		member, _ := json.Marshal(map[string]string{name: value}) // strings can't fail
-		members = append(members, member[1:len(member)-1])
+		hasRoom := true
+		if isProperty := strings.HasPrefix(name, "$"); !isProperty {
+			name, hasRoom = repeats.Name(name)
+		}
+
+		if hasRoom {
+			member, _ := json.Marshal(map[string]string{name: value}) // strings can't fail
+			members = append(members, member[1:len(member)-1])
+		}
 	})
 	return []byte("{" + string(bytes.Join(members, []byte(","))) + "}")
 }

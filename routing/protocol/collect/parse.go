@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
@@ -56,6 +57,11 @@ type parser struct {
 	// The object that is being read, and the size of its names and values so far.
 	object Object
 	bytes  int
+
+	// The number and the size of the object's values that aren't items of lists. Only these can make it too large.
+	plainCount, plainBytes int
+
+	inSurplus bool // the parser is within an item that is beyond the end of a full list
 }
 
 func (p *parser) fault(reason string) *Fault {
@@ -170,7 +176,7 @@ func (p *parser) topLevelObject() *Fault {
 		return p.tooLarge(p.pos, "more than %d objects in one body", p.limits.Objects)
 	}
 	start := p.pos
-	p.object, p.bytes = Object{}, 0
+	p.object, p.bytes, p.plainCount, p.plainBytes = Object{}, 0, 0, 0
 	if f := p.members("", 1); f != nil {
 		var object json.RawMessage
 		rest := json.NewDecoder(bytes.NewReader(p.text[start:]))
@@ -182,6 +188,8 @@ func (p *parser) topLevelObject() *Fault {
 		p.read++
 		return nil
 	}
+
+	p.trimLists()
 	p.objects = append(p.objects, p.object)
 	p.read++
 	return nil
@@ -249,9 +257,12 @@ func (p *parser) elements(name string, depth int) *Fault {
 	if depth > p.limits.Depth {
 		return p.tooLarge(p.pos, "objects are nested deeper than %d levels", p.limits.Depth)
 	}
-	start, i := p.pos, 0
+	start, i, wasInSurplus := p.pos, 0, p.inSurplus
+	defer func() { p.inSurplus = wasInSurplus }()
+
 	empty, f := p.list(']', "expected a comma or the end of the array", func() *Fault {
 		p.spaces()
+		p.inSurplus = wasInSurplus || i >= items.Max
 		index := strconv.Itoa(i)
 		i++
 		return p.child(p.pos, name, index, depth)
@@ -272,15 +283,36 @@ func (p *parser) add(start int, name, value string) *Fault {
 		return nil
 	case len(name) > variables.MaxName:
 		return p.tooLarge(start, "a name is longer than %d bytes, including the names of its parent objects", variables.MaxName)
-	case len(p.object.Variables) == p.limits.Keys:
-		return p.tooLarge(start, "more than %d values in one object", p.limits.Keys)
+	case p.inSurplus:
+		p.object.Dropped++
+		return nil
 	}
 
-	if p.bytes += len(name) + len(value); p.bytes > variables.MaxBytes {
+	size := len(name) + len(value)
+	if !items.IsItem(name) {
+		p.plainCount++
+		p.plainBytes += size
+	}
+	switch {
+	case p.plainCount > p.limits.Keys:
+		return p.tooLarge(start, "more than %d values in one object", p.limits.Keys)
+	case p.plainBytes > variables.MaxBytes:
 		return p.tooLarge(start, "more than %d bytes of names and values in one object", variables.MaxBytes)
 	}
+
+	p.bytes += size
 	p.object.Variables = append(p.object.Variables, event.Variable{Name: name, Value: value})
+	if len(p.object.Variables) > variables.MaxUntrimmed {
+		p.trimLists()
+	}
 	return nil
+}
+
+// trimLists drops the items for which the object's event has no room.
+func (p *parser) trimLists() {
+	before := len(p.object.Variables)
+	p.object.Variables = variables.TrimLists(p.object.Variables)
+	p.object.Dropped += before - len(p.object.Variables)
 }
 
 // scalar parses a string, number or boolean as text. A number stays as it was written, because it

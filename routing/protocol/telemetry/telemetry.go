@@ -53,7 +53,7 @@ func Needs(p *catalog.Package, overrides map[string]string) func(name string) bo
 		return nil
 	}
 	return func(name string) bool {
-		return name == p.Telemetry.InstallationID || p.Telemetry.Declares(name) || variables.FillsColumn(name, overrides)
+		return p.Telemetry.IsID(name) || p.Telemetry.Declares(name) || variables.FillsColumn(name, overrides)
 	}
 }
 
