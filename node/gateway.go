@@ -113,6 +113,7 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		Unmatched:      n.unmatched,
 		TrustedProxies: n.settings.Proxies,
 		Proxies:        n.proxies,
+		Relays:         n.relays,
 		FormerBases:    n.settings.FormerBases,
 		RateLimiter:    limiter,
 		Node:           n.settings.Name,

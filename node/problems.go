@@ -101,6 +101,7 @@ func (n *gatewayLayer) observed(ctx context.Context, recording *status.Recording
 		Faults: slices.Concat(n.serviceFaults(), n.gatewayFaults(), n.eventFaults(ctx, recording), n.streamFaults(recording),
 			storeFaults(recording), n.archiveFaults(), n.registryFaults(), n.forgeFaults(), n.alertingFaults()),
 		Settings: n.comparedSettings(),
+		Relays:   n.relays.List(time.Now()),
 	}
 
 	o.Backup, o.StatisticsBackup = datadir.LastBackup(n.settings.DataDir)

@@ -34,6 +34,7 @@ import (
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases/latest"
@@ -258,6 +259,7 @@ type gatewayLayer struct {
 	routes      *routing.Gateway
 
 	proxies   *source.Proxies
+	relays    *collect.Relays
 	unmatched *unmatched.Counter
 	previewer *routing.Previewer
 	prober    *probe.Prober // of all members' gateways
@@ -275,6 +277,7 @@ func buildGateway(listeners *listenerLayer) (*gatewayLayer, error) {
 		access:        listeners.newAccess(),
 		helpers:       credentialHelpers(listeners.settings.Helpers),
 		index:         listeners.newPythonIndex(),
+		relays:        collect.NewRelays(),
 		proxies:       source.NewProxies(source.New(listeners.settings.Proxies), listeners.logger),
 		unmatched:     new(unmatched.Counter),
 	}

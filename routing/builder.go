@@ -75,10 +75,14 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	set.AddAll(in.PathVariables)
 	addStated(&set, o.Variables, in.Package)
 	addQuery(&set, in.QueryVariables, in.Package, in.Overrides)
-	dropped = set.Dropped()
+	dropped = o.Dropped + set.Dropped()
 
 	e.Variables = set.List()
-	variables.Fill(e, in.Overrides)
+	if in.Sender.Addr.IsValid() || telemetry.Concerns(e) { // an import may also have the downloads of files
+		variables.FillReported(e, in.Overrides)
+	} else {
+		variables.Fill(e, in.Overrides)
+	}
 	e.Version = cmp.Or(event.Cut(o.Version, variables.MaxValue), e.Version)
 	b.addClientDetails(e, in.Package, o.Headers)
 

@@ -64,6 +64,8 @@ func (g *Gateway) collectEvents(rq *request) {
 		return
 	}
 
+	c.noteClient("X-Scarf-IP", c.namedClient())
+
 	var fault *collect.Fault
 	if rq.r.Method == http.MethodPost {
 		fault = c.addBody()
@@ -165,6 +167,8 @@ func (c *collector) addObject(o *collect.Object) {
 		return
 	}
 
+	c.noteClient("$remote_address", o.RemoteAddress)
+
 	g, rule, e := c.rq.gateway, c.match.Rule, c.newEvent()
 	dropped := g.builder().Build(e, o, Entrance{
 		Package:        rule.Package,
@@ -188,10 +192,31 @@ const sourceHeader = "X-Scarf-Ip"
 // requestSource returns the source of the request itself.
 func (c *collector) requestSource() Source {
 	src := Source{Addr: c.rq.client.Addr, Header: c.rq.r.Header}
-	if c.trusted {
-		if addr, err := netip.ParseAddr(strings.TrimSpace(first(src.Header[sourceHeader]))); err == nil {
-			src.Addr = addr.Unmap().WithZone("")
-		}
+	if named := c.namedClient(); c.trusted && named.IsValid() {
+		src.Addr = named
 	}
 	return src
+}
+
+// namedClient returns the address in the request's [sourceHeader], which is invalid if there is none.
+func (c *collector) namedClient() netip.Addr {
+	values := c.rq.r.Header[sourceHeader]
+	if len(values) == 0 {
+		return netip.Addr{}
+	}
+
+	addr, _ := netip.ParseAddr(strings.TrimSpace(values[0])) // the zero value after an error
+	return addr.Unmap().WithZone("")
+}
+
+// noteClient notes that the sender has named a client in a field, so that the owner hears of a relay that isn't trusted.
+func (c *collector) noteClient(field string, client netip.Addr) {
+	rq, p := c.rq, c.match.Rule.Package
+	switch {
+	case !client.IsValid():
+	case c.trusted:
+		rq.gateway.opts.Relays.Accepted(p.ID, rq.client.Addr)
+	default:
+		rq.gateway.opts.Relays.Ignored(collect.Relay{PackageID: p.ID, Field: field, Last: rq.now}, rq.client.Addr, client)
+	}
 }

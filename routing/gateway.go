@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
@@ -43,6 +44,9 @@ func New(opts Options) (*Gateway, error) {
 	}
 
 	opts.StoreTimeout = cmp.Or(opts.StoreTimeout, 10*time.Second)
+	if opts.Relays == nil {
+		opts.Relays = collect.NewRelays()
+	}
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}

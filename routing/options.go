@@ -98,6 +98,9 @@ type Options struct {
 	// RateLimiter limits the events of clients without a token. If nil, they are not limited.
 	RateLimiter *collect.RateLimiter
 
+	// Relays finds senders of events that should have a token. If it is nil, the gateway uses one of its own.
+	Relays *collect.Relays
+
 	// StoreTimeout limits how long a client waits until its events are stored, before it is
 	// asked to retry. Zero means 10 s.
 	StoreTimeout time.Duration

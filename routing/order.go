@@ -96,6 +96,7 @@ func (rq *request) findHandlerOfHost() *handler {
 		return cmp.Or(firstMatch(onDockerHost, rq), noHandler)
 	}
 
+	requested := rq.path
 	h := rq.matchRoutes()
 	if h == nil && strings.Contains(rq.path, "//") {
 		// Collapse double slashes, which arise when a script joins https://get.acme.org/ and /dl/1.2.
@@ -104,6 +105,10 @@ func (rq *request) findHandlerOfHost() *handler {
 	}
 	if h == nil {
 		h = rq.matchFolder()
+	}
+	if h == nil && rq.host.MatchEvent(requested, rq.query, &rq.match) {
+		rq.path = requested
+		h = rq.handlerOfMatch()
 	}
 	return cmp.Or(h, noHandler)
 }
@@ -135,7 +140,11 @@ func (rq *request) matchRoutes() *handler {
 	if !matched {
 		return nil
 	}
+	return rq.handlerOfMatch()
+}
 
+// handlerOfMatch returns the handler for the rule in rq.match, and sets rq.kind.
+func (rq *request) handlerOfMatch() *handler {
 	if rq.match.Rule.HasPlatformURLs() {
 		rq.match.ChoosePlatform(rq.gateway.opts.Clients.Recognize(first(rq.r.Header["User-Agent"])).Platform)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 
+	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/pixel"
@@ -58,10 +59,11 @@ func (g *Gateway) recordPixelView(rq *request) {
 
 	id := ""
 	var others []event.Variable
-	params(rq.query, func(name, value string) {
-		if name == pixel.Param {
+	repeats := items.Repeats{}
+	params(rq.query, func(key, value string) {
+		if key == pixel.Param {
 			id = cmp.Or(id, value)
-		} else {
+		} else if name, hasRoom := repeats.Name(key); hasRoom {
 			others = append(others, event.Variable{Name: name, Value: value})
 		}
 	})
@@ -84,7 +86,7 @@ func (g *Gateway) recordPixelView(rq *request) {
 	var set variables.Set
 	overrides := rq.table.Overrides(px.Owner)
 	addQuery(&set, others, nil, overrides)
-	rq.setVariables(e, &set, overrides)
+	rq.setVariables(e, &set, overrides, variables.Fill)
 
 	rq.enrich(e, nil, nil, "")
 	rq.unmaskFalseBrowser(e)

@@ -2,7 +2,6 @@ package routing
 
 import (
 	"net/http"
-	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/stacktrace"
@@ -94,7 +93,11 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 		}
 	}
 
-	rq.setVariables(e, &set, m.Rule.Overrides)
+	fill := variables.Fill
+	if isReport := m.Origins() == 0; isReport {
+		fill = variables.FillReported
+	}
+	rq.setVariables(e, &set, m.Rule.Overrides, fill)
 }
 
 // addQuery adds the query parameters that the route doesn't name. A parameter that is named like a credential is added only if
@@ -111,10 +114,7 @@ func addQuery(set *variables.Set, parameters []event.Variable, p *catalog.Packag
 
 // isDeclared reports whether the telemetry settings of p name a variable. p may be nil.
 func isDeclared(p *catalog.Package, name string) bool {
-	if p == nil || p.Telemetry == nil {
-		return false
-	}
-	return name == p.Telemetry.InstallationID || slices.Contains(p.Telemetry.Variables, name)
+	return p != nil && (p.Telemetry.IsID(name) || p.Telemetry.Lists(name))
 }
 
 // namesVersionAndPlatform reports whether a route's variables include both the version and the platform, so that neither has to be
@@ -128,15 +128,15 @@ func namesVersionAndPlatform(vars []table.Var) bool {
 	return version && platform
 }
 
-// setVariables sets the variables of e, and the columns that they define.
-func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overrides map[string]string) {
+// setVariables sets the variables of e, and lets fill set the columns that they define.
+func (rq *clientRequest) setVariables(e *event.Event, set *variables.Set, overrides map[string]string, fill func(*event.Event, map[string]string)) {
 	if d := set.Dropped(); d > 0 && rq.gateway != nil {
 		rq.gateway.metrics.dropped.Add(float64(d))
 	}
 
 	e.Variables = set.List()
 	if len(e.Variables) > 0 {
-		variables.Fill(e, overrides)
+		fill(e, overrides)
 	}
 }
 
@@ -239,7 +239,7 @@ func (rq *clientRequest) record(rule *table.Rule, fill func(e *event.Event)) {
 	if len(e.Variables) > 0 {
 		var set variables.Set
 		set.AddAll(e.Variables)
-		rq.setVariables(e, &set, rule.Overrides)
+		rq.setVariables(e, &set, rule.Overrides, variables.Fill)
 	}
 
 	rq.enrich(e, rule, nil, protocolReason)

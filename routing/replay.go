@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/accesslog"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -127,7 +128,9 @@ func NewReplayer(opts ReplayOptions) (*Replayer, error) {
 	}
 
 	r.gateway = &Gateway{
-		opts:    Options{Recorder: replayHooks{r}, Enricher: replayHooks{r}, Clients: opts.Clients, Node: opts.Node, Region: opts.Region},
+		opts: Options{
+			Recorder: replayHooks{r}, Enricher: replayHooks{r}, Clients: opts.Clients, Relays: collect.NewRelays(), Node: opts.Node, Region: opts.Region,
+		},
 		source:  source.New(nil),
 		logger:  opts.Logger,
 		metrics: m,

@@ -158,7 +158,7 @@ func TestRequests(t *testing.T) {
 			target: "/plain?ref=news&b=%41&ref=2", headers: []string{ownHost},
 			want: want{
 				status: 302, location: "https://origin.example/plain.txt?ref=news&b=%41&ref=2",
-				events: "binary-download package=skates origin=origin.example counted 302 {b:A} {ref:news}",
+				events: "binary-download package=skates origin=origin.example counted 302 {b:A} {ref:news} {ref.1:2}",
 			},
 		},
 		"the outgoing URL's own parameters win": {

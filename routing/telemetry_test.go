@@ -72,6 +72,31 @@ func TestOnlyDeclaredVariablesAreRecorded(t *testing.T) {
 			want:   "/beat/{instance}/{version} 1.2  [{nodes 7} {version 1.2}]", installation: "7",
 		},
 		{
+			name: "a declared list keeps its items, and the ID has none", settings: declared,
+			target: "/beat?instance=7&instance=" + id + "&run=a&run=b,c&to=ann@example.org&to=bob@example.org", headers: []string{"User-Agent: tool (" + id + ")"},
+			want: "/beat   [{run a} {run.1 b,c}]", installation: "7",
+		},
+		{
+			name: "a list in place of the ID is dropped", settings: named,
+			target: "/beat", body: `{"instance": ["` + id + `"], "run": [{"name": "a"}]}`,
+			want: "/beat   [{run.0.name a}]",
+		},
+		{
+			name: "a repeated credential is dropped", settings: named,
+			target: "/beat?token=a&token=" + id + "&fbclid=b&fbclid=" + id + "&run=c",
+			want:   "/beat   [{run c}]",
+		},
+		{
+			name: "the ID leaves a path with an empty variable", settings: named,
+			target: "/beat/" + id + "/",
+			want:   "/beat/{instance}/{version}   [{version }]", installation: id,
+		},
+		{
+			name: "an empty ID is no installation", settings: named,
+			target: "/beat//1.2",
+			want:   "/beat/{instance}/{version} 1.2  [{version 1.2}]",
+		},
+		{
 			name: "an undeclared variable fills its column", settings: declared,
 			target: "/beat?email=ann@example.org", body: `{"instance": "` + id + `\n", "os": "Darwin", "nodes": 3, "user": {"email": "ann@example.org"}}`,
 			want: "/beat  macos [{nodes 3}]", installation: id,

@@ -204,7 +204,7 @@ func (rq *clientRequest) setInstallation(e *event.Event, m *table.Match) {
 	for _, v := range m.Extra {
 		addCheckVariable(&set, v, m.Rule)
 	}
-	rq.setVariables(e, &set, m.Rule.Overrides)
+	rq.setVariables(e, &set, m.Rule.Overrides, variables.FillReported)
 
 	// Recognize the program first: if it were still taken for a bot, agentVersion might ignore the version in its User-Agent.
 	telemetry.RecognizeProgram(e, m.Rule.Package, rq.gateway.opts.Clients.Recognize(e.UserAgent))

@@ -70,7 +70,9 @@ func (l *candidates) addRoutes(h *Host, c Choice, m *Match) {
 		l.add(c.Rule, true, nil)
 	}
 
-	h.Match(c.Path, c.Query, m)
+	if !h.Match(c.Path, c.Query, m) && c.Rule != nil && c.Rule.Route != nil {
+		h.MatchEvent(c.Path, c.Query, m)
+	}
 	h.rules(func(r *Rule) bool {
 		l.consider(r, m)
 		return true

@@ -43,11 +43,22 @@ type Match struct {
 // The request's method doesn't affect the selection. So a request with an unsupported method gets
 // an error instead of the response of a less specific catch-all.
 func (h *Host) Match(escapedPath, rawQuery string, m *Match) bool {
+	return h.match(escapedPath, rawQuery, false, m)
+}
+
+// MatchEvent is for a request that [Host.Match] finds no rule for. It tries the routes that collect events once more, and lets their
+// variables be empty, because a program sends /start/1.2//x if it doesn't know a value. A host's root is never such an event.
+func (h *Host) MatchEvent(escapedPath, rawQuery string, m *Match) bool {
+	return strings.Trim(escapedPath, "/") != "" && h.match(escapedPath, rawQuery, true, m)
+}
+
+func (h *Host) match(escapedPath, rawQuery string, allowsEmpty bool, m *Match) bool {
 	m.Rule, m.Vars, m.Extra, m.mirrors = nil, m.Vars[:0], m.Extra[:0], m.mirrors[:0]
 	m.rawPath = cmp.Or(escapedPath, "/")
 	m.VariesByPlatform = false
 
 	valid := m.subject.Reset(escapedPath, rawQuery)
+	m.subject.AllowsEmpty = allowsEmpty
 	if valid {
 		m.search.reset(&m.subject)
 		r := m.search.find(h.patterns)

@@ -197,7 +197,7 @@ func (q *search) end(t *tuple) (text string, ok bool) {
 		text = q.path
 	}
 
-	if len(text) <= n {
+	if len(text) < n+q.subject.ShortestValue() {
 		return "", false
 	}
 	if t.kind == suffix || t.kind == tailSuffix {

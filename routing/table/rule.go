@@ -88,10 +88,18 @@ func (r *patternRule) ready() bool {
 
 // match matches a request's path and query, and leaves the variables in c.
 func (r *patternRule) match(s *template.Subject, c *template.Captures) bool {
-	if r.Kind == RegexpRule {
+	switch {
+	case s.AllowsEmpty && !r.takesEmptyValues():
+		return false
+	case r.Kind == RegexpRule:
 		return r.rest.re.match(s, c)
 	}
 	return r.incoming.Match(s, c)
+}
+
+// takesEmptyValues reports whether the rule is a template that collects events.
+func (r *patternRule) takesEmptyValues() bool {
+	return r.Kind != RegexpRule && len(r.outs()) == 0 && r.Route.Kind != catalog.CheckRoute
 }
 
 // names returns the names of the variables.

@@ -219,6 +219,7 @@ func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {
 	list = append(list, v.releaseProblems(s.releases)...)
 	list = append(list, v.linkProblems(s.links)...)
 	list = append(list, v.filterProblems(s.filters)...)
+	list = append(list, v.relayProblems(s.nodes.Nodes)...)
 	list = append(list, v.unchecked(list, s.failures.err, s.releases.err)...)
 	list.sort()
 	return list, err

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
+	"github.com/tallygate/tallygate/routing/protocol/collect"
 )
 
 const (
@@ -67,6 +68,9 @@ type Observed struct {
 	Sealed []string `json:"sealed,omitempty"`
 	// ArchiveRetention is how long the node's archive keeps events, if longer than the node itself does. Zero means forever.
 	ArchiveRetention *time.Duration `json:"archive_retention,omitempty"`
+
+	// Relays are the senders of events whose clients the node can't tell apart.
+	Relays []collect.Relay `json:"relays,omitempty"`
 
 	// Settings holds the settings that must match on other nodes, by flag name.
 	Settings map[string]Setting `json:"settings,omitempty"`

@@ -71,7 +71,7 @@ func (t *Incoming) match(s *Subject, c *Captures, strict bool) bool {
 func (t *Incoming) matchPath(s *Subject, c *Captures, strict, shape bool) bool {
 	c.Reset(int(t.names))
 	m := matcher{
-		t: t, c: c, parts: t.path(), text: s.path, enc: s.enc,
+		t: t, c: c, parts: t.path(), text: s.path, enc: s.enc, shortest: s.ShortestValue(),
 		strict: strict, shape: shape && t.ambig == byShape, frozen: int(t.frozen), path: true, budget: maxSteps,
 	}
 	return m.run()
@@ -97,7 +97,7 @@ next:
 			}
 
 			m := matcher{
-				t: t, c: c, parts: q.parts, text: p.value, enc: p.enc,
+				t: t, c: c, parts: q.parts, text: p.value, enc: p.enc, shortest: s.ShortestValue(),
 				strict: strict, shape: t.ambig == byShape, frozen: int(q.frozen), budget: maxSteps,
 			}
 			if m.run() {
@@ -144,6 +144,8 @@ type matcher struct {
 	path   bool
 	frozen int
 	budget int
+
+	shortest int // see [Subject.ShortestValue]
 
 	choosing bool // compare all matches instead of stopping at the first
 }
@@ -259,7 +261,7 @@ func (m *matcher) repeatedAcross(v *capture, pos int) (n int, ok bool) {
 func (m *matcher) variable(i, pos int) bool {
 	p := &m.parts[i]
 	end := m.limit(p, pos)
-	if end <= pos {
+	if end < pos+m.shortest {
 		return false
 	}
 
@@ -275,7 +277,7 @@ func (m *matcher) variable(i, pos int) bool {
 		return false
 	}
 
-	low := pos // try ends in (low, high]
+	low := pos + m.shortest - 1 // try ends in (low, high]
 	high := end
 	remember := i+1 >= m.frozen && !m.choosing
 	f := &m.c.failed[i]
@@ -298,7 +300,7 @@ func (m *matcher) variable(i, pos int) bool {
 			if at < 0 {
 				break
 			}
-		} else if !m.boundary(at) || !utf8.RuneStart(m.text[min(at, len(m.text)-1)]) {
+		} else if !m.boundary(at) || m.text != "" && !utf8.RuneStart(m.text[min(at, len(m.text)-1)]) {
 			continue
 		}
 		if m.enc != nil && !m.boundary(at) {

@@ -73,7 +73,7 @@ func (m *matcher) isUnique() bool {
 		}
 
 		v, next := &m.c.vars[p.v], &m.parts[i+1]
-		if next.kind != literal {
+		if next.kind != literal || m.shortest == 0 {
 			return false
 		}
 		lit := cut(m.t.text(), next.span)

@@ -3,6 +3,8 @@ package template
 import (
 	"bytes"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/items"
 )
 
 // MaxPath is the length of the longest path, in bytes, that templates match. With repeated
@@ -13,6 +15,9 @@ const MaxPath = 16 << 10
 // value is ready for Reset. It is reusable and not safe for concurrent use. Its strings may be
 // kept.
 type Subject struct {
+	// AllowsEmpty lets variables match an empty text. Reset clears it.
+	AllowsEmpty bool
+
 	path string
 	enc  []byte // marks each reserved character of path that was percent-encoded; nil if there is no such character
 
@@ -37,6 +42,7 @@ type pair struct {
 // The path is percent-decoded, except for "%2F" and "%25", so that an encoded slash is not a
 // separator. Only paths with "%" are copied.
 func (s *Subject) Reset(escapedPath, rawQuery string) bool {
+	s.AllowsEmpty = false
 	s.query = rawQuery
 	s.pairs, s.split = s.pairs[:0], false
 	s.path, s.enc = escapedPath, nil
@@ -56,6 +62,14 @@ func (s *Subject) Reset(escapedPath, rawQuery string) bool {
 	s.path = string(s.buf)
 	s.enc = anySet(s.encBuf)
 	return ok
+}
+
+// ShortestValue returns the number of bytes that a variable must match.
+func (s *Subject) ShortestValue() int {
+	if s.AllowsEmpty {
+		return 0
+	}
+	return 1
 }
 
 // Path returns the path in the form that templates match.
@@ -146,11 +160,14 @@ func decodeQuery(s string) (string, []byte) {
 }
 
 // Extra calls f with each parameter of the subject's query that the template didn't match, decoded
-// and in order.
+// and in order. The later values of a repeated parameter are named as the items of a list.
 func (c *Captures) Extra(s *Subject, f func(name, value string)) {
+	repeats := items.Repeats{}
 	for i, p := range s.splitQuery() {
-		if i >= len(c.used) || !c.used[i] {
-			f(p.name, p.value)
+		name, hasRoom := repeats.Name(p.name)
+		isMatched := i < len(c.used) && c.used[i]
+		if hasRoom && !isMatched {
+			f(name, p.value)
 		}
 	}
 }
