@@ -96,9 +96,9 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Installations(ctx, q.Query, q.Step)
 	case "variables":
 		return r.Variables(ctx, q.Query)
-	case "values":
+	case "values", "values" + ofSources:
 		return r.Values(ctx, q.Query, q.By, q.Per, q.Limit)
-	case "values-of-each":
+	case "values-of-each", "values-of-each" + ofSources:
 		return r.ValuesOfEach(ctx, q.Query, q.Lists, q.Per, q.Limit)
 	case "failures":
 		return r.Failures(ctx, q.Query, q.Limit)
@@ -126,8 +126,16 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 	return nil, unknownMethod(q.Method)
 }
 
+// ofSources ends the names of methods that count sources. Older nodes would count events for a unit that they don't know, but they
+// refuse an unknown method.
+const ofSources = "-of-sources"
+
 func askReport[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, error) {
 	q.Zone = q.Query.Zone.String()
+	if q.Per == report.PerSource {
+		q.Method += ofSources
+	}
+
 	out, err := answer[Out](ctx, r, io.Discard, q)
 	if !lacksResolvedVersion(err) {
 		return out, err

@@ -49,9 +49,9 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 			},
 			func(q Query) {
 				s.Add("SELECT ")
-				s.dimension(by)
+				s.listed(by)
 				s.Add(" AS key, " + label(by) + ", package_id, " + rollupFigures + ", min(time)::DATE AS first, max(time)::DATE AS last")
-				s.from(p, q)
+				s.fromListed(p, q, by)
 				s.Add(" AND counted GROUP BY key, package_id")
 			})
 		s.Add(") GROUP BY k ORDER BY "+measure.column+" DESC, k LIMIT ?", rowLimit(limit))
@@ -184,11 +184,11 @@ func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, 
 			},
 			func(q Query) {
 				s.Add("SELECT ")
-				s.dimension(by)
+				s.listed(by)
 				s.Add(" AS key, ")
 				b.expression(&s, "time")
 				s.Add(" AS bucket, " + measure.aggregate + " AS n")
-				s.from(p, q)
+				s.fromListed(p, q, by)
 				s.Add(" AND " + measure.condition + " GROUP BY key, bucket")
 			})
 		s.Add(") GROUP BY k, bucket), most AS (SELECT k, sum(n) AS total FROM cells GROUP BY k ORDER BY total DESC, k LIMIT ?)"+

@@ -37,19 +37,26 @@ func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []
 		return nil, err
 	}
 
-	// With filters, rollups may answer for only some of the dimensions.
-	byKind := map[summaries][]Dimension{}
+	// With filters, rollups may answer for only some of the dimensions. Each variable is read alone, because it may be a list.
+	type pass struct {
+		kind     summaries
+		variable Dimension
+	}
+	passes := map[pass][]Dimension{}
 	for _, d := range by {
-		kind := q.rolledBy(d)
-		if !slices.Contains(byKind[kind], d) {
-			byKind[kind] = append(byKind[kind], d)
+		in := pass{kind: q.rolledBy(d)}
+		if _, isList := d.list(); isList {
+			in.variable = d
+		}
+		if !slices.Contains(passes[in], d) {
+			passes[in] = append(passes[in], d)
 		}
 	}
 
 	out := make(map[Dimension]Changes, len(by))
-	for kind, dimensions := range byKind {
-		err := r.planned(ctx, q, kind, func(p *plan) error {
-			before, err := p.earlier(ctx, from, to, kind)
+	for in, dimensions := range passes {
+		err := r.planned(ctx, q, in.kind, func(p *plan) error {
+			before, err := p.earlier(ctx, from, to, in.kind)
 			if err != nil {
 				return err
 			}

@@ -106,6 +106,14 @@ const variablePrefix = "variable:"
 // OfVariable returns the dimension that groups and filters by the named variable.
 func OfVariable(name string) Dimension { return Dimension(variablePrefix + name) }
 
+// variable returns the name of the dimension's variable. ok is false for other dimensions.
+func (d Dimension) variable() (name string, ok bool) {
+	if name, ok = strings.CutPrefix(string(d), firstPrefix); ok {
+		return name, true
+	}
+	return strings.CutPrefix(string(d), variablePrefix)
+}
+
 // Statement is SQL with its parameters. Values of a query are passed as parameters only.
 type Statement struct {
 	Text string
@@ -118,9 +126,9 @@ func (s *Statement) Add(text string, args ...any) {
 	s.Args = append(s.Args, args...)
 }
 
-// dimension adds the expression of a known dimension. NULL means unknown.
+// dimension adds the expression of a known dimension. NULL means unknown. It ignores the items of lists; see [Statement.listed].
 func (s *Statement) dimension(d Dimension) {
-	if name, ok := strings.CutPrefix(string(d), variablePrefix); ok {
+	if name, ok := d.variable(); ok {
 		s.Add("nullif(variables[?], '')", name)
 		return
 	}
@@ -170,7 +178,16 @@ func (s *Statement) filter(f Filter, known knownSpellings) {
 	if f.namesCompanies() {
 		column = func() { s.Add(columns[ByCompany]) }
 	}
-	s.filterOn(f, known, column)
+	if _, isList := f.compared().list(); !isList || f.isEmpty() {
+		s.filterOn(f, known, column)
+		return
+	}
+
+	s.Add(" AND ")
+	s.ifListPasses(f, func() {
+		s.Add("true")
+		s.filterOn(f, known, column)
+	})
 }
 
 // filterOn adds a filter's condition. The callback writes the expression to compare. A company may be given by its recorded name

@@ -27,6 +27,9 @@ const (
 	ByState    Dimension = "state"
 	ByCity     Dimension = "city"
 
+	// ByPath is the requested path, escaped and without its query. It has no rollups, because erasures rewrite paths.
+	ByPath Dimension = "path"
+
 	// ByNetworkOwner is the organization behind the network, and ByNetworkType is the kind of network: hosting, isp, education,
 	// government, business.
 	ByNetworkOwner Dimension = "network_owner"
@@ -72,6 +75,7 @@ var LabeledDimensions = []LabeledDimension{
 	{ByCity, "City", "Cities"},
 	{ByRegion, "Region", "Regions"},
 	{ByPage, "Page", "Pages"},
+	{ByPath, "Path", "Paths"},
 	{ByType, "Type", "Types"},
 }
 
@@ -116,11 +120,14 @@ func (d Dimension) Known() bool {
 	return columns[d] != ""
 }
 
+// IsVariable reports whether the dimension is that of one variable.
+func (d Dimension) IsVariable() bool { return strings.HasPrefix(string(d), variablePrefix) }
+
 // IgnoresCase reports whether filters by a dimension ignore upper and lower case. Case matters in package IDs, versions
-// (including image tags), pages and variables.
+// (including image tags), pages, paths and variables.
 func (d Dimension) IgnoresCase() bool {
 	switch d {
-	case ByPackage, ByVersion, ByResolvedVersion, ByMinorVersion, ByMajorVersion, ByPage:
+	case ByPackage, ByVersion, ByResolvedVersion, ByMinorVersion, ByMajorVersion, ByPage, ByPath:
 		return false
 	}
 	return columns[d] != ""

@@ -55,9 +55,6 @@ const (
 	// reason, such as HEAD requests.
 	isCheck = "uncounted = '" + event.Update + "'"
 
-	// isTelemetry selects what running programs report.
-	isTelemetry = "(" + isCheck + " OR " + isCollected + ")"
-
 	// isInstallation selects update checks, and the events that had an installation ID: see [event.Source.Installation].
 	isInstallation = "origin_id IS NOT NULL AND (" + isCheck + " OR " + isCollected + " AND origin_id = endpoint_id)"
 
@@ -94,7 +91,7 @@ func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found
 		if err != nil {
 			return err
 		}
-		found.End, err = p.periodEnd(ctx, days)
+		found.End, err = p.periodEnd(ctx, days, isInstallation)
 		if err != nil {
 			return err
 		}
@@ -201,7 +198,7 @@ func (months installedByMonth) largest() (most installedInMonth) {
 func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]installedByMonth, error) {
 	var s Statement
 	s.Add("SELECT bucket, month, coalesce(key0, '') AS version, count(*), count(*) FILTER (passes) FROM (")
-	p.lastValues(&s, q, []Dimension{ByVersion}, b)
+	p.lastValues(&s, q, []Dimension{ByVersion}, isInstallation, b)
 	s.Add(") GROUP BY bucket, month, version")
 
 	counts := map[int64]installedByMonth{}
@@ -231,17 +228,25 @@ func (p *plan) installed(ctx context.Context, q Query, b *buckets) (map[int64]in
 	return counts, err
 }
 
-// lastValues adds a table with a row for each installation in each month and bucket. b may be nil. The columns key0, key1 and so
-// on hold the last values of the dimensions, and the column "passes" is true if the last values pass the query's filters.
-func (p *plan) lastValues(s *Statement, q Query, by []Dimension, b *buckets) {
+// lastValues adds a table with a row for each installation or source in each month and bucket. The condition "who" selects their
+// events, and b may be nil. The columns key0, key1 and so on hold the last values of the dimensions, and the column "passes" is true
+// if the last values pass the query's filters.
+func (p *plan) lastValues(s *Statement, q Query, by []Dimension, who string, b *buckets) {
 	scope, filters := q.splitFilters()
 
 	s.Add("SELECT *, coalesce(true")
 	for _, f := range filters {
-		if !slices.Contains(by, f.Dimension) {
-			by = append(slices.Clip(by), f.Dimension)
+		if !slices.Contains(by, f.compared()) {
+			by = append(slices.Clip(by), f.compared())
 		}
-		s.filterOn(f, p.spellings, func() { s.Add(keyColumn(slices.Index(by, f.Dimension))) })
+
+		column := func() { s.Add(keyColumn(slices.Index(by, f.compared()))) }
+		if _, isList := f.compared().list(); isList {
+			s.Add(" AND ")
+			s.itemsPass(f, column)
+		} else {
+			s.filterOn(f, p.spellings, column)
+		}
 	}
 	s.Add(", false) AS passes FROM (SELECT ")
 
@@ -251,7 +256,7 @@ func (p *plan) lastValues(s *Statement, q Query, by []Dimension, b *buckets) {
 		b.expression(s, "time")
 	}
 	s.Add(" AS bucket, " + pseudonymMonth + " AS month, " + eachKey(by, "arg_max(key%[1]d, time) AS key%[1]d") + " FROM (")
-	p.keyedEvents(s, scope, by, isInstallation)
+	p.keyedEvents(s, scope, by, who)
 	s.Add(") GROUP BY bucket, month, origin_id)")
 }
 
@@ -272,15 +277,15 @@ func (q Query) splitFilters() (scope Query, others []Filter) {
 	return scope, others
 }
 
-// seen returns the times when an installation was first and last seen in a query. Only package filters apply. Both times are zero
-// if no installation was seen.
-func (p *plan) seen(ctx context.Context, q Query) (first, last time.Time, err error) {
+// seen returns the times of the first and the last event of a query that meets the condition "who". Only package filters apply.
+// Both times are zero if there is no such event.
+func (p *plan) seen(ctx context.Context, q Query, who string) (first, last time.Time, err error) {
 	scope, _ := q.splitFilters()
 
 	var s Statement
 	s.Add("SELECT min(time), max(time)")
 	s.from(p, scope)
-	s.Add(" AND " + isInstallation + " HAVING count(*) > 0")
+	s.Add(" AND " + who + " HAVING count(*) > 0")
 
 	err = p.scanRow(ctx, &s, &first, &last)
 	return first.UTC(), last.UTC(), err
@@ -291,7 +296,7 @@ func (p *plan) installationsBegan(ctx context.Context, q Query) (time.Time, erro
 	longer := q
 	longer.From = q.From.AddDate(0, 0, -leadDays)
 
-	first, _, err := p.seen(ctx, longer)
+	first, _, err := p.seen(ctx, longer, isInstallation)
 	if err != nil || first.IsZero() || first.Before(q.From) {
 		return time.Time{}, err
 	}
@@ -300,8 +305,8 @@ func (p *plan) installationsBegan(ctx context.Context, q Query) (time.Time, erro
 
 // periodEnd returns the days that describe the end of a query's period. Only package filters affect the result, so that a
 // filtered count and its unfiltered total cover the same days.
-func (p *plan) periodEnd(ctx context.Context, q Query) (PeriodEnd, error) {
-	_, last, err := p.seen(ctx, q)
+func (p *plan) periodEnd(ctx context.Context, q Query, who string) (PeriodEnd, error) {
+	_, last, err := p.seen(ctx, q, who)
 	if err != nil || last.IsZero() {
 		return PeriodEnd{}, err
 	}
@@ -320,7 +325,7 @@ func (p *plan) periodEnd(ctx context.Context, q Query) (PeriodEnd, error) {
 	if inMonth < 24*time.Hour && inMonth < beforeMonth {
 		earlier := q
 		earlier.To = month
-		end, err := p.periodEnd(ctx, earlier)
+		end, err := p.periodEnd(ctx, earlier, who)
 		if err != nil || end.Days > 0 {
 			return end, err
 		}

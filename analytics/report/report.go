@@ -99,6 +99,10 @@ type Filter struct {
 	Values    []string
 	Exclude   bool
 
+	// OnlyFirst makes a filter on a variable ignore the items of lists, except for the first value of a repeated key. Exclusions
+	// and segments from before [catalog.ListsFormat] have it.
+	OnlyFirst bool `json:",omitempty"`
+
 	// Contains selects the values that contain this text, ignoring case. It only works in [Reader.Top] by the same dimension,
 	// which then doesn't count unique sources. Values must be empty.
 	Contains string

@@ -438,7 +438,7 @@ func TestEachDimensionHasTheValuesOfItsField(t *testing.T) {
 	s := openStore(t, 0)
 	writeEvents(t, s, 1, []*event.Event{{
 		Time: noon, Countable: true, Owner: "acme", PackageID: "package", Version: "version", Platform: "platform", Arch: "arch", Client: "client",
-		Country: "country", Company: "company", Region: "region", Domain: "domain", Page: "page", Type: "type", State: "state", City: "city",
+		Country: "country", Company: "company", Region: "region", Domain: "domain", Page: "page", Path: "path", Type: "type", State: "state", City: "city",
 		NetworkOwner: "network_owner", NetworkType: "network_type", Sender: "sender",
 	}})
 	rollUp(t, s, rollNow)

@@ -72,10 +72,12 @@ func (s Selection) Matches(spellings Spellings) Statement {
 	rows := s.unfiltered("", nil)
 	for _, f := range s.Filters {
 		rows.Add(" AND ")
-		if f.Exclude {
-			rows.Add("NOT ")
-		}
-		rows.hasAnyValue(f, spellings)
+		rows.ifListPasses(f, func() {
+			if f.Exclude {
+				rows.Add("NOT ")
+			}
+			rows.hasAnyValue(f, spellings)
+		})
 	}
 	return rows
 }
@@ -136,12 +138,10 @@ func (s *Selection) RestoreFiltered(e, before *event.Event) {
 			continue
 		}
 
-		name, isVariable := strings.CutPrefix(string(f.Dimension), variablePrefix)
+		_, isVariable := f.Dimension.variable()
 		switch {
 		case isVariable:
-			others := slices.DeleteFunc(slices.Clone(e.Variables), func(v event.Variable) bool { return v.Name == name })
-			at, _ := slices.BinarySearchFunc(others, name, func(v event.Variable, name string) int { return strings.Compare(v.Name, name) })
-			e.Variables = slices.Insert(others, at, event.Variable{Name: name, Value: before.Variable(name)})
+			f.restoreVariables(e, before)
 		case f.Dimension.combinesVersions():
 			e.Version = before.Version
 		default:
@@ -150,10 +150,33 @@ func (s *Selection) RestoreFiltered(e, before *event.Event) {
 	}
 }
 
+// restoreVariables copies back the changed variables that the filter compares. A value that the filter doesn't name only has to
+// exist, so it becomes a placeholder.
+func (f Filter) restoreVariables(e, before *event.Event) {
+	for _, v := range f.comparedVariables(before) {
+		if e.Variable(v.Name) == v.Value {
+			continue
+		}
+		if !slices.Contains(f.Values, v.Value) {
+			v.Value = "{" + v.Name + "}"
+		}
+
+		others := slices.DeleteFunc(slices.Clone(e.Variables), func(other event.Variable) bool { return other.Name == v.Name })
+		at, _ := slices.BinarySearchFunc(others, v.Name, func(other event.Variable, name string) int { return strings.Compare(other.Name, name) })
+		e.Variables = slices.Insert(others, at, v)
+	}
+}
+
 // passes is [Statement.filter] for one event.
 func (f Filter) passes(e *event.Event) bool {
 	if f.Dimension == ByCompany {
 		return isAnyCompany(e.Company, f.Values) != f.Exclude
+	}
+	if _, isList := f.compared().list(); isList {
+		sent := f.comparedVariables(e)
+		hasValue := slices.ContainsFunc(sent, func(v event.Variable) bool { return slices.Contains(f.Values, v.Value) })
+		isUnknown := len(sent) == 0 && slices.Contains(f.Values, "")
+		return (hasValue || isUnknown) != f.Exclude
 	}
 
 	value := f.Dimension.Of(e)

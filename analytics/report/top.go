@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/items"
 )
 
 // Above these limits, top lists omit the number of unique sources. Counting them reads individual events instead of rollups,
@@ -81,11 +83,11 @@ func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, cond
 	s.Add("SELECT " + names + " AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + figures +
 		" FROM (SELECT ")
 	for i, d := range by {
-		s.dimension(d)
+		s.listed(d)
 		s.Add(" AS " + keys[i] + ", ")
 	}
 	s.Add("package, company_domain, time, origin_id")
-	s.from(p, q)
+	s.fromListed(p, q, by...)
 	s.Add(" AND " + condition + ") GROUP BY " + sets)
 }
 
@@ -203,7 +205,7 @@ func (p *plan) rowsOfAllOwners(ctx context.Context) (n int64, err error) {
 	return n, err
 }
 
-// ByVariable lists the names of variables with the number of rows that have them. It can't be used
+// ByVariable lists the names of variables with the number of rows that have them. A list has one name. It can't be used
 // in filters, which apply to the value of one variable, "variable:NAME".
 const ByVariable Dimension = "variable"
 
@@ -212,7 +214,8 @@ func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
 	measure := measures[p.query.Measure]
 
 	var s Statement
-	s.Add("SELECT key, " + measure.aggregate + " AS figure, " + uniqueSources + " FROM (SELECT unnest(map_keys(variables)) AS key, origin_id, time")
+	s.Add("SELECT key, " + measure.aggregate + " AS figure, " + uniqueSources + " FROM (SELECT origin_id, time,")
+	s.Add(" unnest(list_distinct(list_transform(" + storedNames + ", lambda stored: " + items.ListSQL("stored") + "))) AS key")
 	s.from(p, p.query)
 	s.Add(" AND "+measure.condition+" AND cardinality(variables) > 0) GROUP BY key ORDER BY figure DESC, key LIMIT ?", limit)
 

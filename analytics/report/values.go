@@ -20,22 +20,28 @@ const (
 	// PerInstallation counts the last value of each installation. As in [Installations], these are the installations at the end of
 	// the period, and filters select them by their last values.
 	PerInstallation Unit = "installation"
+
+	// PerSource is like PerInstallation, but counts every source, so it needs no installation ID.
+	PerSource Unit = "source"
 )
 
-// Values describes what programs have sent for a variable, in events and update checks.
+func (u Unit) countsLastValues() bool { return u == PerInstallation || u == PerSource }
+
+// Values describes what programs have sent for a variable, in the events that [Reader.withVariables] selects.
 type Values struct {
-	Count    int64    `json:"count" doc:"Events or installations with a value"`
+	Count    int64    `json:"count" doc:"Events, installations or sources with a value"`
 	Missing  int64    `json:"missing" doc:"Those without one"`
+	Several  bool     `json:"several,omitempty" doc:"Some have a list of several values, and count for each of them"`
 	Distinct int64    `json:"distinct" doc:"Different values"`
 	Results  []Row    `json:"results" nullable:"false" doc:"The most frequent values"`
 	Numbers  *Numbers `json:"numbers,omitempty" doc:"If most values are numbers, and the variable isn't named like a version, code or ID"`
 
-	End PeriodEnd `json:"end,omitzero" doc:"Per installation: the days that the figures cover. Absent: the period has no installations"`
+	End PeriodEnd `json:"end,omitzero" doc:"Per installation or source: the days that the figures cover. Absent: the period has none of them"`
 }
 
 // Numbers describes the values that are numbers. Median and percentile are interpolated, as by quantile_cont in SQL.
 type Numbers struct {
-	Count  int64   `json:"count" doc:"Events or installations whose value is a number"`
+	Count  int64   `json:"count" doc:"Values that are numbers"`
 	Sum    float64 `json:"sum"`
 	Mean   float64 `json:"mean"`
 	Min    float64 `json:"min"`
@@ -63,7 +69,12 @@ func (r *Reader) Values(ctx context.Context, q Query, by Dimension, per Unit, li
 
 // describe derives the figures of a dimension from the counts of its values. s is from [plan.countValues].
 func (p *plan) describe(ctx context.Context, s Statement, by Dimension, limit int) (Values, error) {
-	s.Add(", "+describeValues, mayBeQuantity(by), rowLimit(limit))
+	// Grouping again is costly for a variable with a million values, so it is done only if there are lists.
+	s.Add(", lists AS MATERIALIZED (SELECT coalesce(bool_or(contains(key, " + itemSeparator + ")), false) AS several FROM sent),")
+	s.Add(" counts AS MATERIALIZED (FROM sent WHERE key IS NOT NULL AND NOT (FROM lists) UNION ALL SELECT key, sum(n)::BIGINT FROM (")
+	s.Add("SELECT unnest(string_split(key, " + itemSeparator + ")) AS key, n FROM sent WHERE (FROM lists)) WHERE true")
+	s.selectItems(p.query, by, "key")
+	s.Add(" GROUP BY key), "+describeValues, mayBeQuantity(by), rowLimit(limit))
 
 	var result valuesResult
 	err := p.each(ctx, &s, func(rows *sql.Rows) error {
@@ -76,8 +87,9 @@ func (p *plan) describe(ctx context.Context, s Statement, by Dimension, limit in
 	return result.values(by, p.query.names), err
 }
 
-// describeValues ends a statement that defines the table counts (key, n), and selects a [valuesResult] as JSON. Its parameters
-// are whether to look for numbers, and the length of the list.
+// describeValues ends a statement that defines two tables with the columns key and n: "sent" has whole lists as its keys, and
+// "counts" their items. The table "lists" says whether they differ. It selects a [valuesResult] as JSON. Its parameters are
+// whether to look for numbers, and the length of the list.
 //
 // The distribution has about eight ranges up to the 95th percentile, and one for the rest, so that outliers don't squeeze all
 // other values into the first range. The width of the ranges is 1, 2 or 5 times a power of ten. Numbers of 19 digits are IDs, and
@@ -94,11 +106,12 @@ var describeValues = `numbers AS MATERIALIZED (
 		FROM figures WHERE count > 0),
 	ranges AS (SELECT greatest(least(floor(round((x - start) / width, 9)), open), 0)::INTEGER AS index, sum(n) AS count FROM numbers, scale GROUP BY index)
 	SELECT to_json({
-		count: coalesce(sum(n) FILTER (key IS NOT NULL), 0), missing: coalesce(sum(n) FILTER (key IS NULL), 0), "distinct": count(key),
-		results: (SELECT list({key: key, count: n} ORDER BY n DESC, key) FROM (FROM counts WHERE key IS NOT NULL ORDER BY n DESC, key LIMIT ?)),
+		count: coalesce(sum(n) FILTER (key IS NOT NULL), 0), missing: coalesce(sum(n) FILTER (key IS NULL), 0),
+		several: (FROM lists), "distinct": (SELECT count(*) FROM counts), items: (SELECT sum(n) FROM counts),
+		results: (SELECT list({key: key, count: n} ORDER BY n DESC, key) FROM (FROM counts ORDER BY n DESC, key LIMIT ?)),
 		scale: (SELECT {count: count, sum: sum, min: min, max: max, whole: whole, median: median, p95: p95, start: start, width: width, open: open::INTEGER} FROM scale),
 		ranges: (SELECT list(ranges ORDER BY index) FROM ranges)
-	})::VARCHAR FROM counts`
+	})::VARCHAR FROM sent`
 
 // quantile returns the SQL expression for a quantile of the table "numbers". It interpolates between the two values nearest to
 // the quantile's rank.
@@ -111,6 +124,7 @@ func quantile(q float64) string {
 // valuesResult is what [describeValues] selects.
 type valuesResult struct {
 	Values
+	Items int64 // like Count, but with each item of a list
 	Scale *struct {
 		Numbers
 		Start, Width float64
@@ -130,7 +144,7 @@ func (r *valuesResult) values(by Dimension, names *Names) Values {
 		found.Results[i] = row.named(by, names)
 	}
 
-	mostAreNumbers := r.Scale != nil && 2*r.Scale.Count > r.Count
+	mostAreNumbers := r.Scale != nil && 2*r.Scale.Count > r.Items
 	if !mostAreNumbers {
 		return found
 	}

@@ -20,22 +20,26 @@ func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per 
 	}
 
 	q.names = r.names(ctx)
-	if per == PerInstallation {
-		q = q.inUTCDays(time.Now())
+	who := r.withVariables(q)
+	switch per {
+	case PerInstallation:
+		q, who = q.inUTCDays(time.Now()), isInstallation
+	case PerSource:
+		q, who = q.inUTCDays(time.Now()), "origin_id IS NOT NULL AND "+who
 	}
 
 	found := make(map[Dimension]Values, len(by))
 	err := r.planned(ctx, q, noSummaries, func(p *plan) (err error) {
 		var end PeriodEnd
-		if per == PerInstallation {
-			end, err = p.periodEnd(ctx, q)
+		if per.countsLastValues() {
+			end, err = p.periodEnd(ctx, q, who)
 			if err != nil {
 				return err
 			}
 			p.query.From, p.query.To = cmp.Or(end.From, q.From), cmp.Or(end.To, q.To)
 		}
 
-		counts, err := p.countValues(ctx, by, per)
+		counts, err := p.countValues(ctx, by, per, who)
 		if err != nil {
 			return err
 		}
@@ -53,15 +57,15 @@ func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per 
 	return found, err
 }
 
-// countValues returns, for each dimension, a WITH clause that defines the table counts (key, n).
-func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit) ([]Statement, error) {
+// countValues returns, for each dimension, a WITH clause that defines the table sent (key, n). The condition "who" selects the events.
+func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit, who string) ([]Statement, error) {
 	counts := make([]Statement, len(by))
 
 	transaction, inTransaction := p.db.(*sql.Conn)
 	if len(by) < 2 || !inTransaction {
 		for i := range by {
-			counts[i].Add("WITH counts AS MATERIALIZED (SELECT key0 AS key, count(*) AS n FROM (")
-			p.units(&counts[i], by[i:i+1], per)
+			counts[i].Add("WITH sent AS MATERIALIZED (SELECT key0 AS key, count(*) AS n FROM (")
+			p.units(&counts[i], by[i:i+1], per, who)
 			counts[i].Add(") GROUP BY key)")
 		}
 		return counts, nil
@@ -73,28 +77,28 @@ func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit) ([]Sta
 	var s Statement
 	s.Add("CREATE TEMP TABLE value_counts AS SELECT list_position([" + eachKey(by, "grouping(key%d)") + "], 0) - 1 AS dimension,")
 	s.Add(" coalesce(" + keys + ") AS key, count(*) AS n FROM (")
-	p.units(&s, by, per)
+	p.units(&s, by, per, who)
 	s.Add(") GROUP BY GROUPING SETS (" + keys + ")")
 	if _, err := transaction.ExecContext(ctx, s.Text, s.Args...); err != nil {
 		return nil, fmt.Errorf("report: %w", err)
 	}
 
 	for i := range by {
-		counts[i].Add("WITH counts AS NOT MATERIALIZED (SELECT key, n FROM temp.value_counts WHERE dimension = ?)", i)
+		counts[i].Add("WITH sent AS NOT MATERIALIZED (SELECT key, n FROM temp.value_counts WHERE dimension = ?)", i)
 	}
 	return counts, nil
 }
 
-// units adds a table with a row for each event or installation. Its columns key0, key1 and so on have the values of the
-// dimensions.
-func (p *plan) units(s *Statement, by []Dimension, per Unit) {
-	if per != PerInstallation {
-		p.keyedEvents(s, p.query, by, isTelemetry)
+// units adds a table with a row for each event, installation or source. Its columns key0, key1 and so on have the values of the
+// dimensions, with the items of a list joined.
+func (p *plan) units(s *Statement, by []Dimension, per Unit, who string) {
+	if !per.countsLastValues() {
+		p.keyedEvents(s, p.query, by, who)
 		return
 	}
 
 	s.Add("FROM (")
-	p.lastValues(s, p.query, by, nil)
+	p.lastValues(s, p.query, by, who, nil)
 	s.Add(") WHERE passes")
 }
 
@@ -102,17 +106,30 @@ func (p *plan) units(s *Statement, by []Dimension, per Unit) {
 func (p *plan) keyedEvents(s *Statement, q Query, by []Dimension, condition string) {
 	// nullif evaluates its argument twice, so the variables are looked up in an inner query.
 	s.Add("SELECT time, origin_id, " + eachKey(by, "nullif(sent%[1]d, '') AS key%[1]d") + " FROM (SELECT time, origin_id")
+
+	var lists []string
 	for i, d := range by {
 		s.Add(", ")
-		if name, ok := strings.CutPrefix(string(d), variablePrefix); ok {
+		name, isVariable := d.variable()
+		_, isList := d.list()
+		switch {
+		case isList:
+			s.joinedItems("item_names", name)
+			lists = append(lists, name)
+		case isVariable:
 			s.Add("variables[?]", name)
-		} else {
+		default:
 			s.dimension(d)
 		}
 		s.Add(fmt.Sprintf(" AS sent%d", i))
 	}
+
+	// Look for the items of all variables at once.
+	s.Add(" FROM (SELECT *, ")
+	s.possibleItems(storedNames, lists...)
+	s.Add(" AS item_names")
 	s.from(p, q)
-	s.Add(" AND " + condition + ")")
+	s.Add(" AND " + condition + "))")
 }
 
 func keyColumn(i int) string { return "key" + strconv.Itoa(i) }

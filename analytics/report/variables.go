@@ -4,18 +4,20 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report/personal"
+	"github.com/tallygate/tallygate/cluster/lib/items"
 )
 
-// Variables are the variables of the newest events and update checks of a period.
+// Variables are the variables of a period's newest events, among those that [Reader.withVariables] selects.
 type Variables struct {
 	Results  []SentVariable `json:"results" nullable:"false" doc:"The most frequent first, at most 128"`
-	Examined int64          `json:"examined" doc:"Events and update checks that were examined: the newest 20,000 of the period"`
+	Examined int64          `json:"examined" doc:"Events, update checks or downloads that were examined: the newest 20,000 of the period"`
 	Partial  bool           `json:"partial" doc:"The period has more, which may have further variables"`
 }
 
-// SentVariable is a variable of the examined events.
+// SentVariable is a variable of the examined events. The items of a list are one variable.
 type SentVariable struct {
 	Name      string        `json:"name"`
 	Events    int64         `json:"events" doc:"Examined events that have a value for it"`
@@ -31,10 +33,35 @@ const (
 	maxExaminedValues = 100 // distinct values per variable
 )
 
+// withVariables returns the condition for the events whose variables reports describe: collected events and update checks. For a
+// file package without update checks that the query names, they are its downloads.
+func (r *Reader) withVariables(q Query) string {
+	named := []string{q.PackageID}
+	for _, f := range q.OfPackages().Filters {
+		if !f.Exclude {
+			named = append(named, f.Values...)
+		}
+	}
+
+	var ofDownloads []string
+	if view := r.catalog(); view != nil {
+		for _, id := range named {
+			if p := view.Package(id); p != nil && p.HasVariablesOfDownloads() {
+				ofDownloads = append(ofDownloads, literal(id))
+			}
+		}
+	}
+
+	if len(ofDownloads) == 0 {
+		return "(" + isCollected + " OR " + isCheck + ")"
+	}
+	return "(" + isCollected + " OR if(package_id IN (" + strings.Join(ofDownloads, ", ") + "), " + isDownload + ", " + isCheck + "))"
+}
+
 // Variables returns the names of the variables that programs send, and which of them seem to identify someone.
 func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
 	q.names = r.names(ctx)
-	found := Variables{Results: []SentVariable{}}
+	found, condition := Variables{Results: []SentVariable{}}, r.withVariables(q)
 
 	// Read one extra event to detect whether there are more. This first pass reads only the events' times, which is much quicker
 	// than reading their variables.
@@ -44,7 +71,7 @@ func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
 		var s Statement
 		s.Add("SELECT count(*), min(time) FROM (SELECT time")
 		s.from(p, q)
-		s.Add(" AND "+isTelemetry+" ORDER BY time DESC LIMIT ?)", maxExamined+1)
+		s.Add(" AND "+condition+" ORDER BY time DESC LIMIT ?)", maxExamined+1)
 
 		err := p.scanRow(ctx, &s, &count, &oldest)
 		return count, err
@@ -57,22 +84,24 @@ func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
 	found.Partial = count > maxExamined
 
 	q.From = oldest.Time
-	err = r.planned(ctx, q, singleEvents, func(p *plan) error { return p.examineVariables(ctx, &found) })
+	err = r.planned(ctx, q, singleEvents, func(p *plan) error { return p.examineVariables(ctx, condition, &found) })
 	return found, err
 }
 
-func (p *plan) examineVariables(ctx context.Context, found *Variables) error {
+func (p *plan) examineVariables(ctx context.Context, condition string, found *Variables) error {
 	var s Statement
-	s.Add("WITH examined AS (SELECT variables")
+	s.Add("WITH examined AS (SELECT id, variables")
 	s.from(p, p.query)
-	s.Add(" AND "+isTelemetry+" ORDER BY time DESC LIMIT ?),", maxExamined)
+	s.Add(" AND "+condition+" ORDER BY time DESC LIMIT ?),", maxExamined)
 
 	// When sampling a variable's values, take those with an "@" first, because one e-mail address is enough for a warning. Pick
 	// the rest by hash, which is as good as random.
-	s.Add(` counts AS (SELECT name, value, count(*) AS n
-			FROM (SELECT unnest(map_keys(variables)) AS name, unnest(map_values(variables)) AS value FROM examined) WHERE value <> '' GROUP BY ALL)
-		SELECT name, sum(n)::BIGINT AS events, to_json(arg_min(value, if(contains(value, '@'), 0, hash(value)), ?))::VARCHAR
-		FROM counts GROUP BY name ORDER BY events DESC, name LIMIT ?`, maxExaminedValues, maxVariables)
+	s.Add(` entries AS (SELECT id, unnest(map_keys(variables)) AS stored, unnest(map_values(variables)) AS value FROM examined),
+		sent AS MATERIALIZED (SELECT id, ` + items.ListSQL("stored") + ` AS name, value FROM entries WHERE value <> ''),
+		counts AS (SELECT name, count(DISTINCT id) AS events FROM sent GROUP BY name)`)
+	s.Add(` SELECT name, events, to_json(arg_min(value, if(contains(value, '@'), 0, hash(value)), ?))::VARCHAR
+		FROM (SELECT DISTINCT name, value FROM sent) JOIN counts USING (name)
+		GROUP BY name, events ORDER BY events DESC, name LIMIT ?`, maxExaminedValues, maxVariables)
 
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var variable SentVariable

@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
@@ -101,7 +102,7 @@ func countVariables(ctx context.Context, r Reports, q report.Query) (map[string]
 func similarVariables(variable string, counts map[string]int64) []VariableUse {
 	similar := []VariableUse{}
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		if name != variable && namesResemble(strings.ToLower(variable), strings.ToLower(name)) {
+		if !items.Covers(variable, name) && namesResemble(strings.ToLower(variable), strings.ToLower(name)) {
 			similar = append(similar, VariableUse{name, counts[name]})
 		}
 	}

@@ -237,6 +237,7 @@ func (b *ExclusionBody) exclusion(c *Call, id string) (_ *catalog.Exclusion, err
 	if err != nil {
 		return nil, invalidParameter("query", err.Error())
 	}
+	x.QueryFormat = c.queryFormat(x.Query)
 
 	if b.Package != "" {
 		if x.PackageID, err = packageID(c, "package", b.Package); err != nil {

@@ -41,7 +41,7 @@ type VariablesReport struct {
 // ValuesQuery has the parameters of the report on one variable.
 type ValuesQuery struct {
 	TopQuery
-	Per report.Unit `query:"per" enum:"event,installation" default:"event" doc:"Count each event and update check, or the last value of each installation"`
+	Per report.Unit `query:"per" enum:"event,installation,source" default:"event" doc:"Count each event, update check or download, or the last value of each installation or source"`
 }
 
 // ValuesReport describes the values of a variable.
@@ -51,13 +51,13 @@ type ValuesReport struct {
 }
 
 func (a *API) telemetryReports() {
-	const variables = "List the variables of events and update checks, and which of them look like personal data"
+	const variables = "List the variables of events and update checks, or of one file package's downloads, and which of them look like personal data"
 	mountReport(a, "variables", "getReportVariables", variables, func(ctx context.Context, _ *ReportQuery, q report.Query) (VariablesReport, error) {
 		found, err := a.opts.Reports.Variables(ctx, q)
 		return VariablesReport{Period: periodOf(q), Variables: found}, err
 	})
 
-	const values = "Describe a variable of events and update checks: its most frequent values and, for numbers, sum, median, 95th percentile and distribution"
+	const values = "Describe a variable of events and update checks, or of one file package's downloads: its most frequent values and, for numbers, sum, median, 95th percentile and distribution"
 	mountReport(a, "values", "getReportValues", values, func(ctx context.Context, in *ValuesQuery, q report.Query) (ValuesReport, error) {
 		found, err := report.ValuesWithShares(ctx, a.opts.Reports, q, in.By, in.Per, in.Share, in.Limit)
 		return ValuesReport{Period: periodOf(q), Values: found}, err

@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -54,7 +55,7 @@ func (st state) excludeURL() string {
 func (st state) excludeRowURL(d report.Dimension, value string) string {
 	// Filters beyond the limits are dropped from URLs, and the remaining filters would exclude more than this row.
 	isFilter := d != report.ByVariable && page.Readable(value) && len(st.filters) < filter.MaxFilters
-	if !isFilter || d == report.ByResolvedVersion || st.filtersBy(report.ByResolvedVersion) {
+	if !isFilter || filter.RefuseInExclusion(with(st.filters, d, value)) != nil {
 		return ""
 	}
 	return st.withFilters(with(st.filters, d, value)).excludeURL()
@@ -261,7 +262,8 @@ func (d *datesForm) period(zone *time.Location) (from, to time.Time, problem str
 
 // newExclusion returns the exclusion of the page's events in the chosen period, or a sentence that explains why they can't be excluded.
 func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusion, problem string) {
-	x = catalog.Exclusion{Owner: st.owner, Query: display.EncodeQuery(filterPairs(st.filters))}
+	x = catalog.Exclusion{Owner: st.owner, Query: filter.Query(st.filters)}
+	x.QueryFormat = catalog.QueryFormat(x.Query, catalog.Format) // for the preview; the API sets it again
 	if st.pkg != nil {
 		x.PackageID = st.pkg.ID
 	}
@@ -280,14 +282,12 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 	}
 	x.From, x.To = limitText(from, 0), limitText(to, -1)
 
-	rangeErr := filter.RefuseRanges(st.filters)
+	refusal := cmp.Or(filter.RefuseRanges(st.filters), filter.RefuseInExclusion(st.filters))
 	switch {
-	case rangeErr != nil:
-		problem = page.Sentence("", rangeErr.Error())
+	case refusal != nil:
+		problem = page.Sentence("", refusal.Error())
 	case slices.ContainsFunc(st.filters, filter.HasOthers):
 		problem = "“" + report.Others + "” combines many rare values, and can’t be excluded. Remove that filter, and add the values themselves."
-	case slices.ContainsFunc(st.filters, filter.IsResolved):
-		problem = page.Sentence("", catalog.ErrResolvedExclusion.Error())
 	case st.wrongFilter != "":
 		problem = st.wrongFilter
 	case problem == "" && x.Query+x.PackageID+x.From+x.To == "":

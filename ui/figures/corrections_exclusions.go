@@ -167,7 +167,7 @@ func DescribeExclusion(cat *catalog.View, x *catalog.Exclusion) string {
 	// Parse the filters the way analytics does, without the limits that apply to filters in a page's URL.
 	names := namer{cat: cat, user: &catalog.User{}, owner: x.Owner}
 	var chips []chip
-	for _, f := range filter.OfExclusion(x.Query) {
+	for _, f := range filter.OfExclusion(x) {
 		for _, value := range filter.Shown(f) {
 			chips = append(chips, chip{Name: labeled(f.Dimension).One, Value: names.label(f.Dimension, value), Exclude: f.Exclude})
 		}

@@ -43,8 +43,13 @@ func (s *handler) files(st state) []file {
 		list = append(list, st.file("Installations", "/download/installations"))
 	}
 
+	groups := append([]group{{st.leading(), report.ByCountry}}, st.groups()...)
+	if listsPaths(st.pkg) {
+		groups = append(groups, group{report.ByPath})
+	}
+
 	var listed []report.Dimension
-	for _, d := range slices.Concat(append([]group{{st.leading(), report.ByCountry}}, st.groups()...)...) {
+	for _, d := range slices.Concat(groups...) {
 		if !slices.Contains(listed, d) {
 			listed, list = append(listed, d), append(list, st.listFile(labeled(d)))
 		}

@@ -28,7 +28,8 @@ type packagePage struct {
 	Attention page.Attention
 	Elsewhere *elsewhere     // nil: the package has no public counters
 	Installed *installations // nil: the package has neither update checks nor an installation ID
-	Variables *variables     // nil: the package has neither events nor update checks
+	Variables *variables     // nil: the package has none to show
+	Paths     *top           // nil except for file and event packages
 	Runtimes  *runtimes      // nil except for Python and npm
 	PackageHead
 	Package  *catalog.Package
@@ -236,7 +237,8 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 			func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
 			func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, st) },
 			func(ctx context.Context) { data.Runtimes = s.runtimes(ctx, st) },
-			func(ctx context.Context) { data.Variables = s.variables(ctx, st) })
+			func(ctx context.Context) { data.Paths = s.paths(ctx, st) },
+			func(ctx context.Context) { data.Variables = s.variablesOnPage(ctx, st) })
 	}
 	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {
 		// Use the pasted file, so that nothing has to be replaced.

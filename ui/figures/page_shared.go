@@ -158,7 +158,7 @@ func (s *handler) sharedState(r *http.Request, link *sharedLink) (st state, ok b
 	case p != nil && p.Owner == link.Owner:
 		link.Name, st.pkg = display.PackageName(p), p
 	case segment != nil && segment.Owner == link.Owner:
-		link.Name, st.filters = segment.Name, filter.OfSegment(segment.Query)
+		link.Name, st.filters = segment.Name, filter.OfSegment(segment)
 	}
 	if !link.AllPackages && st.pkg == nil && len(st.filters) == 0 {
 		return st, false // the link would show everything

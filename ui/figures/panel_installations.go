@@ -57,7 +57,7 @@ func newPeriodEnd(end report.PeriodEnd, p period) periodEnd {
 
 	if end.Days < fewDays && end.Days < p.days() {
 		e.Early = "These counts cover only " + display.Plural(int64(end.Days), "day", "days") +
-			", because they start again each month. Installations that report less often are missing."
+			", because they start again each month. Those that report less often are missing."
 	}
 	return e
 }

@@ -30,6 +30,7 @@ type top struct {
 	All        string // URL of the page with more rows
 	Chosen     bool   // a filter selects among its values
 	Alone      bool   // the list is a separate page
+	Queued     bool   // it reads many events, so the browser loads it when it is seen, after the others
 	Tabs       []tab  // links to the other dimensions of the panel
 	World      *world // nil except for countries
 	Coverage   *coverage
@@ -75,22 +76,11 @@ func (st state) listLength(d report.Dimension) int {
 }
 
 func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *top {
-	g := st.groupOf(d.Key)
-	p := &top{
-		frame: frame{
-			ID:      "top-" + string(g[0]),
-			URL:     st.at("/panel/top/" + string(d.Key)),
-			Refresh: st.period.current(st.now),
-		},
-		Dimension: d,
-		Measure:   st.measure,
-		Shares:    st.shareIn(d.Key) != "",
-		Chosen:    st.filtersBy(d.Key),
-		Tabs:      st.tabs(g, d.Key),
+	p := newTop(st, d, limit)
+	if d.Key == report.ByPath && s.hasManyRows(ctx, st) {
+		p.Refresh = false // each time would read all of them again
 	}
-	if limit != st.listLength(d.Key) {
-		p.URL = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(limit)})
-	}
+
 	var list topList
 	questions := []func(context.Context) error{into(&list, s.lister(d.Key, limit), st)}
 	if st.namedOnly(d.Key) {
@@ -138,6 +128,46 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		p.Rows[i].Figure, p.Rows[i].Change = list.figure(rows[i].Count), list.change(rows[i])
 	}
 	return p
+}
+
+// newTop returns a list without its rows.
+func newTop(st state, d dimension, limit int) *top {
+	g := st.groupOf(d.Key)
+	p := &top{
+		frame: frame{
+			ID:      "top-" + string(g[0]),
+			URL:     st.at("/panel/top/" + string(d.Key)),
+			Refresh: st.period.current(st.now),
+		},
+		Dimension: d,
+		Measure:   st.measure,
+		Shares:    st.shareIn(d.Key) != "",
+		Chosen:    st.filtersBy(d.Key),
+		Tabs:      st.tabs(g, d.Key),
+	}
+	if limit != st.listLength(d.Key) {
+		p.URL = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(limit)})
+	}
+	return p
+}
+
+// paths returns the list of paths for the page of a file or event package, and nil for other packages.
+func (s *handler) paths(ctx context.Context, st state) *top {
+	if !listsPaths(st.pkg) {
+		return nil
+	}
+	if !s.hasManyRows(ctx, st) {
+		return s.top(ctx, st, labeled(report.ByPath), shortList)
+	}
+
+	p := newTop(st, labeled(report.ByPath), shortList)
+	p.Late, p.Queued, p.Refresh = true, true, false
+	return p
+}
+
+// listsPaths reports whether the page of a package has a list of paths. p may be nil.
+func listsPaths(p *catalog.Package) bool {
+	return p != nil && (p.Type == catalog.File || p.Type == catalog.Event)
 }
 
 // Folded reports whether the panel is collapsed to one line, because it has at most one value. A list that a filter selects from
@@ -268,7 +298,7 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 	case d == report.ByVariable:
 		// A variable has its own list of values.
 		b.Href, b.Does, b.Not = st.at("/top/"+url.PathEscape(variablePrefix+row.Key)), "Values of "+row.Key, ""
-		if st.pkg != nil && st.pkg.Type == catalog.Event {
+		if st.pkg != nil && (st.pkg.Type == catalog.Event || st.pkg.HasVariablesOfDownloads()) {
 			b.Href = st.at(valuesPathOf(labeled(report.Dimension(variablePrefix + row.Key))))
 		}
 	case d == report.ByNetworkOwner:

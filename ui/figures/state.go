@@ -109,8 +109,8 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 		share:   report.Dimension(v.Get("share")),
 		per:     report.PerEvent,
 	}
-	if pkg != nil && pkg.CountsInstallations() && v.Get("per") == string(report.PerInstallation) {
-		st.per = report.PerInstallation
+	if pkg != nil && v.Get("per") == string(lastValueUnit(pkg)) {
+		st.per = lastValueUnit(pkg)
 	}
 	cat := s.Catalog()
 	if st.owner = page.ChosenOwner(cat, user, v.Get("owner")); pkg != nil {
@@ -233,10 +233,10 @@ func (st state) pairs() [][2]string {
 	if st.showsShares() {
 		v = append(v, [2]string{"share", string(st.share)})
 	}
-	if st.per == report.PerInstallation && st.pkg != nil {
+	if st.pkg != nil && st.per == lastValueUnit(st.pkg) {
 		v = append(v, [2]string{"per", string(st.per)})
 	}
-	filters := slices.DeleteFunc(filterPairs(st.filters), func(p [2]string) bool {
+	filters := slices.DeleteFunc(filter.Pairs(st.filters), func(p [2]string) bool {
 		return st.company != "" && p == [2]string{string(report.ByCompany), st.company}
 	})
 	if st.list == "" && st.company != "" && !fitsPath(st.company) {
@@ -271,7 +271,7 @@ func Kept(u *url.URL) (statistics, others [][2]string) {
 			statistics = append(statistics, [2]string{key, value})
 		}
 	}
-	filters := filterPairs(parseFilters(v))
+	filters := filter.Pairs(parseFilters(v))
 	return append(slices.Clip(statistics), filters...), append(slices.Clip(statistics), packed(filters)...)
 }
 
@@ -309,16 +309,6 @@ func (st state) periodPairs() [][2]string {
 	v := st.period.values()
 	if st.compare != trend.PeriodBefore {
 		v = append(v, [2]string{"compare", string(st.compare)})
-	}
-	return v
-}
-
-func filterPairs(filters []report.Filter) [][2]string {
-	var v [][2]string
-	for _, f := range filters {
-		for _, value := range f.Values {
-			v = append(v, [2]string{filter.Key(f), value})
-		}
 	}
 	return v
 }

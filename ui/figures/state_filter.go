@@ -132,6 +132,7 @@ var liveValues = map[report.Dimension]func(e *report.Latest) string{
 	report.ByClient:   func(e *report.Latest) string { return e.Client },
 	report.ByCountry:  func(e *report.Latest) string { return e.Country },
 	report.ByDomain:   func(e *report.Latest) string { return e.Domain },
+	report.ByPath:     func(e *report.Latest) string { return e.Path },
 	report.ByType:     func(e *report.Latest) string { return e.Type },
 }
 

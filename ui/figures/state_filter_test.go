@@ -125,7 +125,7 @@ func FuzzFilters(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		filters := parseFilters(query(t, s))
 		// Encoding and parsing the filters must not change them.
-		again := parseFilters(query(t, display.EncodeQuery(filterPairs(filters))))
+		again := parseFilters(query(t, display.EncodeQuery(filter.Pairs(filters))))
 		if len(filters)+len(again) > 0 && !reflect.DeepEqual(filters, again) {
 			t.Fatalf("%v became %v", filters, again)
 		}

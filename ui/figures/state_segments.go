@@ -34,13 +34,13 @@ func (s *handler) segmentMenu(st state) *segmentMenu {
 	}
 	m := &segmentMenu{
 		Owner: st.owner, Next: st.href(), May: s.MayEdit(st.user, st.owner),
-		Query:  display.EncodeQuery(filterPairs(st.filters)),
+		Query:  filter.Query(st.filters),
 		Manage: linksURL(st.owner),
 	}
 	for segment := range cat.SegmentsOf(st.owner) {
-		chosen := filter.OfSegment(segment.Query)
+		chosen := filter.OfSegment(segment)
 		m.Links = append(m.Links, page.Link{
-			Label: segment.Name, Href: st.withFilters(chosen).href(), Current: display.EncodeQuery(filterPairs(chosen)) == m.Query,
+			Label: segment.Name, Href: st.withFilters(chosen).href(), Current: filter.Query(chosen) == m.Query,
 		})
 	}
 	if len(m.Links) == 0 && !m.May {
@@ -95,7 +95,7 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 	}
 	names := map[string]segmentRow{}
 	for segment := range cat.SegmentsOf(data.Owner) {
-		there := st.withFilters(filter.OfSegment(segment.Query))
+		there := st.withFilters(filter.OfSegment(segment))
 		row := segmentRow{Segment: segment, Href: there.href(), What: inWords(there.chips(s.namer(st))), Share: previewPath(segment.Owner, segment.ID)}
 		// Filters that were saved on a package's page don't include the package.
 		if !slices.ContainsFunc(there.filters, func(f report.Filter) bool { return f.Dimension == report.ByPackage }) {

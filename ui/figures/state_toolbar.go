@@ -168,8 +168,8 @@ func (st state) toolbar(s *handler) toolbar {
 		t.FilterKeep = st.pairs()
 		t.Values = st.at("/panel/values")
 		for _, d := range report.LabeledDimensions {
-			offersReleases := st.hasImages && st.list != ExcludePath
-			if d.Key != report.ByPackage && (d.Key != report.ByResolvedVersion || offersReleases) {
+			isRefused := st.list == ExcludePath && catalog.RefuseInExclusion(string(d.Key)) != nil
+			if d.Key != report.ByPackage && (d.Key != report.ByResolvedVersion || st.hasImages) && !isRefused {
 				t.Filterable = append(t.Filterable, d)
 			}
 		}

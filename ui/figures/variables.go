@@ -13,20 +13,27 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/personal"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/items"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	eventvariables "github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// variables is the part of a package's page with a panel for each variable of its events or update checks.
+// variables is the part of a package's page with a panel for each variable of its events, update checks or downloads.
 type variables struct {
 	frame
 	Versions *top // of an event package; update checks have a panel among the others
 	Groups   []*variableGroup
 	Others   []page.Link // variables without a panel
-	Units    []page.Link // choose what is counted; none without installations
+	Units    []page.Link // choose what is counted
 	Examined int64       // events in which the variables were found; zero: all
 	All      string      // URL of the list of all variables; may be empty
-	Early    string      // see [periodEnd]
+	End      periodEnd   // of installations or sources
+	Sources  bool        // the panels count sources
+
+	// Unknown is set if it isn't known yet whether there are variables. The browser then loads the section once its place is seen.
+	Unknown bool
 
 	// These are only for admins.
 	Warnings []warning
@@ -66,17 +73,54 @@ func (s *handler) eventsInPeriod(ctx context.Context, st state) int64 {
 	return totals.Events
 }
 
-// variables returns nil if the page has no variables to show.
-func (s *handler) variables(ctx context.Context, st state) *variables {
-	if st.pkg == nil || st.link != nil || !st.pkg.TakesTelemetry() {
-		return nil
-	}
-	isEvents := st.pkg.Type == catalog.Event
-	if !isEvents && len(st.pkg.TelemetrySettings().Variables) == 0 {
-		return nil // checks have only version and platform
+// hasManyRows reports whether a package's period has too many events or downloads for the page to wait for panels that read them all.
+func (s *handler) hasManyRows(ctx context.Context, st state) bool {
+	return s.rowsInPeriod(ctx, st) > maxEventsOnPage
+}
+
+// rowsInPeriod is like [handler.eventsInPeriod], but includes downloads.
+func (s *handler) rowsInPeriod(ctx context.Context, st state) int64 {
+	totals, _ := s.opts.Reports.Totals(ctx, st.withFilters(nil).query())
+	return totals.Events + totals.Downloads
+}
+
+func newVariables(st state) *variables {
+	return &variables{frame: frame{ID: "variables", URL: st.at("/panel/variables")}, Units: st.unitLinks(), Sources: st.per == report.PerSource}
+}
+
+// variablesOnPage is [handler.variables] for a package's page. Most downloads have no variables of their own, so a busy page doesn't
+// wait to find that out.
+func (s *handler) variablesOnPage(ctx context.Context, st state) *variables {
+	if !st.pkg.HasVariablesOfDownloads() {
+		return s.variables(ctx, st)
 	}
 
-	p := &variables{frame: frame{ID: "variables", URL: st.at("/panel/variables")}, Units: st.unitLinks()}
+	if s.hasManyRows(ctx, st) {
+		p := newVariables(st)
+		p.Unknown = true
+		return p
+	}
+
+	p := s.variables(ctx, st)
+	if p != nil {
+		p.Unknown = p.Late
+	}
+	return p
+}
+
+// variables returns nil if the page has no variables to show.
+func (s *handler) variables(ctx context.Context, st state) *variables {
+	if st.pkg == nil || st.link != nil {
+		return nil
+	}
+
+	isEvents, isDownloads := st.pkg.Type == catalog.Event, st.pkg.HasVariablesOfDownloads()
+	isChecks := st.pkg.HasUpdateChecks() && len(st.pkg.TelemetrySettings().Variables) > 0 // others have only version and platform
+	if !isEvents && !isDownloads && !isChecks {
+		return nil
+	}
+
+	p := newVariables(st)
 
 	// Ignore the filters, so that the panels keep their places when filters change. Include today, so that admins are warned about
 	// a mistakenly sent variable at once.
@@ -86,17 +130,25 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	}
 
 	events := s.eventsInPeriod(ctx, st)
+	if isDownloads {
+		events = s.rowsInPeriod(ctx, st)
+		sent.Results = slices.DeleteFunc(slices.Clone(sent.Results), func(v report.SentVariable) bool { return s.isInOtherLists(st.pkg, v.Name) })
+		if len(sent.Results) == 0 {
+			return nil
+		}
+	}
+
 	isLarge := events > maxEventsOnPage
 	p.Refresh = st.period.current(st.now) && !isLarge
 	if sent.Partial {
 		p.Examined = sent.Examined
 	}
-	if isEvents {
+	if !isChecks {
 		p.All = st.at("/top/" + string(report.ByVariable))
 	}
 
 	shown := variableDimensions(st.pkg, sent)
-	if !isEvents {
+	if isChecks {
 		shown = slices.Insert(shown, 0, labeled(report.ByVersion))
 	}
 	panels := min(len(shown), maxVariablePanels)
@@ -128,36 +180,60 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	_ = group.Wait() // panels show their errors
 
 	for _, g := range p.Groups {
-		p.Early = cmp.Or(p.Early, g.Panels[0].End.Early)
+		p.End = cmp.Or(p.End, g.Panels[0].End)
 	}
 	s.advise(p, st, sent)
 	return p
 }
 
-// variableDimensions returns the declared variables in their order, then the others that were sent, except the version.
-func variableDimensions(p *catalog.Package, sent report.Variables) (list []dimension) {
-	t := p.TelemetrySettings()
-	names := slices.Clone(t.Variables)
-	for _, use := range sent.Results {
-		if !slices.Contains(names, use.Name) {
-			names = append(names, use.Name)
-		}
+// isInOtherLists reports whether another list on the page of a file package shows what a variable of its downloads holds.
+func (s *handler) isInOtherLists(p *catalog.Package, name string) bool {
+	var overrides map[string]string
+	if org := s.Catalog().Organization(p.Owner); org != nil {
+		overrides = org.VariableOverrides
 	}
 
-	for _, name := range names {
-		if name != "version" && name != t.InstallationID && page.Readable(name) {
-			list = append(list, labeled(report.Dimension(variablePrefix+name)))
+	// The list of paths shows the names of files, and the bar of senders shows CI.
+	namesFile := func(r catalog.Route) bool {
+		return r.OutgoingURL != nil && (strings.HasSuffix(*r.OutgoingURL, "/{"+name+"}") || strings.HasSuffix(*r.OutgoingURL, "{+"+name+"}")) &&
+			strings.HasSuffix(r.PathTemplate(), name+"}")
+	}
+	return eventvariables.FillsColumn(name, overrides) || name == "file" || name == eventvariables.CI || slices.ContainsFunc(p.Routes, namesFile)
+}
+
+// variableDimensions returns the declared variables in their order, then the others that were sent, except the version. A list is one
+// variable.
+func variableDimensions(p *catalog.Package, sent report.Variables) (list []dimension) {
+	var t catalog.Telemetry
+	if p.TakesTelemetry() { // otherwise, the settings remain from update checks
+		t = p.TelemetrySettings()
+	}
+
+	names := slicesx.Map(t.Variables, items.List)
+	for _, use := range sent.Results {
+		names = append(names, use.Name)
+	}
+
+	for i, name := range names {
+		isRepeated := slices.Index(names, name) < i
+		if !isRepeated && name != "version" && name != t.InstallationID && page.Readable(name) {
+			list = append(list, labeled(report.OfVariable(name)))
 		}
 	}
 	return list
 }
 
-// unitLinks returns the links that choose between events and installations.
-func (st state) unitLinks() (links []page.Link) {
-	if !st.pkg.CountsInstallations() {
-		return nil
+// lastValueUnit returns what the panels of a package's variables can count besides events.
+func lastValueUnit(p *catalog.Package) report.Unit {
+	if p.CountsInstallations() {
+		return report.PerInstallation
 	}
-	for _, per := range []report.Unit{report.PerEvent, report.PerInstallation} {
+	return report.PerSource
+}
+
+// unitLinks returns the links that choose between events and installations or sources.
+func (st state) unitLinks() (links []page.Link) {
+	for _, per := range []report.Unit{report.PerEvent, lastValueUnit(st.pkg)} {
 		other := st
 		other.per = per
 		links = append(links, page.Link{Label: other.unit().Label, Name: other.unit().Hint, Href: other.href() + "#variables", Current: per == st.per})
@@ -170,6 +246,10 @@ func (st state) unit() measure {
 	switch {
 	case st.per == report.PerInstallation:
 		return measure{Key: "installations", Label: "Installations", Hint: "Count the last value of each installation"}
+	case st.per == report.PerSource:
+		return measure{Key: "sources", Label: "Sources", Hint: "Count the last value of each combination of IP address and client"}
+	case st.pkg != nil && st.pkg.HasVariablesOfDownloads():
+		return measure{Key: report.Downloads, Label: "Downloads", Hint: "Count each download"}
 	case st.pkg != nil && st.pkg.Type == catalog.File:
 		return measure{Key: "update_checks", Label: "Checks", Hint: "Count each update check"}
 	}
@@ -186,7 +266,8 @@ func (s *handler) advise(p *variables, st state, sent report.Variables) {
 	form := func(more ...[2]string) string {
 		return display.URL(telemetryPath, append([][2]string{{"in", st.pkg.ID}}, more...))
 	}
-	if !st.pkg.CountsInstallations() {
+	hasSettings := st.pkg.TakesTelemetry()
+	if hasSettings && !st.pkg.CountsInstallations() {
 		p.Identify = form()
 	}
 
@@ -205,11 +286,11 @@ func (s *handler) advise(p *variables, st state, sent report.Variables) {
 			continue
 		}
 
-		w := warning{Name: use.Name, Kind: use.LooksLike, Stopped: t.Declared || use.Name == t.InstallationID}
-		if use.LooksLike == personal.ID && t.InstallationID == "" {
+		w := warning{Name: use.Name, Kind: use.LooksLike, Stopped: hasSettings && (t.Declared || use.Name == t.InstallationID)}
+		if hasSettings && use.LooksLike == personal.ID && t.InstallationID == "" {
 			w.Actions = append(w.Actions, page.Link{Label: "Use as installation ID…", Href: form([2]string{"installation_id", use.Name})})
 		}
-		if !w.Stopped {
+		if hasSettings && !w.Stopped {
 			w.Actions = append(w.Actions, page.Link{Label: "Declare variables…", Href: form([2]string{"record", recordDeclared})})
 		}
 		if erase := st.eraseURL(labeled(report.Dimension(variablePrefix + use.Name))); erase != "" {

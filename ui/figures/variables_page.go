@@ -37,9 +37,9 @@ type variable struct {
 	Name    string
 	Numbers *quantity // nil for words
 	Note    string    // about what the list or the figures leave out; may be empty
-	End     periodEnd // of installations
+	End     periodEnd // of installations or sources
+	Chart   string    // URL of the package's page with a line for each value; may be empty
 
-	Queued  bool // the package has many events, so the browser loads the panel when it is seen, after the others
 	Grouped bool // it is late, and comes with its [variableGroup]
 
 	limit int
@@ -66,6 +66,11 @@ func newVariable(st state, d dimension, limit int) *variable {
 		Chosen:    st.filtersBy(d.Key),
 		All:       st.at(valuesPathOf(d)),
 	}}
+	if st.pkg != nil && !st.pkg.HasUpdateChecks() { // the chart doesn't count update checks
+		there := st.withMeasure(defaultMeasure(st.pkg))
+		there.list, there.split = "", split{By: d.Key}
+		p.Chart = there.href() + "#series"
+	}
 	if limit == fullList {
 		p.Alone, p.All, p.URL = true, "", st.at("/panel"+valuesPathOf(d), [2]string{"all", "1"})
 	}
@@ -108,6 +113,9 @@ func (s *handler) fillVariable(st state, p *variable, found report.Values) {
 	}
 	if found.Numbers != nil && found.Numbers.Count < found.Count {
 		notes = append(notes, "Not a number in "+count(found.Count-found.Numbers.Count)+".")
+	}
+	if found.Several {
+		notes = append(notes, "A list counts for each of its items.")
 	}
 	if found.Count > 0 && found.Missing > 0 {
 		notes = append(notes, "Missing in "+count(found.Missing)+".")

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 func TestUsualDownloads(t *testing.T) {
@@ -167,7 +168,7 @@ func TestNewCompaniesFollowTheFiltersAndMeasureOfTheSubject(t *testing.T) {
 			return []report.Part{{Key: "ACME", Downloads: 1, Events: 2}}
 		}
 
-		got, err := w.node().checkCompanies(t.Context(), subject{filters: "country=DE", events: events}, w.now.Add(-3*day))
+		got, err := w.node().checkCompanies(t.Context(), subject{segment: &catalog.Segment{Query: "country=DE"}, events: events}, w.now.Add(-3*day))
 		require.NoError(t, err, "counting events: %t", events)
 		assert.Len(t, got, want, "messages; counting events: %t", events)
 

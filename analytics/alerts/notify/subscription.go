@@ -147,9 +147,9 @@ type subject struct {
 	name      string // acme/rocket or acme
 	owner     string
 	packageID string
-	path      string // of its page
-	filters   string // of a segment
-	events    bool   // the subject counts events instead of downloads
+	path      string           // of its page
+	segment   *catalog.Segment // may be nil
+	events    bool             // the subject counts events instead of downloads
 }
 
 // measure returns what is counted for the subject.
@@ -182,8 +182,8 @@ func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
 		if segment == nil || !maySeeOwner(segment.Owner) {
 			return subject{}, false
 		}
-		path := "/?owner=" + url.QueryEscape(segment.Owner) + "&" + segment.Query
-		return subject{name: segment.Name + " (" + segment.Owner + ")", owner: segment.Owner, path: path, filters: segment.Query}, true
+		path := "/?owner=" + url.QueryEscape(segment.Owner) + "&" + display.EncodeQuery(filter.Pairs(filter.OfSegment(segment)))
+		return subject{name: segment.Name + " (" + segment.Owner + ")", owner: segment.Owner, path: path, segment: segment}, true
 	}
 
 	owner := view.OwnerName(sub.ownerNow(view))
@@ -209,7 +209,7 @@ func (sub *Subscription) ownerNow(view *catalog.View) string {
 
 // query returns the query for the downloads or events in a period.
 func (s *Service) query(about subject, from, to time.Time) report.Query {
-	return report.Query{Owner: about.owner, PackageID: about.packageID, From: from, To: to, Filters: filter.OfSegment(about.filters), Measure: about.measure()}
+	return report.Query{Owner: about.owner, PackageID: about.packageID, From: from, To: to, Filters: filter.OfSegment(about.segment), Measure: about.measure()}
 }
 
 // About returns the name of the package or owner, or "" if the user may no longer see it.

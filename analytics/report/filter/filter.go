@@ -19,6 +19,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
@@ -67,7 +68,31 @@ func (r Reader) URL(parameters url.Values) (filters []report.Filter, errs []erro
 		}
 		return values
 	})
+	if parameters.Get(onlyFirstPair[0]) == onlyFirstPair[1] {
+		filters = onlyFirst(filters)
+	}
 	return forPages(filters), errs
+}
+
+// onlyFirstPair is the URL parameter for [report.Filter.OnlyFirst], with which a page shows what an older segment selects.
+var onlyFirstPair = [2]string{"items", "first"}
+
+// Pairs returns filters as the URL parameters that [Reader.URL] reads.
+func Pairs(filters []report.Filter) (pairs [][2]string) {
+	for _, f := range filters {
+		for _, value := range f.Values {
+			pairs = append(pairs, [2]string{Key(f), value})
+		}
+	}
+	if slices.ContainsFunc(filters, func(f report.Filter) bool { return f.OnlyFirst }) {
+		pairs = append(pairs, onlyFirstPair)
+	}
+	return pairs
+}
+
+// Query returns filters as the query of a new exclusion or segment, in which a filter on a variable matches any item.
+func Query(filters []report.Filter) string {
+	return display.EncodeQuery(slices.DeleteFunc(Pairs(filters), func(pair [2]string) bool { return pair == onlyFirstPair }))
 }
 
 // Key returns the URL parameter of a filter.

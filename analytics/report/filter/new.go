@@ -25,17 +25,26 @@ func (r Reader) Exclusion(query string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if slices.ContainsFunc(OfExclusion(query), HasOthers) {
+
+	filters := exclusionFilters(query)
+	if slices.ContainsFunc(filters, HasOthers) {
 		return "", errOthers
 	}
-	if slices.ContainsFunc(OfExclusion(query), IsResolved) {
-		return "", catalog.ErrResolvedExclusion
+	if err := RefuseInExclusion(filters); err != nil {
+		return "", err
 	}
 	return query, nil
 }
 
-// IsResolved reports whether a filter is on the resolved version, which exclusions refuse.
-func IsResolved(f report.Filter) bool { return f.Dimension == report.ByResolvedVersion }
+// RefuseInExclusion returns an error if a filter is on a dimension that exclusions can't have.
+func RefuseInExclusion(filters []report.Filter) error {
+	for _, f := range filters {
+		if err := catalog.RefuseInExclusion(string(f.Dimension)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // HasOthers reports whether a filter's values include [report.Others], which stands for many rare values. No single event has
 // that value.
@@ -68,7 +77,7 @@ func (r Reader) Segment(query string, strict bool) (stored string, ignored []str
 	switch {
 	case values == 0:
 		return "", nil, fmt.Errorf("contains no filter; use one such as country=DE. Dimensions are %s and variable:NAME", strings.Join(dimensionNames(), ", "))
-	case values > countValues(OfSegment(stored)):
+	case values > countValues(forPages(segmentFilters(stored))):
 		return "", nil, errTooLarge
 	}
 	return stored, ignored, nil

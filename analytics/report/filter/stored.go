@@ -12,18 +12,46 @@ import (
 )
 
 // OfExclusion returns the filters of a stored exclusion.
-func OfExclusion(query string) []report.Filter {
+func OfExclusion(x *catalog.Exclusion) []report.Filter {
+	return inFormat(exclusionFilters(x.Query), x.QueryFormat)
+}
+
+func exclusionFilters(query string) []report.Filter {
 	parameters, _ := url.ParseQuery(query) // the catalog has checked it
 	return readStored(parameters)
 }
 
-// OfSegment returns the filters of a stored segment, in the order in which pages show them. It returns nil for an invalid query.
-func OfSegment(query string) []report.Filter {
+// OfSegment returns the filters of a stored segment, in the order in which pages show them. It returns nil for an invalid query,
+// and for a nil segment.
+func OfSegment(s *catalog.Segment) []report.Filter {
+	if s == nil {
+		return nil
+	}
+	return forPages(inFormat(segmentFilters(s.Query), s.QueryFormat))
+}
+
+func segmentFilters(query string) []report.Filter {
 	parameters, err := url.ParseQuery(query)
 	if err != nil {
 		return nil
 	}
-	return forPages(readStored(limited(parameters)))
+	return readStored(limited(parameters))
+}
+
+// inFormat gives filters the meaning that they had when they were stored: see [catalog.ListsFormat].
+func inFormat(filters []report.Filter, format int) []report.Filter {
+	if format >= catalog.ListsFormat {
+		return filters
+	}
+	return onlyFirst(slices.DeleteFunc(filters, func(f report.Filter) bool { return f.Dimension == report.ByPath }))
+}
+
+// onlyFirst sets [report.Filter.OnlyFirst] in the filters on variables.
+func onlyFirst(filters []report.Filter) []report.Filter {
+	for i, f := range filters {
+		filters[i].OnlyFirst = f.Dimension.IsVariable()
+	}
+	return filters
 }
 
 // readStored reads stored filters, and translates only the names that pages show, such as Germany. So "type=install" alone means
@@ -47,7 +75,7 @@ type Mistake struct {
 
 // ExclusionMistakes returns the values of a stored exclusion that can never match.
 func ExclusionMistakes(query string) []Mistake {
-	filters := OfExclusion(query)
+	filters := exclusionFilters(query)
 	list := mistakes(filters)
 	for _, f := range filters {
 		if HasOthers(f) {
@@ -70,7 +98,7 @@ func ExportWarnings(view *catalog.View, owners ...string) []string {
 }
 
 // SegmentMistakes returns the values of a stored segment that can never match.
-func SegmentMistakes(query string) []Mistake { return mistakes(OfSegment(query)) }
+func SegmentMistakes(query string) []Mistake { return mistakes(forPages(segmentFilters(query))) }
 
 func mistakes(filters []report.Filter) (list []Mistake) {
 	for _, f := range filters {
