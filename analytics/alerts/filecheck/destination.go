@@ -70,6 +70,9 @@ func (t *Tester) destinationOf(routes *table.Table, d Download) (destination, bo
 }
 
 func (t *Tester) routeDestination(routes *table.Table, d Download) (destination, bool) {
+	// A query may have affected these downloads. That causes no false alarm, because the old destination is asked in the same way.
+	d.Variables = nil
+
 	m := new(table.Match)
 	if !matchRoute(routes, t.clients, d.Redirect, m) {
 		return destination{}, false
