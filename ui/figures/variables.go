@@ -23,7 +23,7 @@ import (
 // variables is the part of a package's page with a panel for each variable of its events, update checks or downloads.
 type variables struct {
 	frame
-	Versions *top // of an event package; update checks have a panel among the others
+	Versions *top // of events; sources and update checks have a panel among the others
 	Groups   []*variableGroup
 	Others   []page.Link // variables without a panel
 	Units    []page.Link // choose what is counted
@@ -148,7 +148,8 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	}
 
 	shown := variableDimensions(st.pkg, sent)
-	if isChecks {
+	listsVersions := isEvents && !p.Sources // the usual list can't count the last version of each source
+	if !isDownloads && !listsVersions {
 		shown = slices.Insert(shown, 0, labeled(report.ByVersion))
 	}
 	panels := min(len(shown), maxVariablePanels)
@@ -164,7 +165,7 @@ func (s *handler) variables(ctx context.Context, st state) *variables {
 	load := func(panel func()) {
 		group.Go(func() error { panel(); return nil })
 	}
-	if isEvents {
+	if listsVersions {
 		load(func() {
 			p.Versions = s.top(ctx, st, labeled(report.ByVersion), shortList)
 			p.Versions.Refresh = false // the enclosing panel refreshes it together with the variables
