@@ -111,11 +111,25 @@ func (r *Rules) eraseItems(e *event.Event, owner string, x erasure) {
 	e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), isErased)
 	for _, v := range before.Variables {
 		if isErased(v) && v.Value != "" {
-			x.clearColumns(e, v.Value)
-			r.hide(e, owner, x.Variable, v.Value)
+			r.hideItem(e, owner, x.Variable, v.Value)
 		}
 	}
 	r.keepExclusions(e, &before, owner) // the catalog lets an exclusion name a single item
+}
+
+// hideItem is like [Rules.hide], but keeps other variables with the same value, and the columns that they fill. Among the many items
+// of a list, some are bound to equal the version or another setting.
+func (r *Rules) hideItem(e *event.Event, owner, list, value string) {
+	before := *e
+	r.hide(e, owner, list, value)
+
+	e.Version, e.Platform, e.Arch = before.Version, before.Platform, before.Arch
+	e.Variables = slices.Clone(e.Variables)
+	for i, v := range e.Variables {
+		if before.Variable(v.Name) == value {
+			e.Variables[i].Value = value
+		}
+	}
 }
 
 // eraseParameter removes a parameter from all URLs of an event.
@@ -166,7 +180,11 @@ func (r *Rules) HideErased(e *event.Event, sent []event.Variable) {
 
 	for _, v := range sent {
 		isErased := slices.ContainsFunc(r.erasuresOf(e), func(x erasure) bool { return items.Covers(x.Variable, v.Name) })
-		if isErased && v.Value != "" && e.Variable(v.Name) == "" {
+		switch {
+		case !isErased || v.Value == "" || e.Variable(v.Name) != "":
+		case items.IsItem(v.Name):
+			r.hideItem(e, e.Owner, items.List(v.Name), v.Value)
+		default:
 			r.hide(e, e.Owner, v.Name, v.Value)
 		}
 	}

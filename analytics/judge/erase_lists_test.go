@@ -56,3 +56,13 @@ func TestOnlyNewExclusionsLookAtAllItems(t *testing.T) {
 		assert.Equal(t, want, e.Exclusion, "format %d", format)
 	}
 }
+
+func TestErasingAListKeepsWhatEqualsItsItems(t *testing.T) {
+	kept := variablesOf("builder", "webpack5", "version", "2026.12.1")
+	e := event.Event{PackageID: "p", Version: "2026.12.1"}
+	e.Variables = append(variablesOf("addons.0.version", "2026.12.1", "addons.1.version", "2026.12.1", "addons.2.name", "webpack5"), kept...)
+	rulesOf(t, erasing("addons")).Erase(&e)
+
+	assert.Equal(t, "2026.12.1", e.Version)
+	assert.Equal(t, kept, e.Variables)
+}

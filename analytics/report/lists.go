@@ -17,6 +17,9 @@ import (
 // itemSeparator joins the items of a list into one text, which can be grouped like any other value. No stored text contains it.
 const itemSeparator = "chr(0)"
 
+// emptyList is the value of a list without items. It replaces an earlier list like any other value, but isn't listed.
+const emptyList = "'" + items.Empty + "'"
+
 // storedNames is the expression for the names of a row's variables.
 const storedNames = "map_keys(variables)"
 
@@ -71,7 +74,15 @@ func (s *Statement) joinedItems(names, variable string) {
 	s.mayHaveItem(names, variable)
 	s.Add(" THEN array_to_string(list_distinct(list_transform(")
 	s.Add("list_filter(map_entries(variables), lambda entry: entry.value <> '' AND regexp_full_match(entry.key, ?::VARCHAR))", items.Pattern(variable))
-	s.Add(", lambda entry: entry.value)), "+itemSeparator+") ELSE variables[?] END", variable)
+	s.Add(", lambda entry: entry.value)), " + itemSeparator + ")")
+
+	// An empty list of tools also replaces an installation's earlier tools.name.
+	for i, c := range variable {
+		if c == '.' {
+			s.Add(" WHEN variables[?] = "+emptyList+" THEN "+emptyList, variable[:i])
+		}
+	}
+	s.Add(" ELSE variables[?] END", variable)
 }
 
 // splitItems adds the list of the items in a joined text. Without any, the list has one empty text.
@@ -135,7 +146,7 @@ func (s *Statement) fromListed(p *plan, q Query, by ...Dimension) {
 // listed adds the expression of a dimension, for the rows of [Statement.fromListed].
 func (s *Statement) listed(d Dimension) {
 	if _, isList := d.list(); isList {
-		s.Add("nullif(item, '')")
+		s.Add("nullif(nullif(item, ''), " + emptyList + ")")
 	} else {
 		s.dimension(d)
 	}

@@ -105,3 +105,12 @@ func TestAFilterSelectsInstallationsByTheirLastList(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "ldap=1", describeRows(found.Results))
 }
+
+func TestAnEmptyListReplacesTheItemsOfAnInstallation(t *testing.T) {
+	r := reader(t, append(withLists(), reported(4, noon.Add(time.Hour), "", "tools", "[]"), reported(1, noon.Add(2*time.Hour), "", "plugins", "[]"))...)
+	for name, want := range map[string]string{"tools.name": "", "plugins": "ldap=1 redis=1 s3,gcs=1"} {
+		found, err := r.Values(t.Context(), report.Query{}, report.OfVariable(name), report.PerInstallation, 9)
+		require.NoError(t, err)
+		assert.Equal(t, want, describeRows(found.Results), name)
+	}
+}

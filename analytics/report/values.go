@@ -30,7 +30,7 @@ func (u Unit) countsLastValues() bool { return u == PerInstallation || u == PerS
 // Values describes what programs have sent for a variable, in the events that [Reader.withVariables] selects.
 type Values struct {
 	Count    int64    `json:"count" doc:"Events, installations or sources with a value"`
-	Missing  int64    `json:"missing" doc:"Those without one"`
+	Missing  int64    `json:"missing" doc:"Those without one, or with an empty list"`
 	Several  bool     `json:"several,omitempty" doc:"Some have a list of several values, and count for each of them"`
 	Distinct int64    `json:"distinct" doc:"Different values"`
 	Results  []Row    `json:"results" nullable:"false" doc:"The most frequent values"`

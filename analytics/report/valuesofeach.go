@@ -64,7 +64,7 @@ func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit, who st
 	transaction, inTransaction := p.db.(*sql.Conn)
 	if len(by) < 2 || !inTransaction {
 		for i := range by {
-			counts[i].Add("WITH sent AS MATERIALIZED (SELECT key0 AS key, count(*) AS n FROM (")
+			counts[i].Add("WITH sent AS MATERIALIZED (SELECT nullif(key0, " + emptyList + ") AS key, count(*) AS n FROM (")
 			p.units(&counts[i], by[i:i+1], per, who)
 			counts[i].Add(") GROUP BY key)")
 		}
@@ -84,7 +84,7 @@ func (p *plan) countValues(ctx context.Context, by []Dimension, per Unit, who st
 	}
 
 	for i := range by {
-		counts[i].Add("WITH sent AS NOT MATERIALIZED (SELECT key, n FROM temp.value_counts WHERE dimension = ?)", i)
+		counts[i].Add("WITH sent AS NOT MATERIALIZED (SELECT nullif(key, "+emptyList+") AS key, n FROM temp.value_counts WHERE dimension = ?)", i)
 	}
 	return counts, nil
 }

@@ -97,7 +97,7 @@ func (p *plan) examineVariables(ctx context.Context, condition string, found *Va
 	// When sampling a variable's values, take those with an "@" first, because one e-mail address is enough for a warning. Pick
 	// the rest by hash, which is as good as random.
 	s.Add(` entries AS (SELECT id, unnest(map_keys(variables)) AS stored, unnest(map_values(variables)) AS value FROM examined),
-		sent AS MATERIALIZED (SELECT id, ` + items.ListSQL("stored") + ` AS name, value FROM entries WHERE value <> ''),
+		sent AS MATERIALIZED (SELECT id, ` + items.ListSQL("stored") + ` AS name, value FROM entries WHERE value NOT IN ('', ` + emptyList + `)),
 		counts AS (SELECT name, count(DISTINCT id) AS events FROM sent GROUP BY name)`)
 	s.Add(` SELECT name, events, to_json(arg_min(value, if(contains(value, '@'), 0, hash(value)), ?))::VARCHAR
 		FROM (SELECT DISTINCT name, value FROM sent) JOIN counts USING (name)

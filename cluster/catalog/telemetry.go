@@ -76,7 +76,10 @@ func (t *Telemetry) Restricts() bool { return t != nil && (t.InstallationID != "
 
 // IsID reports whether a stored name is that of the installation ID, or of an item of it. t may be nil.
 func (t *Telemetry) IsID(name string) bool {
-	return t != nil && t.InstallationID != "" && items.Covers(t.InstallationID, name)
+	if t == nil || t.InstallationID == "" {
+		return false
+	}
+	return items.Covers(t.InstallationID, name) || strings.HasPrefix(name, t.InstallationID+"[") // as PHP writes a list
 }
 
 // Lists reports whether Variables has a stored name, or the list of which it is an item. t may be nil.

@@ -130,7 +130,7 @@ func TestPaging(t *testing.T) {
 		"/v2/organizations/acme/members", "/v2/users/ann/organizations", acme + "/file/routes", "/v2/packages/joe/joes/permissions", "/v1/audit?owner=acme",
 		"/v1/domains", "/v1/users/ann/tokens",
 	} {
-		whole := listed(env.as("ann", "GET", first, "").json(t))
+		whole := itemsOf(env.as("ann", "GET", first, "").json(t))
 		var paged []string
 		separator := "?"
 		if strings.Contains(first, "?") {
@@ -142,7 +142,7 @@ func TestPaging(t *testing.T) {
 				break
 			}
 			got := env.as("ann", "GET", next, "")
-			page := listed(got.json(t))
+			page := itemsOf(got.json(t))
 			if len(page) > 1 {
 				t.Fatalf("%s: got %d items, want at most 1", next, len(page))
 			}
@@ -160,7 +160,7 @@ func TestPaging(t *testing.T) {
 		assert.Equal(t, whole, paged, "%s with paging", first)
 	}
 	got := env.as("ann", "GET", "/v2/packages/acme?after=acme%2Fapp&type=docker", "")
-	list := listed(got.json(t))
+	list := itemsOf(got.json(t))
 	require.Len(t, list, 1, "packages after the cursor acme/app")
 	assert.Contains(t, list[0], "acme/other", "package after the cursor acme/app")
 
@@ -168,7 +168,7 @@ func TestPaging(t *testing.T) {
 	env.as("ann", "GET", "/v1/reports/acme/totals?package=rocket", "").expect(t, 422, "several packages")
 }
 
-func listed(v any) (list []string) {
+func itemsOf(v any) (list []string) {
 	all, ok := v.([]any)
 	if m, is := v.(map[string]any); is {
 		all, ok = m["results"].([]any)
@@ -310,7 +310,7 @@ func TestNewTokenHasNoMoreRightsThanItsCreator(t *testing.T) {
 func TestSearchReturnsOnlyVisibleObjects(t *testing.T) {
 	env := newTestEnv(t)
 	for user, want := range map[string]int{"ann": 12, "gil": 1, "kay": 0, "joe": 1, "root": 13, "cid": 12} {
-		got := listed(env.as(user, "POST", "/v2/search", `{"query":""}`).json(t))
+		got := itemsOf(env.as(user, "POST", "/v2/search", `{"query":""}`).json(t))
 		if len(got) != want {
 			t.Errorf("%s: got %d results, want %d", user, len(got), want)
 		}
@@ -326,7 +326,7 @@ func TestSearchReturnsOnlyVisibleObjects(t *testing.T) {
 			catalog.Op{Pixel: &catalog.Pixel{ID: fmt.Sprint("x", i), Owner: "acme", Name: fmt.Sprint("Lots-", i)}})
 	}
 	for query, want := range map[string]int{"rocket": 1, "many": maxFound, "lots": maxFound} {
-		if got := listed(env.as("cid", "POST", "/v2/search", `{"query":"`+query+`"}`).json(t)); len(got) != want {
+		if got := itemsOf(env.as("cid", "POST", "/v2/search", `{"query":"`+query+`"}`).json(t)); len(got) != want {
 			t.Errorf("%s: got %d results, want %d", query, len(got), want)
 		}
 	}

@@ -338,6 +338,9 @@ func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
 
 	data.Preview, data.Notes = newPreview(found), display.ExclusionNotes(&data.Exclusion, found)
 	data.Notes = append(data.Notes, s.sealedNotes(r.Context(), selection.From, selection.To)...)
+	if filter.ComparesOnlyFirst(st.filters) {
+		data.Notes = append(data.Notes, "Unlike the segment that you came from, this exclusion also matches the later items of a list.")
+	}
 	if selection.To.After(st.now.Add(time.Second)) {
 		data.Notes = slices.Insert(data.Notes, 0, "New events that match are excluded too, until the period ends.")
 	}

@@ -20,6 +20,7 @@ type segmentMenu struct {
 	Query  string // current filters; empty: none to save
 	Next   string // URL to return to
 	May    bool   // the user may save the filters
+	Widens bool   // see [filter.ComparesOnlyFirst]
 	Manage string // URL of the page with all segments and links
 }
 
@@ -37,10 +38,11 @@ func (s *handler) segmentMenu(st state) *segmentMenu {
 		Query:  filter.Query(st.filters),
 		Manage: linksURL(st.owner),
 	}
+	m.Widens = filter.ComparesOnlyFirst(st.filters)
 	for segment := range cat.SegmentsOf(st.owner) {
 		chosen := filter.OfSegment(segment)
 		m.Links = append(m.Links, page.Link{
-			Label: segment.Name, Href: st.withFilters(chosen).href(), Current: filter.Query(chosen) == m.Query,
+			Label: segment.Name, Href: st.withFilters(chosen).href(), Current: slices.Equal(filter.Pairs(chosen), filter.Pairs(st.filters)),
 		})
 	}
 	if len(m.Links) == 0 && !m.May {

@@ -47,6 +47,7 @@ var visits = []struct {
 	{path: "/packages/acme/python/acme-cli?release=4.2.1&period=1y", user: fake.Operator, status: sampleOnly},
 	{path: "/packages/acme/python/acme-plugins", user: fake.Operator, status: sampleOnly},
 	{path: "/packages/acme/event/telemetry", user: fake.Operator, status: sampleOnly},
+	{path: "/packages/acme/event/telemetry?per=source", user: fake.Member, status: sampleOnly},
 	{path: "/packages/acme/event/telemetry?variable:status=failed&country=DE&share=variable:status", user: fake.Member, status: sampleOnly},
 	{path: "/packages/acme/event/telemetry?tab=settings", user: fake.Member, status: sampleOnly},
 	{path: "/telemetry?in=p-telemetry&installation_id=" + url.QueryEscape(nasty[0]), user: fake.Member, status: sampleOnly},

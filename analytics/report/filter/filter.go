@@ -84,10 +84,15 @@ func Pairs(filters []report.Filter) (pairs [][2]string) {
 			pairs = append(pairs, [2]string{Key(f), value})
 		}
 	}
-	if slices.ContainsFunc(filters, func(f report.Filter) bool { return f.OnlyFirst }) {
+	if ComparesOnlyFirst(filters) {
 		pairs = append(pairs, onlyFirstPair)
 	}
 	return pairs
+}
+
+// ComparesOnlyFirst reports whether any filter has [report.Filter.OnlyFirst]. Such filters may select more once they are saved again.
+func ComparesOnlyFirst(filters []report.Filter) bool {
+	return slices.ContainsFunc(filters, func(f report.Filter) bool { return f.OnlyFirst })
 }
 
 // Query returns filters as the query of a new exclusion or segment, in which a filter on a variable matches any item.

@@ -85,16 +85,20 @@ func ExclusionMistakes(query string) []Mistake {
 	return list
 }
 
-// ExportWarnings returns a warning if another installation would refuse the exported exclusions of these owners, or of all owners
-// if none are given.
+// ExportWarnings returns warnings if another installation would refuse the exported exclusions of these owners, or read them
+// differently. Without owners, it looks at all exclusions.
 func ExportWarnings(view *catalog.View, owners ...string) []string {
+	var mistaken, older []string
 	for x := range view.Exclusions() {
 		isExported := len(owners) == 0 || slices.Contains(owners, x.Owner)
-		if isExported && len(ExclusionMistakes(x.Query)) > 0 {
-			return []string{fmt.Sprintf("another installation would refuse or translate exclusions whose values never match, such as %.80q of %s; `tallygate health` lists them", x.Query, x.Owner)}
+		if isExported && len(ExclusionMistakes(x.Query)) > 0 && mistaken == nil {
+			mistaken = []string{fmt.Sprintf("another installation would refuse or translate exclusions whose values never match, such as %.80q of %s; `tallygate health` lists them", x.Query, x.Owner)}
+		}
+		if isExported && ComparesOnlyFirst(OfExclusion(x)) && older == nil {
+			older = []string{fmt.Sprintf("if you change an older exclusion such as %.80q of %s, or apply it elsewhere, it also matches the later items of a list; check it if that variable is a list", x.Query, x.Owner)}
 		}
 	}
-	return nil
+	return append(mistaken, older...)
 }
 
 // SegmentMistakes returns the values of a stored segment that can never match.

@@ -15,6 +15,9 @@ import (
 // Max is the number of items that a list can have. A higher number in a name isn't an index, so status.404 is no item.
 const Max = 128
 
+// Empty is the value that is stored for a list without items.
+const Empty = "[]"
+
 // indexPattern matches what [parseIndex] accepts, with the dot before it.
 const indexPattern = `\.(?:0|[1-9]\d?|1[01]\d|12[0-7])`
 

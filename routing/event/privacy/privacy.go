@@ -39,7 +39,7 @@ func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 		dropUndeclared(e, t)
 	}
 	for _, v := range sent {
-		if items.IsItem(v.Name) && t.IsID(v.Name) && v.Value != "" {
+		if t.IsID(v.Name) && v.Name != t.InstallationID && v.Value != "" {
 			hideInstallation(e, t.InstallationID, v.Value)
 		}
 	}

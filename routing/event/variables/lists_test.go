@@ -43,7 +43,7 @@ func TestTooManyBytesCostTheLastItems(t *testing.T) {
 
 func TestItemsOfCredentialsAndClickIDsAreNotAdded(t *testing.T) {
 	var set Set
-	for _, name := range []string{"token.1", "api_key.0", "token[].2", "fbclid.1"} {
+	for _, name := range []string{"token.1", "api_key.0", "token[].2", "token[0]", "fbclid.1"} {
 		set.AddParameter(name, "secret")
 	}
 	assert.Empty(t, set.List())

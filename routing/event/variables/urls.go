@@ -114,7 +114,9 @@ func isURLCredential(name, _ string) bool { return IsCredential(name) || isListe
 
 // isListed reports whether a parameter's name is in the given set. It ignores case, hyphens and underscores.
 func isListed(name string, list map[string]bool) bool {
-	name = strings.TrimRight(name, "[]")
+	if strings.HasSuffix(name, "]") { // a list, as in token[] and token[0]
+		name = strings.TrimRight(name, "[]0123456789")
+	}
 	name = name[strings.LastIndexAny(name, "[;")+1:] // as in user[token], and after &amp;
 
 	var room [24]byte

@@ -268,7 +268,7 @@ func (p *parser) elements(name string, depth int) *Fault {
 		return p.child(p.pos, name, index, depth)
 	})
 	if empty {
-		return p.add(start, name, "[]")
+		return p.add(start, name, items.Empty)
 	}
 	return f
 }
