@@ -1,6 +1,7 @@
 package accesslog
 
 import (
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -126,11 +127,32 @@ func decodeCloudFront(v *values) {
 	for _, f := range []field{path, query, referer, userAgent} {
 		v.text[f] = strings.ReplaceAll(v.text[f], "%25", "%")
 	}
-	if agent, err := url.PathUnescape(v.text[userAgent]); err == nil {
-		v.text[userAgent] = agent
-	} else {
-		v.text[userAgent] = strings.ReplaceAll(v.text[userAgent], "%20", " ")
+	v.text[userAgent] = decodeAgent(v.text[userAgent])
+}
+
+// decodeAgent decodes a percent-encoded User-Agent. If an escape is invalid or cut off, it decodes only the spaces.
+func decodeAgent(agent string) string {
+	if decoded, err := url.PathUnescape(agent); err == nil {
+		return decoded
 	}
+	return strings.ReplaceAll(agent, "%20", " ")
+}
+
+// decodeIfEncoded decodes a User-Agent that may be percent-encoded, as Akamai writes it. One with a space isn't encoded.
+func decodeIfEncoded(agent string) string {
+	if strings.Contains(agent, " ") {
+		return agent
+	}
+	return decodeAgent(agent)
+}
+
+// lacksFirstSlash reports whether a request's target is a path without its first slash, as Akamai writes it. The other forms of a
+// target are a URL, the host of CONNECT, and the "*" of OPTIONS (RFC 9112, section 3.2).
+func lacksFirstSlash(verb, target string) bool {
+	scheme, _, hasScheme := strings.Cut(target, "://")
+	isURL := hasScheme && !strings.ContainsAny(scheme, "/?")
+	isPath := target != "" && target != "*" && verb != http.MethodConnect && !isURL
+	return isPath && !strings.HasPrefix(target, "/")
 }
 
 // decodeGoogleStorage makes the bucket the host and the object the path, however the client has named them.

@@ -12,9 +12,10 @@ import (
 // forwarded returns the client or the list of hops that a proxy has named, or "".
 func (v *values) forwarded() string { return cmp.Or(v.text[cloudflareClient], v.text[forwardedFor]) }
 
-// convertClient fills in the fields of p.request that describe the client. logged is the result of [clientAddress].
-func (p *Parser) convertClient(logged netip.Addr) {
+// convertClient fills in the fields of p.request that describe the client.
+func (p *Parser) convertClient() {
 	v, r := &p.values, &p.request
+	logged := clientAddress(v.text[address], v.forwarded())
 
 	// HAProxy writes IPv6 without brackets, so $remote_addr:$remote_port has split it at its first colon.
 	if end := strings.LastIndexByte(v.text[port], ':'); end >= 0 {
@@ -50,7 +51,7 @@ func (p *Parser) convertClient(logged netip.Addr) {
 		r.Host = ""
 	}
 
-	other := lastPublic(v.forwarded())
+	other := lastAddress(v.forwarded(), source.IsPublic)
 	r.Forwarded = !named.IsValid() && !viaCloudflare && other.IsValid() && other != logged
 	r.HiddenByCloudflare = !named.IsValid() && viaCloudflare
 }
@@ -58,14 +59,14 @@ func (p *Parser) convertClient(logged netip.Addr) {
 // behindCloudflare returns the client of a request from Cloudflare, or the zero address. Cloudflare overwrites
 // CF-Connecting-IP, and appends to X-Forwarded-For, whose earlier hops the client can choose.
 func behindCloudflare(v *values) (client netip.Addr) {
-	connecting := lastPublic(cmp.Or(v.text[cloudflareClient], v.text[cloudflareColumn]))
+	connecting := lastAddress(cmp.Or(v.text[cloudflareClient], v.text[cloudflareColumn]), source.IsPublic)
 	if connecting.IsValid() {
 		return connecting
 	}
 
 	for text := range strings.SplitSeq(hopSpaces.Replace(v.text[forwardedFor]), ",") {
 		hop := parseAddress(text)
-		if isPublic(hop) && !source.IsCloudflare(hop) {
+		if source.IsPublic(hop) && !source.IsCloudflare(hop) {
 			client = hop
 		}
 	}
@@ -81,22 +82,31 @@ var hopSpaces = strings.NewReplacer("+", "", "%20", "", `\x20`, "")
 // If logged contains no public address, the request probably came through a proxy, and the last public address in forwarded is
 // used, if any. The client could have forged the earlier entries.
 func clientAddress(logged, forwarded string) netip.Addr {
-	var addr netip.Addr
-	for text := range strings.SplitSeq(logged, ",") {
-		if !isPublic(addr) {
-			addr = cmp.Or(parseAddress(text), addr)
-		}
-	}
-	if isPublic(addr) {
+	if addr := findAddress(logged, forwarded, source.IsPublic); source.IsPublic(addr) {
 		return addr
 	}
-	return cmp.Or(lastPublic(forwarded), addr)
+
+	// Without a public address, one in 100.64.0.0/10 is the best guess: it may be a client in a VPN, behind a private proxy.
+	return findAddress(logged, forwarded, isPublicOrShared)
 }
 
-// lastPublic returns the last public address of a list, or the zero address.
-func lastPublic(list string) (last netip.Addr) {
+// findAddress returns the first address in logged that is wanted, or else the last one in forwarded. If neither has one, it
+// returns the last address in logged. The IDs of stored lines depend on this function's result.
+func findAddress(logged, forwarded string, isWanted func(netip.Addr) bool) netip.Addr {
+	var addr netip.Addr
+	for text := range strings.SplitSeq(logged, ",") {
+		addr = cmp.Or(parseAddress(text), addr)
+		if isWanted(addr) {
+			return addr
+		}
+	}
+	return cmp.Or(lastAddress(forwarded, isWanted), addr)
+}
+
+// lastAddress returns the last address of a list that is wanted, or the zero address.
+func lastAddress(list string, isWanted func(netip.Addr) bool) (last netip.Addr) {
 	for text := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
-		if hop := parseAddress(text); isPublic(hop) {
+		if hop := parseAddress(text); isWanted(hop) {
 			last = hop
 		}
 	}
@@ -112,7 +122,8 @@ func parseAddress(text string) netip.Addr {
 	return source.Peer(text)
 }
 
-func isPublic(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
+// isPublicOrShared reports whether an address is public or in 100.64.0.0/10. The IDs of stored lines depend on its result.
+func isPublicOrShared(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
 
 // withoutAddress removes an address from a text, where proxies and scanners put it. The address is kept where it is a part of a
 // longer number or the version of a product: the address 140.0.0.0 of an anonymized log is in Chrome/140.0.0.0.

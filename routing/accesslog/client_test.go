@@ -2,6 +2,9 @@ package accesslog
 
 import (
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestClientsBehindCloudflare(t *testing.T) {
@@ -26,5 +29,20 @@ func TestClientsBehindCloudflare(t *testing.T) {
 		if got := parseLast(Format{}, text); got != withoutHost {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, withoutHost)
 		}
+	}
+}
+
+func TestSharedAddressesYieldToPublicOnes(t *testing.T) {
+	for _, tt := range []struct{ name, logged, forwarded, want string }{
+		{"a proxy", "100.64.0.5", "198.51.100.4", "198.51.100.4"},
+		{"two proxies", "10.0.0.1", "192.0.2.66, 198.51.100.4, 100.127.0.5", "198.51.100.4"},
+		{"a proxy behind Cloudflare", "100.64.0.5", "198.51.100.4, 172.70.3.4, 100.64.0.6", "198.51.100.4"},
+		{"a client in a VPN", "100.64.0.5", "-", "100.64.0.5"},
+		{"a client in a VPN, behind a private proxy", "10.0.0.1", "100.64.0.5", "100.64.0.5"},
+		{"a public address after the range", "100.128.0.5", "198.51.100.4", "100.128.0.5"},
+	} {
+		r, err := NewParser(Format{}).Parse(tt.logged+" - - "+combined+` "`+tt.forwarded+`"`, false)
+		require.NoError(t, err, tt.name)
+		assert.Equal(t, tt.want, r.Addr.String(), tt.name)
 	}
 }

@@ -59,7 +59,7 @@ func splitClient(head string, v *values) {
 		if strings.Contains(ident, ".") {
 			v.set(host, ident)
 		}
-	case lastPublic(name).IsValid():
+	case lastAddress(name, isPublicOrShared).IsValid():
 		// Either a client has asked for the server by its address, or the format begins with X-Forwarded-For.
 		v.set(host, name)
 		v.set(forwardedFor, name)

@@ -33,6 +33,14 @@ func (p *Parser) convert() (err error) {
 	}
 
 	r.Method, r.Host, r.Target = requestLine(v)
+	if v.isNamed && lacksFirstSlash(r.Method, v.text[path]) {
+		v.text[path] = "/" + v.text[path]
+
+		// If a URL in the query was taken for the target, the line's ID is computed from that URL, and the target is corrected below.
+		if !strings.HasPrefix(r.Target, "/") {
+			_, r.Host, r.Target = requestLine(v)
+		}
+	}
 	if !strings.HasPrefix(r.Target, "/") {
 		return ErrNoRequest
 	}
@@ -41,13 +49,17 @@ func (p *Parser) convert() (err error) {
 	}
 
 	r.ID = v.text[requestID]
-	logged := clientAddress(v.text[address], v.forwarded())
+	logged := findAddress(v.text[address], v.forwarded(), isPublicOrShared)
 	r.identity = identityOf(r, v.text[userAgent], logged)
 
 	// The line's ID is fixed at this point. Changing the code above would change the IDs of lines that are already stored.
 	if v.isEncoded {
 		decodeCloudFront(v)
 		_, _, r.Target = requestLine(v)
+	}
+	if v.isNamed {
+		v.text[userAgent] = decodeIfEncoded(v.text[userAgent])
+		_, r.Host, r.Target = requestLine(v)
 	}
 	if p.format.template != nil {
 		p.format.template.decode(v, r)
@@ -60,7 +72,7 @@ func (p *Parser) convert() (err error) {
 	r.ContentType = v.text[contentType]
 	r.Location = v.text[location]
 	r.LeadsBack = leadsBack(r.Location, r, v.text[host])
-	p.convertClient(logged)
+	p.convertClient()
 	p.convertHeaders()
 	return nil
 }

@@ -146,6 +146,7 @@ type values struct {
 	rank [fields]uint8 // zero: the line's format lacks the field
 
 	isEncoded bool // the values use CloudFront's encoding; the line's ID is computed before they are decoded
+	isNamed   bool // the line is JSON, and the user has named fields; the values may be in Akamai's style
 }
 
 // has reports whether the format of the line has a field, even if it is empty.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
@@ -70,6 +71,25 @@ func TestCorrectionsKeepTheID(t *testing.T) {
 		if got := NewIDs("").Next(r); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.line, got, tt.want)
 		}
+	}
+}
+
+// These IDs are from a release that took 100.64.0.0/10 for public, and didn't know how Akamai writes paths and User-Agents.
+func TestSharedAddressesAndAkamaiKeepTheID(t *testing.T) {
+	request := func(version string) string {
+		return " - - " + when + ` "GET /dl/` + version + `/linux.tgz HTTP/1.1" 200 4000 "-" "bot (198.51.100.4 100.64.0.5)"`
+	}
+
+	for _, tt := range []struct{ want, fields, line string }{
+		{"log:auVavHYtH2mde1BY", "", "100.64.0.5" + request("2.0") + ` "198.51.100.4"`},
+		{"log:3ANMf17Rc7SVTjFz", "", "10.0.0.1" + request("2.1") + ` "198.51.100.4, 100.64.0.5"`},
+		{"log:7Ldjo3Mq42YVj_jR", "", "100.64.0.5 10.0.0.1" + request("2.2")},
+		{"log:3H41-LHJ-RaUU_n6", akamaiFields, akamaiLine("GET", "/dl/1.2/linux.tgz", "-", "bot%20(198.51.100.4)")},
+		{"log:wJXrr04K1wBlQx8Y", akamaiFields, akamaiLine("GET", "dl/1.4/linux.tgz", "from=https://get.acme.test/dl/1.5/linux.tgz", "curl/8")},
+	} {
+		r, err := parseWithFields(t, tt.fields, tt.line)
+		require.NoError(t, err, tt.line)
+		assert.Equal(t, tt.want, NewIDs("").Next(r), tt.line)
 	}
 }
 

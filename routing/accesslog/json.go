@@ -82,6 +82,8 @@ func (f *Format) splitJSON(line string, v *values) error {
 		decodeCloudFront(v)
 	case w.hasW3CAgent:
 		v.isEncoded = true
+	default:
+		v.isNamed = f.names != nil
 	}
 	return nil
 }

@@ -81,14 +81,8 @@ func AdminURL(flag string, a *catalog.Address) string {
 	return "https://" + a.Name + AdminPath
 }
 
-// sharedSpace is the address range for customers behind a provider's NAT (RFC 6598).
-var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
-
 // Public reports whether an IP address can be reached from the internet.
-func Public(ip netip.Addr) bool {
-	ip = ip.Unmap()
-	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !sharedSpace.Contains(ip)
-}
+func Public(ip netip.Addr) bool { return source.IsPublic(ip) }
 
 // Reach says who can reach a host.
 type Reach int

@@ -154,6 +154,9 @@ func private(a netip.Addr) bool {
 
 var shared = netip.MustParsePrefix("100.64.0.0/10")
 
+// IsPublic reports whether an address belongs to the internet, and not to a private or shared network.
+func IsPublic(a netip.Addr) bool { return a.IsGlobalUnicast() && !private(a.Unmap()) }
+
 // Problems returns what an operator should change, in whole sentences. Each is a [*remedy.Error].
 func (p *Proxies) Problems() (list []error) {
 	add := func(why fault, cause string) { list = append(list, remedy.Add(errors.New(cause), p.remedy(why))) }

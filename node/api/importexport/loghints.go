@@ -7,11 +7,16 @@ import (
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/routing/accesslog"
 	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/source"
 )
 
 // logHints looks for signs that the figures from access logs may be wrong, where only the owner of the logs can tell for sure.
 type logHints struct {
 	choseRedirects bool
+	appends        bool // the lines continue an import, so its requests may be elsewhere
+
+	hasRequest   bool
+	hasOtherLine bool // a line is valid, but has no request
 
 	// Numbers of events.
 	events, withAgent, withAddress, forwarded, byCDN, hiddenByCloudflare int
@@ -38,6 +43,7 @@ func (h *logHints) beginFile() { h.newFile = true }
 
 // add notes a request, and its event, which may be nil.
 func (h *logHints) add(r *accesslog.Request, e *event.Event) {
+	h.hasRequest = true
 	h.addTime(r)
 	if e != nil {
 		h.addEvent(r, e)
@@ -93,7 +99,7 @@ func (h *logHints) addEvent(r *accesslog.Request, e *event.Event) {
 	if r.UserAgent() == "Amazon CloudFront" {
 		h.byCDN++
 	}
-	if isPublic(r.Addr) {
+	if source.IsPublic(r.Addr) {
 		h.withAddress++
 	}
 	if r.Forwarded {
@@ -125,6 +131,10 @@ func (h *logHints) warnings() (list []imports.Log) {
 	}
 
 	warnIf(h.suggestion != "", h.suggestion)
+
+	lacksRequests := h.hasOtherLine && !h.hasRequest && !h.appends
+	warnIf(lacksRequests && h.suggestion == "", "no line is a request; check that this is the access log, "+
+		"and name the field that has the path with --fields path=NAME, or describe the lines with --log-format")
 	if h.events == 0 {
 		return list
 	}

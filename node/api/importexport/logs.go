@@ -27,6 +27,7 @@ type logOptions struct {
 	redirects routing.Redirects
 	context   int64 // see [wire.ContextParam]
 	follows   bool  // the request includes [wire.ContextParam]
+	appends   bool  // see [wire.AppendParam]
 }
 
 func parseLogOptions(query url.Values) (o logOptions, err error) {
@@ -34,6 +35,7 @@ func parseLogOptions(query url.Values) (o logOptions, err error) {
 		return o, invalidParameter(err.Error())
 	}
 
+	o.appends = query.Get(wire.AppendParam) != ""
 	o.server = query.Get(wire.ServerParam)
 	if given := query.Get(wire.DomainParam); given != "" {
 		if o.domain = source.Host(given); o.domain == "" {
@@ -94,6 +96,7 @@ func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, t
 	l := &logs{closed: in.lines.closed, opts: in.logOptions, ids: accesslog.NewIDs(in.logOptions.server), parts: in.parts, latest: h.opts.Now().Add(24 * time.Hour)}
 	l.unknown, l.networks = in.unknownLog, h.newNetworkWarning(q)
 	l.hints.choseRedirects = l.opts.redirects != routing.SomeRedirects
+	l.hints.appends = l.opts.appends
 	if in.parts == nil {
 		l.beginFile("", in.log)
 	}
@@ -207,6 +210,7 @@ func (l *logs) decode(text string) imports.Line {
 	case l.unknown && errors.Is(err, accesslog.ErrNoRequest) && accesslog.LooksLikeRequest(text):
 		return l.unreadable("unknown format of an access log; describe it with --log-format, or JSON with --fields")
 	case text == "", errors.Is(err, accesslog.ErrNoRequest):
+		l.hints.hasOtherLine = true
 		return imports.Line{LeftOut: wire.NoRequest}
 	case err != nil:
 		l.hints.addUnreadable(text)

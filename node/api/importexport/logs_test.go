@@ -96,6 +96,7 @@ func TestWarningsAboutLogs(t *testing.T) {
 	line, later := logLine(0, "1", 200), logLine(1, "1", 200)
 	evening := logLine(20*3600, "1", 200)
 	viaCloudflare := strings.Replace(line, "198.51.100.4", "172.70.3.4", 1)
+	message := `{"level":"info","logger":"tls","ts":1793611800}` + "\n"
 
 	for _, tt := range []struct {
 		query string
@@ -110,6 +111,10 @@ func TestWarningsAboutLogs(t *testing.T) {
 		{"", []string{strings.Replace(line, "curl/8.5.0", "Amazon CloudFront", 1)}, "CloudFront's log"},
 		{"", []string{strings.Replace(line, "198.51.100.4", "10.0.0.1", 1)}, "no line has a public address"},
 		{"", []string{strings.Replace(line, "\n", ` "203.0.113.9"`, 1)}, "through a CDN"},
+		{"", []string{strings.Replace(line, "198.51.100.4", "100.64.0.5", 1)}, "no line has a public address"},
+		{"", []string{message}, "no line is a request"},
+		{"", []string{message, line}, ""},
+		{"", []string{message + logLine(0, "1", 404)}, ""},
 		{"", []string{viaCloudflare}, "Cloudflare's address"},
 		{"", []string{strings.Replace(viaCloudflare, "\n", ` "203.0.113.9"`, 1)}, ""},
 		{"", []string{line + evening + line + later}, "jumps back"},

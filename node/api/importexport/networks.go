@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/routing/source"
 )
 
 // networkWarning tells the sender of an import that its addresses can't be looked up. The addresses aren't stored, so
@@ -35,7 +36,7 @@ func (h *Handler) newNetworkWarning(q *imports.Request) networkWarning {
 
 // add notes the address of a line that isn't stored yet, and warns at the first one that needs a lookup.
 func (w *networkWarning) add(addr netip.Addr) {
-	if w.lack == "" || w.affected || !isPublic(addr) {
+	if w.lack == "" || w.affected || !source.IsPublic(addr) {
 		return
 	}
 
@@ -57,5 +58,3 @@ func (w *networkWarning) summary() []imports.Log {
 	}
 	return []imports.Log{{Type: imports.Ignored, Class: imports.Warning, Message: message}}
 }
-
-func isPublic(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
