@@ -416,9 +416,7 @@ func savedMessage(p *catalog.Package, word string) string {
 		return "Package created. It keeps the counts previously recorded under this name."
 	case word != "false":
 		return ""
-	case p.Type == catalog.NPM:
-		return "Package created. Add the script below to its package.json."
-	case p.Type == catalog.Hackage:
+	case p.Type == catalog.NPM, p.Type == catalog.Hackage:
 		return "Package created."
 	default:
 		return "Package created. Add the command below to your README."

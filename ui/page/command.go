@@ -24,6 +24,14 @@ type Command struct {
 	Label string
 	Text  string
 	Hint  string // what to replace; may be empty
+
+	Caution *Caution // shown before the text; may be nil
+}
+
+// Caution advises against a command, and links to what to do instead.
+type Caution struct {
+	Text    string
+	Instead Link
 }
 
 // Gateway is the public address of the gateway.
@@ -423,9 +431,9 @@ func maybeChart(repository string) bool {
 	return strings.Contains(repository, "chart") || strings.Contains(repository, "helm")
 }
 
-// installScript returns the line of package.json with which an npm package reports its installs. The script never fails an
-// install, and delays it by at most 3 s. It skips installs outside of node_modules, which come from the package's own developers,
-// and installs with Node.js before 18, which has no fetch.
+// installScript returns the line of package.json with which an npm package reports its installs. Once it runs, the script never
+// fails an install, and delays it by at most 3 s. It skips installs outside of node_modules, which come from the package's own
+// developers, and installs with Node.js before 18, which has no fetch.
 func (g Gateway) installScript(p *catalog.Package) Command {
 	base := g.Base()
 	if strings.HasSuffix(base, ".localhost") {
@@ -440,7 +448,11 @@ func (g Gateway) installScript(p *catalog.Package) Command {
 	return Command{
 		Label: "Report installs",
 		Text:  `"postinstall": ` + strconv.Quote(`node -e "`+script+`"`),
-		Hint:  "Add this to “scripts” in package.json. It reports only installs where the project allows the package’s install scripts: npm 12 and later, pnpm, Yarn and Bun don’t run them otherwise.",
+		Hint:  "The line belongs in “scripts” in package.json. It misses most installs, because npm 12 and later, pnpm, Yarn and Bun run it only if the user allows it.",
+		Caution: &Caution{
+			Text:    "We advise against this line. With pnpm 11 and later, installing your package fails until the user approves its script.",
+			Instead: Link{Label: "Send telemetry from the running program instead", Href: "/manual/guides/telemetry"},
+		},
 	}
 }
 

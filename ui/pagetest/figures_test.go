@@ -350,7 +350,7 @@ func TestNewPackagesShowInstructionsFirst(t *testing.T) {
 	s := open(t, silent).as(fake.Operator)
 	for path, want := range map[string]string{
 		"/packages/acme/docker/server": "Run the command below",
-		"/packages/acme/npm/@acme/sdk": "add the script below",
+		"/packages/acme/npm/@acme/sdk": "send telemetry from the running program",
 	} {
 		d := s.see(path)
 		equal(t, "first heading of "+path, slices.DeleteFunc(d.texts("h2"), func(h string) bool { return h == "Needs attention" })[0], "Install")
