@@ -30,7 +30,7 @@ func (rq *request) reasonOfFile(e *event.Event, file table.File) string {
 	switch {
 	case reason != "":
 		return reason
-	case file.Chosen && !rq.asksForArtifact(e, file), rq.match.Rule.IsPolled():
+	case file.Chosen && !rq.asksForArtifact(e, file), !file.Chosen && rq.match.Rule.IsPolled():
 		return event.Index
 	case isScriptAtRoot && isBrowserOrUnknown(e):
 		return event.Visit

@@ -47,6 +47,8 @@ func TestWhichFilesCount(t *testing.T) {
 		releases = leading("/dl/{version}/{file}", "https://github.com/acme/rocket/releases/download/v{version}/{file}")
 		script   = leading("/", "https://files.example/install.sh")
 		newest   = leading("/{device}-stable", "https://files.example/{device}-stable")
+		edition  = leading("/get/{edition}", "https://files.example/rocket-{edition}.tar.gz")
+		channel  = leading("/of/{name}", "https://files.example/{name}/latest")
 	)
 	const counts = "counts"
 
@@ -66,6 +68,13 @@ func TestWhichFilesCount(t *testing.T) {
 		{"a note is no data set", []catalog.Route{website}, "/sets/notes.txt", byUrllib, event.Index},
 		{"an installer without an extension", []catalog.Route{website}, "/installer", byCurl, counts},
 		{"the page about it", []catalog.Route{website}, "/install", byFirefox, event.Index},
+
+		{"a value in a name of the route", []catalog.Route{edition}, "/get/community", byFirefox, counts},
+		{"a scanner's guess as the value", []catalog.Route{edition}, "/get/wp-login.php", byUnknown, event.Index},
+		{"a campaign link", []catalog.Route{leading("/go/{campaign}", "https://www.example/")}, "/go/spring", byFirefox, counts},
+		{"a path without a fixed part", []catalog.Route{leading("/{name}", "https://files.example/{name}.zip")}, "/admin", byUnknown, event.Index},
+		{"a value that selects a polled file", []catalog.Route{channel, website}, "/of/heron", byCurl, event.Index},
+		{"a file's name on that route", []catalog.Route{channel, website}, "/of/heron.zip", byCurl, counts},
 
 		{"the script at the root", []catalog.Route{script}, "/", byCurl, counts},
 		{"a person reads it", []catalog.Route{script}, "/", byFirefox, event.Visit},

@@ -84,7 +84,7 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 		if e.Version == "" && file.Path != rq.path {
 			set.ReadFileName(e, file.Path)
 		}
-		if e.Version == "" && file.Chosen {
+		if e.Version == "" && file.OpenEnded {
 			set.ReadShape(e, file.Path)
 		}
 		set.ReadFlatpakRef(e, first(rq.r.Header[flatpakRef]))

@@ -47,7 +47,7 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 
 	// If the client chose the path, check its folders too: /1.4.2/rocket-cuda12.1.tgz belongs to 1.4.2, but would count as 12.1.
 	routeHasVersion := slices.ContainsFunc(m.Vars, func(v table.Var) bool { return v.Name == variables.Version })
-	if file.Chosen && !routeHasVersion {
+	if file.OpenEnded && !routeHasVersion {
 		for folder := range strings.SplitSeq(path.Dir(file.Path), "/") {
 			w = cmp.Or(w, versioning.Withdrawal(p, folder))
 		}

@@ -36,6 +36,7 @@ func testWithdrawnFilesAreGone(t *testing.T) {
 		Routes: []catalog.Route{
 			{IncomingPath: "/dl/{version}/{file}", OutgoingURL: new("https://files.test/{version}/{file}")},
 			{IncomingPath: "/named/{file}", OutgoingURL: new("https://files.test/{file}")},
+			{IncomingPath: "/get/{folder}/{edition}", OutgoingURL: new("https://files.test/rocket-{edition}.tgz")},
 			{IncomingPath: "/stable.tgz", OutgoingURL: new(github + "v1.4.2/linux.tgz")},
 			{IncomingPath: "/github/*", OutgoingURL: new(github + "*")},
 			{IncomingPath: "/site/*", OutgoingURL: new("https://acme.test/*")},
@@ -65,6 +66,8 @@ func testWithdrawnFilesAreGone(t *testing.T) {
 		{target: "/site/rocket-1.4.2-1.el9.x86_64.rpm", want: gone},
 		{target: "/site/rocket-1.4.2-r0.apk", want: gone},
 		{target: "/site/1.4.2/rocket-cuda12.1.tgz", want: gone, events: "binary-download package=rocket version=1.4.2 410"},
+		{target: "/get/1.4.2/community", want: gone},
+		{target: "/get/1.4.1/community", want: "302 "},
 		{target: "/stable.tgz", want: gone},
 		{target: "/github/v1.4.2/linux.tgz", want: gone},
 		{target: "/site/files/rocket-1.4.2.tar.gz", want: gone},

@@ -74,8 +74,6 @@ func compileTemplate(t catalog.PackageType, route *catalog.Route) (*Rule, []erro
 		errs = append(errs, fmt.Errorf("incoming path: %w", err))
 	} else {
 		r.rank = specificity(&c.incoming)
-		r.ChosenFile = choosesFile(c.incoming.LastVariable())
-		r.byQuery = !r.ChosenFile && c.incoming.HasQuery()
 	}
 
 	var names [8]string // enough for most templates
@@ -83,13 +81,10 @@ func compileTemplate(t catalog.PackageType, route *catalog.Route) (*Rule, []erro
 	if errs != nil {
 		return nil, errs
 	}
-	return r, nil
-}
 
-// choosesFile reports whether clients choose the name of the file on a path that ends with this variable. last is "" if the path
-// ends with a literal. A version, platform or extension is only a part of a name that the maintainer wrote.
-func choosesFile(last string) bool {
-	return last != "" && !variables.HasShape(last) && last != "ext" && last != "extension"
+	r.naming = c.findNaming()
+	r.byQuery = r.naming == namedByRoute && c.incoming.HasQuery()
+	return r, nil
 }
 
 func compileRegexp(t catalog.PackageType, route *catalog.Route) (*Rule, []error) {
@@ -106,7 +101,6 @@ func compileRegexp(t catalog.PackageType, route *catalog.Route) (*Rule, []error)
 	} else {
 		names = re.names
 		c.rank = prefixRank(re.lead)
-		c.ChosenFile = choosesFile(re.last)
 	}
 	c.rest = &restRule{re: re}
 
@@ -114,6 +108,8 @@ func compileRegexp(t catalog.PackageType, route *catalog.Route) (*Rule, []error)
 	if errs != nil {
 		return nil, errs
 	}
+
+	c.naming = c.findNaming()
 	return &c.Rule, nil
 }
 
@@ -152,11 +148,11 @@ func compileCatchAll(route *catalog.Route) (*Rule, []error) {
 	}
 
 	return &Rule{
-		Kind:       CatchAllRule,
-		Route:      route,
-		ChosenFile: true,
-		mirrors:    uint8(len(route.Mirrors)),
-		rank:       prefixRank(len(c.prefix)),
-		rest:       &restRule{key: c.prefix, catchAll: c},
+		Kind:    CatchAllRule,
+		Route:   route,
+		naming:  namedByClient,
+		mirrors: uint8(len(route.Mirrors)),
+		rank:    prefixRank(len(c.prefix)),
+		rest:    &restRule{key: c.prefix, catchAll: c},
 	}, nil
 }

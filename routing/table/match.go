@@ -258,6 +258,10 @@ type File struct {
 	Path   string // escaped
 	Chosen bool   // the client chose its name
 	Target string // the escaped path at the origin; empty if it is unknown, or if the query selects the file
+
+	// OpenEnded is true if the client wrote the end of Path freely, whether or not that names the file. The path may then state
+	// a version that no variable captures.
+	OpenEnded bool
 }
 
 // ByQuery reports whether the query selects the file, as with /get?name={name}.
@@ -266,8 +270,9 @@ func (m *Match) ByQuery() bool { return m.Rule.byQuery }
 // File returns the file that a request is for. location is where the request is redirected to, and may be empty. Usually, the
 // request's path names the file. If the query selects the file, the name is taken from location.
 func (m *Match) File(escapedPath, location string) File {
+	requested := File{Path: escapedPath, Chosen: m.ClientNamesFile(), OpenEnded: m.Rule.naming != namedByRoute}
 	if location == "" || m.Rule.Route.OutgoingURL == nil {
-		return File{Path: escapedPath, Chosen: m.Rule.ChosenFile}
+		return requested
 	}
 
 	location, _, _ = strings.Cut(location, "?")
@@ -278,7 +283,8 @@ func (m *Match) File(escapedPath, location string) File {
 		path = location[len(location)-len(rest)-1:]
 	}
 	if !m.Rule.byQuery {
-		return File{Path: escapedPath, Chosen: m.Rule.ChosenFile, Target: path}
+		requested.Target = path
+		return requested
 	}
 
 	last := wholeLastVariable(*m.Rule.Route.OutgoingURL)
@@ -287,9 +293,9 @@ func (m *Match) File(escapedPath, location string) File {
 			continue // the value isn't a file name; it may be the ID of a file
 		}
 		if strings.HasSuffix(path, v.Value) || event.IsPackage(path) {
-			return File{Path: path, Chosen: true}
+			return File{Path: path, Chosen: true, OpenEnded: true}
 		}
-		return File{Path: v.Value, Chosen: true} // as in /get.php?file={file} and /{file}/download
+		return File{Path: v.Value, Chosen: true, OpenEnded: true} // as in /get.php?file={file} and /{file}/download
 	}
 	return File{Path: path}
 }

@@ -36,6 +36,8 @@ type regexpRule struct {
 	must   []string // literals that are in each match, the longest first
 	last   string   // the group at the end, ".*" for text without a group, or "" for a literal
 
+	hasFixedPart bool // see [requiresText]
+
 	compiled atomic.Pointer[regexp.Regexp]
 }
 
@@ -68,6 +70,7 @@ func parseRegexp(src string) (*regexpRule, error) {
 	tree = tree.Simplify()
 	re.prefix, re.lead, re.must = literals(tree)
 	re.last = lastGroup(tree)
+	re.hasFixedPart = requiresText(tree)
 	return re, nil
 }
 

@@ -49,7 +49,7 @@ type Rule struct {
 	Kind       RuleKind
 	mirrors    uint8               // the number of mirrors, which come last among the outgoing URLs
 	ord        uint16              // the route's index in the package
-	ChosenFile bool                // the client chooses the name of the file, as with /* or {file}
+	naming     naming              // who names the file
 	byQuery    bool                // the query selects the file, as with /get?name={name}
 	ordered    bool                // the package has first_match, and rest.earlier is set
 	shortLink  bool                // the route fills {version} itself

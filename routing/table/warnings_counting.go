@@ -52,19 +52,31 @@ func sampleOf(template string, overrides map[string]string) string {
 // file classifies the file of a download route.
 func (r *Rule) file() routeFile {
 	outgoing := *r.Route.OutgoingURL
-	if r.ChosenFile || r.byQuery && choosesFile(wholeLastVariable(outgoing)) {
+	if r.naming == namedByClient || r.byQuery && choosesFile(wholeLastVariable(outgoing)) {
 		return routeFile{chosen: true}
 	}
 
-	address, query, _ := strings.Cut(sampleOf(outgoing, r.Overrides), "?")
-	address, _, _ = strings.Cut(address, "#")
-	f := variables.File{Target: "/" + afterSlashes(address, 3)}
+	path := ""
 	if r.Kind != RegexpRule {
-		f.Path, _, _ = strings.Cut(sampleOf(r.Route.IncomingPath, r.Overrides), "?")
+		path, _, _ = strings.Cut(sampleOf(r.Route.IncomingPath, r.Overrides), "?")
 	}
+	f := r.fileAt(path, sampleOf(outgoing, r.Overrides))
+
+	if r.expectsFileName() && f.kind == variables.PageOrPart {
+		return routeFile{chosen: true}
+	}
+	return f
+}
+
+// fileAt classifies a file that the route names, by the requested path and the location that it leads to.
+func (r *Rule) fileAt(escapedPath, location string) routeFile {
+	address, query, _ := strings.Cut(location, "?")
+	address, _, _ = strings.Cut(address, "#")
+	f := variables.File{Path: escapedPath, Target: "/" + afterSlashes(address, 3)}
 	kind, audience := variables.Classify(f)
 
-	isIndex := event.FileReason(f.Path, "") != "" || !variables.HasExtension(f.Path) && event.FileReason(f.Target, "") != ""
+	targetDecides := r.byQuery || !variables.HasExtension(f.Path)
+	isIndex := event.FileReason(f.Path, "") != "" || targetDecides && event.FileReason(f.Target, "") != ""
 
 	// /latest?os=linux doesn't name a build, but selects one.
 	selectsBuild := len(r.Route.PlatformURLs) > 0 || variables.NamesBuild(query)
@@ -90,7 +102,7 @@ func markPolled(rules []*Rule) {
 	var polled []*Rule
 	for _, r := range rules {
 		// Most routes end with an extension or a variable, and classifying them all would be too slow for a large catalog.
-		if !isDownloadRoute(r.Package, r) || r.ChosenFile || !variables.MayBePolled(*r.Route.OutgoingURL) {
+		if !isDownloadRoute(r.Package, r) || r.naming == namedByClient || !variables.MayBePolled(*r.Route.OutgoingURL) {
 			continue
 		}
 		if f := r.file(); !f.chosen && !f.isIndex && f.audience == variables.Nobody {
@@ -122,8 +134,11 @@ func (r *Rule) Counting() string {
 	case r.Route.OutgoingURL == nil:
 		return "yes"
 	}
+	return r.countingOf(r.file())
+}
 
-	f := r.file()
+// countingOf is [Rule.Counting] for a file of a download route that doesn't set counts.
+func (r *Rule) countingOf(f routeFile) string {
 	switch {
 	case f.chosen:
 		return "by file name"
@@ -142,9 +157,13 @@ func (r *Rule) isScriptAtRoot() bool {
 
 // CountingOfFile is [Rule.Counting] for one request, which the route redirects to location.
 func (m *Match) CountingOfFile(escapedPath, location string) string {
-	file := m.File(escapedPath, location)
-	if !file.Chosen || !isDownloadRoute(m.Rule.Package, m.Rule) || m.Rule.Route.Counts != nil {
+	if !isDownloadRoute(m.Rule.Package, m.Rule) || m.Rule.Route.Counts != nil {
 		return m.Rule.Counting()
+	}
+
+	file := m.File(escapedPath, location)
+	if !file.Chosen {
+		return m.Rule.countingOf(m.Rule.fileAt(escapedPath, location))
 	}
 
 	f := variables.File{Path: file.Path, Target: file.Target, Chosen: true, Package: m.Rule.Package.Name}

@@ -147,6 +147,16 @@ func (t *Incoming) LastVariable() string {
 	return ""
 }
 
+// PathContainsFunc reports whether a character in a literal of the path satisfies f.
+func (t *Incoming) PathContainsFunc(f func(rune) bool) bool {
+	for _, p := range t.path() {
+		if p.kind == literal && strings.ContainsFunc(cut(t.text(), p.span), f) {
+			return true
+		}
+	}
+	return false
+}
+
 // HasQuery reports whether the template requires query parameters.
 func (t *Incoming) HasQuery() bool { return len(t.query()) > 0 }
 

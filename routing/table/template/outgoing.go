@@ -107,6 +107,29 @@ func (o *Outgoing) String() string { return o.src }
 // Host returns the authority of the template, host or host:port, unchanged.
 func (o *Outgoing) Host() string { return cut(o.src, o.host) }
 
+// LastPathVariable returns the name of the variable at the end of the path, or "" if the path ends in a literal.
+func (o *Outgoing) LastPathVariable() string {
+	last := ""
+	for _, p := range o.all() {
+		switch p.op {
+		case '?', '&', '#':
+			return last
+		case opLiteral:
+			pathEnd := strings.IndexAny(cut(o.text(), p.span), "?#")
+			switch {
+			case pathEnd == 0:
+				return last
+			case pathEnd > 0:
+				return ""
+			}
+			last = ""
+		default:
+			last = cut(o.src, p.span)
+		}
+	}
+	return last
+}
+
 // authority checks the part before the path, which must not depend on a client's input.
 func (o *Outgoing) authority(tokens []token) error {
 	fail := func(pos int, format string, args ...any) error {
