@@ -38,6 +38,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	// the release that a "latest" link resolves to.
 	pathReason := rq.reasonOfPath(e, file, host)
 	rq.setReleaseOfLatestLink(e, file, location)
+	rq.noteStaleCopy(location)
 	rq.enrich(e, m.Rule, nil, pathReason)
 
 	// Several requests may be one installation.

@@ -193,9 +193,13 @@ func (rq *request) loggedPath() string {
 func (rq *clientRequest) setCountable(e *event.Event, rule *table.Rule, collected bool, earlierReason string) {
 	counts := routeCounts(rule, collected)
 	takesBody := collected || e.Type == event.UpdateCheck && rule.Route.OutgoingURL == nil
-	if takesBody && rq.r.Method == http.MethodPost {
+
+	switch {
+	case takesBody && rq.r.Method == http.MethodPost:
 		e.SetCountable(nil, counts, earlierReason) // the body describes what happened elsewhere
-	} else {
+	case rq.hasStaleCopy:
+		e.SetCountable(withoutConditions(rq.r), counts, earlierReason)
+	default:
 		e.SetCountable(rq.r, counts, earlierReason)
 	}
 }

@@ -39,6 +39,9 @@ func (g *Gateway) sendReleasedFile(rq *request, f releasedFile, system install.S
 	rq.match.Rule = rule
 	rq.sendRedirect(location)
 
+	copied, hasCopy := rq.dateOfCopy()
+	rq.hasStaleCopy = hasCopy && copied.Before(f.release.FirstUpload)
+
 	rq.record(rule, func(e *event.Event) {
 		e.Type = event.BinaryDownload
 		e.Status = rq.status

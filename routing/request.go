@@ -34,6 +34,8 @@ type clientRequest struct {
 	otherTarget bool // a logged request may have received a different version than its route leads to today
 
 	unrecorded []event.Variable // becomes [event.Source.Unrecorded] for the next event
+
+	hasStaleCopy bool // the request is conditional, but the origin must send the file; see [request.noteStaleCopy]
 }
 
 // request is the state of a request. It is reused, so it must not be used after ServeHTTP returns.

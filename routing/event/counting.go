@@ -21,7 +21,7 @@ const (
 
 	Failed      = "failed"       // the origin is down or denies access, so nothing was downloaded
 	Withdrawn   = "withdrawn"    // refused, because the version is withdrawn
-	Conditional = "conditional"  // asked whether the client's copy is current, and got 304 or a redirect
+	Conditional = "conditional"  // asked whether the client's copy is current, and got 304, or a redirect that may end in 304
 	Route       = "route"        // the catalog excludes the route from counts
 	Check       = "check"        // a [FileCheck]
 	Update      = "update-check" // an [UpdateCheck], which counts as an active installation

@@ -99,6 +99,10 @@ func (g gitHubRelease) release() Release {
 			r.Files = append(r.Files, f)
 		}
 	}
+
+	if len(r.Files) > 0 {
+		r.FirstUpload = slices.MinFunc(r.Files, func(a, b File) int { return a.Uploaded.Compare(b.Uploaded) }).Uploaded
+	}
 	return r
 }
 
@@ -109,10 +113,7 @@ type giteaRelease struct{ gitHubRelease }
 func (g giteaRelease) release() Release {
 	r := g.gitHubRelease.release()
 	r.datedByTag = true
-	if len(r.Files) > 0 {
-		first := slices.MinFunc(r.Files, func(a, b File) int { return a.Uploaded.Compare(b.Uploaded) })
-		r.Published = timex.Latest(r.Published, first.Uploaded)
-	}
+	r.Published = timex.Latest(r.Published, r.FirstUpload)
 	return r
 }
 

@@ -2,6 +2,7 @@ package releases
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -150,4 +151,12 @@ func TestOutageIsNotAProjectWithoutReleases(t *testing.T) {
 		_, _, err = p.Feed(t.Context(), host, noon)
 		assert.Equal(t, want.feedFails, err != nil, "status %s: whether reading the feed fails: %v", status, err)
 	}
+}
+
+func TestFirstUploadIsThatOfTheOldestFile(t *testing.T) {
+	var read gitHubRelease
+	require.NoError(t, json.Unmarshal([]byte(`{"published_at": "2026-12-01T13:00:00Z", "assets": [
+		{"name": "a", "created_at": "2026-12-01T12:30:00Z"}, {"name": "b", "created_at": "2026-12-01T12:00:00Z"}]}`), &read))
+
+	assert.Equal(t, noon, read.release().FirstUpload)
 }

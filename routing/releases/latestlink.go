@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
@@ -42,6 +43,8 @@ type LatestLink struct {
 
 	// Version is the release that clients get. It is empty if that release is unknown or lacks the file.
 	Version string
+
+	FirstUpload time.Time // of that release; zero if unknown
 }
 
 // ResolveLatestLink looks up a location that may be a host's link to its latest release. It doesn't wait, but starts a refresh of
@@ -76,11 +79,12 @@ func (l *Lists) ResolveLatestLink(p *catalog.Package, location string) LatestLin
 			continue
 		}
 		link.Instead, link.Version = k.Project.URL(r, cmp.Or(r.File(name), &File{Name: name})), r.Version()
+		link.FirstUpload = r.FirstUpload
 		return link
 	}
 
 	if marked.File(name) != nil {
-		link.Version = marked.Version()
+		link.Version, link.FirstUpload = marked.Version(), marked.FirstUpload
 	}
 	return link
 }

@@ -3,6 +3,7 @@ package releases
 import (
 	"context"
 	"strings"
+	"time"
 )
 
 // FollowLink returns the real URL of a GitLab release file that is stored on another host. GitLab would send a warning page
@@ -27,6 +28,23 @@ func (l *Lists) FollowLink(location string) string {
 		return location
 	}
 	return f.URL
+}
+
+// FirstUpload returns [Release.FirstUpload] for the URL of a released file, or zero if the release is unknown. It doesn't wait, but
+// starts a refresh of the list of releases, for later requests.
+func (l *Lists) FirstUpload(location string) time.Time {
+	project, tag, _ := Locate(location)
+	list := l.List(project)
+	if list == nil {
+		return time.Time{}
+	}
+	_ = l.Ask(context.Background(), Question{Project: project}, 0)
+
+	r := list.Release(tag)
+	if r == nil || r.Gone {
+		return time.Time{}
+	}
+	return r.FirstUpload
 }
 
 // Locations returns the URLs to which a route may lead for a file. The first is the URL that [Project.URL] returns.

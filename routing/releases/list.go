@@ -45,6 +45,10 @@ type Release struct {
 	// Appeared is when the host began to list the release, if that is known to be later than Published.
 	Appeared time.Time `json:"appeared,omitzero"`
 
+	// FirstUpload is when the oldest of the files was uploaded, which may be before Published. It is zero if the host doesn't tell, and
+	// in a list from an earlier version of Tallygate until the release is read again.
+	FirstUpload time.Time `json:"first_upload,omitzero"`
+
 	Immutable bool `json:"immutable,omitempty"` // the host allows no more uploads
 	Unmarked  bool `json:"unmarked,omitempty"`  // the maintainer didn't mark it as latest, and then marked a lower version
 	Uploading bool `json:"uploading,omitempty"` // it is new, and lacks files that the previous release has
