@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/personal"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/routing/event"
@@ -77,59 +78,53 @@ func (r *Rules) erase(e *event.Event, owner string) {
 	for _, x := range r.erasuresOf(e) {
 		r.eraseParameter(e, owner, x.Variable) // first, so that all URLs get a placeholder if one needs it
 		r.eraseVariable(e, owner, x)
-		r.eraseItems(e, owner, x)
 	}
 }
 
+// eraseVariable removes a variable, with its items if it is a list.
 func (r *Rules) eraseVariable(e *event.Event, owner string, x erasure) {
-	isErased := func(v event.Variable) bool { return v.Name == x.Variable }
-	if !slices.ContainsFunc(e.Variables, isErased) {
+	erased := x.among(e.Variables)
+	if len(erased) == 0 {
 		return
 	}
 
-	before, value := *e, e.Variable(x.Variable)
-	e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), isErased)
-	if value != "" {
+	before := *e
+	e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), func(v event.Variable) bool { return slices.Contains(erased, v) })
+	if value := before.Variable(x.Variable); value != "" {
 		e.Path = x.pathWithout(e, value)
 		x.clearColumns(e, value)
-		r.hide(e, owner, x.Variable, value)
+	}
+	for _, v := range toHide(erased) {
+		r.hide(e, owner, x.Variable, v.Value)
 	}
 
-	if items.IsItem(x.Variable) { // the catalog lets an exclusion name its list
+	// The catalog refuses an exclusion by an erased variable, but not one by an item or by the list of an item.
+	if isList(erased) {
 		r.keepExclusions(e, &before, owner)
 	}
 }
 
-// eraseItems removes the items of an erased list.
-func (r *Rules) eraseItems(e *event.Event, owner string, x erasure) {
-	isErased := func(v event.Variable) bool { return v.Name != x.Variable && items.Covers(x.Variable, v.Name) }
-	if !slices.ContainsFunc(e.Variables, isErased) {
-		return
-	}
-
-	before := *e
-	e.Variables = slices.DeleteFunc(slices.Clone(e.Variables), isErased)
-	for _, v := range before.Variables {
-		if isErased(v) && v.Value != "" {
-			r.hideItem(e, owner, x.Variable, v.Value)
+// among returns the variables that the erasure covers.
+func (x erasure) among(list []event.Variable) (erased []event.Variable) {
+	for _, v := range list {
+		if items.Covers(x.Variable, v.Name) {
+			erased = append(erased, v)
 		}
 	}
-	r.keepExclusions(e, &before, owner) // the catalog lets an exclusion name a single item
+	return erased
 }
 
-// hideItem is like [Rules.hide], but keeps other variables with the same value, and the columns that they fill. Among the many items
-// of a list, some are bound to equal the version or another setting.
-func (r *Rules) hideItem(e *event.Event, owner, list, value string) {
-	before := *e
-	r.hide(e, owner, list, value)
+func isList(erased []event.Variable) bool {
+	return slices.ContainsFunc(erased, func(v event.Variable) bool { return items.IsItem(v.Name) })
+}
 
-	e.Version, e.Platform, e.Arch = before.Version, before.Platform, before.Arch
-	e.Variables = slices.Clone(e.Variables)
-	for i, v := range e.Variables {
-		if before.Variable(v.Name) == value {
-			e.Variables[i].Value = value
-		}
-	}
+// toHide returns the erased variables whose values must also leave the event's other texts. In a list, those are only the items
+// that look like personal data. The others are words such as "postgres", and some of them are bound to occur elsewhere.
+func toHide(erased []event.Variable) []event.Variable {
+	ofList := isList(erased)
+	return slices.DeleteFunc(slices.Clone(erased), func(v event.Variable) bool {
+		return v.Value == "" || ofList && personal.KindOf(v.Name, []string{v.Value}) == ""
+	})
 }
 
 // eraseParameter removes a parameter from all URLs of an event.
@@ -178,14 +173,11 @@ func (r *Rules) HideErased(e *event.Event, sent []event.Variable) {
 		return
 	}
 
-	for _, v := range sent {
-		isErased := slices.ContainsFunc(r.erasuresOf(e), func(x erasure) bool { return items.Covers(x.Variable, v.Name) })
-		switch {
-		case !isErased || v.Value == "" || e.Variable(v.Name) != "":
-		case items.IsItem(v.Name):
-			r.hideItem(e, e.Owner, items.List(v.Name), v.Value)
-		default:
-			r.hide(e, e.Owner, v.Name, v.Value)
+	for _, x := range r.erasuresOf(e) {
+		for _, v := range toHide(x.among(sent)) {
+			if e.Variable(v.Name) == "" {
+				r.hide(e, e.Owner, x.Variable, v.Value)
+			}
 		}
 	}
 }

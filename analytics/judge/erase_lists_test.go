@@ -57,12 +57,16 @@ func TestOnlyNewExclusionsLookAtAllItems(t *testing.T) {
 	}
 }
 
-func TestErasingAListKeepsWhatEqualsItsItems(t *testing.T) {
-	kept := variablesOf("builder", "webpack5", "version", "2026.12.1")
-	e := event.Event{PackageID: "p", Version: "2026.12.1"}
-	e.Variables = append(variablesOf("addons.0.version", "2026.12.1", "addons.1.version", "2026.12.1", "addons.2.name", "webpack5"), kept...)
-	rulesOf(t, erasing("addons")).Erase(&e)
+func TestErasingAListOfWordsChangesNothingElse(t *testing.T) {
+	want := event.Event{
+		PackageID: "p", Version: "nightly-build", Path: "/telemetry", Client: "python-requests",
+		Variables: variablesOf("db", "postgresql", "postgres_version", "2026.12.1", "version", "nightly-build"),
+	}
 
-	assert.Equal(t, "2026.12.1", e.Version)
-	assert.Equal(t, kept, e.Variables)
+	got := want
+	list := variablesOf("addons", "nightly-build", "addons.1", "postgres", "addons.2", "requests", "addons.3", "telemetry", "addons.4.version", "2026.12.1")
+	got.Variables = append(list, want.Variables...)
+	rulesOf(t, erasing("addons")).Erase(&got)
+
+	assert.Equal(t, want, got)
 }

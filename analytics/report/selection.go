@@ -27,6 +27,9 @@ type Selection struct {
 
 	// URLPattern, if set, is the parameter of [HasMatchingURL]. It is only for previews: [Selection.Has] ignores it.
 	URLPattern string `json:"url_pattern,omitempty"`
+
+	// NamePattern, if set, is a regular expression that the name of one of a row's variables must match. It is only for previews too.
+	NamePattern string `json:"name_pattern,omitempty"`
 }
 
 // HasMatchingURL is an SQL condition that takes a regular expression as its parameter. It is true if a row's referrer, page or
@@ -57,6 +60,9 @@ func (s Selection) unfiltered(owned string, args []any) Statement {
 	}
 	if s.URLPattern != "" {
 		rows.Add(" AND "+HasMatchingURL, s.URLPattern)
+	}
+	if s.NamePattern != "" {
+		rows.Add(" AND list_bool_or(list_transform("+storedNames+", lambda stored: regexp_full_match(stored, ?::VARCHAR)))", s.NamePattern)
 	}
 	rows.Between(s.From, s.To)
 	return rows

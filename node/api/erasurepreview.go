@@ -67,7 +67,21 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 	}
 
 	// Take the larger number: the hasVariable filter misses events in which the variable is empty, but countVariables includes them.
-	out := ErasurePreview{Events: max(stored.Total().Requests, counts[variable]), Similar: similarVariables(variable, counts)}
+	out := ErasurePreview{Events: max(stored.Total().Requests, counts[variable])}
+
+	// Reports name the members of a list's objects without their index, as they name nested values. Only the former are erased.
+	isMember := func(name string) bool { return strings.HasPrefix(name, variable+".") }
+	if slices.ContainsFunc(slices.Collect(maps.Keys(counts)), isMember) {
+		covered, err := find(report.Selection{NamePattern: items.CoversPattern(variable)})
+		if err != nil {
+			return nil, c.reportError(err)
+		}
+		if n := covered.Total().Requests; n > out.Events {
+			out.Events = n
+			maps.DeleteFunc(counts, func(name string, _ int64) bool { return isMember(name) })
+		}
+	}
+	out.Similar = similarVariables(variable, counts)
 
 	inURLs, err := find(report.Selection{URLPattern: variables.ParameterPattern(variable)})
 	if err != nil {
@@ -102,7 +116,7 @@ func countVariables(ctx context.Context, r Reports, q report.Query) (map[string]
 func similarVariables(variable string, counts map[string]int64) []VariableUse {
 	similar := []VariableUse{}
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		if !items.Covers(variable, name) && namesResemble(strings.ToLower(variable), strings.ToLower(name)) {
+		if name != variable && namesResemble(strings.ToLower(variable), strings.ToLower(name)) {
 			similar = append(similar, VariableUse{name, counts[name]})
 		}
 	}

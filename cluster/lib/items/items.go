@@ -99,6 +99,11 @@ func Covers(variable, stored string) bool {
 	return Of(variable, stored)
 }
 
+// CoversPattern is [Covers] as a regular expression (RE2) for whole names.
+func CoversPattern(variable string) string {
+	return Pattern(variable) + "(?:" + indexPattern + `\..*)?`
+}
+
 // AnyCovers reports whether any of some variables [Covers] a stored name.
 func AnyCovers(variables []string, stored string) bool {
 	if !IsItem(stored) {

@@ -28,6 +28,15 @@ func TestPatternMatchesTheItemsOfAVariable(t *testing.T) {
 	}
 }
 
+func TestCoversPatternMatchesWhatAVariableCovers(t *testing.T) {
+	for _, variable := range []string{"plugins", "tools", "tools.name", "db", "matrix"} {
+		pattern := regexp.MustCompile("^" + CoversPattern(variable) + "$")
+		for stored := range lists {
+			assert.Equal(t, Covers(variable, stored), pattern.MatchString(stored), "%s by %s", stored, variable)
+		}
+	}
+}
+
 func TestAVariableCoversItsItemsAndTheirMembers(t *testing.T) {
 	for _, stored := range []string{"tools", "tools.0", "tools.1.name", "tools.1.args.2"} {
 		assert.True(t, Covers("tools", stored), stored)
