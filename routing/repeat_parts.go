@@ -52,7 +52,7 @@ func (r *repeats) foldPart(e *event.Event, ranges, query string) (standsForDownl
 		r.remember(parts, e, partsTime)
 		return true, true
 
-	case mayBeEmbeddedMap && !r.seen(r.key(e, "begun", e.Path), e, partsTime):
+	case mayBeEmbeddedMap && r.mayReadMap(e, ranges, parts):
 		// An AppImage ends with its block map. The file's size is unknown, so only a following range that lies before this one
 		// shows that this one was the map.
 		r.addBlockMap(e, e.Path, offset)
@@ -67,6 +67,19 @@ func (r *repeats) foldPart(e *event.Event, ranges, query string) (standsForDownl
 		return !repeated, true
 	}
 	return false, false
+}
+
+// mayReadMap reports whether a small range of an AppImage may be its block map: it is the client's first request for the file, or the
+// same range as that request. The updaters behind one address all read the same map, whereas the parts of a download differ.
+func (r *repeats) mayReadMap(e *event.Event, ranges string, parts uint64) bool {
+	sameRange := r.key(e, "map", e.Path, ranges)
+	isFirst := !r.seen(parts, e, partsTime) && !r.seen(r.key(e, "begun", e.Path), e, partsTime)
+	if !isFirst && !r.seen(sameRange, e, partsTime) {
+		return false
+	}
+
+	r.remember(sameRange, e, partsTime)
+	return true
 }
 
 // foldFallback excludes the first request for a whole file that follows a counted range of it. e must count, or stand for a

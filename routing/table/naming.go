@@ -18,7 +18,7 @@ const (
 	namedByRoute naming = iota
 
 	// namedByRouteOrClient is for paths that end with a value that doesn't end the outgoing path, as with /get/{edition} to
-	// /rocket-{edition}.tgz. The client names the file only if the value has an extension, as with /dl/{file} to /{file}/download.
+	// /rocket-{edition}.tgz. The client names the file only if the value has an extension or a slash, as with /dl/{file} to /{file}/download.
 	namedByRouteOrClient
 
 	// namedByClient is for catch-alls, and for paths that end with a value that also ends the outgoing path. It is also for
@@ -96,7 +96,8 @@ func (m *Match) ClientNamesFile() bool {
 	last := m.Rule.pattern.lastVariable()
 	for _, v := range m.Vars {
 		if v.Name == last {
-			return variables.HasExtension(v.Value)
+			isPath := strings.Contains(v.Value, "/") // {+path} catches all below it, including the guesses of scanners
+			return isPath || variables.HasExtension(v.Value)
 		}
 	}
 	return variables.HasExtension(m.rawPath) // a regular expression that doesn't end with a named group
