@@ -58,9 +58,10 @@ func New(opts Options) http.Handler {
 	opts.Manage.Reports = opts.Figures.Reports
 	opts.Operate.AuditTabs = manage.AuditTabs
 	opts.Operate.DescribeExclusion = figures.DescribeExclusion
+	opts.PackageHead = packageHead
 	s := page.New(opts.Options, header, cmp.Or(opts.Templates, templates()))
-	opts.Figures.Links = func(user *catalog.User, p *catalog.Package, saved string) manage.PackageLinks {
-		return manage.LinksOf(s, opts.Manage.Table(), user, p, saved)
+	opts.Figures.Saved = func(user *catalog.User, p *catalog.Package, saved string) manage.SavedNotice {
+		return manage.SavedNoticeOf(s, opts.Manage.Table(), user, p, saved)
 	}
 	opts.Figures.HostOwner = func(name string) string {
 		if routes := opts.Manage.Table(); routes != nil {
@@ -91,7 +92,7 @@ func New(opts Options) http.Handler {
 
 	mux := http.NewServeMux()
 	about.Register(mux)
-	about.ForReleases = figures.Register(mux, s, opts.Figures)
+	about.ByVersion = figures.Register(mux, s, opts.Figures)
 	manage.Register(mux, s, opts.Manage)
 	manual.Register(mux, s)
 	imagemoves.Register(mux, s, opts.Manage.Editor, opts.ImageMoves)

@@ -191,7 +191,7 @@ var npmLine = regexp.MustCompile(`"postinstall": ("node -e .*?\\"")`)
 // npmInstall runs the line from the package's settings as npm does.
 func (c *census) npmInstall(env, version string) func() {
 	return func() {
-		line := npmLine.FindStringSubmatch(html.UnescapeString(c.session.Page("/packages/acme/npm/rocket-js?tab=settings")))
+		line := npmLine.FindStringSubmatch(html.UnescapeString(c.session.Page("/packages/acme/npm/rocket-js?tab=install")))
 		if line == nil {
 			c.t.Fatal("the settings have no line for package.json")
 		}

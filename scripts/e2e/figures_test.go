@@ -131,7 +131,7 @@ func TestMembersCannotChangeAnything(t *testing.T) {
 	n.Run("create", "member", "acme", "username=kim", "role=member")
 	ctx := openTab(t)
 	signIn(t, ctx, n, "kim")
-	for _, path := range []string{"/", "/packages/acme/file/rocket", "/segments?owner=acme", "/organizations/acme"} {
+	for _, path := range []string{"/", "/packages/acme/file/rocket", "/packages/acme/file/rocket?tab=install", "/packages/acme/file/rocket?tab=settings", "/segments?owner=acme", "/organizations/acme"} {
 		steps(t, ctx, chromedp.Navigate("http://"+n.Admin+path), browser.Visible("h1"))
 		awaitText(t, ctx, "body", "acme")
 		steps(t, ctx, browser.Until(`!document.querySelector("[aria-busy=true]")`))
@@ -144,7 +144,7 @@ func TestMembersCannotChangeAnything(t *testing.T) {
 		t.Errorf("the navigation of a member is %q, want no Server", nav)
 	}
 	// Sending the form directly doesn't work either.
-	steps(t, ctx, chromedp.Navigate("http://"+n.Admin+"/packages/acme/file/rocket"), browser.Visible("h1"))
+	steps(t, ctx, chromedp.Navigate("http://"+n.Admin+"/packages/acme/file/rocket?tab=settings"), browser.Visible("h1"))
 	status, err := chromedp.Run(ctx, chromedp.Evaluate[int](`fetch("/packages/delete", { method: "POST", body: new URLSearchParams({
 		package: [...document.querySelectorAll(".facts dt")].find((e) => e.innerText === "ID").nextElementSibling.innerText, confirm: "rocket", version: "1",
 	}) }).then((r) => r.status)`, chromedp.EvalAwaitPromise))

@@ -136,6 +136,7 @@ func (s *handler) noteForm(w http.ResponseWriter, r *http.Request, user *catalog
 		if err != nil {
 			return err
 		}
+		data.Layout = s.PackageLayout(r, user, data.Title, p, page.PartStatistics)
 		data.Package, notes = p, p.Notes
 	} else {
 		for _, owner := range s.EditableOwners(user) {

@@ -146,7 +146,8 @@ func (s *handler) eraseForm(w http.ResponseWriter, r *http.Request, user *catalo
 	data.Values = display.URL(values, from.statistics())
 	data.Back = data.Values
 	if from.Path != "" {
-		data.Back = from.Path + "?tab=settings"
+		data.Layout = s.PackageLayout(r, user, data.Title, from.pkg, page.PartCorrections)
+		data.Back = from.Path + "?tab=" + CorrectionsTab
 	}
 
 	for e := range from.erasures(s.Catalog()) {
@@ -223,7 +224,7 @@ func (s *handler) erase(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	if from.Path == "" {
 		return display.URL(erasePath, [][2]string{{"in", from.In}, {"variable", variable}}), nil
 	}
-	return from.Path + "?tab=settings&done=erased#corrections", nil
+	return from.Path + "?tab=" + CorrectionsTab + "&done=erased", nil
 }
 
 // erasureRefused converts an error of [access.Control.Approve] for the form.
@@ -279,4 +280,9 @@ func (s *handler) corrections(st state, done string) corrections {
 	}
 	c.Done = done == "erased" && len(erasures) > 0
 	return c
+}
+
+// HasCorrections reports whether a package's corrections have anything for a user. Guests see only its erased variables.
+func HasCorrections(cat *catalog.View, user *catalog.User, p *catalog.Package) bool {
+	return seesExclusions(cat, user, p.Owner) || len(slices.Collect(cat.ErasuresOf(p.ID))) > 0
 }

@@ -106,6 +106,9 @@ func (s *handler) excludeForm(w http.ResponseWriter, r *http.Request, user *cata
 		return err
 	}
 	data := excludePage{Layout: s.Layout(r, user, "Exclude downloads", "overview"), Back: st.href(), No: no}
+	if st.pkg != nil {
+		data.Layout = s.PackageLayout(r, user, data.Title, st.pkg, page.PartCorrections)
+	}
 
 	st, owners := s.withOneOwner(s.withFilteredPackage(st).excluding())
 	if !s.MayEdit(user, st.owner) {

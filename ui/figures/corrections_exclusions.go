@@ -212,10 +212,14 @@ func (s *handler) deleteExclusion(_ http.ResponseWriter, r *http.Request, _ *cat
 
 // exclusionsURL returns the URL of the list of the page's exclusions, or "" if the user has access to a package only.
 func (s *handler) exclusionsURL(st state) string {
-	if !st.user.Operator && s.Catalog().Role(st.user.ID, st.owner) == "" {
+	if !seesExclusions(s.Catalog(), st.user, st.owner) {
 		return ""
 	}
 	return display.URL(exclusionsPath, st.ownerAndZone())
+}
+
+func seesExclusions(cat *catalog.View, user *catalog.User, owner string) bool {
+	return user.Operator || cat.Role(user.ID, owner) != ""
 }
 
 // appliedExclusions returns a link whose label says how many exclusions apply to the page's period and packages. The label is

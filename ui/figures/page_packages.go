@@ -22,6 +22,15 @@ import (
 
 const packagesPath = "/packages"
 
+// Values of the URL parameter "tab" of a package's page. Without it, the page shows the statistics.
+const (
+	InstallTab     = "install"
+	SettingsTab    = "settings"
+	CorrectionsTab = "corrections"
+)
+
+var tabParts = map[string]page.Part{InstallTab: page.PartCommands, SettingsTab: page.PartGeneral, CorrectionsTab: page.PartCorrections}
+
 type packagePage struct {
 	page.Layout
 	figures
@@ -31,7 +40,9 @@ type packagePage struct {
 	Variables *variables     // nil: the package has none to show
 	Paths     *top           // nil except for file and event packages
 	Runtimes  *runtimes      // nil except for Python and npm
-	PackageHead
+	manage.SavedNotice
+	Transfer *transferNotice // may be nil
+	Part     page.Part
 	Package  *catalog.Package
 	Commands []page.Command
 	Domains  []domainRow
@@ -39,71 +50,24 @@ type packagePage struct {
 	OwnHost  string            // default host; empty: the package's domains replace it
 	Where    string
 
+	MayEdit            bool
 	MayStoreCredential bool
 	SharesLimit        bool // see [container.SharesAnonymousLimit]
 
-	// These are only in the settings.
-	Telemetry   *telemetrySummary
-	Corrections corrections
+	Telemetry   *telemetrySummary // only in the settings
+	Corrections corrections       // only in their own part
 
 	InSetup bool // see [page.Site.IsInSetup]
 
-	Young bool // recording has just begun, so commands and the latest downloads matter most
+	Created bool // the package was just created, so its commands are needed next
+	Young   bool // recording has just begun, so the latest downloads matter most
 }
 
-// PackageHead is the data of the template "package-head", together with the page's Package.
-type PackageHead struct {
-	manage.PackageLinks
-	Transfer                       *transferNotice // may be nil
-	Share                          string          // URL of the page that creates a shared link; empty: the user may not
-	InstallLines                   string          // URL of the commands that install the package or send its events; empty: it has none
-	Statistics, Releases, Settings string          // URLs of the tabs; Releases may be empty
-	InstallerTab, RepositoriesTab  string          // URLs of the tabs of a file package; may be empty
-	Tab                            string          // the current tab: releases, installer, apt or settings; empty: statistics
-}
+// ByVersionFunc returns what the page of a package's releases shares with its statistics.
+type ByVersionFunc func(*http.Request, *catalog.User, *catalog.Package) ByVersion
 
-func (s *handler) packageHead(st state, saved string) PackageHead {
-	p := st.pkg
-	h := PackageHead{
-		PackageLinks: s.opts.Links(st.user, p, saved),
-		Transfer:     s.transferNotice(st, saved),
-		Statistics:   st.href(), Settings: display.URL(st.base(), append(st.pairs(), [2]string{"tab", "settings"})),
-	}
-	if display.HasReleases(p) {
-		h.Releases = display.URL("/releases", append([][2]string{{"package", p.ID}}, st.periodPairs()...))
-	}
-	if of := [][2]string{{"package", p.ID}}; display.HasReleases(p) && p.Type == catalog.File {
-		h.InstallerTab, h.RepositoriesTab = display.URL("/releases/installer", of), display.URL("/releases/apt", of)
-	}
-	if s.MayEdit(st.user, p.Owner) {
-		h.Share = display.URL(previewPath(p.Owner, p.ID), st.periodPairs())
-	}
-
-	switch {
-	case p.Installer != nil || len(p.Repositories()) > 0: // the settings lack some of these commands
-		h.InstallLines = display.URL("/releases/readme", [][2]string{{"package", p.ID}})
-	case len(s.Gateway.Commands(p)) > 0:
-		h.InstallLines = h.Settings + "#get-title"
-	}
-	return h
-}
-
-// ForReleases has what the pages about releases share with the statistics of a package.
-type ForReleases struct {
-	Head      func(r *http.Request, user *catalog.User, p *catalog.Package, tab string) PackageHead
-	ByVersion func(*http.Request, *catalog.User, *catalog.Package) ByVersion
-}
-
-// tabHead returns the head of a package's page, for tabs whose handlers are in another Go package.
-func (s *handler) tabHead(r *http.Request, user *catalog.User, p *catalog.Package, tab string) PackageHead {
-	h := s.packageHead(s.readState(r.Context(), unpacked(r.URL.Query()), user, p), "")
-	h.Tab = tab
-	return h
-}
-
-// ByVersion is the head of the page of a package's releases, and its chart.
+// ByVersion is the toolbar and the chart of the page of a package's releases.
 type ByVersion struct {
-	PackageHead
 	Bar    toolbar
 	Series *series
 	state  state
@@ -140,7 +104,6 @@ func (b ByVersion) At(key, value string) string {
 // are charted by resolved version instead, because minor versions would omit pulls of the tag "latest".
 func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Package) (b ByVersion) {
 	v := r.URL.Query()
-	b.PackageHead = s.tabHead(r, user, p, "releases")
 	isDefault := !slices.Contains(versions, report.Dimension(v.Get("by")))
 	if isDefault {
 		by := report.ByMinorVersion
@@ -196,16 +159,13 @@ func (s *handler) hasFewVersions(ctx context.Context, st state) bool {
 	return err == nil && known <= firstLines
 }
 
-// InSettings reports whether the page is the tab with the settings.
-func (p *packagePage) InSettings() bool { return p.Tab == "settings" }
-
 // Tries reports whether the page has a command that works now.
 func (p *packagePage) Tries() bool {
-	return len(p.Commands) > 0 && p.Package.Type != catalog.NPM && !p.waits()
+	return len(p.Commands) > 0 && p.Package.Type != catalog.NPM && !p.Waits()
 }
 
-// waits reports whether none of the package's domains is served yet.
-func (p *packagePage) waits() bool {
+// Waits reports whether none of the package's domains is served yet.
+func (p *packagePage) Waits() bool {
 	return len(p.Domains) > 0 && !slices.ContainsFunc(p.Domains, func(d domainRow) bool { return d.State != "" })
 }
 
@@ -220,19 +180,31 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	if p == nil || !cat.MaySee(user, p) {
 		return page.ErrNotFound
 	}
-	st := s.readState(r.Context(), r.URL.Query(), user, p)
-	data := &packagePage{Layout: s.Layout(r, user, display.PackageName(p), "packages"), Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p)}
-	data.PackageHead = s.packageHead(st, r.URL.Query().Get("saved"))
+
+	v := r.URL.Query()
+	st := s.readState(r.Context(), v, user, p)
+	part := cmp.Or(tabParts[v.Get("tab")], page.PartStatistics)
+	data := &packagePage{
+		Layout: s.PackageLayout(r, user, display.PackageName(p), p, part), Part: part,
+		Package: p, Commands: s.Gateway.Commands(p), Where: s.Gateway.Address(p),
+		SavedNotice: s.opts.Saved(user, p, v.Get("saved")), Transfer: s.transferNotice(st, v.Get("saved")), Created: v.Get("saved") == manage.Created,
+	}
+	_, err := s.EditablePackage(user, p.ID)
+	data.MayEdit = err == nil
 	data.Young, data.InSetup = st.young, s.IsInSetup(user)
-	data.SharesLimit = data.Edit != "" && container.SharesAnonymousLimit(cat, p)
+	data.SharesLimit = data.MayEdit && container.SharesAnonymousLimit(cat, p)
 	data.MayStoreCredential = s.MayEdit(user, p.Owner)
+
 	problems := func(ctx context.Context) { data.Attention = s.Attention(ctx, user, "", p) }
-	if r.URL.Query().Get("tab") == "settings" {
-		data.Tab = "settings"
+	switch part {
+	case page.PartCommands:
 		s.loadPanels(r.Context(), problems)
-		data.Telemetry = s.telemetrySummary(st, r.URL.Query().Get("done"))
-		data.Corrections = s.corrections(st, r.URL.Query().Get("done"))
-	} else {
+	case page.PartGeneral:
+		s.loadPanels(r.Context(), problems)
+		data.Telemetry = s.telemetrySummary(p)
+	case page.PartCorrections:
+		data.Corrections = s.corrections(st, v.Get("done"))
+	default:
 		data.figures = s.figures(r.Context(), st, problems,
 			func(ctx context.Context) { data.Elsewhere = s.elsewhere(ctx, st) },
 			func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, st) },
@@ -240,7 +212,8 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 			func(ctx context.Context) { data.Paths = s.paths(ctx, st) },
 			func(ctx context.Context) { data.Variables = s.variablesOnPage(ctx, st) })
 	}
-	if file := r.URL.Query().Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {
+
+	if file := v.Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {
 		// Use the pasted file, so that nothing has to be replaced.
 		data.Commands[0].Text, data.Commands[0].Hint = "curl -fLO "+shell.Quote(s.Gateway.URLScheme()+"://"+s.Gateway.Host(p)+page.EscapeTarget(file)), ""
 	}
@@ -255,7 +228,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 	if p.UsesDefaultHost() {
 		data.OwnHost = s.Gateway.WithPort(p.DefaultHost(s.Gateway.Base()))
 	}
-	if data.Saved != "" && data.waits() && len(data.Commands) > 0 && p.Type != catalog.NPM {
+	if data.Saved != "" && data.Waits() && len(data.Commands) > 0 && p.Type != catalog.NPM {
 		data.Saved, data.Warns = "Package saved. It will be served once its domain’s TXT record is set. See Domains for the DNS records.", true
 		if p.ListsDefaultHost {
 			data.Saved = "Package saved. It is served at " + data.OwnHost + ", and at its domain once the TXT record is set. See Domains for the DNS records."

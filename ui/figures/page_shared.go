@@ -31,6 +31,14 @@ func previewPath(owner, subject string) string {
 	return previewsPath + url.PathEscape(owner) + "/" + url.PathEscape(subject)
 }
 
+// ShareURL returns the URL of the page that creates a shared link to a package, with the period of the page at u. Shared links
+// have no filters, and count no bots.
+func ShareURL(p *catalog.Package, u *url.URL) string {
+	_, kept := Kept(u)
+	period := slices.DeleteFunc(kept, func(pair [2]string) bool { return pair[0] == filtersParameter || pair[0] == "bots" })
+	return display.URL(previewPath(p.Owner, p.ID), period)
+}
+
 // sharedLink is a link that shows statistics without signing in, or the preview of one.
 type sharedLink struct {
 	*catalog.Share

@@ -27,28 +27,23 @@ func (s *handler) mountTelemetry(mux *http.ServeMux) {
 	mux.Handle("POST "+telemetryPath, s.Form(s.saveTelemetry, s.telemetryForm))
 }
 
-// telemetrySummary is the part of a package's settings about telemetry.
+// telemetrySummary is the saved telemetry settings of a package.
 type telemetrySummary struct {
 	catalog.Telemetry
 	Events bool         // the package has events, not update checks
-	Edit   string       // URL of the form; empty: the user may not
 	Public string       // URL of the public page; may be empty
 	Link   page.Command // to that page, for a README
-	Saved  bool
 }
 
 // telemetrySummary returns nil for a package to which no programs report.
-func (s *handler) telemetrySummary(st state, done string) *telemetrySummary {
-	if !st.pkg.TakesTelemetry() {
+func (s *handler) telemetrySummary(p *catalog.Package) *telemetrySummary {
+	if !p.TakesTelemetry() {
 		return nil
 	}
 
-	t := &telemetrySummary{Telemetry: st.pkg.TelemetrySettings(), Events: st.pkg.Type == catalog.Event, Saved: done == "telemetry"}
-	if _, err := s.EditablePackage(st.user, st.pkg.ID); err == nil {
-		t.Edit = display.URL(telemetryPath, [][2]string{{"in", st.pkg.ID}})
-	}
+	t := &telemetrySummary{Telemetry: p.TelemetrySettings(), Events: p.Type == catalog.Event}
 	if t.PublicPage {
-		t.Public = s.Gateway.CollectedDataURL(st.pkg)
+		t.Public = s.Gateway.CollectedDataURL(p)
 		t.Link = page.Command{ID: "collected-data", Label: "Link for a README", Text: "[What is collected, and how to opt out](" + t.Public + ")"}
 	}
 	return t
@@ -58,11 +53,12 @@ func (s *handler) telemetrySummary(st state, done string) *telemetrySummary {
 type telemetryPage struct {
 	page.Layout
 	catalog.Telemetry
-	Package *catalog.Package
-	Version uint64 // of the package that the form was made for
-	Choices []variableChoice
-	Back    string
-	No      *page.Refused
+	Package   *catalog.Package
+	Version   uint64 // of the package that the form was made for
+	Choices   []variableChoice
+	Stored    *telemetrySummary
+	JustSaved bool
+	No        *page.Refused
 }
 
 // variableChoice is a variable that is declared or was sent.
@@ -91,11 +87,12 @@ func (s *handler) telemetryForm(w http.ResponseWriter, r *http.Request, user *ca
 	}
 
 	data := telemetryPage{
-		Layout:    s.Layout(r, user, "Telemetry", "packages"),
+		Layout:    s.PackageLayout(r, user, "Telemetry of "+display.PackageName(p), p, page.PartTelemetry),
 		Telemetry: p.TelemetrySettings(),
 		Package:   p,
 		Version:   p.Version,
-		Back:      display.PackagePath(p) + "?tab=settings#telemetry",
+		Stored:    s.telemetrySummary(p),
+		JustSaved: no == nil && r.URL.Query().Get("done") == "telemetry",
 		No:        no,
 	}
 	if no != nil {
@@ -177,5 +174,5 @@ func (s *handler) saveTelemetry(_ http.ResponseWriter, r *http.Request, user *ca
 	changed.Telemetry = catalog.TelemetryChange{}.Apply(readTelemetry(r.PostForm))
 
 	err = manage.SavePackage(s.Site, s.opts.Editor, r, &changed, "Nothing was saved.")
-	return display.PackagePath(p) + "?tab=settings&done=telemetry#telemetry", err
+	return display.URL(telemetryPath, [][2]string{{"in", p.ID}, {"done", "telemetry"}}), err
 }

@@ -155,7 +155,7 @@ func (s *handler) counters(w http.ResponseWriter, r *http.Request, user *catalog
 		return page.ErrNotFound
 	}
 	return s.Render(w, r, page.StatusOf(no), "sources.gohtml", countersPage{
-		Layout: s.Layout(r, user, "Public counts", "packages"), Package: p, Counters: s.opts.Counters(p),
+		Layout: s.PackageLayout(r, user, "Public counts", p, page.PartStatistics), Package: p, Counters: s.opts.Counters(p),
 		Typed: r.PostFormValue("source"), Next: page.LocalPath(r.FormValue("next")), No: no,
 	})
 }

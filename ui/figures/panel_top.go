@@ -368,7 +368,7 @@ func (s *handler) newTopPage(r *http.Request, st state, d dimension) topPage {
 	here.list = r.URL.EscapedPath() // a variable can have any name
 	data.Bar = here.toolbar(s)
 	if st.pkg != nil {
-		data.Back.Label = display.PackageName(st.pkg)
+		data.Layout = s.PackageLayout(r, st.user, d.Many, st.pkg, page.PartStatistics)
 	}
 	return data
 }

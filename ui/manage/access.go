@@ -24,7 +24,6 @@ func (s *handler) mountAccess(mux *http.ServeMux) {
 type packageAccessPage struct {
 	page.Layout
 	Package     *catalog.Package
-	Href        string
 	OfUser      bool   // a user owns the package
 	Members     string // URL of the organization's members; empty: the user isn't one
 	Guests      []guest
@@ -73,7 +72,7 @@ func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *ca
 
 	view, of := s.Catalog(), p.Owner+" "+shell.Quote(p.Name)
 	data := packageAccessPage{
-		Layout: s.Layout(r, user, "Access to "+display.PackageName(p), "packages"), Package: p, Href: display.PackagePath(p), Refused: no,
+		Layout: s.PackageLayout(r, user, "Access to "+display.PackageName(p), p, page.PartAccess), Package: p, Refused: no,
 		OfUser: view.Organization(p.Owner) == nil, Guests: guestsOf(view, p), Roles: allRoles[:2], Done: accessDone[r.URL.Query().Get("done")],
 		ByHand: []page.ByHand{
 			{What: "Give a user access", Command: "tallygate create permission " + of + " username=kim permission_level=member", API: "POST " + apiPath(p) + "/permissions"},

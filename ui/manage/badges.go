@@ -17,8 +17,7 @@ import (
 // badgePage is the form that designs a badge for a package.
 type badgePage struct {
 	page.Layout
-	Package     *catalog.Package
-	PackageHref string
+	Package *catalog.Package
 
 	Kinds                              []badgeKind
 	Kind                               badgeKind
@@ -59,9 +58,9 @@ func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	}
 
 	page := badgePage{
-		Layout:  s.Layout(r, user, "Badge for "+display.PackageName(p), "packages"),
-		Package: p, PackageHref: display.PackagePath(p),
-		Kinds: badgeKinds, Kind: badgeKinds[0], Styles: badge.Styles(), Shape: badge.Flat, Colors: badge.ColorNames(),
+		Layout:  s.PackageLayout(r, user, "Badge for "+display.PackageName(p), p, page.PartBadge),
+		Package: p,
+		Kinds:   badgeKinds, Kind: badgeKinds[0], Styles: badge.Styles(), Shape: badge.Flat, Colors: badge.ColorNames(),
 		Color: clean(v, "color"), LabelColor: clean(v, "label-color"),
 		Logo: clean(v, "logo"), LogoColor: clean(v, "logo-color"),
 	}

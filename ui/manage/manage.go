@@ -26,7 +26,6 @@ import (
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/draft"
-	"github.com/tallygate/tallygate/ui/badge"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -159,52 +158,27 @@ func (s *handler) changeConfirmed(r *http.Request, confirmed effects.Confirmatio
 // routes.
 const maxMaintained = 4 << 20
 
-// PackageLinks are the links on a package's page to the pages that change it.
-type PackageLinks struct {
-	Notify     string // URL of the form for notifications
-	Badge      string // URL of the page that creates a badge; empty: none
-	BadgeImage string // URL of the badge
-	Edit       string // URL of the form; empty: the user may not change the package
-	Access     string // URL of the page with the people who have access; empty: the user may not change the package
-	Tokens     string // URL of the page with the package's tokens; empty like Access
-	History    string // URL of its changes; empty: the user may not read them
-	Saved      string // message after saving; may be empty
-	Warns      bool   // the message in Saved is a warning
+// SavedNotice is the message on a package's page after the package was saved.
+type SavedNotice struct {
+	Saved string // may be empty
+	Warns bool   // the message is a warning
 }
 
 // maxWarnings limits the message after saving.
 const maxWarnings = 3
 
-// LinksOf returns the package's links for a user. The argument "saved" is the value of the URL parameter that is set after saving.
-// The routing table may be nil.
-func LinksOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.Package, saved string) PackageLinks {
-	links := PackageLinks{
-		Notify: display.URL("/notifications", [][2]string{{"package", p.ID}}),
-		Saved:  savedMessage(p, saved),
-		Warns:  saved == broken || saved == untried,
+// SavedNoticeOf returns the message for "saved", the value of the URL parameter that is set after saving. The routing table may
+// be nil.
+func SavedNoticeOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.Package, saved string) SavedNotice {
+	message := savedMessage(p, saved)
+	if message == "" {
+		return SavedNotice{}
 	}
 
-	if links.Saved != "" {
-		notice := RouteNotice(s, routes, user, p)
-		if notice != "" {
-			links.Saved, links.Warns = notice, true
-		}
+	if notice := RouteNotice(s, routes, user, p); notice != "" {
+		return SavedNotice{Saved: notice, Warns: true}
 	}
-
-	if p.Type != catalog.Event { // badges don't show events
-		links.Badge = display.URL("/badge", [][2]string{{"package", p.ID}})
-		plain := badgePage{Package: p, Kind: badgeKinds[0], Shape: badge.Flat}
-		links.BadgeImage = previewPath + plain.address()
-	}
-
-	if _, err := s.EditablePackage(user, p.ID); err == nil {
-		links.Edit = display.URL("/packages/edit", [][2]string{{"package", p.ID}})
-		links.Access, links.Tokens = accessPath(p), tokensPath(p)
-	}
-	if s.MayEdit(user, p.Owner) {
-		links.History = display.URL("/history", [][2]string{{"package", p.ID}})
-	}
-	return links
+	return SavedNotice{Saved: message, Warns: saved == broken || saved == untried}
 }
 
 // RouteNotice returns the message about a saved package whose routes may not serve their URLs, or "".

@@ -215,13 +215,13 @@ func (s *handler) editPackage(w http.ResponseWriter, r *http.Request, user *cata
 
 // showPackageForm adds everything around the form and renders the page.
 func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *catalog.User, status int, data *packageEditPage) error {
-	title := "New package"
+	var edited *catalog.Package
 	if data.Form.Version != 0 {
 		if p := s.Catalog().Package(data.Form.ID); p != nil {
 			data.Href, data.Before = display.PackagePath(p), p.Name
 			data.Fixed = !s.MayChangeAddresses(user, p)
 			data.Deletion = s.deletionOf(r, p)
-			title = "Edit " + display.PackageName(p)
+			edited = p
 		}
 	} else {
 		for _, t := range display.PackageTypes {
@@ -232,7 +232,11 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 		}
 	}
 
-	data.Layout = s.Layout(r, user, title, "packages")
+	if edited != nil {
+		data.Layout = s.PackageLayout(r, user, "Settings of "+display.PackageName(edited), edited, page.PartGeneral)
+	} else {
+		data.Layout = s.Layout(r, user, "New package", "packages")
+	}
 	if r.Method == http.MethodPost {
 		data.Path = "/"
 	}
@@ -377,6 +381,9 @@ func (s *handler) checkPath(f *packageForm, base *catalog.Package) string {
 	return path
 }
 
+// Created is the URL parameter "saved" after a package was created.
+const Created = "false"
+
 // Transferred is the URL parameter "saved" after a package got another owner.
 const Transferred = "transferred"
 
@@ -414,7 +421,7 @@ func savedMessage(p *catalog.Package, word string) string {
 		return "Change undone. The earlier settings are live."
 	case word == "continued":
 		return "Package created. It keeps the counts previously recorded under this name."
-	case word != "false":
+	case word != Created:
 		return ""
 	case p.Type == catalog.NPM, p.Type == catalog.Hackage:
 		return "Package created."

@@ -93,7 +93,6 @@ func (p tokenPanel) Ticked(scope catalog.Scope) bool {
 type packageTokensPage struct {
 	page.Layout
 	tokenPanel
-	Href   string
 	Done   string
 	ByHand []page.ByHand
 }
@@ -114,7 +113,7 @@ func (s *handler) packageTokens(w http.ResponseWriter, r *http.Request, user *ca
 	}
 
 	data := packageTokensPage{
-		Layout: s.Layout(r, user, "Tokens of "+display.PackageName(p), "packages"), tokenPanel: s.tokenPanel(user, a, p, no), Href: display.PackagePath(p),
+		Layout: s.PackageLayout(r, user, "Tokens of "+display.PackageName(p), p, page.PartTokens), tokenPanel: s.tokenPanel(user, a, p, no),
 		ByHand: []page.ByHand{{
 			What:    "Create a token",
 			Command: "tallygate token create release --scopes read,write --package " + shell.Quote(p.Owner+"/"+p.Name),

@@ -19,7 +19,7 @@ import (
 type historyPage struct {
 	page.Layout
 	Name string
-	Back page.Link
+	Back page.Link // unused for a package, which has its tabs
 	Lead string
 	changes
 
@@ -48,12 +48,12 @@ func (s *handler) history(w http.ResponseWriter, r *http.Request, user *catalog.
 	view, v := s.Catalog(), r.URL.Query()
 	data, owner, here := historyPage{}, v.Get("owner"), "people"
 	var about history.Subject
-	var undoable *catalog.Package
+	var pkg *catalog.Package
 	switch p, d, person := view.Package(v.Get("package")), view.Domain(v.Get("domain")), view.UserByName(v.Get("person")); {
 	case p != nil && view.MaySee(user, p):
-		owner, here, about = p.Owner, "overview", history.Package(view, p.ID)
-		data.Name, data.Back, data.Lead = p.Name, page.Link{Label: p.Name, Href: display.PackagePath(p)}, "Changes to the package and who can access it."
-		undoable = p
+		owner, here, about = p.Owner, "packages", history.Package(view, p.ID)
+		data.Name, data.Lead = p.Name, "Changes to the package and who can access it."
+		pkg = p
 	case d != nil && (user.Operator || view.Role(user.ID, d.Owner) != ""):
 		owner, here, about = d.Owner, "domains", history.Domain(d.Name)
 		data.Name, data.Lead = d.Name, "Changes to the domain and what it serves."
@@ -77,15 +77,21 @@ func (s *handler) history(w http.ResponseWriter, r *http.Request, user *catalog.
 	if user.Operator && here != "people" {
 		owner = "" // include the changes made under earlier owners
 	}
-	data.Layout = s.Layout(r, user, "History of "+data.Name, here)
+
+	if title := "History of " + data.Name; pkg != nil {
+		data.Layout = s.PackageLayout(r, user, title, pkg, page.PartHistory)
+	} else {
+		data.Layout = s.Layout(r, user, title, here)
+	}
+
 	before, _ := strconv.ParseUint(v.Get("before"), 10, 64) // none: from the newest
 	data.changes = s.listChanges(view, history.Requests(view.Audit(catalog.AuditQuery{Owner: owner}), about), owner, before, func(before string) string {
 		v.Set("before", before)
 		return "/history?" + v.Encode()
 	})
-	if undoable != nil && s.Access.May(s.Session(r), catalog.ScopeWrite) {
+	if pkg != nil && s.Access.May(s.Session(r), catalog.ScopeWrite) {
 		data.OffersUndo = true
-		data.offerUndo(history.Undos(view, undoable))
+		data.offerUndo(history.Undos(view, pkg))
 	}
 	return s.Render(w, r, http.StatusOK, "history.gohtml", data)
 }

@@ -54,6 +54,7 @@ func (s *Site) Execute(name string, data any) (*bytes.Buffer, error) {
 // Layout is the frame of all pages: navigation and footer.
 type Layout struct {
 	Header
+	PackageHead *PackageHead // nil: the page isn't about one package
 
 	Title string
 	Here  string        // current entry of the navigation

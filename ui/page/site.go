@@ -52,6 +52,9 @@ type Options struct {
 	// Gateway is the public address of the gateway, for commands to copy.
 	Gateway Gateway
 
+	// PackageHead returns the header of a package's page. Pages use [Site.PackageLayout].
+	PackageHead func(s *Site, r *http.Request, user *catalog.User, p *catalog.Package, here Part) *PackageHead
+
 	// FirstRun reports whether operators are asked for the gateway's address when they sign in. Nil: never.
 	FirstRun func() bool
 

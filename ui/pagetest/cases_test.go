@@ -139,8 +139,8 @@ func TestPagesAboutPackages(t *testing.T) {
 		}), []string{"leads to an address without HTTPS"}},
 		{"saved with a verified domain", fake.Member, "/packages/acme/docker/server?saved=true", nil, []string{"The changes are live"}},
 		{"an unverified domain, not saved", fake.Member, "/packages/acme/python/acme-cli", unverified, []string{"!is saved"}},
-		{"a path to try, not saved", fake.Member, agentPage + "?tab=settings&try=/tried", nil, []string{"!/tried"}},
-		{"a path to try that names a host", fake.Member, agentPage + "?tab=settings&saved=false&try=.other.example/a", nil, []string{"!other.example"}},
+		{"a path to try, not saved", fake.Member, agentPage + "?tab=install&try=/tried", nil, []string{"!/tried"}},
+		{"a path to try that names a host", fake.Member, agentPage + "?tab=install&saved=false&try=.other.example/a", nil, []string{"!other.example"}},
 		{"many packages on a domain", fake.Organizer, "/domains?owner=orbit", onDomain, []string{"n007", "!n008", "3 more"}},
 		{
 			"no Hackage package gets a domain", fake.Organizer, "/domains?owner=orbit",

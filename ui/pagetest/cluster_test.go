@@ -254,7 +254,7 @@ func TestTheAddressIsUsedOnceItIsSet(t *testing.T) {
 	s.submit("/setup", url.Values{"name": {"get.acme.example"}}, http.StatusSeeOther)
 	form := s.see("/packages/new?owner=acme&paste=docker+pull+ghcr.io/acme/rocket").fields("#package-form")
 	s.submit("/packages/new", form, http.StatusSeeOther).want("docker pull get.acme.example/acme/rocket")
-	s.see(agentPage + "?tab=settings").want("curl -fLO https://").lacks(":8080")
+	s.see(agentPage + "?tab=install").want("curl -fLO https://").lacks(":8080")
 	s.submit("/shares", url.Values{"owner": {"acme"}, "package": {"p-cli"}}, http.StatusOK).within("#secret").want("https://", "get.acme.example")
 
 	s.as(fake.Member) // now has the address

@@ -45,7 +45,7 @@ func TestPagesAboutErasures(t *testing.T) {
 		{"values of all packages", fake.Member, "/top/variable:email", nil, []string{"(/erasures/new?owner=acme&variable=email)"}},
 		{"then a package is chosen", fake.Organizer, "/erasures/new?owner=orbit&variable=email", nil, []string{"{in=p-worker|p-site|}", "!to confirm"}},
 		{"other lists", fake.Member, "/top/version?in=p-agent", nil, []string{"!Erase"}},
-		{"settings", fake.Member, agentPage + "?tab=settings&done=erased", nil, []string{"<Erase this variable…>", "!is being erased"}},
+		{"settings", fake.Member, agentPage + "?tab=corrections&done=erased", nil, []string{"<Erase this variable…>", "!is being erased"}},
 	})
 }
 

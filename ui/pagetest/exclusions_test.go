@@ -147,8 +147,8 @@ func TestOnlyAdminsOfTheOwnerAreOfferedCorrections(t *testing.T) {
 	s := open(t, with(staffed, withExclusions, granting("u3", "p-server", catalog.RoleAdmin)))
 	for user, paths := range map[string][]string{
 		"":       {"/shared/" + fake.PackageLink, "/shared/" + fake.SegmentLink},
-		"reader": {"/?owner=orbit&client=pip", "/companies?owner=orbit", "/top/variable:email?owner=orbit", "/exclusions?owner=orbit", "/packages/orbit/file/site?tab=settings"},
-		"kim":    {serverPage + "?client=pip", serverPage + "?tab=settings", "/releases?package=p-server", "/panel/packages?owner=kim"},
+		"reader": {"/?owner=orbit&client=pip", "/companies?owner=orbit", "/top/variable:email?owner=orbit", "/exclusions?owner=orbit", "/packages/orbit/file/site?tab=settings", "/packages/orbit/file/site?tab=corrections"},
+		"kim":    {serverPage + "?client=pip", serverPage + "?tab=settings", serverPage + "?tab=corrections", "/releases?package=p-server", "/panel/packages?owner=kim"},
 	} {
 		visitor := s.visitor().as(user)
 		for _, path := range paths {

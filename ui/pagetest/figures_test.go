@@ -228,7 +228,7 @@ func TestMissingAnalyticsAreReportedOnce(t *testing.T) {
 		{fmt.Errorf("peers: %w", report.ErrUnreachable), "no analytics node is responding", http.StatusServiceUnavailable},
 	} {
 		s := open(t, failing(c.err)).as(fake.Operator)
-		for path, text := range map[string]string{"/": "", "/packages/acme/docker/server": "docker pull", "/companies": "", "/events": ""} {
+		for path, text := range map[string]string{"/": "", "/packages/acme/docker/server": "Install", "/companies": "", "/events": ""} {
 			equal(t, path+": "+c.message, strings.Count(textOf(s.see(path).want(text).root), c.message), 1)
 		}
 		s.page("/download/series?format=csv", c.download)

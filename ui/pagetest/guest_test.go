@@ -37,7 +37,7 @@ func TestGuestSeesNothingElse(t *testing.T) {
 			downloadsBy(site.ID, report.ByCompany, tally{"CERN": 1}), downloadsBy("p-server", report.ByCompany, tally{"CERN": 1}),
 		)(o)
 	}).as(fake.Member)
-	paths := strings.Fields(`/?q /packages?q /packages/orbit/file/site?q /packages/orbit/file/site?tab=settings /packages/edit?package=p-site /packages/access?package=p-site
+	paths := strings.Fields(`/?q /packages?q /packages/orbit/file/site?q /packages/orbit/file/site?tab=settings /packages/orbit/file/site?tab=install /packages/orbit/file/site?tab=corrections /packages/edit?package=p-site /packages/access?package=p-site
 		/packages/new?q /packages/registry?q /panel/problems?q /panel/packages?q /panel/latest?q /panel/values?dimension=package /search?q=hu /events?q /companies?q
 		/panel/today?q /companies/CERN?q		/top/package?q /top/domain?q /segments?q /notes?q /domains?q /pixels?q /collections?q /notifications?q /people?q /sql?q /audit?q /account?q /cluster?q
 		/history?package=p-site /history?package=p-other /history?domain=d-other /releases?q /releases?package=p-site /releases/apt?package=p-site

@@ -136,7 +136,7 @@ func TestHistories(t *testing.T) {
 		return slices.DeleteFunc(s.see(path).within(".audit").texts("summary"), func(text string) bool { return strings.HasPrefix(text, "Created package orbit/") })
 	}
 	for path, want := range map[string][]string{
-		s.see("/packages/orbit/file/site").link("History"):     {"Changed permission of acme for orbit/site (level)", "Created permission of acme for orbit/site", "Changed package orbit/site (website)"},
+		s.see("/packages/edit?package=p-site").link("History"): {"Changed permission of acme for orbit/site (level)", "Created permission of acme for orbit/site", "Changed package orbit/site (website)"},
 		s.see("/domains").link("History of get.orbit.example"): {"Created 25 packages", "Created domain get.orbit.example"},
 		s.see("/organizations/orbit").link("History of kim"):   {"Changed package orbit/site (website)", "Created invitation for alex@example.org", "Created membership of kim"},
 	} {

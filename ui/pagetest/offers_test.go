@@ -63,7 +63,7 @@ func TestReadersMayUseWhatPagesOffer(t *testing.T) {
 }
 
 func TestOnlyOperatorsGetALinkToSetTheAddress(t *testing.T) {
-	const path = agentPage + "?tab=settings"
+	const path = agentPage + "?tab=install"
 	s := open(t, func(o *fake.World) { o.Gateway.BaseDomain = "localhost" })
 	equal(t, "the operator's link", s.as(fake.Operator).see(path).link("sets the gateway’s address"), "/setup")
 

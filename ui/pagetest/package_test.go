@@ -56,5 +56,5 @@ func TestPackagePageExplainsAFall(t *testing.T) {
 
 func TestPackagePageLeadsToItsInstallLines(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Operator)
-	s.see(s.see(agentPage).attr("#install-lines", "href")).within(".get").want("curl ")
+	s.see(s.see(agentPage).within(".page-tabs").link("Install")).within(".get").want("curl ")
 }

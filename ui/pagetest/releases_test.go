@@ -176,13 +176,13 @@ func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
 func TestTheInstallerIsSwitchedAndCorrected(t *testing.T) {
 	const host = "https://acme.gateway.tallygate.example"
 	s := open(t, fake.Released).as(fake.Member)
-	if s.send(s.submit(installerPath, url.Values{"switch": {"off"}}, http.StatusConflict), http.StatusSeeOther); s.see(agentPage).says("| sh") {
+	if s.send(s.submit(installerPath, url.Values{"switch": {"off"}}, http.StatusConflict), http.StatusSeeOther); s.see(agentPage + "?tab=install").says("| sh") {
 		t.Error("the command of an installer that is off is shown")
 	}
 	d := s.submit(installerPath, url.Values{"switch": {"on"}}, http.StatusSeeOther)
 	commands := []string{"curl --proto '=https' -fsSL " + host + "/install/agent.sh | sh", "irm " + host + "/install.ps1 | iex"}
 	d.want(append(commands, "A route already serves /install.sh", "Automatic: agent-4.2.1-darwin-arm64.tar.gz")...)
-	s.see(agentPage + "?tab=settings").want(commands...)
+	s.see(agentPage + "?tab=install").want(commands...)
 
 	form := d.fields(".installer")
 	form.Set("program", "a b")

@@ -9,13 +9,11 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/install"
-	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 type installerPage struct {
 	frame
-	figures.PackageHead
 	Installer *catalog.Installer // as it is stored or was entered; nil: off
 	Main      bool
 	JustSaved bool
@@ -35,12 +33,11 @@ type systemRow struct {
 }
 
 func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
-	f, err := s.open(r, user, "Installer", no)
+	f, err := s.open(r, user, "Installer", page.PartInstaller, no)
 	if err != nil || f.Package.Type != catalog.File {
 		return page.ErrNotFound
 	}
 	p, data := *f.Package, installerPage{frame: f, Installer: f.Package.Installer, JustSaved: r.URL.Query().Has("saved")}
-	data.PackageHead = s.Head(r, user, f.Package, "installer")
 	data.Commands, data.Taken = s.Gateway.Installer(&p)
 	if data.Installer != nil {
 		if no != nil && r.PostForm.Has("program") {

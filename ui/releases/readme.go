@@ -17,7 +17,7 @@ const readmeInSetup = "readme/setup"
 // readmePage has all ways to install a package.
 type readmePage struct {
 	frame
-	manage.PackageLinks
+	manage.SavedNotice
 	Commands []page.Command
 	Markdown page.Command
 	Missing  string // why the releases are unknown; may be empty
@@ -31,18 +31,18 @@ type readmePage struct {
 }
 
 func (s *Pages) readme(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
-	f, err := s.open(r, user, "Lines for your README", no)
+	f, err := s.open(r, user, "Lines for your README", page.PartReadme, no)
 	if err != nil {
 		return err
 	}
 
 	p := f.Package
 	data := readmePage{
-		frame:        f,
-		Self:         "/releases/readme",
-		InSetup:      s.IsInSetup(user),
-		PackageLinks: manage.LinksOf(s.Site, s.Manage.Table(), user, p, r.FormValue("saved")),
-		Commands:     s.InstallCommands(r.Context(), p),
+		frame:       f,
+		Self:        "/releases/readme",
+		InSetup:     s.IsInSetup(user),
+		SavedNotice: manage.SavedNoticeOf(s.Site, s.Manage.Table(), user, p, r.FormValue("saved")),
+		Commands:    s.InstallCommands(r.Context(), p),
 	}
 	if user.Operator && strings.HasPrefix(r.URL.Path, "/releases/"+readmeInSetup) {
 		data.Self, data.Sequence = "/releases/"+readmeInSetup, firststeps.At(firststeps.Package)

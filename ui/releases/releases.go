@@ -40,7 +40,7 @@ type Pages struct {
 	Reports      figures.Reports
 	Manage       manage.Options
 
-	figures.ForReleases
+	ByVersion figures.ByVersionFunc
 
 	Wait time.Duration // how long to wait for reports before showing a page without its figures
 }
@@ -90,13 +90,13 @@ type frame struct {
 }
 
 // open returns the frame of a page about the request's package.
-func (s *Pages) open(r *http.Request, user *catalog.User, title string, no *page.Refused) (frame, error) {
+func (s *Pages) open(r *http.Request, user *catalog.User, title string, here page.Part, no *page.Refused) (frame, error) {
 	p, err := page.VisiblePackage(s.Catalog(), user, cmp.Or(r.FormValue("in"), r.FormValue("package")))
 	if err != nil || !display.HasReleases(p) {
 		return frame{}, page.ErrNotFound
 	}
 	_, err = s.EditablePackage(user, p.ID)
-	layout := s.Layout(r, user, title+" · "+display.PackageName(p), "packages")
+	layout := s.PackageLayout(r, user, title+" · "+display.PackageName(p), p, here)
 	return frame{
 		Layout: layout, Package: p, MayEdit: err == nil, MaySwitch: err == nil && s.MayChangeAddresses(user, p), MayKeys: s.MayEdit(user, p.Owner),
 		Refused: no, Unreached: s.Manage.Notify.Unreached(p), Presence: s.Presence(r),
@@ -179,7 +179,7 @@ type row struct {
 }
 
 func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
-	f, err := s.open(r, user, "Releases", no)
+	f, err := s.open(r, user, "Releases", page.PartReleases, no)
 	if err != nil {
 		return err
 	}

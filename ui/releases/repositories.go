@@ -9,13 +9,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 type repositoriesPage struct {
 	frame
-	figures.PackageHead
 	Repositories []repositoryPart
 }
 
@@ -34,12 +32,12 @@ type repositoryPart struct {
 }
 
 func (s *Pages) repositories(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
-	f, err := s.open(r, user, "apt and rpm repositories", no)
+	f, err := s.open(r, user, "apt and rpm repositories", page.PartRepositories, no)
 	if err != nil || f.Package.Type != catalog.File {
 		return page.ErrNotFound
 	}
 
-	data := repositoriesPage{frame: f, PackageHead: s.Head(r, user, f.Package, "apt")}
+	data := repositoriesPage{frame: f}
 	for _, kind := range catalog.Repositories {
 		part, err := s.repository(kind, f.Package)
 		if err != nil {

@@ -42,7 +42,7 @@ const previewWait = 3 * time.Second
 
 // withdrawal shows what withdrawing a version would do or, once it is withdrawn, who has downloaded it.
 func (s *Pages) withdrawal(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
-	f, err := s.open(r, user, "Withdrawal", no)
+	f, err := s.open(r, user, "Withdrawal", page.PartReleases, no)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ type replacedFile struct {
 
 // replacement shows the replaced files, each with a form to confirm it.
 func (s *Pages) replacement(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
-	f, err := s.open(r, user, "Replaced files", no)
+	f, err := s.open(r, user, "Replaced files", page.PartReleases, no)
 	if err != nil {
 		return err
 	}
