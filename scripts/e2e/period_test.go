@@ -55,7 +55,7 @@ func TestOnePeriodHasOneTotal(t *testing.T) {
 
 	get := n.operatorClient(t)
 	cards, board, stats := get("/panel/cards?owner=acme"), get("/panel/packages?owner=acme"), n.Run("stats", "acme")
-	_, chartTable, _ := strings.Cut(get("/panel/series?owner=acme"), "<tbody>")
+	_, chartTable, _ := strings.Cut(get("/panel/series?owner=acme&by=sender"), "<tbody>")
 	example := regexp.MustCompile(`(?s)<textarea id="query".*?>(.*?)</textarea>`).FindStringSubmatch(get("/sql"))[1]
 	const tile = `</span>\s*<span class="card-figure" title="([\d,]+)"`
 	const part = `</a> <b>[^<]*</b> <span class="wide"><span class="quiet">\(([\d,]+)`

@@ -4,16 +4,13 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
-// chart is a time series. The server draws all of it as SVG. The browser draws its lines again, with a cursor.
+// chart is a time series. The server draws all of it as SVG. The browser draws its whole lines again, with a cursor.
 type chart struct {
 	Label string // description for screen readers
 
@@ -62,23 +59,26 @@ type chartRow struct {
 
 // line is a line of a chart.
 type line struct {
-	Key    string       `json:"-"`
-	Slot   int          `json:"slot"` // the line's color: 1 to maxLines, or a constant below
-	Label  string       `json:"label"`
-	Counts []int64      `json:"counts"` // by bucket; negative: unknown
-	Remove string       `json:"-"`      // URL of the page without this line
-	Count  int64        `json:"-"`
-	Share  string       `json:"-"`
-	Change trend.Change `json:"-"` // from the previous period
+	Key    string  `json:"-"`
+	Slot   int     `json:"slot"` // the line's color: 1 to maxLines, or a constant below
+	Label  string  `json:"label"`
+	Counts []int64 `json:"counts"` // by bucket; negative: unknown
+	Remove string  `json:"-"`      // URL of the page without this line
+	Count  int64   `json:"-"`
+	Share  string  `json:"-"`
 
 	IsLevel bool   `json:"-"`                // the line shows a level, such as installations, so its label gives the last value, not the mean
 	Dashed  bool   `json:"dashed,omitempty"` // the line shows the earlier period
 	Began   int    `json:"-"`                // the bucket in which counting began; those before it aren't averaged
 	Mean    string `json:"-"`                // text at the line's end; empty: the mean of the whole buckets
 
-	Values        []int64 `json:"values"` // as they are drawn: Counts, or shares
-	Path, Partial string  `json:"-"`      // in a view box of chartWidth × chartHeight
-	End           lineEnd `json:"end"`
+	Values []int64 `json:"values"` // heights: Counts or shares, raised in partial buckets, and added up in a stack
+	End    lineEnd `json:"end"`
+
+	// Paths in a view box of chartWidth × chartHeight.
+	Path, Area         string `json:"-"` // of whole buckets; a line has one of the two
+	Dotted, DottedArea string `json:"-"` // to partial buckets
+	Dots               string `json:"-"` // values without a neighbor
 
 	Texts []string `json:"texts,omitempty"` // by bucket, for the cursor; nil: it shows Counts
 }
@@ -87,7 +87,7 @@ type line struct {
 const (
 	peopleSlot = maxLines + 1 + iota
 	automationSlot
-	greySlot // unknown senders, and the previous period
+	greySlot // unknown senders, the previous period, and the rest of a stack
 	totalSlot
 	sumSlot // the total when drawn with its parts, whose colors are too close to totalSlot's
 )
@@ -113,6 +113,10 @@ type chartData struct {
 	Starts  []string `json:"starts"` // of buckets, as URL parameters
 	Ends    []string `json:"ends"`
 
+	Stacked      bool         `json:"stacked,omitempty"` // the lines are areas, the first one at the bottom
+	PartialEnds  []partialEnd `json:"partialEnds,omitempty"`
+	AboutPartial string       `json:"aboutPartial,omitempty"` // explains the dotted ends
+
 	Releases []mark  `json:"releases"`
 	Notes    []note  `json:"notes"`
 	Zoom     string  `json:"-"` // URL to which the browser adds from and to
@@ -124,21 +128,27 @@ type chartData struct {
 func newChart(st state, lines []line, all []int64, label string) *chart {
 	c := newAxis(st)
 	c.Label, c.Data.All = label, all
-	shares, top := st.split.Shares && all != nil, int64(0)
-	for _, l := range lines {
-		l.Values = slices.Repeat([]int64{report.Unknown}, len(c.starts))
-		for i, n := range l.Counts[:min(len(l.Counts), c.past)] {
-			if l.Values[i] = n; shares {
-				l.Values[i] = basisPoints(n, all[i])
-			}
-		}
+	c.Data.Stacked = st.split.isStacked() && all != nil
+	shares := st.split.Shares && all != nil
+
+	c.Lines = slices.Clone(lines)
+	c.setHeights(shares)
+	var top int64
+	for _, l := range c.Lines {
 		top = max(top, highest(l.Values))
-		c.Lines = append(c.Lines, l)
 	}
 	c.setLevels(top, shares)
+
+	floor := make([]int64, len(c.starts))
 	for i := range c.Lines {
-		c.draw(&c.Lines[i], st.period.Step, shares)
+		l := &c.Lines[i]
+		c.draw(l, floor)
+		c.labelEnd(l, floor, st.period.Step, shares)
+		if c.Data.Stacked {
+			floor = l.Values
+		}
 	}
+	c.labelPartial(st, shares)
 	spread(c.Lines)
 	c.Data.Lines = c.Lines
 	for i := c.past - 1; i >= 0; i-- {
@@ -159,6 +169,30 @@ func newChart(st state, lines []line, all []int64, label string) *chart {
 		c.Rows = append(c.Rows, row)
 	}
 	return c
+}
+
+// setHeights sets the Values of all lines.
+func (c *chart) setHeights(shares bool) {
+	for i := range c.Lines {
+		l := &c.Lines[i]
+		l.Values = slices.Repeat([]int64{report.Unknown}, len(c.starts))
+		copy(l.Values, l.Counts[:min(len(l.Counts), c.past)])
+	}
+	if c.Data.Stacked {
+		stackHeights(c.Lines)
+	}
+	if !shares {
+		c.raisePartial()
+		return
+	}
+
+	for _, l := range c.Lines {
+		for i, n := range l.Values {
+			if n >= 0 {
+				l.Values[i] = basisPoints(n, c.Data.All[i])
+			}
+		}
+	}
 }
 
 // newCountLines returns a chart of counts. It omits the lines that weren't assigned a color, that is, whose Slot is zero.
@@ -203,11 +237,6 @@ func (c *chart) labelTicks() {
 // maxShaded is the number of days up to which weekends are wide enough to be shaded.
 const maxShaded = 190
 
-// HasDots reports whether the chart has buckets that aren't whole.
-func (c *chart) HasDots() bool {
-	return slices.ContainsFunc(c.Lines, func(l line) bool { return l.Partial != "" })
-}
-
 // x returns the position of a bucket in percent of the width.
 func (c *chart) x(bucket float64) string {
 	return coordinate(100*bucket/float64(max(len(c.starts)-1, 1))) + "%"
@@ -238,34 +267,64 @@ func (c *chart) setLevels(top int64, shares bool) {
 // y returns the position of a value in percent of the height.
 func (c *chart) y(n int64) float64 { return 100 - 100*float64(n)/float64(c.Data.Top) }
 
-// draw sets a line's paths and its end label. A partial bucket is drawn as a separate dot, because connecting it to the line would
-// look like a drop.
-func (c *chart) draw(l *line, step report.Bucket, shares bool) {
-	whole, last := slices.Clone(l.Values), -1
-	for i, n := range l.Values {
-		if n >= 0 && c.Data.Partial[i] != "" {
-			whole[i], l.Partial = report.Unknown, l.Partial+dot(l.Values, i, c.Data.Top)
-		}
-		if n >= 0 && (whole[i] >= 0 || highest(whole[:i]) == 0) {
-			last = i
+// draw sets a line's paths. In a stack, its area begins at the heights of floor.
+func (c *chart) draw(l *line, floor []int64) {
+	top, whole := c.Data.Top, c.whole(l.Values)
+	if c.Data.Stacked {
+		l.Area = area(whole, floor, top)
+	} else {
+		l.Path = polyline(whole, top)
+	}
+
+	for _, i := range c.partialBuckets(l.Values) {
+		end, isJoined := c.dottedEnd(l.Values, i)
+		switch {
+		case c.Data.Stacked:
+			l.DottedArea += area(end, floor, top)
+			if isJoined && l.Counts[i] > 0 { // an empty area's edge would cover that of the area below
+				l.Dotted += polyline(end, top)
+			}
+		case isJoined:
+			l.Dotted += polyline(end, top)
+		default:
+			l.Dots += dot(l.Values, i, top)
 		}
 	}
-	if l.Path = polyline(whole, c.Data.Top); last < 0 {
+}
+
+// labelEnd sets the label at the end of a line. In a stack, it stands beside the middle of the area above floor.
+func (c *chart) labelEnd(l *line, floor []int64, step report.Bucket, shares bool) {
+	drawn := lastKnown(l.Values)
+	if drawn < 0 {
 		return
+	}
+
+	whole := c.whole(l.Counts[:drawn+1])
+	last := lastKnown(c.whole(l.Values))
+	if last < 0 || highest(whole) == 0 {
+		last = drawn
 	}
 
 	var value string
 	switch {
+	case shares && step != report.Hour && step != report.Day: // a release may be younger than the last whole week
+		value = c.lastShare(l, step, drawn)
 	case shares:
 		value = c.lastShare(l, step, last)
-	case whole[last] < 0:
-		value = display.Compact(l.Values[last]) + " " + c.Data.Partial[last]
+	case whole[last] < 0 && l.Counts[last] > 0:
+		value = display.Compact(l.Counts[last]) + " " + c.Data.Partial[last]
 	case l.IsLevel:
-		value = display.Compact(l.Values[last]) + " at the end"
+		value = display.Compact(l.Counts[last]) + " at the end"
 	default:
-		value = "avg. " + cmp.Or(l.Mean, display.Mean(mean(whole[l.Began:]))+"/"+string(step))
+		value = "avg. " + cmp.Or(l.Mean, display.Mean(mean(whole[min(l.Began, last):]))+"/"+string(step))
 	}
-	l.End = lineEnd{Name: clipTo(l.Label, maxEndName), Value: value, Y: c.y(l.Values[last]), Dot: dot(l.Values, last, c.Data.Top)}
+
+	l.End = lineEnd{Name: clipTo(l.Label, maxEndName), Value: value}
+	if c.Data.Stacked {
+		l.End.Y = (c.y(l.Values[drawn]) + c.y(floor[drawn])) / 2
+	} else {
+		l.End.Y, l.End.Dot = c.y(l.Values[drawn]), dot(l.Values, last, c.Data.Top)
+	}
 }
 
 // lastShare returns a line's share of the last seven whole days, because a single day's share is mostly chance. If the chart
@@ -320,6 +379,16 @@ func highest(counts []int64) (top int64) {
 		top = max(top, n)
 	}
 	return top
+}
+
+// lastKnown returns the index of the last count that is known, or -1.
+func lastKnown(counts []int64) int {
+	for i, n := range slices.Backward(counts) {
+		if n >= 0 {
+			return i
+		}
+	}
+	return -1
 }
 
 // sum adds up the counts that are known.
@@ -380,42 +449,4 @@ func ticks(n int) []int {
 	}
 	slices.Reverse(out)
 	return out
-}
-
-// position returns the horizontal position of the i-th of n buckets, from 0 to 1.
-func position(i, n int) float64 {
-	if n < 2 {
-		return 0
-	}
-	return float64(i) / float64(n-1)
-}
-
-// polyline returns the path through counts, without those that are negative. A single
-// point becomes a short line to be visible.
-func polyline(counts []int64, top int64) string {
-	var points []string
-	for i, n := range counts {
-		if n >= 0 {
-			points = append(points, point(counts, i, top))
-		}
-	}
-	switch len(points) {
-	case 0:
-		return ""
-	case 1:
-		return "M" + points[0] + "h6"
-	}
-	return "M" + strings.Join(points, "L")
-}
-
-// dot returns a line of zero length, which round line ends turn into a dot.
-func dot(counts []int64, i int, top int64) string { return "M" + point(counts, i, top) + "h0" }
-
-func point(counts []int64, i int, top int64) string {
-	return coordinate(chartWidth*position(i, len(counts))) + " " + coordinate(chartHeight-float64(counts[i])/float64(max(top, 1))*chartHeight)
-}
-
-// coordinate formats a coordinate with one decimal.
-func coordinate(v float64) string {
-	return strings.TrimSuffix(strconv.FormatFloat(v, 'f', 1, 64), ".0")
 }

@@ -11,16 +11,15 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 // split divides the chart by a dimension, with a line for each chosen value.
 type split struct {
-	By     report.Dimension // empty: lines for the total and the senders
-	Total  bool             // without By: one line for all
-	Values [maxLines]*string
-	Shares bool // draw shares of the total instead of counts
+	By      report.Dimension // empty: one line for the total
+	Senders bool             // without By: lines for people and automation too
+	Values  [maxLines]*string
+	Shares  bool // draw shares of the total instead of counts
 }
 
 const (
@@ -31,7 +30,7 @@ const (
 	// firstLines is the number of lines if no value was chosen.
 	firstLines = 5
 
-	// undivided is the value of the URL parameter "by" for one line.
+	// undivided is the value of the URL parameter "by" that names the default, one line.
 	undivided = "total"
 )
 
@@ -69,7 +68,7 @@ func (st state) splittable(d report.Dimension) bool {
 func (s *handler) readSplit(ctx context.Context, st *state, v url.Values) {
 	by := report.Dimension(v.Get("by"))
 	if by == "" || by == report.BySender || by == undivided {
-		st.split.Total = by == undivided
+		st.split.Senders = by == report.BySender
 		return
 	}
 	if !st.splittable(by) {
@@ -82,7 +81,7 @@ func (s *handler) readSplit(ctx context.Context, st *state, v url.Values) {
 	for i := range st.split.Values {
 		if key := lineParameter(i); v.Has(key) && page.Readable(v.Get(key)) {
 			value := display.CodeOf(string(by), v.Get(key))
-			if st.split.slot(value) < 0 {
+			if st.split.slot(value) < 0 && !st.split.isRest(value) {
 				st.split.Values[i] = &value
 			}
 		}
@@ -90,16 +89,27 @@ func (s *handler) readSplit(ctx context.Context, st *state, v url.Values) {
 	s.chooseLines(ctx, st, s.opts.Budget)
 }
 
-// chooseLines chooses the largest values if none were chosen.
+// chooseLines chooses the newest release and the largest values, if none were chosen.
 func (s *handler) chooseLines(ctx context.Context, st *state, limit time.Duration) {
 	if st.split.By == "" || st.split.count() > 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	rows, err := s.opts.Reports.Top(ctx, st.additive().query(), st.split.By, firstLines+2)
+
+	length := firstLines + 2
+	if st.split.isStacked() {
+		length = searchedVersions
+	}
+	rows, err := s.opts.Reports.Top(ctx, st.additive().query(), st.split.By, length)
 	if err != nil {
 		return // the panels will be late too, and the lines are chosen again when the browser loads them
+	}
+
+	if st.split.isStacked() && !slices.ContainsFunc(versions, st.filtersBy) {
+		ctx, cancel := context.WithTimeout(ctx, limit/4) // a slow host must not hold up the page
+		defer cancel()
+		st.split.addNewest(st.pkg, s.listed(ctx, st.pkg), rows)
 	}
 	for _, row := range rows {
 		st.split.addFirst(row.Key)
@@ -110,8 +120,8 @@ func lineParameter(i int) string { return "line" + strconv.Itoa(i+1) }
 
 // pairs returns the URL parameters.
 func (s split) pairs() [][2]string {
-	if s.Total {
-		return [][2]string{{"by", undivided}}
+	if s.Senders {
+		return [][2]string{{"by", string(report.BySender)}}
 	}
 	if s.By == "" {
 		return nil
@@ -155,9 +165,9 @@ func (s *split) add(value string) {
 	}
 }
 
-// addFirst adds a line for a value, unless the chart already has [firstLines] lines. It ignores "" and [report.Others].
+// addFirst adds a line for a value, unless the chart already has [firstLines] lines or that one. It ignores "" and [report.Others].
 func (s *split) addFirst(value string) {
-	if value != "" && value != report.Others && s.count() < firstLines {
+	if value != "" && value != report.Others && s.slot(value) < 0 && s.count() < firstLines {
 		s.add(value)
 	}
 }
@@ -192,7 +202,7 @@ func (st state) queryLines() report.Query {
 	return st.query().Where(f)
 }
 
-// divided returns the lines of the chosen values, largest first. One query returns all of them.
+// divided returns the lines of the chosen values, largest first, or in the order of their stack. One query returns all of them.
 func (s *handler) divided(ctx context.Context, st state, p *series) (lines []line, all []int64, err error) {
 	by, starts := st.split.By, st.period.buckets()
 	p.By = labeled(by)
@@ -207,25 +217,25 @@ func (s *handler) divided(ctx context.Context, st state, p *series) (lines []lin
 		return nil, nil, err
 	}
 	names, all := s.namer(st), fill(starts, points)
-	counts, changes := map[string][]int64{}, map[string]trend.Change{}
+	counts := map[string][]int64{}
 	for _, strand := range strands {
 		counts[strand.Key] = strand.Counts
-	}
-	for _, c := range slices.Concat(list.Rows, list.Moved) {
-		changes[c.Key] = list.change(c)
 	}
 	for i, value := range st.split.Values {
 		if value == nil {
 			continue
 		}
-		l := line{Key: *value, Slot: i + 1, Label: names.label(by, *value), Remove: st.toggled(by, *value), Change: changes[*value], Counts: make([]int64, len(starts))}
+		l := line{Key: *value, Slot: i + 1, Label: names.label(by, *value), Remove: st.toggled(by, *value), Counts: make([]int64, len(starts))}
 		copy(l.Counts, counts[*value])
-		l.Count, l.Share = sum(l.Counts), display.Percent(sum(l.Counts), sum(all))
+		l.Count = sum(l.Counts)
 		lines = append(lines, l)
 	}
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(b.Count, a.Count) })
+	if st.split.isStacked() {
+		lines = stacked(lines, remainder(all, strands))
+	}
 	for _, row := range list.Rows[:min(len(list.Rows), st.listLength(by))] {
-		if href := st.toggled(by, row.Key); href != "" && st.split.slot(row.Key) < 0 {
+		if href := st.toggled(by, row.Key); href != "" && st.split.slot(row.Key) < 0 && !st.split.isRest(row.Key) {
 			p.Others = append(p.Others, page.Link{Label: names.label(by, row.Key), Href: href})
 		}
 	}
@@ -250,10 +260,10 @@ func (p *series) addSplits(st state, bySender bool) {
 		return page.Link{Label: label, Href: there.href(), Current: current}
 	}
 	ofVersions := slices.Contains(recordedVersions, st.split.By)
-	if bySender || st.split.By != "" || st.split.Total {
-		p.Splits = append(p.Splits, link(split{}, labeled(report.BySender).Many, bySender))
+	p.Splits = append(p.Splits, link(split{}, "Total", st.split.By == "" && !bySender))
+	if st.hasSenders() {
+		p.Splits = append(p.Splits, link(split{Senders: true}, labeled(report.BySender).Many, bySender))
 	}
-	p.Splits = append(p.Splits, link(split{Total: true}, "Total", st.split.By == "" && !bySender))
 	for _, key := range st.comparable() {
 		p.Splits = append(p.Splits, link(split{By: key, Shares: st.split.Shares}, labeled(key).Many, key == st.split.By || key == report.ByVersion && ofVersions))
 	}

@@ -58,8 +58,8 @@ func TestLinesKeepTheirColors(t *testing.T) {
 
 func TestSharesSkipBucketsWithoutCounts(t *testing.T) {
 	st := stateOf(t, "from=2026-11-20&to=2026-11-23&step=day")
-	st.split = split{By: report.ByVersion, Shares: true}
-	c := newChart(st, []line{{Slot: 4, Label: "2.0", Counts: []int64{3, 0, 3, 9}}, {Slot: 1, Label: "1.0", Counts: []int64{1, 0, 3, 0}}}, []int64{4, 0, 12, 9}, "")
+	st.split = split{By: report.ByCountry, Shares: true}
+	c := newChart(st, []line{{Slot: 4, Label: "France", Counts: []int64{3, 0, 3, 9}}, {Slot: 1, Label: "Japan", Counts: []int64{1, 0, 3, 0}}}, []int64{4, 0, 12, 9}, "")
 	if got, want := c.Lines[0].Path, "M0 51L666.7 153L1000 0"; got != want {
 		t.Errorf("path %s, want %s", got, want)
 	}

@@ -109,7 +109,7 @@ func (s *sampleSeries) line(c *chart, axis valueAxis, slot int) line {
 		heights[i], l.Texts[i] = axis.height(v), exactValue(v)
 		l.End = lineEnd{Name: clipTo(s.label, maxSampleName), Value: "last: " + shortValue(v), Y: c.y(heights[i]), Dot: dot(heights, i, axisHeight)}
 	}
-	l.Path, l.Partial = pathWithGaps(heights)
+	l.Path, l.Dots = pathWithGaps(heights)
 	return l
 }
 

@@ -77,9 +77,18 @@ func (s *handler) series(ctx context.Context, st state) *series {
 			lines, all, err = s.divided(ctx, st, p)
 			return err
 		}
-		lines, all, err = s.bySender(ctx, st)
-		lines = withTotal(lines, all)
-		if bySender = len(lines) > 0; err == nil && !bySender {
+		if all, err = s.counts(ctx, st); err != nil {
+			return err
+		}
+		if st.split.Senders && st.hasSenders() {
+			if lines, err = s.bySender(ctx, st, all); err != nil {
+				return err
+			}
+			if lines = withTotal(lines, all); len(lines) == 0 {
+				p.Hint = "Too few senders are known to tell people from automation."
+			}
+		}
+		if bySender = len(lines) > 0; !bySender {
 			lines, err = s.undivided(ctx, st, all, p)
 			total = sum(all)
 			all = nil
@@ -129,7 +138,7 @@ func (st state) stepLinks() (links []page.Link) {
 		usual = st.period
 	}
 	for _, step := range chosenSteps {
-		p := usual.in(step, st.now)
+		p := usual.in(step)
 		if current := step == st.period.Step; current || p.Step.Next(p.Step.Next(p.From)).Compare(p.To) <= 0 {
 			links = append(links, page.Link{Label: display.Capital(string(step)), Href: st.withPeriod(p).withRelease(st.release).href(), Current: current})
 		}
@@ -142,18 +151,17 @@ func (st state) stepLinks() (links []page.Link) {
 
 var senderSlots = map[string]int{report.Person: peopleSlot, report.Automation: automationSlot, "": greySlot}
 
-// bySender returns the counts of each bucket, and a line for each sender. There are no lines if the page shows
-// the total or one sender, or if no sender is known.
-func (s *handler) bySender(ctx context.Context, st state) (lines []line, all []int64, err error) {
+// hasSenders reports whether the page's counts can be divided into people and automation.
+func (st state) hasSenders() bool { return st.sender() == "" && !st.measure.Key.CountsSources() }
+
+// bySender divides the counts of each bucket into a line for each sender. There are no lines if no sender is known.
+func (s *handler) bySender(ctx context.Context, st state, all []int64) (lines []line, err error) {
 	starts := st.period.buckets()
-	if all, err = s.counts(ctx, st); err != nil || st.split.Total || st.sender() != "" || st.measure.Key.CountsSources() {
-		return nil, all, err
-	}
 	unknown := slices.Clone(all)
 	for _, sender := range []string{report.Person, report.Automation} {
 		points, err := s.points(ctx, st.from(sender))
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		l := line{Slot: senderSlots[sender], Label: display.Name(string(report.BySender), sender), Counts: fill(starts, points)}
 		for i, n := range l.Counts {
@@ -166,7 +174,7 @@ func (s *handler) bySender(ctx context.Context, st state) (lines []line, all []i
 	if len(lines) > 0 && sum(unknown) > 0 { // unknown senders need a line too, so that the lines add up to the total
 		lines = append(lines, line{Slot: greySlot, Label: display.Name(string(report.BySender), ""), Counts: unknown})
 	}
-	return lines, all, nil
+	return lines, nil
 }
 
 // undivided returns a line with the period's counts, and a second line for the comparison period if anything was counted in it.

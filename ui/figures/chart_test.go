@@ -81,7 +81,7 @@ func TestOnlyWholeBucketsAreJoined(t *testing.T) {
 
 	l := c.Lines[0]
 	assert.Equal(t, "M250 102L500 0", l.Path, "path through whole weeks")
-	assert.Equal(t, "M0 153h0M750 51h0", l.Partial, "dots of partial weeks")
+	assert.Equal(t, "M0 102L250 102M500 0L750 0", l.Dotted, "level ends for partial weeks")
 	assert.Equal(t, "avg. 3/week", l.End.Value, "label at the end of the line")
 
 	if c.Lines[1].End.Y-c.Lines[0].End.Y < endHeight {

@@ -255,16 +255,23 @@ func columnOf(d dimension) string {
 	return cmp.Or(name[:min(len(name), 63)], "value")
 }
 
-// seriesTable has the total of each bucket and, if the chart has lines for senders, their counts.
+// seriesTable has the total of each bucket and the counts of its senders, unless the URL asks for only the total.
 func (s *handler) seriesTable(r *http.Request, st state) (*table, error) {
 	if st.measure.Key.CountsSources() {
 		return s.sourcesTable(r.Context(), st)
 	}
 
-	lines, all, err := s.bySender(r.Context(), st)
+	all, err := s.counts(r.Context(), st)
 	if err != nil {
 		return nil, err
 	}
+	var lines []line
+	if st.hasSenders() && r.URL.Query().Get("by") != undivided {
+		if lines, err = s.bySender(r.Context(), st, all); err != nil {
+			return nil, err
+		}
+	}
+
 	when, at := st.bucketColumn()
 	t := &table{name: st.fileName(string(st.measure.Key)), columns: append(when, columns("BIGINT", string(st.measure.Key))...)}
 	for _, l := range lines {
@@ -363,6 +370,14 @@ func (s *handler) linesTable(r *http.Request, st state) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
+	if st.split.By == d.Key && st.split.isStacked() {
+		all, err := s.counts(r.Context(), st)
+		if err != nil {
+			return nil, err
+		}
+		strands = append(strands, report.ValueSeries{Key: report.Others, Counts: remainder(all, strands)})
+	}
+
 	when, at := st.bucketColumn()
 	t := &table{name: st.fileName(columnOf(d) + "-over-time"), columns: slices.Concat(when, valueColumns(d), columns("BIGINT", string(st.measure.Key)))}
 	names := s.namer(st)

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
@@ -134,11 +133,8 @@ func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Pack
 	if isDefault && !chosen && !st.hasImages && s.hasFewVersions(ctx, st) {
 		st.split.By = report.ByVersion
 	}
-	if rows, err := s.opts.Reports.Top(ctx, st.additive().query(), st.split.By, longList); err == nil && !chosen {
-		st.split.Values = [maxLines]*string{}
-		for _, version := range adoption.Notable(adoption.WithoutCommitsAndDates(p, rows), firstLines-1) {
-			st.split.addFirst(version)
-		}
+	if !chosen {
+		s.chooseReleases(ctx, &st)
 	}
 	b.state, b.Bar = st, st.toolbar(s)
 	b.Bar.Filterable, b.Bar.Senders, b.Bar.Exclude, b.Bar.Files = nil, nil, "", []file{st.chartFile()}

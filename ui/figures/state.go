@@ -127,7 +127,7 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 }
 
 // readPeriod reads the period and the comparison. "All time" starts with the first event. Until there are
-// two whole days or weeks of events, periods include today.
+// two whole days of events, periods include today.
 func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	chosen, notices := parsePeriod(v, st.now)
 	st.period, st.notices = chosen, append(st.notices, notices...)
@@ -139,7 +139,7 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 	}
 	q := st.query()
 	if longer := st.untilNow(); !longer.period.To.Equal(q.To) {
-		if young, late := s.justBegan(ctx, *st, st.period.Step.Start(q.To.Add(-1))); young || late { // if the check timed out, all events may be from today
+		if young, late := s.justBegan(ctx, *st, report.DaysAfter(q.To, -1)); young || late { // if the check timed out, all events may be from today
 			st.period, st.young = longer.period, young
 		}
 	}

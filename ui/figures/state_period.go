@@ -44,24 +44,25 @@ type preset struct {
 	Key  string
 	Name string // empty: only stored links have it
 
-	days   int  // of a period that ends with the last whole day, week or month
+	days   int  // of a period that ends yesterday
 	months int  // of a month, quarter or year of the calendar
 	last   bool // the previous month, quarter or year instead of the current one
 }
 
+// presets are in the order of the menu, from short to long.
 var presets = []preset{
-	{Key: "7d", Name: "Last 7 days", days: 7},
-	{Key: "28d", Name: "Last 28 days", days: 28},
-	{Key: "90d", Name: "Last 13 weeks", days: 90},
-	{Key: "1y", Name: "Last 52 weeks", days: 364},
-	{Key: "this-month", Name: "This month", months: 1},
-	{Key: "this-quarter", Name: "This quarter", months: 3},
-	{Key: "this-year", Name: "This year", months: 12},
-	{Key: "last-month", Name: "Last month", months: 1, last: true},
-	{Key: "last-quarter", Name: "Last quarter", months: 3, last: true},
-	{Key: "last-year", Name: "Last year", months: 12, last: true},
 	{Key: todayPeriod, Name: "Today"},
 	{Key: lastHours, Name: "Last 24 hours"},
+	{Key: "7d", Name: "Last 7 days", days: 7},
+	{Key: "28d", Name: "Last 28 days", days: 28},
+	{Key: "this-month", Name: "This month", months: 1},
+	{Key: "last-month", Name: "Last month", months: 1, last: true},
+	{Key: "90d", Name: "Last 13 weeks", days: 91},
+	{Key: "this-quarter", Name: "This quarter", months: 3},
+	{Key: "last-quarter", Name: "Last quarter", months: 3, last: true},
+	{Key: "1y", Name: "Last 52 weeks", days: 364},
+	{Key: "this-year", Name: "This year", months: 12},
+	{Key: "last-year", Name: "Last year", months: 12, last: true},
 	{Key: allTime, Name: "All time"},
 	{Key: lastWeek},
 	{Key: twelveMonths},
@@ -113,7 +114,7 @@ func parsePeriod(v url.Values, now time.Time) (period, []string) {
 	if v.Get("from") != "" || v.Get("to") != "" {
 		p, problem := parseCustom(v.Get("from"), v.Get("to"), zone)
 		if problem == "" {
-			return p.in(step, now), notices
+			return p.in(step), notices
 		}
 		notices = append(notices, problem+" Showing the last 28 days.")
 	}
@@ -121,7 +122,7 @@ func parsePeriod(v url.Values, now time.Time) (period, []string) {
 	if presetOf(key).Key == "" {
 		notices, key = append(notices, fmt.Sprintf("The period “%s” is not valid. Showing the last 28 days.", clip(key))), defaultPeriod
 	}
-	return presetOf(key).ending(now, zone).in(step, now), notices
+	return presetOf(key).ending(now, zone).in(step), notices
 }
 
 // ending returns the preset's period as of now. Most periods end with the last whole day or earlier. The presets for today, the
@@ -132,7 +133,8 @@ func (p preset) ending(now time.Time, zone *time.Location) period {
 	q := period{Key: p.Key, To: report.DaysAfter(now, 1), Step: report.Month, Zone: zone}
 	switch {
 	case p.days > 0:
-		return p.whole(stepFor(time.Duration(p.days)*24*time.Hour), now)
+		q.From, q.To = trend.LastDays(now, p.days).From, today
+		q.Step = stepFor(q.To.Sub(q.From))
 	case p.months > 0:
 		q.From = monthsAfter(month, -(int(now.Month()-1) % p.months))
 		if p.last {
@@ -157,34 +159,16 @@ func (p preset) ending(now time.Time, zone *time.Location) period {
 	return q
 }
 
-// whole returns the last whole days, weeks or months that are about as long as the preset's days.
-func (p preset) whole(step report.Bucket, now time.Time) period {
-	q := period{Key: p.Key, To: step.Start(now), Step: step, Zone: now.Location()}
-	switch step {
-	case report.Month:
-		q.From = monthsAfter(q.To, -max((p.days+15)/30, 1))
-	case report.Week:
-		q.From = report.DaysAfter(q.To, -(p.days+3)/7*7)
-	default:
-		q.From = trend.LastDays(now, p.days).From
-	}
-	return q
-}
-
-// in returns the period with the bucket size that the user chose, if any. Rolling periods such as “Last 28 days” are adjusted to
-// cover whole buckets; other periods keep their bounds.
-func (p period) in(step report.Bucket, now time.Time) period {
+// in returns the period with the bucket size that the user chose, if any. Its bounds stay, so that it has one total.
+func (p period) in(step report.Bucket) period {
 	if step == "" || step == p.Step && p.Key != allTime {
 		return p
-	}
-	if of := presetOf(p.Key); of.days > 0 {
-		p = of.whole(step, now.In(p.Zone))
 	}
 	p.Step, p.Stepped = step, true
 	return p
 }
 
-// untilNow returns the period with the rest of today, if it ends earlier only to have whole days or weeks.
+// untilNow returns the period with the rest of today, if it ends earlier only to have whole days.
 // Its start stays, so that "28 days" begins on the same day on every page.
 func (p period) untilNow(now time.Time) period {
 	of := presetOf(p.Key)
@@ -269,7 +253,7 @@ func (p period) months() int {
 		return of.months
 	case p.Key == twelveMonths:
 		return 12
-	case of.days > 0 && p.Step != report.Month:
+	case of.days > 0:
 		return 0
 	}
 	return trend.WholeMonths(p.named().span())
@@ -371,7 +355,7 @@ func (p period) values() [][2]string {
 // String returns the period for people: "28 Oct – 24 Nov 2026".
 func (p period) String() string {
 	if !p.ended.IsZero() {
-		return p.named().String() + " and " + map[report.Bucket]string{report.Day: "today", report.Week: "this week", report.Month: "this month"}[p.Step]
+		return p.named().String() + " and today"
 	}
 
 	first, last, layout := p.From, p.To, ", 15:04"

@@ -36,8 +36,8 @@ func TestParsePeriod(t *testing.T) {
 		{"24 hours include the current hour", "period=24h", "2026-11-23T13:00:00Z", "2026-11-24T13:00:00Z", report.Hour, ""},
 		{"days in a time zone", "period=7d&tz=Asia/Tokyo", "2026-11-17T00:00:00+09:00", "2026-11-24T00:00:00+09:00", report.Day, ""},
 		{"weeks begin on Monday", "period=last-week", "2026-11-16T00:00:00Z", "2026-11-23T00:00:00Z", report.Day, ""},
-		{"90 days move to whole weeks", "period=90d", "2026-08-24T00:00:00Z", "2026-11-23T00:00:00Z", report.Week, ""},
-		{"or to the chosen step", "period=1y&step=month", "2025-11-01T00:00:00Z", "2026-11-01T00:00:00Z", report.Month, ""},
+		{"13 weeks end yesterday", "period=90d", "2026-08-25T00:00:00Z", "2026-11-24T00:00:00Z", report.Week, ""},
+		{"so do 52, with any step", "period=1y&step=month", "2025-11-25T00:00:00Z", "2026-11-24T00:00:00Z", report.Month, ""},
 		{"this quarter ends yesterday", "period=this-quarter", "2026-10-01T00:00:00Z", "2026-11-24T00:00:00Z", report.Day, ""},
 		{"a quarter doesn't move", "period=last-quarter", "2026-07-01T00:00:00Z", "2026-10-01T00:00:00Z", report.Week, ""},
 		{"last year", "period=last-year", "2025-01-01T00:00:00Z", "2026-01-01T00:00:00Z", report.Week, ""},
@@ -134,7 +134,7 @@ func TestComparedPeriods(t *testing.T) {
 		{"from=2026-11-01&to=2026-11-30", "2026-10-04T00:00", "2026-10-27T12:00", "same weekdays 4 weeks earlier"},
 		{"from=2026-11-02T06:00&to=2026-11-12T12:00", "2026-10-19T06:00", "2026-10-29T12:00", "same weekdays 2 weeks earlier"},
 		{"period=7d", "2026-11-10T00:00", "2026-11-17T00:00", "previous 7 days"},
-		{"period=90d", "2026-05-25T00:00", "2026-08-24T00:00", "previous 13 weeks"},
+		{"period=90d", "2026-05-26T00:00", "2026-08-25T00:00", "previous 13 weeks"},
 		{"period=24h", "2026-11-16T13:00", "2026-11-17T12:30", "same time a week earlier"},
 		{"period=today", "2026-11-17T00:00", "2026-11-17T12:30", "same time a week earlier"},
 		{"period=this-month", "2026-10-04T00:00", "2026-10-27T00:00", "same weekdays 4 weeks earlier"},
@@ -211,7 +211,7 @@ func TestPreviousPeriods(t *testing.T) {
 func TestPeriodText(t *testing.T) {
 	for _, c := range []struct{ query, want, length string }{
 		{"", "27 Oct – 23 Nov 2026", "28 days"},
-		{"period=90d", "24 Aug – 22 Nov 2026", "13 weeks"},
+		{"period=90d", "25 Aug – 23 Nov 2026", "13 weeks"},
 		{"period=24h", "23 Nov, 13:00 – 24 Nov 2026, 13:00", "24 hours"},
 		{"from=2026-11-01&to=2026-11-01", "Sunday, 1 November 2026", "day"},
 		{"from=2025-12-01&to=2026-01-31", "1 Dec 2025 – 31 Jan 2026", "2 months"},
@@ -279,7 +279,7 @@ func TestMonthsAreComparedAtTheirEdges(t *testing.T) {
 
 func TestListsOfEventsIncludeToday(t *testing.T) {
 	for s, want := range map[string]string{
-		"period=7d": "17 Nov – 23 Nov 2026 and today", "period=90d": "24 Aug – 22 Nov 2026 and this week", "period=this-month": "1 Nov – 24 Nov 2026",
+		"period=7d": "17 Nov – 23 Nov 2026 and today", "period=90d": "25 Aug – 23 Nov 2026 and today", "period=this-month": "1 Nov – 24 Nov 2026",
 		"period=last-month": "1 Oct – 31 Oct 2026", "from=2026-11-17&to=2026-11-23": "17 Nov – 23 Nov 2026",
 	} {
 		if got := stateOf(t, s).untilNow().period.String(); got != want {

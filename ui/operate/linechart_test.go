@@ -108,7 +108,7 @@ func TestLinesBreakAtMissingRows(t *testing.T) {
 	l := c.Chart.Lines[0]
 	assert.True(t, c.HasGaps, "the chart must report its gaps")
 	assert.Equal(t, "M0 0L250 0", l.Path, "path through adjacent days")
-	assert.Equal(t, "M750 102h0", l.Partial, "dot of the isolated day")
+	assert.Equal(t, "M750 102h0", l.Dots, "dot of the isolated day")
 	assert.Equal(t, "last: 2", l.End.Value, "label at the end of the line")
 }
 

@@ -252,7 +252,7 @@ func TestPagesWithStatistics(t *testing.T) {
 		{"a link shows no private note of an organization", "", "/shared/site", with(withNotes, shared), []string{"orbit/site", "!New website"}},
 		{"a line is drawn once", fake.Member, "/panel/series?by=client&line1=pip&line2=pip&line3=%FF", nil, []string{"series?by=client&line1=pip\n"}},
 		{"the rest gets no line", fake.Member, "/panel/series?by=client", listing(report.ByClient, tally{report.Others: 9, "uv": 1}), []string{"=uv\n", "!All+others\n", "!All+others&line"}},
-		{"senders are the default lines", fake.Member, "/?by=sender", nil, []string{"[*People and automation]", "!can’t be split"}},
+		{"senders have lines on request", fake.Member, "/?by=sender", nil, []string{"[*People and automation]", "!can’t be split"}},
 		{"variables have no lines", fake.Member, "/?by=variable", nil, []string{"can’t be split"}},
 		{"a package's link drops the lines of packages", fake.Member, "/panel/top/package?by=package&line1=p-cli", nil, []string{"(/packages/acme/python/acme-cli)"}},
 		{"one package is listed by version", fake.Member, "/?view=chart&package=p-cli", nil, []string{"# top-version", "# top-package"}},

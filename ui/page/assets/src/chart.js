@@ -26,7 +26,9 @@ function tip(data) {
         if (box.hidden) return;
         const rows = [element("div", "chart-tip-title", data.labels[idx] + (data.partial[idx] && ` (${data.partial[idx]})`))];
         const share = (n) => (data.all?.[idx] ? ` (${Math.round((1000 * n) / data.all[idx]) / 10}%)` : "");
-        for (const l of data.lines.filter((l) => l.values[idx] >= 0).sort((a, b) => b.counts[idx] - a.counts[idx])) {
+        const known = data.lines.filter((l) => l.values[idx] >= 0);
+        const fromTop = data.stacked ? known.reverse() : known.sort((a, b) => b.counts[idx] - a.counts[idx]);
+        for (const l of fromTop) {
           rows.push(row(`line-${l.slot}`, l.label, l.texts?.[idx] ?? number.format(l.counts[idx]) + share(l.counts[idx])));
         }
         for (const note of data.notes ?? []) if (note.bucket === idx) rows.push(row("paint-note", note.text, ""));
@@ -97,16 +99,16 @@ function draw(host) {
       ...size(),
       padding: [0, 0, 0, 0],
       legend: { show: false },
-      cursor: { x: true, y: false, points: { size: 8, width: 2 }, drag: { x: zooms, y: false, setScale: false } },
+      cursor: { x: true, y: false, points: data.stacked ? { show: false } : { size: 8, width: 2 }, drag: { x: zooms, y: false, setScale: false } },
       scales: { x: { time: false, range: [0, Math.max(data.labels.length - 1, 1)] }, y: { range: [0, data.top] } },
       axes: [{ show: false }, { show: false }],
       // A canvas knows nothing of custom properties, so the server's line is asked for its colour.
-      // The lines of a query, which have texts, break where a row is missing.
-      series: [{}, ...data.lines.map((l) => ({ stroke: () => getComputedStyle(svg.querySelector(`.line-${l.slot}`)).color, width: 2, dash: l.dashed ? [4, 6] : [], spanGaps: !l.texts, points: { show: false } }))],
+      // The lines of a query, which have texts, break where a row is missing. Stacked areas stay the server's.
+      series: [{}, ...data.lines.map((l) => ({ stroke: () => getComputedStyle(svg.querySelector(`.line-${l.slot}`)).color, width: data.stacked ? 0 : 2, dash: l.dashed ? [4, 6] : [], spanGaps: !l.texts, points: { show: false } }))],
       plugins: zooms ? [tip(data), bucket(host, data)] : [tip(data)],
       hooks: zooms ? { setSelect: [select(host, data)] } : {},
     },
-    // Buckets that aren't whole stay the server's dots.
+    // Buckets that aren't whole stay the server's dotted ends.
     [data.labels.map((_, i) => i), ...data.lines.map((l) => l.values.map((n, i) => (n < 0 || data.partial[i] ? null : n)))],
     place,
   );

@@ -1,9 +1,19 @@
 // The chart as a slide of 16 to 9, always in light colours. The content security policy forbids images made
-// of SVG, so it is drawn on a canvas, from the data that the page's chart was drawn from.
+// of SVG, so it is drawn on a canvas, from the data and the paths of the page's chart.
 const width = 1600;
 const height = 900;
 const margin = 80;
 const maxNotes = 3;
+
+// How each kind of path is painted, by its classes in the page's chart.
+const paints = {
+  whole: { lineWidth: 4 },
+  "whole dashed": { lineWidth: 4, dash: [8, 12] },
+  dotted: { lineWidth: 5, dash: [0.1, 10] },
+  dots: { lineWidth: 13 },
+  area: { opacity: 0.7 },
+  "area partial": { opacity: 0.3 },
+};
 
 // colours returns the light colour of each class.
 function colours(names) {
@@ -24,7 +34,6 @@ function draw(host, { withNotes, withNames }) {
   const lines = data.lines ?? [];
   const notes = (data.notes ?? []).filter((note) => note.shared || withNotes).slice(-maxNotes);
   const hidesNames = data.picture.hasPrivateLines && !withNames;
-  const hidesPartial = data.labels.filter((_, i) => !data.partial[i]).length > 1; // a partial week would look like a fall
   const family = getComputedStyle(host).fontFamily;
   const colour = colours(["paint-text", "paint-axis", "paint-grid", "paint-note", ...lines.map((l) => `line-${l.slot}`)]);
   const canvas = Object.assign(document.createElement("canvas"), { width, height });
@@ -60,18 +69,33 @@ function draw(host, { withNotes, withNames }) {
     text(label, plot.left - 12, level + 7, { align: "right" });
   });
   for (const i of data.ticks) text(data.short[i], x(i), plot.bottom + 34, { align: "center" });
+
+  const drawing = host.querySelector(".chart-svg > svg");
+  const box = drawing.viewBox.baseVal;
+  const toPlot = new DOMMatrix().translate(plot.left, plot.top).scale((plot.right - plot.left) / box.width, (plot.bottom - plot.top) / box.height);
+  for (const drawn of drawing.querySelectorAll("path")) {
+    const { lineWidth, dash = [], opacity } = paints[drawn.getAttribute("class")];
+    const paint = colour[drawn.parentElement.getAttribute("class")];
+    const path = new Path2D();
+    path.addPath(new Path2D(drawn.getAttribute("d").replaceAll("h0", "h0.1")), toPlot); // a canvas drops lines without a length
+
+    ctx.save();
+    Object.assign(ctx, { strokeStyle: paint, fillStyle: paint, globalAlpha: opacity ?? 1, lineWidth, lineCap: "round", lineJoin: "round" });
+    ctx.setLineDash(dash);
+    if (opacity) ctx.fill(path);
+    else ctx.stroke(path);
+    ctx.restore();
+  }
+
   for (const { version, bucket } of data.releases ?? []) {
     stroke([[x(bucket), plot.top - 6], [x(bucket), plot.bottom]], "paint-axis", 1);
     text(version, x(bucket), plot.top - 16, { weight: 600, fill: "paint-text", align: "center" });
   }
-  for (const { slot, values, end, dashed } of lines) {
+  for (const end of data.partialEnds ?? []) {
+    text(end.text, x(end.bucket), y(1 - end.y / 100), { fill: "paint-text", align: end.bucket ? "right" : "left" });
+  }
+  for (const { slot, end } of lines) {
     const name = `line-${slot}`;
-    const points = values.map((n, i) => [x(i), y(n / data.top), i]).filter(([, , i]) => values[i] >= 0);
-    const whole = points.filter(([, , i]) => !data.partial[i]);
-    ctx.setLineDash(dashed ? [8, 12] : []);
-    stroke(whole.map((p) => p.slice(0, 2)), name, 4);
-    ctx.setLineDash([]);
-    for (const point of hidesPartial ? whole.slice(-1) : points) dot(point[0], point[1], name);
     if (!end.value) continue;
     const at = y(1 - end.y / 100);
     text(hidesNames ? `Company ${slot}` : end.name, plot.right + 18, at, { size: 24, weight: 600, fill: name, room: 220 });
@@ -82,9 +106,7 @@ function draw(host, { withNotes, withNames }) {
     dot(margin + 6, plot.bottom + 69 + 30 * i, "paint-note");
     text(`${data.labels[note.bucket]}: ${note.text}`, margin + 24, plot.bottom + 76 + 30 * i, { fill: "paint-text" });
   });
-  const parts = data.short.filter((_, i) => data.partial[i] && lines.some((l) => l.values[i] >= 0));
-  const aboutParts = hidesPartial ? "Partial periods are in the total, but not in the chart" : `Partial data: ${parts.join(", ")}`;
-  text([data.picture.host, parts.length && aboutParts].filter(Boolean).join(" · "), margin, 856, { room: 1100 });
+  text([data.picture.host, data.aboutPartial].filter(Boolean).join(" · "), margin, 856, { room: 1100 });
   text("Counted by Tallygate", width - margin, 856, { align: "right" });
   return { canvas, file: data.picture.file };
 }
