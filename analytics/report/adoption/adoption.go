@@ -4,6 +4,7 @@ package adoption
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -152,12 +153,23 @@ func (h *history) comparePace() string {
 	lead := float64(part)/float64(whole) - float64(previousPart)/float64(previousWhole)
 	pace := "as fast as"
 	switch {
-	case lead >= minLead:
+	case math.Abs(lead) < minLead:
+	case math.Abs(lead) <= chanceLead(part+previousPart, whole, previousWhole):
+		return "" // "as fast as" would claim too much as well
+	case lead > 0:
 		pace = "faster than"
-	case lead <= -minLead:
+	default:
 		pace = "more slowly than"
 	}
 	return "In its first " + formatAge(age) + ", " + newest + " has spread " + pace + " " + previous + " did."
+}
+
+// chanceLead returns the largest difference between two shares that chance explains. The shares are of a and b downloads, and
+// "parts" is the sum of their numerators.
+func chanceLead(parts, a, b int64) float64 {
+	pooled := float64(parts) / float64(a+b)
+	variance := pooled * (1 - pooled) * (1/float64(a) + 1/float64(b))
+	return report.ChanceDeviations * math.Sqrt(variance)
 }
 
 // firstDay returns the index of the first count above zero, or -1.
