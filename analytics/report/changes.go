@@ -20,6 +20,10 @@ type Changes struct {
 	Rows  []Change `json:"rows"`  // as from [Reader.Top]
 	Moved []Change `json:"moved"` // values whose count changed most, largest difference first
 
+	// Total is the count of all values, including those beyond the limit. It is zero from older nodes, and for a variable, whose
+	// items may add up to more than its events.
+	Total int64 `json:"total,omitempty"`
+
 	// Compared is false if the earlier period can't be counted: its events have expired, or there
 	// are too many to read without daily totals.
 	Compared bool `json:"compared"`
@@ -131,6 +135,9 @@ func (p *plan) changes(ctx context.Context, before *plan, by []Dimension, limit 
 		c.Row = c.named(d, p.query.names)
 
 		list := out[d]
+		if _, isList := d.list(); !isList {
+			list.Total = counted
+		}
 		if before == nil {
 			c.Before = Unknown
 		} else if c.Count != c.Before {

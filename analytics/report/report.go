@@ -47,6 +47,10 @@ type Query struct {
 	// WithTags makes [Reader.Redirects] list the tags of images instead of files. Older nodes ignore it.
 	WithTags bool `json:",omitempty"`
 
+	// WithTotal makes [Reader.Top] set each row's Total to the count of the whole query, without reading anything twice. It stays
+	// zero where [Changes.Total] does, and for [ByVariable]. Older nodes ignore it.
+	WithTotal bool `json:",omitempty"`
+
 	// MustResolve makes a report with [ByResolvedVersion] fail if an older node answers it. By default, that node is asked for [ByVersion].
 	MustResolve bool `json:"-"`
 
@@ -198,7 +202,7 @@ type Row struct {
 	Count  int64  `json:"count"`
 	Unique int64  `json:"unique"` // unique sources; -1: not counted, since the period is too long or events have expired
 
-	// See [TopWithShares] for these.
+	// See [TopWithShares] for these, and [Query.WithTotal].
 	Total int64    `json:"total,omitempty" doc:"With share: the value's count without that filter"`
 	Share *float64 `json:"share,omitempty" doc:"With share: count divided by total, from 0 to 1"`
 }

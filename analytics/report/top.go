@@ -49,6 +49,9 @@ func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]R
 		lists := map[Dimension]Changes{}
 		err := p.changes(ctx, nil, []Dimension{by}, limit, true, lists)
 		for _, c := range lists[by].Rows {
+			if q.WithTotal {
+				c.Total = lists[by].Total
+			}
 			list = append(list, c.Row)
 		}
 		return err
@@ -72,14 +75,18 @@ func (p *plan) lists(s *Statement, by []Dimension, withSources bool) {
 			if slices.Contains(by, ByPackage) {
 				labels = label(ByPackage) // the label is meaningless in the rows of other dimensions
 			}
-			p.groupingSets(s, q, by, labels+", "+figures, measure.condition)
+			p.groupingSets(s, q, by, labels+", "+figures, measure.condition, false)
 		})
 }
 
 // groupingSets adds a selection that reads the rows of a query once and groups them by each
-// dimension. Its columns are dimension, key and the figures.
-func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, condition string) {
+// dimension. Its columns are dimension, key and the figures. If withTotal is true, a row without a dimension has the figures of all.
+func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, condition string, withTotal bool) {
 	names, keys, sets := groupings(by)
+	if withTotal {
+		sets = "GROUPING SETS ((), " + sets + ")"
+	}
+
 	s.Add("SELECT " + names + " AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + figures +
 		" FROM (SELECT ")
 	for i, d := range by {
@@ -129,14 +136,15 @@ func (p *plan) topSources(ctx context.Context, by Dimension, limit int, list *[]
 	measure := measures[p.query.Measure]
 
 	var s Statement
-	s.Add("SELECT coalesce(key, '') AS k, label, origins FROM (")
-	p.groupingSets(&s, p.query, []Dimension{by}, label(by)+", "+measure.aggregate+" AS origins", measure.condition)
-	s.Add(") ORDER BY origins DESC, k LIMIT ?", limit)
+	// A source can have several values, so the total isn't the sum of the rows.
+	s.Add("SELECT coalesce(key, '') AS k, label, origins, coalesce(max(origins) FILTER (dimension IS NULL) OVER (), 0) FROM (")
+	p.groupingSets(&s, p.query, []Dimension{by}, label(by)+", "+measure.aggregate+" AS origins", measure.condition, p.query.WithTotal)
+	s.Add(") QUALIFY dimension IS NOT NULL ORDER BY origins DESC, k LIMIT ?", limit)
 
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var row Row
 		var name sql.NullString
-		err := rows.Scan(&row.Key, &name, &row.Count)
+		err := rows.Scan(&row.Key, &name, &row.Count, &row.Total)
 		row.Label = name.String
 		row.Unique = row.Count
 		*list = append(*list, row.named(by, p.query.names))
@@ -180,7 +188,7 @@ func (p *plan) countUniques(ctx context.Context, uniques map[Dimension]map[strin
 	}
 
 	var s Statement
-	p.groupingSets(&s, q, by, uniqueSources, condition)
+	p.groupingSets(&s, q, by, uniqueSources, condition, false)
 	return p.each(ctx, &s, func(rows *sql.Rows) error {
 		var d Dimension
 		var key sql.NullString
