@@ -42,7 +42,7 @@ type CompaniesReport struct {
 type CompanyRow struct {
 	report.Company
 	report.Estimates
-	Change string `json:"change,omitempty" doc:"As on the page, such as up 40% or steady, or was 9 if chance explains the difference. Periods of different lengths are compared per day"`
+	Change string `json:"change,omitempty" doc:"Such as up 40% or steady, or was 9 if chance explains the difference. Periods of different lengths are compared per day"`
 }
 
 func (a *API) companies(ctx context.Context, in *CompaniesQuery, q report.Query) (CompaniesReport, error) {

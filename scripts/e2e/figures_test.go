@@ -19,11 +19,19 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-// fetchLink returns what a link on the current page downloads, with the page's session.
-func fetchLink(t *testing.T, ctx context.Context, selector string) []byte {
+// fetchExport returns what the Export menu of the current page downloads for a file's path and a format.
+func fetchExport(t *testing.T, ctx context.Context, path, format string) []byte {
 	t.Helper()
+	selector := "#file-menu button[value^='" + path + "']"
 	await(t, ctx, selector, fmt.Sprintf("document.querySelector(%q) !== null", selector), func(there bool) bool { return there })
-	encoded, err := chromedp.Run(ctx, chromedp.Evaluate[string](fmt.Sprintf(`fetch(document.querySelector(%q).href).then((r) => r.ok ? r.bytes() : Promise.reject(r.statusText)).then((b) => btoa(String.fromCharCode(...b)))`, selector), chromedp.EvalAwaitPromise))
+
+	script := fmt.Sprintf(`{
+		const button = document.querySelector(%q);
+		button.form.elements.format.value = %q;
+		fetch(button.form.action + "?" + new URLSearchParams(new FormData(button.form, button)))
+			.then((r) => r.ok ? r.bytes() : Promise.reject(r.statusText)).then((b) => btoa(String.fromCharCode(...b)));
+	}`, selector, format)
+	encoded, err := chromedp.Run(ctx, chromedp.Evaluate[string](script, chromedp.EvalAwaitPromise))
 	if err != nil {
 		t.Fatalf("%s: %v", selector, err)
 	}
@@ -70,7 +78,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 
 	awaitText(t, ctx, "#cards .card", "30")
 	awaitText(t, ctx, "#cards .card", "from 10")
-	awaitText(t, ctx, ".board tbody", "+20")
+	awaitText(t, ctx, ".board tbody", "200%")
 	steps(t, ctx, browser.Press(`.more-lists a`), browser.Visible("#top-client .bar"), browser.Press(`#top-client .bar[title="Only curl"]`))
 	awaitText(t, ctx, ".chips", "Client curl")
 	awaitText(t, ctx, "#cards .card", "15")
@@ -79,7 +87,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 	checkAccessibility(t, ctx, "overview with a filter")
 
 	// The CSV must have the same figures as SQL.
-	rows, err := csv.NewReader(strings.NewReader(string(fetchLink(t, ctx, "#file-menu a[href*='top/version'][href*='format=csv']")))).ReadAll()
+	rows, err := csv.NewReader(strings.NewReader(string(fetchExport(t, ctx, "top/version", "csv")))).ReadAll()
 	require.NoError(t, err)
 	got, want := map[string]string{}, map[string]string{}
 	for _, row := range rows[1:] {
@@ -92,7 +100,7 @@ func TestFiguresCanBeFilteredExportedAndShared(t *testing.T) {
 	assert.Len(t, want, 3, "versions according to SQL")
 	assert.Equal(t, want, got, "the CSV file, with the header %v, must agree with SQL", rows[0])
 
-	parquet := string(fetchLink(t, ctx, "#file-menu a[href*='top/version'][href*='format=parquet']"))
+	parquet := string(fetchExport(t, ctx, "top/version", "parquet"))
 	const magic = "PAR1"
 	require.GreaterOrEqual(t, len(parquet), len(magic), "size of the Parquet file")
 	assert.Equal(t, magic, parquet[:len(magic)], "start of the Parquet file %.80q", parquet)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,49 +19,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
-
-// file is an entry in the menu of files.
-type file struct{ Label, CSV, Parquet string }
-
-func (st state) file(label, path string) file {
-	return file{Label: label, CSV: st.at(path, [2]string{"format", "csv"}), Parquet: st.at(path, [2]string{"format", "parquet"})}
-}
-
-func (st state) listFile(d dimension) file {
-	return st.file(d.Many, "/download/top/"+url.PathEscape(string(d.Key)))
-}
-
-// files returns the download menu of a page with a chart and lists. The files of variables are offered on the variables' own pages.
-func (s *handler) files(st state) []file {
-	if st.link != nil {
-		return nil
-	}
-
-	list := []file{st.chartFile()}
-	if len(s.withInstallations(st)) > 0 {
-		list = append(list, st.file("Installations", "/download/installations"))
-	}
-
-	groups := append([]group{{st.leading(), report.ByCountry}}, st.groups()...)
-	if listsPaths(st.pkg) {
-		groups = append(groups, group{report.ByPath})
-	}
-
-	var listed []report.Dimension
-	for _, d := range slices.Concat(groups...) {
-		if !slices.Contains(listed, d) {
-			listed, list = append(listed, d), append(list, st.listFile(labeled(d)))
-		}
-	}
-	return list
-}
-
-func (st state) chartFile() file {
-	if st.split.By != "" {
-		return st.file("Chart", "/download/over/"+url.PathEscape(string(st.split.By)))
-	}
-	return st.file("Chart", "/download/series")
-}
 
 // table is the content of a file: all rows of a panel.
 type table struct {
@@ -118,6 +74,7 @@ func (s *handler) mountDownloads(mux *http.ServeMux) {
 		}))
 	}
 	mux.Handle("GET /download/events", s.withState(s.downloadEvents))
+	mux.Handle("GET /download", s.SignedIn(s.downloadChosen))
 }
 
 // addNames adds a column of names for each column of codes: country_name for country.

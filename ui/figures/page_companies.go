@@ -20,6 +20,7 @@ import (
 // coverage describes the share of counts that come from identified companies.
 type coverage struct {
 	Measure report.Measure // what the shares are of; never sources
+	Total   int64
 
 	Known string // share from identified companies
 	Rest  string // other networks: "44% clouds and data centers, 20% internet providers"
@@ -43,7 +44,7 @@ func (s *handler) coverage(ctx context.Context, st state) (*coverage, error) {
 			rest = append(rest, display.Percent(part.n, all)+" "+part.name)
 		}
 	}
-	return &coverage{Measure: q.Measure, Known: display.Percent(c.Company, all), Rest: strings.Join(rest, ", "), Blank: c.Unknown == all}, nil
+	return &coverage{Measure: q.Measure, Total: all, Known: display.Percent(c.Company, all), Rest: strings.Join(rest, ", "), Blank: c.Unknown == all}, nil
 }
 
 // companyListing is the part of the list of companies that a page shows.
@@ -149,7 +150,7 @@ func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalo
 		ever := st.withPeriod(presetOf(allTime).ending(st.now, st.period.Zone))
 		data.Ever = ever.ofCompanies(companyListing{Search: l.Search, Sort: "last"}).href()
 	}
-	data.Bar.Files = []file{st.file("This list", "/download/companies")}
+	data.Bar.Files = []file{st.file("This list", "/companies")}
 
 	var found report.Companies
 	var c trend.Comparison
@@ -181,6 +182,14 @@ func (s *handler) companyList(ctx context.Context, st state, l companyListing, l
 	list := report.CompanyList{Stage: l.Stage, Search: l.Search, Sort: l.Sort, Offset: l.Offset, Limit: limit, SeesOwner: s.seesOwner(st)}
 	found, err := s.trends(st).Companies(ctx, st.query(), c, list)
 	return found, c, err
+}
+
+// Whole returns the count of which the rows are shares. It is zero if that is unknown, or if no row has a count.
+func (p companiesPage) Whole() int64 {
+	if p.Coverage == nil || p.Coverage.Measure != p.Measure.Key || p.Stage == report.Quiet {
+		return 0
+	}
+	return p.Coverage.Total
 }
 
 func (p *companiesPage) addRows(st state, found report.Companies, c trend.Comparison) {

@@ -100,7 +100,7 @@ func (s *handler) company(w http.ResponseWriter, r *http.Request, user *catalog.
 		func(ctx context.Context) { data.Company.Domain, data.Estimates = s.describe(ctx, st, q, data.Company) },
 		func(ctx context.Context) { data.Relabel = s.relabelOffer(ctx, st, name) })
 	data.Bar = s.guestToolbar(st)
-	data.Bar.Files = s.files(st)
+	data.Bar.Files = data.files(st)
 	return s.Render(w, r, http.StatusOK, "company.gohtml", data)
 }
 

@@ -139,7 +139,7 @@ func (s *handler) events(w http.ResponseWriter, r *http.Request, user *catalog.U
 		Views: activityViews(st), Action: st.list, Frame: frame{ID: "events"}, Exclusions: s.exclusionsURL(st),
 	}
 	if s.Access.May(s.Session(r), catalog.ScopeExport) {
-		data.Bar.Files = []file{st.file("All rows", "/download/events")}
+		data.Bar.Files = []file{st.file("All rows", "/events")}
 	}
 	for _, name := range report.EventColumns()[1:] {
 		data.Choices = append(data.Choices, columnChoice{name, eventLabel(name), slices.Contains(columns, name)})

@@ -108,7 +108,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		s.loadOverview(ctx, st.inside(only).counting(only), &data, jobs)
 	case l.AllLists:
 		data.figures = s.figures(ctx, st, append(jobs, func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, whole) })...)
-		data.Bare = false
+		data.Bare, data.Bar.Files = false, data.files(st)
 	case isFirstDay:
 		st = st.untilNow()
 		s.loadPage(r.Context(), st, append(jobs, // isYoung may have used up the budget
@@ -121,8 +121,9 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Suggestions, data.MayAdd = s.suggestions(st), len(s.EditableOwners(user)) > 0
 	default:
 		data.Bar = st.toolbar(s)
-		data.Bar.Files, data.MoreLists = s.files(st), st.listed(listing{Query: l.Query, Sort: l.Sort, AllLists: true}).href()+"#lists"
+		data.MoreLists = st.listed(listing{Query: l.Query, Sort: l.Sort, AllLists: true}).href() + "#lists"
 		s.loadOverview(ctx, st, &data, jobs)
+		data.Bar.Files = data.files(st)
 	}
 
 	if data.Off && data.Only != nil { // without statistics, only the list of packages is left to show

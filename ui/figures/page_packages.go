@@ -87,7 +87,7 @@ func (b *ByVersion) AddFile(label string, by report.Dimension, filters [][2]stri
 
 	st := b.state.withFilters(parseFilters(v))
 	st.split, st.release, st.extra = split{}, "", nil
-	b.Bar.Files = append(b.Bar.Files, st.file(label, "/download/top/"+string(by)))
+	b.Bar.Files = append(b.Bar.Files, st.file(label, "/top/"+string(by)))
 }
 
 // At returns the page's URL with a parameter set to the given value. An empty value removes the parameter.
@@ -207,6 +207,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 			func(ctx context.Context) { data.Runtimes = s.runtimes(ctx, st) },
 			func(ctx context.Context) { data.Paths = s.paths(ctx, st) },
 			func(ctx context.Context) { data.Variables = s.variablesOnPage(ctx, st) })
+		data.Bar.Files = data.files(st)
 	}
 
 	if file := v.Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {

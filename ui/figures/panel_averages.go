@@ -142,6 +142,6 @@ func (s *handler) topSources(ctx context.Context, st state, q report.Query, d re
 
 	q = q.During(days)
 	q.Measure, q.Zone = q.Measure.SourceDays(), time.UTC
-	rows, err := report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), limit)
+	rows, err := s.topRows(ctx, st, q, d, limit)
 	return rows, days.Days(), err
 }

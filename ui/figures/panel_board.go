@@ -67,6 +67,7 @@ type board struct {
 	listing
 	Measure  measure
 	Total    int64 // packages, regardless of the search
+	Whole    int64 // their counts of Measure
 	Found    int64
 	Idle     int64 // found packages that have no counts
 	Rows     []boardRow
@@ -164,7 +165,11 @@ func (s *handler) board(ctx context.Context, st state, l listing) *board {
 	var active, idle []*ranking.Row
 	matches := ranking.Matcher(l.Query)
 	for p := range s.visible(st.user, st.owner) {
-		if b.Total++; !matches(p) {
+		b.Total++
+		if row := counts[p.ID]; row != nil && reader.Measure(p) == b.Measure.Key {
+			b.Whole += row.Count
+		}
+		if !matches(p) {
 			continue
 		}
 		b.Found++
@@ -193,7 +198,7 @@ func (s *handler) board(ctx context.Context, st state, l listing) *board {
 		if r.Count > 0 && s.MayEdit(st.user, p.Owner) {
 			row.Exclude = st.inside(p).excluding().href()
 		}
-		if r.Change.Up() || r.Change.Down() {
+		if r.Change.Moved() && strings.TrimPrefix(l.Sort, "-") == "change" { // the difference explains that order
 			row.Difference = signed(r.Gain)
 		}
 		if !r.Released.IsZero() {

@@ -178,7 +178,7 @@ func (f *cardFigures) card(m measure, than explain.PeriodName) card {
 		}
 		if f.comparison.OK() && !f.lost {
 			c.Change = f.comparison.Change(now, before)
-			c.PerDay = f.comparison.PerDay() && !c.Change.IsChance()
+			c.PerDay = f.comparison.PerDay() && c.Change.Moved()
 			earlier, c.Before = display.Compact(before), display.Number(before)+" "+than.During()
 		}
 	case f.sources != nil:

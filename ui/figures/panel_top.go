@@ -21,8 +21,10 @@ type top struct {
 	frame
 	Dimension  dimension
 	Measure    measure
-	Changed    bool // show the change from the previous period in another column
-	Shares     bool // show shares instead of counts
+	Changed    bool  // show the change from the previous period in another column
+	Shares     bool  // show which part of each row matches a filter, instead of counts
+	Whole      int64 // the filtered total, of which each row shows its share; zero: unknown
+	File       file  // its entry in the Export menu
 	Rows       []bar
 	AllUnknown bool   // no rows, because all values are unknown
 	Fetch      bool   // suggest installing a network database
@@ -93,7 +95,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		ofViews := st.withMeasure(measureOf(string(report.Views), nil))
 		var views topList
 		if views, err = s.list(ctx, ofViews, d.Key, limit); views.hasValues() {
-			st, list, p.Measure = ofViews, views, ofViews.measure
+			st, list, p.Measure, p.File = ofViews, views, ofViews.measure, ofViews.listFile(d)
 		}
 	}
 
@@ -102,7 +104,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 		return p
 	}
 	rows := list.Rows
-	p.Changed = list.Compared
+	p.Changed, p.Whole = list.Compared, s.whole(ctx, st, p, list)
 	if d.Key == report.ByCountry && limit > briefList && (len(rows) >= minMapped || p.Chosen) { // the map stays when a click selects one country
 		p.World = s.newWorld(st, list)
 	}
@@ -130,6 +132,27 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	return p
 }
 
+// whole returns the count of which the rows of a list are shares, or zero. It never reads single events again.
+func (s *handler) whole(ctx context.Context, st state, p *top, list topList) (total int64) {
+	switch {
+	case p.Shares || len(list.Rows) == 0:
+		return 0
+	case st.measure.Key.CountsSources():
+		return list.Total
+	case p.Coverage != nil: // the list leaves out requests without a value
+		return p.Coverage.Total
+	case list.Total > 0 || len(st.filters) > 0 || st.bots:
+		return list.Total
+	}
+
+	// The report has no total for variables. Without filters, daily totals have it.
+	points, _ := s.points(ctx, st) // the list is useful without shares
+	for _, point := range points {
+		total += point.Count
+	}
+	return total
+}
+
 // newTop returns a list without its rows.
 func newTop(st state, d dimension, limit int) *top {
 	g := st.groupOf(d.Key)
@@ -140,6 +163,7 @@ func newTop(st state, d dimension, limit int) *top {
 			Refresh: st.period.current(st.now),
 		},
 		Dimension: d,
+		File:      st.listFile(d),
 		Measure:   st.measure,
 		Shares:    st.shareIn(d.Key) != "",
 		Chosen:    st.filtersBy(d.Key),
@@ -229,7 +253,12 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 	if d == report.ByCountry {
 		length = max(length, len(catalog.CountryNames())) // the map needs all
 	}
-	if st.namedOnly(d) {
+
+	// The total of sources must include those without a value, so their row is dropped afterwards.
+	dropsUnknown := st.namedOnly(d) && st.measure.Key.CountsSources() && st.shareIn(d) == ""
+	if dropsUnknown {
+		length++
+	} else if st.namedOnly(d) {
 		q = q.Where(report.Filter{Dimension: d, Values: []string{""}, Exclude: true})
 	}
 
@@ -253,10 +282,23 @@ func (s *handler) list(ctx context.Context, st state, d report.Dimension, limit 
 	case st.measure.Key.CountsSources():
 		rows, list.days, err = s.topSources(ctx, st, q, d, length)
 	default:
-		rows, err = report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), length)
+		rows, err = s.topRows(ctx, st, q, d, length)
+	}
+
+	if dropsUnknown {
+		rows = slices.DeleteFunc(rows, func(row report.Row) bool { return row.Key == "" })
+	}
+	if len(rows) > 0 && st.shareIn(d) == "" {
+		list.Total = rows[0].Total
 	}
 	list.Rows = slicesx.Map(rows, func(row report.Row) report.Change { return report.Change{Row: row} })
 	return list, err
+}
+
+// topRows returns the rows of a list that isn't compared. Their Total is that of the list, unless the page shows percentages.
+func (s *handler) topRows(ctx context.Context, st state, q report.Query, d report.Dimension, limit int) ([]report.Row, error) {
+	q.WithTotal = st.shareIn(d) == ""
+	return report.TopWithShares(ctx, s.opts.Reports, q, d, st.shareIn(d), limit)
 }
 
 // lister returns [handler.list] for a dimension.

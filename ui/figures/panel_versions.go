@@ -52,6 +52,8 @@ type recent struct {
 	Count    int64  // of all releases
 	All      string // URL of their list
 	Versions *top   // instead of the rest, if the package's host lists no releases, or a filter selects versions
+
+	file file
 }
 
 type recentRelease struct {
@@ -74,6 +76,8 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 		p.Versions = s.top(ctx, st, labeled(st.byRelease()), shortList)
 		return p
 	}
+
+	p.file = st.releasesFile(pkg)
 
 	var downloads []report.Row
 	err := ctx.Err()
@@ -102,6 +106,14 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 	return p
 }
 
+// releasesFile returns the file with the downloads of p's releases. p may be nil.
+func (st state) releasesFile(p *catalog.Package) file {
+	if p == nil {
+		return file{}
+	}
+	return st.inside(p).withMeasure(measures[0]).file("Releases", "/top/"+string(report.ReleaseDimension(p)))
+}
+
 func (st state) releasesURL(p *catalog.Package) string {
 	return display.URL("/releases", append([][2]string{{"package", p.ID}}, st.periodPairs()...))
 }
@@ -112,6 +124,8 @@ type pulled struct {
 	Rows   []*adoption.Pulled
 	Shares adoption.Shares
 	All    string // URL of the list of releases
+
+	file file
 }
 
 // pulled returns the most pulled versions of the overview's only package.
@@ -122,6 +136,9 @@ func (s *handler) pulled(ctx context.Context, st state) *pulled {
 		p.Failed = true
 		return p
 	}
+
+	p.file = st.releasesFile(pkg)
+	p.file.Label = "Versions"
 
 	downloads, shares, err := s.downloadsByVersion(ctx, st.inside(pkg))
 	s.settle(ctx, &p.frame, err)

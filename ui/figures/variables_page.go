@@ -61,6 +61,7 @@ func newVariable(st state, d dimension, limit int) *variable {
 	p := &variable{Name: variableName(d), limit: limit, top: top{
 		frame:     frame{ID: fmt.Sprintf("variable-%x", id.Sum64()), URL: st.at("/panel" + valuesPathOf(d))},
 		Dimension: d,
+		File:      st.file(variableName(d), valuesPathOf(d)),
 		Measure:   st.unit(),
 		Shares:    st.shareIn(d.Key) != "",
 		Chosen:    st.filtersBy(d.Key),
@@ -91,8 +92,12 @@ func (s *handler) loadVariable(ctx context.Context, st state, p *variable) {
 }
 
 func (s *handler) fillVariable(st state, p *variable, found report.Values) {
+	whole := found.Count + found.Missing // not the sum of the rows, because a list counts for each of its items
+	if !p.Shares {
+		p.Whole = whole
+	}
 	if found.Numbers != nil {
-		p.Numbers = newQuantity(found.Numbers, p.Measure)
+		p.Numbers = newQuantity(found.Numbers, p.Measure, whole)
 	}
 
 	// If there are only a few distinct numbers, list them instead of ranges: they are more precise, and each can be
@@ -139,7 +144,7 @@ func numberIn(b bar) float64 {
 	return x
 }
 
-func newQuantity(n *report.Numbers, counted measure) *quantity {
+func newQuantity(n *report.Numbers, counted measure, whole int64) *quantity {
 	shown := &quantity{
 		Figures: []namedFigure{
 			{Name: "Sum", Value: display.Decimal(n.Sum)},
@@ -149,7 +154,7 @@ func newQuantity(n *report.Numbers, counted measure) *quantity {
 			{Name: "Lowest", Value: display.Decimal(n.Min)},
 			{Name: "Highest", Value: display.Decimal(n.Max)},
 		},
-		Ranges: &top{Measure: counted},
+		Ranges: &top{Measure: counted, Whole: whole},
 	}
 
 	longest := int64(1)
@@ -217,9 +222,9 @@ func (s *handler) variablePage(w http.ResponseWriter, r *http.Request, st state)
 		func(ctx context.Context) { s.loadVariable(ctx, st, data.Variable) },
 		func(ctx context.Context) { data.Backlog = s.backlog(ctx, st) })
 
-	data.Bar.Files = []file{st.file("Values", "/download"+valuesPathOf(d))}
+	data.Bar.Files = []file{st.file("Values", valuesPathOf(d))}
 	if data.Variable.Numbers != nil || data.Variable.Late {
-		data.Bar.Files = append(data.Bar.Files, st.file("Sum, median and distribution", "/download/numbers/"+url.PathEscape(string(d.Key))))
+		data.Bar.Files = append(data.Bar.Files, st.file("Sum, median and distribution", "/numbers/"+url.PathEscape(string(d.Key))))
 	}
 	return s.Render(w, r, http.StatusOK, "top.gohtml", data)
 }

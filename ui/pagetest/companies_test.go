@@ -169,7 +169,7 @@ func TestLinksOfCompaniesWorkWithAnyName(t *testing.T) {
 		equal(t, "heading", d.within("h1").text("bdi"), name)
 		equal(t, "heading in another period", s.see(d.link("7 days")).within("h1").text("bdi"), name)
 
-		file, err := url.Parse(d.link("CSV"))
+		file, err := url.Parse(s.export(d, "Chart"))
 		require.NoError(t, err)
 		equal(t, "filter of a file", file.Query()["company"], []string{name})
 	}

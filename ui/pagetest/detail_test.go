@@ -120,7 +120,7 @@ func TestDownloadsMatchThePanels(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	d := s.see("/?country=DE&period=7d&view=chart")
 	list := d.within("#top-client")
-	s.see(d.link("Clients as CSV")).want("docker," + strings.ReplaceAll(strings.Fields(list.text(".bar-count"))[0], ",", "") + ",")
+	s.see(s.export(d, "Clients")).want("docker," + strings.ReplaceAll(strings.Fields(list.text(".bar-count"))[0], ",", "") + ",")
 }
 
 // Spreadsheets would show 1.10 as 1.1, and run the name of a client that looks like a formula.

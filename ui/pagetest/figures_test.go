@@ -94,7 +94,7 @@ func TestPanelsWithUnusualData(t *testing.T) {
 			want:   "106%. The gateway was down for 72 hours in this period.",
 			lacks:  "No single cause",
 		},
-		{name: "a new version is new", change: evenGrowth, path: chart, part: "#top-resolved_version", want: "downloads▲up from 0"},
+		{name: "a new version is new", change: evenGrowth, path: chart, part: "#top-resolved_version", want: "downloads >99% ▲up from 0"},
 		{
 			name:   "totals aren't compared with a period in which recording began",
 			change: lately,
@@ -445,7 +445,7 @@ func TestTheListOfCompaniesReplacesTheirTopList(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	s.leadsTo(s.get("/top/company?in=p-server&client=pip&period=7d"), "/companies?in=p-server&period=7d&client=pip")
 	s.see("/download/top/company?format=csv").want("company,downloads,unique_origins", "CERN")
-	s.see(s.see("/companies?stage=quiet").link("This list as CSV")).want("Volvo Group", "down 100%,quiet").lacks("CERN")
+	s.see(s.export(s.see("/companies?stage=quiet"), "This list")).want("Volvo Group", "down 100%,quiet").lacks("CERN")
 }
 
 func TestOverviewKeepsPeriodAndFiltersAfterOtherPages(t *testing.T) {

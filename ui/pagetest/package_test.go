@@ -42,7 +42,7 @@ func TestPackagePageExplainsAFall(t *testing.T) {
 	equal(t, "summary", d.text("#summary"), "Automation fell by 70% when 4.2.1 came out on 23 Oct. Downloads by people are steady compared with the previous 13 weeks.")
 	equal(t, "link of the release", d.within("#summary").link("4.2.1"), agentPage+"?period=90d&release=4.2.1")
 	equal(t, "before and after", d.within("#release").texts("td"), []string{
-		"280", "280", "steady", "420", "126", "▼down 70%", "700", "406", "▼down 42%", "−196", "−98",
+		"280", "280", "was 280", "420", "126", "▼down 70%", "700", "406", "▼down 42%", "−196", "−98",
 	})
 	s.see(d.within(".chart-over").link("4.2.0")).want("Before and after 4.2.0")
 	s.see(d.within("#release").attr(".icon-button", "href")).lacks("Before and after")

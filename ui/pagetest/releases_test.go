@@ -290,7 +290,7 @@ func TestReleasesShowWhoUsesOldVersions(t *testing.T) {
 		t.Errorf("users of 3.x: %s", textOf(line.root))
 	}
 	s.see(line.link("3.9.x")).within("#old").want("Who uses 3.9.x", "3.9.22")
-	for _, link := range []string{d.link("Companies with these versions as CSV"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
+	for _, link := range []string{s.export(d, "Companies with these versions"), line.link("CERN"), d.link("Who uses 4.2.1?"), d.link("Before and after 4.2.1")} {
 		equal(t, link, s.get(link).StatusCode, http.StatusOK)
 	}
 	d = s.see(d.link("Last 13 weeks"))

@@ -79,8 +79,22 @@ func (c Change) Moved() bool { return c.Up() || c.Down() }
 // IsChance reports whether the kind is [Chance].
 func (c Change) IsChance() bool { return c.Kind == Chance }
 
-// Text returns the size of the change for a table, without its direction. It is empty for [None], and names the
-// earlier figure for [Chance].
+// Label returns the change as pages show it: a percentage or "from 0" to follow an arrow, and otherwise the earlier figure. It is
+// empty for [None].
+func (c Change) Label() string {
+	switch {
+	case c.Kind == None:
+		return ""
+	case c.Kind == Started:
+		return "from 0"
+	case c.Moved():
+		return display.Compact(c.Percent) + "%"
+	}
+	return "was " + display.Mean(c.Before)
+}
+
+// Text returns the size of the change for files, messages and the API, without its direction. It is empty for [None], and
+// names the earlier figure for [Chance].
 func (c Change) Text() string {
 	switch c.Kind {
 	case None:

@@ -23,6 +23,15 @@ func TestChangesInWords(t *testing.T) {
 	}
 }
 
+func TestPagesHaveTwoFormsOfChange(t *testing.T) {
+	for counts, want := range map[[2]float64]string{
+		{0, 0}: "", {101, 100}: "was 100", {10, 9}: "was 9",
+		{10, 0}: "from 0", {0, 10}: "100%", {66, 35}: "89%", {2000, 100}: "1,900%", {50_000, 10}: "500k%",
+	} {
+		assert.Equal(t, want, trend.Between(counts[0], counts[1]).Label(), counts)
+	}
+}
+
 func TestChanceNamesWhatAShorterMonthCounted(t *testing.T) {
 	c := trend.Comparison{Verdict: trend.Comparable, Scale: 31.0 / 28}
 	assert.Equal(t, "was 280", c.Change(340, 280).String())

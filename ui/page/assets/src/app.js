@@ -30,6 +30,16 @@ document.addEventListener("htmx:sendError", (event) => {
 // A form outlives its response, unlike a panel.
 document.addEventListener("submit", (event) => event.target.classList.remove("stale"));
 
+// A tab replaces the list in its panel, and so the file that the Export menu offers for that panel.
+document.addEventListener("htmx:load", () => {
+  for (const button of document.querySelectorAll("[data-file-of]")) {
+    const panel = document.getElementById(button.dataset.fileOf);
+    if (!panel?.dataset.file) continue;
+    button.value = panel.dataset.file;
+    button.firstChild.textContent = panel.querySelector("h2").textContent;
+  }
+});
+
 // A form whose answer can take long says what it is waiting for.
 document.addEventListener("submit", (event) => event.target.querySelector("[data-while-sending]")?.removeAttribute("hidden"));
 

@@ -1,0 +1,155 @@
+package figures
+
+import (
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// file is an entry in the Export menu.
+type file struct {
+	Label string
+	Path  string // relative to /download/, with the query but without the format
+	Panel string // ID of a panel whose tabs change the file; may be empty
+}
+
+func (st state) file(label, path string) file {
+	if st.link != nil { // shared links offer no files
+		return file{}
+	}
+	return file{Label: label, Path: strings.TrimPrefix(st.at(path), "/")}
+}
+
+func (st state) listFile(d dimension) file {
+	return st.file(d.Many, "/top/"+url.PathEscape(string(d.Key)))
+}
+
+func (st state) chartFile() file {
+	if st.split.By != "" {
+		return st.file("Chart", "/over/"+url.PathEscape(string(st.split.By)))
+	}
+	return st.file("Chart", "/series")
+}
+
+// fileMenu collects the files of the panels that a page shows. Its methods ignore nil panels.
+type fileMenu []file
+
+func (m *fileMenu) add(f file) {
+	isListed := slices.ContainsFunc(*m, func(other file) bool { return other.Path == f.Path })
+	if f.Path != "" && !isListed {
+		*m = append(*m, f)
+	}
+}
+
+// addLists leaves out the lists that are known to be empty, unless they have tabs that may not be.
+func (m *fileMenu) addLists(lists ...*top) {
+	for _, p := range lists {
+		switch {
+		case p == nil:
+		case len(p.Tabs) > 0:
+			m.add(file{Label: p.File.Label, Path: p.File.Path, Panel: p.ID})
+		case len(p.Rows) > 0 || !p.ready():
+			m.add(p.File)
+		}
+	}
+}
+
+func (m *fileMenu) addReleases(p *recent) {
+	switch {
+	case p == nil:
+	case p.Versions != nil:
+		m.addLists(p.Versions)
+	default:
+		m.add(p.file)
+	}
+}
+
+func (m *fileMenu) addInstallations(st state, p *installations) {
+	if p != nil {
+		m.add(st.file("Installations", "/installations"))
+	}
+}
+
+func (m *fileMenu) addVariables(p *variables) {
+	if p == nil {
+		return
+	}
+
+	m.addLists(p.Versions)
+	for _, g := range p.Groups {
+		for _, v := range g.Panels {
+			if v.Numbers != nil || len(v.Rows) > 0 || !v.ready() {
+				m.add(v.File)
+			}
+		}
+	}
+}
+
+// files returns the Export menu for the chart and the lists, which must be loaded.
+func (f *figures) files(st state) (m fileMenu) {
+	if f.Off {
+		return nil
+	}
+
+	m.add(st.chartFile())
+	m.addReleases(f.Recent)
+	m.addLists(f.Leading, f.Countries)
+	m.addLists(f.Tops...)
+	return m
+}
+
+// files is [figures.files] with the other panels of the overview.
+func (p *overviewPage) files(st state) fileMenu {
+	m := p.figures.files(st)
+	if m == nil {
+		return nil
+	}
+
+	if p.Board != nil {
+		m.add(st.listFile(labeled(report.ByPackage)))
+	}
+	if p.Pulled != nil {
+		m.add(p.Pulled.file)
+	}
+	m.addInstallations(st, p.Installed)
+	return m
+}
+
+// files is [figures.files] with the other panels of a package's page.
+func (p *packagePage) files(st state) (m fileMenu) {
+	if p.Off {
+		return nil
+	}
+
+	if !p.Bare {
+		m = p.figures.files(st)
+		m.addLists(p.Paths)
+		m.addVariables(p.Variables)
+	}
+	m.addInstallations(st, p.Installed)
+	return m
+}
+
+// downloadChosen redirects the form of the Export menu to a file. The form can't ask for the file itself, because a browser replaces
+// the query of a form's action, and the files of a page may have different filters.
+func (*handler) downloadChosen(w http.ResponseWriter, r *http.Request, _ *catalog.User) error {
+	chosen, err := url.Parse(r.URL.Query().Get("file"))
+	if err != nil {
+		return page.ErrNotFound
+	}
+
+	target := "/download/" + chosen.EscapedPath()
+	if path.Clean(target) != target { // it could lead out of the folder
+		return page.ErrNotFound
+	}
+
+	v := chosen.Query()
+	v.Set("format", r.URL.Query().Get("format"))
+	return page.SeeOther(w, r, target+"?"+v.Encode())
+}
