@@ -140,8 +140,7 @@ func TestNodesWorkTogether(t *testing.T) {
 
 	t.Run("databases are downloaded to all nodes", func(t *testing.T) {
 		step := func() string { return fmt.Sprintf("%+v", first.operations.Steps(t.Context())[2]) }
-		awaitText(t, "n1 lacks the databases of countries and networks (", step)
-		awaitText(t, "n2 lacks the databases of countries and networks (", step)
+		awaitText(t, "Servers n1 and n2 lack the databases of countries and networks (", step)
 		available.Store(true)
 		testwait.For(t, "both nodes with databases", func() error {
 			operator.submit(first, "/steps/networks").expect(t, http.StatusSeeOther, "") // a busy node may miss the request

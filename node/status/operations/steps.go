@@ -15,7 +15,9 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/routing/address"
@@ -226,37 +228,62 @@ func (o *Operations) checkTLS(ctx context.Context, host string) error {
 
 func (o *Operations) networksStep(ctx context.Context) firststeps.Step {
 	s := firststeps.Step{Name: firststeps.Networks, Title: "Network databases"}
-	all := o.insights(ctx)
-	var missing []string
-	for _, id := range slices.Sorted(maps.Keys(all)) {
-		state, name := all[id].Networks, o.opts.Name
+
+	lacking := map[string]networks{}
+	for id, insight := range o.insights(ctx) {
+		name := o.opts.Name
 		if node := o.opts.Cluster.View().NodeByID(id); node != nil {
 			name = node.Name
 		}
-		if len(state.Missing) == 0 {
-			continue
+		if state := insight.Networks; len(state.Missing) > 0 {
+			lacking[name] = state
+			s.Busy = s.Busy || state.Fetching != ""
 		}
-		text := "Server " + name + " lacks the databases of countries and networks"
-		if len(state.Missing) == 1 {
-			text = "Server " + name + " lacks one of the two databases, the file " + filepath.Base(state.Missing[0])
-		}
-		if state.Fetching != "" {
-			s.Busy = true
-			text = "Server " + name + " is downloading " + state.Fetching
-		} else if state.Problem != "" {
-			text += " (" + state.Problem + ")"
-		}
-		missing = append(missing, text)
 	}
-	if len(missing) == 0 {
+
+	if len(lacking) == 0 {
 		s.Done, s.Detail = true, "Countries and companies are recognized."
 		return s
 	}
-	s.Detail = strings.Join(missing, ". ") + ". Without the databases, the country and company of a download stay unknown forever, because addresses aren’t stored."
+	s.Detail = describeLacking(lacking) + " Without the databases, the country and company of a download stay unknown forever, because addresses aren’t stored."
 	if !s.Busy {
 		s.Todo = "Download them on the Overview page, or with `tallygate geo update`."
 	}
 	return s
+}
+
+// describeLacking returns one sentence that names all servers without network databases, followed by the progress or the
+// failure of their downloads. lacking has the states of these servers by name.
+func describeLacking(lacking map[string]networks) string {
+	names := slices.Sorted(maps.Keys(lacking))
+	var files, progress, failures []string
+	for _, name := range names {
+		state := lacking[name]
+		files = append(files, slicesx.Map(state.Missing, filepath.Base)...)
+
+		switch {
+		case state.Fetching != "":
+			progress = append(progress, " Server "+name+" is downloading "+state.Fetching+".")
+		case state.Problem != "" && !slices.Contains(failures, state.Problem):
+			failures = append(failures, state.Problem)
+		}
+	}
+
+	text := "Server " + names[0] + " lacks "
+	if len(names) > 1 {
+		text = "Servers " + display.Enumerate(names, "and") + " lack "
+	}
+
+	lackSameFile := len(slices.Compact(files)) == 1
+	if lackSameFile {
+		text += "one of the two databases, the file " + files[0]
+	} else {
+		text += "the databases of countries and networks"
+	}
+	if len(failures) > 0 {
+		text += " (" + strings.Join(failures, "; ") + ")"
+	}
+	return text + "." + strings.Join(progress, "")
 }
 
 func (o *Operations) packageStep() firststeps.Step {

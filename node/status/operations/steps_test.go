@@ -32,3 +32,20 @@ func TestNoBackupIsDeniedWhileANodeIsAway(t *testing.T) {
 		assert.Contains(t, step.Detail, tt.want, name)
 	}
 }
+
+func TestServersWithoutDatabasesShareOneSentence(t *testing.T) {
+	both := networks{Missing: []string{"geo/country.mmdb", "geo/asn.mmdb"}}
+	one := networks{Missing: []string{"geo/asn.mmdb"}}
+	failed := networks{Missing: both.Missing, Problem: "timeout"}
+	busy := networks{Missing: both.Missing, Fetching: "asn.mmdb"}
+
+	for want, lacking := range map[string]map[string]networks{
+		"Server a lacks the databases of countries and networks.":                                         {"a": both},
+		"Servers a, b and c lack the databases of countries and networks.":                                {"a": both, "b": one, "c": both},
+		"Servers a and b lack one of the two databases, the file asn.mmdb.":                               {"a": one, "b": one},
+		"Servers a and b lack the databases of countries and networks (timeout).":                         {"a": failed, "b": failed},
+		"Servers a and b lack the databases of countries and networks. Server b is downloading asn.mmdb.": {"a": both, "b": busy},
+	} {
+		assert.Equal(t, want, describeLacking(lacking))
+	}
+}
