@@ -103,8 +103,8 @@ func (a *Address) FormerBases(configured string) []string {
 // Address returns the gateway's address, or nil if no operator has decided on it yet.
 func (v *View) Address() *Address { return get[Address](v, byID, AddressObject) }
 
-// DefaultDomain returns the gateway's address if new packages of an owner should be served there, or "". The first owner for whom
-// an operator adds a package gets the address as a domain.
+// DefaultDomain returns the gateway's address if new packages and pixels of an owner should be served there, or "". The first
+// owner for whom an operator adds one gets the address as a domain.
 func (v *View) DefaultDomain(owner string, operator bool) string {
 	name := v.Address().Host()
 	d := v.ServingDomain(name)

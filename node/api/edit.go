@@ -163,7 +163,7 @@ func refusal(errs []*catalog.Error, from []int) error {
 	return out
 }
 
-// claimsFor claims the domains in packages and collections that their owner has not claimed yet
+// claimsFor claims the domains in packages, collections and new pixels that their owner has not claimed yet
 // and that serve no other owner. The catalog reports problems with other domains.
 func claimsFor(view *catalog.View, id access.Identity, ops []catalog.Op) []catalog.Op {
 	var claims []catalog.Op
@@ -187,6 +187,10 @@ func claimsFor(view *catalog.View, id access.Identity, ops []catalog.Op) []catal
 			}
 		case op.Collection != nil && op.Collection.Domain != "":
 			claim(op.Collection.Owner, op.Collection.Domain)
+		case op.Pixel != nil && view.Pixel(op.Pixel.ID) == nil:
+			for _, name := range op.Pixel.Domains {
+				claim(op.Pixel.Owner, name)
+			}
 		}
 	}
 	return claims

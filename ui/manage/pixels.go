@@ -29,6 +29,7 @@ type pixelsPage struct {
 type pixelRow struct {
 	*catalog.Pixel
 	URL      string       // of the image
+	Wildcard string       // the DNS record that the host of URL needs, in addition to the gateway's own; may be empty
 	Title    string       // name, or the id if the pixel has none
 	PkgName  string       // "acme/docs"; empty: no package
 	PkgHref  string       // of the package's page
@@ -115,7 +116,8 @@ func (s *handler) addViews(ctx context.Context, row *pixelRow) {
 
 // pixelOf returns a pixel for the page. id is the prefix of its element ids.
 func (s *handler) pixelOf(cat *catalog.View, user *catalog.User, p *catalog.Pixel, id string) pixelRow {
-	host := "static." + s.opts.PixelBase()
+	base := s.opts.PixelBase()
+	host := "static." + base
 	if len(p.Domains) > 0 {
 		host = p.Domains[0]
 	}
@@ -125,6 +127,9 @@ func (s *handler) pixelOf(cat *catalog.View, user *catalog.User, p *catalog.Pixe
 		{ID: id + "-spa", Label: "JavaScript, for single-page applications", Text: pixel.SPA(host, p.ID)},
 	}}
 
+	if len(p.Domains) == 0 && cat.Address().Has(base) {
+		row.Wildcard = "*." + base
+	}
 	if pkg := cat.Package(p.PackageID); pkg != nil && cat.MaySee(user, pkg) {
 		row.PkgName, row.PkgHref = pkg.Owner+"/"+pkg.Name, display.PackagePath(pkg)
 	}
@@ -200,7 +205,7 @@ func (s *handler) savePixel(w http.ResponseWriter, r *http.Request, user *catalo
 		return page.ErrReadOnly
 	}
 
-	domain := s.Catalog().DefaultDomain(f.Owner, false)
+	domain := s.Catalog().DefaultDomain(f.Owner, user.Operator)
 	if domain != "" && f.Version == 0 {
 		p.Domains = []string{domain}
 	}
