@@ -2,6 +2,7 @@ package manage
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/effects"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/table"
@@ -333,10 +335,10 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 
 	savedWithReleases := err == nil && saved != nil && f.Project.Newest != ""
 	if savedWithReleases {
-		return page.SeeOther(w, r, display.URL("/releases/readme", [][2]string{{"package", saved.ID}, {"saved", s.savedAs(base, p, true, caused)}}))
+		return page.SeeOther(w, r, display.URL("/releases/readme", [][2]string{{"package", saved.ID}, {"saved", s.savedAs(r.Context(), base, p, true, caused)}}))
 	}
 	if err == nil {
-		q := [][2]string{{"saved", s.savedAs(base, p, f.Version == 0, caused)}}
+		q := [][2]string{{"saved", s.savedAs(r.Context(), base, p, f.Version == 0, caused)}}
 		if f.Version == 0 && s.serves(r.Context(), user, f, p) {
 			q = append(q, [2]string{"try", page.EscapeTarget(f.Sample)})
 		}
@@ -394,9 +396,9 @@ const (
 )
 
 // savedAs returns the URL parameter "saved" for the package of a form. base may be nil.
-func (s *handler) savedAs(base, p *catalog.Package, isNew bool, caused effects.List) string {
+func (s *handler) savedAs(ctx context.Context, base, p *catalog.Package, isNew bool, caused effects.List) string {
 	switch {
-	case isNew && s.Catalog().Package(p.ID) == nil: // the package was saved under an earlier ID, whose events it continues
+	case isNew && s.continuesCounts(ctx, p):
 		return "continued"
 	case base != nil && base.Owner != p.Owner:
 		return Transferred
@@ -407,6 +409,23 @@ func (s *handler) savedAs(base, p *catalog.Package, isNew bool, caused effects.L
 	}
 	return strconv.FormatBool(!isNew)
 }
+
+// continuesCounts reports whether a new package was saved under another ID than the form's, and that ID has counts. The ID alone
+// doesn't tell: if the owner has a collection, every image gets the ID under which its pulls would have been recorded.
+func (s *handler) continuesCounts(ctx context.Context, p *catalog.Package) bool {
+	saved := s.Catalog().PackageByName(p.Owner, p.Type, p.Name)
+	if saved == nil || saved.ID == p.ID {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.opts.ReportsWait, countsWait))
+	defer cancel()
+	totals, err := s.opts.Reports.Totals(ctx, report.Query{Owner: saved.Owner, PackageID: saved.ID})
+	return err == nil && totals.Downloads+totals.Views+totals.Events > 0
+}
+
+// countsWait is how long the form waits for the earlier counts of a new package, which only change its message.
+const countsWait = 2 * time.Second
 
 // savedMessage returns the message after saving, by the URL parameter "saved".
 func savedMessage(p *catalog.Package, word string) string {

@@ -5,6 +5,9 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -62,4 +65,19 @@ func TestActivityNamesTheColumnOfReasonsOnlyIfItIsShown(t *testing.T) {
 	const hint = "“Why not counted” column"
 	s := open(t, nil).as(fake.Operator)
 	s.see(s.see("/events").lacks(hint).link("Show why")).want(hint)
+}
+
+func TestOnlyAnImageWithCountsClaimsThem(t *testing.T) {
+	for downloads, claims := range map[int64]bool{0: false, 3: true} {
+		s := open(t, afterReports(func(answer any) any {
+			if _, ok := answer.(report.Totals); ok {
+				return report.Totals{Downloads: downloads}
+			}
+			return answer
+		})).as(fake.Operator)
+
+		form := s.see("/packages/new?owner=acme&paste=docker+pull+ghcr.io/acme/rocket").fields("#package-form")
+		created := s.submit("/packages/new", form, http.StatusSeeOther).want("Package created.")
+		assert.Equal(t, claims, created.says("keeps the counts"), "with %d downloads", downloads)
+	}
 }
