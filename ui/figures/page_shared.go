@@ -239,7 +239,7 @@ func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, user *catalo
 
 	s.ShowSecret(w, r, page.SecretPage{
 		Title2: "Share this link", Token: s.BaseURL(r) + link, What: "link",
-		Embed: `<iframe src="` + html.EscapeString(s.BaseURL(r)+framed) + `" title="Download statistics" width="100%" height="480" style="border: 0; color-scheme: light dark" loading="lazy"></iframe>`,
+		Embed: `<iframe src="` + html.EscapeString(s.BaseURL(r)+framed) + `" title="Download statistics" width="100%" height="560" style="border: 0; color-scheme: light dark" loading="lazy"></iframe>`,
 		Lead:  "Anyone with this link can see these statistics without signing in. Copy it now: it won’t be shown again. You can revoke it at any time.",
 		Back:  linksURL(r.PostFormValue("owner")),
 	})
