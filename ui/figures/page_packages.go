@@ -3,7 +3,6 @@ package figures
 import (
 	"cmp"
 	"context"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -113,11 +112,9 @@ func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Pack
 		v.Set("shares", "1")
 	}
 	v.Set("release", cmp.Or(v.Get("release"), noRelease))
-	maps.DeleteFunc(v, func(key string, _ []string) bool { // the lists below the chart have no filters
-		_, isFilter := dimensionOf(strings.TrimSuffix(key, "!"))
-		return isFilter
-	})
+	dropped := takeFilters(v) // the lists below the chart have no filters
 	st := s.readState(r.Context(), v, user, p)
+	st.notices = append(st.notices, st.droppedFilters(s.namer(st), dropped)...)
 	st.list = r.URL.Path
 	for _, key := range []string{"line", "all"} {
 		if page.Readable(v.Get(key)) && v.Get(key) != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
@@ -114,8 +115,14 @@ func (st state) releasesFile(p *catalog.Package) file {
 	return st.inside(p).withMeasure(measures[0]).file("Releases", "/top/"+string(report.ReleaseDimension(p)))
 }
 
+// releasesURL returns the URL of a package's releases. That page applies no filters. It gets them to say so, and to pass them
+// back to the statistics.
 func (st state) releasesURL(p *catalog.Package) string {
-	return display.URL("/releases", append([][2]string{{"package", p.ID}}, st.periodPairs()...))
+	pairs := append([][2]string{{"package", p.ID}}, st.periodPairs()...)
+	if st.bots {
+		pairs = append(pairs, [2]string{"bots", "1"})
+	}
+	return display.URL("/releases", append(pairs, packed(filter.Pairs(st.inside(p).filters))...))
 }
 
 // pulled replaces the [recent] panel on the overview of an image, for which [handler.listed] returns no releases.

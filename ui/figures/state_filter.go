@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -153,4 +154,41 @@ func matches(filters []report.Filter, e *report.Latest) bool {
 		}
 	}
 	return true
+}
+
+// takeFilters removes the filters from the URL parameters of the page of releases, and returns them along with those that the
+// page only passes on. See [Kept].
+func takeFilters(v url.Values) []report.Filter {
+	taken := unpacked(v)
+	for key, values := range v {
+		if _, isFilter := dimensionOf(strings.TrimSuffix(key, "!")); isFilter {
+			taken[key] = values
+			delete(v, key)
+		}
+	}
+
+	taken.Del(string(report.ByPackage)) // it selects the page's package
+	return parseFilters(taken)
+}
+
+// droppedFilters returns the notice that the page of releases doesn't apply the given filters, or nil if there are none.
+func (st state) droppedFilters(names namer, dropped []report.Filter) []string {
+	st.filters, st.bots = dropped, false
+
+	var words []string
+	for _, c := range st.chips(names) {
+		verb := " is "
+		if c.Exclude {
+			verb = " is not "
+		}
+		words = append(words, "“"+c.Name+verb+c.Value+"”")
+	}
+
+	switch len(words) {
+	case 0:
+		return nil
+	case 1:
+		return []string{"This tab shows all downloads, without the filter " + words[0] + "."}
+	}
+	return []string{"This tab shows all downloads, without the filters " + display.Enumerate(words, "and") + "."}
 }
