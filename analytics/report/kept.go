@@ -8,8 +8,8 @@ import (
 
 // KeptLists is the part of a [Reader] that [TopOfKept] needs.
 type KeptLists interface {
+	Backlogs
 	Top(ctx context.Context, q Query, by Dimension, limit int) ([]Row, error)
-	Backlog(ctx context.Context, q Query) (Backlog, error)
 }
 
 // TopOfKept is like [Reader.Top], for a query that daily totals can't answer. If some days of the period have expired, the result

@@ -20,7 +20,7 @@ type ReportQuery struct {
 	Days    int            `query:"days" minimum:"1" maximum:"3650" doc:"Length of the period in whole days, unless from is set. It ends with yesterday, unless to is set"`
 	From    string         `query:"from" doc:"First day (2026-11-01) or start time (RFC 3339). Default: the last 28 days, including today"`
 	To      string         `query:"to" doc:"Last day (inclusive) or end time (exclusive). Default: today"`
-	Zone    string         `query:"tz" doc:"Time zone of days, such as Europe/Berlin. Default: UTC"`
+	Zone    string         `query:"tz" doc:"Time zone of days, such as Europe/Berlin. Default: UTC. A report that expired days can't answer in this zone has the same dates in UTC, and a Warning header"`
 	Package string         `query:"package" doc:"Count only this package: its ID, or its name if it is unique"`
 	Pixel   string         `query:"pixel" doc:"Count only the tracking pixel with this ID"`
 	Filters []string       `query:"filter,explode" doc:"DIMENSION=VALUE to include, DIMENSION!=VALUE to exclude. Several values of one dimension are combined with or. An empty value means unknown. A version can be a range, such as <1.6 or 1.*. Dimensions are listed under by"`

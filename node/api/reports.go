@@ -208,6 +208,12 @@ func mountReport[In, Out any](a *API, name, id, summary string, read func(contex
 		q.Filters = ranges.Apply(q.Filters)
 
 		out, err := read(ctx, in, q)
+		if inUTC, ok := q.SameDatesInUTC(a.opts.Now()); ok && errors.Is(err, report.ErrExpired) {
+			if out, err = read(ctx, in, inUTC); err == nil {
+				AddWarning(c.response, report.WhyUTC(q.Zone))
+			}
+		}
+
 		switch {
 		case errors.Is(err, report.ErrPoints):
 			return nil, invalidParameter("step", report.ErrPoints.Error())

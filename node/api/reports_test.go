@@ -24,6 +24,7 @@ type reports struct {
 	queries []report.Query
 	asked   []string // steps, dimensions and limits
 	err     error
+	onlyUTC bool // totals in other time zones have expired
 
 	selections []report.Selection
 	preview    report.Preview
@@ -33,6 +34,9 @@ type reports struct {
 
 func (r *reports) Totals(_ context.Context, q report.Query) (report.Totals, error) {
 	r.queries = append(r.queries, q)
+	if r.onlyUTC && q.Zone != time.UTC {
+		return report.Totals{}, report.ErrExpired
+	}
 	return report.Totals{Downloads: int64(len(r.queries))}, r.err
 }
 
@@ -243,6 +247,25 @@ func TestReportErrors(t *testing.T) {
 		env.reports.err = c.err
 		env.as("cid", "GET", "/v1/reports/acme/"+c.address, "").expect(t, c.status, c.want, "!disk")
 	}
+}
+
+func TestReportsUseUTCOnlyWhereTheirZoneHasExpired(t *testing.T) {
+	const path = "/v1/reports/acme/totals?from=2026-11-01&to=2026-11-02&tz=Asia/Kolkata"
+	env := newTestEnv(t)
+
+	kept := env.as("cid", "GET", path, "")
+	kept.expect(t, http.StatusOK, `"zone":"Asia/Kolkata"`)
+	assert.Empty(t, kept.Header().Get("Warning"), "warning about kept days")
+
+	env.reports.onlyUTC = true
+	expired := env.as("cid", "GET", path, "")
+	expired.expect(t, http.StatusOK, `"from":"2026-11-01T00:00:00Z","to":"2026-11-03T00:00:00Z","zone":"UTC"`)
+	assert.Contains(t, expired.Header().Get("Warning"), "UTC instead of Asia/Kolkata", "warning about expired days")
+
+	env.reports.err = report.ErrExpired
+	refused := env.as("cid", "GET", path, "")
+	refused.expect(t, http.StatusUnprocessableEntity, "events-expired")
+	assert.Empty(t, refused.Header().Get("Warning"), "warning of a refusal")
 }
 
 func TestSegmentsWithoutAnEffectAreRefused(t *testing.T) {

@@ -28,7 +28,7 @@ type SummaryQuery struct {
 	Days    int            `query:"days" minimum:"1" maximum:"3650" default:"28" doc:"Length of the period, unless from is set"`
 	From    string         `query:"from" doc:"First day, such as 2026-11-01"`
 	To      string         `query:"to" doc:"Last day (inclusive). Default: yesterday, or today if from is today"`
-	Zone    string         `query:"tz" doc:"Time zone of days, such as Europe/Berlin. Default: UTC"`
+	Zone    string         `query:"tz" doc:"Time zone of days, such as Europe/Berlin. Default: UTC. A report that expired days can't answer in this zone has the same dates in UTC, and a Warning header"`
 	Package string         `query:"package" doc:"Count only this package: its ID, or its name if it is unique"`
 	Filters []string       `query:"filter,explode" doc:"DIMENSION=VALUE to include, DIMENSION!=VALUE to exclude"`
 	Measure report.Measure `query:"measure" enum:"downloads,views,events" doc:"Default: events for an event package, otherwise downloads"`
