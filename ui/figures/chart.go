@@ -205,7 +205,7 @@ func newAxis(st state) *chart {
 	p := st.period
 	c := &chart{starts: p.buckets()}
 	d := &c.Data
-	d.Zoom, d.Ticks = st.withPeriod(period{Key: defaultPeriod, Zone: p.Zone}).href(), ticks(len(c.starts))
+	d.Zoom, d.Ticks = st.zoomURL(), ticks(len(c.starts))
 	for i, t := range c.starts {
 		d.Labels = append(d.Labels, t.Format(bucketLayouts[p.Step].full))
 		d.Short = append(d.Short, t.Format(bucketLayouts[p.Step].short))

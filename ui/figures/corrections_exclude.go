@@ -277,9 +277,9 @@ func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusi
 	case during == duringAll:
 		from, to = time.Time{}, time.Time{}
 	case during == duringToday:
-		from = report.DaysAfter(st.now.In(st.period.Zone), 0)
+		from = report.DaysAfter(st.now.In(st.ownZone()), 0)
 	case during == duringDates:
-		from, to, problem = dates.period(st.period.Zone)
+		from, to, problem = dates.period(st.ownZone())
 	case !st.reachesNow():
 		to = st.period.To
 	}
@@ -336,7 +336,7 @@ func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
 		data.Exclusion.From, data.Exclusion.To = limitText(found.Seen.From, 0), limitText(found.Seen.To, -1)
 		selection = judge.Selection(&data.Exclusion)
 	}
-	data.Period = periodInWords(selection.From, selection.To, st.period.Zone)
+	data.Period = periodInWords(selection.From, selection.To, st.ownZone())
 	data.Events = st.eventsBetween(selection.From, selection.To)
 
 	data.Preview, data.Notes = newPreview(found), display.ExclusionNotes(&data.Exclusion, found)
@@ -361,7 +361,7 @@ func (st state) eventsBetween(from, to time.Time) string {
 	if !from.Before(to) || to.Sub(from) > report.MaxPeriod {
 		st.period.Key = allTime
 	}
-	return st.href()
+	return st.linkingHours().href()
 }
 
 func (s *handler) exclude(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {

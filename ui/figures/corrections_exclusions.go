@@ -60,14 +60,18 @@ var exclusionsDone = map[string]string{
 
 // ownerState returns the state for the owner and the time zone of a request.
 func (s *handler) ownerState(r *http.Request, user *catalog.User) state {
-	return s.readState(r.Context(), url.Values{"owner": {r.FormValue("owner")}, "tz": {r.FormValue("tz")}}, user, nil).excluding()
+	st := s.readState(r.Context(), url.Values{"owner": {r.FormValue("owner")}, "tz": {r.FormValue("tz")}}, user, nil)
+	if st.movedToUTC() { // these pages show no period
+		st.period = presetOf(defaultPeriod).ending(st.now, st.ownZone())
+	}
+	return st.excluding()
 }
 
 // ownerAndZone returns the URL parameters that [handler.ownerState] reads.
 func (st state) ownerAndZone() [][2]string {
 	pairs := st.ownerPairs()
-	if st.period.Zone != time.UTC {
-		pairs = append(pairs, [2]string{"tz", st.period.Zone.String()})
+	if st.ownZone() != time.UTC {
+		pairs = append(pairs, [2]string{"tz", st.ownZone().String()})
 	}
 	return pairs
 }

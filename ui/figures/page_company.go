@@ -121,6 +121,7 @@ func (s *handler) stage(ctx context.Context, st state) report.Stage {
 // calendar shows the last year with one square per day and one column per week.
 type calendar struct {
 	frame
+	InUTC   bool // unlike the rest of the page
 	Measure measure
 	Months  []tick
 	Days    []day
@@ -141,11 +142,12 @@ const dayUnits = 13
 
 func (s *handler) calendar(ctx context.Context, st state) *calendar {
 	c := &calendar{frame: frame{ID: "days", URL: st.at("/panel/days")}, Measure: st.additive().measure}
-	zone := st.period.Zone
-	end := report.DaysAfter(st.now.In(zone), 1)
-	start := report.Week.Start(end.AddDate(-1, 0, 0))
 	q := st.additive().query()
-	q.From, q.To = start, end
+	q.To = report.DaysAfter(st.now.In(q.Zone), 1)
+	q.From = report.Week.Start(q.To.AddDate(-1, 0, 0))
+	q, c.InUTC = report.NeedsUTC(ctx, s.opts.Reports, q, st.now) // the year can have expired days although the page's period has none
+	start, end := q.From, q.To
+
 	strands, err := s.opts.Reports.Stack(ctx, q, report.Day, report.ByCompany, 1)
 	s.settle(ctx, &c.frame, err)
 	if err != nil {

@@ -73,6 +73,7 @@ type state struct {
 	home    string           // the default owner, which links can omit
 	admin   bool             // the user may correct the owner's statistics
 	period  period
+	zone    *time.Location // that the URL names; may be nil. See [handler.readZone]
 	compare trend.With
 	now     time.Time
 	measure measure
@@ -143,11 +144,18 @@ func (s *handler) readPeriod(ctx context.Context, st *state, v url.Values) {
 			st.period, st.young = longer.period, young
 		}
 	}
-	if st.period.Key != allTime {
-		return
+	if st.period.Key == allTime {
+		s.startWithFirstEvent(ctx, st)
 	}
+	s.readZone(ctx, st, v)
+}
+
+// startWithFirstEvent moves the start of the period to the month of the first event.
+func (s *handler) startWithFirstEvent(ctx context.Context, st *state) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
 	defer cancel()
+
+	q := st.query()
 	q.From, q.Zone, q.Filters, q.Measure = time.Time{}, time.UTC, nil, report.Downloads
 	if points, err := s.opts.Reports.Series(ctx, q, report.Month); err == nil && len(points) > 0 {
 		if first := report.Month.Start(points[0].Time.In(st.period.Zone)); first.After(st.period.From) {
@@ -306,7 +314,7 @@ func unpacked(v url.Values) url.Values {
 
 // periodPairs returns the period and the comparison as URL parameters.
 func (st state) periodPairs() [][2]string {
-	v := st.period.values()
+	v := append(st.period.values(), st.zonePairs()...)
 	if st.compare != trend.PeriodBefore {
 		v = append(v, [2]string{"compare", string(st.compare)})
 	}

@@ -71,7 +71,8 @@ type toolbar struct {
 	Later    string      // empty: in the future
 	Period   string
 	Length   string
-	Zone     string
+	Zone     string // of the period
+	OwnZone  string // for the field of the form; see [state.ownZone]
 	From, To string // for the fields of the form
 	Bots     bool
 	Action   string      // URL that the form is sent to
@@ -118,6 +119,7 @@ func (st state) toolbar(s *handler) toolbar {
 		Period:  st.period.String(),
 		Length:  st.period.Length(),
 		Zone:    st.period.Zone.String(),
+		OwnZone: st.ownZone().String(),
 		From:    st.period.From.Format(dateLayout),
 		To:      last.Format(dateLayout),
 		Bots:    st.bots,
@@ -158,9 +160,10 @@ func (st state) toolbar(s *handler) toolbar {
 	// The form has its own fields for the period, time zone and bots.
 	plain := st
 	plain.bots = false
-	plain.period = period{Key: defaultPeriod, Zone: time.UTC}
+	plain.period, plain.zone = period{Key: defaultPeriod, Zone: time.UTC}, nil
 	t.Keep = plain.pairs()
 	if st.link == nil {
+		t.Keep = append(t.Keep, [2]string{page.RememberZone, "1"})
 		if st.list != "" { // other pages have these links in the bar of senders below the cards
 			t.Senders = st.senders(names)
 		}

@@ -23,7 +23,7 @@ const (
 	ProviderCookie = "tallygate-provider-" // prefix; state of one sign-in at the identity provider
 	NewcomerCookie = "tallygate-newcomer"  // see [access.Control.BeginJoin]
 	VersionCookie  = "tallygate-version"   // of the catalog after the browser's last change
-	ZoneCookie     = "tallygate-zone"      // time zone of the statistics, unless it is UTC
+	ZoneCookie     = "tallygate-zone"      // time zone of the statistics
 )
 
 // versionLifetime is the lifetime of [VersionCookie]: the time that a user's change may take to reach all nodes.

@@ -138,7 +138,12 @@ func (s *Site) SignedIn(h func(http.ResponseWriter, *http.Request, *catalog.User
 			return nil
 		}
 
-		r = s.withZone(w, s.rotate(w, r))
+		r = s.rotate(w, r)
+		if choosesZone(r) {
+			return s.chooseZone(w, r)
+		}
+
+		r = s.withZone(w, r)
 		err := h(w, r, user)
 		if q := QuestionOf(err); q != nil {
 			return s.askToConfirm(w, r, user, q)

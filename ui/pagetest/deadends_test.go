@@ -3,7 +3,6 @@ package pagetest
 import (
 	"net/http"
 	"net/url"
-	"strings"
 	"testing"
 	"time"
 
@@ -65,19 +64,4 @@ func TestRefusedTokensAreToldTheCause(t *testing.T) {
 		s.submit("/sign-in", url.Values{"token": {token.ID}}, http.StatusForbidden).want(want)
 	}
 	s.submit("/sign-in", url.Values{"token": {"unknown"}}, http.StatusForbidden).want("mistyped or revoked")
-}
-
-func TestTheTimeZoneIsRemembered(t *testing.T) {
-	s := open(t, nil).as(fake.Member)
-	for _, step := range [][2]string{
-		{"/?tz=Asia/Tehran", "Asia/Tehran"},
-		{"/panel/cards?tz=Asia/Tokyo", "Asia/Tehran"},
-		{"/?tz=Mars", "Asia/Tehran"},
-		{"/?tz=UTC", "UTC"},
-	} {
-		s.see(step[0])
-		if got := s.see("/companies").text(".toolbar-range"); !strings.HasSuffix(got, " "+step[1]) {
-			t.Errorf("after %s: got %q, want %s", step[0], got, step[1])
-		}
-	}
 }

@@ -47,7 +47,8 @@ async function update(url, cause, back) {
   let text;
   try {
     const answer = await fetch(url, { signal });
-    if (!answer.ok || answer.redirected) throw new Error(answer.statusText); // signed out, for example
+    if (!answer.ok || !updatable(new URL(answer.url))) throw new Error(answer.statusText); // signed out, for example
+    if (answer.redirected) url = answer.url; // the period menu leads to the same page, without its own parameter
     text = await answer.text();
   } catch {
     if (signal.aborted) return;
