@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -305,7 +306,7 @@ func (p *parser) pkg(m *syntax.Mapping) {
 
 	if !slices.Contains(packageTypes, kind) {
 		if kind != "" {
-			e.Report("type", fmt.Sprintf("%q is not a package type", kind), syntax.DidYouMean(kind, packageTypes))
+			e.Report("type", fmt.Sprintf("%q is not a package type", kind), suggestType(kind))
 		}
 		k.Position.Break() // the type decides which other keys are valid
 		return
@@ -347,6 +348,17 @@ func (e entry) keysOfType(k *Package) {
 }
 
 var packageTypes = []string{"docker", "file", "python", "event", "npm", "hackage"}
+
+// typeCorrections maps other words for a type of package to the type.
+var typeCorrections = map[string]string{
+	"image": "docker", "images": "docker", "container": "docker", "oci": "docker",
+	"pypi": "python", "pip": "python", "haskell": "hackage",
+}
+
+// suggestType returns the fix for an unknown type of package.
+func suggestType(word string) string {
+	return syntax.DidYouMean(cmp.Or(typeCorrections[strings.ToLower(word)], word), packageTypes)
+}
 
 // typesWithKey names the only types of packages that may have a key: "docker, file and event".
 func typesWithKey(key string) string {
@@ -570,7 +582,7 @@ func (e entry) notes() (notes []catalog.Note) {
 
 // publicCounts reads the services that have public download counts. Like notes, they are nil if the key is missing.
 func (e entry) publicCounts(key string) []string {
-	if !e.Has(key) {
+	if e.Get(key) == nil {
 		return nil
 	}
 

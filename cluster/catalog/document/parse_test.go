@@ -298,3 +298,11 @@ func TestMissingRegistryIsReportedOnce(t *testing.T) {
 	_, problems := newTestCatalog(t).plan("organizations: [{name: acme}]\npackages:\n  - {owner: acme, name: rocket, type: docker}\n")
 	checkLines(t, problems, `catalog.yaml:3:5: packages[0].backend_registry: backend_registry is missing; set it to the registry that hosts the image, such as ghcr.io`)
 }
+
+func TestAnotherWordForATypeSuggestsTheType(t *testing.T) {
+	for word, want := range map[string]string{"image": "docker", "Container": "docker", "pypi": "python"} {
+		_, problems := Parse("catalog.yaml", []byte("packages: [{name: a, type: "+word+"}]"))
+		require.Len(t, problems, 1, word)
+		assert.Equal(t, `did you mean "`+want+`"?`, problems[0].Fix, word)
+	}
+}
