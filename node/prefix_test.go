@@ -59,6 +59,7 @@ func TestAdminPagesBelowAPrefix(t *testing.T) {
 				}
 			}
 			get(prefix+"/v2/organizations?per_page=1").expect(t, http.StatusOK, `"`+proxy+prefix+`/v2/`)
+			get(prefix+"/catalog.schema.json").expect(t, http.StatusOK, `"title": "Tallygate catalog"`)
 			get(prefix+"/openapi.json").expect(t, http.StatusOK, `"servers":[{"url":"`+prefix+`"}]`)
 		})
 	}

@@ -196,11 +196,12 @@ func New(opts Options) *API {
 		opts.Document(a.huma.OpenAPI())
 	}
 	a.mountDocument()
+	a.mux.HandleFunc("GET /catalog.schema.json", serveCatalogSchema)
 	a.mux.HandleFunc("/", a.unknown)
 	return a
 }
 
-// ServeHTTP serves /v2/, /openapi.json and the patterns of [API.Patterns].
+// ServeHTTP serves the patterns of [API.Patterns].
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	Begin(w)
 	a.mux.ServeHTTP(w, r)
@@ -208,7 +209,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Patterns returns the patterns under which to mount the API.
 func (a *API) Patterns() (patterns []string) {
-	patterns = []string{"/v2/", "GET /openapi.json", "GET /openapi.yaml"}
+	patterns = []string{"/v2/", "GET /openapi.json", "GET /openapi.yaml", "GET /catalog.schema.json"}
 	for _, op := range a.operations {
 		if strings.HasPrefix(op.path, "/v1/") {
 			patterns = append(patterns, op.method+" "+op.path)

@@ -124,6 +124,7 @@ type grammar struct {
 	Recover recoverCommand `cmd:"" group:"cluster" help:"Recover a cluster after its only voter, or most voters, are permanently lost."`
 
 	Version    versionCommand    `cmd:"" group:"other" help:"Print the version."`
+	Schema     schemaCommand     `cmd:"" group:"other" help:"Print the JSON Schema of the catalog file, for editors."`
 	Licenses   licensesCommand   `cmd:"" group:"other" help:"Print the licenses and notices of Tallygate and all that it contains."`
 	Completion completionCommand `cmd:"" group:"other" help:"Show how to enable completion in bash, zsh or fish."`
 
@@ -234,6 +235,7 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 var commandsWithoutSettings = map[string]func(*environment) error{
 	"version":  versionCommand{}.Run,
 	"licenses": licensesCommand{}.Run,
+	"schema":   schemaCommand{}.Run,
 }
 
 // finish reports a command's error, if any, and returns the exit code.

@@ -28,8 +28,8 @@ type word string
 type ranking []string
 
 // keysOf returns the keys of a pointer to a catalog's object, or none for nil. Export, diffs,
-// comparisons and the sizes of commands follow from them, so a new field is only added here and
-// where entries.go reads it.
+// comparisons and the sizes of commands follow from them, so a new field is only added here,
+// where entries.go reads it, and in package schema.
 func keysOf(object any) keys {
 	ks := make(keys, 0, 8)
 	switch o := object.(type) {
