@@ -78,6 +78,7 @@ type Kind string
 const (
 	Events     Kind = "events"
 	Aggregates Kind = "aggregates"
+	Insights   Kind = "insights"  // aggregates in the hosted service's newer form, which includes pixels
 	Companies  Kind = "companies" // one line for each company
 	Tables     Kind = "table"     // a given table, only as Parquet
 )
@@ -85,11 +86,12 @@ const (
 // Format is the format of an export.
 type Format = query.Format
 
-// The formats. Aggregates are NDJSON only.
+// The formats. Aggregates are NDJSON only, and only insights can be JSON.
 const (
 	CSV     = query.CSV
 	NDJSON  = query.NDJSON
 	Parquet = query.Parquet
+	JSON    = query.JSON
 )
 
 // Query selects what to export. It is encoded for other nodes.
@@ -121,9 +123,15 @@ type Query struct {
 	Columns []string        `json:"columns,omitempty"` // names from report.EventColumns; default: the hosted service's columns
 	Table   *Table          `json:"table,omitempty"`
 
-	Rollups    []Rollup    `json:"rollups,omitempty"`    // only for aggregates
-	Breakdowns []Breakdown `json:"breakdowns,omitempty"` // only for aggregates
+	Rollups    []Rollup    `json:"rollups,omitempty"`    // only for aggregates and insights
+	Breakdowns []Breakdown `json:"breakdowns,omitempty"` // only for aggregates and insights
 	Kept       bool        `json:"kept,omitempty"`       // leave out breakdowns that need expired events
+
+	// These fields are only for insights. There, PackageIDs doesn't affect the views of pixels.
+	Crossed  [][]Breakdown `json:"crossed,omitempty"`   // sets of breakdowns that divide the counts together
+	PixelIDs []string      `json:"pixel_ids,omitempty"` // applies only if Pixels is set
+	Pixels   bool          `json:"pixels,omitempty"`    // PixelIDs is a filter, even if it is empty
+	Merged   bool          `json:"merged,omitempty"`    // count all packages as one, and all pixels as another
 
 	// Scheduled is true for exports of the cluster itself. They wait for their turn instead of getting
 	// [ErrBusy].
@@ -355,6 +363,9 @@ func (s *statement) ownedBy(q *Query, subject string) {
 	if q.Packages || len(q.PackageIDs) > 0 {
 		s.in("package_id", q.PackageIDs)
 	}
+	if q.Pixels {
+		s.in("pixel_id", q.PixelIDs)
+	}
 	if q.PixelID != "" {
 		s.Add(" AND pixel_id = ?", q.PixelID)
 	}
@@ -391,6 +402,8 @@ func (x *export) write(ctx context.Context) error {
 		return x.table(ctx)
 	case x.q.Kind == Aggregates && x.q.Format == NDJSON:
 		return x.aggregates(ctx)
+	case x.q.Kind == Insights && (x.q.Format == NDJSON || x.q.Format == JSON):
+		return x.insights(ctx)
 	}
 	return fmt.Errorf("%w: %s as %s", ErrQuery, x.q.Kind, x.q.Format)
 }
