@@ -134,6 +134,16 @@ func TestALimitedTokenQueriesOnlyItsPackage(t *testing.T) {
 	assert.NotContains(t, got.text, "zeppelin")
 }
 
+func TestALimitedTokenExportsOnlyTheTotalsOfItsPackage(t *testing.T) {
+	t.Parallel()
+	n, token := nodeWithLimitedToken(t, "p-own")
+
+	got := n.request(token, "GET", "/v3/insights/acme/aggregations/export?package_id=all&tracking_pixel_id=all", "")
+
+	got.expect(t, http.StatusOK, `"artifact_name":"rocket"`)
+	assert.NotContains(t, got.text, "zeppelin")
+}
+
 func TestALimitedTokenPullsNoPrivateImage(t *testing.T) {
 	t.Parallel()
 	n, token := nodeWithLimitedToken(t, "p-image")

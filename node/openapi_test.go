@@ -24,14 +24,15 @@ func TestExportsAndSQLHaveTheDocumentedFormats(t *testing.T) {
 
 	const period = "?start_date=2026-01-01&end_date=2026-01-02"
 	for path, query := range map[string]string{
-		"/v2/packages/{owner}/events":           period,
-		"/v2/packages/{owner}/{id}/events":      period,
-		"/v2/tracking-pixels/{owner}/events":    period,
-		"/v2/companies/{owner}/{domain}/events": period,
-		"/v2/packages/{owner}/company-rollup":   period,
-		"/v2/packages/{owner}/aggregates":       period,
-		"/v1/audit/export":                      "?owner=acme",
-		"/v1/sql":                               "?query=select+1",
+		"/v2/packages/{owner}/events":              period,
+		"/v2/packages/{owner}/{id}/events":         period,
+		"/v2/tracking-pixels/{owner}/events":       period,
+		"/v2/companies/{owner}/{domain}/events":    period,
+		"/v2/packages/{owner}/company-rollup":      period,
+		"/v2/packages/{owner}/aggregates":          period,
+		"/v3/insights/{owner}/aggregations/export": period,
+		"/v1/audit/export":                         "?owner=acme",
+		"/v1/sql":                                  "?query=select+1",
 	} {
 		op := document.Paths[path]["get"]
 		format := op.Parameters[slices.IndexFunc(op.Parameters, func(p apiParameter) bool { return p.Name == "format" })]

@@ -1,4 +1,4 @@
-// Package api contains the framework of the node's HTTP API and the public API: what is under /v2/, and the part of
+// Package api contains the framework of the node's HTTP API and the public API: what is under /v2/ and /v3/, and the part of
 // /v1/ that members of organizations may use. Each operation is declared once, with its path, the required role and
 // scope, and the types of its input and output. The checks, the OpenAPI document at /openapi.json and the tests of
 // permissions are generated from these declarations.
@@ -209,13 +209,18 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Patterns returns the patterns under which to mount the API.
 func (a *API) Patterns() (patterns []string) {
-	patterns = []string{"/v2/", "GET /openapi.json", "GET /openapi.yaml", "GET /catalog.schema.json"}
+	patterns = []string{"/v2/", "/v3/", "GET /openapi.json", "GET /openapi.yaml", "GET /catalog.schema.json"}
 	for _, op := range a.operations {
 		if strings.HasPrefix(op.path, "/v1/") {
 			patterns = append(patterns, op.method+" "+op.path)
 		}
 	}
 	return patterns
+}
+
+// IsPath reports whether a path belongs to the API, and not to the pages.
+func IsPath(path string) bool {
+	return strings.HasPrefix(path, "/v1/") || strings.HasPrefix(path, "/v2/") || strings.HasPrefix(path, "/v3/")
 }
 
 // QueryParameters returns the documented query parameters of a GET operation.

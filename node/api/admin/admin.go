@@ -172,7 +172,7 @@ func (a *API) Remote() http.Handler {
 		}
 	}
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.HasPrefix(r.URL.Path, "/v1/") && !strings.HasPrefix(r.URL.Path, "/v2/") {
+		if !api.IsPath(r.URL.Path) {
 			a.opts.Pages.ServeHTTP(w, r) // the pages reject the request with an error page
 			return
 		}
@@ -335,7 +335,7 @@ func Limit(perSecond int, proxies []netip.Prefix, h http.Handler) http.Handler {
 	}
 	limiter, sources := collect.NewRateLimiter(perSecond, 0), source.New(proxies)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if (strings.HasPrefix(r.URL.Path, "/v1/") || strings.HasPrefix(r.URL.Path, "/v2/")) && !limiter.Allow(sources.Resolve(r).Addr, time.Now(), 1) {
+		if api.IsPath(r.URL.Path) && !limiter.Allow(sources.Resolve(r).Addr, time.Now(), 1) {
 			w.Header().Set("Retry-After", "1")
 			http.Error(w, "Too many requests from this IP address. Send fewer requests per second.", http.StatusTooManyRequests)
 			return

@@ -418,6 +418,7 @@ func TestRateLimitPerAddress(t *testing.T) {
 		limited                    bool
 	}{
 		{name: "remote client", remote: "203.0.113.1:1", path: "/v2/search", limited: true},
+		{name: "export of totals", remote: "203.0.113.77:1", path: "/v3/insights/acme/aggregations/export", limited: true},
 		{name: "same client, other path", remote: "203.0.113.1:1", path: "/v1/status", limited: true},
 		{name: "X-Forwarded-For without a trusted proxy", remote: "203.0.113.2:1", path: "/v2/search", client: "203.0.113.3", limited: true},
 		{name: "client behind a trusted proxy", remote: "10.0.0.1:1", path: "/v2/search", client: "203.0.113.4", limited: true},

@@ -1,6 +1,8 @@
 package importexport
 
 import (
+	"fmt"
+	"maps"
 	"net/http"
 	"reflect"
 	"slices"
@@ -89,6 +91,33 @@ func Document(doc *huma.OpenAPI) {
 		op := d.add(http.MethodGet, e.path, e.id, exportsTag, e.summary, http.StatusOK, nil, slices.Concat(e.more, period, []*huma.Param{format}, counting)...)
 		op.Responses["200"].Content = api.DescribeFiles(slicesx.Map(formats, exports.Format.ContentType)...)
 	}
+	d.addInsights()
+}
+
+func (d document) addInsights() {
+	const selector = ", all or none. Can be repeated. Default: all, or none if only %s are named"
+
+	op := d.add(http.MethodGet, insightsPath, "exportInsights", exportsTag, "Export counts of packages and tracking pixels", http.StatusOK, reflect.TypeFor[insightList](),
+		queryParam("start_date", "First day, such as 2026-11-24 (UTC). Default: 30 days before end_date", nil),
+		queryParam("end_date", "Day after the last one. Default: tomorrow", nil),
+		queryParam("rollup", "One or more periods. Default: daily", slicesx.Strings(exports.InsightRollups())),
+		queryParam("breakdown", "One or more breakdowns. Default without breakdown_set: all but by-origin and by-total-do-not-track", slicesx.Strings(exports.InsightBreakdowns())),
+		queryParam(setParam, "One breakdown, or two that are crossed, such as by-referer,by-company. Can be repeated", nil),
+		queryParam(packageParam, "ID of a package"+fmt.Sprintf(selector, "tracking pixels"), nil),
+		queryParam(pixelParam, "ID of a tracking pixel"+fmt.Sprintf(selector, "packages"), nil),
+		queryParam(attachedParam, "Return only the tracking pixels of this package", nil),
+		queryParam("query", "Instead of IDs: return the packages and tracking pixels that match one of these: an ID, a name with * as a wildcard, or type:TYPE", nil),
+		queryParam(companyParam, "Count only the events of the company with this domain or name", nil),
+		queryParam(groupParam, "false: merge all packages, and separately all tracking pixels", nil),
+		queryParam("format", "Format of the export. Default: ndjson", slicesx.Strings(formatsOf[exports.Insights])),
+		queryParam(lowConfidenceParam, "Only true is supported", nil),
+		queryParam(filterParam, "Not supported. A request with a filter is refused", nil))
+	maps.Copy(op.Responses["200"].Content, api.DescribeFiles(exports.NDJSON.ContentType()))
+}
+
+// insightList is the response with format=json.
+type insightList struct {
+	Data []exports.Insight `json:"data"`
 }
 
 // refusal has the fields of an [api.Error] that these operations set.

@@ -16,7 +16,9 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -33,6 +35,7 @@ var formatsOf = map[exports.Kind][]exports.Format{
 	exports.Events:     {exports.CSV, exports.NDJSON, exports.Parquet},
 	exports.Companies:  {exports.CSV, exports.NDJSON},
 	exports.Aggregates: {exports.NDJSON},
+	exports.Insights:   {exports.NDJSON, exports.JSON},
 }
 
 func (h *Handler) exportRoutes() {
@@ -62,7 +65,7 @@ func (h *Handler) exportRoutes() {
 	}))
 	h.handle("GET /v2/packages/{owner}/aggregates", h.export("aggregates", func(view *catalog.View, r *http.Request, q *exports.Query) error {
 		q.Kind, q.Scope, q.Format = exports.Aggregates, exports.Packages, exports.NDJSON
-		if err := divisions(r, q); err != nil {
+		if err := divisions(r, q, exports.Rollups(), exports.Breakdowns()); err != nil {
 			return err
 		}
 		return onlyPackages(view, r, q)
@@ -71,6 +74,7 @@ func (h *Handler) exportRoutes() {
 		q.Kind = exports.Companies
 		return onlyPackages(view, r, q)
 	}))
+	h.handle("GET "+insightsPath, h.insights)
 }
 
 // export returns the handler for one kind of export. The function selection fills in the parts of the query that depend on the kind.
@@ -79,16 +83,12 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 		view, owner := h.opts.View(), r.PathValue("owner")
 		id, p := identityOf(r.Context()), packageOf(view, owner, r.PathValue("id"))
 		if strings.HasPrefix(r.Pattern, "GET /v2/packages/{owner}/") && r.PathValue("id") == "" {
-			if shared := id.SharedPackages(view, owner); len(shared) > 0 {
-				p = view.Package(shared[0]) // any shared package passes the permission check; onlyPackages then omits unshared packages
-			}
+			p = anySharedPackage(view, id, owner)
 		}
-		if err := permit(view, id, owner, p, catalog.ScopeExport, catalog.RoleMember); err != nil {
-			if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusForbidden {
-				e.Code = "not-a-pro-member" // the only error code that exports use for status 403
-			}
+		if err := permitExport(view, id, owner, p); err != nil {
 			return err
 		}
+
 		query := r.URL.Query()
 		q := exports.Query{Owner: owner, CountedOnly: query.Get("counted") == "true", NoBots: query.Get("bots") == "false"}
 		q.SeesOwner = id.Role(view, owner) != ""
@@ -100,25 +100,48 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 			api.AddWarning(w.Header(), "ignored format, because this export is always "+string(q.Format))
 		}
 		h.warnOfExpiredDays(r.Context(), w.Header(), q)
-		err := exports.Respond(w, r, h.opts.Logger, func() {
-			w.Header().Set("Content-Type", q.Format.ContentType())
-			w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s-%s%s.%s"`, q.Owner, name, suffix(&q), q.Format))
-		}, func(out io.Writer) error {
-			_, err := h.opts.Exports.Write(r.Context(), out, q)
-			return err
-		})
-		switch {
-		case errors.Is(err, exports.ErrBusy):
-			return tryLater(30, "busy", exports.ErrBusy.Error())
-		case errors.Is(err, exports.ErrDisabled), errors.Is(err, store.ErrUnavailable):
-			return tryLater(30, "unavailable", "events are unavailable; try again later")
-		case errors.Is(err, report.ErrMemory):
-			return refuse(http.StatusServiceUnavailable, "unavailable", report.ErrMemory.Error())
-		case errors.Is(err, exports.ErrQuery):
-			return invalidQuery(err.Error())
-		}
-		return err
+		return h.sendExport(w, r, name, q)
 	}
+}
+
+// anySharedPackage returns one of the owner's packages that are shared with the caller, or nil. Any of them passes the permission
+// check for an export of several packages, which must then omit those that aren't shared.
+func anySharedPackage(view *catalog.View, id access.Identity, owner string) *catalog.Package {
+	if shared := id.SharedPackages(view, owner); len(shared) > 0 {
+		return view.Package(shared[0])
+	}
+	return nil
+}
+
+// permitExport returns an error unless the caller may export package p or, if p is nil, everything of the owner.
+func permitExport(view *catalog.View, id access.Identity, owner string, p *catalog.Package) error {
+	err := permit(view, id, owner, p, catalog.ScopeExport, catalog.RoleMember)
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusForbidden {
+		e.Code = "not-a-pro-member" // the only error code that exports use for status 403
+	}
+	return err
+}
+
+// sendExport responds with an export. The parameter "name" becomes part of the file's name.
+func (h *Handler) sendExport(w http.ResponseWriter, r *http.Request, name string, q exports.Query) error {
+	err := exports.Respond(w, r, h.opts.Logger, func() {
+		w.Header().Set("Content-Type", q.Format.ContentType())
+		w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s-%s%s.%s"`, q.Owner, name, suffix(&q), q.Format))
+	}, func(out io.Writer) error {
+		_, err := h.opts.Exports.Write(r.Context(), out, q)
+		return err
+	})
+	switch {
+	case errors.Is(err, exports.ErrBusy):
+		return tryLater(30, "busy", exports.ErrBusy.Error())
+	case errors.Is(err, exports.ErrDisabled), errors.Is(err, store.ErrUnavailable):
+		return tryLater(30, "unavailable", "events are unavailable; try again later")
+	case errors.Is(err, report.ErrMemory):
+		return refuse(http.StatusServiceUnavailable, "unavailable", report.ErrMemory.Error())
+	case errors.Is(err, exports.ErrQuery):
+		return invalidQuery(err.Error())
+	}
+	return err
 }
 
 // warnOfExpiredDays adds a warning to an export of events if some days of its period have expired. Other exports need no warning,
@@ -163,24 +186,39 @@ func format(r *http.Request, q *exports.Query) error {
 // period sets the period from start_date and end_date, which are days in UTC and both included. They are
 // optional for the roll-up of companies.
 func period(r *http.Request, q *exports.Query) error {
-	day := func(name string, t *time.Time) (err error) {
-		text := r.URL.Query().Get(name)
-		if *t, err = time.Parse(time.DateOnly, text); err != nil && (text != "" || q.Kind != exports.Companies) {
-			return invalidQuery(name + " is not a date such as 2026-11-24")
-		}
-		return nil
-	}
-	if err := cmp.Or(day("start_date", &q.From), day("end_date", &q.To)); err != nil {
+	isOptional := q.Kind == exports.Companies
+	if err := cmp.Or(readDay(r, "start_date", &q.From, isOptional), readDay(r, "end_date", &q.To, isOptional)); err != nil {
 		return err
 	}
 	if !q.To.IsZero() {
 		q.To = q.To.AddDate(0, 0, 1)
 	}
+
 	switch {
 	case q.From.IsZero() || q.To.IsZero():
+		return nil
 	case !q.From.Before(q.To):
 		return invalidQuery("start_date must not be after end_date")
-	case q.To.Sub(q.From) > maxDays*24*time.Hour:
+	}
+	return checkLength(q)
+}
+
+// readDay sets t to the day in a parameter. If an optional parameter is missing, t is unchanged.
+func readDay(r *http.Request, name string, t *time.Time, isOptional bool) (err error) {
+	text := r.URL.Query().Get(name)
+	if text == "" && isOptional {
+		return nil
+	}
+
+	if *t, err = time.Parse(time.DateOnly, text); err != nil {
+		return invalidQuery(name + " is not a date such as 2026-11-24")
+	}
+	return nil
+}
+
+// checkLength returns an error if the period of a query is too long.
+func checkLength(q *exports.Query) error {
+	if q.To.Sub(q.From) > maxDays*24*time.Hour {
 		return refuse(http.StatusBadRequest, "range-too-long", fmt.Sprintf("an export can cover at most %d days", maxDays))
 	}
 	return nil
@@ -200,27 +238,20 @@ func onlyReleases(r *http.Request, q *exports.Query) error {
 	return nil
 }
 
-// divisions sets the roll-ups and breakdowns from the parameters rollup and breakdown, which may be repeated or
-// be lists. The default is all breakdowns by day.
-func divisions(r *http.Request, q *exports.Query) error {
-	for _, text := range words(r, "rollup") {
-		rollup := exports.Rollup(text)
-		if !slices.Contains(exports.Rollups(), rollup) {
-			return invalidQuery("rollup must be daily, weekly, monthly or yearly")
-		}
-		q.Rollups = append(q.Rollups, rollup)
+// divisions sets the roll-ups and breakdowns from the parameters rollup and breakdown, which may be repeated or be lists. It accepts
+// only the given values. The default is all breakdowns of aggregates by day.
+func divisions(r *http.Request, q *exports.Query, rollups []exports.Rollup, breakdowns []exports.Breakdown) (err error) {
+	if q.Rollups, err = oneOf("rollup", words(r, "rollup"), rollups); err != nil {
+		return err
 	}
-	for _, text := range words(r, "breakdown") {
-		b := exports.Breakdown(text)
-		if !slices.Contains(exports.Breakdowns(), b) {
-			return invalidQuery("unknown breakdown; use one such as by-total")
-		}
-		q.Breakdowns = append(q.Breakdowns, b)
+	if q.Breakdowns, err = oneOf("breakdown", words(r, "breakdown"), breakdowns); err != nil {
+		return err
 	}
+
 	if q.Rollups == nil {
 		q.Rollups = []exports.Rollup{exports.Daily}
 	}
-	if q.Breakdowns == nil {
+	if q.Breakdowns == nil && q.Crossed == nil {
 		q.Kept = true
 		// ByDoNotTrack is always zero, so it is only exported on request.
 		q.Breakdowns = slices.DeleteFunc(slices.Clone(exports.Breakdowns()), func(b exports.Breakdown) bool { return b == exports.ByDoNotTrack })
@@ -228,12 +259,26 @@ func divisions(r *http.Request, q *exports.Query) error {
 	return nil
 }
 
-func words(r *http.Request, name string) (list []string) {
-	for _, v := range r.URL.Query()[name] {
-		for _, word := range strings.Split(v, ",") {
-			if word = strings.TrimSpace(word); word != "" {
-				list = append(list, word)
-			}
+// oneOf converts the values of a parameter. Its error names the first value that isn't supported.
+func oneOf[T ~string](parameter string, values []string, supported []T) (list []T, err error) {
+	for _, v := range values {
+		if !slices.Contains(supported, T(v)) {
+			return nil, invalidQuery(fmt.Sprintf("%s %q is not supported; use one of %s", parameter, v, strings.Join(slicesx.Strings(supported), ", ")))
+		}
+		list = append(list, T(v))
+	}
+	return list, nil
+}
+
+// words returns the values of a parameter that may be repeated or be a list.
+func words(r *http.Request, name string) []string {
+	return splitList(strings.Join(r.URL.Query()[name], ","))
+}
+
+func splitList(text string) (list []string) {
+	for word := range strings.SplitSeq(text, ",") {
+		if word = strings.TrimSpace(word); word != "" {
+			list = append(list, word)
 		}
 	}
 	return list
@@ -247,41 +292,55 @@ func suffix(q *exports.Query) string {
 	return "-" + q.From.Format(time.DateOnly) + "-" + q.To.AddDate(0, 0, -1).Format(time.DateOnly)
 }
 
-// onlyPackages filters an owner's packages by the parameter query: a list of words, of which a
-// package must match at least one. A word is an ID, a name with * as a wildcard, or type:TYPE.
-// Callers who don't belong to the owner get the packages that are shared with them.
+// onlyPackages filters an owner's packages by the parameter query. Callers who don't belong to the owner get the packages that are
+// shared with them.
 func onlyPackages(view *catalog.View, r *http.Request, q *exports.Query) error {
 	id, text := identityOf(r.Context()), strings.TrimSpace(r.URL.Query().Get("query"))
 	if text == "" && id.Role(view, q.Owner) != "" {
 		return nil
 	}
-	var tests []func(*catalog.Package) bool
-	for _, word := range strings.FieldsFunc(text, func(c rune) bool { return c == ' ' || c == ',' }) {
-		if kind, ok := strings.CutPrefix(word, "type:"); ok {
-			if !slices.Contains(catalog.PackageTypes(), catalog.PackageType(kind)) {
-				return invalidQuery("query: type: must be followed by docker, file, python, npm, hackage or event")
-			}
-			tests = append(tests, func(p *catalog.Package) bool { return string(p.Type) == kind })
-			continue
-		}
-		// Image names contain slashes, so a * must match slashes too.
-		pattern := strings.ReplaceAll(strings.ToLower(word), "/", "\x00")
-		if _, err := path.Match(pattern, ""); err != nil {
-			return invalidQuery("query: each word must be an ID, a name with * as a wildcard, or type:TYPE")
-		}
-		tests = append(tests, func(p *catalog.Package) bool {
-			if p.ID == word {
-				return true
-			}
-			ok, _ := path.Match(pattern, strings.ReplaceAll(strings.ToLower(p.Name), "/", "\x00")) // the pattern was validated above
-			return ok
-		})
+
+	search, err := parseNameQuery(text)
+	if err != nil {
+		return err
 	}
+
 	q.Packages, q.PackageIDs = true, []string{}
 	for p := range view.PackagesOf(q.Owner) {
-		if id.PackageRole(view, p) != "" && (text == "" || slices.ContainsFunc(tests, func(test func(*catalog.Package) bool) bool { return test(p) })) {
+		if id.PackageRole(view, p) != "" && (text == "" || search.matches(p.ID, p.Name, p.Type)) {
 			q.PackageIDs = append(q.PackageIDs, p.ID)
 		}
 	}
 	return nil
 }
+
+// nameQuery has the words of the parameter query. A word is an ID, a name with * as a wildcard, or type:TYPE.
+type nameQuery []string
+
+func parseNameQuery(text string) (nameQuery, error) {
+	list := strings.FieldsFunc(text, func(c rune) bool { return c == ' ' || c == ',' })
+	for _, word := range list {
+		kind, isType := strings.CutPrefix(word, "type:")
+		if isType && !slices.Contains(catalog.PackageTypes(), catalog.PackageType(kind)) {
+			return nil, invalidQuery("query: type: must be followed by docker, file, python, npm, hackage or event")
+		}
+		if _, err := path.Match(foldName(word), ""); err != nil {
+			return nil, invalidQuery("query: each word must be an ID, a name with * as a wildcard, or type:TYPE")
+		}
+	}
+	return list, nil
+}
+
+// matches reports whether at least one word matches a package, or a pixel, whose type is empty.
+func (list nameQuery) matches(id, name string, t catalog.PackageType) bool {
+	return slices.ContainsFunc(list, func(word string) bool {
+		if kind, ok := strings.CutPrefix(word, "type:"); ok {
+			return kind == string(t)
+		}
+		hasName, _ := path.Match(foldName(word), foldName(name)) // parseNameQuery has validated the pattern
+		return hasName || id == word
+	})
+}
+
+// foldName prepares a name or a pattern for [path.Match]. Image names contain slashes, so a * must match slashes too.
+func foldName(name string) string { return strings.ReplaceAll(strings.ToLower(name), "/", "\x00") }

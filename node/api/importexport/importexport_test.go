@@ -372,6 +372,7 @@ func TestPermissions(t *testing.T) {
 		{method: "GET", path: "/v2/tracking-pixels/acme/events" + dates, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
 		{method: "GET", path: "/v2/companies/acme/widgets.com/events" + dates, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
 		{method: "GET", path: "/v2/packages/acme/aggregates" + dates, anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
+		{method: "GET", path: "/v3/insights/acme/aggregations/export", anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
 		{method: "GET", path: "/v2/packages/acme/company-rollup", anonymous: 401, other: 404, member: 200, admin: 200, op: 200, scope: "export"},
 		{method: "GET", path: "/v2/packages/acme/p-npm", anonymous: 418, other: 418, member: 418, admin: 418, op: 418, scope: "anything"}, // forwarded to the next handler
 	}

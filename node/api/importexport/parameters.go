@@ -36,7 +36,7 @@ var documentedParameters = sync.OnceValue(func() map[string][]string {
 
 // booleans lists the parameters that are ignored if their value is neither true nor false. The parameter for a dry run isn't
 // listed, because an invalid value there must make the request fail.
-var booleans = []string{"counted", "bots", progressParam, wire.AllParam}
+var booleans = []string{"counted", "bots", groupParam, lowConfidenceParam, progressParam, wire.AllParam}
 
 // withCheckedParameters returns an operation that gets only its documented parameters, with booleans spelled true or false.
 // Other parameters get a warning, even if they look misspelled, because clients that were written for Scarf must keep working.
