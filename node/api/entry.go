@@ -105,19 +105,27 @@ func (c *Call) showEntry(kind catalog.Kind, id string) (*output[Entry], error) {
 
 	entry := Entry{ID: id, Keys: keys}
 	if p, ok := object.(*catalog.Package); ok {
-		for _, host := range c.showDomains(p) {
+		hosts := c.showDomains(p)
+		for _, host := range hosts {
 			if host.ID == ownHost {
 				entry.DefaultHost = host.Name
 			}
-			entry.Addresses = append(entry.Addresses, addressesAt(host.Name, p)...)
 		}
-		entry.Addresses = entry.Addresses[:min(len(entry.Addresses), maxAddresses)]
+		entry.Addresses = firstAddresses(hosts, p)
 	}
 	return &output[Entry]{Body: entry}, nil
 }
 
 // maxAddresses limits the addresses in an entry. A package may have thousands of routes.
 const maxAddresses = 10
+
+// firstAddresses returns up to maxAddresses addresses of a package at its hosts.
+func firstAddresses(hosts []Domain, p *catalog.Package) (addresses []string) {
+	for _, host := range hosts {
+		addresses = append(addresses, addressesAt(host.Name, p)...)
+	}
+	return addresses[:min(len(addresses), maxAddresses)]
+}
 
 // addressesAt returns where clients request a package at one of its hosts.
 func addressesAt(host string, p *catalog.Package) (addresses []string) {

@@ -57,6 +57,8 @@ type PackageLinks struct {
 type OverviewPackage struct {
 	Package Package  `json:"package"`
 	Domains []Domain `json:"domains" nullable:"false"`
+
+	Addresses []string `json:"addresses,omitempty" doc:"Where clients request the package: the first ten hosts with paths, without scheme and port"`
 }
 
 // PackageBody has the fields to create or update a package.
@@ -157,7 +159,8 @@ func (a *API) packages() {
 	listPackages(a, operation{path: path, id: "getPackages", summary: "List the packages of an owner", tag: tag}, showPackage)
 	listPackages(a, operation{path: path + "/overview", id: "getPackagesOverview", summary: "List the packages of an owner with their domains", tag: tag},
 		func(c *Call, p *catalog.Package) OverviewPackage {
-			return OverviewPackage{Package: showPackage(c, p), Domains: c.showDomains(p)}
+			hosts := c.showDomains(p)
+			return OverviewPackage{Package: showPackage(c, p), Domains: hosts, Addresses: firstAddresses(hosts, p)}
 		})
 	create(a, packages, operation{subject: ofOwner, path: path, id: "createPackage", summary: "Create a package", tag: tag, codes: createCodes}, newPackage)
 	register(a, operation{

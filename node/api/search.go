@@ -49,8 +49,8 @@ func (a *API) search() {
 			out.Body.Results = append(out.Body.Results, f)
 			return len(out.Body.Results) < maxFound
 		}
-		for p := range c.visiblePackages(in.Body.Context) {
-			if strings.Contains(strings.ToLower(p.Name), query) && !add(Found{Type: "package", Package: identifier(p)}) {
+		for _, p := range c.packagesContaining(query, in.Body.Context) {
+			if !add(Found{Type: "package", Package: identifier(p)}) {
 				return out, nil
 			}
 		}
@@ -62,6 +62,21 @@ func (a *API) search() {
 		}
 		return out, nil
 	})
+}
+
+// packagesContaining returns the visible packages whose names contain a lower-case text. Those with exactly that name come first,
+// so that the limit on results doesn't hide them from commands that look up a name.
+func (c *Call) packagesContaining(text, owner string) []*catalog.Package {
+	var exact, others []*catalog.Package
+	for p := range c.visiblePackages(owner) {
+		switch name := strings.ToLower(p.Name); {
+		case name == text:
+			exact = append(exact, p)
+		case len(others) < maxFound && strings.Contains(name, text):
+			others = append(others, p)
+		}
+	}
+	return append(exact, others...)
 }
 
 // visible returns the objects of every owner that the caller belongs to; operators see the objects of all owners. If owner isn't
