@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api/wire"
@@ -51,7 +52,7 @@ func (c *credentialListCommand) Run(ctx context.Context, env *environment) error
 		return err
 	}
 	return list(c.output, env.stdout, answer.Credentials, "ID,OWNER,REGISTRY,USERNAME,SERVES PRIVATE,UPDATED", func(cr wire.Credential) []any {
-		return []any{cr.ID, cmp.Or(cr.Owner, "(operator)"), cr.Registry, cr.Username, text.YesNo(cr.ServePrivate), cr.UpdatedAt.Format("2006-01-02")}
+		return []any{cr.ID, cmp.Or(cr.Owner, "(operator)"), cr.Registry, cr.Username, text.YesNo(cr.ServePrivate), timeCell{cr.UpdatedAt, cr.UpdatedAt.Format(time.DateOnly)}}
 	})
 }
 

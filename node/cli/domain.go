@@ -219,7 +219,7 @@ func (c *certificateListCommand) Run(ctx context.Context, env *environment) erro
 				state += "; " + cert.Warning
 			}
 		}
-		return []any{cert.Domain, cmp.Or(cert.Owner, "(operator)"), cert.Kind, expires, state}
+		return []any{cert.Domain, cmp.Or(cert.Owner, "(operator)"), cert.Kind, timeCell{cert.NotAfter, expires}, state}
 	})
 }
 

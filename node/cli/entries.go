@@ -73,6 +73,7 @@ func (c *remote) printWithAddresses(ctx context.Context, o output, w io.Writer, 
 
 	wider := *t.kind
 	wider.columns = append(slices.Clone(wider.columns), "addresses")
+	wider.brief = strings.Replace(wider.brief, "address", "addresses", 1)
 	fields["addresses"] = strings.Join(entry.Addresses, ", ")
 	return o.print(w, &wider, fields)
 }

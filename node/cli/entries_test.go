@@ -35,7 +35,7 @@ func TestOwnerAndNameInOneWord(t *testing.T) {
 	expect(t, "get member acme/root", exitDone, "root owner")
 	expect(t, "withdraw acme/rocket 1.2 --yes", exitUsage, "missing --reason")
 	expect(t, "withdraw --undo acme/rocket 1.2", exitRefused, "a token can't do this")
-	expect(t, "releases acme", exitUsage, "<package>")
+	expect(t, "releases acme", exitUsage, "no package that you can see is named acme")
 }
 
 func TestDomainsAsPeopleWriteThem(t *testing.T) {

@@ -139,7 +139,7 @@ func (importCommand) Help() string {
 
   tallygate import --owner acme --dry-run /var/log/nginx/access.log*
   tallygate import --owner acme --follow /var/log/nginx/access.log*
-  tallygate import --owner acme --package rocket old-downloads.ndjson.gz
+  tallygate import --package acme/rocket old-downloads.ndjson.gz
   tallygate import --owner acme export-of-events.csv`
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -85,53 +84,4 @@ func (c *remote) findPackage(ctx context.Context, t *target) error {
 	}
 	t.path = t.kind.at(slices.Replace(slices.Clone(t.words), at, at+1, id))
 	return err
-}
-
-// packageID returns the ID of an owner's package. If packages of several types have its name, TYPE/NAME selects
-// one. A word that names no package is returned as it is, because an ID can be any text.
-func (c *remote) packageID(ctx context.Context, owner, word string) (string, error) {
-	if uuid.MatchString(word) {
-		return word, nil
-	}
-
-	var found map[string]string
-	var err error
-	if kind, name, ok := cutPackageType(word); ok {
-		found, err = c.packagesNamed(ctx, owner, url.Values{"name": {name}, "type": {kind}})
-	}
-	if err == nil && len(found) == 0 { // a name such as docker/compose only looks like TYPE/NAME
-		found, err = c.packagesNamed(ctx, owner, url.Values{"name": {word}})
-	}
-
-	if len(found) > 1 {
-		return "", usage("%s has several packages named %s; use one of %s", owner, word, strings.Join(slices.Sorted(maps.Keys(found)), ", "))
-	}
-	for _, id := range found {
-		return id, nil
-	}
-	return word, err
-}
-
-// cutPackageType splits TYPE/NAME. ok is false if word doesn't begin with a type of package.
-func cutPackageType(word string) (kind, name string, ok bool) {
-	kind, name, ok = strings.Cut(word, "/")
-	return kind, name, ok && slices.Contains(catalog.PackageTypes(), catalog.PackageType(kind))
-}
-
-// packagesNamed returns the IDs of the packages with a query's name, by TYPE/NAME. It asks for a list, because
-// the path of a package with a name such as routes means something else.
-func (c *remote) packagesNamed(ctx context.Context, owner string, query url.Values) (map[string]string, error) {
-	query.Set("per_page", "1000") // older nodes ignore the name
-	all, err := c.list(ctx, "/v2/packages/"+url.PathEscape(owner), query)
-	if isNotFound(err) {
-		return nil, nil
-	}
-
-	found := map[string]string{}
-	for _, item := range all {
-		if p, _ := item.(map[string]any); p["name"] == query.Get("name") {
-			found[cell(p, "type")+"/"+query.Get("name")] = cell(p, "id")
-		}
-	}
-	return found, err
 }

@@ -26,7 +26,7 @@ func TestNamesInsteadOfIDs(t *testing.T) {
 		{"update package acme rocket websit=x.example", 2, `did you mean "website"?`},
 		{"update package acme rocket website=x.example", 0, "x.example"},
 		{"create package acme type=npm name=rocket", 0, ""},
-		{"get route acme rocket", 2, "use one of file/rocket, npm/rocket"},
+		{"get route acme rocket", 2, "use one of acme/file/rocket, acme/npm/rocket"},
 		{"get route acme file/rocket", 0, "/b"},
 		{"get package acme nothing", 1, "list what exists with `tallygate get package acme`"},
 		{"delete package acme npm/rocket", 0, ""},

@@ -23,8 +23,8 @@ import (
 type importCommand struct {
 	remote
 	Files   []string `arg:"" name:"file" predictor:"file" help:"Access logs or a folder of them, files with one JSON event per line, or exports of events as CSV or Parquet. Text can be compressed with gzip or zstd. - reads standard input."`
-	Owner   string   `env:"-" required:"" help:"Organization or user that the events belong to." placeholder:"OWNER"`
-	Package string   `env:"-" xor:"target" help:"Name or ID of the package for all events. For an access log, its routes apply whatever the host. Default: the owner's routes, $$package or $$tracking_pixel in each JSON event, or the columns of a CSV file." placeholder:"PACKAGE"`
+	Owner   string   `env:"-" help:"Organization or user that the events belong to. Required unless --package names it." placeholder:"OWNER"`
+	Package string   `env:"-" xor:"target" help:"Package for all events: OWNER/NAME or OWNER/TYPE/NAME, or its name or ID with --owner. For an access log, its routes apply whatever the host. Default: the owner's routes, $$package or $$tracking_pixel in each JSON event, or the columns of a CSV file." placeholder:"PACKAGE"`
 	Pixel   string   `env:"-" xor:"target" help:"Name or ID of the tracking pixel for all events." placeholder:"PIXEL"`
 	DryRun  bool     `env:"-" xor:"dry" help:"Show what would count, and store nothing."`
 	Format  string   `env:"-" default:"auto" enum:"auto,ndjson,csv" hidden:"" help:"Format for nodes of earlier releases. Others look at the content."`
@@ -44,6 +44,9 @@ func (c *importCommand) Run(ctx context.Context, env *environment) error {
 	format, err := accesslog.NewFormat(c.LogFormat, c.Fields)
 	if err != nil {
 		return usage("%v", err)
+	}
+	if err := c.resolveTarget(ctx); err != nil {
+		return err
 	}
 	if c.Follow {
 		return c.follow(ctx, env, format)
@@ -76,6 +79,37 @@ func (c *importCommand) Run(ctx context.Context, env *environment) error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// resolveTarget sets Owner, and turns Package into a name or ID that the node accepts.
+func (c *importCommand) resolveTarget(ctx context.Context) error {
+	words := splitOwner(c.Package)
+	hasOwner := len(words) == 2
+	switch {
+	case c.Owner == "" && c.Package == "":
+		return usage("missing --owner OWNER, or --package OWNER/NAME")
+	case c.Owner == "" && !hasOwner:
+		return ownerMissing(c.Package)
+	case c.Package == "":
+		return nil
+	case c.Owner == "":
+		c.Owner, c.Package = words[0], words[1]
+	case hasOwner:
+		// With --owner, the whole text is first of all a name, as images have names such as acme/app.
+		if found, err := c.packagesNamed(ctx, c.Owner, c.Package); err != nil || len(found) == 1 {
+			return nil //nolint:nilerr // see below
+		}
+		c.Package = strings.TrimPrefix(c.Package, c.Owner+"/")
+	}
+
+	// A failed lookup doesn't end the import: the token may only write, and --follow waits for a node that is down.
+	// The node then looks the name up itself.
+	id, err := c.packageID(ctx, c.Owner, c.Package)
+	if isUsageError(err) {
+		return err
+	}
+	c.Package = id
+	return nil
 }
 
 // importFile imports a file of events, or a pipe, whose format the node finds out.

@@ -55,7 +55,7 @@ func (c *notificationsListCommand) Run(ctx context.Context, env *environment) er
 type notificationsCreateCommand struct {
 	subscriber
 	Owner        string         `env:"-" xor:"about" required:"" help:"Send messages about all packages of this organization or user." placeholder:"OWNER"`
-	Package      string         `env:"-" xor:"about" required:"" help:"Send messages about the package with this ID, as shown by get package." placeholder:"ID"`
+	Package      string         `env:"-" xor:"about" required:"" help:"Send messages about this package: OWNER/NAME, OWNER/TYPE/NAME or its ID." placeholder:"PACKAGE"`
 	Segment      string         `env:"-" xor:"about" required:"" help:"Send messages about the segment (saved filter) with this ID." placeholder:"ID"`
 	Kinds        []notify.Kind  `env:"-" help:"Kinds of messages: origin-failure, domain-failure, cluster-problem (for operators), unusual-downloads, new-company, weekly-summary, monthly-summary. Default: all that apply, except new-company and monthly-summary." placeholder:"KIND"`
 	Channel      notify.Channel `env:"-" default:"email" enum:"email,slack,discord,teams,webhook" help:"Where to send the messages: email, slack, discord, teams or webhook (JSON)."`
@@ -76,10 +76,23 @@ func (c *notificationsCreateCommand) Run(ctx context.Context, env *environment) 
 			return err
 		}
 	}
+
+	hasOwner := strings.Contains(c.Package, "/")
+	if hasOwner {
+		var err error
+		if in.PackageID, err = c.existingPackage(ctx, c.Package); err != nil {
+			return err
+		}
+	}
+
 	var made api.Notification
 	if err := c.ask(ctx, "POST", c.path(ctx, ""), nil, in, &made); err != nil {
+		if c.Package != "" && !hasOwner && c.isBareName(ctx, c.Package) {
+			return ownerMissing(c.Package)
+		}
 		return err
 	}
+
 	if !made.Confirmed {
 		fmt.Fprintln(env.stderr, "messages begin when the recipient has opened the link that was just sent to", made.Recipient)
 	}

@@ -14,7 +14,7 @@ type getCommand struct {
 	remote
 	output
 	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation, network, exclusion, erasure, import or audit."`
-	Names []string `arg:"" optional:"" help:"Owner and name of the object: OWNER[/NAME] or OWNER [NAME]. Without a name, all objects are listed. If you have only one organization, you can leave it out."`
+	Names []string `arg:"" optional:"" help:"Owner and name of the object: OWNER[/NAME] or OWNER [NAME]. Without a name, all objects are listed. You can leave out the owner before a package's name, or if you have only one organization."`
 	Query []string `name:"query" help:"Filter for the list, such as type=docker or owner=acme. Can be repeated." placeholder:"NAME=VALUE"`
 }
 
@@ -28,7 +28,7 @@ func (c *getCommand) Run(ctx context.Context, env *environment) error {
 	if !mayLackOwner {
 		return c.show(ctx, env, c.Names)
 	}
-	return c.tryOnlyOwner(ctx, c.Names, func(words []string) error { return c.show(ctx, env, words) })
+	return c.tryWithOwner(ctx, c.Names, kind.packageWord() >= 0, func(words []string) error { return c.show(ctx, env, words) })
 }
 
 // show prints the object or list that words name.
@@ -45,6 +45,9 @@ func (c *getCommand) show(ctx context.Context, env *environment, words []string)
 		return err
 	}
 
+	if !t.one && t.kind.section == "packages" && c.forPeople(env.stdout) {
+		return c.printPackages(ctx, env.stdout, t, query)
+	}
 	if !t.one {
 		all, err := c.list(ctx, t.path, query)
 		if err != nil {

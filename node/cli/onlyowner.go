@@ -18,17 +18,33 @@ func (e nameError) Unwrap() error { return e.error }
 
 func isNameError(err error) bool { return errors.As(err, new(nameError)) }
 
-// tryOnlyOwner calls show with a command's arguments. If the arguments match nothing and don't start with an owner, it prepends
-// the caller's only owner and calls show again. Commands that change something must not guess like this.
-func (c *remote) tryOnlyOwner(ctx context.Context, words []string, show func(words []string) error) error {
+// tryWithOwner calls show with a command's arguments. If the arguments match nothing and don't start with an owner, it prepends
+// an owner and calls show again: the owner of the package that they name, if ofPackage is set, or else the caller's only owner.
+// Commands that change something must not guess like this.
+func (c *remote) tryWithOwner(ctx context.Context, words []string, ofPackage bool, show func(words []string) error) error {
 	asTyped := show(words)
 	if !isNameError(asTyped) || !c.lacksOwner(ctx, words) {
 		return asTyped
 	}
 
+	if ofPackage && len(words) > 0 {
+		p, err := c.resolvePackage(ctx, anyOwner, words[0])
+		if err != nil {
+			return err
+		}
+		if p.Owner != anyOwner {
+			return show(append([]string{p.Owner}, words...))
+		}
+	}
+
 	owner, err := c.onlyOwner(ctx)
 	if err != nil && len(words) == 0 {
 		return err
+	}
+
+	isSingleName := len(words) == 1 && !strings.Contains(words[0], "/")
+	if err != nil && ofPackage && isSingleName {
+		return errors.Join(asTyped, fmt.Errorf("no package that you can see is named %s", words[0]))
 	}
 	if err != nil {
 		return asTyped
@@ -39,11 +55,10 @@ func (c *remote) tryOnlyOwner(ctx context.Context, words []string, show func(wor
 		return withOwner
 	}
 
-	isSingleName := len(words) == 1 && !strings.Contains(words[0], "/")
 	switch {
-	case !isSingleName, errors.As(withOwner, new(*usageError)):
+	case !isSingleName, isUsageError(withOwner):
 		return asTyped
-	case errors.As(asTyped, new(*usageError)): // the name may be a misspelled package, or another argument may be missing
+	case isUsageError(asTyped): // the name may be a misspelled package, or another argument may be missing
 		return errors.Join(asTyped, withOwner)
 	}
 

@@ -42,11 +42,20 @@ func TestGetTriesTheOnlyOrganization(t *testing.T) {
 		{"delete package rocket", exitUsage, "takes OWNER PACKAGE"},
 
 		{"create package acme/npm/rocket", exitDone, ""},
-		{"get package rocket", exitUsage, "use one of file/rocket, npm/rocket"},
+		{"get package rocket", exitUsage, "use one of acme/file/rocket, acme/npm/rocket"},
 
 		{"create organization name=orbit", exitDone, ""},
 		{"get packages", exitUsage, "name an organization"},
-		{"get package rocket", exitRefused, "owner rocket not found"},
+		{"get package file/rocket", exitDone, "rocket"},
+		{"get package @acme/ui", exitDone, "npm"},
+		{"get route file/rocket /a", exitDone, "o.example"},
+		{"get package rokcet", exitRefused, "no package that you can see is named rokcet"},
+		{"delete package file/rocket", exitRefused, "not found"},
+
+		{"create package orbit/npm/rocket", exitDone, ""},
+		{"get package rocket", exitUsage, "use one of acme/file/rocket, acme/npm/rocket, orbit/npm/rocket"},
+		{"get package npm/rocket", exitUsage, "use one of acme/npm/rocket, orbit/npm/rocket"},
+		{"releases rocket", exitUsage, "use one of acme/file/rocket, acme/npm/rocket, orbit/npm/rocket"},
 	} {
 		expect(t, step.args+" --token t --addr "+url, step.code, step.want)
 	}

@@ -73,6 +73,13 @@ func list[T any](o output, w io.Writer, items []T, titles string, cells func(T) 
 	if o.Output != "table" {
 		return o.encode(w, items)
 	}
+
+	if width := terminalWidth(w); width > 0 {
+		table := newTerminalTable(strings.Split(titles, ","), slicesx.Map(items, cells), time.Now())
+		_, err := io.WriteString(w, table.format(width))
+		return err
+	}
+
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, strings.ReplaceAll(titles, ",", "\t"))
 	for _, item := range items {

@@ -20,7 +20,7 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
-// ofPackage are the first arguments of the commands about releases.
+// ofPackage are the first arguments of the commands that change releases.
 type ofPackage struct {
 	remote
 	Owner   ownerArgument `arg:"" help:"Organization or user that owns the package, or OWNER/NAME for both."`
@@ -29,9 +29,14 @@ type ofPackage struct {
 
 // releases sends a request for a path below the package's releases.
 func (c *ofPackage) releases(ctx context.Context, method, below string, in, out any) error {
-	id, err := c.packageID(ctx, string(c.Owner), c.Package)
+	return c.askReleases(ctx, string(c.Owner), c.Package, method, below, in, out)
+}
+
+// askReleases sends a request for a path below the releases of an owner's package.
+func (c *remote) askReleases(ctx context.Context, owner, name, method, below string, in, out any) error {
+	id, err := c.packageID(ctx, owner, name)
 	if err == nil {
-		err = c.ask(ctx, method, "/v1/releases/"+url.PathEscape(string(c.Owner))+"/"+url.PathEscape(id)+below, nil, in, out)
+		err = c.ask(ctx, method, "/v1/releases/"+url.PathEscape(owner)+"/"+url.PathEscape(id)+below, nil, in, out)
 	}
 	switch e, ok := errors.AsType[*api.Error](err); {
 	case lacksOperation(err) && below == "/refresh":
@@ -39,7 +44,7 @@ func (c *ofPackage) releases(ctx context.Context, method, below string, in, out 
 	case lacksOperation(err):
 		return errors.New("this node runs an older version, which can't list or withdraw releases; upgrade all nodes")
 	case ok && e.Code == string(catalog.CodeNotFound):
-		return fmt.Errorf("package %s/%s not found, or you don't have access to it", c.Owner, c.Package)
+		return nameError{fmt.Errorf("package %s/%s not found, or you don't have access to it", owner, name)}
 	case ok && len(e.Errors) == 0:
 		e.Title = "" // only repeats the status
 	}
@@ -61,8 +66,37 @@ func (c *ofPackage) approve(ctx context.Context, env *environment, a catalog.App
 	return err
 }
 
+// ofAnyPackage is like [ofPackage], but also takes a bare name.
+type ofAnyPackage struct {
+	remote
+	Owner   ownerArgument `arg:"" help:"Organization or user that owns the package, OWNER/NAME for both, or only the package's name."`
+	Package string        `arg:"" optional:"" help:"Name of the package, or TYPE/NAME."`
+}
+
+// releases sends a request for a path below the package's releases. Afterwards, Owner and Package are both set.
+func (c *ofAnyPackage) releases(ctx context.Context, method, below string, in, out any) error {
+	if c.Package == "" { // an owner has no releases, so a single word is a package even if an owner has that name
+		name := string(c.Owner)
+		p, err := c.resolvePackage(ctx, anyOwner, name)
+		if err != nil {
+			return err
+		}
+		if p.Owner == anyOwner {
+			return usage("no package that you can see is named %s; name one as NAME or OWNER/NAME", name)
+		}
+		c.Owner, c.Package = ownerArgument(p.Owner), name
+	}
+
+	// A bare name can have a slash too, as in @acme/ui.
+	return c.tryWithOwner(ctx, []string{string(c.Owner) + "/" + c.Package}, true, func(words []string) error {
+		owner, name, _ := strings.Cut(strings.Join(words, "/"), "/")
+		c.Owner, c.Package = ownerArgument(owner), name
+		return c.askReleases(ctx, owner, name, method, below, in, out)
+	})
+}
+
 type releasesCommand struct {
-	ofPackage
+	ofAnyPackage
 	output
 	Refresh *string        `env:"-" help:"Read the releases now, and wait until this version or tag is served. For release jobs." placeholder:"VERSION"`
 	Timeout *time.Duration `env:"-" help:"How long --refresh waits. Default: 2m." placeholder:"DURATION"`

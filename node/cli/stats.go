@@ -23,7 +23,7 @@ import (
 type statsCommand struct {
 	remote
 	output
-	Owner   ownerArgument `arg:"" optional:"" help:"Organization or user, or OWNER/NAME for one package. If you have only one organization, you can leave it out."`
+	Owner   ownerArgument `arg:"" optional:"" help:"Organization or user, or OWNER/NAME or NAME for one package. If you have only one organization, you can leave it out."`
 	Package string        `arg:"" optional:"" help:"Name of the package, or TYPE/NAME. Default: all packages of the owner."`
 
 	Days    *int     `env:"-" xor:"start" help:"Length of the period in days. Default: 28." placeholder:"N"`
@@ -56,7 +56,7 @@ func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 	if c.Package != "" {
 		typed += "/" + c.Package
 	}
-	return c.tryOnlyOwner(ctx, []string{typed}, func(words []string) error {
+	return c.tryWithOwner(ctx, []string{typed}, true, func(words []string) error {
 		return c.show(ctx, env, strings.Join(words, "/"))
 	})
 }

@@ -29,11 +29,11 @@ func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 
-	when := func(t time.Time) string {
+	when := func(t time.Time) timeCell {
 		if t.IsZero() {
-			return "never"
+			return timeCell{text: "never"}
 		}
-		return t.Local().Format(time.DateTime)
+		return timeCell{t, t.Local().Format(time.DateTime)}
 	}
 	return list(c.output, env.stdout, tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES,PACKAGE", func(t wire.KnownToken) []any {
 		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt), cmp.Or(t.Package, t.PackageID, "all")}
@@ -127,6 +127,15 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 		return fmt.Errorf("this node can't limit tokens, so the new token %q has all your rights; delete it, and upgrade all nodes", c.Name)
 	}
 
+	limit := c.Package
+	if caller != nil {
+		made.User = caller.User // the response for an own token doesn't name the user
+		if limit == nil && caller.Token != nil && caller.Token.Package != "" {
+			limit = &caller.Token.Package // a limited token passes its limit on
+		}
+	}
+	fmt.Fprint(env.stderr, describeToken(made, limit))
+
 	if slices.Contains(c.Scopes, catalog.ScopeWrite) && !slices.Contains(c.Scopes, catalog.ScopeRead) {
 		fmt.Fprintln(env.stderr, "warning: commands such as update, delete and login also need the scope read; for them, create a token with --scopes read,write")
 	}
@@ -135,23 +144,20 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 	return err
 }
 
-// existingPackage returns the ID of the package OWNER/NAME or OWNER/TYPE/NAME.
-func (c *tokenCreateCommand) existingPackage(ctx context.Context, fullName string) (string, error) {
-	words := splitOwner(fullName)
-	if len(words) < 2 {
-		return "", usage("--package %s: name the package with its owner, such as acme/rocket", fullName)
+// describeToken returns what a new token may do, as the node has stored it. packageName is nil if the name is unknown.
+func describeToken(made wire.Token, packageName *string) string {
+	limit := cmp.Or(made.PackageID, "all")
+	if packageName != nil {
+		limit = *packageName
 	}
 
-	id, err := c.packageID(ctx, words[0], words[1])
-	if err != nil {
-		return "", err
+	expires := "never"
+	if !made.ExpiresAt.IsZero() {
+		expires = made.ExpiresAt.Local().Format("2 Jan 2006 15:04 MST")
 	}
 
-	err = c.ask(ctx, "GET", "/v2/packages/"+url.PathEscape(words[0])+"/"+url.PathEscape(id), nil, nil, new(any))
-	if isNotFound(err) {
-		return "", usage("--package %s: no such package; `tallygate get packages %s` lists them", fullName, words[0])
-	}
-	return id, err
+	return fmt.Sprintf("created token %q\n  user     %s\n  scopes   %s\n  package  %s\n  expires  %s\n",
+		made.Name, made.User, strings.Join(slicesx.Strings(made.Scopes), ", "), limit, expires)
 }
 
 // ownTokenBody returns the request for another token of the caller. Its defaults are the most that the current token allows.

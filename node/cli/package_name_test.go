@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
+)
+
+func TestBareNameIsFoundAmongManySimilarOnes(t *testing.T) {
+	_, url := publicAPI(t)
+	run := runner(t, url)
+	run(exitDone, "create", "organization", "name=acme")
+	run(exitDone, "create", "organization", "name=orbit")
+	run(exitDone, "create", "package", "orbit/npm/rocket")
+	for i := range 60 { // more than a search returns
+		run(exitDone, "create", "package", fmt.Sprintf("acme/npm/a%d-rocket", i))
+	}
+
+	assert.Contains(t, run(exitDone, "get", "package", "rocket", "-o", "json"), `"owner": "orbit"`)
+}
+
+func TestImportResolvesItsPackage(t *testing.T) {
+	store, url := publicAPI(t)
+	run := runner(t, url)
+	run(exitDone, "create", "organization", "name=acme")
+	run(exitDone, "create", "package", "acme/npm/app")
+	run(exitDone, "create", "package", "acme/docker/acme/app", "image=ghcr.io/acme/app")
+	app := store.View().PackageByName("acme", "npm", "app").ID
+
+	for _, tt := range []struct{ owner, name, want string }{
+		{"", "acme/app", app},
+		{"", "acme/npm/app", app},
+		{"acme", "npm/app", app},
+		{"acme", "acme/npm/app", app},
+		{"acme", "acme/app", "acme/app"}, // the image
+	} {
+		c := importCommand{remote: remote{Addr: url, Token: "t"}, Owner: tt.owner, Package: tt.name}
+		require.NoError(t, c.resolveTarget(t.Context()))
+		assert.Equal(t, "acme/"+tt.want, c.Owner+"/"+c.Package, "--owner %q --package %s", tt.owner, tt.name)
+	}
+
+	assert.Contains(t, run(exitUsage, "import", "-", "--package", "app"), "with its owner")
+}
+
+func TestNewTokenIsDescribed(t *testing.T) {
+	made := wire.Token{Name: "ci", User: "kim", Secret: "tgt_x", Scopes: []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite}}
+	assert.Equal(t, "created token \"ci\"\n  user     kim\n  scopes   read, write\n  package  all\n  expires  never\n", describeToken(made, nil))
+
+	made.ExpiresAt = time.Date(2030, 5, 6, 7, 8, 0, 0, time.Local)
+	assert.Contains(t, describeToken(made, new("acme/rocket")), "package  acme/rocket\n  expires  6 May 2030 07:08")
+}
