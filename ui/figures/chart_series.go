@@ -134,7 +134,7 @@ func (s *handler) firstBucket(ctx context.Context, st state) (int, error) {
 // stepLinks returns the links to the steps that give the period more than one point, if there is a choice.
 func (st state) stepLinks() (links []page.Link) {
 	usual, _ := parsePeriod(url.Values{"period": {st.period.Key}, "tz": {st.period.Zone.String()}}, st.now)
-	if presetOf(st.period.Key).days == 0 {
+	if presetOf(st.period.Key).Days == 0 {
 		usual = st.period
 	}
 	for _, step := range chosenSteps {

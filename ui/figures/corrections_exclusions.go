@@ -62,7 +62,7 @@ var exclusionsDone = map[string]string{
 func (s *handler) ownerState(r *http.Request, user *catalog.User) state {
 	st := s.readState(r.Context(), url.Values{"owner": {r.FormValue("owner")}, "tz": {r.FormValue("tz")}}, user, nil)
 	if st.movedToUTC() { // these pages show no period
-		st.period = presetOf(defaultPeriod).ending(st.now, st.ownZone())
+		st.period = presetPeriod(defaultPeriod, st.now, st.ownZone())
 	}
 	return st.excluding()
 }
@@ -99,7 +99,7 @@ func (s *handler) exclusions(w http.ResponseWriter, r *http.Request, user *catal
 	}
 
 	if no == nil {
-		always := st.withPeriod(presetOf(allTime).ending(st.now, st.period.Zone))
+		always := st.withPeriod(presetPeriod(allTime, st.now, st.period.Zone))
 		s.loadPanels(r.Context(), func(ctx context.Context) { data.Backlog = s.backlog(ctx, always) })
 	}
 	return s.Render(w, r, page.StatusOf(no), "exclusions.gohtml", data)

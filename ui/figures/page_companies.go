@@ -147,7 +147,7 @@ func (s *handler) companies(w http.ResponseWriter, r *http.Request, user *catalo
 		Frame: frame{ID: "companies"}, Measure: st.measure, Keep: unsearched.pairs(), Clear: unsearched.href(),
 	}
 	if st.period.Key != allTime {
-		ever := st.withPeriod(presetOf(allTime).ending(st.now, st.period.Zone))
+		ever := st.withPeriod(presetPeriod(allTime, st.now, st.period.Zone))
 		data.Ever = ever.ofCompanies(companyListing{Search: l.Search, Sort: "last"}).href()
 	}
 	data.Bar.Files = []file{st.file("This list", "/companies")}

@@ -20,7 +20,7 @@ func (s *handler) today(ctx context.Context, st state) *today {
 		return p
 	}
 
-	st = st.withPeriod(presetOf(todayPeriod).ending(st.now, st.ownZone()))
+	st = st.withPeriod(presetPeriod(todayPeriod, st.now, st.ownZone()))
 	q := st.additive().query()
 	q.To = report.DaysAfter(q.From, 1)
 	points, err := s.opts.Reports.Series(ctx, q, report.Day)

@@ -155,15 +155,14 @@ func (s *handler) startWithFirstEvent(ctx context.Context, st *state) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
 	defer cancel()
 
-	q := st.query()
-	q.From, q.Zone, q.Filters, q.Measure = time.Time{}, time.UTC, nil, report.Downloads
-	if points, err := s.opts.Reports.Series(ctx, q, report.Month); err == nil && len(points) > 0 {
-		if first := report.Month.Start(points[0].Time.In(st.period.Zone)); first.After(st.period.From) {
-			st.period.From = first
-			if !st.period.Stepped {
-				st.period.Step = stepFor(max(st.period.To.Sub(first), 7*24*time.Hour)) // no hours
-			}
-		}
+	first, _ := trend.StartOfAllTime(ctx, s.opts.Reports, st.query()) // the panels show errors
+	if !first.After(st.period.From) {
+		return
+	}
+
+	st.period.From = first
+	if !st.period.Stepped {
+		st.period.Step = stepFor(max(st.period.To.Sub(first), 7*24*time.Hour)) // no hours
 	}
 }
 

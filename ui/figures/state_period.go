@@ -39,38 +39,12 @@ func (p period) named() period {
 	return p
 }
 
-// preset is a period that depends on the current time.
-type preset struct {
-	Key  string
-	Name string // empty: only stored links have it
-
-	days   int  // of a period that ends yesterday
-	months int  // of a month, quarter or year of the calendar
-	last   bool // the previous month, quarter or year instead of the current one
-}
-
-// presets are in the order of the menu, from short to long.
-var presets = []preset{
-	{Key: todayPeriod, Name: "Today"},
-	{Key: lastHours, Name: "Last 24 hours"},
-	{Key: "7d", Name: "Last 7 days", days: 7},
-	{Key: "28d", Name: "Last 28 days", days: 28},
-	{Key: "this-month", Name: "This month", months: 1},
-	{Key: "last-month", Name: "Last month", months: 1, last: true},
-	{Key: "90d", Name: "Last 13 weeks", days: 91},
-	{Key: "this-quarter", Name: "This quarter", months: 3},
-	{Key: "last-quarter", Name: "Last quarter", months: 3, last: true},
-	{Key: "1y", Name: "Last 52 weeks", days: 364},
-	{Key: "this-year", Name: "This year", months: 12},
-	{Key: "last-year", Name: "Last year", months: 12, last: true},
-	{Key: allTime, Name: "All time"},
-	{Key: lastWeek},
-	{Key: twelveMonths},
-}
+// presets are in the order of the menu: the periods of hours, then those of whole days.
+var presets = append([]trend.Preset{{Key: todayPeriod, Name: "Today"}, {Key: lastHours, Name: "Last 24 hours"}}, trend.Presets...)
 
 // presetOf returns the preset with a key, or zero.
-func presetOf(key string) preset {
-	return slicesx.Find(presets, func(p preset) bool { return p.Key == key })
+func presetOf(key string) trend.Preset {
+	return slicesx.Find(presets, func(p trend.Preset) bool { return p.Key == key })
 }
 
 // chosenSteps are the buckets that users can choose.
@@ -81,12 +55,7 @@ const (
 	customPeriod  = "custom"
 	todayPeriod   = "today"
 	lastHours     = "24h"
-	lastWeek      = "last-week"
-	twelveMonths  = "12-months"
-	allTime       = "all"
-
-	// allMonths is the length of "All time" until the first event is known.
-	allMonths = 119
+	allTime       = trend.AllTime
 
 	// firstYear is the earliest year, because the previous period is queried as well, and the
 	// store treats the year 1 as no limit.
@@ -122,41 +91,29 @@ func parsePeriod(v url.Values, now time.Time) (period, []string) {
 	if presetOf(key).Key == "" {
 		notices, key = append(notices, fmt.Sprintf("The period “%s” is not valid. Showing the last 28 days.", clip(key))), defaultPeriod
 	}
-	return presetOf(key).ending(now, zone).in(step), notices
+	return presetPeriod(key, now, zone).in(step), notices
 }
 
-// ending returns the preset's period as of now. Most periods end with the last whole day or earlier. The presets for today, the
-// last 24 hours, 12 months and all time include today, and so does the current month, quarter or year on its first day.
-func (p preset) ending(now time.Time, zone *time.Location) period {
+// presetPeriod returns the period of a preset as of now.
+func presetPeriod(key string, now time.Time, zone *time.Location) period {
 	now = now.In(zone)
-	today, month := report.DaysAfter(now, 0), report.Month.Start(now)
-	q := period{Key: p.Key, To: report.DaysAfter(now, 1), Step: report.Month, Zone: zone}
-	switch {
-	case p.days > 0:
-		q.From, q.To = trend.LastDays(now, p.days).From, today
-		q.Step = stepFor(q.To.Sub(q.From))
-	case p.months > 0:
-		q.From = monthsAfter(month, -(int(now.Month()-1) % p.months))
-		if p.last {
-			q.From, q.To = monthsAfter(q.From, -p.months), q.From
-		} else if q.From.Before(today) {
-			q.To = today
-		}
-		q.Step = stepFor(q.To.Sub(q.From))
-	case p.Key == lastHours:
-		q.To, q.Step = now.Truncate(time.Hour).Add(time.Hour), report.Hour
-		q.From = q.To.Add(-24 * time.Hour)
-	case p.Key == todayPeriod:
-		q.From, q.To, q.Step = today, report.Hour.Next(report.Hour.Start(now)), report.Hour
-	case p.Key == lastWeek:
-		q.To, q.Step = report.Week.Start(now), report.Day
-		q.From = report.DaysAfter(q.To, -7)
-	case p.Key == twelveMonths:
-		q.From = monthsAfter(month, -11)
+	p := period{Key: key, Step: report.Hour, Zone: zone}
+
+	switch key {
+	case lastHours:
+		p.To = now.Truncate(time.Hour).Add(time.Hour)
+		p.From = p.To.Add(-24 * time.Hour)
+	case todayPeriod:
+		p.From, p.To = report.DaysAfter(now, 0), report.Hour.Next(report.Hour.Start(now))
 	default:
-		q.From = monthsAfter(month, -allMonths)
+		days := presetOf(key).Span(now)
+		p.From, p.To, p.Step = days.From, days.To, stepFor(days.To.Sub(days.From))
 	}
-	return q
+
+	if key == trend.TwelveMonths {
+		p.Step = report.Month
+	}
+	return p
 }
 
 // in returns the period with the bucket size that the user chose, if any. Its bounds stay, so that it has one total.
@@ -172,19 +129,14 @@ func (p period) in(step report.Bucket) period {
 // Its start stays, so that "28 days" begins on the same day on every page.
 func (p period) untilNow(now time.Time) period {
 	of := presetOf(p.Key)
-	if p.current(now) || of.days == 0 && (of.months == 0 || of.last) {
+	if p.current(now) || of.Days == 0 && (of.Months == 0 || of.Last) {
 		return p
 	}
-	if of.days > 0 {
+	if of.Days > 0 {
 		p.ended = p.To
 	}
 	p.To = report.DaysAfter(now.In(p.Zone), 1)
 	return p
-}
-
-// monthsAfter returns the start of the month that is n months after t's month.
-func monthsAfter(t time.Time, n int) time.Time {
-	return report.StartOfDay(t.Year(), t.Month()+time.Month(n), 1, t.Location())
 }
 
 // parseCustom returns the period between two dates or hours, or a sentence about what is wrong with them.
@@ -234,7 +186,7 @@ func (p period) shifted(n int) period {
 		return q
 	}
 	if m := p.months(); m > 0 {
-		q.From, q.To = monthsAfter(p.From, n*m), monthsAfter(p.From, (n+1)*m)
+		q.From, q.To = trend.MonthsAfter(p.From, n*m), trend.MonthsAfter(p.From, (n+1)*m)
 		return q
 	}
 	if d := p.days(); d > 0 {
@@ -248,24 +200,17 @@ func (p period) shifted(n int) period {
 
 // months returns the length in calendar months, or zero if the period isn't about whole ones.
 func (p period) months() int {
-	switch of := presetOf(p.Key); {
-	case of.months > 0:
-		return of.months
-	case p.Key == twelveMonths:
-		return 12
-	case of.days > 0:
-		return 0
-	}
-	return trend.WholeMonths(p.named().span())
+	return presetOf(p.Key).Rule(p.named().span()).Months
 }
 
 // rule returns what the period is compared with.
 func (p period) rule(with trend.With) trend.Rule {
-	if p.Key == allTime {
-		return trend.Rule{With: trend.Nothing}
+	r := presetOf(p.Key).Rule(p.named().span())
+	if r.With == trend.Nothing {
+		return r
 	}
 
-	r := trend.Rule{With: with, Months: p.months()}
+	r.With = with
 	if !p.ended.IsZero() {
 		r.Weeks = p.named().days() / 7
 	}
@@ -312,7 +257,7 @@ func (p period) compared(with trend.With, now time.Time) (q period, name compare
 // byDate aligns the daily counts of the year before with the period's days by date, because 29 February shifts their positions.
 // For any other comparison, it returns counts unchanged.
 func (p period) byDate(earlier period, counts []int64) []int64 {
-	if p.Step != report.Day || !monthsAfter(earlier.From, 12).Equal(p.From) || earlier.From.Day() != 1 {
+	if p.Step != report.Day || !trend.MonthsAfter(earlier.From, 12).Equal(p.From) || earlier.From.Day() != 1 {
 		return counts
 	}
 	starts := earlier.buckets()

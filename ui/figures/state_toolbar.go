@@ -144,7 +144,7 @@ func (st state) toolbar(s *handler) toolbar {
 			continue
 		}
 
-		link := page.Link{Name: p.Name, Href: st.withPeriod(p.ending(st.now, st.period.Zone)).href(), Current: st.period.Key == p.Key}
+		link := page.Link{Name: p.Name, Href: st.withPeriod(presetPeriod(p.Key, st.now, st.period.Zone)).href(), Current: st.period.Key == p.Key}
 		if t.Presets = append(t.Presets, link); link.Current {
 			t.Chosen = p.Name
 		}
