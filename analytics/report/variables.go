@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report/personal"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/items"
 )
 
@@ -56,6 +57,25 @@ func (r *Reader) withVariables(q Query) string {
 		return "(" + isCollected + " OR " + isCheck + ")"
 	}
 	return "(" + isCollected + " OR if(package_id IN (" + strings.Join(ofDownloads, ", ") + "), " + isDownload + ", " + isCheck + "))"
+}
+
+// UpdateChecks names what the variables of a file package with update checks are counted in. It isn't a [Measure].
+const UpdateChecks = "update_checks"
+
+// VariablesCountedIn returns what [Reader.Values] counts for a package: "events", "downloads" or [UpdateChecks]. It returns "" for
+// nil, and for types whose page has no variables.
+func VariablesCountedIn(p *catalog.Package) string {
+	switch {
+	case p == nil:
+		return ""
+	case p.HasVariablesOfDownloads():
+		return string(Downloads)
+	case p.Type == catalog.File:
+		return UpdateChecks
+	case p.Type == catalog.Event:
+		return string(Events)
+	}
+	return ""
 }
 
 // Variables returns the names of the variables that programs send, and which of them seem to identify someone.

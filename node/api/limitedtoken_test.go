@@ -37,7 +37,7 @@ var limitedTokensMay = strings.Fields(`
 	getPackages getPackagesOverview getPackageByName getPackageById getPackageEntry
 	getPackageDomains getPackageDomain getPackageRoutes getPackageRoute getPackageTrackingPixels
 	getPackagePermissions getPackageInvitations
-	getReleases withdrawVersion refreshReleases
+	getReleases getReportReleases withdrawVersion refreshReleases
 	getPackageNotes getPackageNote createPackageNote updatePackageNote deletePackageNote
 	getPublicCounts createPublicCount deletePublicCount
 `)

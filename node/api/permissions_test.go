@@ -140,6 +140,7 @@ var rights = map[string]struct {
 	"getReportCompanies":     {members, catalog.ScopeRead, "/v1/reports/acme/companies", ""},
 	"getReportTotals":        {members, catalog.ScopeRead, "/v1/reports/acme/totals", ""},
 	"getReportSeries":        {members, catalog.ScopeRead, "/v1/reports/acme/series", ""},
+	"getReportReleases":      {members, catalog.ScopeRead, "/v1/reports/acme/releases?package=file", ""},
 	"getReportTop":           {members, catalog.ScopeRead, "/v1/reports/acme/top?by=country", ""},
 	"getReportBreakdown":     {members, catalog.ScopeRead, "/v1/reports/acme/breakdown?by=company", ""},
 	"getReportCoverage":      {members, catalog.ScopeRead, "/v1/reports/acme/coverage", ""},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -50,11 +49,7 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 	case err != nil:
 		c.Warn("the releases can't be read from their host, so some may be missing: " + err.Error())
 	}
-	for _, w := range c.pkg.Withdrawn { // the package's host may no longer list a withdrawn version
-		if w.UndoneAt.IsZero() && !slices.ContainsFunc(found, func(r withdraw.Release) bool { return versioning.Covers(c.pkg, w.Version, r.Version) }) {
-			found = append(found, withdraw.Release{Version: w.Version})
-		}
-	}
+	found = withdraw.WithWithdrawn(c.pkg, found)
 	known := finder.Lists.Of(c.pkg)[0]
 	if known.List.Full() {
 		c.Warn("the repository has more releases than a list holds, so the oldest are missing")

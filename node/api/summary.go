@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -25,6 +26,7 @@ const (
 // SummaryQuery selects what a summary is about. Like the pages, and unlike other reports, it ends with the
 // last whole day.
 type SummaryQuery struct {
+	Period  string         `query:"period" doc:"A period of the pages, instead of days, from and to: 7d, 28d, this-month, last-month, 90d, this-quarter, last-quarter, 1y, this-year, last-year or all"`
 	Days    int            `query:"days" minimum:"1" maximum:"3650" default:"28" doc:"Length of the period, unless from is set"`
 	From    string         `query:"from" doc:"First day, such as 2026-11-01"`
 	To      string         `query:"to" doc:"Last day (inclusive). Default: yesterday, or today if from is today"`
@@ -41,12 +43,17 @@ func (in *SummaryQuery) query(c *Call, now time.Time) (report.Query, error) {
 		}
 	}
 
+	switch {
+	case in.Period == "":
+	case trend.PresetOf(in.Period).Key == "":
+		return report.Query{}, invalidParameter("period", "must be a period of whole days: "+strings.Join(trend.PresetKeys(), ", "))
+	case in.From != "" || in.To != "":
+		return report.Query{}, invalidParameter("period", "must not be combined with from or to")
+	}
+
 	days := ReportQuery{From: in.From, To: in.To, Zone: in.Zone, Package: in.Package, Filters: in.Filters, Measure: in.Measure}
 	if zone, ok := report.ParseZone(in.Zone); ok { // otherwise, it is reported below
-		yesterday := trend.LastDays(now.In(zone), 1).From.Format(time.DateOnly)
-		days.To = cmp.Or(in.To, max(yesterday, in.From))
-		last, _ := time.Parse(time.DateOnly, days.To) // checked above
-		days.From = cmp.Or(in.From, last.AddDate(0, 0, 1-in.Days).Format(time.DateOnly))
+		days.From, days.To = in.dates(now.In(zone))
 	}
 
 	q, err := days.query(c, now)
@@ -55,6 +62,19 @@ func (in *SummaryQuery) query(c *Call, now time.Time) (report.Query, error) {
 	}
 	q.Measure = cmp.Or(q.Measure, report.Downloads)
 	return q, err
+}
+
+// dates returns the first and the last day, in the time zone of now. The parameters must have been checked.
+func (in *SummaryQuery) dates(now time.Time) (first, last string) {
+	if in.Period != "" {
+		days := trend.PresetOf(in.Period).Span(now)
+		return days.From.Format(time.DateOnly), report.DaysAfter(days.To, -1).Format(time.DateOnly)
+	}
+
+	yesterday := trend.LastDays(now, 1).From.Format(time.DateOnly)
+	last = cmp.Or(in.To, max(yesterday, in.From))
+	end, _ := time.Parse(time.DateOnly, last)
+	return cmp.Or(in.From, end.AddDate(0, 0, 1-in.Days).Format(time.DateOnly)), last
 }
 
 // SummaryReport holds the figures that the page of an owner or a package shows first.
@@ -95,6 +115,12 @@ func (s *SummaryReport) Count() int64 { return s.Of(s.Measure) }
 
 func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (out SummaryReport, err error) {
 	reports := a.opts.Reports
+	if in.Period == trend.AllTime {
+		if q.From, err = trend.StartOfAllTime(ctx, reports, q); err != nil {
+			return out, err
+		}
+	}
+
 	out.Period, out.Measure = periodOf(q), q.Measure
 	if out.Totals, err = reports.Totals(ctx, q); err != nil {
 		return out, err
@@ -241,10 +267,10 @@ func (a *API) addChange(ctx context.Context, q report.Query, c trend.Comparison,
 // rule returns the rule that chooses the earlier period to compare with. As on the pages, a period given as a number of days is
 // never treated as a calendar month.
 func (in *SummaryQuery) rule(q report.Query) trend.Rule {
-	if in.From == "" {
+	if in.From == "" && in.Period == "" {
 		return trend.Rule{}
 	}
-	return trend.Rule{Months: trend.WholeMonths(q.Period())}
+	return trend.PresetOf(in.Period).Rule(q.Period())
 }
 
 // explainer returns a reader that names only the packages that an owner still has.

@@ -3,7 +3,9 @@ package api
 import (
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
 )
 
 func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
@@ -21,13 +24,18 @@ func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
 	}
 
 	for query, want := range map[string]struct{ period, previous string }{
-		"":                               {"10-27 to 11-23", "09-29 to 10-26"},
-		"?tz=Asia/Tokyo":                 {"10-28 to 11-24", "09-30 to 10-27"},
-		"?days=3":                        {"11-21 to 11-23", "11-14 to 11-16"},
-		"?from=2026-10-01&to=2026-10-31": {"10-01 to 10-31", "09-01 to 09-30"},
-		"?from=2026-02-01&to=2026-02-28": {"02-01 to 02-28", "01-01 to 01-31"},
-		"?to=2026-02-28":                 {"02-01 to 02-28", "01-04 to 01-31"},
-		"?from=2026-11-24":               {"11-24 to 11-24", "11-17 to 11-17"},
+		"":                                 {"10-27 to 11-23", "09-29 to 10-26"},
+		"?tz=Asia/Tokyo":                   {"10-28 to 11-24", "09-30 to 10-27"},
+		"?days=3":                          {"11-21 to 11-23", "11-14 to 11-16"},
+		"?from=2026-10-01&to=2026-10-31":   {"10-01 to 10-31", "09-01 to 09-30"},
+		"?from=2026-02-01&to=2026-02-28":   {"02-01 to 02-28", "01-01 to 01-31"},
+		"?to=2026-02-28":                   {"02-01 to 02-28", "01-04 to 01-31"},
+		"?period=7d":                       {"11-17 to 11-23", "11-10 to 11-16"},
+		"?period=last-month":               {"10-01 to 10-31", "09-01 to 09-30"},
+		"?period=this-month":               {"11-01 to 11-23", "10-04 to 10-26"},
+		"?period=this-month&tz=Asia/Tokyo": {"11-01 to 11-24", "10-04 to 10-27"},
+		"?period=this-quarter":             {"10-01 to 11-23", "07-02 to 08-24"},
+		"?from=2026-11-24":                 {"11-24 to 11-24", "11-17 to 11-17"},
 	} {
 		t.Run("summary"+query, func(t *testing.T) {
 			var s SummaryReport
@@ -41,6 +49,21 @@ func TestSummaryHasThePeriodsOfThePages(t *testing.T) {
 		})
 	}
 	env.as("ann", "GET", "/v1/reports/acme/summary?from=yesterday", "").expect(t, http.StatusUnprocessableEntity)
+}
+
+func TestSummaryRefusesOtherPeriods(t *testing.T) {
+	env := newTestEnv(t)
+	for query, want := range map[string]string{
+		"period=24h":                      "must be a period of whole days: 7d, 28d,",
+		"period=last-month&to=2026-10-09": "must not be combined",
+	} {
+		env.as("ann", "GET", "/v1/reports/acme/summary?"+query, "").expect(t, http.StatusUnprocessableEntity, want)
+	}
+}
+
+func TestSummaryDocumentsAllPeriods(t *testing.T) {
+	field, _ := reflect.TypeFor[SummaryQuery]().FieldByName("Period")
+	assert.Contains(t, strings.Replace(field.Tag.Get("doc"), " or ", ", ", 1), strings.Join(trend.PresetKeys(), ", "))
 }
 
 func TestSummaryMentionsDowntime(t *testing.T) {

@@ -48,6 +48,7 @@ type ValuesQuery struct {
 type ValuesReport struct {
 	Period
 	report.Values
+	Counted string `json:"counted,omitempty" doc:"For one event or file package, what carries its variables: events, update_checks or downloads"`
 }
 
 func (a *API) telemetryReports() {
@@ -60,6 +61,7 @@ func (a *API) telemetryReports() {
 	const values = "Describe a variable of events and update checks, or of one file package's downloads: its most frequent values and, for numbers, sum, median, 95th percentile and distribution"
 	mountReport(a, "values", "getReportValues", values, func(ctx context.Context, in *ValuesQuery, q report.Query) (ValuesReport, error) {
 		found, err := report.ValuesWithShares(ctx, a.opts.Reports, q, in.By, in.Per, in.Share, in.Limit)
-		return ValuesReport{Period: periodOf(q), Values: found}, err
+		counted := report.VariablesCountedIn(a.opts.Catalog.View().Package(q.PackageID))
+		return ValuesReport{Period: periodOf(q), Values: found, Counted: counted}, err
 	})
 }

@@ -39,6 +39,7 @@ func (statsCommand) Help() string {
 
   tallygate stats acme
   tallygate stats acme/rocket --days 7 --filter country=DE
+  tallygate stats acme/rocket --period last-month --by platform
   tallygate stats acme/rocket --from 2026-11-01 --to 2026-11-30 -o json`
 }
 

@@ -114,24 +114,33 @@ func (c *releasesCommand) Run(ctx context.Context, env *environment) error {
 	if err := c.releases(ctx, http.MethodGet, "", nil, &all); err != nil {
 		return err
 	}
-	return list(c.output, env.stdout, all, "VERSION,DATE,FILES OR TAGS,STATE", func(r api.PackageRelease) []any {
-		date, states := "-", []string{}
-		if !r.Published.IsZero() {
-			date = r.Published.Format(time.DateOnly)
+
+	if c.Output == "table" && isTerminal(env.stdout) && len(all) > 0 {
+		if shares := c.shares(ctx, env); shares != nil {
+			return writeReleasesWithShares(env.stdout, all, shares)
 		}
-		if r.Withdrawn != "" {
-			states = append(states, "withdrawn: "+r.Withdrawn)
+	}
+	return list(c.output, env.stdout, all, "VERSION,DATE,FILES OR TAGS,STATE", releaseCells)
+}
+
+// releaseCells returns the version, date, number of files or tags, and state of a release.
+func releaseCells(r api.PackageRelease) []any {
+	date, states := "-", []string{}
+	if !r.Published.IsZero() {
+		date = r.Published.Format(time.DateOnly)
+	}
+	if r.Withdrawn != "" {
+		states = append(states, "withdrawn: "+r.Withdrawn)
+	}
+	if len(r.Advisories) > 0 {
+		states = append(states, "affected by "+strings.Join(r.Advisories, ", "))
+	}
+	for _, f := range r.Files {
+		if f.Unconfirmed != "" {
+			states = append(states, fmt.Sprintf("%q was replaced by %s", f.Name, f.Unconfirmed))
 		}
-		if len(r.Advisories) > 0 {
-			states = append(states, "affected by "+strings.Join(r.Advisories, ", "))
-		}
-		for _, f := range r.Files {
-			if f.Unconfirmed != "" {
-				states = append(states, fmt.Sprintf("%q was replaced by %s", f.Name, f.Unconfirmed))
-			}
-		}
-		return []any{r.Version, date, len(r.Files) + len(r.Tags), cmp.Or(strings.Join(states, "; "), "-")}
-	})
+	}
+	return []any{r.Version, date, len(r.Files) + len(r.Tags), cmp.Or(strings.Join(states, "; "), "-")}
 }
 
 // refresh waits until a version is served.

@@ -26,12 +26,15 @@ type statsCommand struct {
 	Owner   ownerArgument `arg:"" optional:"" help:"Organization or user, or OWNER/NAME or NAME for one package. If you have only one organization, you can leave it out."`
 	Package string        `arg:"" optional:"" help:"Name of the package, or TYPE/NAME. Default: all packages of the owner."`
 
+	Period  string   `env:"-" xor:"start,end" help:"Period of the pages: 7d, 28d, this-month, last-month, 90d, this-quarter, last-quarter, 1y, this-year, last-year or all." placeholder:"NAME"`
 	Days    *int     `env:"-" xor:"start" help:"Length of the period in days. Default: 28." placeholder:"N"`
 	From    string   `env:"-" xor:"start" help:"First day, such as 2026-11-01." placeholder:"DAY"`
-	To      string   `env:"-" help:"Last day. Default: yesterday." placeholder:"DAY"`
+	To      string   `env:"-" xor:"end" help:"Last day. Default: yesterday." placeholder:"DAY"`
 	Zone    string   `name:"tz" env:"-" help:"Time zone of days, such as Europe/Berlin. Default: UTC." placeholder:"ZONE"`
 	Filter  []string `env:"-" sep:"none" help:"Count only this, such as country=DE or client!=curl. Can be repeated." placeholder:"NAME=VALUE"`
 	Measure string   `env:"-" help:"What to count: downloads, views or events. Default: events for an event package, otherwise downloads." placeholder:"NAME"`
+
+	By analytics.Dimension `env:"-" help:"List the values of a dimension with counts and shares, such as platform, country or variable:NAME." placeholder:"DIMENSION"`
 }
 
 // statistics is what stats shows.
@@ -67,6 +70,9 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 	pkg := strings.TrimPrefix(name[len(owner):], "/")
 
 	query := url.Values{"from": {c.From}, "to": {c.To}, "tz": {c.Zone}, "filter": c.Filter, "measure": {c.Measure}}
+	if c.Period != "" { // older nodes refuse the parameter
+		query.Set("period", c.Period)
+	}
 	if c.Days != nil {
 		query.Set("days", strconv.Itoa(*c.Days))
 	}
@@ -92,8 +98,12 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 		return err
 	}
 
+	if c.By != "" {
+		return c.showList(ctx, env, name, reports, query, &summary.SummaryReport)
+	}
+
 	var top api.TopReport
-	if err := c.ask(ctx, http.MethodGet, reports+"/top", clientsQuery(query, &summary.SummaryReport), nil, &top); err != nil {
+	if err := c.ask(ctx, http.MethodGet, reports+"/top", listQuery(query, &summary.SummaryReport, analytics.ByClient, shownClients), nil, &top); err != nil {
 		return err
 	}
 	summary.Clients = top.Results
@@ -104,19 +114,22 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 	return writeSummary(env.stdout, name, &summary)
 }
 
-// clientsQuery derives the query for the top clients from a summary's query.
-func clientsQuery(query url.Values, s *api.SummaryReport) url.Values {
+// listQuery derives the query for the top values of a dimension from a summary's query.
+func listQuery(query url.Values, s *api.SummaryReport, by analytics.Dimension, limit int) url.Values {
 	query = cloneWith(query, url.Values{
-		"by": {string(analytics.ByClient)}, "limit": {strconv.Itoa(shownClients)}, "measure": {string(s.Measure)},
-		"from": {s.From.Format(time.RFC3339)}, "to": {s.To.Format(time.RFC3339)},
+		"by": {string(by)}, "limit": {strconv.Itoa(limit)}, "measure": {string(s.Measure)},
+		"from": {s.From.Format(time.RFC3339)}, "to": {s.To.Format(time.RFC3339)}, "tz": {s.Zone},
 	})
 	query.Del("days")
+	query.Del("period")
 	return query
 }
 
 // statsError rewords an error about an API parameter so that it names the command's flag or argument.
 func statsError(e api.FieldError, owner, pkg string) error {
 	switch {
+	case e.Field == "period" && strings.Contains(e.Message, "is not a parameter"):
+		return errors.New("this node runs an older version, which has no --period; use --from and --to, or upgrade all nodes")
 	case e.Field != "package":
 		return usage("--%s: %s", e.Field, strings.TrimPrefix(e.Message, e.Field+": "))
 	case pkg == "":
@@ -129,11 +142,9 @@ func writeSummary(out io.Writer, name string, s *statistics) error {
 	if len(s.Days) == 0 {
 		return errors.New("invalid response from the node: the summary has no days")
 	}
-	const layout = "2 Jan 2006"
-	first, last := s.Days[0].Time.Format(layout), s.Days[len(s.Days)-1].Time.Format(layout)
 
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "%s, %s – %s (%s, %s)\n\n", name, first, last, count(len(s.Days), "day"), s.Zone)
+	fmt.Fprintf(w, "%s\n\n", heading(name, s.Period))
 	writeTotals(w, &s.SummaryReport)
 	if all := s.Unfiltered; all != nil && *all > 0 {
 		fmt.Fprintf(w, "\nThe filters select %s of all %s %s.\n", display.Percent(s.Count(), *all), display.Number(*all), s.Measure)
@@ -168,6 +179,17 @@ func writeSummary(out io.Writer, name string, s *statistics) error {
 		fmt.Fprintf(w, "The company is known for %s of the %s.\n", display.Percent(s.Coverage.Company, s.Count()), s.Measure)
 	}
 	return w.Flush()
+}
+
+// heading returns the first line of the output, which says what was counted and when.
+func heading(name string, p api.Period) string {
+	// JSON has only the offsets of the bounds, which differ when clocks change. So their dates are compared.
+	date := func(t time.Time) time.Time { return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, time.UTC) }
+	first, end := date(p.From), date(p.To)
+
+	const layout = "2 Jan 2006"
+	days := count(analytics.WholeDays(first, end), "day")
+	return fmt.Sprintf("%s, %s – %s (%s, %s)", name, first.Format(layout), end.AddDate(0, 0, -1).Format(layout), days, p.Zone)
 }
 
 func writeTotals(w io.Writer, s *api.SummaryReport) {
@@ -275,7 +297,11 @@ func writeRows(w io.Writer, title string, by analytics.Dimension, rows []analyti
 
 	width := len(display.Number(total))
 	for _, row := range rows {
-		label := cmp.Or(display.Name(string(by), cmp.Or(row.Label, row.Key)), display.Unknown)
-		fmt.Fprintf(w, "  %s\t%*s\t%4s\n", oneLine(label), width, display.Number(row.Count), display.Percent(row.Count, total))
+		fmt.Fprintf(w, "  %s\t%*s\t%4s\n", oneLine(labelOf(by, row)), width, display.Number(row.Count), display.Percent(row.Count, total))
 	}
+}
+
+// labelOf returns a row's value as people read it.
+func labelOf(by analytics.Dimension, row analytics.Row) string {
+	return cmp.Or(display.Name(string(by), cmp.Or(row.Label, row.Key)), display.Unknown)
 }

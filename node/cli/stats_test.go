@@ -31,6 +31,7 @@ func TestSummaryAsText(t *testing.T) {
 	s.Previous = &api.TotalsReport{Totals: analytics.Totals{Downloads: 1000}}
 
 	period := analytics.Span{From: s.Days[0].Time, To: s.Days[0].Time.AddDate(0, 0, 4)}
+	s.From, s.To = period.From, period.To
 	s.Sources = &trend.Average{PerDay: 99}
 	s.DownloadSources, s.MonthlyDownloadSources = &trend.Average{PerDay: 12.2, Previous: new(9.5)}, []trend.MonthlySources{{Span: period, Count: 30}}
 	s.Installations = &api.InstallationsSummary{

@@ -249,10 +249,10 @@ func (st state) unit() measure {
 		return measure{Key: "installations", Label: "Installations", Hint: "Count the last value of each installation"}
 	case st.per == report.PerSource:
 		return measure{Key: "sources", Label: "Sources", Hint: "Count the last value of each combination of IP address and client"}
-	case st.pkg != nil && st.pkg.HasVariablesOfDownloads():
+	case report.VariablesCountedIn(st.pkg) == string(report.Downloads):
 		return measure{Key: report.Downloads, Label: "Downloads", Hint: "Count each download"}
-	case st.pkg != nil && st.pkg.Type == catalog.File:
-		return measure{Key: "update_checks", Label: "Checks", Hint: "Count each update check"}
+	case report.VariablesCountedIn(st.pkg) == report.UpdateChecks:
+		return measure{Key: report.UpdateChecks, Label: "Checks", Hint: "Count each update check"}
 	}
 	return measure{Key: report.Events, Label: "Events", Hint: "Count each event"}
 }

@@ -186,11 +186,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	p, data := f.Package, listPage{frame: f, ByVersion: s.ByVersion(r, user, f.Package), Columns: 2}
 	all, err := s.Finder.Releases(r.Context(), p)
 	data.Missing = whyMissing(p, len(all), err)
-	for _, stop := range p.Withdrawn { // list withdrawn releases even if the host has deleted them
-		if stop.UndoneAt.IsZero() && !slices.ContainsFunc(all, func(r withdraw.Release) bool { return versioning.Covers(p, stop.Version, r.Version) }) {
-			all = append(all, withdraw.Release{Version: stop.Version})
-		}
-	}
+	all = withdraw.WithWithdrawn(p, all)
 	withdraw.Sort(p, all)
 	data.counting = withdraw.NewRows(p, all)
 

@@ -22,6 +22,7 @@ const maxRecorded = 1000
 
 // Shares holds seven days of downloads, by version. A longer period would understate a new release.
 type Shares struct {
+	Days      report.Span
 	Dates     string // "25–31 Dec"
 	IsCurrent bool   // the days end with yesterday or today
 	Total     int64
@@ -43,7 +44,7 @@ func ReadShares(ctx context.Context, lists Lists, p *catalog.Package, q report.Q
 		q.From, q.To, q.Zone = days.From, days.To, time.UTC
 		rows, err := lists.Top(ctx, q, report.ReleaseDimension(p), maxRecorded)
 
-		s := Shares{Dates: display.Dates(days.From, days.To), IsCurrent: !days.To.Before(report.DaysAfter(now.UTC(), 0)), versions: rows}
+		s := Shares{Days: days, Dates: display.Dates(days.From, days.To), IsCurrent: !days.To.Before(report.DaysAfter(now.UTC(), 0)), versions: rows}
 		for _, row := range rows {
 			s.Total += row.Count
 		}

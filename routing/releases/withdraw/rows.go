@@ -1,6 +1,7 @@
 package withdraw
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -47,3 +48,14 @@ func (r Rows) Counts(release, recorded string) bool {
 }
 
 func rowKey(version string) string { return strings.ToLower(catalog.BareVersion(version)) }
+
+// WithWithdrawn appends the withdrawn versions that a package's host no longer lists to its releases.
+func WithWithdrawn(p *catalog.Package, listed []Release) []Release {
+	for _, w := range p.Withdrawn {
+		isListed := slices.ContainsFunc(listed, func(r Release) bool { return versioning.Covers(p, w.Version, r.Version) })
+		if w.UndoneAt.IsZero() && !isListed {
+			listed = append(listed, Release{Version: w.Version})
+		}
+	}
+	return listed
+}
