@@ -45,8 +45,11 @@ type CompanyRow struct {
 	Change string `json:"change,omitempty" doc:"Such as up 40% or steady, or was 9 if chance explains the difference. Periods of different lengths are compared per day"`
 }
 
-func (a *API) companies(ctx context.Context, in *CompaniesQuery, q report.Query) (CompaniesReport, error) {
-	out := CompaniesReport{Period: periodOf(q), Measure: q.Measure, Results: []CompanyRow{}}
+func (a *API) companies(ctx context.Context, in *CompaniesQuery, q report.Query) (out CompaniesReport, err error) {
+	if q.From, err = in.start(ctx, a.opts.Reports, q); err != nil {
+		return out, err
+	}
+	out = CompaniesReport{Period: periodOf(q), Measure: q.Measure, Results: []CompanyRow{}}
 
 	trends := a.trends()
 	c, err := trends.Compare(ctx, q, in.rule(q))

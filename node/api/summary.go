@@ -77,6 +77,14 @@ func (in *SummaryQuery) dates(now time.Time) (first, last string) {
 	return cmp.Or(in.From, end.AddDate(0, 0, 1-in.Days).Format(time.DateOnly)), last
 }
 
+// start returns where the period begins. For all time, only the statistics know that.
+func (in *SummaryQuery) start(ctx context.Context, reports Reports, q report.Query) (time.Time, error) {
+	if in.Period != trend.AllTime {
+		return q.From, nil
+	}
+	return trend.StartOfAllTime(ctx, reports, q)
+}
+
 // SummaryReport holds the figures that the page of an owner or a package shows first.
 type SummaryReport struct {
 	TotalsReport
@@ -115,10 +123,8 @@ func (s *SummaryReport) Count() int64 { return s.Of(s.Measure) }
 
 func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (out SummaryReport, err error) {
 	reports := a.opts.Reports
-	if in.Period == trend.AllTime {
-		if q.From, err = trend.StartOfAllTime(ctx, reports, q); err != nil {
-			return out, err
-		}
+	if q.From, err = in.start(ctx, reports, q); err != nil {
+		return out, err
 	}
 
 	out.Period, out.Measure = periodOf(q), q.Measure
