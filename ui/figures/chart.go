@@ -24,7 +24,7 @@ type chart struct {
 	Data chartData
 
 	starts []time.Time // of the buckets
-	past   int         // number of buckets that have begun
+	paced  bool        // a dotted end is drawn higher than its count
 }
 
 // Size of the paths' view box, which is stretched to the size on the page.
@@ -72,7 +72,10 @@ type line struct {
 	Began   int    `json:"-"`                // the bucket in which counting began; those before it aren't averaged
 	Mean    string `json:"-"`                // text at the line's end; empty: the mean of the whole buckets
 
-	Values []int64 `json:"values"` // heights: Counts or shares, raised in partial buckets, and added up in a stack
+	Covered  map[int]float64 `json:"-"` // by partial bucket: the part of a whole step's count that it covers; missing: unknown
+	LastWeek string          `json:"-"` // share of the period's last seven days; empty: unknown
+
+	Values []int64 `json:"values"` // heights: Counts or shares, at their pace in partial buckets, and added up in a stack
 	End    lineEnd `json:"end"`
 
 	// Paths in a view box of chartWidth × chartHeight.
@@ -105,6 +108,7 @@ type chartData struct {
 	Lines   []line   `json:"lines"`
 	Labels  []string `json:"labels"`
 	Partial []string `json:"partial"` // for each bucket that isn't whole: "so far" or "in part"
+	Past    int      `json:"past"`    // number of buckets that have begun
 	Short   []string `json:"short"`
 	Ticks   []int    `json:"ticks"`
 	Levels  []string `json:"levels"` // evenly spaced from zero to Top
@@ -148,17 +152,17 @@ func newChart(st state, lines []line, all []int64, label string) *chart {
 			floor = l.Values
 		}
 	}
-	c.labelPartial(st, shares)
+	c.labelPartial(st)
 	spread(c.Lines)
 	c.Data.Lines = c.Lines
-	for i := c.past - 1; i >= 0; i-- {
+	for i := c.Data.Past - 1; i >= 0; i-- {
 		row := chartRow{Label: c.Data.Labels[i], Partial: c.Data.Partial[i]}
 		if st.period.Step != report.Hour {
 			row.Href = st.withPeriod(st.period.bucket(c.starts[i])).href()
 		}
 		for _, l := range c.Lines {
 			switch {
-			case l.Values[i] < 0:
+			case l.countAt(i) < 0 || shares && all[i] == 0:
 				row.Cells = append(row.Cells, "–")
 			case shares:
 				row.Cells = append(row.Cells, display.Percent(l.Counts[i], all[i]))
@@ -176,13 +180,15 @@ func (c *chart) setHeights(shares bool) {
 	for i := range c.Lines {
 		l := &c.Lines[i]
 		l.Values = slices.Repeat([]int64{report.Unknown}, len(c.starts))
-		copy(l.Values, l.Counts[:min(len(l.Counts), c.past)])
+		copy(l.Values, l.Counts[:min(len(l.Counts), c.Data.Past)])
+	}
+	if !shares {
+		c.pacePartial()
 	}
 	if c.Data.Stacked {
 		stackHeights(c.Lines)
 	}
 	if !shares {
-		c.raisePartial()
 		return
 	}
 
@@ -213,7 +219,7 @@ func newAxis(st state) *chart {
 		part := p.bucket(t).values()
 		d.Starts, d.Ends = append(d.Starts, part[0][1]), append(d.Ends, part[1][1])
 		if !t.After(st.now) {
-			c.past = i + 1
+			c.Data.Past = i + 1
 		}
 
 		shadesWeekends := p.Step == report.Day && len(c.starts) <= maxShaded
@@ -307,10 +313,14 @@ func (c *chart) labelEnd(l *line, floor []int64, step report.Bucket, shares bool
 
 	var value string
 	switch {
+	case shares && l.LastWeek != "":
+		value = l.LastWeek + " last 7 days"
 	case shares && step != report.Hour && step != report.Day: // a release may be younger than the last whole week
-		value = c.lastShare(l, step, drawn)
+		value = display.Percent(l.Counts[drawn], c.Data.All[drawn]) + " at the end"
 	case shares:
-		value = c.lastShare(l, step, last)
+		value = display.Percent(l.Counts[last], c.Data.All[last]) + " at the end"
+	case c.Data.Stacked: // a version's mean would include the time before its release
+		value = display.Compact(sum(l.Counts)) + " in total"
 	case whole[last] < 0 && l.Counts[last] > 0:
 		value = display.Compact(l.Counts[last]) + " " + c.Data.Partial[last]
 	case l.IsLevel:
@@ -325,21 +335,6 @@ func (c *chart) labelEnd(l *line, floor []int64, step report.Bucket, shares bool
 	} else {
 		l.End.Y, l.End.Dot = c.y(l.Values[drawn]), dot(l.Values, last, c.Data.Top)
 	}
-}
-
-// lastShare returns a line's share of the last seven whole days, because a single day's share is mostly chance. If the chart
-// doesn't have those days, it returns the share in one bucket, whose index is the parameter "last".
-func (c *chart) lastShare(l *line, step report.Bucket, last int) string {
-	end := min(c.past, len(l.Counts))
-	if c.Data.Partial[end-1] != "" {
-		end--
-	}
-
-	start := end - 7
-	if step != report.Day || start < 0 || sum(c.Data.All[start:end]) == 0 {
-		return display.Percent(l.Counts[last], c.Data.All[last]) + " at the end"
-	}
-	return display.Percent(sum(l.Counts[start:end]), sum(c.Data.All[start:end])) + " in 7 days"
 }
 
 // The space for the label at the end of a line: its width in letters, and its height in percent of the chart.

@@ -9,7 +9,7 @@ import (
 )
 
 // The first and the last bucket of a chart may be partial. Their counts would look like a rise and a fall, so they are drawn as
-// dotted ends that are no lower than the whole bucket beside them. The cursor, the table and files have the real counts.
+// dotted ends at their pace for a whole step. The cursor, the table and files have the real counts.
 
 // partialEnd is the label of a dotted end.
 type partialEnd struct {
@@ -58,31 +58,41 @@ func (c *chart) dottedEnd(values []int64, i int) (end []int64, isJoined bool) {
 	return end, j >= 0
 }
 
-// raisePartial raises the lines in partial buckets to the heights of their neighbors. A stack is stretched as a whole, so that it
-// shows a release that is younger than the last whole bucket.
-func (c *chart) raisePartial() {
-	for _, l := range c.Lines {
-		// The top of a stack is its last line, which is thus the last to be changed.
-		outline := l.Values
-		if c.Data.Stacked {
-			outline = c.Lines[len(c.Lines)-1].Values
+// pacePartial scales the lines in partial buckets to a whole step. If the pace is unknown, the bucket isn't drawn, unless it has
+// already outgrown its neighbor.
+func (c *chart) pacePartial() {
+	counting := slices.DeleteFunc(slices.Clone(c.Lines), func(l line) bool { return l.IsLevel || l.Dashed }) // they share Values with c.Lines
+
+	totals := slices.Repeat([]int64{report.Unknown}, len(c.starts))
+	for _, l := range counting {
+		for i, n := range l.Values {
+			if n >= 0 {
+				totals[i] = max(totals[i], 0) + n
+			}
+		}
+	}
+
+	for _, i := range c.partialBuckets(totals) {
+		j := c.neighbor(totals, i)
+		if j < 0 {
+			continue // nothing is beside it, so it can't look like a rise or a fall
 		}
 
-		for _, i := range c.partialBuckets(l.Values) {
-			j := c.neighbor(l.Values, i)
-			switch {
-			case j < 0 || i < l.Began || outline[i] >= outline[j]:
-			case outline[i] == 0:
-				l.Values[i] = l.Values[j]
-			default:
-				l.Values[i] = int64(math.Round(float64(l.Values[i]) * float64(outline[j]) / float64(outline[i])))
+		for _, l := range counting {
+			switch covered := l.Covered[i]; {
+			case l.Values[i] < 0 || max(i, j) <= l.Began && l.Began > 0:
+			case covered > 0:
+				l.Values[i] = int64(math.Round(float64(l.Values[i]) / covered))
+				c.paced = c.paced || covered < 1
+			case totals[i] < totals[j]:
+				l.Values[i] = report.Unknown
 			}
 		}
 	}
 }
 
 // labelPartial labels each dotted end above its highest line, and explains them.
-func (c *chart) labelPartial(st state, shares bool) {
+func (c *chart) labelPartial(st state) {
 	const gap, textHeight = 4, 5 // in percent of the height
 
 	tops := slices.Repeat([]int64{report.Unknown}, len(c.starts))
@@ -93,7 +103,8 @@ func (c *chart) labelPartial(st state, shares bool) {
 	}
 
 	for _, i := range c.partialBuckets(tops) {
-		end := partialEnd{Text: c.Data.Partial[i], Bucket: i, X: c.x(float64(i)), Y: math.Round(c.y(tops[i])) - gap}
+		dotted, _ := c.dottedEnd(tops, i) // the label stands above all of it, so that a falling end doesn't cross it
+		end := partialEnd{Text: c.Data.Partial[i], Bucket: i, X: c.x(float64(i)), Y: math.Round(c.y(highest(dotted))) - gap}
 		switch hasRoomAbove := end.Y >= textHeight; {
 		case hasRoomAbove:
 		case c.Data.Stacked: // the top of a stack is crowded with thin areas
@@ -111,9 +122,9 @@ func (c *chart) labelPartial(st state, shares bool) {
 
 	switch step := st.period.Step; {
 	case !slices.ContainsFunc(c.Lines, func(l line) bool { return l.Dotted != "" }):
-	case shares:
+	case !c.paced:
 		c.Data.AboutPartial = fmt.Sprintf("A dotted end is a partial %s.", step)
 	default:
-		c.Data.AboutPartial = fmt.Sprintf("A dotted end is a partial %s, drawn no lower than the %[1]s beside it.", step)
+		c.Data.AboutPartial = fmt.Sprintf("A dotted end is a partial %s, drawn at its pace for a whole %[1]s.", step)
 	}
 }

@@ -10,15 +10,18 @@ import (
 // partialWeeks begins on a Wednesday and ends on a Monday, with two whole weeks between them.
 const partialWeeks = "from=2026-11-04&to=2026-11-23&step=week"
 
-func TestPartialWeeksAreNoLowerThanTheirNeighbors(t *testing.T) {
+func TestPartialWeeksAreDrawnAtTheirPace(t *testing.T) {
+	covered := map[int]float64{0: 0.5, 3: 0.2}
 	for name, tt := range map[string]struct {
 		line line
 		want []int64
 	}{
-		"lower counts":          {line{Counts: []int64{5, 70, 80, 9}}, []int64{70, 70, 80, 80}},
-		"higher counts":         {line{Counts: []int64{75, 70, 80, 99}}, []int64{75, 70, 80, 99}},
-		"no counts":             {line{Counts: []int64{0, 70, 80, 0}}, []int64{70, 70, 80, 80}},
-		"before counting began": {line{Counts: []int64{0, 70, 80, 9}, Began: 1}, []int64{0, 70, 80, 80}},
+		"steady":          {line{Counts: []int64{35, 70, 80, 16}, Covered: covered}, []int64{70, 70, 80, 80}},
+		"a fall":          {line{Counts: []int64{35, 70, 80, 4}, Covered: covered}, []int64{70, 70, 80, 20}},
+		"no counts":       {line{Counts: []int64{0, 70, 80, 0}, Covered: covered}, []int64{0, 70, 80, 0}},
+		"an unknown pace": {line{Counts: []int64{75, 70, 80, 9}}, []int64{75, 70, 80, -1}},
+		"a level":         {line{Counts: []int64{5, 70, 80, 9}, IsLevel: true}, []int64{5, 70, 80, 9}},
+		"the first week":  {line{Counts: []int64{0, 0, 0, 9}, Covered: covered, Began: 3}, []int64{0, 0, 0, 9}},
 	} {
 		c := newChart(stateOf(t, partialWeeks), []line{tt.line}, nil, "")
 		assert.Equal(t, tt.want, c.Lines[0].Values, "%s: heights", name)
@@ -26,7 +29,7 @@ func TestPartialWeeksAreNoLowerThanTheirNeighbors(t *testing.T) {
 }
 
 func TestPartialWeeksKeepTheirCountsAndAreLabeled(t *testing.T) {
-	c := newChart(stateOf(t, partialWeeks), []line{{Counts: []int64{5, 70, 80, 9}}}, nil, "")
+	c := newChart(stateOf(t, partialWeeks), []line{{Counts: []int64{5, 70, 80, 9}, Covered: map[int]float64{0: 0.5, 3: 0.2}}}, nil, "")
 
 	assert.Equal(t, []string{"9"}, c.Rows[0].Cells, "last week in the table")
 	assert.Equal(t, "avg. 75/week", c.Lines[0].End.Value, "mean")

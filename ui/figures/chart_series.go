@@ -71,6 +71,8 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	var change explain.Result
 	var releases []explain.Release
 	var began int
+	var stepParts []stepPart
+	var week tally
 	bySender := false
 	err := parallel(ctx, func(ctx context.Context) (err error) {
 		if st.split.By != "" {
@@ -100,7 +102,7 @@ func (s *handler) series(ctx context.Context, st state) *series {
 	}, func(ctx context.Context) error {
 		change, _ = s.explained(ctx, st) // the chart is useful even without the explanation
 		return nil
-	}, into(&releases, s.releases, st), into(&began, s.firstBucket, st))
+	}, into(&releases, s.releases, st), into(&began, s.firstBucket, st), into(&stepParts, s.stepParts, st), into(&week, s.lastWeek, st))
 	p.addSplits(st, bySender)
 	if err == nil {
 		var said []string
@@ -112,6 +114,9 @@ func (s *handler) series(ctx context.Context, st state) *series {
 				said = append(said, l.Label+" "+display.Number(sum(l.Counts)))
 			}
 		}
+		setCovered(st, lines, stepParts)
+		setLastWeek(lines, week)
+
 		p.Chart = newChart(st, lines, all, p.Heading()+", "+st.period.String()+": "+strings.Join(said, "; ")+".")
 		p.Chart.Data.Picture = s.picture(st, p.Heading(), total+sum(all), change)
 		p.Chart.addNotes(s.notes(st))
@@ -163,7 +168,7 @@ func (s *handler) bySender(ctx context.Context, st state, all []int64) (lines []
 		if err != nil {
 			return nil, err
 		}
-		l := line{Slot: senderSlots[sender], Label: display.Name(string(report.BySender), sender), Counts: fill(starts, points)}
+		l := line{Key: sender, Slot: senderSlots[sender], Label: display.Name(string(report.BySender), sender), Counts: fill(starts, points)}
 		for i, n := range l.Counts {
 			unknown[i] = max(unknown[i]-n, 0)
 		}

@@ -33,6 +33,10 @@ func (s *handler) picture(st state, heading string, total int64, change explain.
 		subject, p.Host = display.PackageName(st.pkg), s.Gateway.Host(st.pkg)
 	}
 
+	if st.split.Shares { // a chart of shares doesn't show how the total changed
+		change = explain.Result{Downtime: change.Downtime}
+	}
+
 	counted := ""
 	if !st.measure.Key.CountsSources() { // unique sources can't be added up
 		counted = display.Number(total) + " " + st.measure.Noun(total)
@@ -58,6 +62,13 @@ func (s *handler) picture(st state, heading string, total int64, change explain.
 	p.PrivateDetail = strings.Join(slices.Concat(details, private, compared), " · ")
 	p.HasPrivateLines = namesCustomers(st.split.By)
 	return p
+}
+
+// TitleSlide makes a headline about shares the title of the chart's slide, if the chart shows shares.
+func (b ByVersion) TitleSlide(headline string) {
+	if headline != "" && b.Series.Shares && b.Series.Chart != nil {
+		b.Series.Chart.Data.Picture.Title = strings.TrimSuffix(headline, ".")
+	}
 }
 
 func namesCustomers(d report.Dimension) bool {

@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -41,8 +42,15 @@ func (s *handler) chooseReleases(ctx context.Context, st *state) {
 }
 
 // addNewest adds the highest of the listed releases, however rarely it was downloaded. It also adds the latest one, which differs
-// if the highest is a pre-release, for example. The rows are the downloads by the split's dimension.
+// if the highest is a pre-release, for example. The rows are the downloads by the split's dimension. Without listed
+// releases, it adds the highest version among them. p is nil on a page of several packages.
 func (s *split) addNewest(p *catalog.Package, listed []Release, rows []report.Row) {
+	if len(listed) == 0 {
+		p = cmp.Or(p, &catalog.Package{Type: catalog.Docker}) // any of several packages may be an image
+		s.addFirst(adoption.Newest(adoption.WithoutCommitsAndDates(p, rows)))
+		return
+	}
+
 	latest := slices.IndexFunc(listed, func(r Release) bool { return r.Latest })
 	for i, r := range listed {
 		if i == 0 || i == latest {

@@ -18,7 +18,9 @@ func youngRelease(t *testing.T, by split) *chart {
 	st.split = by
 
 	lines := []line{{Key: "1.9", Label: "1.9", Counts: []int64{8, 80, 80, 4}}, {Key: "1.10", Label: "1.10", Counts: []int64{0, 0, 0, 5}}}
-	return newChart(st, stacked(lines, []int64{2, 20, 20, 1}), []int64{10, 100, 100, 10}, "")
+	lines = stacked(lines, []int64{2, 20, 20, 1})
+	setCovered(st, lines, []stepPart{{bucket: 0, elapsed: 0.1}, {bucket: 3, elapsed: 0.1}})
+	return newChart(st, lines, []int64{10, 100, 100, 10}, "")
 }
 
 func TestVersionsAreStackedUpToTheTotal(t *testing.T) {
@@ -29,6 +31,16 @@ func TestVersionsAreStackedUpToTheTotal(t *testing.T) {
 	assert.Equal(t, []int64{80, 80, 80, 90}, c.Lines[1].Values, "top of 1.9")
 	assert.Equal(t, []int64{100, 100, 100, 100}, c.Lines[2].Values, "top of the rest")
 	assert.Equal(t, []string{"5", "4", "1"}, c.Rows[0].Cells, "last week in the table")
+}
+
+func TestVersionsAreLabeledWithTheirTotals(t *testing.T) {
+	assert.Equal(t, "172 in total", youngRelease(t, split{By: report.ByVersion}).Lines[1].End.Value)
+}
+
+func TestHighestVersionIsChosenWithoutListedReleases(t *testing.T) {
+	s := split{By: report.ByVersion}
+	s.addNewest(nil, nil, []report.Row{{Key: "1.8", Count: 900}, {Key: "20261230", Count: 90}, {Key: "1.9", Count: 1}})
+	assert.GreaterOrEqual(t, s.slot("1.9"), 0, "slot of 1.9")
 }
 
 func TestSharesOfWeeksEndWithThePartialOne(t *testing.T) {

@@ -77,7 +77,8 @@ func TestTicks(t *testing.T) {
 
 func TestOnlyWholeBucketsAreJoined(t *testing.T) {
 	st := stateOf(t, "from=2026-11-04&to=2026-12-06&step=week") // from a Wednesday into the future
-	c := newChart(st, []line{{Label: "People", Counts: []int64{1, 2, 4, 3, 0}}, {Label: "Automation", Counts: []int64{0, 4, 4, 0, 0}}}, nil, "")
+	covered := map[int]float64{0: 0.5, 3: 0.75}
+	c := newChart(st, []line{{Label: "People", Counts: []int64{1, 2, 4, 3, 0}, Covered: covered}, {Label: "Automation", Counts: []int64{0, 4, 4, 0, 0}, Covered: covered}}, nil, "")
 
 	l := c.Lines[0]
 	assert.Equal(t, "M250 102L500 0", l.Path, "path through whole weeks")
@@ -110,8 +111,10 @@ func TestPaths(t *testing.T) {
 func TestSharesEndWithTheLastSevenDays(t *testing.T) {
 	st := stateOf(t, "from=2026-11-01&to=2026-11-08")
 	st.split.Shares = true
-	c := newChart(st, []line{{Counts: []int64{9, 1, 1, 1, 1, 2, 0, 0}}}, []int64{10, 10, 10, 10, 10, 10, 10, 0}, "")
-	if got, want := c.Lines[0].End.Value, "10% in 7 days"; got != want {
+	lines := []line{{Key: "1.9", Counts: []int64{9, 1, 1, 1, 1, 2, 0, 0}}}
+	setLastWeek(lines, tally{total: 60, byKey: map[string]int64{"1.9": 6}})
+	c := newChart(st, lines, []int64{10, 10, 10, 10, 10, 10, 10, 0}, "")
+	if got, want := c.Lines[0].End.Value, "10% last 7 days"; got != want {
 		t.Errorf("share at the end of the chart's line: got %q, want %q", got, want)
 	}
 }

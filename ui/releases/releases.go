@@ -205,6 +205,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	reports.Go(func() (err error) {
 		data.Shares, err = adoption.ReadShares(ctx, s.Reports, p, data.Query(), s.Now())
 		data.Headline = data.Shares.Headline(p, all)
+		data.TitleSlide(data.Headline)
 		return err
 	})
 	reports.Go(func() (err error) {

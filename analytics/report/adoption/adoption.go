@@ -41,7 +41,7 @@ func isStable(r withdraw.Release) bool {
 // Spread returns a sentence about how fast the newest minor version is adopted, or "". It compares that version's share at the end of
 // the query's period with the previous version's share at the same age. The releases must be sorted with the highest version first.
 func Spread(ctx context.Context, reports Reports, p *catalog.Package, q report.Query, listed []withdraw.Release, now time.Time) (string, error) {
-	q.To = lastWeek(q.Period(), now).To
+	q.To = LastWeek(q.Period(), now).To
 	q.From = report.DaysAfter(q.To, -year)
 	q.Zone = time.UTC
 
@@ -248,8 +248,7 @@ func highestFirst(a, b string) int { return versioning.Compare(b, a) }
 // original order. Rarely downloaded versions may be typos, so they are never among the n highest.
 func Notable(downloads []report.Row, n int) (list []string) {
 	for _, d := range downloads {
-		isRare := d.Count*200 < downloads[0].Count
-		if versioning.Major(d.Key) != "" && !isRare {
+		if versioning.Major(d.Key) != "" && !isRare(d, downloads[0]) {
 			list = append(list, d.Key)
 		}
 	}

@@ -30,8 +30,8 @@ type Shares struct {
 	versions []report.Row
 }
 
-// lastWeek returns the last seven whole days (UTC) up to the end of the period, or up to the end of yesterday if that is earlier.
-func lastWeek(period report.Span, now time.Time) report.Span {
+// LastWeek returns the last seven whole days (UTC) up to the end of the period, or up to the end of yesterday if that is earlier.
+func LastWeek(period report.Span, now time.Time) report.Span {
 	end := timex.Earliest(report.UTCDays(period, now).To, report.DaysAfter(now.UTC(), 0))
 	return report.Span{From: report.DaysAfter(end, -week), To: end}
 }
@@ -51,7 +51,7 @@ func ReadShares(ctx context.Context, lists Lists, p *catalog.Package, q report.Q
 		return s, err
 	}
 
-	s, err := read(lastWeek(q.Period(), now))
+	s, err := read(LastWeek(q.Period(), now))
 	if err != nil || s.Total > 0 || !q.Period().Contains(now) {
 		return s, err
 	}

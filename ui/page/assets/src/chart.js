@@ -26,7 +26,7 @@ function tip(data) {
         if (box.hidden) return;
         const rows = [element("div", "chart-tip-title", data.labels[idx] + (data.partial[idx] && ` (${data.partial[idx]})`))];
         const share = (n) => (data.all?.[idx] ? ` (${Math.round((1000 * n) / data.all[idx]) / 10}%)` : "");
-        const known = data.lines.filter((l) => l.values[idx] >= 0);
+        const known = data.lines.filter((l) => l.values[idx] >= 0 || (data.partial[idx] && idx < data.past && l.counts[idx] >= 0));
         const fromTop = data.stacked ? known.reverse() : known.sort((a, b) => b.counts[idx] - a.counts[idx]);
         for (const l of fromTop) {
           rows.push(row(`line-${l.slot}`, l.label, l.texts?.[idx] ?? number.format(l.counts[idx]) + share(l.counts[idx])));

@@ -92,7 +92,16 @@ function draw(host, { withNotes, withNames }) {
     text(version, x(bucket), plot.top - 16, { weight: 600, fill: "paint-text", align: "center" });
   }
   for (const end of data.partialEnds ?? []) {
-    text(end.text, x(end.bucket), y(1 - end.y / 100), { fill: "paint-text", align: end.bucket ? "right" : "left" });
+    // The label may be wider than the dotted end, so it has a white ground.
+    ctx.font = `400 20px ${family}`;
+    const wide = ctx.measureText(end.text).width + 16;
+    const left = end.bucket ? x(end.bucket) - wide - 6 : x(end.bucket) + 6;
+    const base = y(1 - end.y / 100);
+    ctx.fillStyle = "#fff";
+    ctx.beginPath();
+    ctx.roundRect(left, base - 21, wide, 29, 6);
+    ctx.fill();
+    text(end.text, left + 8, base, { fill: "paint-text" });
   }
   for (const { slot, end } of lines) {
     const name = `line-${slot}`;
