@@ -79,6 +79,12 @@ func (s *handler) showPixels(w http.ResponseWriter, r *http.Request, user *catal
 	}
 	all, data.pager = pageOf(all, number, pixelsPerPage, "/pixels", [2]string{"owner", owner})
 
+	// A pixel that was just created comes first, so that nobody copies the snippets of another one.
+	if created := cat.PixelByName(owner, r.URL.Query().Get("name")); created != nil && created.Name != "" {
+		others := slices.DeleteFunc(all, func(p *catalog.Pixel) bool { return p.ID == created.ID })
+		all = slices.Insert(others, 0, created)
+	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(s.opts.ReportsWait, viewsWait))
 	defer cancel()
 	for i, p := range all {
@@ -231,11 +237,16 @@ func (s *handler) deletePixel(w http.ResponseWriter, r *http.Request, user *cata
 func (s *handler) changePixel(w http.ResponseWriter, r *http.Request, user *catalog.User, f *pixelForm, done string, op catalog.Op) error {
 	err := s.change(r, op)
 	if err == nil {
+		next := url.Values{"owner": {f.Owner}, "done": {done}}
+		if done == "made" {
+			next.Set("name", f.Name)
+		}
+
 		gotEarlierID := done == "made" && s.Catalog().Pixel(op.Pixel.ID) == nil
 		if gotEarlierID {
-			done = "continued"
+			next.Set("done", "continued")
 		}
-		return page.SeeOther(w, r, "/pixels?"+url.Values{"owner": {f.Owner}, "done": {done}}.Encode())
+		return page.SeeOther(w, r, "/pixels?"+next.Encode())
 	}
 	if page.QuestionOf(err) != nil {
 		return err

@@ -280,3 +280,9 @@ func TestAFirstPixelGetsTheAddressOrNamesItsRecord(t *testing.T) {
 	create("acme").want("https://get.acme.example/a.png")
 	create("orbit").want("https://static.get.acme.example/a.png", "DNS record for *.get.acme.example")
 }
+
+func TestANewPixelComesFirst(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	d := s.submit("/pixels", url.Values{"owner": {"acme"}, "name": {"zebra"}}, http.StatusSeeOther)
+	d.within("#pixel-0-html").want(s.view().PixelByName("acme", "zebra").ID)
+}
