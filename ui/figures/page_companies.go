@@ -197,10 +197,7 @@ func (p *companiesPage) addRows(st state, found report.Companies, c trend.Compar
 		there := st
 		there.list, there.company, there.extra = "", company.Name, nil
 
-		row := companyRow{Company: company, Href: there.href(), Estimates: estimatesLine(company)}
-		if company.Stage != report.NewStage { // the tag for new companies is more informative than "from 0"
-			row.Change = c.Change(company.Count, company.Previous)
-		}
+		row := companyRow{Company: company, Href: there.href(), Change: c.Change(company.Count, company.Previous), Estimates: estimatesLine(company)}
 		if company.Count > 0 {
 			row.Exclude = st.excludeRowURL(report.ByCompany, company.Name)
 		}
@@ -231,6 +228,10 @@ func (p *companiesPage) addColumns(st state, compared bool) {
 		return key != string(st.measure.Key) && (strings.TrimPrefix(sorted, "-") == key || slices.ContainsFunc(p.Rows, has))
 	}
 
+	// In the list of all companies, most changes read "was 9", which a column with the earlier figure would repeat.
+	hasChange := compared && p.Stage != report.NewStage
+	hasBefore := hasChange && (p.Stage != "" || strings.TrimPrefix(sorted, "-") == "previous")
+
 	p.Columns = map[string]*column{}
 	for _, c := range []struct {
 		key, label string
@@ -238,8 +239,8 @@ func (p *companiesPage) addColumns(st state, compared bool) {
 	}{
 		{"name", "Company", true},
 		{"count", st.measure.Label, true},
-		{"previous", "Before", compared && p.Stage != report.NewStage},
-		{"change", "Change", compared && p.Stage != report.NewStage},
+		{"previous", "Before", hasBefore},
+		{"change", "Change", hasChange},
 		{"views", "Views", shown("views", func(r companyRow) bool { return r.Views > 0 })},
 		{"events", "Events", shown("events", func(r companyRow) bool { return r.Events > 0 })},
 		{"packages", "Packages", shown("packages", func(r companyRow) bool { return r.Packages > 1 })},

@@ -202,9 +202,10 @@ func (f *cardFigures) card(m measure, than explain.PeriodName) card {
 	return c
 }
 
-// compareWith names the earlier figure after a rise or a fall, unless rounding hides the difference.
+// compareWith names the earlier figure after a rise or a fall, unless rounding hides the difference or the figure itself.
 func (c *card) compareWith(earlier string) {
-	if c.Change.Moved() && earlier != c.Figure {
+	isTiny := strings.HasPrefix(earlier, "<")
+	if c.Change.Moved() && earlier != c.Figure && !isTiny {
 		c.Than = "from " + earlier
 	}
 }

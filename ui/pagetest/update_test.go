@@ -32,7 +32,7 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 		},
 		{name: "a release", page: "/packages/acme/python/acme-cli?period=all", click: `.release a`, address: `release=4.2.1`, focused: `.release a`},
 		{name: "a column of packages", page: "/", click: `.board th[aria-sort] ~ th a`, address: `sort=change`, focused: `.board th[aria-sort] a`},
-		{name: "a column of companies", page: "/companies", click: `th[aria-sort] ~ th a`, address: `sort=previous`, focused: ``},
+		{name: "a column of companies", page: "/companies", click: `th[aria-sort] ~ th a`, address: `sort=change`, focused: ``},
 		{name: "a period of events", page: "/events", click: `.period-links a`, address: `period=7d`, focused: ``},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -79,6 +79,9 @@ func (c Change) Moved() bool { return c.Up() || c.Down() }
 // IsChance reports whether the kind is [Chance].
 func (c Change) IsChance() bool { return c.Kind == Chance }
 
+// maxPercent is the largest rise that pages spell out. A larger one only says that the earlier figure was tiny.
+const maxPercent = 9999
+
 // Label returns the change as pages show it: a percentage or "from 0" to follow an arrow, and otherwise the earlier figure. It is
 // empty for [None].
 func (c Change) Label() string {
@@ -87,8 +90,10 @@ func (c Change) Label() string {
 		return ""
 	case c.Kind == Started:
 		return "from 0"
+	case c.Percent > maxPercent:
+		return ">" + display.Number(maxPercent) + "%"
 	case c.Moved():
-		return display.Compact(c.Percent) + "%"
+		return display.Number(c.Percent) + "%"
 	}
 	return "was " + display.Mean(c.Before)
 }

@@ -26,7 +26,7 @@ func TestChangesInWords(t *testing.T) {
 func TestPagesHaveTwoFormsOfChange(t *testing.T) {
 	for counts, want := range map[[2]float64]string{
 		{0, 0}: "", {101, 100}: "was 100", {10, 9}: "was 9",
-		{10, 0}: "from 0", {0, 10}: "100%", {66, 35}: "89%", {2000, 100}: "1,900%", {50_000, 10}: "500k%",
+		{10, 0}: "from 0", {0, 10}: "100%", {66, 35}: "89%", {2000, 100}: "1,900%", {50_000, 10}: ">9,999%",
 	} {
 		assert.Equal(t, want, trend.Between(counts[0], counts[1]).Label(), counts)
 	}
