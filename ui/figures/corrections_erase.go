@@ -253,6 +253,7 @@ func erasureRefused(w http.ResponseWriter, err error) error {
 type corrections struct {
 	Exclude    string // URL of the form; empty: the user may neither exclude nor erase
 	Exclusions string // URL of the list; may be empty
+	Applied    int64  // the number of exclusions that may cover the package, in any period
 	Variables  string // URL of the list of the package's variables
 	Erased     []erasureRow
 	Done       bool // a variable was just erased
@@ -268,6 +269,12 @@ func (s *handler) corrections(st state, done string) corrections {
 	c := corrections{
 		Exclude: st.excludeURL(), Exclusions: s.exclusionsURL(st),
 		Variables: display.URL("/top/variable", [][2]string{{"in", st.pkg.ID}, {"period", allTime}}),
+	}
+
+	for _, x := range cat.ExclusionsInForce(st.owner) {
+		if x.CoversPackage(st.pkg.ID) {
+			c.Applied++
+		}
 	}
 
 	erasures := slices.Collect(cat.ErasuresOf(st.pkg.ID))

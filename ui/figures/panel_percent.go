@@ -52,7 +52,7 @@ func (st state) shareLinks() []page.Link {
 	}
 
 	if len(offered) == 1 {
-		links[1].Label, links[1].Current = "Percent", st.showsShares()
+		links[1].Label, links[1].Current = "Percent that match", st.showsShares()
 	}
 	return links
 }

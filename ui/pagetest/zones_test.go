@@ -71,7 +71,7 @@ func TestExpiredDaysAreShownInUTC(t *testing.T) {
 
 	for _, path := range []string{serverPage, "/companies", "/top/version", "/shared/" + fake.PackageLink} {
 		d := s.see(path + "?" + period)
-		equal(t, path, d.text(".toolbar-range"), "1 Nov – 20 Nov 2026 UTC, because older events have expired")
+		equal(t, path, d.text(".toolbar-range"), "1 Nov – 20 Nov 2026 UTC, because older days are kept only in UTC")
 		equal(t, path+": zone of the menu", d.fields(".custom-form").Get("tz"), "Asia/Kolkata")
 		assert.Contains(t, d.link("Last 7 days"), "tz=Asia%2FKolkata", path)
 	}

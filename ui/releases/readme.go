@@ -21,7 +21,7 @@ type readmePage struct {
 	Commands []page.Command
 	Markdown page.Command
 	Missing  string // why the releases are unknown; may be empty
-	InSetup  bool   // see [page.Site.IsInSetup]
+	InSetup  bool   // the page is a step of the setup, or follows the creation of a package during it
 
 	Self     string               // path of the page
 	Sequence *firststeps.Sequence // nil: the page has the usual menus
@@ -40,10 +40,10 @@ func (s *Pages) readme(w http.ResponseWriter, r *http.Request, user *catalog.Use
 	data := readmePage{
 		frame:       f,
 		Self:        "/releases/readme",
-		InSetup:     s.IsInSetup(user),
 		SavedNotice: manage.SavedNoticeOf(s.Site, s.Manage.Table(), user, p, r.FormValue("saved")),
 		Commands:    s.InstallCommands(r.Context(), p),
 	}
+	data.InSetup = data.Saved != "" && s.IsInSetup(user)
 	if user.Operator && strings.HasPrefix(r.URL.Path, "/releases/"+readmeInSetup) {
 		data.Self, data.Sequence = "/releases/"+readmeInSetup, firststeps.At(firststeps.Package)
 		data.Layout, data.InSetup = s.Layout(r, nil, data.Title, ""), true
