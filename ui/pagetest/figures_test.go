@@ -399,7 +399,8 @@ func TestPagesWorkWithoutScript(t *testing.T) {
 		}
 	}
 	v.Set("from", "2026-11-01")
-	equal(t, "range after using the form", s.see(attr(form.root, "action")+"?"+v.Encode()).text(".toolbar-range"), "1 Nov – 23 Nov 2026 UTC")
+	remembered := s.get(attr(form.root, "action") + "?" + v.Encode()) // the form also stores its time zone
+	equal(t, "range after using the form", s.see(remembered.Header.Get("Location")).text(".toolbar-range"), "1 Nov – 23 Nov 2026 UTC")
 }
 
 func under(n *html.Node, class string) bool {
