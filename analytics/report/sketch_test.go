@@ -1,10 +1,12 @@
 package report
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 	"testing"
 
+	"github.com/axiomhq/hyperloglog"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -142,4 +144,21 @@ func FuzzStoredUniques(f *testing.F) {
 			m.Count()
 		}
 	})
+}
+
+func TestLargeDaysHaveTheBytesOfASketchThatBeganSparse(t *testing.T) {
+	day := new(DayUniques)
+	for i := range denseIDs + 10 {
+		day.Add(idOf(i))
+	}
+	sketch := hyperloglog.New16()
+	for _, id := range day.sorted() {
+		sketch.InsertHash(id)
+	}
+	want, err := encodeSketch(sketch)
+	require.NoError(t, err)
+
+	got, err := day.Encode()
+	require.NoError(t, err)
+	assert.True(t, bytes.Equal(want, got), "the stored form differs")
 }

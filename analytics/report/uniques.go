@@ -20,6 +20,10 @@ const exactUniques = 10_000
 // smaller than a sketch. So packages with few sources each day have exact numbers for any period, without reading rows.
 const listedIDs = 8192
 
+// denseIDs is a number of IDs at which a sparse sketch has certainly turned into a dense one, as it does at about 34,000. Starting
+// with a dense sketch gives the same bytes. It saves the time of the sparse form, which rewrites its list after every 655 IDs.
+const denseIDs = 40_000
+
 // The formats of stored uniques, by their first byte. Of each ID, which is a keyed hash, the first
 // 5 bytes are stored. Among 10,000 IDs, two have the same 5 bytes with a probability of 1 in
 // 20,000.
@@ -66,6 +70,9 @@ func (d *DayUniques) Encode() ([]byte, error) {
 	}
 
 	sketch := hyperloglog.New16() // smaller while few registers are used
+	if len(d.ids) >= denseIDs {
+		sketch = hyperloglog.New16NoSparse()
+	}
 	for _, id := range d.ids {
 		sketch.InsertHash(id)
 	}

@@ -100,8 +100,8 @@ func mergeMonth(ctx context.Context, conn *sql.Conn, month int64) error {
 		if sources == nil {
 			return nil
 		}
-		row, err := current.row(start, sources, endpoints, downloadSources)
-		list = append(list, row)
+		columns, err := uniqueColumns(sources, endpoints, downloadSources)
+		list = append(list, current.row(start, columns))
 		return err
 	}
 

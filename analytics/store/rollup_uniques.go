@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -20,25 +19,49 @@ import (
 // package are treated as one package with an empty ID.
 type group struct{ name, owner, packageID string }
 
-// dayGroup is a group on one day.
-type dayGroup struct {
-	day int64
-	group
-}
+// groupUniques collects the unique sources and endpoints of a group on one day.
+type groupUniques struct{ sources, endpoints, downloadSources *report.DayUniques }
 
-// groupUniques collects the unique sources and endpoints of a [dayGroup].
-type groupUniques struct{ sources, endpoints, downloadSources report.DayUniques }
-
-type uniquesByGroup map[dayGroup]*groupUniques
+// uniquesByGroup holds the groups of one day. Groups that have the same events share their entry.
+type uniquesByGroup map[group]*groupUniques
 
 // of returns the entry of a group, and adds it if necessary.
-func (groups uniquesByGroup) of(key dayGroup) *groupUniques {
-	u := groups[key]
+func (groups uniquesByGroup) of(g group) *groupUniques {
+	u := groups[g]
 	if u == nil {
-		u = &groupUniques{}
-		groups[key] = u
+		u = &groupUniques{new(report.DayUniques), new(report.DayUniques), new(report.DayUniques)}
+		groups[g] = u
 	}
 	return u
+}
+
+// combined returns the larger groups to which these groups belong.
+func (groups uniquesByGroup) combined(larger func(group) group) uniquesByGroup {
+	parts := map[group][]*groupUniques{}
+	for g, u := range groups {
+		parts[larger(g)] = append(parts[larger(g)], u)
+	}
+
+	result := uniquesByGroup{}
+	for g, list := range parts {
+		result[g] = unionOf(list)
+	}
+	return result
+}
+
+// unionOf returns the IDs of all parts. A single part is its own union.
+func unionOf(parts []*groupUniques) *groupUniques {
+	if len(parts) == 1 {
+		return parts[0]
+	}
+
+	var sources, endpoints, downloadSources []*report.DayUniques
+	for _, u := range parts {
+		sources = append(sources, u.sources)
+		endpoints = append(endpoints, u.endpoints)
+		downloadSources = append(downloadSources, u.downloadSources)
+	}
+	return &groupUniques{report.UnionOf(sources), report.UnionOf(endpoints), report.UnionOf(downloadSources)}
 }
 
 // rollUniques counts the unique sources and endpoints of each day in [first, end), and creates their
@@ -57,48 +80,50 @@ func appendUniques(conn *sql.Conn, table string, list [][]driver.Value) error {
 
 // uniquesOfDays returns the rows of the table rollup_uniques for the days [first, end).
 func uniquesOfDays(ctx context.Context, conn *sql.Conn, first, end int64) ([][]driver.Value, error) {
-	packages, err := readPackageUniques(ctx, conn, first, end)
+	days, err := readPackageUniques(ctx, conn, first, end)
 	if err != nil {
 		return nil, err
 	}
 
-	// Each package also counts for its owner and for all events.
-	packagesOf := map[dayGroup][]*groupUniques{}
-	for key, u := range packages {
-		for _, g := range [...]group{key.group, {name: "owner", owner: key.owner}, {name: "all"}} {
-			onDay := dayGroup{key.day, g}
-			packagesOf[onDay] = append(packagesOf[onDay], u)
-		}
-	}
-
 	// Sorted, so that DuckDB can skip the days that a report doesn't need.
-	keys := slices.SortedFunc(maps.Keys(packagesOf), func(a, b dayGroup) int { return cmp.Compare(a.day, b.day) })
 	var list [][]driver.Value
-	for _, key := range keys {
-		row, err := key.rowOfPackages(packagesOf[key])
+	for _, day := range slices.Sorted(maps.Keys(days)) {
+		rows, err := uniquesOfDay(day, days[day])
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, row)
-		delete(packagesOf, key) // to free its memory
+		list = append(list, rows...)
+		delete(days, day) // to free its memory
 	}
 	return list, nil
 }
 
-// rowOfPackages returns the group's row of the table rollup_uniques, from the packages that count for it.
-func (g dayGroup) rowOfPackages(packages []*groupUniques) ([]driver.Value, error) {
-	var sources, endpoints, downloadSources []*report.DayUniques
-	for _, u := range packages {
-		sources = append(sources, &u.sources)
-		endpoints = append(endpoints, &u.endpoints)
-		downloadSources = append(downloadSources, &u.downloadSources)
+// uniquesOfDay returns the rows of a day's packages, of their owners, and of all events.
+func uniquesOfDay(day int64, packages uniquesByGroup) ([][]driver.Value, error) {
+	owners := packages.combined(func(g group) group { return group{name: "owner", owner: g.owner} })
+	everything := owners.combined(func(group) group { return group{name: "all"} })
+
+	// Building a sketch takes up to 40 ms, so groups that share their IDs also share their columns.
+	columnsOf := map[*groupUniques][]driver.Value{}
+	var list [][]driver.Value
+	for _, groups := range []uniquesByGroup{packages, owners, everything} {
+		for g, u := range groups {
+			if columnsOf[u] == nil {
+				columns, err := uniqueColumns(u.sources, u.endpoints, u.downloadSources)
+				if err != nil {
+					return nil, err
+				}
+				columnsOf[u] = columns
+			}
+			list = append(list, g.row(day*microDay, columnsOf[u]))
+		}
 	}
-	return g.row(g.day*microDay, report.UnionOf(sources), report.UnionOf(endpoints), report.UnionOf(downloadSources))
+	return list, nil
 }
 
-// readPackageUniques returns the sources and endpoints of each package on each day in [first, end).
-func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (uniquesByGroup, error) {
-	groups := uniquesByGroup{}
+// readPackageUniques returns the sources and endpoints of each package, for each day in [first, end).
+func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (map[int64]uniquesByGroup, error) {
+	days := map[int64]uniquesByGroup{}
 
 	var day int64
 	var owner, packageID sql.NullString
@@ -109,7 +134,11 @@ func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (
 			return err
 		}
 
-		u := groups.of(dayGroup{day, group{name: "package", owner: owner.String, packageID: packageID.String}})
+		if days[day] == nil {
+			days[day] = uniquesByGroup{}
+		}
+		u := days[day].of(group{name: "package", owner: owner.String, packageID: packageID.String})
+
 		if source.Valid {
 			u.sources.Add(source.V)
 		}
@@ -124,7 +153,7 @@ func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (
 
 	stmt := report.UniquesStatement(first, end)
 	err := each(ctx, conn, stmt.Text, add, stmt.Args...)
-	return groups, err
+	return days, err
 }
 
 // uniques is a [report.DayUniques] or a [report.Uniques].
@@ -133,25 +162,31 @@ type uniques interface {
 	Encode() ([]byte, error)
 }
 
-// row returns a row of the tables with unique counts, for the day or month that starts at a time
-// in microseconds.
-func (g group) row(start int64, sources, endpoints, downloadSources uniques) ([]driver.Value, error) {
+// row returns a row of the tables with unique counts, for the day or month that starts at a time in microseconds. The columns
+// come from [uniqueColumns].
+func (g group) row(start int64, columns []driver.Value) []driver.Value {
+	return append([]driver.Value{time.UnixMicro(start).UTC(), g.name, text(g.owner), text(g.packageID)}, columns...)
+}
+
+// uniqueColumns returns the numbers and the stored IDs of a group.
+func uniqueColumns(sources, endpoints, downloadSources uniques) ([]driver.Value, error) {
 	sourceIDs, sourcesErr := sources.Encode()
 	endpointIDs, endpointsErr := endpoints.Encode()
-	downloadIDs, downloadsErr := downloadSources.Encode()
 	nSources, _ := sources.Count()
 	nEndpoints, _ := endpoints.Count()
 	nDownloadSources, isExact := downloadSources.Count()
 
-	var ownDownloadIDs driver.Value // see report.DownloadSourceIDs
-	allHaveDownloaded := nDownloadSources == nSources && (isExact || bytes.Equal(downloadIDs, sourceIDs))
-	if !allHaveDownloaded {
-		ownDownloadIDs = downloadIDs
+	// The sources of downloads aren't stored a second time if all sources have downloaded; see report.DownloadSourceIDs.
+	var ownDownloadIDs driver.Value
+	var downloadsErr error
+	if allHaveDownloaded := isExact && nDownloadSources == nSources; !allHaveDownloaded {
+		var ids []byte
+		ids, downloadsErr = downloadSources.Encode()
+		if !bytes.Equal(ids, sourceIDs) || nDownloadSources != nSources {
+			ownDownloadIDs = ids
+		}
 	}
 
-	row := []driver.Value{
-		time.UnixMicro(start).UTC(), g.name, text(g.owner), text(g.packageID),
-		nSources, nEndpoints, sourceIDs, endpointIDs, nDownloadSources, ownDownloadIDs,
-	}
-	return row, errors.Join(sourcesErr, endpointsErr, downloadsErr)
+	columns := []driver.Value{nSources, nEndpoints, sourceIDs, endpointIDs, nDownloadSources, ownDownloadIDs}
+	return columns, errors.Join(sourcesErr, endpointsErr, downloadsErr)
 }
