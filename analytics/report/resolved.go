@@ -106,19 +106,20 @@ var resolvedRollup = "(SELECT * EXCLUDE (digest), " + resolvedVersion("version")
 
 // DigestRollupStatement fills rollup_digest for the days [first, end), given as days since 1970.
 func DigestRollupStatement(first, end int64) Statement {
-	counts := "SELECT time::DATE AS day, version, digest, " + rollupGroup + ", " + rollupFigures +
-		" FROM events_all WHERE counted AND " + included + " AND package_id IS NOT NULL" +
-		" AND time >= make_timestamp(?::BIGINT) AND time < make_timestamp(?::BIGINT) GROUP BY ALL"
+	return Statement{Text: insertDigests(countedRows(first, end), "package_id IS NOT NULL")}
+}
+
+// insertDigests returns the statement that fills rollup_digest from [countedRows]. The condition selects the packages to look at,
+// which must include all that have digests.
+func insertDigests(rows, condition string) string {
+	counts := "SELECT day, version, digest, " + rollupGroup + ", " + rollupFigures + " FROM " + rows + " WHERE " + condition + " GROUP BY ALL"
 
 	isRare := "row_number() OVER (PARTITION BY " + rollingGroup + " ORDER BY downloads + views + events DESC, version, digest) > " + strconv.Itoa(maxKeys)
 	needsLookup := "bool_or(digest IS NOT NULL AND NOT " + versioning.IsFullTagSQL("version") + ") OVER (PARTITION BY day, package_id)"
 	ranked := "SELECT *, " + isRare + " AS rare FROM (" + counts + ") QUALIFY " + needsLookup
 
-	return Statement{
-		Text: "INSERT INTO rollup_digest SELECT day, if(rare, '" + Others + "', version), if(rare, NULL, digest), " + rollupGroup +
-			", sum(downloads), sum(views), sum(events) FROM (" + ranked + ") GROUP BY ALL ORDER BY day, owner, package_id",
-		Args: []any{first * microDay, end * microDay},
-	}
+	return "INSERT INTO rollup_digest SELECT day, if(rare, '" + Others + "', version), if(rare, NULL, digest), " + rollupGroup +
+		", sum(downloads), sum(views), sum(events) FROM (" + ranked + ") GROUP BY ALL ORDER BY day, owner, package_id"
 }
 
 // digestsView shows the table image_tags, with one row for each digest, so that a join repeats no event.

@@ -2,9 +2,7 @@ package report
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -203,81 +201,6 @@ const DeriveDownloadSources = `WITH mixed AS (SELECT DISTINCT day, owner, packag
 func UnrollStatements(first, end int64) (list []Statement) {
 	for _, table := range append(rollupTables(), "rollup_uniques", "rollup_digest", "rollup_lacks_digest") {
 		list = append(list, Statement{"DELETE FROM " + table + " WHERE day >= " + dayOf + " AND day < " + dayOf, []any{first, end}})
-	}
-	return list
-}
-
-// RollupStatements create the rollups of the days [first, end), given as days since 1970. These days must have no rollups yet. The
-// statements read the rows twice: once into the temporary table "rolling", which holds the rollups of all dimensions, and once for
-// the digests.
-func RollupStatements(first, end int64) []Statement {
-	list := []Statement{createRolling(first, end)}
-	for _, text := range slices.Concat(combineRareValues(), insertRollups()) {
-		list = append(list, Statement{Text: text})
-	}
-	return append(list, Statement{Text: "DROP TABLE rolling"}, DigestRollupStatement(first, end))
-}
-
-// rollingGroup lists the columns by which all rows of the temporary table "rolling" are grouped.
-const rollingGroup = "day, " + rollupGroup
-
-// createRolling returns the statement that counts the rows of the days [first, end) into the table "rolling".
-func createRolling(first, end int64) Statement {
-	// Each grouping set groups by one dimension, and leaves the other dimensions NULL. The set for packages needs no extra
-	// column, because package_id is already in rollupGroup.
-	var names, keys []string
-	sets := []string{"(" + rollingGroup + ")", "(" + rollingGroup + ", hour)"}
-	for _, d := range rolledDimensions {
-		if d != ByPackage {
-			names = append(names, fmt.Sprintf("WHEN GROUPING(%s) = 0 THEN '%s'", columns[d], d))
-			keys = append(keys, columns[d])
-			sets = append(sets, "("+rollingGroup+", "+columns[d]+")")
-		}
-	}
-
-	return Statement{
-		Text: "CREATE TEMP TABLE rolling AS SELECT dimension, hour, if(dimension = 'package', package_id, key) AS key" +
-			", CASE dimension WHEN 'package' THEN package WHEN 'company' THEN domain END AS label" +
-			", CASE dimension WHEN 'package' THEN packaged WHEN 'company' THEN domained END AS labelled, " + rollingGroup + ", downloads, views, events" +
-			" FROM (SELECT CASE WHEN GROUPING(hour) = 0 THEN 'hour' " + strings.Join(names, " ") + " ELSE 'package' END AS dimension" +
-			", time::DATE AS day, date_trunc('hour', time) AS hour, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + rollupGroup + ", " + rollupFigures +
-			", arg_max(package, time) AS package, max(if(package IS NULL, NULL, time)) AS packaged" +
-			", arg_max(company_domain, time) AS domain, max(if(company_domain IS NULL, NULL, time)) AS domained" +
-			" FROM events_all WHERE counted AND " + included + " AND time >= make_timestamp(?::BIGINT) AND time < make_timestamp(?::BIGINT)" +
-			" GROUP BY GROUPING SETS (" + strings.Join(sets, ", ") + ")) ORDER BY day, owner, package_id, key",
-		Args: []any{first * microDay, end * microDay},
-	}
-}
-
-// combineRareValues returns the statements that replace the rare values of clientDimensions in the table "rolling" with [Others].
-func combineRareValues() []string {
-	dimensions := slicesx.Map(clientDimensions, func(d Dimension) string { return "'" + string(d) + "'" })
-	return []string{
-		"CREATE TEMP TABLE rare AS SELECT rowid AS rare_row FROM rolling WHERE key IS NOT NULL AND dimension IN (" + strings.Join(dimensions, ", ") + ")" +
-			" QUALIFY row_number() OVER (PARTITION BY dimension, " + rollingGroup + " ORDER BY downloads + views + events DESC, key) > " + strconv.Itoa(maxKeys),
-		"INSERT INTO rolling SELECT dimension, NULL, '" + Others + "', NULL, NULL, " + rollingGroup + ", sum(downloads), sum(views), sum(events)" +
-			" FROM rolling JOIN rare ON rolling.rowid = rare_row GROUP BY dimension, " + rollingGroup,
-		"DELETE FROM rolling WHERE rowid IN (SELECT rare_row FROM rare)",
-		"DROP TABLE rare",
-	}
-}
-
-// insertRollups returns the statements that copy the table "rolling" into the tables of rollups.
-func insertRollups() (list []string) {
-	const (
-		figures = ", downloads, views, events"
-		sums    = ", sum(downloads) AS downloads, sum(views) AS views, sum(events) AS events"
-	)
-	insert := func(table, columns, which string) {
-		list = append(list, "INSERT INTO "+table+" BY NAME SELECT day, "+columns+" FROM rolling WHERE dimension "+which)
-	}
-
-	insert("rollup_hours", "hour, "+rollupGroup+figures, "= 'hour'")
-	insert("rollup_owner_hours", "hour, owner, bot, sender"+sums, "= 'hour' GROUP BY day, hour, owner, bot, sender ORDER BY day, owner, hour")
-	insert("rollup_owners", "dimension, key, arg_max(label, labelled) AS label, max(labelled) AS labelled, owner, bot, sender"+sums,
-		"NOT IN ('hour', 'package') GROUP BY day, dimension, key, owner, bot, sender ORDER BY day, owner, dimension, key")
-	for _, d := range rolledDimensions {
-		insert(storedRollup(d), "key, label, labelled, "+rollupGroup+figures, "= '"+string(d)+"'")
 	}
 	return list
 }
