@@ -19,12 +19,12 @@ var (
 	h2loadOnly3xx   = regexp.MustCompile(`status codes: 0 2xx, \d+ 3xx, 0 4xx, 0 5xx`)
 )
 
-func sendOnOpenHTTP1(address string, duration time.Duration, seed int) (traffic, error) {
-	return h2load(address, "http/1.1", duration, seed)
+func sendOnOpenHTTP1(address string, length turnLength, seed int) (traffic, error) {
+	return h2load(address, "http/1.1", length, seed)
 }
 
-func sendOnOpenHTTP2(address string, duration time.Duration, seed int) (traffic, error) {
-	return h2load(address, "h2", duration, seed)
+func sendOnOpenHTTP2(address string, length turnLength, seed int) (traffic, error) {
+	return h2load(address, "h2", length, seed)
 }
 
 // h2load sends requests on 32 open connections, one at a time on each, as clients of downloads do.
@@ -32,10 +32,16 @@ func sendOnOpenHTTP2(address string, duration time.Duration, seed int) (traffic,
 //
 // h2load reports only the class of each status. checkRecords confirms that each one was 302, and a
 // request at the end of the turn checks the Location.
-func h2load(address, protocol string, duration time.Duration, seed int) (traffic, error) {
+func h2load(address, protocol string, length turnLength, seed int) (traffic, error) {
 	// Run several h2load processes, because each sends only one User-Agent. They all connect from the same address.
 	const processes, connections, paths = 8, 32, 2000
 
+	end := fmt.Sprintf("--duration=%dms", length.Duration.Milliseconds())
+	if length.Redirects > 0 {
+		end = fmt.Sprintf("--requests=%d", max(length.Redirects, connections)/processes)
+	}
+
+	begin := time.Now()
 	visitors := newAudience(seed)
 	var redirects atomic.Int64
 	var working errgroup.Group
@@ -49,7 +55,7 @@ func h2load(address, protocol string, duration time.Duration, seed int) (traffic
 		cmd := pinned(1, "h2load",
 			fmt.Sprintf("--clients=%d", connections/processes),
 			"--max-concurrent-streams=1",
-			fmt.Sprintf("--duration=%dms", duration.Milliseconds()),
+			end,
 			"--npn-list="+protocol,
 			"--groups=X25519",
 			"--header=user-agent: "+agent,
@@ -66,11 +72,12 @@ func h2load(address, protocol string, duration time.Duration, seed int) (traffic
 	if err := working.Wait(); err != nil {
 		return traffic{}, err
 	}
+	elapsed := time.Since(begin)
 
 	probe := visitors.next()
 	transport := newTransport(probe, protocol)
 	defer transport.CloseIdleConnections()
-	return traffic{Redirects: int(redirects.Load()), Elapsed: duration}, requestWith(transport, address, probe)
+	return traffic{Redirects: int(redirects.Load()), Elapsed: elapsed}, requestWith(transport, address, probe)
 }
 
 // runH2load returns the number of redirects.

@@ -17,18 +17,18 @@ import (
 
 // handshakePlan configures a load in which every request opens a new connection.
 type handshakePlan struct {
-	Address  string
-	Resume   bool // whether to resume TLS sessions
-	Duration time.Duration
-	Seed     int
+	Address string
+	Resume  bool // whether to resume TLS sessions
+	Length  turnLength
+	Seed    int
 }
 
-func sendOnNewConnections(address string, duration time.Duration, seed int) (traffic, error) {
-	return handshakePlan{Address: address, Duration: duration, Seed: seed}.start()
+func sendOnNewConnections(address string, length turnLength, seed int) (traffic, error) {
+	return handshakePlan{Address: address, Length: length, Seed: seed}.start()
 }
 
-func sendOnResumedSessions(address string, duration time.Duration, seed int) (traffic, error) {
-	return handshakePlan{Address: address, Duration: duration, Seed: seed, Resume: true}.start()
+func sendOnResumedSessions(address string, length turnLength, seed int) (traffic, error) {
+	return handshakePlan{Address: address, Length: length, Seed: seed, Resume: true}.start()
 }
 
 // start runs the plan in another process, on the core for load generators, and waits for its result.
@@ -68,6 +68,13 @@ func runHandshakes(in io.Reader, out io.Writer) error {
 	var redirects atomic.Int64
 	var working errgroup.Group
 	begin := time.Now()
+	isOver := func(sent int) bool {
+		if plan.Length.Redirects > 0 {
+			return sent*clients >= plan.Length.Redirects
+		}
+		return time.Since(begin) >= plan.Length.Duration
+	}
+
 	for client := range clients {
 		visitors := newAudience(plan.Seed*clients + client)
 		config := clientTLS()
@@ -76,7 +83,7 @@ func runHandshakes(in io.Reader, out io.Writer) error {
 		}
 
 		working.Go(func() error {
-			for sent := 0; time.Since(begin) < plan.Duration; sent++ {
+			for sent := 0; !isOver(sent); sent++ {
 				hasSession := plan.Resume && sent > 0
 				if err := requestOnce(plan.Address, config, visitors.next(), hasSession); err != nil {
 					return err

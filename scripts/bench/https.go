@@ -8,17 +8,37 @@ import (
 	"time"
 )
 
+// redirectsPerCheckpoint is the number of events after which a node under steady load makes a checkpoint of its database. A node's
+// turn has this many redirects. A shorter turn would end with a checkpoint too, as soon as the node is quiet, and so be charged
+// with more than its share.
+const redirectsPerCheckpoint = 100_000
+
 // httpsOptions configures the benchmark "https".
 type httpsOptions struct {
-	rounds   int
-	duration time.Duration // of one turn: one server under one workload
-	pairs    int           // additional rounds for only the two Tallygate binaries
+	rounds    int
+	duration  time.Duration // of a turn, which is one server under one workload
+	redirects int           // of a node's turn, instead of the duration
+	pairs     int           // additional rounds for only the two Tallygate binaries
+}
+
+// turnLength says when a turn ends: after a number of redirects, or if that is 0, after a time.
+type turnLength struct {
+	Redirects int
+	Duration  time.Duration
+}
+
+// lengthFor returns the length of a server's turns.
+func (o httpsOptions) lengthFor(server *httpsServer) turnLength {
+	if server.makesCheckpoints {
+		return turnLength{Redirects: o.redirects}
+	}
+	return turnLength{Duration: o.duration}
 }
 
 // workload is a way in which clients ask for the redirect.
 type workload struct {
 	name string
-	send func(address string, duration time.Duration, seed int) (traffic, error)
+	send func(address string, length turnLength, seed int) (traffic, error)
 }
 
 var workloads = []workload{
@@ -37,12 +57,7 @@ type traffic struct {
 // turn is the measurement of one server under one workload.
 type turn struct {
 	traffic
-	cpu time.Duration // of the server, until it has recorded all requests
-
-	// untilNext is the server's CPU time from the start of this turn to the start of its next turn. Unlike cpu, it includes
-	// timers, and the checkpoint that a node makes after two quiet seconds.
-	untilNext time.Duration
-	before    time.Duration // the server's CPU time at the start of the turn
+	cpu time.Duration // of the server, until it has recorded all requests and finished its background work
 }
 
 // turns holds the turns of each server under one workload, in the order of the rounds.
@@ -66,18 +81,20 @@ func (b *bench) https() error {
 	}
 
 	// The warm-up also finds a server that records nothing, before minutes are spent on it.
-	if _, err := takeTurns(servers.all, 1, min(options.duration, time.Second/4)); err != nil {
+	warmUp := httpsOptions{rounds: 1, duration: min(options.duration, time.Second/4), redirects: min(options.redirects, 256)}
+	if _, err := takeTurns(servers.all, warmUp); err != nil {
 		return err
 	}
 	if _, err := servers.checkRecords(); err != nil {
 		return err
 	}
 
-	results, err := takeTurns(servers.all, options.rounds, options.duration)
+	results, err := takeTurns(servers.all, options)
 	if err != nil {
 		return err
 	}
-	fmt.Printf("Recorded redirects over HTTPS (TLS 1.3, X25519, ECDSA P-256), %d rounds of %v\n\n", options.rounds, options.duration)
+	fmt.Printf("Recorded redirects over HTTPS (TLS 1.3, X25519, ECDSA P-256), %d rounds\n", options.rounds)
+	fmt.Printf("A turn is %d redirects for Tallygate, and %v for the others.\n\n", options.redirects, options.duration)
 	if err := printHTTPSTable(&servers, results); err != nil {
 		return err
 	}
@@ -85,11 +102,12 @@ func (b *bench) https() error {
 	printMedianRatios(&servers, results)
 
 	if servers.baseline != nil && options.pairs > 0 {
-		results, err := takeTurns([]*httpsServer{servers.node, servers.baseline}, options.pairs, options.duration)
+		options.rounds = options.pairs
+		results, err := takeTurns([]*httpsServer{servers.node, servers.baseline}, options)
 		if err != nil {
 			return err
 		}
-		fmt.Printf("\nCPU time per redirect of %s, divided by that of %s, %d pairs of %v\n", b.binary, b.baseline, options.pairs, options.duration)
+		fmt.Printf("\nCPU time per redirect of %s, divided by that of %s, %d pairs\n", b.binary, b.baseline, options.pairs)
 		printPairs(&servers, results)
 	}
 
@@ -100,55 +118,37 @@ func (b *bench) https() error {
 
 // takeTurns measures each server under each workload, once per round. It returns the turns in the
 // order of workloads.
-func takeTurns(servers []*httpsServer, rounds int, duration time.Duration) ([]turns, error) {
+func takeTurns(servers []*httpsServer, options httpsOptions) ([]turns, error) {
 	results := make([]turns, len(workloads))
 	for i := range results {
 		results[i] = turns{}
-		for _, server := range servers {
-			results[i][server] = make([]turn, rounds)
-		}
 	}
 
 	order := slices.Clone(servers)
-	previous := map[*httpsServer]*turn{}
-	for round := range rounds {
+	for round := range options.rounds {
 		for i, work := range workloads {
 			for _, server := range order {
-				measured, err := takeTurn(server, work, duration, round)
+				measured, err := takeTurn(server, work, options.lengthFor(server), round)
 				if err != nil {
 					return nil, fmt.Errorf("%s, %s: %w", server.name, work.name, err)
 				}
-				results[i][server][round] = measured
-
-				if last, ok := previous[server]; ok {
-					last.untilNext = measured.before - last.before
-				}
-				previous[server] = &results[i][server][round]
+				results[i][server] = append(results[i][server], measured)
 			}
 		}
 
 		// A machine that is getting slower or faster must not always favor the same server.
 		slices.Reverse(order)
 	}
-
-	time.Sleep(3 * time.Second) // for the checkpoint after the last turn
-	for server, last := range previous {
-		used, err := server.cpu()
-		if err != nil {
-			return nil, err
-		}
-		last.untilNext = used - last.before
-	}
 	return results, nil
 }
 
-func takeTurn(server *httpsServer, work workload, duration time.Duration, seed int) (turn, error) {
+func takeTurn(server *httpsServer, work workload, length turnLength, seed int) (turn, error) {
 	before, err := server.cpu()
 	if err != nil {
 		return turn{}, err
 	}
 
-	sent, err := work.send(server.Gateway, duration, seed)
+	sent, err := work.send(server.Gateway, length, seed)
 	if err != nil {
 		return turn{}, err
 	}
@@ -158,5 +158,5 @@ func takeTurn(server *httpsServer, work workload, duration time.Duration, seed i
 	server.answered += sent.Redirects
 
 	after, err := server.finalCPU()
-	return turn{traffic: sent, cpu: after - before, before: before}, err
+	return turn{traffic: sent, cpu: after - before}, err
 }

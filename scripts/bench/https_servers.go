@@ -49,6 +49,8 @@ type httpsServer struct {
 	records      string              // what it writes for a request, such as "events"
 	countRecords func() (int, error) // counts the records with status 302; nil if the server writes none
 
+	makesCheckpoints bool // see redirectsPerCheckpoint
+
 	// finalCPU waits until all requests are recorded, and returns the CPU time of the process.
 	finalCPU func() (time.Duration, error)
 }
@@ -162,21 +164,25 @@ func (b *bench) startHTTPSNode(name, binary, certificates string) (*httpsServer,
 		countRecords: func() (int, error) {
 			return node.count("select count(*) from events where status = 302 and " + located)
 		},
-		finalCPU: node.cpuOnceStored,
+		makesCheckpoints: true,
+		finalCPU:         node.cpuOnceStored,
 	}, nil
 }
 
-// cpuOnceStored waits until a node has stored its events, and returns its CPU time. A node stores
+// cpuOnceStored waits until a node has stored its events and made the checkpoint that is due, and returns its CPU time. A node stores
 // events after it has answered. That work is part of the cost of a redirect, and would otherwise
 // slow down the next server on the core.
 //
 // A node that waits for its next commit looks idle, and a request for the status costs as much as a hundred redirects. So cpuOnceStored
 // requests the status only after that commit is due and the node is quiet, and subtracts the CPU time of these requests.
 func (p *process) cpuOnceStored() (time.Duration, error) {
-	const commitDue = 1100 * time.Millisecond // the recorder's delay, and the time between commits
+	const (
+		commitDue     = 1100 * time.Millisecond // the recorder's delay, and the time between commits
+		checkpointDue = 3500 * time.Millisecond // the quiet time before a checkpoint, and the interval at which a node looks for it
+	)
 	time.Sleep(commitDue)
 
-	var used, asking time.Duration
+	var asking time.Duration
 	err := await("stored events", func() (bool, error) {
 		if err := p.awaitQuiet(200 * time.Millisecond); err != nil {
 			return false, err
@@ -186,11 +192,20 @@ func (p *process) cpuOnceStored() (time.Duration, error) {
 		status, err := p.recording()
 		after, afterErr := p.cpu()
 
-		used = before - asking
 		asking += after - before
 		return status.caughtUp(), errors.Join(beforeErr, err, afterErr)
 	})
-	return used, err
+	if err != nil {
+		return 0, err
+	}
+
+	time.Sleep(checkpointDue)
+	if err := p.awaitQuiet(200 * time.Millisecond); err != nil {
+		return 0, err
+	}
+
+	used, err := p.cpu()
+	return used - asking, err
 }
 
 // startHTTPSPeer starts a peer with its access log.

@@ -11,27 +11,26 @@ import (
 // saturated is the CPU usage, as a share of one core, above which the server rather than the load generator limits the rate.
 const saturated = 0.9
 
-// sum adds up turns. A median would leave out what a node does only now and then, such as checkpoints.
+// sum adds up turns.
 func sum(list []turn) turn {
 	var total turn
 	for _, t := range list {
 		total.Redirects += t.Redirects
 		total.Elapsed += t.Elapsed
 		total.cpu += t.cpu
-		total.untilNext += t.untilNext
 	}
 	return total
 }
 
 // microseconds returns the CPU time per redirect, including the server's deferred work.
 func (t turn) microseconds() float64 {
-	return float64(t.untilNext) / float64(time.Microsecond) / float64(t.Redirects)
+	return float64(t.cpu) / float64(time.Microsecond) / float64(t.Redirects)
 }
 
 // perSecond returns the rate that the server can keep up on one core. A node can exceed that rate for a while by storing events
 // later. Its CPU time is then longer than the load lasted, so the rate is computed from the CPU time.
 func (t turn) perSecond() float64 {
-	return float64(t.Redirects) / max(t.Elapsed, t.untilNext).Seconds()
+	return float64(t.Redirects) / max(t.Elapsed, t.cpu).Seconds()
 }
 
 // printHTTPSTable prints a row for each server, and three figures for each workload.
@@ -68,7 +67,7 @@ func printHTTPSTable(servers *httpsServers, results []turns) error {
 		return err
 	}
 
-	fmt.Println("\nCPU: per redirect, including its event or log line, and later checkpoints. ratio: of that CPU time to the bare server's.")
+	fmt.Println("\nCPU: per redirect, including its event or log line, and checkpoints. ratio: of that CPU time to the bare server's.")
 	fmt.Printf("*: the server used less than %.0f%% of its core; the load generator or another program limited the rate.\n", 100*saturated)
 	return nil
 }

@@ -21,9 +21,9 @@ func main() {
 	tallygate := flag.String("tallygate", "bin/tallygate", "binary to measure")
 	baseline := flag.String("baseline", "", "second tallygate binary, to compare with in the parts https, everyday, logs, corrections, restore, telemetry and companies")
 	pairs := flag.Int("pairs", 0, "number of additional rounds of the part https, for a confidence interval of the comparison with -baseline")
-	events := flag.Int("events", 0, "size of the parts corrections, restore, telemetry and companies (default 500000), and lines of imports (default 1000000)")
+	events := flag.Int("events", 0, "size of the parts corrections, restore, telemetry and companies (default 500000), lines of imports (default 1000000), and redirects of a node's turn in the part https (default 100000)")
 	inputs := flag.String("inputs", "", "write an access log, its catalog and its database of networks to this directory, instead of measuring")
-	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3)")
+	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3; 5 in the part https)")
 	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 10s in the part https)")
 	caddy := flag.String("caddy", "", "binary of Caddy to compare with")
 	goatcounter := flag.String("goatcounter", "", "binary of GoatCounter to compare with")
@@ -77,12 +77,12 @@ func main() {
 		job:         *job,
 		rounds:      cmp.Or(*rounds, 3),
 		duration:    cmp.Or(*duration, 5*time.Second),
-		// Four servers under four workloads take about ten minutes. Shorter rounds would each end in a checkpoint of the
-		// database, which steady load doesn't cause.
+		// Four servers under four workloads take about half an hour.
 		httpsOptions: httpsOptions{
-			rounds:   cmp.Or(*rounds, 3),
-			duration: cmp.Or(*duration, 10*time.Second),
-			pairs:    *pairs,
+			rounds:    cmp.Or(*rounds, 5),
+			redirects: cmp.Or(*events, redirectsPerCheckpoint),
+			duration:  cmp.Or(*duration, 10*time.Second),
+			pairs:     *pairs,
 		},
 	}
 	if *profiles != "" {
