@@ -94,6 +94,8 @@ func (c *importCommand) resolveTarget(ctx context.Context) error {
 		return nil
 	case c.Owner == "":
 		c.Owner, c.Package = words[0], words[1]
+	case c.hasPackageWithID(ctx, c.Owner, c.Package): // the node also prefers an ID to a name
+		return nil
 	case hasOwner:
 		// With --owner, the whole text is first of all a name, as images have names such as acme/app.
 		if found, err := c.packagesNamed(ctx, c.Owner, c.Package); err != nil || len(found) == 1 {

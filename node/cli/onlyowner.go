@@ -28,12 +28,12 @@ func (c *remote) tryWithOwner(ctx context.Context, words []string, ofPackage boo
 	}
 
 	if ofPackage && len(words) > 0 {
-		p, err := c.resolvePackage(ctx, anyOwner, words[0])
+		owner, err := c.ownerOfBareName(ctx, words[0])
 		if err != nil {
 			return err
 		}
-		if p.Owner != anyOwner {
-			return show(append([]string{p.Owner}, words...))
+		if owner != anyOwner {
+			return show(append([]string{owner}, words...))
 		}
 	}
 
@@ -64,6 +64,19 @@ func (c *remote) tryWithOwner(ctx context.Context, words []string, ofPackage boo
 
 	// The name may be a misspelled owner or a misspelled object.
 	return fmt.Errorf("owner %s not found, and %w", words[0], withOwner)
+}
+
+// ownerOfBareName returns the owner of the package with a name, or [anyOwner] if there is none. The caller's only organization
+// comes first, so that a script keeps its meaning when someone shares a package of that name.
+func (c *remote) ownerOfBareName(ctx context.Context, name string) (string, error) {
+	if only, err := c.onlyOwner(ctx); err == nil {
+		if found, err := c.packagesMatching(ctx, only, name); err == nil && len(found) == 1 {
+			return only, nil
+		}
+	}
+
+	p, err := c.resolvePackage(ctx, anyOwner, name)
+	return p.Owner, err
 }
 
 // lacksOwner reports whether the first argument is missing, or doesn't name an owner that the caller can see.

@@ -27,15 +27,6 @@ func (c *remote) resolvePackage(ctx context.Context, owner, word string) (api.Pa
 		return asID, nil
 	}
 
-	// The caller's only organization comes first, so that a name keeps its meaning when someone shares a package of that name.
-	if owner == anyOwner {
-		if only, err := c.onlyOwner(ctx); err == nil {
-			if found, err := c.packagesMatching(ctx, only, word); err == nil && len(found) == 1 {
-				return found[0], nil
-			}
-		}
-	}
-
 	found, err := c.packagesMatching(ctx, owner, word)
 	switch {
 	case err != nil || len(found) == 0:
@@ -73,6 +64,13 @@ func (c *remote) existingPackage(ctx context.Context, fullName string) (string, 
 		return "", usage("--package %s: no such package; `tallygate get packages %s` lists them", fullName, words[0])
 	}
 	return id, err
+}
+
+// hasPackageWithID reports whether the caller can see a package of the owner with this ID.
+func (c *remote) hasPackageWithID(ctx context.Context, owner, id string) bool {
+	var found any
+	err := c.ask(ctx, http.MethodGet, "/v2/packages/"+url.PathEscape(owner)+"/"+url.PathEscape(id), nil, nil, &found)
+	return err == nil && cell(found, "id") == id
 }
 
 // isBareName reports whether a word is the name of packages that the caller can see, and not the ID of one of them.

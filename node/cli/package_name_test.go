@@ -55,3 +55,36 @@ func TestNewTokenIsDescribed(t *testing.T) {
 	made.ExpiresAt = time.Date(2030, 5, 6, 7, 8, 0, 0, time.Local)
 	assert.Contains(t, describeToken(made, new("acme/rocket")), "package  acme/rocket\n  expires  6 May 2030 07:08")
 }
+
+func TestReleasesGuessAnOwnerOnlyForAListOfOneName(t *testing.T) {
+	_, url := publicAPI(t)
+	run := runner(t, url)
+	run(exitDone, "create", "organization", "name=acme")
+	run(exitDone, "create", "package", "acme/npm/rocket")
+	run(exitDone, "create", "package", "acme/docker/orbit/app", "image=ghcr.io/acme/app")
+
+	for _, tt := range []struct {
+		name    string
+		command releasesCommand
+		want    string // empty for an error
+	}{
+		{"a bare name", releasesCommand{Owner: "rocket"}, "acme rocket"},
+		{"a bare name with a slash", releasesCommand{Owner: "orbit/app"}, "acme orbit/app"},
+		{"two arguments", releasesCommand{Owner: "orbit", Package: new("app")}, "orbit app"},
+		{"an empty name", releasesCommand{Owner: "rocket", Package: new("")}, ""},
+		{"a refresh of a bare name", releasesCommand{Owner: "rocket", Refresh: new("1.0")}, ""},
+		{"a refresh with a slash", releasesCommand{Owner: "orbit/app", Refresh: new("1.0")}, "orbit app"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			tt.command.remote = remote{Addr: url, Token: "t"}
+			owner, name, err := tt.command.ownerAndName(t.Context())
+			if tt.want == "" {
+				assert.True(t, isUsageError(err), "got %v", err)
+				return
+			}
+
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, owner+" "+name)
+		})
+	}
+}

@@ -29,11 +29,7 @@ type ofPackage struct {
 
 // releases sends a request for a path below the package's releases.
 func (c *ofPackage) releases(ctx context.Context, method, below string, in, out any) error {
-	return c.askReleases(ctx, string(c.Owner), c.Package, method, below, in, out)
-}
-
-// askReleases sends a request for a path below the releases of an owner's package.
-func (c *remote) askReleases(ctx context.Context, owner, name, method, below string, in, out any) error {
+	owner, name := string(c.Owner), c.Package
 	id, err := c.packageID(ctx, owner, name)
 	if err == nil {
 		err = c.ask(ctx, method, "/v1/releases/"+url.PathEscape(owner)+"/"+url.PathEscape(id)+below, nil, in, out)
@@ -66,61 +62,68 @@ func (c *ofPackage) approve(ctx context.Context, env *environment, a catalog.App
 	return err
 }
 
-// ofAnyPackage is like [ofPackage], but also takes a bare name.
-type ofAnyPackage struct {
-	remote
-	Owner   ownerArgument `arg:"" help:"Organization or user that owns the package, OWNER/NAME for both, or only the package's name."`
-	Package string        `arg:"" optional:"" help:"Name of the package, or TYPE/NAME."`
-}
-
-// releases sends a request for a path below the package's releases. Afterwards, Owner and Package are both set.
-func (c *ofAnyPackage) releases(ctx context.Context, method, below string, in, out any) error {
-	if c.Package == "" { // an owner has no releases, so a single word is a package even if an owner has that name
-		name := string(c.Owner)
-		p, err := c.resolvePackage(ctx, anyOwner, name)
-		if err != nil {
-			return err
-		}
-		if p.Owner == anyOwner {
-			return usage("no package that you can see is named %s; name one as NAME or OWNER/NAME", name)
-		}
-		c.Owner, c.Package = ownerArgument(p.Owner), name
-	}
-
-	// A bare name can have a slash too, as in @acme/ui.
-	return c.tryWithOwner(ctx, []string{string(c.Owner) + "/" + c.Package}, true, func(words []string) error {
-		owner, name, _ := strings.Cut(strings.Join(words, "/"), "/")
-		c.Owner, c.Package = ownerArgument(owner), name
-		return c.askReleases(ctx, owner, name, method, below, in, out)
-	})
-}
-
 type releasesCommand struct {
-	ofAnyPackage
+	remote
+	Owner   string  `arg:"" help:"Organization or user that owns the package, OWNER/NAME for both, or only the package's name."`
+	Package *string `arg:"" optional:"" help:"Name of the package, or TYPE/NAME."`
 	output
 	Refresh *string        `env:"-" help:"Read the releases now, and wait until this version or tag is served. For release jobs." placeholder:"VERSION"`
 	Timeout *time.Duration `env:"-" help:"How long --refresh waits. Default: 2m." placeholder:"DURATION"`
 }
 
 func (c *releasesCommand) Run(ctx context.Context, env *environment) error {
-	if c.Refresh != nil {
-		return c.refresh(ctx, env)
-	}
-	if c.Timeout != nil {
+	if c.Refresh == nil && c.Timeout != nil {
 		return usage("--timeout needs --refresh VERSION")
 	}
 
+	owner, name, err := c.ownerAndName(ctx)
+	if err != nil {
+		return err
+	}
+	p := &ofPackage{remote: c.remote, Owner: ownerArgument(owner), Package: name}
+	if c.Refresh != nil {
+		return c.refresh(ctx, env, p)
+	}
+
 	var all []api.PackageRelease
-	if err := c.releases(ctx, http.MethodGet, "", nil, &all); err != nil {
+	if err := p.releases(ctx, http.MethodGet, "", nil, &all); err != nil {
 		return err
 	}
 
 	if c.Output == "table" && isTerminal(env.stdout) && len(all) > 0 {
-		if shares := c.shares(ctx, env); shares != nil {
+		if shares := p.shares(ctx, env); shares != nil {
 			return writeReleasesWithShares(env.stdout, all, shares)
 		}
 	}
 	return list(c.output, env.stdout, all, "VERSION,DATE,FILES OR TAGS,STATE", releaseCells)
+}
+
+// ownerAndName reads the arguments. It looks for the owner of a bare name only for a list, because a refresh changes something.
+func (c *releasesCommand) ownerAndName(ctx context.Context) (owner, name string, err error) {
+	words := splitOwner(c.Owner)
+	if c.Package != nil {
+		if len(words) > 1 || *c.Package == "" { // a job's variable may be unset
+			return "", "", usage("name the package as OWNER NAME or OWNER/NAME, such as acme/rocket")
+		}
+		return words[0], *c.Package, nil
+	}
+
+	// A bare name can have a slash too, as in @acme/ui. A single word is a package even if an owner has that name.
+	mayBeBare := c.Refresh == nil && (len(words) == 1 || c.lacksOwner(ctx, words))
+	if mayBeBare {
+		if p, err := c.resolvePackage(ctx, anyOwner, c.Owner); err != nil || p.Owner != anyOwner {
+			return p.Owner, c.Owner, err
+		}
+	}
+
+	switch {
+	case len(words) == 2:
+		return words[0], words[1], nil
+	case mayBeBare:
+		return "", "", usage("no package that you can see is named %s; name one as NAME or OWNER/NAME", c.Owner)
+	default:
+		return "", "", usage("--refresh needs the package with its owner, such as acme/rocket")
+	}
 }
 
 // releaseCells returns the version, date, number of files or tags, and state of a release.
@@ -144,7 +147,7 @@ func releaseCells(r api.PackageRelease) []any {
 }
 
 // refresh waits until a version is served.
-func (c *releasesCommand) refresh(ctx context.Context, env *environment) error {
+func (c *releasesCommand) refresh(ctx context.Context, env *environment, p *ofPackage) error {
 	in := api.RefreshBody{Version: strings.TrimSpace(*c.Refresh)}
 	if in.Version == "" { // a job's variable may be unset
 		return usage("--refresh is empty; name the version or tag of the release, such as 2.1.0")
@@ -157,14 +160,14 @@ func (c *releasesCommand) refresh(ctx context.Context, env *environment) error {
 	}
 
 	var served refresh.Served
-	if err := c.releases(ctx, http.MethodPost, "/refresh", in, &served); err != nil {
+	if err := p.releases(ctx, http.MethodPost, "/refresh", in, &served); err != nil {
 		return err
 	}
 	if c.Output != "table" {
 		return c.encode(env.stdout, served)
 	}
 
-	text := c.Package + " " + served.Version + " is served."
+	text := p.Package + " " + served.Version + " is served."
 	if served.Latest == served.Version {
 		text += " It is the latest."
 	} else if served.Latest != "" {

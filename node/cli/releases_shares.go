@@ -14,7 +14,7 @@ import (
 
 // shares returns the downloads of the package's releases, or nil if there are none to show. The list of releases is useful without
 // them, so an error only causes a warning.
-func (c *ofAnyPackage) shares(ctx context.Context, env *environment) *api.ReleasesReport {
+func (c *ofPackage) shares(ctx context.Context, env *environment) *api.ReleasesReport {
 	var shares api.ReleasesReport
 	id, err := c.packageID(ctx, string(c.Owner), c.Package)
 	if err == nil {

@@ -10,7 +10,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/rivo/uniseg"
 
 	analytics "github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -167,12 +168,13 @@ func writeList(out io.Writer, name string, l *valueList) error {
 func writeAligned(w io.Writer, lines [][3]string) {
 	var labelWidth, countWidth int
 	for _, line := range lines {
-		if n := utf8.RuneCountInString(line[0]); n <= maxLabelWidth {
+		if n := uniseg.StringWidth(line[0]); n <= maxLabelWidth {
 			labelWidth = max(labelWidth, n)
 		}
 		countWidth = max(countWidth, len(line[1]))
 	}
 	for _, line := range lines {
-		fmt.Fprintf(w, "%-*s  %*s  %5s\n", labelWidth, line[0], countWidth, line[1], line[2])
+		padding := strings.Repeat(" ", max(labelWidth-uniseg.StringWidth(line[0]), 0)) // a character of Japanese takes two columns
+		fmt.Fprintf(w, "%s%s  %*s  %5s\n", line[0], padding, countWidth, line[1], line[2])
 	}
 }

@@ -177,8 +177,23 @@ func labelledCells(titles, cells []string, width int) string {
 		if last >= 0 && utf8.RuneCountInString(lines[last]+labelled) <= width {
 			lines[last] += labelled
 		} else {
-			lines = append(lines, labelled)
+			lines = append(lines, wrapWords(labelled, width)...)
 		}
 	}
 	return slicesx.Join(lines, "", func(line string) string { return line + "\n" })
+}
+
+// wrapWords breaks a line at spaces so that it fits, and indents the parts after the first. A long word stays whole.
+func wrapWords(line string, width int) []string {
+	words := strings.Fields(line)
+	lines := []string{columnGap + words[0]}
+	for i, word := range words[1:] {
+		last, followsLabel := &lines[len(lines)-1], i == 0
+		if followsLabel || utf8.RuneCountInString(*last+" "+word) <= width {
+			*last += " " + word
+		} else {
+			lines = append(lines, columnGap+columnGap+word)
+		}
+	}
+	return lines
 }

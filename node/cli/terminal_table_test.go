@@ -45,5 +45,5 @@ func TestTerminalShowsIDsOnlyIfNamesRepeat(t *testing.T) {
 
 func TestOnlyLongCellsLeaveTheLastColumn(t *testing.T) {
 	table := terminalTable{{"VERSION", "STATE"}, {"1.1", "served"}, {"1.0", "withdrawn: stolen token"}}
-	assert.Equal(t, "VERSION  STATE\n1.1      served\n1.0\n  state: withdrawn: stolen token\n", table.format(20))
+	assert.Equal(t, "VERSION  STATE\n1.1      served\n1.0\n  state: withdrawn:\n    stolen token\n", table.format(20))
 }

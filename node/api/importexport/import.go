@@ -295,7 +295,7 @@ func (a artifact) name() string {
 // known reports whether the artifact is known.
 func (a artifact) known() bool { return a.pkg != nil || a.pixel != nil }
 
-// packageOf returns a package of the owner by its ID, or by its name if that is unique.
+// packageOf returns a package of the owner by its ID, by its name if that is unique, or by TYPE/NAME.
 func packageOf(view *catalog.View, owner, id string) *catalog.Package {
 	if p := view.Package(id); p != nil && p.Owner == owner {
 		return p
@@ -308,6 +308,10 @@ func packageOf(view *catalog.View, owner, id string) *catalog.Package {
 			}
 			found = p
 		}
+	}
+
+	if kind, name, hasType := strings.Cut(id, "/"); hasType && found == nil {
+		return view.PackageByName(owner, catalog.PackageType(kind), name)
 	}
 	return found
 }

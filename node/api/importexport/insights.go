@@ -70,7 +70,7 @@ func (h *Handler) insights(w http.ResponseWriter, r *http.Request) error {
 // refuseFilters returns an error for filters that only Scarf has. If they were ignored, scripts would get wrong counts.
 func refuseFilters(r *http.Request) error {
 	switch query := r.URL.Query(); {
-	case query.Get(filterParam) != "":
+	case len(words(r, filterParam)) > 0:
 		return invalidQuery("filter is not supported; select with package_id, tracking_pixel_id or query, or use /v1/sql")
 	case query.Get(lowConfidenceParam) == "false":
 		return invalidQuery("include_low_confidence=false is not supported; leave it out to count all matches of companies")
@@ -118,7 +118,10 @@ func selectArtifacts(view *catalog.View, r *http.Request, q *exports.Query) erro
 	search, attachedTo := strings.TrimSpace(r.URL.Query().Get("query")), r.URL.Query().Get(attachedParam)
 
 	hasIDs := packages != nil || pixels != nil || attachedTo != ""
+	isEmpty := func(parameter string) bool { return r.URL.Query().Has(parameter) && words(r, parameter) == nil }
 	switch {
+	case !hasIDs && search == "" && (isEmpty(packageParam) || isEmpty(pixelParam)): // a script's variable may be unset
+		return invalidQuery("package_id or tracking_pixel_id is empty; give an ID, all or none, or leave it out")
 	case hasIDs && search != "":
 		return invalidQuery("query can't be combined with package_id, tracking_pixel_id or tracking_pixels_for_package_id")
 	case attachedTo != "" && packages != nil:

@@ -86,6 +86,8 @@ func TestInsightsNameWhatTheyRefuse(t *testing.T) {
 		want        string
 	}{
 		{"bob", "filter=abc", 400, "filter is not supported"},
+		{"bob", "filter=&filter=abc", 400, "filter is not supported"},
+		{"bob", "package_id=", 400, "is empty"},
 		{"bob", "include_low_confidence=false", 400, "include_low_confidence"},
 		{"bob", "breakdown=by-importance", 400, "by-importance"},
 		{"bob", "breakdown_set=by-referer,by-company-size", 400, "by-company-size"},
