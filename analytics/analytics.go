@@ -18,12 +18,12 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"github.com/tallygate/tallygate/analytics/archive"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/enrich"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/ingest"
-	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/recorder"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -324,11 +324,11 @@ func (a *Analytics) Identify(view *catalog.View, changes []catalog.Change) {
 		a.triggers.noteCatalog(view) // before catalogChanged, so that a newly configured archive needs only one round
 		a.archiver.catalogChanged()
 	}
-	if changes != nil && !slices.ContainsFunc(changes, judge.Concerns) {
+	if changes != nil && !slices.ContainsFunc(changes, corrections.Concerns) {
 		return
 	}
 
-	rules := judge.New(view)
+	rules := corrections.New(view)
 	a.enricher.SetRules(rules)
 	if a.store != nil {
 		a.store.SetRules(rules)

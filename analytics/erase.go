@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -19,7 +19,7 @@ func (a *Analytics) EraseSealed(ctx context.Context, view *catalog.View, dryRun 
 		return status.SealedErasure{}, errNoArchiveToErase
 	}
 
-	rules := judge.New(view)
+	rules := corrections.New(view)
 	if len(rules.ErasureScopes()) == 0 {
 		return status.SealedErasure{}, nil
 	}

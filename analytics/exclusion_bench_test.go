@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -46,7 +46,7 @@ func BenchmarkExclusions(b *testing.B) {
 		if err := result.Err(); err != nil {
 			b.Fatal(err)
 		}
-		s.SetRules(judge.New(objects.View()))
+		s.SetRules(corrections.New(objects.View()))
 		timeCorrection(b, s, name)
 	}
 	exclude := func(name string, x catalog.Exclusion) {

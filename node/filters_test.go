@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -277,6 +277,6 @@ func (n *filterNode) takeExclusion() (int64, error) {
 	}
 	n.must("DELETE", "/v1/owners/acme/exclusions/"+all[0].ID, "")
 
-	found, err := n.analytics.Reports().Preview(n.t.Context(), report.Selection{Owner: "acme", Filters: judge.Selection(all[0]).Filters})
+	found, err := n.analytics.Reports().Preview(n.t.Context(), report.Selection{Owner: "acme", Filters: corrections.Selection(all[0]).Filters})
 	return found.Total().Downloads, err
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -465,7 +465,7 @@ func TestRowsThatReturnFromAnEarlierDatabaseCountOnceAndExpireAgain(t *testing.T
 	s, err := store.Open(short)
 	require.NoError(t, err)
 	defer s.Close(t.Context())
-	s.SetRules(judge.New(catalog.NewStore().View()))
+	s.SetRules(corrections.New(catalog.NewStore().View()))
 	_, err = s.Rejudge(t.Context())
 	require.NoError(t, err)
 	(&history{Store: s, t: t}).age()

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -39,7 +39,7 @@ func (h *history) eraser() Eraser {
 	objects := catalog.NewStore()
 	result, _ := objects.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local"}, append(erasingEmail(), excluding("1"))...))
 	require.NoError(h.t, result.Err())
-	return store.FileEraser{Store: h.Store, Rules: judge.New(objects.View())}
+	return store.FileEraser{Store: h.Store, Rules: corrections.New(objects.View())}
 }
 
 // record stores a download with some fields.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -32,7 +32,7 @@ func TestArchiveGetsTheFilesThatAnExclusionHasCorrected(t *testing.T) {
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "x", Owner: "acme", Query: "version=2&version=3"}}))
 	require.NoError(t, result.Err())
 	corrected := func(s *store.Store) string {
-		s.SetRules(judge.New(objects.View()))
+		s.SetRules(corrections.New(objects.View()))
 		require.NoError(t, repeat(t, func(ctx context.Context, _ time.Time) (bool, error) { return s.Rejudge(ctx) }, time.Time{}))
 		return figures(t, s)
 	}

@@ -20,7 +20,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/archive/delta"
 	"github.com/tallygate/tallygate/analytics/archive/engines"
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -106,7 +106,7 @@ func (h *history) apply(ops ...catalog.Op) {
 	require.NoError(h.t, result.Err())
 
 	h.Identify(objects.View(), nil)
-	h.SetRules(judge.New(objects.View()))
+	h.SetRules(corrections.New(objects.View()))
 	require.NoError(h.t, repeat(h.t, func(ctx context.Context, _ time.Time) (bool, error) { return h.Rejudge(ctx) }, time.Time{}))
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -131,11 +131,11 @@ func overridesOf(view *catalog.View, owner string) map[string]string {
 
 // relabeled warns about exclusions that start or stop matching events because the catalog's entries for the given networks change.
 func (f *exclusionFinder) relabeled(ctx context.Context, networks []string) {
-	changes := sync.OnceValue(func() []judge.Relabeling { return f.relabelings(ctx, networks) })
+	changes := sync.OnceValue(func() []corrections.Relabeling { return f.relabelings(ctx, networks) })
 
 	var stop, begin []*catalog.Exclusion
 	for _, x := range f.after().ExclusionsInForce("") {
-		filters := judge.LabelFilters(x)
+		filters := corrections.LabelFilters(x)
 		if isNew := x.Version > f.before.Version(); isNew || len(filters) == 0 {
 			continue
 		}
@@ -157,15 +157,15 @@ func (f *exclusionFinder) relabeled(ctx context.Context, networks []string) {
 	f.warn(RelabeledExclusions, begin, "events of the changed networks stop counting, because they begin to match", "to count them, exclude by network_owner instead")
 }
 
-// relabelings returns a [judge.Relabeling] for each network and each owner name that stored events record for it. The name
+// relabelings returns a [corrections.Relabeling] for each network and each owner name that stored events record for it. The name
 // matters because it determines the company of a network that has no catalog entry.
-func (f *exclusionFinder) relabelings(ctx context.Context, networks []string) (all []judge.Relabeling) {
-	var changes []judge.Relabeling
+func (f *exclusionFinder) relabelings(ctx context.Context, networks []string) (all []corrections.Relabeling) {
+	var changes []corrections.Relabeling
 	var asns []uint32
 	for _, name := range networks {
 		before, after := f.before.NetworkByName(name), f.after().NetworkByName(name)
 		asn := cmp.Or(before, after).Number
-		changes, asns = append(changes, judge.Relabeling{ASN: asn, Before: before, After: after}), append(asns, asn)
+		changes, asns = append(changes, corrections.Relabeling{ASN: asn, Before: before, After: after}), append(asns, asn)
 	}
 	if f.lookups == nil {
 		return changes

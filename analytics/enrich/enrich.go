@@ -21,8 +21,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
-	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
@@ -48,8 +48,8 @@ type Networks interface {
 type Enricher struct {
 	salts    *Salts
 	networks Networks
-	rules    atomic.Pointer[rules]       // nil if the catalog has no network overrides
-	judge    atomic.Pointer[judge.Rules] // nil until the catalog is known
+	rules    atomic.Pointer[rules]             // nil if the catalog has no network overrides
+	judge    atomic.Pointer[corrections.Rules] // nil until the catalog is known
 }
 
 // New returns an enricher that hashes with the salts. networks may be nil.
@@ -89,7 +89,7 @@ func (n *Enricher) Enrich(e *event.Event, src event.Source) {
 }
 
 // SetRules sets the exclusions and erasures for future events.
-func (n *Enricher) SetRules(r *judge.Rules) { n.judge.Store(r) }
+func (n *Enricher) SetRules(r *corrections.Rules) { n.judge.Store(r) }
 
 // Erase removes erased variables from an event that is about to be recorded.
 func (n *Enricher) Erase(e *event.Event) { n.judge.Load().Erase(e) }
@@ -234,7 +234,7 @@ func (r *rules) find(addr netip.Addr, number uint32) *catalog.Network {
 
 // override replaces the values from the network databases with the operator's entry.
 func override(e *event.Event, known *catalog.Network, found *geo.Result) {
-	judge.Override(e, known, found)
+	corrections.Override(e, known, found)
 	e.NetworkOwner = cmp.Or(e.NetworkOwner, e.Company)
 
 	e.NetworkSource = event.FromCatalog

@@ -16,7 +16,7 @@ import (
 // All statements use the rules and names from the start of the pass. If rules or names change meanwhile, the scopes of the
 // affected rows are queued for the next pass.
 
-// conditionMemory is the memory that a DuckDB thread needs for each of an owner's conditions (see [judge.Rules.Conditions]),
+// conditionMemory is the memory that a DuckDB thread needs for each of an owner's conditions (see [corrections.Rules.Conditions]),
 // because DuckDB gives every part of an expression a buffer. If an owner's conditions need more memory than a thread has, that
 // owner's rows are judged in Go.
 const conditionMemory = 1 << 20

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -171,7 +171,7 @@ func (h *randomHistory) filters() url.Values {
 
 func (h *randomHistory) expectJudgementOfGo() {
 	t, s := h.t, h.store
-	rules, names := judge.New(h.catalog.View()), s.Names(t.Context())
+	rules, names := corrections.New(h.catalog.View()), s.Names(t.Context())
 	rows, err := readRows(t.Context(), s.engine.instance(), "0", "events_all")
 	require.NoError(t, err)
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -40,11 +40,11 @@ var errReloaded = errors.New("the database was read again")
 // pass is one call of [Store.Rejudge].
 type pass struct {
 	scopes map[string]int // a part of judging.unjudged
-	rules  *judge.Rules
+	rules  *corrections.Rules
 	names  *report.Names
 	epoch  int
 
-	exclusions report.Statement // selects the rows in scopes with [judge.Scope.OnlyExcludes]
+	exclusions report.Statement // selects the rows in scopes with [corrections.Scope.OnlyExcludes]
 	others     report.Statement // selects the rows in all other scopes
 	erases     bool
 	changed    int // number of rows corrected so far
@@ -203,7 +203,7 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 
 	networksChanged := false
 	for _, text := range slices.Sorted(maps.Keys(p.scopes)) {
-		var scope judge.Scope
+		var scope corrections.Scope
 		if err := json.Unmarshal([]byte(text), &scope); err != nil {
 			return fmt.Errorf("read a rule: %w", err)
 		}
@@ -240,7 +240,7 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 }
 
 // relabelledNetworks returns the ASNs of the stored rows whose network type or company the rules would change.
-func relabelledNetworks(ctx context.Context, db database, rules *judge.Rules) ([]string, error) {
+func relabelledNetworks(ctx context.Context, db database, rules *corrections.Rules) ([]string, error) {
 	const labels = `SELECT DISTINCT asn, network_owner, network_source, network_type, company, company_domain, confidence, recorded
 		FROM events_all WHERE asn IS NOT NULL`
 

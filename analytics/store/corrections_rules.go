@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 )
@@ -28,14 +28,14 @@ CREATE TABLE IF NOT EXISTS unjudged_days (day DATE NOT NULL, owner VARCHAR, pack
 CREATE TABLE IF NOT EXISTS erased (time TIMESTAMP NOT NULL);
 `
 
-// judging mirrors the tables judged_by and unjudged in memory. The keys of its maps are [judge.Scope] values as JSON. engine.mu
+// judging mirrors the tables judged_by and unjudged in memory. The keys of its maps are [corrections.Scope] values as JSON. engine.mu
 // guards all fields except "wanted" and "wake".
 type judging struct {
-	wanted atomic.Pointer[judge.Rules] // nil until the catalog is known
-	wake   chan struct{}               // capacity 1
+	wanted atomic.Pointer[corrections.Rules] // nil until the catalog is known
+	wake   chan struct{}                     // capacity 1
 
-	rules *judge.Rules  // the rules in use; nil until adoptRules has adopted the wanted rules
-	names *report.Names // the names from which the scopes in judgedBy were built
+	rules *corrections.Rules // the rules in use; nil until adoptRules has adopted the wanted rules
+	names *report.Names      // the names from which the scopes in judgedBy were built
 
 	judgedBy map[string]bool
 	unjudged map[string]int // for each scope, the value of the counter below when it was last queued
@@ -45,12 +45,12 @@ type judging struct {
 }
 
 // SetRules sets the rules for judging new rows. Stored rows are judged again in the background. SetRules never blocks.
-func (s *Store) SetRules(r *judge.Rules) {
+func (s *Store) SetRules(r *corrections.Rules) {
 	s.judging.wanted.Store(r)
 	loop.Wake(s.judging.wake)
 }
 
-func encodeScope(scope judge.Scope) string {
+func encodeScope(scope corrections.Scope) string {
 	text, _ := json.Marshal(scope) // encoding strings can't fail
 	return string(text)
 }

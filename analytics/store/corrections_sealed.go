@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
@@ -25,7 +25,7 @@ import (
 // FileEraser applies erasures to Parquet files of events that aren't part of the store.
 type FileEraser struct {
 	Store *Store
-	Rules *judge.Rules
+	Rules *corrections.Rules
 }
 
 // Erase returns how many rows the erasures change in the file at the path "from". If any row changes and the path "to" isn't

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -51,7 +51,7 @@ func (c testCatalog) must(ops ...catalog.Op) {
 // tell passes the catalog to a store, as a node does.
 func (c testCatalog) tell(s *Store) {
 	s.Identify(c.View(), nil)
-	s.SetRules(judge.New(c.View()))
+	s.SetRules(corrections.New(c.View()))
 }
 
 func excluding(query string) catalog.Op {
@@ -273,7 +273,7 @@ func TestExclusionsTakeEventsOutOfReportsUntilTheyAreDeleted(t *testing.T) {
 	}
 
 	spam := excluding("version=spam")
-	preview, err := reports.Preview(t.Context(), judge.Selection(spam.Exclusion))
+	preview, err := reports.Preview(t.Context(), corrections.Selection(spam.Exclusion))
 	require.NoError(t, err)
 	assert.Len(t, preview.Days, 2, "days in the preview")
 	assert.Equal(t, report.PreviewDay{Downloads: 2, UpdateChecks: 1, Requests: 3}, preview.Total(), "total of the preview")

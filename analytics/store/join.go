@@ -5,7 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
@@ -49,8 +49,8 @@ func Join(ctx context.Context, o Options, newIDs map[string]string) (joined map[
 			`INSERT INTO image_tags SELECT new_id, image_digest, image_tag FROM image_tags JOIN joins ON image_id = package_id EXCEPT FROM image_tags`,
 
 			// Judge the rows again, because the scopes of the rules that judged them name the former ID.
-			`INSERT INTO unjudged SELECT `+literal(encodeScope(judge.Judged))+` EXCEPT FROM unjudged`,
-			`INSERT INTO unjudged SELECT `+literal(encodeScope(judge.Excluded))+` EXCEPT FROM unjudged`,
+			`INSERT INTO unjudged SELECT `+literal(encodeScope(corrections.Judged))+` EXCEPT FROM unjudged`,
+			`INSERT INTO unjudged SELECT `+literal(encodeScope(corrections.Excluded))+` EXCEPT FROM unjudged`,
 
 			`DROP TABLE joins`,
 			`CHECKPOINT`)

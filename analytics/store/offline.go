@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -164,7 +164,7 @@ func moveStore(from, to string) error {
 func Correct(ctx context.Context, o Options, view *catalog.View) error {
 	return withStore(ctx, o, func(s *Store) error {
 		s.Identify(view, nil)
-		s.SetRules(judge.New(view))
+		s.SetRules(corrections.New(view))
 		for {
 			more, err := s.Rejudge(ctx)
 			if err != nil {

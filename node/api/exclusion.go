@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -199,7 +199,7 @@ func previewExclusion(c *Call, in *struct{ Body ExclusionBody }) (*output[Exclus
 
 	out := ExclusionPreview{Days: []ExcludedDay{}, Total: excludedCounts(found.Total()), Notes: display.ExclusionNotes(x, found)}
 	if x.CIDR == "" {
-		selected := judge.Selection(x)
+		selected := corrections.Selection(x)
 		out.Notes = append(out.Notes, display.SealedNotes(c.sealedMonths(), selected.From, selected.To)...)
 	}
 	for _, d := range found.Days {
@@ -222,7 +222,7 @@ func storedEvents(c *Call, x *catalog.Exclusion) (report.Preview, error) {
 
 	ctx, cancel := context.WithTimeout(c.Context(), reportTimeout)
 	defer cancel()
-	found, err := c.api.opts.Reports.Preview(ctx, judge.Selection(x))
+	found, err := c.api.opts.Reports.Preview(ctx, corrections.Selection(x))
 	return found, c.reportError(err)
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -45,7 +45,7 @@ func (c *Call) permittedExclusions(x *catalog.Exclusion) (list []*catalog.Exclus
 
 	ctx, cancel := context.WithTimeout(c.Context(), reportTimeout)
 	defer cancel()
-	affected, err := c.api.opts.Lookups.Packages(ctx, judge.Selection(x))
+	affected, err := c.api.opts.Lookups.Packages(ctx, corrections.Selection(x))
 	if err != nil {
 		return nil, c.reportError(err)
 	}

@@ -249,8 +249,8 @@ func erasureRefused(w http.ResponseWriter, err error) error {
 	return &page.Refused{Part: "erase", Wrong: "current", Status: status, Message: nothing + message}
 }
 
-// corrections is the part of a package's settings about exclusions and erased variables.
-type corrections struct {
+// correctionsPart is the part of a package's settings about exclusions and erased variables.
+type correctionsPart struct {
 	Exclude    string // URL of the form; empty: the user may neither exclude nor erase
 	Exclusions string // URL of the list; may be empty
 	Applied    int64  // the number of exclusions that may cover the package, in any period
@@ -264,9 +264,9 @@ type erasureRow struct {
 	By string // may be empty
 }
 
-func (s *handler) corrections(st state, done string) corrections {
+func (s *handler) corrections(st state, done string) correctionsPart {
 	cat := s.Catalog()
-	c := corrections{
+	c := correctionsPart{
 		Exclude: st.excludeURL(), Exclusions: s.exclusionsURL(st),
 		Variables: display.URL("/top/variable", [][2]string{{"in", st.pkg.ID}, {"period", allTime}}),
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/judge"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
@@ -321,7 +321,7 @@ func (s *handler) sealedNotes(ctx context.Context, from, to time.Time) []string 
 
 // addPreview adds what the page's exclusion would take away.
 func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
-	selection := judge.Selection(&data.Exclusion)
+	selection := corrections.Selection(&data.Exclusion)
 
 	var found report.Preview
 	data.Frame.ID = "preview"
@@ -334,7 +334,7 @@ func (s *handler) addPreview(r *http.Request, st state, data *excludePage) {
 	// show, such as history that is imported later.
 	if isDefault := len(st.extra) == 0; isDefault && !found.Seen.To.IsZero() {
 		data.Exclusion.From, data.Exclusion.To = limitText(found.Seen.From, 0), limitText(found.Seen.To, -1)
-		selection = judge.Selection(&data.Exclusion)
+		selection = corrections.Selection(&data.Exclusion)
 	}
 	data.Period = periodInWords(selection.From, selection.To, st.ownZone())
 	data.Events = st.eventsBetween(selection.From, selection.To)

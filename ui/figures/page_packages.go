@@ -53,7 +53,7 @@ type packagePage struct {
 	SharesLimit        bool // see [container.SharesAnonymousLimit]
 
 	Telemetry   *telemetrySummary // only in the settings
-	Corrections corrections       // only in their own part
+	Corrections correctionsPart   // only in their own part
 
 	InSetup bool // see [page.Site.IsInSetup]
 

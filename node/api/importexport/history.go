@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/imports"
-	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -111,7 +111,7 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 		}
 	}
 
-	q.Rules = judge.New(view)
+	q.Rules = corrections.New(view)
 	q.IsTransferred = func(id string) bool {
 		p := view.Package(id)
 		return p != nil && p.Owner != q.Owner

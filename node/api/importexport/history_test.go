@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/imports"
-	"github.com/tallygate/tallygate/analytics/judge"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -99,7 +99,7 @@ func (env *testEnv) transferRocket(to string) {
 // expectCounted lets the store apply the catalog, and compares the number of events that count.
 func (env *testEnv) expectCounted(want int) {
 	env.t.Helper()
-	env.store.SetRules(judge.New(env.catalog.View()))
+	env.store.SetRules(corrections.New(env.catalog.View()))
 	for !env.store.Judged() {
 		_, err := env.store.Rejudge(env.t.Context())
 		require.NoError(env.t, err)

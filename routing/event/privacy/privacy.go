@@ -3,7 +3,7 @@
 //
 // Click IDs such as fbclid never enter an event: package variables drops them.
 //
-// Erasures also apply to stored rows, so package judge implements them. It hides erased values with [HideValue].
+// Erasures also apply to stored rows, so package corrections implements them. It hides erased values with [HideValue].
 package privacy
 
 import (

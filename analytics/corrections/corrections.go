@@ -1,9 +1,9 @@
-// Package judge applies the catalog's rules to an event, to derive its network's type and company, its sender, a version from a
+// Package corrections applies the catalog's rules to an event, to derive its network's type and company, its sender, a version from a
 // variable, and whether it is excluded. It also erases variables.
 //
 // A judgement depends only on the event as it was recorded and on the present rules, never on earlier rules. So all stores agree,
 // whenever and however often they judge a row. Package store applies the rules to its rows.
-package judge
+package corrections
 
 import (
 	"cmp"

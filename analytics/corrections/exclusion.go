@@ -1,4 +1,4 @@
-package judge
+package corrections
 
 import (
 	"net/netip"

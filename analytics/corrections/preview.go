@@ -1,4 +1,4 @@
-package judge
+package corrections
 
 import "github.com/tallygate/tallygate/routing/event"
 
