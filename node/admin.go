@@ -16,7 +16,7 @@ import (
 	"github.com/tallygate/tallygate/node/status/operations"
 	"github.com/tallygate/tallygate/node/version"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/ui"
@@ -139,7 +139,7 @@ func (n *adminLayer) originChecks() *draft.Origins {
 
 // newPages returns the admin pages. apiFor returns the API as the user of a session sees it.
 func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Handler {
-	sources := source.New(n.settings.Proxies)
+	sources := clientaddress.New(n.settings.Proxies)
 	editor := api.NewEditor(api.Options{
 		Catalog: n.cluster, Check: n.routeChecker().Check, Table: n.publisher.Table, Lookups: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain,
 

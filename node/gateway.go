@@ -10,13 +10,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/ui/front"
@@ -51,7 +51,7 @@ func (n *clusterLayer) newImages(control *access.Control, helpers []credentialHe
 	return container.New(container.Options{
 		Origins:          n.origins,
 		Locate:           n.locator(),
-		Sources:          source.New(n.settings.Proxies),
+		Sources:          clientaddress.New(n.settings.Proxies),
 		ManifestDir:      filepath.Join(n.settings.DataDir, "manifests"),
 		DiskHasRoom:      n.diskHasRoomForCaches,
 		PlainCredentials: n.settings.AllowPrivate,
@@ -75,7 +75,7 @@ func (n *clusterLayer) newImages(control *access.Control, helpers []credentialHe
 
 // locator returns a function that determines the location of a request's client.
 func (n *storageLayer) locator() func(*http.Request) catalog.Place {
-	sources := source.New(n.settings.Proxies)
+	sources := clientaddress.New(n.settings.Proxies)
 	enricher := n.analytics.Enricher()
 	return func(r *http.Request) catalog.Place {
 		if place, ok := routing.PreviewPlace(r.Context()); ok {

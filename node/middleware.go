@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // middleware holds the steps that a request on a gateway listener passes through before it reaches the routes.
 type middleware struct {
-	sources *source.Resolver
+	sources *clientaddress.Resolver
 
 	// address returns the gateway's address in the routing table, or nil.
 	address func() *catalog.Address
@@ -24,11 +24,11 @@ type middleware struct {
 	hasCertificate func(host string) bool
 
 	// visit notes a request for the check that the address is reachable from outside.
-	visit func(*http.Request, source.Client, *catalog.Address)
+	visit func(*http.Request, clientaddress.Client, *catalog.Address)
 
 	// challenge and admin return a handler if the request is for an ACME challenge or for the admin pages, and otherwise nil.
 	challenge func(*http.Request) http.Handler
-	admin     func(*http.Request, source.Client, *catalog.Address) http.Handler
+	admin     func(*http.Request, clientaddress.Client, *catalog.Address) http.Handler
 
 	redirectToHTTPS func(next http.Handler) http.Handler
 	trace           func(next http.Handler) http.Handler
@@ -74,7 +74,7 @@ var sandboxPolicy = []string{"sandbox allow-downloads"}
 
 // hstsSeconds returns how long browsers must use only HTTPS (RFC 6797, section 6.1) for the host of a request, or 0. The
 // host must have its own certificate, here or at a trusted proxy. Subdomains are not included, because they may belong to others.
-func (m *middleware) hstsSeconds(r *http.Request, client source.Client) int64 {
+func (m *middleware) hstsSeconds(r *http.Request, client clientaddress.Client) int64 {
 	if !client.Secure {
 		return 0
 	}
@@ -84,7 +84,7 @@ func (m *middleware) hstsSeconds(r *http.Request, client source.Client) int64 {
 		return 0
 	}
 
-	behindProxy := m.sources.IsProxy(source.Peer(r.RemoteAddr))
+	behindProxy := m.sources.IsProxy(clientaddress.Peer(r.RemoteAddr))
 	if !behindProxy && !m.hasCertificate(client.Host) {
 		return 0
 	}
@@ -92,7 +92,7 @@ func (m *middleware) hstsSeconds(r *http.Request, client source.Client) int64 {
 }
 
 // adminPages returns the handler of a request for the admin pages or the API at the gateway's address, or nil.
-func (m *middleware) adminPages(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
+func (m *middleware) adminPages(r *http.Request, client clientaddress.Client, at *catalog.Address) http.Handler {
 	admin := m.admin(r, client, at)
 
 	// The admin pages redirect plain HTTP to port 443 themselves, and detect redirect loops. A client that names a port must be
@@ -106,7 +106,7 @@ func (m *middleware) adminPages(r *http.Request, client source.Client, at *catal
 
 // newMiddleware returns the middleware of the gateway listeners. admin serves paths below [address.AdminPath].
 func (n *gatewayLayer) newMiddleware(admin http.Handler) *middleware {
-	sources := source.New(n.settings.Proxies)
+	sources := clientaddress.New(n.settings.Proxies)
 	httpsPort := func() string { return portText(n.httpsAddress()) }
 
 	return &middleware{
@@ -117,7 +117,7 @@ func (n *gatewayLayer) newMiddleware(admin http.Handler) *middleware {
 		hasCertificate: n.certs.Secure,
 		visit:          n.address.Visit,
 		challenge:      n.issuer.Challenge,
-		admin: func(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
+		admin: func(r *http.Request, client clientaddress.Client, at *catalog.Address) http.Handler {
 			return n.address.Handler(r, client, at, admin)
 		},
 		redirectToHTTPS: func(next http.Handler) http.Handler {

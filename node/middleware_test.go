@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // answeredBy returns a handler that puts its name into the header Answered-By.
@@ -22,7 +22,7 @@ func answeredBy(name string) http.Handler {
 // /.well-known/challenge, and the admin pages have /admin at the address, which may be empty.
 func testMiddleware(address string) *middleware {
 	return &middleware{
-		sources: source.New([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}),
+		sources: clientaddress.New([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}),
 		address: func() *catalog.Address {
 			if address == "" {
 				return nil
@@ -31,14 +31,14 @@ func testMiddleware(address string) *middleware {
 		},
 		domainHSTS:     func(string) int64 { return 0 },
 		hasCertificate: func(string) bool { return false },
-		visit:          func(*http.Request, source.Client, *catalog.Address) {},
+		visit:          func(*http.Request, clientaddress.Client, *catalog.Address) {},
 		challenge: func(r *http.Request) http.Handler {
 			if r.URL.Path != "/.well-known/challenge" {
 				return nil
 			}
 			return answeredBy("challenge")
 		},
-		admin: func(r *http.Request, client source.Client, at *catalog.Address) http.Handler {
+		admin: func(r *http.Request, client clientaddress.Client, at *catalog.Address) http.Handler {
 			if r.URL.Path != "/admin" || !at.Has(client.Host) {
 				return nil
 			}

@@ -32,6 +32,7 @@ import (
 	"github.com/tallygate/tallygate/node/version"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
@@ -39,7 +40,6 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
@@ -258,7 +258,7 @@ type gatewayLayer struct {
 	base        *http.ServeMux // the base domain's own pages
 	routes      *routing.Gateway
 
-	proxies   *source.Proxies
+	proxies   *clientaddress.Proxies
 	relays    *collect.Relays
 	unmatched *unmatched.Counter
 	previewer *routing.Previewer
@@ -278,7 +278,7 @@ func buildGateway(listeners *listenerLayer) (*gatewayLayer, error) {
 		helpers:       credentialHelpers(listeners.settings.Helpers),
 		index:         listeners.newPythonIndex(),
 		relays:        collect.NewRelays(),
-		proxies:       source.NewProxies(source.New(listeners.settings.Proxies), listeners.logger),
+		proxies:       clientaddress.NewProxies(clientaddress.New(listeners.settings.Proxies), listeners.logger),
 		unmatched:     new(unmatched.Counter),
 	}
 	n.images = n.newImages(n.access, n.helpers)

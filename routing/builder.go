@@ -7,13 +7,13 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 // Builder runs the steps that are common to live and imported events: it recognizes the client, sets variables and telemetry,
@@ -127,7 +127,7 @@ func setProperties(e *event.Event, o *collect.Object) {
 		e.UserAgent = variables.UserAgent(agent)
 	}
 	if o.Domain != "" {
-		e.Domain = cmp.Or(source.Host(o.Domain), event.Cut(o.Domain, MaxDomain))
+		e.Domain = cmp.Or(clientaddress.Host(o.Domain), event.Cut(o.Domain, MaxDomain))
 	}
 }
 
@@ -144,7 +144,7 @@ func (in *Entrance) sourceOf(o *collect.Object) Source {
 
 // addressesBesides returns the addresses, apart from the given client address, that may also belong to an object's client.
 func (in *Entrance) addressesBesides(client netip.Addr, o *collect.Object) []netip.Addr {
-	others := source.Claimed(o.Headers, client)
+	others := clientaddress.Claimed(o.Headers, client)
 	for _, addr := range [...]netip.Addr{o.RemoteAddress, in.Sender.Addr} {
 		if addr.IsValid() && addr != client {
 			others = append(others, addr)
@@ -191,7 +191,7 @@ func (b *Builder) Protect(e *event.Event, p *catalog.Package, client privacy.Cli
 	settings := telemetry.Settings(e, p)
 	client.Installation = telemetry.Installation(e, settings)
 
-	for _, hop := range source.Claimed(client.Header, client.Addr) {
+	for _, hop := range clientaddress.Claimed(client.Header, client.Addr) {
 		if hop.String() != e.Version { // a version such as 1.2.3.4 at the end of a log line can be mistaken for X-Forwarded-For
 			client.Others = append(client.Others, hop)
 		}

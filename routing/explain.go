@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/origin"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -45,7 +45,7 @@ func (p *Previewer) Explain(ctx context.Context, t *table.Table, q Question) tab
 		fail(&e, "This is not a URL. Use a host and a path, such as https://dl.example.com/app/1.0.")
 		return e
 	}
-	e.Host = source.Host(r.Host)
+	e.Host = clientaddress.Host(r.Host)
 	if t.Reserves(e.Host, cmp.Or(r.URL.EscapedPath(), "/")) {
 		e.Summary = "At its address, the gateway uses this path itself. Routes don't apply to it."
 		return e

@@ -4,7 +4,7 @@
 // mirrors and to limit the rate of events.
 //
 // Start with order.go, which lists what a host serves. Each protocol is in a file named after it. record.go makes a request's event,
-// unless [source.OptedOut] finds Do Not Track. response.go writes errors, which are scripts if the request is for a script.
+// unless [clientaddress.OptedOut] finds Do Not Track. response.go writes errors, which are scripts if the request is for a script.
 package routing
 
 import (
@@ -16,16 +16,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
 // Gateway is the handler of the gateway listener. It is safe for concurrent use.
 type Gateway struct {
 	opts    Options
-	source  *source.Resolver
+	source  *clientaddress.Resolver
 	logger  *slog.Logger
 	metrics *metrics
 	repeats *repeats
@@ -58,7 +58,7 @@ func New(opts Options) (*Gateway, error) {
 
 	return &Gateway{
 		opts:      opts,
-		source:    source.New(opts.TrustedProxies),
+		source:    clientaddress.New(opts.TrustedProxies),
 		logger:    opts.Logger.With("component", "routing"),
 		metrics:   m,
 		repeats:   newRepeats(),

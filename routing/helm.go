@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -131,7 +131,7 @@ func (g *Gateway) serveHelmChart(rq *request) {
 
 	// If the chart is on one of this cluster's hosts, the redirected request is recorded instead of this request.
 	u, err := url.Parse(chart)
-	if err == nil && !rq.isOwnHost(source.Host(u.Host)) {
+	if err == nil && !rq.isOwnHost(clientaddress.Host(u.Host)) {
 		g.recordDownload(rq, "", u.Host)
 	}
 }

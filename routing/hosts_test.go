@@ -13,7 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -100,7 +100,7 @@ func TestTrustedProxySetsHostAndClient(t *testing.T) {
 }
 
 func TestProxyThatHidesClientsIsReported(t *testing.T) {
-	proxies := source.NewProxies(source.New(nil), slog.New(slog.DiscardHandler))
+	proxies := clientaddress.NewProxies(clientaddress.New(nil), slog.New(slog.DiscardHandler))
 	g := newTestGateway(t, func(o *routing.Options) { o.Proxies = proxies })
 	for _, client := range []string{"203.0.113.3", "203.0.113.4"} {
 		r := httptest.NewRequest("GET", "http://go.acme.com/", nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
@@ -18,7 +19,6 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
@@ -79,14 +79,14 @@ type Options struct {
 	Unmatched *unmatched.Counter
 
 	// Proxies finds proxies that should be trusted.
-	Proxies *source.Proxies
+	Proxies *clientaddress.Proxies
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 
 	// The settings below may be left out.
 
-	// TrustedProxies are the proxies whose forwarding headers are trusted; see package source.
+	// TrustedProxies are the proxies whose forwarding headers are trusted; see package clientaddress.
 	TrustedProxies []netip.Prefix
 
 	// FormerBases are earlier base domains. A host under one of them is served like the same host under the current base domain.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -131,7 +131,7 @@ func NewReplayer(opts ReplayOptions) (*Replayer, error) {
 		opts: Options{
 			Recorder: replayHooks{r}, Enricher: replayHooks{r}, Clients: opts.Clients, Relays: collect.NewRelays(), Node: opts.Node, Region: opts.Region,
 		},
-		source:  source.New(nil),
+		source:  clientaddress.New(nil),
 		logger:  opts.Logger,
 		metrics: m,
 		repeats: newRepeats(),
@@ -187,8 +187,8 @@ func (r *Replayer) read() {
 
 	r.http.Method, r.http.RequestURI, r.http.Header = line.Method, line.Target, line.Header
 	rq.now, rq.status = line.Time, line.Status
-	rq.client = source.Client{Addr: line.Addr}
-	rq.tracked = !source.OptedOut(line.Header)
+	rq.client = clientaddress.Client{Addr: line.Addr}
+	rq.tracked = !clientaddress.OptedOut(line.Header)
 }
 
 // addConditionalHeader adds If-None-Match to a request that got status 304. The request must have been conditional, but most logs
@@ -254,7 +254,7 @@ func (r *Replayer) findAt(host *table.Host) (how *replay, rule *table.Rule) {
 
 	// Record the host name that the client used, unless it is missing or an IP address.
 	rq.client.Host = cmp.Or(r.opts.Domain, r.line.Host)
-	if rq.client.Host == "" || source.Peer(rq.client.Host).IsValid() {
+	if rq.client.Host == "" || clientaddress.Peer(rq.client.Host).IsValid() {
 		rq.client.Host = host.Name()
 	}
 

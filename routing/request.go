@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -19,7 +19,7 @@ type clientRequest struct {
 	w       http.ResponseWriter
 	r       *http.Request
 	now     time.Time
-	client  source.Client
+	client  clientaddress.Client
 	path    string // escaped, as requested
 	query   string // raw, without "?"
 	tracked bool   // false if the client sent Do Not Track or Sec-GPC: nothing is recorded
@@ -65,7 +65,7 @@ type request struct {
 func (rq *clientRequest) read() {
 	rq.client = rq.gateway.source.Resolve(rq.r)
 	rq.path, rq.query = target(rq.r)
-	rq.tracked = !source.OptedOut(rq.r.Header)
+	rq.tracked = !clientaddress.OptedOut(rq.r.Header)
 }
 
 // maxKeptParams is the capacity above which a slice of query parameters isn't reused for the next request.

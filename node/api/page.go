@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // The number of items of a page.
@@ -93,7 +93,7 @@ func (a *API) site(r *http.Request, id access.Identity) string {
 		return a.opts.Site() // a socket has no host, and the path prefix of a request to the gateway's address was stripped
 	}
 	if u, err := url.Parse(a.opts.AdminURL); err == nil && u.Host != "" &&
-		(strings.EqualFold(r.Host, u.Host) || source.Forwarded(r)) {
+		(strings.EqualFold(r.Host, u.Host) || clientaddress.Forwarded(r)) {
 		return a.opts.AdminURL
 	}
 	if r.TLS != nil {

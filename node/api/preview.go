@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/compare"
 )
@@ -127,7 +127,7 @@ func (p *previewCall) preview(request PreviewRequest) (Preview, error) {
 		return Preview{}, &Error{Status: http.StatusBadRequest, Errors: []FieldError{{Field: "requests", Message: problem}}}
 	}
 
-	host, err := p.hostAt(source.Host(start.Host))
+	host, err := p.hostAt(clientaddress.Host(start.Host))
 	if host == nil {
 		return Preview{Answer: PreviewAnswer{Status: http.StatusNotFound}}, err
 	}

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // Redirects redirects HTTP to HTTPS, for names for which this node has a valid certificate. The function port returns the HTTPS
@@ -17,11 +17,11 @@ import (
 // registries"); health checks; HTTP/1.0 and clients that don't follow redirects by default, which
 // would save an empty file; and requests that a proxy has received over HTTPS. Issuers' challenges
 // are answered earlier.
-func (s *Store) Redirects(sources *source.Resolver, port func() string, next http.Handler) http.Handler {
+func (s *Store) Redirects(sources *clientaddress.Resolver, port func() string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		client := sources.Resolve(r)
 		// Apache replaces Host and doesn't forward the scheme, so the client may be using HTTPS already.
-		unsure := client.Host != source.Host(r.Host) && r.Header["X-Forwarded-Proto"] == nil && r.Header["Forwarded"] == nil
+		unsure := client.Host != clientaddress.Host(r.Host) && r.Header["X-Forwarded-Proto"] == nil && r.Header["Forwarded"] == nil
 		if unsure || !redirectable(r) || !s.Secure(client.Host) || port() == "" {
 			next.ServeHTTP(w, r)
 			return

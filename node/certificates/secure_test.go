@@ -13,11 +13,11 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/certificates/certtest"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // sources trusts no peer of [httptest.NewRequest].
-var sources = source.New([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")})
+var sources = clientaddress.New([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")})
 
 func TestRedirectsToHTTPS(t *testing.T) {
 	tc := newTestCluster(t)

@@ -15,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing/accesslog"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/tools/compare"
 )
 
@@ -88,7 +88,7 @@ func (c *explainCommand) compareOptions() (opts compare.Options, err error) {
 		Preview:   c.preview,
 		Sample:    c.Sample,
 		Examples:  c.Examples,
-		Domain:    source.Host(spellDomain(c.Domain)),
+		Domain:    clientaddress.Host(spellDomain(c.Domain)),
 		Method:    strings.ToUpper(c.Method),
 		UserAgent: cmp.Or(oneLine(c.UserAgent), defaultUserAgent),
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // address checks the address of a listener, and returns it with its variables expanded.
@@ -77,7 +77,7 @@ func (v *validator) proxies(field string, texts []string) (list []netip.Prefix) 
 		case ok:
 			list = append(list, prefix)
 		case isCloudflare(text):
-			list = append(list, source.Cloudflare)
+			list = append(list, clientaddress.Cloudflare)
 		default:
 			v.wrong(field, text, "must be an IP address or a CIDR, such as 192.0.2.7 or 10.0.0.0/8, or cloudflare")
 		}
@@ -85,7 +85,7 @@ func (v *validator) proxies(field string, texts []string) (list []netip.Prefix) 
 	return list
 }
 
-func isCloudflare(text string) bool { return strings.EqualFold(text, source.CloudflareName) }
+func isCloudflare(text string) bool { return strings.EqualFold(text, clientaddress.CloudflareName) }
 
 func parsePrefix(s string) (netip.Prefix, bool) {
 	if p, err := netip.ParsePrefix(s); err == nil {

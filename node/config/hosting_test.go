@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 func TestPortOfAPlatform(t *testing.T) {
@@ -41,7 +41,7 @@ func TestCloudflareLeavesPortsOpen(t *testing.T) {
 	for proxies, ports := range map[string][]int{"Cloudflare": {80, 443}, "cloudflare,127.0.0.1": nil} {
 		s, errs, _ := validate("--trusted-proxies=" + proxies)
 		require.Empty(t, errs, "%s: errors", proxies)
-		assert.Equal(t, source.Cloudflare, s.Proxies[0], "%s: first proxy", proxies)
+		assert.Equal(t, clientaddress.Cloudflare, s.Proxies[0], "%s: first proxy", proxies)
 		assert.Equal(t, ports, s.LaterPorts, "%s: ports that open once there is an address", proxies)
 	}
 }

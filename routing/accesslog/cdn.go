@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // splitS3 splits a line of Amazon S3's server access log. Further fields may follow.
@@ -170,5 +170,5 @@ func decodeGoogleStorage(v *values, r *Request) {
 	case r.Host == "storage.googleapis.com" && strings.HasPrefix(r.Target, "/"+bucket+"/"):
 		r.Target = r.Target[len("/"+bucket):]
 	}
-	r.Host = source.Host(bucket)
+	r.Host = clientaddress.Host(bucket)
 }

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // forwarded returns the client or the list of hops that a proxy has named, or "".
@@ -30,7 +30,7 @@ func (p *Parser) convertClient() {
 	}
 
 	var named netip.Addr
-	viaCloudflare := source.IsCloudflare(logged)
+	viaCloudflare := clientaddress.IsCloudflare(logged)
 	switch {
 	case viaCloudflare:
 		named = behindCloudflare(v)
@@ -51,7 +51,7 @@ func (p *Parser) convertClient() {
 		r.Host = ""
 	}
 
-	other := lastAddress(v.forwarded(), source.IsPublic)
+	other := lastAddress(v.forwarded(), clientaddress.IsPublic)
 	r.Forwarded = !named.IsValid() && !viaCloudflare && other.IsValid() && other != logged
 	r.HiddenByCloudflare = !named.IsValid() && viaCloudflare
 }
@@ -59,14 +59,14 @@ func (p *Parser) convertClient() {
 // behindCloudflare returns the client of a request from Cloudflare, or the zero address. Cloudflare overwrites
 // CF-Connecting-IP, and appends to X-Forwarded-For, whose earlier hops the client can choose.
 func behindCloudflare(v *values) (client netip.Addr) {
-	connecting := lastAddress(cmp.Or(v.text[cloudflareClient], v.text[cloudflareColumn]), source.IsPublic)
+	connecting := lastAddress(cmp.Or(v.text[cloudflareClient], v.text[cloudflareColumn]), clientaddress.IsPublic)
 	if connecting.IsValid() {
 		return connecting
 	}
 
 	for text := range strings.SplitSeq(hopSpaces.Replace(v.text[forwardedFor]), ",") {
 		hop := parseAddress(text)
-		if source.IsPublic(hop) && !source.IsCloudflare(hop) {
+		if clientaddress.IsPublic(hop) && !clientaddress.IsCloudflare(hop) {
 			client = hop
 		}
 	}
@@ -82,7 +82,7 @@ var hopSpaces = strings.NewReplacer("+", "", "%20", "", `\x20`, "")
 // If logged contains no public address, the request probably came through a proxy, and the last public address in forwarded is
 // used, if any. The client could have forged the earlier entries.
 func clientAddress(logged, forwarded string) netip.Addr {
-	if addr := findAddress(logged, forwarded, source.IsPublic); source.IsPublic(addr) {
+	if addr := findAddress(logged, forwarded, clientaddress.IsPublic); clientaddress.IsPublic(addr) {
 		return addr
 	}
 
@@ -119,7 +119,7 @@ func parseAddress(text string) netip.Addr {
 	if addr, err := netip.ParseAddr(text); err == nil {
 		return addr.Unmap()
 	}
-	return source.Peer(text)
+	return clientaddress.Peer(text)
 }
 
 // isPublicOrShared reports whether an address is public or in 100.64.0.0/10. The IDs of stored lines depend on its result.

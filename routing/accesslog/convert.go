@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/protocol/collect/timestamp"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 // convert builds p.request from p.values.
@@ -90,7 +90,7 @@ func leadsBack(location string, r *Request, authority string) bool {
 
 	// A different port means a different server, unless the path stays the same, as in a redirect from HTTP to HTTPS.
 	sameServer := u.Port() == "" || u.Host == authority || u.EscapedPath() == r.Path()
-	return source.Host(u.Host) == r.Host && sameServer
+	return clientaddress.Host(u.Host) == r.Host && sameServer
 }
 
 // convertHeaders sets the headers of p.request.
@@ -144,7 +144,7 @@ func requestLine(v *values) (verb, hostName, target string) {
 	}
 
 	verb = strings.ToUpper(strings.TrimSpace(cmp.Or(v.text[method], verb, http.MethodGet)))
-	return verb, source.Host(hostName), target
+	return verb, clientaddress.Host(hostName), target
 }
 
 // clock parses timestamps. It caches the last result, because consecutive lines often share a timestamp.

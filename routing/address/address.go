@@ -19,8 +19,8 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/domains"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 // AdminPath is the path of the admin pages at the address.
@@ -82,7 +82,7 @@ func AdminURL(flag string, a *catalog.Address) string {
 }
 
 // Public reports whether an IP address can be reached from the internet.
-func Public(ip netip.Addr) bool { return source.IsPublic(ip) }
+func Public(ip netip.Addr) bool { return clientaddress.IsPublic(ip) }
 
 // Reach says who can reach a host.
 type Reach int
@@ -96,7 +96,7 @@ const (
 
 // ReachOf returns who can reach a host, which may have a port.
 func ReachOf(host string) Reach {
-	host = source.Host(host)
+	host = clientaddress.Host(host)
 	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
 	switch {
 	case host == "localhost", strings.HasSuffix(host, ".localhost"), ip.Unmap().IsLoopback(), ip.IsUnspecified():
@@ -129,7 +129,7 @@ func Parse(text string) (string, error) {
 	const example = "such as get.example.org"
 	name := strings.ToLower(strings.TrimSpace(text))
 	name = strings.TrimRight(strings.TrimPrefix(strings.TrimPrefix(name, "https://"), "http://"), "/")
-	if _, err := netip.ParseAddr(strings.Trim(source.Host(name), "[]")); err == nil {
+	if _, err := netip.ParseAddr(strings.Trim(clientaddress.Host(name), "[]")); err == nil {
 		return "", errors.New("is an IP address, but certificates and image clients need a name; use a domain that you own, " + example)
 	}
 	switch {

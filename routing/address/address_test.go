@@ -24,8 +24,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/domains"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 const (
@@ -114,7 +114,7 @@ func newWorld(t *testing.T) *world {
 // gateway returns a handler that uses the service as a node does, and has no routes.
 func (w *world) gateway(admin http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		client, at := source.New(nil).Resolve(r), w.store.View().Address()
+		client, at := clientaddress.New(nil).Resolve(r), w.store.View().Address()
 		w.Visit(r, client, at)
 		cmp.Or(w.Handler(r, client, at, admin), http.NotFoundHandler()).ServeHTTP(out, r)
 	})

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // probePath is the path at which a node answers with its cluster's identifier (see [Service.mark]), so that a probe can tell the
@@ -58,7 +58,7 @@ func Reserved(flag string, a *catalog.Address, path string) bool {
 // Handler returns the handler for a request that asks for the admin pages or for probePath at the gateway's current or former
 // address. For other requests, it returns nil. The admin handler receives paths that begin with [AdminPath]. The address may be
 // nil.
-func (s *Service) Handler(r *http.Request, client source.Client, a *catalog.Address, admin http.Handler) http.Handler {
+func (s *Service) Handler(r *http.Request, client clientaddress.Client, a *catalog.Address, admin http.Handler) http.Handler {
 	switch {
 	case !a.Has(client.Host):
 	case r.URL.Path == probePath:
@@ -84,7 +84,7 @@ const proxyRemedy = "Start the node with the proxy’s address in --trusted-prox
 
 // overHTTPS passes a request to the admin pages if the client uses HTTPS. Otherwise, it redirects the client to HTTPS, or refuses
 // the request if a redirect wouldn't work.
-func overHTTPS(w http.ResponseWriter, r *http.Request, client source.Client, admin http.Handler) {
+func overHTTPS(w http.ResponseWriter, r *http.Request, client clientaddress.Client, admin http.Handler) {
 	target := url.URL{Scheme: "https", Host: client.Host, Path: r.URL.Path, RawPath: r.URL.RawPath}
 	query, again := strings.CutSuffix("&"+r.URL.RawQuery, "&"+redirected)
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead // after a redirect, clients would repeat other methods as GET
@@ -105,7 +105,7 @@ func overHTTPS(w http.ResponseWriter, r *http.Request, client source.Client, adm
 
 // Visit records that a request from the internet has arrived at the gateway's address. It stores nothing about the client. The
 // address may be nil.
-func (s *Service) Visit(r *http.Request, client source.Client, a *catalog.Address) {
+func (s *Service) Visit(r *http.Request, client clientaddress.Client, a *catalog.Address) {
 	name := a.Host()
 	if name == "" || client.Authority != name || s.wasVisited(name, client.Secure) || r.URL.Path == probePath {
 		return

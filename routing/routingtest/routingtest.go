@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -27,7 +28,6 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/smallfile"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/unmatched"
 )
@@ -76,7 +76,7 @@ func Options(tb testing.TB, rules *table.Table) routing.Options {
 		BaseServes:   func(*http.Request) bool { return false },
 		Front:        func(*table.Host) http.Handler { return nil },
 		Unmatched:    new(unmatched.Counter),
-		Proxies:      source.NewProxies(source.New(nil), logger),
+		Proxies:      clientaddress.NewProxies(clientaddress.New(nil), logger),
 		Logger:       logger,
 		Registerer:   prometheus.NewRegistry(),
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/address"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -52,7 +52,7 @@ func (s *handler) setupPage(w http.ResponseWriter, r *http.Request, user *catalo
 	data.ShowForm = data.Name == "" || r.URL.Query().Has("change") || no.At("name")
 	data.OpensAdmin = s.Origin == ""
 	data.AskTerms = !data.Issues || data.LetsEncrypt
-	visited, _ := address.Parse(source.Host(r.Host))
+	visited, _ := address.Parse(clientaddress.Host(r.Host))
 	data.Typed = cmp.Or(no.Typed("name", "name"), data.Name, visited)
 	if no.At("name") {
 		data.LetsEncrypt = no.Form.Has("lets_encrypt")
@@ -67,7 +67,7 @@ func (s *handler) setAddress(_ http.ResponseWriter, r *http.Request, user *catal
 		return "", page.ErrOperatorsOnly
 	}
 	in, part, then := address.Answer{Name: r.PostFormValue("name"), IP: r.PostFormValue("ip")}, "name", "/setup"
-	switch ip, _ := netip.ParseAddr(source.Host(r.Host)); {
+	switch ip, _ := netip.ParseAddr(clientaddress.Host(r.Host)); {
 	case r.PostForm.Has("local"):
 		if s.Catalog().Address() != nil {
 			return firststeps.At(firststeps.Domain).Next, nil // somebody has answered meanwhile

@@ -25,10 +25,10 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/routing/address"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -303,7 +303,7 @@ func (a *API) metrics() http.Handler {
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// A proxy that adds no header may still pass on the host of --admin-url.
-		if source.Forwarded(r) || address.Arrived(r) || r.TLS == nil && strings.EqualFold("https://"+r.Host, a.opts.Origin) {
+		if clientaddress.Forwarded(r) || address.Arrived(r) || r.TLS == nil && strings.EqualFold("https://"+r.Host, a.opts.Origin) {
 			protected.ServeHTTP(w, r)
 			return
 		}
@@ -333,7 +333,7 @@ func Limit(perSecond int, proxies []netip.Prefix, h http.Handler) http.Handler {
 	if perSecond == 0 {
 		return h
 	}
-	limiter, sources := collect.NewRateLimiter(perSecond, 0), source.New(proxies)
+	limiter, sources := collect.NewRateLimiter(perSecond, 0), clientaddress.New(proxies)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if api.IsPath(r.URL.Path) && !limiter.Allow(sources.Resolve(r).Addr, time.Now(), 1) {
 			w.Header().Set("Retry-After", "1")

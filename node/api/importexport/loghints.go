@@ -6,8 +6,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 // logHints looks for signs that the figures from access logs may be wrong, where only the owner of the logs can tell for sure.
@@ -99,7 +99,7 @@ func (h *logHints) addEvent(r *accesslog.Request, e *event.Event) {
 	if r.UserAgent() == "Amazon CloudFront" {
 		h.byCDN++
 	}
-	if source.IsPublic(r.Addr) {
+	if clientaddress.IsPublic(r.Addr) {
 		h.withAddress++
 	}
 	if r.Forwarded {

@@ -15,8 +15,8 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/accesslog"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 // logOptions are the parameters of an import that concern access logs.
@@ -38,7 +38,7 @@ func parseLogOptions(query url.Values) (o logOptions, err error) {
 	o.appends = query.Get(wire.AppendParam) != ""
 	o.server = query.Get(wire.ServerParam)
 	if given := query.Get(wire.DomainParam); given != "" {
-		if o.domain = source.Host(given); o.domain == "" {
+		if o.domain = clientaddress.Host(given); o.domain == "" {
 			return o, invalidParameter("the domain must be a name such as get.acme.org")
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/tallygate/tallygate/analytics/imports"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // networkWarning tells the sender of an import that its addresses can't be looked up. The addresses aren't stored, so
@@ -36,7 +36,7 @@ func (h *Handler) newNetworkWarning(q *imports.Request) networkWarning {
 
 // add notes the address of a line that isn't stored yet, and warns at the first one that needs a lookup.
 func (w *networkWarning) add(addr netip.Addr) {
-	if w.lack == "" || w.affected || !source.IsPublic(addr) {
+	if w.lack == "" || w.affected || !clientaddress.IsPublic(addr) {
 		return
 	}
 

@@ -24,12 +24,12 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
-	"github.com/tallygate/tallygate/routing/source"
 )
 
 // rows decodes the rows of a table: an events export of the hosted service or of Tallygate, or
@@ -226,7 +226,7 @@ func (r *rows) addresses() (list []netip.Addr) {
 	}
 
 	for _, value := range values {
-		addr := source.Address(value)
+		addr := clientaddress.Address(value)
 		if addr.IsValid() && value != r.get("version") {
 			list = append(list, addr)
 		}

@@ -20,7 +20,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // Tracer creates spans. A nil Tracer creates none.
@@ -88,7 +88,7 @@ func (t *Tracer) Handler(listener string, next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if source.OptedOut(r.Header) {
+		if clientaddress.OptedOut(r.Header) {
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), untraced{}, true)))
 			return
 		}

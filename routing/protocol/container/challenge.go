@@ -3,7 +3,7 @@ package container
 import (
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // challenge is one entry of WWW-Authenticate (RFC 9110 section 11.6.1).
@@ -35,7 +35,7 @@ func parseChallenges(lines []string) []challenge {
 func parseChallenge(list []challenge, s string) []challenge {
 	for {
 		s = strings.TrimLeft(s, " \t,")
-		word, rest := source.CutToken(s, "")
+		word, rest := clientaddress.CutToken(s, "")
 		if word == "" {
 			return list
 		}
@@ -50,7 +50,7 @@ func parseChallenge(list []challenge, s string) []challenge {
 			continue
 		}
 
-		value, rest, ok := source.CutValue(strings.TrimLeft(s[1:], " \t"), "")
+		value, rest, ok := clientaddress.CutValue(strings.TrimLeft(s[1:], " \t"), "")
 		if !ok {
 			// This is probably a token68 value that ends in "=", as in the Negotiate scheme. The gateway doesn't support such
 			// schemes, so skip to the next comma.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // errOtherRegistry is returned if a client's token was issued for a registry that isn't the image's registry.
@@ -125,7 +125,7 @@ func (a *registryRequest) fetchPrivate(ctx context.Context, ep endpoint) (*http.
 func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
 	client := h.sources.Resolve(r)
 	if client.Authority == "" || !host.HasPrivateImages() {
-		return basicChallenge(source.Client{})
+		return basicChallenge(clientaddress.Client{})
 	}
 
 	scope := ""
@@ -154,7 +154,7 @@ func (h *Handler) challengeFor(r *http.Request, t target, host images) string {
 }
 
 // basicChallenge returns a Basic challenge whose realm is the host.
-func basicChallenge(client source.Client) string {
+func basicChallenge(client clientaddress.Client) string {
 	if client.Authority == "" {
 		return `Basic realm="registry"`
 	}

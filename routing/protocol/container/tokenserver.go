@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // TokenPath is the path of the token server on hosts with images that allow private pulls. It
@@ -61,7 +61,7 @@ func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request, host images
 //
 // A login without a scope is checked only if exactly one of the host's registries allows private pulls. If there are several, it
 // is unclear which registry is meant, so none is contacted, and the first pull shows whether the login is valid.
-func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images, client source.Client) error {
+func (h *Handler) serveToken(w http.ResponseWriter, r *http.Request, host images, client clientaddress.Client) error {
 	req, err := readTokenRequest(w, r)
 	if err != nil {
 		return err

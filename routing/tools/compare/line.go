@@ -11,7 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/accesslog"
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // line is the request and response from one line of a log or a list. It keeps nothing about the client except the User-Agent.
@@ -74,7 +74,7 @@ func (c *Comparison) parseLogged(r *accesslog.Request) (line, error) {
 	case r.Status == http.StatusPartialContent, r.Status == http.StatusNotModified:
 		l.status = http.StatusOK
 	case !r.IsRedirect() || to == nil:
-	case r.LeadsBack && source.Host(to.Host) != source.Host(u.Host): // --domain has replaced the logged host
+	case r.LeadsBack && clientaddress.Host(to.Host) != clientaddress.Host(u.Host): // --domain has replaced the logged host
 		to.Host = u.Host
 		l.location = to.String()
 	default:
@@ -93,7 +93,7 @@ func (c *Comparison) requested(content string) (*url.URL, error) {
 		return nil, errLongURL
 	}
 
-	u.Host = cmp.Or(c.opts.Domain, namedHost(source.Host(u.Host)), c.opts.Old.name())
+	u.Host = cmp.Or(c.opts.Domain, namedHost(clientaddress.Host(u.Host)), c.opts.Old.name())
 	u.Path = cmp.Or(u.Path, "/")
 	u.User, u.Fragment, u.RawFragment = nil, "", ""
 	return u, nil

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // compareWithLog judges entries by their logged answers.
@@ -104,7 +104,7 @@ func (e *entry) endsWhereOursDoes(u *url.URL) bool {
 
 // withoutPort normalizes a URL to the form used for logged requests: with HTTPS, and without a port.
 func withoutPort(u *url.URL) string {
-	return "https://" + source.Host(u.Host) + u.RequestURI()
+	return "https://" + clientaddress.Host(u.Host) + u.RequestURI()
 }
 
 // loggedAnswers maps each request to its newest answer, judged by when each answer first appears in the log.

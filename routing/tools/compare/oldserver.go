@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/origin"
-	"github.com/tallygate/tallygate/routing/source"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -27,7 +27,7 @@ type OldServer struct {
 func NewOldServer(rawURL string) (*OldServer, error) {
 	u, err := url.Parse(table.ASCIIHost(rawURL))
 	switch {
-	case err != nil || defaultPorts[u.Scheme] == "" || source.Host(u.Host) == "":
+	case err != nil || defaultPorts[u.Scheme] == "" || clientaddress.Host(u.Host) == "":
 		return nil, errors.New("it is not a URL; write it like https://get.acme.org or http://192.0.2.7:8080")
 	case u.User != nil:
 		return nil, errors.New("the old server gets no credentials; leave out the user and the password")
@@ -42,7 +42,7 @@ func (s *OldServer) name() string {
 	if s == nil || s.url.Hostname() == "localhost" {
 		return ""
 	}
-	return namedHost(source.Host(s.url.Host))
+	return namedHost(clientaddress.Host(s.url.Host))
 }
 
 // connection sends requests to an [OldServer]. It is safe for concurrent use.

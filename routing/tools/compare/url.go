@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/source"
+	"github.com/tallygate/tallygate/routing/clientaddress"
 )
 
 // parseURL parses a URL or a reference as servers and logs write it, or returns nil. It escapes invalid bytes first. Otherwise,
@@ -66,13 +66,13 @@ func portOf(u *url.URL) string {
 func SameServer(of *url.URL) func(*url.URL) bool {
 	return func(u *url.URL) bool {
 		isServersPort := portOf(u) == "" || portOf(u) == portOf(of)
-		return hasName(u, source.Host(of.Host)) && isServersPort
+		return hasName(u, clientaddress.Host(of.Host)) && isServersPort
 	}
 }
 
 // hasName reports whether u is an HTTP or HTTPS URL on the named host, with any port.
 func hasName(u *url.URL, name string) bool {
-	return defaultPorts[u.Scheme] != "" && name != "" && source.Host(u.Host) == name
+	return defaultPorts[u.Scheme] != "" && name != "" && clientaddress.Host(u.Host) == name
 }
 
 // target is a URL in a form in which equivalent spellings are equal.

@@ -1,4 +1,4 @@
-// Package source determines the original client's address and the requested host, behind the
+// Package clientaddress determines the original client's address and the requested host, behind the
 // reverse proxies that an operator trusts.
 //
 // Values in X-Forwarded-For, Forwarded and X-Forwarded-Host are only used if a trusted proxy
@@ -6,7 +6,7 @@
 // the client.
 //
 // [OptedOut] reads Do Not Track and Global Privacy Control.
-package source
+package clientaddress
 
 import (
 	"net/http"
