@@ -142,7 +142,7 @@ func (h *handover) giveAll(dir string) error {
 	if err != nil {
 		return err
 	}
-	defer root.Close()
+	defer root.Close() //nolint:errcheck // closing a folder loses nothing
 
 	return fs.WalkDir(root.FS(), ".", func(path string, _ fs.DirEntry, err error) error {
 		return errors.Join(err, root.Lchown(path, int(h.uid), int(h.gid)))

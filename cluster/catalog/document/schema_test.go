@@ -118,7 +118,7 @@ func TestSchemaRejectsUnknownKeys(t *testing.T) {
 	validate := validator(t)
 	for _, files := range places {
 		require.NoError(t, validate(fmt.Sprintf(files[0], "")), files[0])
-		assert.Error(t, validate(fmt.Sprintf(files[0], "nmae: a")), files[0])
+		assert.Error(t, validate(fmt.Sprintf(files[0], "naem: a")), files[0])
 	}
 }
 
