@@ -18,7 +18,8 @@ func RollupStatements(first, end int64) []Statement {
 	const hasDigests = "package_id IN (SELECT package_id FROM rolling_groups WHERE has_digest)"
 
 	texts := slices.Concat(
-		[]string{createGroups(rows), createRolling(rows)},
+		[]string{createGroups(rows)},
+		fillRolling(rows),
 		combineRareValues(),
 		insertRollups(),
 		[]string{"DROP TABLE rolling", insertDigests(rows, hasDigests), "DROP TABLE rolling_groups"},
@@ -50,9 +51,9 @@ func latestLabel(column string) string {
 	return fmt.Sprintf("arg_max(%[1]s, time) AS label, max(if(%[1]s IS NULL, NULL, time)) AS labelled", column)
 }
 
-// createRolling returns the statement that fills "rolling". Packages and companies are counted apart from the other dimensions,
+// fillRolling returns the statements that fill "rolling". Packages and companies are counted apart from the other dimensions,
 // because only they have labels, and finding a label costs more than counting.
-func createRolling(rows string) string {
+func fillRolling(rows string) []string {
 	unlabelled := `SELECT dimension, hour, key, NULL::VARCHAR AS label, NULL::TIMESTAMP AS labelled, ` + rollingGroup + `,
 			counts.downloads, counts.views, counts.events
 		FROM (` + countByGroupNumber(rows) + `) counts JOIN rolling_groups USING (group_number)`
@@ -64,8 +65,13 @@ func createRolling(rows string) string {
 		FROM ` + rows + `
 		GROUP BY ` + rollingGroup + `, company`
 
-	all := strings.Join([]string{unlabelled, packages, companies}, " UNION ALL BY NAME ")
-	return "CREATE TEMP TABLE rolling AS FROM (" + all + ") ORDER BY day, owner, package_id, key"
+	// Sorted, so that DuckDB can skip the parts of a table that a report doesn't need.
+	const sorted = " ORDER BY day, owner, package_id, key"
+	return []string{
+		"CREATE TEMP TABLE rolling AS " + unlabelled + sorted,
+		"INSERT INTO rolling BY NAME " + packages + sorted,
+		"INSERT INTO rolling BY NAME " + companies + sorted,
+	}
 }
 
 // countByGroupNumber returns the query that counts each group's rows by hour, and by each dimension without labels. Every
