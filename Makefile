@@ -1,4 +1,4 @@
-# Everything a developer or CI does with this repository. `make help` lists it.
+# Everything a developer or CI does with this repository. `make help` lists it, under the headings that begin with ##@.
 
 # macOS has GNU make 3.81, which ignores .SHELLFLAGS, and bash 3.2.
 SHELL := /bin/bash -eu -o pipefail
@@ -19,37 +19,8 @@ endif
 # Property tests draw the same values each time; RAPID_SEED=0 draws others.
 export RAPID_SEED ?= 1
 
-# Tools are built into the checkout from pinned versions, each in a module of its
-# own, so that they never move the versions the product is built with.
-# The name of a target can't have a space. In such a folder, make can still build and run, but refuses to install tools.
-HAS_SPACE     := $(word 2,$(CURDIR))
-TOOLS         := $(if $(HAS_SPACE),,$(CURDIR)/).tools
-GOLANGCI_LINT := v2.15.0
-ACTIONLINT    := v1.7.12
-GOVULNCHECK   := v1.9.0
-GREMLINS      := v0.6.0
-BENCHSTAT     := v0.0.0-20260908200009-22c9c6c9d4da
-CRANE         := v0.22.1
-PEBBLE        := v2.10.1
-REGCTL        := v0.11.7
-ORAS          := v1.3.6
-CONTAINERD    := v2.4.2
-MOBY          := v2.0.0-beta.24
-HELM          := v3.22.0
-CADDY         := v2.11.9
-CYCLONEDX     := v1.10.0
-NFPM          := v2.48.0
-VERSITYGW     := v1.8.0
-MAILPIT       := v1.33.1
-UV            := 0.12.21
-GITEA         := 1.25.5
-TRINO         := 434
-DELTALAKE     := 1.5.0
-POWERSHELL    := 7.6.6
-CONFORMANCE   := v0.0.0-20260831232431-97274622c111
-
-# Tests run PowerShell as users do, by its name.
-export PATH := $(PATH):$(TOOLS)/powershell
+# The pinned versions of tools, and the rules that install them in $(TOOLS).
+include scripts/setup/tools.mk
 
 # The binary's version is VERSION, for sources without git. Otherwise it follows from a tag, or from the last release.
 BUILD_VERSION := $(or $(VERSION),$(shell scripts/version/version.sh))
@@ -93,9 +64,11 @@ BASE     ?= main
 RELEASES := $(shell awk '/^[0-9a-f]/ { print $$1 }' scripts/releases.txt)
 ARCH     := $(shell go env GOARCH 2>/dev/null)
 
+##@ Build and run
+
 .PHONY: help
 help: ## List these targets
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  \033[1m%-16s\033[0m %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^##@ /{printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## /{printf "  \033[1m%-16s\033[0m %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: run
 run: build bin/demo ## Build and start a node with a year of made-up downloads, in .demo. NODES=3 starts a cluster; PORT=8080, ADDRESS=127.0.0.1; DATA=DIR gets no made-up events
@@ -125,24 +98,20 @@ clients: $(CLIENTS) ## The client for Linux, macOS and Windows on amd64 and arm6
 bin/demo: FORCE | setup-build
 	go build -ldflags '-s -w' -o $@ ./scripts/demo
 
-$(NODE_MODULES): ui/package.json ui/package-lock.json | setup-ui
-	cd ui && npm ci --no-audit --no-fund --loglevel=error
-	@touch $@
+.PHONY: geo
+geo: build ## Download the free databases of countries and networks for the node in DATA
+	bin/tallygate geo update --data-dir '$(DATA)'
 
-# Builds them again only where a source has changed. Without a change, nobody needs Node.js.
-.PHONY: FORCE
-$(UI_SUMS): FORCE
-	@$(SHA256) -c $@ >/dev/null 2>&1 || $(MAKE) ui
-
-.PHONY: ui
-ui: $(NODE_MODULES) ## Build the styles, scripts and logos of the admin pages, to be committed
-	cd ui && node build.mjs
-	$(SHA256) $(UI_SOURCES) >$(UI_SUMS)
+.PHONY: clean
+clean: ## Remove what was built (not DATA)
+	rm -rf bin .tools ui/node_modules
 
 SETUPS := $(addprefix setup-,build amd64 arm64 ui test clients load bench logs pictures package release)
 .PHONY: $(SETUPS)
 $(SETUPS): setup-%:
 	@scripts/setup/packages.sh $*
+
+##@ Test
 
 # End-to-end tests use the binary that was built, instead of linking one for each package.
 check-client test test-integration e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
@@ -204,14 +173,90 @@ test-integration: on-linux build test-tools bin/testreport ## All other packages
 slowest: bin/testreport ## The ten slowest tests of the last make test and make test-integration
 	@bin/testreport slowest bin/test.json bin/test-integration.json
 
-.PHONY: e2e
-e2e: export TALLYGATE_E2E_CLIENT := $(CURDIR)/$(CLIENT)
-e2e: build $(CLIENT) test-tools ## Only the end-to-end tests, also the long ones; the client sends their commands
-	go test $(LONG_TESTS) -timeout 60m -v ./scripts/e2e/...
+##@ Check
+
+.PHONY: check check-static
+check-static: format-check vet lint workflows generated check-licenses vulnerabilities
+check: check-static check-client check-reference ## Format, vet, lint, workflows, the client, generated files, known vulnerabilities
+
+# Each client compiles all dependencies again. So the two tiers of tests build none, `make check` one, and `make verify` one for each
+# other system: our code doesn't differ by architecture.
+.PHONY: check-client other-clients
+check-client: build $(CLIENT)
+	TALLYGATE_E2E_CLIENT=$(CURDIR)/$(CLIENT) go test -count=1 $(TEST_FLAGS) $(VERBOSE) ./scripts/e2e -run '^TestClientWithoutCgo'
+other-clients: bin/client/darwin-arm64/tallygate bin/client/windows-amd64/tallygate.exe
+
+.PHONY: fmt
+fmt: $(TOOLS)/golangci-lint ## Format the code
+	$(TOOLS)/golangci-lint fmt ./...
+
+.PHONY: lint
+lint: $(TOOLS)/golangci-lint ## Lint
+	$(TOOLS)/golangci-lint run ./...
+
+.PHONY: format-check workflows vet generated vulnerabilities
+format-check: $(TOOLS)/golangci-lint
+	@$(TOOLS)/golangci-lint fmt --diff ./... || { echo "format-check failed; if it shows differences, run 'make fmt'" >&2; exit 1; }
+workflows: $(TOOLS)/actionlint
+	$(TOOLS)/actionlint
+# With -trimpath, files generated by cgo can come from the build cache of another clone.
+# They name their source there, which vet and linters read. So our one package with cgo gets a flag that has no effect, but
+# differs between clones. Without -trimpath, all dependencies would be compiled a second time.
+vet lint: export GOFLAGS += -gcflags=github.com/tallygate/tallygate/analytics/store=-D=clone$(firstword $(shell pwd | cksum))
+vet: | setup-build
+	go vet ./...
+generated:
+	go mod verify
+	go mod tidy -diff
+	@if grep -n '"resolved"' ui/package-lock.json; then \
+	  echo "ui/package-lock.json carries download addresses: run 'npm install' in ui/ with its .npmrc" >&2; exit 1; fi
+	@$(MAKE) --no-print-directory ui
+	@if ! git diff --quiet -- ui/page/assets ui/badge/dist || [ -n "$$(git ls-files -o --exclude-standard ui/page/assets ui/badge/dist)" ]; then \
+	  echo "ui/page/assets/dist is not what its sources make: commit what 'make ui' has built" >&2; exit 1; fi
+vulnerabilities: $(TOOLS)/govulncheck
+	@scripts/vulnerabilities.sh $(TOOLS)/govulncheck
+
+##@ Generate files
+
+$(NODE_MODULES): ui/package.json ui/package-lock.json | setup-ui
+	cd ui && npm ci --no-audit --no-fund --loglevel=error
+	@touch $@
+
+# Builds them again only where a source has changed. Without a change, nobody needs Node.js.
+.PHONY: FORCE
+$(UI_SUMS): FORCE
+	@$(SHA256) -c $@ >/dev/null 2>&1 || $(MAKE) ui
+
+.PHONY: ui
+ui: $(NODE_MODULES) ## Build the styles, scripts and logos of the admin pages, to be committed
+	cd ui && node build.mjs
+	$(SHA256) $(UI_SOURCES) >$(UI_SUMS)
+
+# Tests write the generated pages. They take seconds, once the packages are compiled.
+REFERENCE = go test -count=1 $(TEST_FLAGS) ./node ./node/cli -run '^TestReference'
+.PHONY: reference check-reference
+reference: | setup-build ## Write the pages of docs/reference that are generated from the code
+	$(REFERENCE) -update
+check-reference: | setup-build
+	$(REFERENCE)
+
+# scripts/licenses/modules.go repeats the platforms and build tags of a release.
+.PHONY: licenses check-licenses
+licenses: $(NODE_MODULES) ## Write the licenses and notices of all that a release contains, to be committed
+	go run ./scripts/licenses
+check-licenses: $(NODE_MODULES)
+	go run ./scripts/licenses -check
 
 .PHONY: screenshots
 screenshots: build setup-pictures ## The pictures that the docs use, of a real node with made-up requests. ALL=1 takes every page, into bin/screenshots
 	go run ./scripts/screenshots $(if $(ALL),-all)
+
+##@ Test in depth
+
+.PHONY: e2e
+e2e: export TALLYGATE_E2E_CLIENT := $(CURDIR)/$(CLIENT)
+e2e: build $(CLIENT) test-tools ## Only the end-to-end tests, also the long ones; the client sends their commands
+	go test $(LONG_TESTS) -timeout 60m -v ./scripts/e2e/...
 
 # The binary of a released commit. Tests can't download its modules, because their network is closed.
 RELEASED := $(RELEASES:%=bin/released/%/tallygate)
@@ -250,39 +295,6 @@ life: build ## Random sequences of imports, corrections, transfers, restores and
 conformance: build setup-test $(TOOLS)/conformance ## The OCI conformance suite, at a registry and through the gateway
 	go test $(LONG_TESTS) -timeout 10m -v -run Conformance ./scripts/e2e
 
-.PHONY: package
-package: bin/linux-$(ARCH)/tallygate $(TOOLS)/nfpm ## A Debian package, into bin/
-	rm -f bin/tallygate_*.deb
-	scripts/package/deb.sh $(TOOLS)/nfpm $(ARCH) bin
-
-.PHONY: image
-image: bin/linux-$(ARCH)/tallygate ## A container image, named in scripts/package/chart/image.env, by docker, podman or buildah
-	scripts/package/image.sh $(ARCH)
-
-# Without glibc's look-ups, which a static binary can't load. The linker warns of DuckDB's, which only word its errors.
-bin/linux-amd64/tallygate: CC_PREFIX := x86_64-linux-gnu-
-bin/linux-arm64/tallygate: CC_PREFIX := aarch64-linux-gnu-
-# GNU ld can't link DuckDB with a static glibc here: together they need too large a global
-# offset table (-fpic in gcc(1)). mold needs hardly any.
-bin/linux-arm64/tallygate: LINKER := -B/usr/libexec/mold
-bin/linux-%/tallygate: $(SOURCES) | setup-build setup-%
-	GOARCH=$* CGO_ENABLED=1 CC=$(CC_PREFIX)gcc CXX=$(CC_PREFIX)g++ go build -buildvcs=auto -tags netgo,osusergo -ldflags '$(GO_LDFLAGS) -extldflags "-static $(LINKER)"' -o $@ ./node/tallygate
-
-.PHONY: release
-release: setup-release bin/linux-amd64/tallygate bin/linux-arm64/tallygate clients $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod ## Archives, packages, images and clients for amd64 and arm64, with an install script, a Homebrew formula, checksums, a bill of materials and, with SIGN=KEY, a GPG signature; into bin/release
-	scripts/package/release.sh $(TOOLS) $(SIGN)
-
-.PHONY: package-test
-package-test: package setup-package $(TOOLS)/helm ## Use the Debian package in a clean Debian with systemd, check the Helm chart, and go install a local clone; as root
-	scripts/package/try.sh bin/tallygate_*.deb
-	$(TOOLS)/helm lint --quiet scripts/package/chart
-	$(TOOLS)/helm template gate scripts/package/chart --set replicas=3,clusterKeySecret=key,serviceMonitor=true,settings.gateway-tls-listen=:8443 | go run -C scripts/package/validate .
-	scripts/package/try-install.sh
-
-.PHONY: geo
-geo: build ## Download the free databases of countries and networks for the node in DATA
-	bin/tallygate geo update --data-dir '$(DATA)'
-
 .PHONY: race
 race: test-modules ## Unit tests under the race detector
 	go test -race $(LONG_TESTS) -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/)
@@ -306,6 +318,8 @@ mutants: setup-test $(TOOLS)/gremlins ## Small faults that no test catches, in t
 .PHONY: fuzz
 fuzz: setup-build ## Every fuzz target for FUZZTIME each (60s)
 	scripts/fuzz.sh $(FUZZTIME)
+
+##@ Measure
 
 # What a part needs besides the binary. Parts that aren't listed get everything.
 BENCH_NEEDS                  := setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter
@@ -343,132 +357,39 @@ bench-cluster: build setup-bench ## Writes of a cluster of three against etcd's,
 	go build -C scripts/bench/etcdload -o $(CURDIR)/bin/etcdload .
 	go run ./scripts/bench/cluster -tallygate bin/tallygate -etcdload bin/etcdload
 
+##@ Release
+
 # e2e-full runs the tests of both tiers and of `make check` in their long form, so these are no steps of their own.
 .PHONY: verify
 verify: export REQUIRE_PACKAGES := 1
 verify: setup-build ## All that a release needs, with a line for each step; takes hours, as root. It continues where it stopped on the same commit
 	@go run ./scripts/verify -logs bin/verify check-static other-clients race life chaos e2e-full package-test 'guard BASE=$(lastword $(RELEASES))'
 
-.PHONY: check check-static
-check-static: format-check vet lint workflows generated check-licenses vulnerabilities
-check: check-static check-client check-reference ## Format, vet, lint, workflows, the client, generated files, known vulnerabilities
+.PHONY: package
+package: bin/linux-$(ARCH)/tallygate $(TOOLS)/nfpm ## A Debian package, into bin/
+	rm -f bin/tallygate_*.deb
+	scripts/package/deb.sh $(TOOLS)/nfpm $(ARCH) bin
 
-# Each client compiles all dependencies again. So the two tiers of tests build none, `make check` one, and `make verify` one for each
-# other system: our code doesn't differ by architecture.
-.PHONY: check-client other-clients
-check-client: build $(CLIENT)
-	TALLYGATE_E2E_CLIENT=$(CURDIR)/$(CLIENT) go test -count=1 $(TEST_FLAGS) $(VERBOSE) ./scripts/e2e -run '^TestClientWithoutCgo'
-other-clients: bin/client/darwin-arm64/tallygate bin/client/windows-amd64/tallygate.exe
+.PHONY: image
+image: bin/linux-$(ARCH)/tallygate ## A container image, named in scripts/package/chart/image.env, by docker, podman or buildah
+	scripts/package/image.sh $(ARCH)
 
-# Tests write the generated pages. They take seconds, once the packages are compiled.
-REFERENCE = go test -count=1 $(TEST_FLAGS) ./node ./node/cli -run '^TestReference'
-.PHONY: reference check-reference
-reference: | setup-build ## Write the pages of docs/reference that are generated from the code
-	$(REFERENCE) -update
-check-reference: | setup-build
-	$(REFERENCE)
+# Without glibc's look-ups, which a static binary can't load. The linker warns of DuckDB's, which only word its errors.
+bin/linux-amd64/tallygate: CC_PREFIX := x86_64-linux-gnu-
+bin/linux-arm64/tallygate: CC_PREFIX := aarch64-linux-gnu-
+# GNU ld can't link DuckDB with a static glibc here: together they need too large a global
+# offset table (-fpic in gcc(1)). mold needs hardly any.
+bin/linux-arm64/tallygate: LINKER := -B/usr/libexec/mold
+bin/linux-%/tallygate: $(SOURCES) | setup-build setup-%
+	GOARCH=$* CGO_ENABLED=1 CC=$(CC_PREFIX)gcc CXX=$(CC_PREFIX)g++ go build -buildvcs=auto -tags netgo,osusergo -ldflags '$(GO_LDFLAGS) -extldflags "-static $(LINKER)"' -o $@ ./node/tallygate
 
-# scripts/licenses/modules.go repeats the platforms and build tags of a release.
-.PHONY: licenses check-licenses
-licenses: $(NODE_MODULES) ## Write the licenses and notices of all that a release contains, to be committed
-	go run ./scripts/licenses
-check-licenses: $(NODE_MODULES)
-	go run ./scripts/licenses -check
+.PHONY: release
+release: setup-release bin/linux-amd64/tallygate bin/linux-arm64/tallygate clients $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod ## Archives, packages, images and clients for amd64 and arm64, with an install script, a Homebrew formula, checksums, a bill of materials and, with SIGN=KEY, a GPG signature; into bin/release
+	scripts/package/release.sh $(TOOLS) $(SIGN)
 
-.PHONY: fmt
-fmt: $(TOOLS)/golangci-lint ## Format the code
-	$(TOOLS)/golangci-lint fmt ./...
-
-.PHONY: lint
-lint: $(TOOLS)/golangci-lint ## Lint
-	$(TOOLS)/golangci-lint run ./...
-
-.PHONY: format-check workflows vet generated vulnerabilities
-format-check: $(TOOLS)/golangci-lint
-	@$(TOOLS)/golangci-lint fmt --diff ./... || { echo "format-check failed; if it shows differences, run 'make fmt'" >&2; exit 1; }
-workflows: $(TOOLS)/actionlint
-	$(TOOLS)/actionlint
-# With -trimpath, files generated by cgo can come from the build cache of another clone.
-# They name their source there, which vet and linters read. So our one package with cgo gets a flag that has no effect, but
-# differs between clones. Without -trimpath, all dependencies would be compiled a second time.
-vet lint: export GOFLAGS += -gcflags=github.com/tallygate/tallygate/analytics/store=-D=clone$(firstword $(shell pwd | cksum))
-vet: | setup-build
-	go vet ./...
-generated:
-	go mod verify
-	go mod tidy -diff
-	@if grep -n '"resolved"' ui/package-lock.json; then \
-	  echo "ui/package-lock.json carries download addresses: run 'npm install' in ui/ with its .npmrc" >&2; exit 1; fi
-	@$(MAKE) --no-print-directory ui
-	@if ! git diff --quiet -- ui/page/assets ui/badge/dist || [ -n "$$(git ls-files -o --exclude-standard ui/page/assets ui/badge/dist)" ]; then \
-	  echo "ui/page/assets/dist is not what its sources make: commit what 'make ui' has built" >&2; exit 1; fi
-vulnerabilities: $(TOOLS)/govulncheck
-	@scripts/vulnerabilities.sh $(TOOLS)/govulncheck
-
-# A tool depends on an empty file NAME@VERSION, which replaces that of its other versions.
-PINNED := $(TOOLS)/pinned
-$(PINNED)/%:
-	$(if $(HAS_SPACE),$(error tools can't be installed in a path with a space; move the checkout to a folder without one))
-	@mkdir -p $(@D) && rm -f $(@D)/$(firstword $(subst @, ,$*))@* && touch $@
-
-# These read Go's own sources, so they must be built by the same version.
-$(TOOLS)/golangci-lint $(TOOLS)/govulncheck: $(PINNED)/go@$(firstword $(shell go env GOVERSION 2>/dev/null))
-
-$(TOOLS)/actionlint: $(PINNED)/actionlint@$(ACTIONLINT) | setup-build
-	GOBIN=$(TOOLS) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT)
-$(TOOLS)/golangci-lint: $(PINNED)/golangci-lint@$(GOLANGCI_LINT) | setup-build
-	GOBIN=$(TOOLS) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT)
-$(TOOLS)/gremlins: $(PINNED)/gremlins@$(GREMLINS) | setup-build
-	GOBIN=$(TOOLS) go install github.com/go-gremlins/gremlins/cmd/gremlins@$(GREMLINS)
-$(TOOLS)/conformance: $(PINNED)/conformance@$(CONFORMANCE) | setup-build
-	GOBIN=$(TOOLS) go install github.com/opencontainers/distribution-spec/conformance@$(CONFORMANCE)
-$(TOOLS)/pebble: $(PINNED)/pebble@$(PEBBLE) | setup-build
-	GOBIN=$(TOOLS) go install github.com/letsencrypt/pebble/v2/cmd/pebble@$(PEBBLE)
-$(TOOLS)/caddy: $(PINNED)/caddy@$(CADDY) | setup-build
-	GOBIN=$(TOOLS) go install github.com/caddyserver/caddy/v2/cmd/caddy@$(CADDY)
-$(TOOLS)/crane: $(PINNED)/crane@$(CRANE) | setup-build
-	GOBIN=$(TOOLS) go install github.com/google/go-containerregistry/cmd/crane@$(CRANE)
-# Debian has none of the next tools, and `go install` can't build them. If they can't be installed, their tests are skipped.
-$(TOOLS)/uv: $(PINNED)/uv@$(UV) | setup-test
-	@if python3 -m pip install --quiet --retries 0 --only-binary :all: --upgrade --target $(TOOLS)/uv-$(UV) uv==$(UV) 2>/dev/null; \
-	then ln -sf uv-$(UV)/bin/uv $@ && touch $@; \
-	else scripts/setup/conda.sh $@ uv uv=$(UV); fi
-$(TOOLS)/gitea: $(PINNED)/gitea@$(GITEA)
-	scripts/setup/conda.sh $@ gitea gitea=$(GITEA)
-# The pwsh in bin is a script that doesn't work through a link.
-$(TOOLS)/powershell/pwsh: $(PINNED)/pwsh@$(POWERSHELL)
-	scripts/setup/conda.sh $@ ../powershell/pwsh powershell=$(POWERSHELL)
-$(TOOLS)/trino-server: $(PINNED)/trino-server@$(TRINO)
-	scripts/setup/conda.sh $@ trino-server trino-server=$(TRINO)
-$(TOOLS)/deltalake-python: $(PINNED)/deltalake-python@$(DELTALAKE)
-	scripts/setup/conda.sh $@ python deltalake=$(DELTALAKE) pyarrow
-$(TOOLS)/regctl: $(PINNED)/regctl@$(REGCTL) | setup-build
-	GOBIN=$(TOOLS) go install github.com/regclient/regclient/cmd/regctl@$(REGCTL)
-$(TOOLS)/oras: $(PINNED)/oras@$(ORAS) | setup-build
-	GOBIN=$(TOOLS) go install oras.land/oras/cmd/oras@$(ORAS)
-$(TOOLS)/containerd-2/ctr: $(PINNED)/ctr@$(CONTAINERD) | setup-build
-	GOBIN=$(TOOLS)/containerd-2 go install github.com/containerd/containerd/v2/cmd/containerd@$(CONTAINERD) github.com/containerd/containerd/v2/cmd/ctr@$(CONTAINERD)
-$(TOOLS)/moby-2/dockerd: $(PINNED)/dockerd@$(MOBY) | setup-build
-	GOBIN=$(TOOLS)/moby-2 go install -ldflags "-X github.com/moby/moby/v2/dockerversion.Version=$(MOBY:v%=%)" github.com/moby/moby/v2/cmd/dockerd@$(MOBY)
-$(TOOLS)/helm: $(PINNED)/helm@$(HELM) | setup-build
-	GOBIN=$(TOOLS) go install -ldflags "-X helm.sh/helm/v3/internal/version.version=$(HELM)" helm.sh/helm/v3/cmd/helm@$(HELM)
-$(TOOLS)/imagecopy: $(wildcard scripts/e2e/clients/imagecopy/*) | setup-build
-	cd scripts/e2e/clients/imagecopy && CGO_ENABLED=0 go build -tags "containers_image_openpgp exclude_graphdriver_btrfs" -o $@ .
-$(TOOLS)/goatcounter: scripts/bench/goatcounter/go.mod | setup-build
-	go build -C scripts/bench/goatcounter -o $@ zgo.at/goatcounter/v2/cmd/goatcounter
-$(TOOLS)/cyclonedx-gomod: $(PINNED)/cyclonedx-gomod@$(CYCLONEDX) | setup-build
-	GOBIN=$(TOOLS) go install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@$(CYCLONEDX)
-$(TOOLS)/nfpm: $(PINNED)/nfpm@$(NFPM) | setup-build
-	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM)
-$(TOOLS)/benchstat: $(PINNED)/benchstat@$(BENCHSTAT) | setup-build
-	GOBIN=$(TOOLS) go install golang.org/x/perf/cmd/benchstat@$(BENCHSTAT)
-$(TOOLS)/versitygw: $(PINNED)/versitygw@$(VERSITYGW) | setup-build
-	GOBIN=$(TOOLS) go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW)
-$(TOOLS)/mailpit: $(PINNED)/mailpit@$(MAILPIT) | setup-build
-	GOBIN=$(TOOLS) go install github.com/axllent/mailpit@$(MAILPIT)
-$(TOOLS)/govulncheck: $(PINNED)/govulncheck@$(GOVULNCHECK) | setup-build
-	GOBIN=$(TOOLS) go install golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK)
-
-.PHONY: clean
-clean: ## Remove what was built (not DATA)
-	rm -rf bin .tools ui/node_modules
+.PHONY: package-test
+package-test: package setup-package $(TOOLS)/helm ## Use the Debian package in a clean Debian with systemd, check the Helm chart, and go install a local clone; as root
+	scripts/package/try.sh bin/tallygate_*.deb
+	$(TOOLS)/helm lint --quiet scripts/package/chart
+	$(TOOLS)/helm template gate scripts/package/chart --set replicas=3,clusterKeySecret=key,serviceMonitor=true,settings.gateway-tls-listen=:8443 | go run -C scripts/package/validate .
+	scripts/package/try-install.sh

@@ -35,12 +35,12 @@ jobs:
             echo "build=$(go env GOCACHE)"
             echo "modules=$(go env GOMODCACHE)"
           } >>"$GITHUB_OUTPUT"
-      # The build cache holds no test results, because .ci/run passes -count=1. The Makefile has the flags and the versions of tools.
+      # The build cache holds no test results, because .ci/run passes -count=1. The Makefile has the flags, and tools.mk the versions of tools.
       - uses: actions/cache@v4
         with:
           path: |
             ${{ steps.go.outputs.build }}
             ${{ steps.go.outputs.modules }}
-          key: ${{ steps.go.outputs.version }}-${{ runner.arch }}-${{ hashFiles('go.sum', 'Makefile') }}
+          key: ${{ steps.go.outputs.version }}-${{ runner.arch }}-${{ hashFiles('go.sum', 'Makefile', 'scripts/setup/tools.mk') }}
           restore-keys: ${{ steps.go.outputs.version }}-${{ runner.arch }}-
       - run: .ci/run
