@@ -48,7 +48,7 @@ var columnsByName = func() map[string]*Column {
 // Columns are the columns of stored events, in the order of the store's table. That table, its views and files, the SQL help, the
 // Events page, and the export and import formats are all derived from this list. Callers must not change it.
 //
-// Add a new column at the end, because that is where a migration adds it in existing databases. CONTRIBUTING.md lists the steps.
+// Add a new column at the end, because that is where a migration adds it in existing databases. docs/maintaining.md lists the steps.
 var Columns = []*Column{
 	{Name: "id", Type: "UUID", Doc: "unique ID, created when the event was received (UUID version 7)"},
 	{

@@ -86,7 +86,7 @@ func checkKept(kept []part, modules map[string]*module) error {
 	var problems []string
 	requireVersion := func(v string) {
 		if !named[v] {
-			problems = append(problems, fmt.Sprintf(`%s has no notices for %s: renew them, as "Licenses" in CONTRIBUTING.md describes`, keptFolder, v))
+			problems = append(problems, fmt.Sprintf(`%s has no notices for %s: renew them, as "Licenses" in docs/maintaining.md describes`, keptFolder, v))
 		}
 	}
 	for _, m := range modules {

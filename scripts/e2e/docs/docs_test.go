@@ -71,6 +71,7 @@ scp() {
 	esac
 }
 make() { grep -q "^$1:" "$REPOSITORY/Makefile"; }
+.ci/run() { [ -x "$REPOSITORY/.ci/run" ]; }
 go() { ls -d $(printf '%s\n' "$@" | sed -n "s|^\./\([a-z0-9/]*\).*|$REPOSITORY/\1|p") >/dev/null; }
 docker() { podman --root "$HOME/images" --storage-driver vfs --cgroup-manager cgroupfs --events-backend file "$@"; }
 shows() { tr -s ' \t' ' ' <<<"$output" | grep -qF -- "$(tr -s ' \t' ' ' <<<"$1")" || { echo "not in the output: $1"; echo "$output"; return 1; }; }
