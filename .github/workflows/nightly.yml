@@ -12,9 +12,9 @@ jobs:
   verify:
     runs-on: ubuntu-latest
     timeout-minutes: 360
-    # As in ci.yml.
+    # As in ci.yml, but with the Go of releases instead of the oldest that go.mod allows.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
     env:
       REQUIRE_VULNERABILITY_DATABASE: 1
@@ -28,7 +28,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # for Trino, delta-rs, Gitea and PowerShell
         with:
           init-shell: none
-      - run: make verify
+      - run: make verify RELEASE_GO=local
       - if: always()
         uses: actions/upload-artifact@v4
         with:

@@ -5,6 +5,14 @@ set -euo pipefail
 tools=${1:?usage: release.sh TOOLS [GPG-KEY]} key=${2:-}
 native=bin/linux-$(go env GOHOSTARCH)/tallygate
 out=bin/release version=$("$native" version)
+
+# With two goals, as in `make clients release`, make builds a binary only once, with the Go of the first goal.
+release_go=$(go env GOVERSION)
+for binary in bin/linux-*/tallygate bin/client/*/tallygate*; do
+	built=$(go version "$binary")
+	[[ $built == "$binary: $release_go" ]] || { echo "$built is not $release_go: run make release without other goals" >&2; exit 1; }
+done
+
 rm -rf $out && mkdir -p $out
 scripts/package/try-binary.sh "$native"
 for arch in amd64 arm64; do
