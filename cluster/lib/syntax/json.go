@@ -12,12 +12,6 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// looksLikeJSON reports whether a file starts like a JSON object.
-func looksLikeJSON(data []byte) bool {
-	data = bytes.TrimLeft(data, " \t\r\n")
-	return len(data) > 0 && data[0] == '{'
-}
-
 // readJSON passes the entries of one or more JSON objects to visit. After an error, offset is where
 // reading stopped.
 //
@@ -27,6 +21,7 @@ func readJSON(data []byte, visit func(Entry)) (offset int, err error) {
 	s := &jsonStream{data: data, line: 1, column: 1, dec: json.NewDecoder(bytes.NewReader(data))}
 	s.dec.UseNumber()
 	for document := 0; ; document++ {
+		start := int(s.dec.InputOffset())
 		node, err := s.token()
 		if errors.Is(err, io.EOF) {
 			return 0, nil
@@ -38,7 +33,7 @@ func readJSON(data []byte, visit func(Entry)) (offset int, err error) {
 			err = s.entries(document, visit)
 		}
 		if err != nil {
-			return s.stopped(err), err
+			return s.stopped(start, err), err
 		}
 	}
 }
@@ -149,20 +144,18 @@ func (s *jsonStream) advance(pass func(byte) bool, until int) {
 	}
 }
 
-// stopped returns the offset of the byte that caused an error.
-func (s *jsonStream) stopped(err error) int {
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		// The offset points either at the offending byte or at the byte after it.
-		at := min(int(syntax.Offset), len(s.data)-1)
-		if at > 0 && !strings.Contains(err.Error(), "'"+string(s.data[at])+"'") {
-			at--
+// stopped returns the offset of the byte that caused an error. start is the offset of the document with the error.
+func (s *jsonStream) stopped(start int, err error) int {
+	// Within a value, the offset in an error of [json.Decoder.Token] omits earlier bytes, so check the document again.
+	if errors.As(err, new(*json.SyntaxError)) {
+		if at, ok := firstMistake(s.data[start:]); ok {
+			return start + at
 		}
-		return at
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return len(s.data)
 	}
-	return int(s.dec.InputOffset()) - 1
+	return max(int(s.dec.InputOffset())-1, 0)
 }
 
 // jsonMessage returns a readable message for an error of package json.

@@ -47,22 +47,34 @@ func (r *Reader) Read(data []byte, visit func(Entry)) {
 	}
 	r.text, r.budget = data, len(data)+1<<20
 
-	if looksLikeJSON(data) {
-		visited := 0
-		at, err := readJSON(data, func(e Entry) { visited++; visit(e) })
-		if err == nil {
-			return
-		}
-		// It may be YAML in flow style, which allows comments and unquoted words.
-		if path.Ext(r.File) == ".json" || !r.wholeIsYAML(data) {
-			line, column := position(data, at)
-			r.Add(&Problem{Line: line, Column: column, Message: "this is not JSON: " + jsonMessage(err)})
-			return
-		}
+	start := bytes.TrimLeft(data, whiteSpace)
+	switch {
+	case bytes.HasPrefix(start, []byte("{")):
+		r.readBraces(data, visit)
+	case startsSlashComment(start): // YAML would take it for text, and blame a later line
+		line, column := position(data, len(data)-len(start))
+		r.Add(&Problem{Line: line, Column: column, Message: "a comment can't start with " + string(start[:2]), Fix: useHashComments})
+	default:
+		r.readYAML(data, visit)
+	}
+}
+
+// readBraces reads a file that starts with a brace: JSON, or YAML in flow style, which allows comments and unquoted words.
+func (r *Reader) readBraces(data []byte, visit func(Entry)) {
+	visited := 0
+	at, err := readJSON(data, func(e Entry) { visited++; visit(e) })
+	if err == nil {
+		return
+	}
+
+	meantAsJSON := path.Ext(r.File) == ".json" || unmistakableComment.Match(data[at:])
+	if !meantAsJSON && r.wholeIsYAML(data) {
 		r.readYAML(data, skip(visited, visit))
 		return
 	}
-	r.readYAML(data, visit)
+
+	line, column := position(data, at)
+	r.Add(&Problem{Line: line, Column: column, Message: "this is not JSON: " + jsonMessage(err), Fix: JSONFix(data, at)})
 }
 
 // skip ignores the first n entries, which were already visited.

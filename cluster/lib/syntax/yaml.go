@@ -74,6 +74,8 @@ func (r *Reader) recover(number int, broken []piece, text []byte, line int, whol
 			switch top, err := parseYAML(p.text, p.line); {
 			case err != nil && !missesAnchor(err, whole):
 				r.syntaxError(p.text, p.line, err)
+			case err == nil && top != nil && startsSlashComment([]byte(top.Value)):
+				r.At(top, "", "this is not YAML: it has no key", useHashComments)
 			case err == nil && top != nil && top.Kind == yaml.ScalarNode:
 				r.At(top, "", "this is not YAML: it has no key", "write a colon and a space between key and value")
 			}
@@ -194,6 +196,8 @@ func syntaxFix(message string, line []byte) string {
 	switch {
 	case bytes.HasPrefix(line[len(indent):], []byte("```")):
 		return "remove the lines that start with ```"
+	case startsSlashComment(line[len(indent):]):
+		return useHashComments
 	case bytes.IndexByte(indent, '\t') >= 0 || strings.Contains(message, "cannot start any token") && bytes.IndexByte(line, '\t') >= 0:
 		return "indent with spaces instead of tabs"
 	case strings.Contains(message, "mapping values are not allowed"):

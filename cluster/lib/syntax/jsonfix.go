@@ -1,0 +1,70 @@
+package syntax
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"regexp"
+	"strings"
+)
+
+const (
+	whiteSpace      = " \t\r\n"
+	useHashComments = "remove the comment, or start each of its lines with #"
+)
+
+// startsSlashComment reports whether text starts like a comment in JavaScript.
+func startsSlashComment(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("//")) || bytes.HasPrefix(text, []byte("/*"))
+}
+
+// unmistakableComment matches a comment in JavaScript, but not an unquoted value of YAML such as //host or /*.
+var unmistakableComment = regexp.MustCompile(`^(//\s|/\*.*\*/)`)
+
+// JSONFix returns the remedy for a common mistake at which a JSON parser has stopped, or "". at is the offset of the byte
+// that the parser refused. The remedy never quotes data.
+func JSONFix(data []byte, at int) string {
+	isEscaped := at > 0 && at < len(data) && data[at-1] == '\\' // so it is inside a string
+	if at >= len(data) || isEscaped {
+		return ""
+	}
+
+	followsComma := bytes.HasSuffix(bytes.TrimRight(data[:at], whiteSpace), []byte(","))
+	switch c := data[at]; {
+	case c == '#' || startsSlashComment(data[at:]):
+		return "remove the comment, because JSON allows none"
+	case followsComma && (c == ']' || c == '}'):
+		return "remove the comma after the last item"
+	case c == '\'':
+		return "put text in double quotes"
+	}
+	return ""
+}
+
+// WithJSONFix returns a parser's message about data, followed by the remedy if data has a mistake that [JSONFix] knows.
+func WithJSONFix(message string, data []byte) string {
+	at, ok := firstMistake(data)
+	if fix := JSONFix(data, at); ok && fix != "" {
+		return message + "; " + fix
+	}
+	return message
+}
+
+// firstMistake returns the offset of the first byte that keeps data from being one JSON value.
+func firstMistake(data []byte) (at int, ok bool) {
+	wrong, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(struct{})))
+	if !ok {
+		return 0, false
+	}
+	if strings.HasPrefix(wrong.Error(), "unexpected end") {
+		return len(data), true
+	}
+
+	// Depending on the release of Go, the offset points at the offending byte or at the byte after it.
+	at = min(int(wrong.Offset), len(data))
+	namesByteAt := func(i int) bool { return i < len(data) && strings.Contains(wrong.Error(), "'"+string(data[i])+"'") }
+	if at > 0 && (namesByteAt(at-1) || !namesByteAt(at)) {
+		at--
+	}
+	return at, true
+}
