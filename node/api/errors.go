@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 	"github.com/tallygate/tallygate/cluster/member"
 )
 
@@ -155,6 +156,9 @@ var replaceErrors = sync.OnceFunc(func() {
 		if ctx != nil {
 			if c := callOf(ctx.Context()); c != nil {
 				e.RequestID, e.problem = c.RequestID, isProblem(c.URL.Path)
+				if status == http.StatusBadRequest {
+					e.Message = syntax.WithJSONFix(e.Message, c.sent.Bytes())
+				}
 			}
 		}
 		return e

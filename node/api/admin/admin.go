@@ -3,6 +3,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/node/api"
@@ -253,12 +255,14 @@ var errLargeJSON error = &api.Error{Status: http.StatusBadRequest, Title: "the r
 
 // readJSON decodes a small body.
 func readJSON(c *api.Call, into any) error {
-	dec := json.NewDecoder(text.SkipMark(http.MaxBytesReader(nil, c.Body, 1<<20)))
+	var read bytes.Buffer
+	dec := json.NewDecoder(io.TeeReader(text.SkipMark(http.MaxBytesReader(nil, c.Body, 1<<20)), &read))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(into); errors.As(err, new(*http.MaxBytesError)) {
 		return errLargeJSON
 	} else if err != nil {
-		return &api.Error{Status: http.StatusBadRequest, Title: "the request body is not the expected JSON", Message: err.Error()}
+		message := syntax.WithJSONFix(err.Error(), read.Bytes())
+		return &api.Error{Status: http.StatusBadRequest, Title: "the request body is not the expected JSON", Message: message}
 	}
 	return nil
 }
