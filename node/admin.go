@@ -46,11 +46,11 @@ func (n *adminLayer) newAdminHandlers(importExport *importexport.Handler) adminH
 		h := admin.Below(prefix, limited)
 		h = n.proxies.Handler(h)
 		h = n.tracer.Handler("admin", h)
-		return server.AbortStalled(h)
+		return server.AwaitUpload(server.AbortStalled(h))
 	}
 
 	return adminHandlers{
-		local:     n.withJoin(adminAPI.Local()),
+		local:     server.AwaitUpload(n.withJoin(adminAPI.Local())),
 		remote:    below(n.settings.SignIn.Prefix),
 		atAddress: below(address.AdminPath),
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -26,6 +27,11 @@ type applyCommand struct {
 
 func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 	name, data, err := c.read(env.stdin)
+	refused, _ := errors.AsType[*api.Error](err)
+	isTooLarge := refused != nil && refused.Status == http.StatusRequestEntityTooLarge
+	if isTooLarge && c.nonOperator(ctx) != nil {
+		return wire.FileTooLarge(wire.MaxOwnersBytes)
+	}
 	if err != nil {
 		return err
 	}

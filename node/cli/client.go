@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/alecthomas/kong"
 
@@ -242,11 +243,35 @@ func (c *remote) client(ctx context.Context) (*http.Client, string, error) {
 	socket := c.socket()
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
+			conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
+			if err != nil {
+				return nil, err
+			}
+			return socketConn{conn}, nil
 		},
 		DisableKeepAlives: true,
 	}
 	return &http.Client{Transport: transport, CheckRedirect: noRedirects}, "http://node", nil
+}
+
+// socketConn is a connection to the node's socket. The node may refuse a request and close the connection while the body is still
+// being sent. net/http would then report the failed write, although the response with the reason is waiting to be read.
+type socketConn struct{ net.Conn }
+
+// Write discards what the node no longer reads. If the node sent no response, reading reports the closed connection.
+func (c socketConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if closedByNode(err) {
+		return len(b), nil
+	}
+	return n, err
+}
+
+// closedByNode reports whether a request failed because the other side closed its connection.
+func closedByNode(err error) bool {
+	const wsaAborted, wsaReset = syscall.Errno(10053), syscall.Errno(10054) // of Windows, which never returns ECONNRESET
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, wsaAborted) || errors.Is(err, wsaReset)
 }
 
 func (c *remote) socket() string { return filepath.Join(c.DataDir, "admin.sock") }

@@ -13,7 +13,6 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"syscall"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api/wire"
@@ -235,13 +234,6 @@ func (c *importCommand) upload(ctx context.Context, env *environment, body io.Re
 
 	i, err = readImport(resp)
 	return i, resp.StatusCode, err
-}
-
-// closedByNode reports whether a request failed because the other side closed its connection.
-func closedByNode(err error) bool {
-	const wsaAborted, wsaReset = syscall.Errno(10053), syscall.Errno(10054) // of Windows, which never returns ECONNRESET
-	return errors.Is(err, io.EOF) || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) ||
-		errors.Is(err, wsaAborted) || errors.Is(err, wsaReset)
 }
 
 // conclude prints the result of an import, and returns the error of the command.

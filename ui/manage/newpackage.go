@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -478,7 +479,11 @@ func (s *handler) baseOf(user *catalog.User, f *packageForm) (*catalog.Package, 
 }
 
 func errTooLong(err error) error {
-	return &page.Error{Status: http.StatusRequestEntityTooLarge, Title: "The form is too large", Detail: "Use tallygate apply for very long lists.", Err: err}
+	detail := "Use tallygate apply for very long lists."
+	if exceeded, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		detail = fmt.Sprintf("The limit is %d MiB. %s", exceeded.Limit>>20, detail)
+	}
+	return &page.Error{Status: http.StatusRequestEntityTooLarge, Title: "The form is too large", Detail: detail, Err: err}
 }
 
 // deletePackage deletes a package if its name was entered as confirmation.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -80,6 +81,11 @@ func (s *Site) Show(show FormPage) http.Handler {
 // If the function returns a *[Refused], Form shows the page again with the reason.
 func (s *Site) Form(change func(http.ResponseWriter, *http.Request, *catalog.User) (then string, err error), show FormPage) http.Handler {
 	return s.SignedIn(func(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
+		if r.ContentLength > MaxForm { // otherwise all fields would seem to be empty
+			detail := fmt.Sprintf("The limit is %d KiB. Go back and shorten the text.", MaxForm>>10)
+			return &Error{Status: http.StatusRequestEntityTooLarge, Title: "The form is too large", Detail: detail}
+		}
+
 		r.Body = http.MaxBytesReader(w, r.Body, MaxForm)
 		then, err := change(w, r, user)
 		no, refused := errors.AsType[*Refused](err)

@@ -469,7 +469,7 @@ func TestLargeFilesAreRefused(t *testing.T) {
 	assert.Contains(t, w.Body.String(), "512 MiB; split it", "body")
 
 	f := newFixture(t)
-	w = f.as(f.tokenOf("kim"), "POST", "/v1/apply", strings.Repeat("#", maxOwnersBytes+1))
+	w = f.as(f.tokenOf("kim"), "POST", "/v1/apply", strings.Repeat("#", wire.MaxOwnersBytes+1))
 	assert.Equal(t, http.StatusRequestEntityTooLarge, w.Code, "by a user who is no operator: status; body: %s", w.Body)
 	assert.Contains(t, w.Body.String(), "ask an operator", "by a user who is no operator: body")
 

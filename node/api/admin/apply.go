@@ -27,10 +27,6 @@ import (
 )
 
 const (
-	// maxOwnersBytes is the maximum size of files from users who aren't operators, because
-	// applying one needs 50 times its size in memory.
-	maxOwnersBytes = 8 << 20
-
 	// maxMistakes is the number of errors of a file that are listed.
 	maxMistakes = 20
 
@@ -246,7 +242,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	limit := int64(wire.MaxApplyBytes)
 	var owns func(owner string) bool // nil if the caller may change the whole catalog
 	if !c.Caller.Operator() {
-		limit = maxOwnersBytes
+		limit = wire.MaxOwnersBytes
 		owns = func(owner string) bool {
 			return c.Caller.Role(a.opts.Catalog.View(), owner).Includes(catalog.RoleAdmin)
 		}

@@ -9,8 +9,14 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 )
 
-// MaxApplyBytes is the maximum size of a catalog file. 100,000 packages take about 30 MB.
-const MaxApplyBytes = 512 << 20
+const (
+	// MaxApplyBytes is the maximum size of a catalog file. 100,000 packages take about 30 MB.
+	MaxApplyBytes = 512 << 20
+
+	// MaxOwnersBytes is the maximum size of files from users who aren't operators, because
+	// applying one needs 50 times its size in memory.
+	MaxOwnersBytes = 8 << 20
+)
 
 // PartlyApplied is the title of the error for a large file whose first commands were applied before a later command was rejected.
 const PartlyApplied = "the first part of the file was applied, and the rest was rejected"
@@ -33,9 +39,17 @@ func ReadFile(r io.Reader, size, limit int64) ([]byte, error) {
 		}
 		parts, read = append(parts, part), read+int64(len(part))
 	}
-	message := fmt.Sprintf("the limit is %d MiB; split it, and apply each part without --prune", limit>>20)
+	return nil, FileTooLarge(limit)
+}
+
+// FileTooLarge returns the error for a file to apply that exceeds the limit.
+func FileTooLarge(limit int64) *api.Error {
+	const split = "split it, and apply each part without --prune"
+
+	// A command can't always find out whether its user is an operator, so the larger limit never stands alone.
+	message := fmt.Sprintf("the limit is %d MiB, or for operators %d MiB; %s", MaxOwnersBytes>>20, MaxApplyBytes>>20, split)
 	if limit < MaxApplyBytes {
-		message += ", or ask an operator to apply it"
+		message = fmt.Sprintf("the limit is %d MiB; %s, or ask an operator to apply it", limit>>20, split)
 	}
-	return nil, &api.Error{Status: http.StatusRequestEntityTooLarge, Code: "body-too-large", Title: "the file is too large", Message: message}
+	return &api.Error{Status: http.StatusRequestEntityTooLarge, Code: "body-too-large", Title: "the file is too large", Message: message}
 }
