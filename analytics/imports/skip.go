@@ -63,7 +63,7 @@ func (r *run) follow(i *Match, spans []Span) error {
 func (r *run) skip(i *Match, s Span) error {
 	first := r.body.last.line + 1
 	check := r.recheckOf(i)
-	if check == nil {
+	if check == nil && s.Missing == 0 { // the decoder must see a line to name the package that it still lacks
 		r.body.skip = s.Lines
 	}
 

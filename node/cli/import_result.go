@@ -9,11 +9,13 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing"
@@ -78,6 +80,7 @@ func (c *importCommand) printImport(env *environment, i wire.Import) error {
 	if i.Summary != nil && i.Status == imports.Done {
 		printSummary(env.stdout, i.Summary)
 	}
+	printMissing(env.stderr, i.Missing)
 
 	var known, repeated int64
 	if i.Summary != nil {
@@ -138,6 +141,21 @@ func printSummary(w io.Writer, s *imports.Summary) {
 	}
 	for _, row := range s.Unmatched {
 		fmt.Fprintf(w, "%9d  %s%s\n", row.Count, row.Host, printable(row.Path))
+	}
+}
+
+// printMissing prints the packages and pixels that an import hasn't found. The quotes show stray spaces.
+func printMissing(w io.Writer, m wire.Missing) {
+	list := func(heading string, names []string) {
+		if len(names) > 0 {
+			fmt.Fprintln(w, heading, strings.Join(slicesx.Map(names, strconv.Quote), ", "))
+		}
+	}
+
+	list("missing packages:", m.Packages)
+	list("missing pixels:", m.Pixels)
+	if m.More {
+		fmt.Fprintln(w, "more are missing; they are listed when these exist")
 	}
 }
 

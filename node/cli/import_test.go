@@ -329,3 +329,14 @@ func TestGrownFileIsFoundAmongManyImports(t *testing.T) {
 	assert.Contains(t, continues, first, "the request must have the key of the part that was imported before")
 	assert.LessOrEqual(t, len(continues), 100, "keys in the request")
 }
+
+func TestImportPrintsWhatIsMissing(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"id":"i1","status":"done","missing":{"packages":["skates","a\u001b"],"tracking_pixels":["docs"]}}`)
+	}))
+	defer server.Close()
+
+	var problems bytes.Buffer
+	Main(t.Context(), []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t"}, strings.NewReader("{}\n"), io.Discard, &problems)
+	assert.Contains(t, problems.String(), `missing packages: "skates", "a\x1b"`+"\n"+`missing pixels: "docs"`)
+}

@@ -81,8 +81,10 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 	}
 
 	state, err := h.run(r.Context(), &q, in, view, to)
-	reported := err == nil && showsProgress && !q.DryRun && h.awaitReports(w, r)
-	return respondToImport(w, state, reported, err)
+	answer := importOf(state)
+	answer.Missing = in.lines.missing
+	answer.Reported = err == nil && showsProgress && !q.DryRun && h.awaitReports(w, r)
+	return respondToImport(w, answer, err)
 }
 
 // requestOf returns the import that a request asks for, without the fields that depend on the request's body.
@@ -159,7 +161,7 @@ func sendWarning(w http.ResponseWriter, message string) {
 }
 
 // respondToImport sends the state of an import that has ended, or returns the error to send.
-func respondToImport(w http.ResponseWriter, state imports.Import, reported bool, err error) error {
+func respondToImport(w http.ResponseWriter, state wire.Import, err error) error {
 	missing, isMissing := errors.AsType[*imports.MissingMonthError](err)
 
 	switch {
@@ -168,9 +170,7 @@ func respondToImport(w http.ResponseWriter, state imports.Import, reported bool,
 	case errors.Is(err, imports.ErrNoStore) && state.ID == "":
 		return noStore()
 	case err == nil, errors.Is(err, imports.ErrAborted):
-		answer := importOf(state)
-		answer.Reported = reported
-		writeJSON(w, http.StatusOK, answer)
+		writeJSON(w, http.StatusOK, state)
 	case errors.Is(err, imports.ErrTooMany):
 		return refuse(http.StatusUnprocessableEntity, "too-many-active-imports", imports.ErrTooMany.Error())
 	case errors.Is(err, imports.ErrRunning):
@@ -187,12 +187,12 @@ func respondToImport(w http.ResponseWriter, state imports.Import, reported bool,
 		if state.ID == "" { // it had not started
 			return refuse(http.StatusServiceUnavailable, "unavailable", "the node is stopping or can't store events; send the same request again, to any node")
 		}
-		writeJSON(w, http.StatusServiceUnavailable, importOf(state))
+		writeJSON(w, http.StatusServiceUnavailable, state)
 	case errors.Is(err, imports.ErrBody), errors.Is(err, context.Canceled): // the idle timeout cancels the request
 		if state.ID == "" { // it had not started
 			return refuse(http.StatusBadRequest, "incomplete-body", imports.ErrBody.Error()+", or shorter than what was already imported with its key; send all of it again")
 		}
-		writeJSON(w, http.StatusBadRequest, importOf(state))
+		writeJSON(w, http.StatusBadRequest, state)
 	default:
 		return err
 	}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
@@ -32,6 +34,8 @@ type lines struct {
 	view      *catalog.View
 	overrides map[string]string
 	found     map[string]artifact // by the IDs and names in lines; at most maxFound
+	missing   wire.Missing
+	array     arrayDetector
 
 	builder  *routing.Builder
 	exported *rows // decodes lines of an export; nil until there is one
@@ -48,6 +52,9 @@ func (h *Handler) newLines(owner string, to artifact, closed *closedDays) *lines
 // maxFound is the maximum number of cached artifacts for one body.
 const maxFound = 4096
 
+// The limits of each list in [wire.Missing]: the number of names, and the length of one.
+const maxMissing, maxMissingBytes = 100, 256
+
 func undecodable(why string) *imports.Log {
 	return &imports.Log{Type: imports.FailedToDecode, Class: imports.Failure, Message: why}
 }
@@ -55,14 +62,23 @@ func undecodable(why string) *imports.Log {
 const expired = "the event is older than --retention or in a month that the archive has sealed, and the totals of its day are final"
 
 // noObject returns why a line is not exactly one JSON object.
-func noObject(line []byte, objects int, fault *collect.Fault) string {
+func (l *lines) noObject(line []byte, objects int, fault *collect.Fault) string {
 	const rule = "each line must be one JSON object"
-	switch line = bytes.TrimSpace(line); {
-	case len(line) == 1 && line[0] == '{':
-		return rule + ", but this one continues on the next line; use `jq -c .` to put each object on one line"
-	case len(line) > 0 && line[0] == '[':
+	begins, ends := bytes.HasPrefix(line, []byte("{")), bytes.HasSuffix(line, []byte("}"))
+
+	fix := ""
+	if fault != nil {
+		fix = syntax.JSONFix(line, int(fault.At))
+	}
+
+	switch {
+	case fix != "":
+		return fmt.Sprintf("not valid JSON, at byte %d of the line; %s", fault.At+1, fix)
+	case line[0] == '[', l.array.found && (!begins || !ends):
 		return rule + ", not an array; " + splitArray
-	case fault == nil || objects > 1 || len(line) > 0 && line[0] != '{':
+	case string(line) == "{":
+		return rule + ", but this one continues on the next line; use `jq -c .` to put each object on one line"
+	case fault == nil || objects > 1 || !begins:
 		return rule
 	}
 	return fmt.Sprintf("%s, at byte %d of the line", fault.Reason, fault.At+1)
@@ -80,6 +96,7 @@ func element(line []byte) []byte {
 
 // Decode implements [imports.Decoder]. Its messages never quote the line.
 func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
+	l.array.add(line)
 	if line = element(line); len(line) == 0 {
 		return nil, imports.Skip
 	}
@@ -92,7 +109,7 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 		if r := l.exportedRow(line); r != nil && r.own && json.Valid(line) {
 			return r.decode()
 		}
-		return nil, undecodable(noObject(line, len(objects), fault))
+		return nil, undecodable(l.noObject(line, len(objects), fault))
 	}
 
 	o := &objects[0]
@@ -109,8 +126,10 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 		return nil, problem
 	}
 
-	to, rest, problem := l.artifact(o.Variables)
+	pkg, px, rest := targetOf(o.Variables)
+	to, problem := l.artifact(pkg, px)
 	if problem != nil {
+		l.noteMissing(problem, pkg, px)
 		return nil, problem
 	}
 	o.Variables = rest
@@ -137,7 +156,8 @@ func (l *lines) parse(line []byte, now time.Time) ([]collect.Object, *collect.Fa
 		return objects, fault
 	}
 
-	to, _, _ := l.artifact(named[0].Variables)
+	pkg, px, _ := targetOf(named[0].Variables)
+	to, _ := l.artifact(pkg, px)
 	needs := telemetry.Needs(to.pkg, l.overrides)
 	if needs == nil {
 		return objects, fault
@@ -212,10 +232,8 @@ func (l *lines) refresh() {
 	}
 }
 
-// artifact returns the package or pixel that a line's event belongs to. It also returns the line's variables without $package,
-// $pixel and $tracking_pixel.
-func (l *lines) artifact(vars []event.Variable) (to artifact, rest []event.Variable, problem *imports.Log) {
-	var pkg, px string
+// targetOf returns the package and the pixel that a line names, and its variables without $package, $pixel and $tracking_pixel.
+func targetOf(vars []event.Variable) (pkg, px string, rest []event.Variable) {
 	rest = vars[:0]
 	for _, v := range vars {
 		switch v.Name {
@@ -227,16 +245,21 @@ func (l *lines) artifact(vars []event.Variable) (to artifact, rest []event.Varia
 			rest = append(rest, v)
 		}
 	}
+	return pkg, px, rest
+}
+
+// artifact returns the package or pixel that a line's event belongs to. pkg and px are the IDs or names in the line.
+func (l *lines) artifact(pkg, px string) (to artifact, problem *imports.Log) {
 	switch {
 	case l.to.known():
-		return l.to, rest, nil // given in the path
+		return l.to, nil // given in the path
 	case pkg == "" && px == "":
-		return to, nil, undecodable("$package or $tracking_pixel is required")
+		return to, undecodable("$package or $tracking_pixel is required")
 	case pkg != "" && px != "":
-		return to, nil, undecodable("$package and $tracking_pixel can't be used together")
+		return to, undecodable("$package and $tracking_pixel can't be used together")
 	}
 	if to = l.lookUp(pkg, px); to.known() {
-		return to, rest, nil
+		return to, nil
 	}
 	problem = &imports.Log{Type: imports.ArtifactNotFound, Class: imports.Failure}
 	if pkg != "" {
@@ -244,7 +267,29 @@ func (l *lines) artifact(vars []event.Variable) (to artifact, rest []event.Varia
 	} else {
 		problem.Message, problem.PixelID = "the owner has no tracking pixel with this ID or name", loggableID(px)
 	}
-	return to, nil, problem
+	return to, problem
+}
+
+// noteMissing remembers the name of a line's pixel, or else of its package, if the problem is that it wasn't found. Only the
+// response gets these names: the stored log must not, because text from a line could contain an address.
+func (l *lines) noteMissing(problem *imports.Log, pkg, px string) {
+	if problem.Type != imports.ArtifactNotFound {
+		return
+	}
+
+	list, name := &l.missing.Packages, pkg
+	if px != "" {
+		list, name = &l.missing.Pixels, px
+	}
+
+	name = event.Cut(name, maxMissingBytes)
+	switch {
+	case slices.Contains(*list, name):
+	case len(*list) < maxMissing:
+		*list = append(*list, strings.Clone(name))
+	default:
+		l.missing.More = true
+	}
 }
 
 // lookUp returns an artifact by its ID or name.

@@ -78,6 +78,7 @@ type logs struct {
 	parts  *multipart.Reader // nil if the body is one file
 	name   string            // of the current file; may be empty
 	lines  *imports.Lines    // of the current file; nil before the first and between two
+	array  arrayDetector
 	parser *accesslog.Parser
 
 	inContext bool // the current line was imported before
@@ -134,6 +135,7 @@ func (h *Handler) openLogs(in *upload, view *catalog.View, q *imports.Request, t
 func (l *logs) beginFile(name string, text io.Reader) {
 	const maxName = 255
 	l.name, l.lines, l.parser = event.Cut(name, maxName), imports.NewLines(text), accesslog.NewParser(l.opts.format)
+	l.array = arrayDetector{}
 	l.ids.BeginFile()
 	l.hints.beginFile()
 }
@@ -205,8 +207,14 @@ func (l *logs) Next() (imports.Line, error) {
 
 // decode converts a log line to an event, or to the reason why the line is left out or unreadable.
 func (l *logs) decode(text string) imports.Line {
+	if !l.array.decided { // spares a copy of each later line
+		l.array.add([]byte(text))
+	}
+
 	request, err := l.parser.Parse(text, l.lines.Cut())
 	switch {
+	case err != nil && text != "" && l.array.found:
+		return l.unreadable("each line must be one request, but this file is a JSON array; " + splitArray)
 	case l.unknown && errors.Is(err, accesslog.ErrNoRequest) && accesslog.LooksLikeRequest(text):
 		return l.unreadable("unknown format of an access log; describe it with --log-format, or JSON with --fields")
 	case text == "", errors.Is(err, accesslog.ErrNoRequest):

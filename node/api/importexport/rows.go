@@ -255,7 +255,15 @@ func (r *rows) artifact() (artifact, *imports.Log) {
 	if to, ok := r.belongsBy("package_name", "pixel_name"); ok {
 		return to, nil
 	}
+
+	r.noteMissing(problem)
 	return to, problem
+}
+
+// noteMissing remembers the artifact that the current row lacks. It prefers a name to an ID, because people create packages by name.
+func (r *rows) noteMissing(problem *imports.Log) {
+	pkg, px := cmp.Or(r.get("package_name"), r.get("package")), cmp.Or(r.get("pixel_name"), r.get("pixel"))
+	r.lines.noteMissing(problem, pkg, px)
 }
 
 // belongsBy looks the artifact up by two columns that only some tables have.
@@ -270,15 +278,10 @@ func (r *rows) belongsBy(packageColumn, pixelColumn string) (_ artifact, ok bool
 
 // belongs returns the artifact of a row's event, from the path or from the columns.
 func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
-	var named []event.Variable
-	switch {
-	case px != "": // a pixel's row may name the pixel's package, too
-		named = []event.Variable{{Name: "$pixel", Value: px}}
-	case pkg != "":
-		named = []event.Variable{{Name: "$package", Value: pkg}}
+	if px != "" {
+		pkg = "" // a pixel's row may name the pixel's package, too
 	}
-	to, _, problem := r.lines.artifact(named)
-	return to, problem
+	return r.lines.artifact(pkg, px)
 }
 
 // withoutCredentials removes secrets from a row's variables, as the gateway does for live requests.

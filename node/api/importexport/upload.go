@@ -197,10 +197,7 @@ func (rejectLines) Decode([]byte) (*event.Event, *imports.Log) {
 		"and an access log in an unknown format needs --log-format")
 }
 
-const (
-	saveAsCSV  = "this is a spreadsheet: save it as CSV"
-	splitArray = "use `jq -c '.[]'` to put each object on one line"
-)
+const saveAsCSV = "this is a spreadsheet: save it as CSV"
 
 // otherFormats are formats that people try to import: their first four bytes, what else their
 // beginning contains, and the message.

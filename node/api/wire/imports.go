@@ -60,6 +60,15 @@ type Import struct {
 
 	AccessLog bool             `json:"access_log,omitempty"`
 	Summary   *imports.Summary `json:"summary,omitempty" doc:"What the lines count as, including those that were imported before. Absent while the import runs"`
+
+	Missing Missing `json:"missing,omitzero" required:"false" doc:"Only in the response to the upload, because it isn't stored"`
+}
+
+// Missing lists the IDs and names in the lines of an import that match no package or pixel of the owner.
+type Missing struct {
+	Packages []string `json:"packages,omitempty" doc:"Names or IDs in the file that match no package"`
+	Pixels   []string `json:"tracking_pixels,omitempty" doc:"Names or IDs in the file that match no tracking pixel"`
+	More     bool     `json:"more,omitempty" doc:"A list is incomplete"`
 }
 
 // AllParam asks for the whole list of imports. Nodes of earlier releases send a page.

@@ -1,0 +1,80 @@
+package importexport
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/node/api/wire"
+)
+
+func TestResponseNamesWhatIsMissing(t *testing.T) {
+	const at = "2026-11-02T09:30:00Z"
+	want := wire.Missing{Packages: []string{"Rocket", "skates"}, Pixels: []string{"blog"}}
+	for name, body := range map[string]string{
+		"table": "id,time,package,pixel\n1,AT,rocket,\n2,AT,Rocket,\n3,AT,skates,\n4,AT,skates,\n5,AT,rocket,blog\n6,AT,,\n",
+		"export with IDs and names": "id,time,package,package_name,pixel,pixel_name,counted\n" +
+			"1,AT,p1,rocket,,,true\n2,AT,p2,Rocket,,,true\n3,AT,p3,skates,,,true\n4,AT,,,x1,blog,true\n",
+		"lines of JSON": `{"$time":"AT","$package":"rocket"}
+{"$time":"AT","$package":"Rocket"}
+{"$time":"AT","$package":"skates"}
+{"$time":"AT","$tracking_pixel":"blog"}
+{"$time":"AT"}
+`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			env := newTestEnv(t)
+			body, key := strings.ReplaceAll(body, "AT", at), map[string]string{wire.KeyHeader: "k"}
+			assert.Equal(t, want, env.importBody("/v2/acme/import?dry_run=true", body, nil).Missing, "dry run")
+			assert.Equal(t, want, env.importBody("/v2/acme/import", body, key).Missing, "import")
+			again := env.importBody("/v2/acme/import", body, key)
+			assert.Equal(t, want, again.Missing, "repeated import")
+
+			for _, path := range []string{"", "/" + again.ID, "/" + again.ID + "/log"} {
+				status, _, stored := env.ask("GET", "/v2/imports/acme"+path, "ada", nil, nil)
+				require.Equal(t, http.StatusOK, status, "status of %q", path)
+				assert.NotContains(t, stored, "skates", "text from the file in %q", path)
+			}
+		})
+	}
+}
+
+func TestListOfMissingPackagesIsLimited(t *testing.T) {
+	body := "id,time,package\n"
+	for i := range maxMissing + 1 {
+		body += fmt.Sprintf("%d,2026-11-02T09:30:00Z,p%[1]d\n", i)
+	}
+
+	missing := newTestEnv(t).importBody("/v2/acme/import", body, nil).Missing
+	assert.Len(t, missing.Packages, maxMissing, "packages")
+	assert.True(t, missing.More, "the list must be marked as incomplete")
+}
+
+func TestAdviceForJSONThatIsNotInLines(t *testing.T) {
+	const (
+		object  = "{\n  \"$time\": 1795521600\n}"
+		request = `{"time":"2026-11-02T09:30:00Z","method":"GET","path":"/a","status":200}`
+	)
+	env := newTestEnv(t)
+	for name, c := range map[string]struct{ query, body, want string }{
+		"indented array":             {"", "\n[\n" + object + ",\n" + object + "\n]", splitArray},
+		"brackets next to braces":    {"", "[" + object + ", " + object + "]", splitArray},
+		"first key next to a brace":  {"", "[{\"$time\": 1795521600,\n\"a\": 1}]", splitArray},
+		"indented objects":           {"", object + "\n" + object, "`jq -c .`"},
+		"wrong value in an array":    {"", "[\n" + `{"$time":1795521600,"$version":{}}` + "\n]", "at byte 32"},
+		"log as an array":            {"", "[" + request + "," + request + "]", splitArray},
+		"log as an indented array":   {"&fields=time=time", "[\n" + strings.ReplaceAll(request, ",", ",\n") + "\n]", splitArray},
+		"comment on its own line":    {"", "// May\n" + `{"$time":1795521600}`, "remove the comment"},
+		"comment after an object":    {"", `{"$time":1795521600} // May`, "remove the comment"},
+		"comma after the last field": {"", `{"$time":1795521600,}`, "remove the comma"},
+		"single quotes":              {"", `{'$time':1795521600}`, "double quotes"},
+	} {
+		i := env.importBody("/v2/packages/acme/p-file/import?dry_run=true"+c.query, c.body+"\n", nil)
+		require.NotEmpty(t, i.Errors, name)
+		assert.Contains(t, i.Errors[0].Message, c.want, name)
+	}
+}
