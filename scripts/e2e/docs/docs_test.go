@@ -75,18 +75,23 @@ make() { grep -q "^$1:" "$REPOSITORY/Makefile"; }
 go() { ls -d $(printf '%s\n' "$@" | sed -n "s|^\./\([a-z0-9/]*\).*|$REPOSITORY/\1|p") >/dev/null; }
 docker() { podman --root "$HOME/images" --storage-driver vfs --cgroup-manager cgroupfs --events-backend file "$@"; }
 shows() { tr -s ' \t' ' ' <<<"$output" | grep -qF -- "$(tr -s ' \t' ' ' <<<"$1")" || { echo "not in the output: $1"; echo "$output"; return 1; }; }
+add_release() {
+	tallygate create package acme type=file name=rocket domains=get.acme.org 'incoming_path=/rocket/{version}/{file}' \
+		'outgoing_url=https://github.com/acme/rocket/releases/download/v{version}/{file}'
+}
 
 on eu1
 echo fail-with-body >"$HOME/.curlrc"
 `
 
 // pageSetup is the start of a page that is no guide: the reader has the README's catalog file.
-// Except for the README and CONTRIBUTING.md, a node with this catalog is running.
+// Except for the README and CONTRIBUTING.md, a node is running with this catalog and the package of first-release.md.
 const pageSetup = `
 cp "$CATALOG" catalog.yaml
 case $0 in *README.md | *CONTRIBUTING.md) ;; *)
 	tallygate run
 	tallygate apply -f catalog.yaml
+	add_release
 	TOKEN=$(tallygate token create docs) ;;
 esac
 `

@@ -67,10 +67,6 @@ lose() { # a server with its disk
 eventually() { local end=$((SECONDS + 120)); until "$@"; do [ $SECONDS -lt $end ] || return 1; sleep 0.1; done; }
 has() { [ "$(tallygate sql --format csv "SELECT count(*) FROM $2" | tail -1)" = $1 ]; } # has 2 downloads
 set_address() { tallygate setup get.acme.org --no-lets-encrypt -o json; }
-add_release() {
-	tallygate create package acme type=file name=rocket domains=get.acme.org 'incoming_path=/rocket/{version}/{file}' \
-		'outgoing_url=https://github.com/acme/rocket/releases/download/v{version}/{file}'
-}
 download() { curl -fsSLO "$@" https://get.acme.org/rocket/1.2/rocket-linux-amd64.tar.gz; }
 script_for() { # write join.sh on another server
 	mkdir -p "$HOME/$1"

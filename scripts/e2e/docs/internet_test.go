@@ -31,14 +31,40 @@ func serveInternet(t *testing.T, network *harness.Network, authority *harness.Au
 	network.Serve(authority, "pypi.org", harness.StartPackageIndex(t, "rocket", "1.2").Config.Handler)
 	network.Serve(authority, "download.db-ip.com", newDatabaseHost(t))
 	network.Serve(authority, "api.scarf.sh", newScarf())
-	network.Serve(authority, "ghcr.io", registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	network.Serve(authority, "ghcr.io", newGHCR())
 
 	transport := network.Transport(authority)
 	t.Cleanup(transport.CloseIdleConnections)
-	for _, tag := range []string{"ghcr.io/acme/rocket", "ghcr.io/acme/rocket:1.2", "ghcr.io/acme/skates"} {
-		image, err := name.ParseReference(tag)
+	pushRelease(t, transport, "ghcr.io/acme/rocket", "1.1.0")
+	pushRelease(t, transport, "ghcr.io/acme/rocket", "1.2.0", "1.2", "latest")
+	pushRelease(t, transport, "ghcr.io/acme/skates", "latest")
+}
+
+// newGHCR returns a registry that asks even anonymous clients for a token, as GHCR and Docker Hub do. Without that, the
+// gateway would redirect pulls, and learn neither their digest nor their platform.
+func newGHCR() http.Handler {
+	images := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
+	mux := http.NewServeMux()
+	mux.Handle("/token", serveBytes([]byte(`{"token": "anonymous"}`)))
+	mux.HandleFunc("/v2/", func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer anonymous" {
+			w.Header().Set("WWW-Authenticate", `Bearer realm="https://ghcr.io/token",service="ghcr.io"`)
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		images.ServeHTTP(w, r)
+	})
+	return mux
+}
+
+// pushRelease uploads one image for amd64 and arm64 under all tags.
+func pushRelease(t *testing.T, transport http.RoundTripper, repository string, tags ...string) {
+	t.Helper()
+	index := harness.NewIndex(t, harness.OCIFormat)
+	for _, tag := range tags {
+		reference, err := name.ParseReference(repository + ":" + tag)
 		require.NoError(t, err)
-		require.NoError(t, remote.Write(image, harness.NewImage(t, harness.OCIFormat, "amd64"), remote.WithTransport(transport)))
+		require.NoError(t, remote.WriteIndex(reference, index, remote.WithTransport(transport)))
 	}
 }
 

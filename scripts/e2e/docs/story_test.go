@@ -98,7 +98,7 @@ curl() { plain_curl "$@"; [[ $* != *.tar.gz ]] || downloads=$((downloads + 1)); 
 wrap has
 has() { plain_has $downloads downloads; }
 wrap shows
-shows() { plain_shows "${1/Today so far ? /Today so far $downloads }"; }
+shows() { plain_shows "${1/#Downloads ?/Downloads $downloads}"; }
 add_release() { :; }
 
 is_healthy() { tallygate health >health; grep -q 'All healthy' health; }
