@@ -119,7 +119,7 @@ func TestCensusOfEveryChannel(t *testing.T) {
 
 	awaitWords(t, c.session, "/packages/acme/python/boots", "3.12 1 50% 3.9 1 50%")
 	awaitWords(t, c.session, "/packages/acme/npm/rocket-js", "Node.js versions", " 2 100%")
-	awaitWords(t, c.session, "/releases?package=files", "73% 8", "18% 2")
+	awaitWords(t, c.session, "/releases?package=files", "8 73%", "2 18%")
 	awaitWords(t, c.session, "/releases/withdraw?version=1.2.0&package=files", "Versions 1.2.0 1.2.0-1.el9 1.2.0~jammy Charts or packages launchpad rocket")
 
 	for id, pkg := range map[string]string{"files": "rocket", "image": "rocket-skates", "python": "boots"} {

@@ -60,7 +60,7 @@ func TestPullsOfLatestCountForTheirRelease(t *testing.T) {
 
 	session := n.SignIn()
 	id := fmt.Sprint(n.SQL(`SELECT package_id FROM packages`)[0]["package_id"])
-	awaitWords(t, session, "/releases?package="+id, "2.1.0 2 tags 67% 4", "The release of 1 pull is unknown.")
+	awaitWords(t, session, "/releases?package="+id, "2.1.0 2 tags 4 67%", "The release of 1 pull is unknown.")
 
 	n.Run("withdraw", "acme", "rocket-skates", "2.1.0", "--reason", "It loses wheels", "--yes")
 	awaitWords(t, session, "/releases/withdraw?version=2.1.0&package="+id, "It was downloaded at least 4 times")

@@ -195,8 +195,8 @@ func TestPagesAboutReleases(t *testing.T) {
 		{"a part of the statistics", fake.Member, withdrawn, with(stopped, beforeReport("Series", func(context.Context, report.Query) error {
 			return errDisk
 		})), []string{"Unavailable right now", "!It was downloaded"}},
-		{"all tags of a release", fake.Member, "/releases?package=p-server", tags, []string{"| 74% | 737"}},
-		{"all spellings of a release", fake.Member, "/panel/releases?in=p-agent", with(fake.Released, spellings), []string{"| 74% | 737"}},
+		{"all tags of a release", fake.Member, "/releases?package=p-server", tags, []string{"| 737 | 74%"}},
+		{"all spellings of a release", fake.Member, "/panel/releases?in=p-agent", with(fake.Released, spellings), []string{"| 737 | 74%"}},
 		{"all vulnerable installations", fake.Member, agentReleases, with(fake.Released, spellings), []string{"26 active installations have"}},
 		{"many companies", fake.Member, agentReleases, with(fake.Released, having(companies)), []string{"Firm 9", "!Firm 10", "12 companies"}},
 		{"many lines", fake.Member, agentReleases + "&line=2", with(fake.Released, having(lines)), []string{"[7.x]", "![6.x]", "[*2.x]"}},
