@@ -12,7 +12,8 @@ import (
 // RollupStatements create the rollups of the days [first, end), given as days since 1970. These days must have no rollups yet.
 //
 // The statements use two temporary tables. "rolling_groups" numbers the groups of rows that every rollup keeps apart, and
-// "rolling" holds the rollups of all dimensions until they are copied to their tables.
+// "rolling" holds the rollups of all dimensions until they are copied to their tables. The rows are read four times: for the groups,
+// the dimensions without labels, the companies and the digests. Reading a column costs little compared with grouping by it.
 func RollupStatements(first, end int64) []Statement {
 	rows := countedRows(first, end)
 	const hasDigests = "package_id IN (SELECT package_id FROM rolling_groups WHERE has_digest)"
@@ -81,13 +82,15 @@ func countByGroupNumber(rows string) string {
 	var names, keys []string
 	sets := []string{"(group_number, hour)"}
 	for _, d := range rolledDimensions {
-		if hasLabel := d == ByPackage || d == ByCompany; !hasLabel {
-			names = append(names, fmt.Sprintf("WHEN GROUPING(%s) = 0 THEN '%s'", columns[d], d))
-			keys = append(keys, columns[d])
-			sets = append(sets, "(group_number, "+columns[d]+")")
+		if d == ByPackage || d == ByCompany {
+			continue
 		}
+		names = append(names, fmt.Sprintf("WHEN GROUPING(%s) = 0 THEN '%s'", columns[d], d))
+		keys = append(keys, columns[d])
+		sets = append(sets, "(group_number, "+columns[d]+")")
 	}
 
+	// Most of these columns can be NULL, which = would never match.
 	isInGroup := slicesx.Join(strings.Split(rollingGroup, ", "), " AND ", func(column string) string {
 		return "e." + column + " IS NOT DISTINCT FROM g." + column
 	})

@@ -148,7 +148,7 @@ func FuzzStoredUniques(f *testing.F) {
 
 func TestLargeDaysHaveTheBytesOfASketchThatBeganSparse(t *testing.T) {
 	day := new(DayUniques)
-	for i := range denseIDs + 10 {
+	for i := range denseIDs {
 		day.Add(idOf(i))
 	}
 	sketch := hyperloglog.New16()

@@ -174,19 +174,25 @@ func uniqueColumns(sources, endpoints, downloadSources uniques) ([]driver.Value,
 	endpointIDs, endpointsErr := endpoints.Encode()
 	nSources, _ := sources.Count()
 	nEndpoints, _ := endpoints.Count()
-	nDownloadSources, isExact := downloadSources.Count()
+	nDownloadSources, _ := downloadSources.Count()
+	downloadIDs, downloadsErr := ownDownloadIDs(downloadSources, nSources, sourceIDs)
 
-	// The sources of downloads aren't stored a second time if all sources have downloaded; see report.DownloadSourceIDs.
-	var ownDownloadIDs driver.Value
-	var downloadsErr error
-	if allHaveDownloaded := isExact && nDownloadSources == nSources; !allHaveDownloaded {
-		var ids []byte
-		ids, downloadsErr = downloadSources.Encode()
-		if !bytes.Equal(ids, sourceIDs) || nDownloadSources != nSources {
-			ownDownloadIDs = ids
-		}
+	columns := []driver.Value{nSources, nEndpoints, sourceIDs, endpointIDs, nDownloadSources, downloadIDs}
+	return columns, errors.Join(sourcesErr, endpointsErr, downloadsErr)
+}
+
+// ownDownloadIDs returns the stored IDs of the sources of downloads, or nil if all sources have downloaded. See
+// report.DownloadSourceIDs.
+func ownDownloadIDs(downloadSources uniques, nSources int64, sourceIDs []byte) (driver.Value, error) {
+	n, isExact := downloadSources.Count()
+	if isExact && n == nSources {
+		return nil, nil
 	}
 
-	columns := []driver.Value{nSources, nEndpoints, sourceIDs, endpointIDs, nDownloadSources, ownDownloadIDs}
-	return columns, errors.Join(sourcesErr, endpointsErr, downloadsErr)
+	// Equal estimates prove nothing, but equal sketches give the same results.
+	ids, err := downloadSources.Encode()
+	if n == nSources && bytes.Equal(ids, sourceIDs) {
+		return nil, err
+	}
+	return ids, err
 }
