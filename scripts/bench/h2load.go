@@ -41,10 +41,8 @@ func h2load(address, protocol string, length turnLength, seed int) (traffic, err
 		end = fmt.Sprintf("--requests=%d", max(length.Redirects, connections)/processes)
 	}
 
-	begin := time.Now()
 	visitors := newAudience(seed)
-	var redirects atomic.Int64
-	var working errgroup.Group
+	var commands []*exec.Cmd
 	for range processes {
 		agent := visitors.next().agent
 		var urls strings.Builder
@@ -63,6 +61,13 @@ func h2load(address, protocol string, length turnLength, seed int) (traffic, err
 			"--input-file=-",
 		)
 		cmd.Stdin = strings.NewReader(urls.String())
+		commands = append(commands, cmd)
+	}
+
+	var redirects atomic.Int64
+	var working errgroup.Group
+	begin := time.Now()
+	for _, cmd := range commands {
 		working.Go(func() error {
 			answered, err := runH2load(cmd, protocol)
 			redirects.Add(int64(answered))

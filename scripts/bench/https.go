@@ -89,10 +89,19 @@ func (b *bench) https() error {
 		return err
 	}
 
+	before, err := servers.node.work()
+	if err != nil {
+		return err
+	}
 	results, err := takeTurns(servers.all, options)
 	if err != nil {
 		return err
 	}
+	after, err := servers.node.work()
+	if err != nil {
+		return err
+	}
+
 	fmt.Printf("Recorded redirects over HTTPS (TLS 1.3, X25519, ECDSA P-256), %d rounds\n", options.rounds)
 	fmt.Printf("A turn is %d redirects for Tallygate, and %v for the others.\n\n", options.redirects, options.duration)
 	if err := printHTTPSTable(&servers, results); err != nil {
@@ -100,6 +109,7 @@ func (b *bench) https() error {
 	}
 
 	printMedianRatios(&servers, results)
+	printNodeWork(servers.node, results, before, after)
 
 	if servers.baseline != nil && options.pairs > 0 {
 		options.rounds = options.pairs
@@ -153,7 +163,7 @@ func takeTurn(server *httpsServer, work workload, length turnLength, seed int) (
 		return turn{}, err
 	}
 	if sent.Redirects == 0 {
-		return turn{}, errors.New("no request was answered; try a longer -duration")
+		return turn{}, errors.New("no request was answered; try a longer turn")
 	}
 	server.answered += sent.Redirects
 

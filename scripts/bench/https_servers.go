@@ -200,12 +200,28 @@ func (p *process) cpuOnceStored() (time.Duration, error) {
 	}
 
 	time.Sleep(checkpointDue)
+	used, err := p.cpuOnceQuiet()
+	return used - asking, err
+}
+
+// cpuOnceQuiet waits until a server has finished its background work, and returns its CPU time.
+func (p *process) cpuOnceQuiet() (time.Duration, error) {
 	if err := p.awaitQuiet(200 * time.Millisecond); err != nil {
 		return 0, err
 	}
+	return p.cpu()
+}
 
-	used, err := p.cpu()
-	return used - asking, err
+// nodeWork is what a node has done since its start.
+type nodeWork struct {
+	cpu         time.Duration
+	checkpoints int
+}
+
+func (p *process) work() (nodeWork, error) {
+	used, cpuErr := p.cpu()
+	checkpoints, err := p.metric("tallygate_store_checkpoint_duration_seconds_count")
+	return nodeWork{used, checkpoints}, errors.Join(cpuErr, err)
 }
 
 // startHTTPSPeer starts a peer with its access log.
@@ -222,7 +238,7 @@ func startHTTPSPeer(p peer, certificates string) (*httpsServer, error) {
 		countRecords: func() (int, error) {
 			return countLinesWith(filepath.Join(started.dir, accessLog), downloadPrefix, p.loggedRedirect)
 		},
-		finalCPU: started.cpu,
+		finalCPU: started.cpuOnceQuiet,
 	}, nil
 }
 

@@ -87,6 +87,18 @@ func printMedianRatios(servers *httpsServers, results []turns) {
 	}
 }
 
+// printNodeWork shows whether the node's turns were fair: each should have one checkpoint, and little should be left between them.
+func printNodeWork(node *httpsServer, results []turns, before, after nodeWork) {
+	var all []turn
+	for _, result := range results {
+		all = append(all, result[node]...)
+	}
+
+	inTurns := sum(all).cpu
+	fmt.Printf("\n%s made %d checkpoints in %d turns. It used %v of CPU time in them, and %v while it waited for other servers.\n",
+		node.name, after.checkpoints-before.checkpoints, len(all), tenths(inTurns), tenths(after.cpu-before.cpu-inTurns))
+}
+
 // printPairs prints how the node's CPU time per redirect compares with the baseline's. It compares
 // turns of the same round, which ran one after the other and so on an equally busy machine.
 func printPairs(servers *httpsServers, results []turns) {

@@ -24,7 +24,7 @@ func main() {
 	events := flag.Int("events", 0, "size of the parts corrections, restore, telemetry and companies (default 500000), lines of imports (default 1000000), and redirects of a node's turn in the part https (default 100000)")
 	inputs := flag.String("inputs", "", "write an access log, its catalog and its database of networks to this directory, instead of measuring")
 	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3; 5 in the part https)")
-	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 10s in the part https)")
+	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 10s in the part https, where -events sets the turns of nodes)")
 	caddy := flag.String("caddy", "", "binary of Caddy to compare with")
 	goatcounter := flag.String("goatcounter", "", "binary of GoatCounter to compare with")
 	only := flag.String("only", "", "run only these parts, separated by commas; an unknown name lists all")
@@ -77,7 +77,7 @@ func main() {
 		job:         *job,
 		rounds:      cmp.Or(*rounds, 3),
 		duration:    cmp.Or(*duration, 5*time.Second),
-		// Four servers under four workloads take about half an hour.
+		// Four servers under four workloads take 20 to 30 minutes.
 		httpsOptions: httpsOptions{
 			rounds:    cmp.Or(*rounds, 5),
 			redirects: cmp.Or(*events, redirectsPerCheckpoint),

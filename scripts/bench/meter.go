@@ -140,7 +140,7 @@ func (m *meter) view(path string) (string, error) {
 }
 
 // metric returns the value of a counter without labels.
-func (m *meter) metric(name string) (int, error) {
+func (p *process) metric(name string) (int, error) {
 	req, err := http.NewRequest(http.MethodGet, "http://node/metrics", nil)
 	if err != nil {
 		return 0, err
@@ -148,7 +148,7 @@ func (m *meter) metric(name string) (int, error) {
 	req.Header.Set("Accept-Encoding", "identity") // costs the node less
 
 	var text strings.Builder
-	if err := copyResponse(&text, m.local(), req); err != nil {
+	if err := copyResponse(&text, p.local(), req); err != nil {
 		return 0, err
 	}
 
