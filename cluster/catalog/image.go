@@ -46,6 +46,11 @@ type PrivatePulls struct {
 	ServeStored bool `json:"serve_with_stored_credentials,omitempty"`
 }
 
+// MayNeedCredentials reports whether the images may be private, so that the registry may refuse an anonymous client.
+func (p *PrivatePulls) MayNeedCredentials() bool {
+	return p.AllowPrivatePulls || p.ServeStored
+}
+
 // check checks the token server. prefix begins the names of the fields in errors.
 func (p *PrivatePulls) check(c *checker, prefix string) {
 	if p.TokenHost == "" {

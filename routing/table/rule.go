@@ -250,9 +250,9 @@ func (r *Rule) UsesPlainHTTP() bool {
 func (r *Rule) MayNeedCredentials() bool {
 	switch r.Kind {
 	case ImageRule:
-		return r.Package.Image.AllowPrivatePulls || r.Package.Image.ServeStored
+		return r.Package.Image.MayNeedCredentials()
 	case CollectionRule:
-		return r.Collection.AllowPrivatePulls || r.Collection.ServeStored
+		return r.Collection.MayNeedCredentials()
 	}
 	return false
 }

@@ -159,7 +159,7 @@ func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Packag
 		a = ask(ctx, o.Images, host, http.MethodGet, path, http.Header{"Accept": {container.AnyManifest()}, "User-Agent": {agent}})
 	}
 
-	mayBePrivate := p.Image.AllowPrivatePulls || p.Image.ServeStored
+	mayBePrivate := p.Image.MayNeedCredentials()
 	switch {
 	case a.status == http.StatusOK:
 		f.Found = true

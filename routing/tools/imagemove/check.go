@@ -199,7 +199,7 @@ func (c *check) image(ctx context.Context, v *Verdict, pulled []string) Obstacle
 	}
 	// Use a stored password only if the image is already private, because anonymous clients have no password.
 	var oldAs, nextAs string
-	if old.AllowPrivatePulls || old.ServeStored {
+	if old.MayNeedCredentials() {
 		if _, err := c.tags(ctx, old, ""); errors.Is(err, container.ErrDenied) {
 			oldAs = v.Package.Owner
 		}

@@ -26,20 +26,17 @@ func (w *writer) image(s *site, r *table.Rule) {
 	names := r.ImageRegexp()
 	img := image{about: r.String(), expr: "^/v2/(" + names + ")/((?:manifests|blobs|referrers)/[^/]+|tags/list)$"}
 	name := "$1"
-	private := false
 	if c := r.Collection; r.Package == nil {
-		private = c.AllowPrivatePulls || c.ServeStored
 		if strings.Contains(c.Pattern, "/") || strings.Contains(c.Pattern, "**") {
 			name = "$1/" // the slash tells container.Upstream that the name includes a namespace
 		}
 	} else {
 		name = r.Package.Image.Repository
-		private = r.Package.Image.AllowPrivatePulls || r.Package.Image.ServeStored
 	}
 	img.registry, img.repository = container.Upstream(r, name)
 	img.repository = strings.TrimSuffix(img.repository, "/")
 	_, host, _ := strings.Cut(img.registry, "://")
-	if private {
+	if r.MayNeedCredentials() {
 		w.differ(img.about, "only public images can be pulled; private ones must be pulled from "+host)
 	}
 
