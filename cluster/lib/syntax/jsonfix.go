@@ -10,6 +10,7 @@ import (
 
 const (
 	whiteSpace      = " \t\r\n"
+	removeComment   = "remove the comment, because JSON allows none"
 	useHashComments = "remove the comment, or start each of its lines with #"
 )
 
@@ -18,8 +19,14 @@ func startsSlashComment(text []byte) bool {
 	return bytes.HasPrefix(text, []byte("//")) || bytes.HasPrefix(text, []byte("/*"))
 }
 
-// unmistakableComment matches a comment in JavaScript, but not an unquoted value of YAML such as //host or /*.
-var unmistakableComment = regexp.MustCompile(`^(//\s|/\*.*\*/)`)
+// inlineComment matches a comment in JavaScript, but not an unquoted value of YAML such as //host or /*.
+var inlineComment = regexp.MustCompile(`^(//\s|/\*[^,\]}].*\*/)`)
+
+// isCommentAt reports whether data has a comment in JavaScript at an offset, rather than an unquoted value of YAML.
+func isCommentAt(data []byte, at int) bool {
+	startsLine := bytes.HasSuffix(bytes.TrimRight(data[:at], " \t"), []byte("\n"))
+	return inlineComment.Match(data[at:]) || startsLine && bytes.HasPrefix(data[at:], []byte("//"))
+}
 
 // JSONFix returns the remedy for a common mistake at which a JSON parser has stopped, or "". at is the offset of the byte
 // that the parser refused. The remedy never quotes data.
@@ -32,7 +39,7 @@ func JSONFix(data []byte, at int) string {
 	followsComma := bytes.HasSuffix(bytes.TrimRight(data[:at], whiteSpace), []byte(","))
 	switch c := data[at]; {
 	case c == '#' || startsSlashComment(data[at:]):
-		return "remove the comment, because JSON allows none"
+		return removeComment
 	case followsComma && (c == ']' || c == '}'):
 		return "remove the comma after the last item"
 	case c == '\'':

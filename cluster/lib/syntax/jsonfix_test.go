@@ -10,11 +10,12 @@ import (
 func TestCommonMistakesGetTheirPositionAndRemedy(t *testing.T) {
 	const start = "{\n  \"a\": [\n    {\"b\": 1},\n    {\"b\": 2}\n  ],\n"
 	for _, c := range []struct{ name, file, data, want string }{
-		{"comment at the top", "f.json", "// why\n{\n\"a\": 1}", `^f.json:1:1: .*remove the comment`},
+		{"comment at the top", "f.json", "// why\n{\n\"a\": 1}", `^f.json:1:1: .*remove the comment, because`},
 		{"block comment at the top", "stdin", "\n/* why:\n so */\n{\"a\": 1}", `^stdin:2:1: .*remove the comment`},
 		{"comment before a key", "f.json", start + "  // why\n  \"c\": 1}", `^f.json:6:3: .*remove the comment`},
 		{"comment before a value", "f.json", start + "  \"c\": /* why */ 1}", `^f.json:6:8: .*remove the comment`},
 		{"comment that YAML takes for a value", "stdin", start + "  \"c\": 1 // why\n}", `^stdin:6:10: .*remove the comment`},
+		{"comment without a space", "stdin", start + "  \"c\":\n  //old\n  \"new\"}", `^stdin:7:3: .*remove the comment`},
 		{"comment at the end", "f.json", "{\"a\": 1}\n// why\n", `^f.json:2:1: .*remove the comment`},
 		{"comment of YAML", "f.json", start + "  # why\n  \"c\": 1}", `^f.json:6:3: .*remove the comment`},
 		{"comma before a brace", "f.json", start + "}", `^f.json:6:1: .*remove the comma`},
@@ -36,6 +37,11 @@ func TestUnquotedPathIsNoComment(t *testing.T) {
 	got, problems := entries(t, "f.yaml", `{"a": /*, "b": //host}`)
 	assert.Empty(t, problems, "problems")
 	assert.Equal(t, []string{"0 a /*@1:7", "0 b //host@1:16"}, got, "entries")
+}
+
+func TestUnquotedPathBeforeAWildcardIsNoComment(t *testing.T) {
+	_, problems := entries(t, "f.yaml", `{"a": /*, "b": "https://host/*/c"}`)
+	assert.Empty(t, problems)
 }
 
 func TestWithJSONFix(t *testing.T) {

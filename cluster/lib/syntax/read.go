@@ -52,12 +52,19 @@ func (r *Reader) Read(data []byte, visit func(Entry)) {
 	case bytes.HasPrefix(start, []byte("{")):
 		r.readBraces(data, visit)
 	case startsSlashComment(start): // YAML would take it for text, and blame a later line
+		fix := useHashComments
+		if r.isNamedJSON() {
+			fix = removeComment
+		}
+
 		line, column := position(data, len(data)-len(start))
-		r.Add(&Problem{Line: line, Column: column, Message: "a comment can't start with " + string(start[:2]), Fix: useHashComments})
+		r.Add(&Problem{Line: line, Column: column, Message: "a comment can't start with " + string(start[:2]), Fix: fix})
 	default:
 		r.readYAML(data, visit)
 	}
 }
+
+func (r *Reader) isNamedJSON() bool { return path.Ext(r.File) == ".json" }
 
 // readBraces reads a file that starts with a brace: JSON, or YAML in flow style, which allows comments and unquoted words.
 func (r *Reader) readBraces(data []byte, visit func(Entry)) {
@@ -67,7 +74,7 @@ func (r *Reader) readBraces(data []byte, visit func(Entry)) {
 		return
 	}
 
-	meantAsJSON := path.Ext(r.File) == ".json" || unmistakableComment.Match(data[at:])
+	meantAsJSON := r.isNamedJSON() || isCommentAt(data, at)
 	if !meantAsJSON && r.wholeIsYAML(data) {
 		r.readYAML(data, skip(visited, visit))
 		return
