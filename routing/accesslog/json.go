@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 var (
@@ -43,13 +45,22 @@ func (f *Format) splitPrefixedJSON(prefix, object string, v *values) error {
 // accessLogger begins the names of Caddy's access logs.
 const accessLogger = "http.log.access"
 
+// notJSON returns the error for a line that isn't valid JSON.
+func notJSON(line string) error {
+	const message = "not valid JSON"
+	if withFix := syntax.WithJSONFix(message, []byte(line)); withFix != message {
+		return errors.New(withFix)
+	}
+	return errJSON
+}
+
 // splitJSON splits a line that is a JSON object.
 func (f *Format) splitJSON(line string, v *values) error {
 	if !gjson.Valid(line) {
 		// Without escape=json, nginx writes \x22 for a quote.
 		line = strings.ReplaceAll(line, `\x`, `\u00`)
 		if !gjson.Valid(line) {
-			return errJSON
+			return notJSON(line)
 		}
 	}
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
@@ -43,6 +44,22 @@ func TestResponseNamesWhatIsMissing(t *testing.T) {
 	}
 }
 
+func TestNameOfSeveralPackagesIsNotCalledMissing(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "rocket", Type: catalog.NPM}})
+
+	for name, body := range map[string]string{
+		"table":         "id,time,package\n1,2026-11-02T09:30:00Z,rocket\n",
+		"export":        "id,time,package,package_name,counted\n1,2026-11-02T09:30:00Z,p1,rocket,true\n",
+		"lines of JSON": `{"$time":"2026-11-02T09:30:00Z","$package":"rocket"}` + "\n",
+	} {
+		i := env.importBody("/v2/acme/import?dry_run=true", body, nil)
+		require.Len(t, i.Errors, 1, name)
+		assert.Contains(t, i.Errors[0].Message, ambiguousName, name)
+		assert.Empty(t, i.Missing.Packages, name)
+	}
+}
+
 func TestListOfMissingPackagesIsLimited(t *testing.T) {
 	body := "id,time,package\n"
 	for i := range maxMissing + 1 {
@@ -71,6 +88,8 @@ func TestAdviceForJSONThatIsNotInLines(t *testing.T) {
 		"comment on its own line":    {"", "// May\n" + `{"$time":1795521600}`, "remove the comment"},
 		"comment after an object":    {"", `{"$time":1795521600} // May`, "remove the comment"},
 		"comma after the last field": {"", `{"$time":1795521600,}`, "remove the comma"},
+		"cut line in an array":       {"", "[\n" + `{"$time":1795521600},` + "\n" + `{"$time":1795521600` + "\n]", "at byte"},
+		"comment in a log":           {"", request + "\n" + request + " // May", "remove the comment"},
 		"single quotes":              {"", `{'$time':1795521600}`, "double quotes"},
 	} {
 		i := env.importBody("/v2/packages/acme/p-file/import?dry_run=true"+c.query, c.body+"\n", nil)

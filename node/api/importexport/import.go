@@ -280,6 +280,8 @@ func (h *Handler) admit(r *http.Request, p *catalog.Package, scope catalog.Scope
 type artifact struct {
 	pkg   *catalog.Package
 	pixel *catalog.Pixel
+
+	isAmbiguous bool // it is unknown, because packages of several types have the name
 }
 
 func (a artifact) name() string {

@@ -119,6 +119,9 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 		}
 		return nil, undecodable("$time is missing; for an access log in an unknown format, name its fields with --fields")
 	}
+
+	l.array.found = false // an array with one event on each line needs no conversion
+
 	if l.closed.contain(o.Time) {
 		return nil, undecodable(expired)
 	}
@@ -129,8 +132,7 @@ func (l *lines) Decode(line []byte) (*event.Event, *imports.Log) {
 	pkg, px, rest := targetOf(o.Variables)
 	to, problem := l.artifact(pkg, px)
 	if problem != nil {
-		l.noteMissing(problem, pkg, px)
-		return nil, problem
+		return nil, l.refuse(problem, pkg, px)
 	}
 	o.Variables = rest
 
@@ -270,13 +272,24 @@ func (l *lines) artifact(pkg, px string) (to artifact, problem *imports.Log) {
 	return to, problem
 }
 
-// noteMissing remembers the name of a line's pixel, or else of its package, if the problem is that it wasn't found. Only the
-// response gets these names: the stored log must not, because text from a line could contain an address.
-func (l *lines) noteMissing(problem *imports.Log, pkg, px string) {
+const ambiguousName = "several packages have this name; give the package's ID, or TYPE/NAME as in file/rocket"
+
+// refuse returns the problem to report for a line whose pixel, or else whose package, is unknown.
+func (l *lines) refuse(problem *imports.Log, pkg, px string) *imports.Log {
 	if problem.Type != imports.ArtifactNotFound {
-		return
+		return problem
+	}
+	if px == "" && l.lookUp(pkg, "").isAmbiguous {
+		return undecodable(ambiguousName)
 	}
 
+	l.noteMissing(pkg, px)
+	return problem
+}
+
+// noteMissing remembers the name of a pixel, or else of a package, that wasn't found. Only the response gets these names: the stored
+// log must not, because text from a line could contain an address.
+func (l *lines) noteMissing(pkg, px string) {
 	list, name := &l.missing.Packages, pkg
 	if px != "" {
 		list, name = &l.missing.Pixels, px
@@ -304,6 +317,7 @@ func (l *lines) lookUp(pkg, px string) artifact {
 	}
 	if pkg != "" {
 		to.pkg = packageOf(l.view, l.owner, pkg)
+		to.isAmbiguous = to.pkg == nil && l.hasPackageNamed(pkg)
 	} else {
 		to.pixel = pixelOf(l.view, l.owner, px)
 	}
@@ -311,6 +325,15 @@ func (l *lines) lookUp(pkg, px string) artifact {
 		l.found[key] = to
 	}
 	return to
+}
+
+func (l *lines) hasPackageNamed(name string) bool {
+	for p := range l.view.PackagesOf(l.owner) {
+		if p.Name == name {
+			return true
+		}
+	}
+	return false
 }
 
 // loggableID returns an ID that may be logged: a UUID of a version that can't contain an address.

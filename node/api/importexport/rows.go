@@ -256,14 +256,9 @@ func (r *rows) artifact() (artifact, *imports.Log) {
 		return to, nil
 	}
 
-	r.noteMissing(problem)
-	return to, problem
-}
-
-// noteMissing remembers the artifact that the current row lacks. It prefers a name to an ID, because people create packages by name.
-func (r *rows) noteMissing(problem *imports.Log) {
+	// Report a name instead of an ID, because people create packages by name.
 	pkg, px := cmp.Or(r.get("package_name"), r.get("package")), cmp.Or(r.get("pixel_name"), r.get("pixel"))
-	r.lines.noteMissing(problem, pkg, px)
+	return to, r.lines.refuse(problem, pkg, px)
 }
 
 // belongsBy looks the artifact up by two columns that only some tables have.
