@@ -21,7 +21,7 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 		{name: "a value in a list", page: "/?view=chart", click: `#top-client .bar`, address: `client=`, focused: `#top-client a`},
 		{name: "a period in the menu", page: "/", click: `.period-links a:not([aria-current])`, address: `period=`, focused: `.custom > summary`},
 		{name: "a country on the map", page: "/?view=chart", click: `.world a`, address: `country=`, focused: ``},
-		{name: "a period", page: "/?country=DE", click: `.period-links a`, address: `period=7d&country=DE`, focused: `.custom > summary`},
+		{name: "a period", page: "/?country=DE", click: `.period-links a[href*="period=7d"]`, address: `period=7d&country=DE`, focused: `.custom > summary`},
 		{name: "removing a filter", page: "/?country=DE&client=docker", click: `.chip-remove`, address: ``, focused: ``},
 		{
 			name:    "filtering a value out",
@@ -33,7 +33,7 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 		{name: "a release", page: "/packages/acme/python/acme-cli?period=all", click: `.release a`, address: `release=4.2.1`, focused: `.release a`},
 		{name: "a column of packages", page: "/", click: `.board th[aria-sort] ~ th a`, address: `sort=change`, focused: `.board th[aria-sort] a`},
 		{name: "a column of companies", page: "/companies", click: `th[aria-sort] ~ th a`, address: `sort=change`, focused: ``},
-		{name: "a period of events", page: "/events", click: `.period-links a`, address: `period=7d`, focused: ``},
+		{name: "a period of events", page: "/events", click: `.period-links a[href*="period=7d"]`, address: `period=7d`, focused: ``},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if i > 1 && testing.Short() {
