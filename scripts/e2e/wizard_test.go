@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
@@ -74,7 +76,10 @@ func TestEachTypeCanBeCreatedServedAndCounted(t *testing.T) {
 		{
 			name: "an npm package", paste: "npm install rocket",
 			run: func(string) string {
-				return `curl -f -d '{"$version":"1.2"}' -H 'Content-Type: application/json' http://` + strings.Replace(n.Gateway, "127.0.0.1", "localhost", 1) + "/package-event/install/$ID"
+				var p struct{ ID string }
+				require.NoError(t, json.Unmarshal([]byte(n.Run("get", "package", "acme/npm/rocket", "-o", "json")), &p))
+
+				return `curl -f -d '{"$version":"1.2"}' -H 'Content-Type: application/json' http://` + strings.Replace(n.Gateway, "127.0.0.1", "localhost", 1) + "/package-event/install/" + p.ID
 			},
 		},
 		{name: "a Haskell package", paste: "cabal install rocket"},
@@ -104,9 +109,8 @@ func TestEachTypeCanBeCreatedServedAndCounted(t *testing.T) {
 			if tt.run == nil {
 				return
 			}
-			id := evaluate[string](t, ctx, `[...document.querySelectorAll(".facts dt")].find((e) => e.innerText === "ID").nextElementSibling.innerText`)
 			command := evaluate[string](t, ctx, `document.querySelector(".lesson pre")?.innerText ?? ""`)
-			run(t, strings.Replace(tt.run(strings.TrimSpace(command)), "$ID", id, 1))
+			run(t, tt.run(strings.TrimSpace(command)))
 			// The page reloads itself when the first event arrives.
 			await(t, ctx, "the count on the page", `[...document.querySelectorAll(".card")].map((e) => e.querySelector(".card-label").innerText + " " + e.querySelector(".card-figure").innerText + ";").join(" ")`, func(cards string) bool {
 				return strings.Contains(cards, "Downloads 1;") || strings.Contains(cards, "Events 1;")
