@@ -334,7 +334,8 @@ func TestInvalidManifests(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, problems := apply(t, catalog.NewStore(), c.file, Options{})
-			if got := strings.Join(problems, "\n"); got != c.want {
+			got, _, _ := strings.Cut(strings.Join(problems, "\n"), " looking for ") // these words depend on the release of Go
+			if got != c.want {
 				t.Errorf("got  %s\nwant %s", got, c.want)
 			}
 		})

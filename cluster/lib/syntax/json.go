@@ -33,7 +33,7 @@ func readJSON(data []byte, visit func(Entry)) (offset int, err error) {
 			err = s.entries(document, visit)
 		}
 		if err != nil {
-			return s.stopped(start, err), err
+			return s.stopped(start, err)
 		}
 	}
 }
@@ -144,23 +144,32 @@ func (s *jsonStream) advance(pass func(byte) bool, until int) {
 	}
 }
 
-// stopped returns the offset of the byte that caused an error. start is the offset of the document with the error.
-func (s *jsonStream) stopped(start int, err error) int {
+// stopped returns the offset of the byte that caused an error, and the error to report. start is the offset of the document with the error.
+func (s *jsonStream) stopped(start int, err error) (int, error) {
 	// Within a value, the offset in an error of [json.Decoder.Token] omits earlier bytes, so check the document again.
 	if errors.As(err, new(*json.SyntaxError)) {
-		if at, ok := firstMistake(s.data[start:]); ok {
-			return start + at
+		if at, mistake := firstMistake(s.data[start:]); mistake != nil {
+			return start + at, mistake
 		}
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return len(s.data)
+	if IsCutOff(err) {
+		return len(s.data), err
 	}
-	return max(int(s.dec.InputOffset())-1, 0)
+	return max(int(s.dec.InputOffset())-1, 0), err
+}
+
+// IsCutOff reports whether an error of package json means that the input ends too early. The error for that depends on the function
+// that was called, and on the release of Go.
+func IsCutOff(err error) bool {
+	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return strings.HasPrefix(wrong.Error(), "unexpected end")
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // jsonMessage returns a readable message for an error of package json.
 func jsonMessage(err error) string {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if IsCutOff(err) {
 		return "unexpected end of the file"
 	}
 	return strings.TrimPrefix(err.Error(), "json: ")

@@ -50,21 +50,22 @@ func JSONFix(data []byte, at int) string {
 
 // WithJSONFix returns a parser's message about data, followed by the remedy if data has a mistake that [JSONFix] knows.
 func WithJSONFix(message string, data []byte) string {
-	at, ok := firstMistake(data)
-	if fix := JSONFix(data, at); ok && fix != "" {
+	at, mistake := firstMistake(data)
+	if fix := JSONFix(data, at); mistake != nil && fix != "" {
 		return message + "; " + fix
 	}
 	return message
 }
 
-// firstMistake returns the offset of the first byte that keeps data from being one JSON value.
-func firstMistake(data []byte) (at int, ok bool) {
+// firstMistake returns the offset of the first byte that keeps data from being one JSON value, and the parser's error for it.
+// The error is nil for valid JSON.
+func firstMistake(data []byte) (at int, mistake error) {
 	wrong, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(struct{})))
 	if !ok {
-		return 0, false
+		return 0, nil
 	}
-	if strings.HasPrefix(wrong.Error(), "unexpected end") {
-		return len(data), true
+	if IsCutOff(wrong) {
+		return len(data), wrong
 	}
 
 	// Depending on the release of Go, the offset points at the offending byte or at the byte after it.
@@ -73,5 +74,5 @@ func firstMistake(data []byte) (at int, ok bool) {
 	if at > 0 && (namesByteAt(at-1) || !namesByteAt(at)) {
 		at--
 	}
-	return at, true
+	return at, wrong
 }

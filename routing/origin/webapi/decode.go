@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
 // Limiting a response's size isn't enough to limit memory use, because the three bytes "{}," decode to a whole struct. So the
@@ -45,7 +47,7 @@ func (p *limitedPage[T]) decodeFrom(d *json.Decoder) error {
 	}
 
 	err = p.decodeItems(d)
-	if errors.Is(err, io.EOF) {
+	if syntax.IsCutOff(err) {
 		return io.ErrUnexpectedEOF
 	}
 	return err
