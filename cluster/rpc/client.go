@@ -35,6 +35,10 @@ const (
 // maxAnswer is the maximum size of a response, in bytes. Larger ones must be streams.
 const maxAnswer = 32 << 20
 
+// maxFrame is the largest HTTP/2 frame that the client accepts, in bytes. Only a complete frame counts as a sign of life. With
+// net/http's default of 1 MB, a slow link would look dead.
+const maxFrame = 16 << 10
+
 // rpcHost is the host name in the URLs of requests. It is never resolved: connections are selected by node ID.
 const rpcHost = keys.ServerName
 
@@ -107,6 +111,7 @@ func NewClient(opts ClientOptions) *Client {
 		// If all streams are in use, a call waits for one. A second connection would only hide that
 		// the peer is overloaded.
 		StrictMaxConcurrentStreams: true,
+		MaxReadFrameSize:           maxFrame,
 		ReadIdleTimeout:            pingAfter,
 		PingTimeout:                pingTimeout,
 		WriteByteTimeout:           pingAfter + pingTimeout,

@@ -100,7 +100,7 @@ func (c *Client) connection(peer Peer) (*http2.ClientConn, *dialing, error) {
 		// Don't reserve a stream: HTTP/2 counts reservations as streams in use, so with more
 		// waiting requests than streams, none would continue. If the connection ends before the
 		// request is sent, the transport calls GetClientConn again.
-		if l.cc.CanTakeNewRequest() {
+		if l.cc.CanTakeNewRequest() || isBusy(l.cc) {
 			return l.cc, nil, nil
 		}
 		l.cc, l.conn = nil, nil // it is closing
@@ -113,6 +113,13 @@ func (c *Client) connection(peer Peer) (*http2.ClientConn, *dialing, error) {
 		go c.connect(ctx, peer, l, d)
 	}
 	return nil, l.dialing, nil
+}
+
+// isBusy reports whether a connection that can't take a request is only waiting for a free stream. x/net refuses requests for
+// that reason only where it wraps net/http; see DESIGN.md.
+func isBusy(cc *http2.ClientConn) bool {
+	state := cc.State()
+	return state.StreamsActive > 0 && !state.Closing && !state.Closed
 }
 
 // connect dials for all waiting requests. It doesn't use a caller's context, because one
