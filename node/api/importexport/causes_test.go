@@ -60,6 +60,20 @@ func TestNameOfSeveralPackagesIsNotCalledMissing(t *testing.T) {
 	}
 }
 
+func TestNameOfSeveralPackagesInAPath(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "rocket", Type: catalog.NPM}})
+
+	for method, suffix := range map[string]string{"POST": "/import", "GET": "/events?start_date=2026-11-02&end_date=2026-11-03"} {
+		status, _, body := env.ask(method, "/v2/packages/acme/rocket"+suffix, "ada", nil, nil)
+		assert.Equal(t, http.StatusNotFound, status, "status of %s", suffix)
+		assert.Contains(t, body, ambiguousName, "message of %s", suffix)
+
+		status, _, body = env.ask(method, "/v2/packages/acme/npm%2Frocket"+suffix, "ada", nil, nil)
+		assert.Equal(t, http.StatusOK, status, "%s with the remedy: %s", suffix, body)
+	}
+}
+
 func TestListOfMissingPackagesIsLimited(t *testing.T) {
 	body := "id,time,package\n"
 	for i := range maxMissing + 1 {

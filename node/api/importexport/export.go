@@ -45,7 +45,8 @@ func (h *Handler) exportRoutes() {
 	}))
 	h.handle("GET /v2/packages/{owner}/{id}/events", h.export("events", func(view *catalog.View, r *http.Request, q *exports.Query) error {
 		q.Kind = exports.Events
-		if p := packageOf(view, q.Owner, r.PathValue("id")); p != nil {
+		p, isAmbiguous := packageOf(view, q.Owner, r.PathValue("id"))
+		if p != nil {
 			q.PackageIDs = []string{p.ID}
 			return nil
 		}
@@ -53,7 +54,7 @@ func (h *Handler) exportRoutes() {
 			q.PixelID = p.ID
 			return nil
 		}
-		return notFound("the owner has no package or tracking pixel with this ID")
+		return unknownInPath(isAmbiguous)
 	}))
 	h.handle("GET /v2/tracking-pixels/{owner}/events", h.export("pixel-events", func(_ *catalog.View, _ *http.Request, q *exports.Query) error {
 		q.Kind, q.Scope = exports.Events, exports.Pixels
@@ -80,8 +81,8 @@ func (h *Handler) exportRoutes() {
 // export returns the handler for one kind of export. The function selection fills in the parts of the query that depend on the kind.
 func (h *Handler) export(name string, selection func(view *catalog.View, r *http.Request, q *exports.Query) error) operation {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		view, owner := h.opts.View(), r.PathValue("owner")
-		id, p := identityOf(r.Context()), packageOf(view, owner, r.PathValue("id"))
+		view, owner, id := h.opts.View(), r.PathValue("owner"), identityOf(r.Context())
+		p, _ := packageOf(view, owner, r.PathValue("id"))
 		if strings.HasPrefix(r.Pattern, "GET /v2/packages/{owner}/") && r.PathValue("id") == "" {
 			p = anySharedPackage(view, id, owner)
 		}

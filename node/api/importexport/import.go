@@ -25,7 +25,8 @@ const maxKey = 255 // maximum length of the value of wire.KeyHeader, in bytes
 
 func (h *Handler) importRoutes() {
 	h.handle("POST /v2/packages/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
-		return h.importInto(w, r, artifact{pkg: packageOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))})
+		p, isAmbiguous := packageOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))
+		return h.importInto(w, r, artifact{pkg: p, isAmbiguous: isAmbiguous})
 	})
 	h.handle("POST /v2/tracking-pixels/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
 		return h.importInto(w, r, artifact{pixel: pixelOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))})
@@ -55,7 +56,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 		return err
 	}
 	if r.PathValue("id") != "" && !to.known() {
-		return notFound("the owner has no package or tracking pixel with this ID")
+		return unknownInPath(to.isAmbiguous)
 	}
 
 	h.catchUp(r.Context())
@@ -297,25 +298,36 @@ func (a artifact) name() string {
 // known reports whether the artifact is known.
 func (a artifact) known() bool { return a.pkg != nil || a.pixel != nil }
 
-// packageOf returns a package of the owner by its ID, by its name if that is unique, or by TYPE/NAME.
-func packageOf(view *catalog.View, owner, id string) *catalog.Package {
+// packageOf returns a package of the owner by its ID, by its name if that is unique, or by TYPE/NAME. If packages of several types
+// have the name, it returns nil and true.
+func packageOf(view *catalog.View, owner, id string) (found *catalog.Package, isAmbiguous bool) {
 	if p := view.Package(id); p != nil && p.Owner == owner {
-		return p
+		return p, false
 	}
-	var found *catalog.Package
+
 	for p := range view.PackagesOf(owner) {
 		if p.Name == id {
 			if found != nil {
-				return nil
+				return nil, true
 			}
 			found = p
 		}
 	}
 
 	if kind, name, hasType := strings.Cut(id, "/"); hasType && found == nil {
-		return view.PackageByName(owner, catalog.PackageType(kind), name)
+		return view.PackageByName(owner, catalog.PackageType(kind), name), false
 	}
-	return found
+	return found, false
+}
+
+const ambiguousName = "several packages have this name; give the package's ID, or TYPE/NAME as in file/rocket"
+
+// unknownInPath returns the error for a path that names no single package or pixel.
+func unknownInPath(isAmbiguous bool) error {
+	if isAmbiguous {
+		return notFound(ambiguousName + ", with %2F for the slash in a URL")
+	}
+	return notFound("the owner has no package or tracking pixel with this ID")
 }
 
 // pixelOf returns a pixel of the owner by its ID or name.

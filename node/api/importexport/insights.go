@@ -134,7 +134,7 @@ func selectArtifacts(view *catalog.View, r *http.Request, q *exports.Query) erro
 	}
 
 	visiblePackage := func(text string) string {
-		if p := packageOf(view, q.Owner, text); p != nil && identityOf(r.Context()).PackageRole(view, p) != "" {
+		if p, _ := packageOf(view, q.Owner, text); p != nil && identityOf(r.Context()).PackageRole(view, p) != "" {
 			return p.ID
 		}
 		return ""

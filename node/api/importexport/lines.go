@@ -272,8 +272,6 @@ func (l *lines) artifact(pkg, px string) (to artifact, problem *imports.Log) {
 	return to, problem
 }
 
-const ambiguousName = "several packages have this name; give the package's ID, or TYPE/NAME as in file/rocket"
-
 // refuse returns the problem to report for a line whose pixel, or else whose package, is unknown.
 func (l *lines) refuse(problem *imports.Log, pkg, px string) *imports.Log {
 	if problem.Type != imports.ArtifactNotFound {
@@ -316,8 +314,7 @@ func (l *lines) lookUp(pkg, px string) artifact {
 		return to
 	}
 	if pkg != "" {
-		to.pkg = packageOf(l.view, l.owner, pkg)
-		to.isAmbiguous = to.pkg == nil && l.hasPackageNamed(pkg)
+		to.pkg, to.isAmbiguous = packageOf(l.view, l.owner, pkg)
 	} else {
 		to.pixel = pixelOf(l.view, l.owner, px)
 	}
@@ -325,15 +322,6 @@ func (l *lines) lookUp(pkg, px string) artifact {
 		l.found[key] = to
 	}
 	return to
-}
-
-func (l *lines) hasPackageNamed(name string) bool {
-	for p := range l.view.PackagesOf(l.owner) {
-		if p.Name == name {
-			return true
-		}
-	}
-	return false
 }
 
 // loggableID returns an ID that may be logged: a UUID of a version that can't contain an address.
