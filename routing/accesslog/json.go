@@ -47,9 +47,8 @@ const accessLogger = "http.log.access"
 
 // notJSON returns the error for a line that isn't valid JSON.
 func notJSON(line string) error {
-	const message = "not valid JSON"
-	if withFix := syntax.WithJSONFix(message, []byte(line)); withFix != message {
-		return errors.New(withFix)
+	if fix := syntax.FirstJSONFix([]byte(line)); fix != "" {
+		return errors.New("not valid JSON; " + fix)
 	}
 	return errJSON
 }

@@ -48,10 +48,18 @@ func JSONFix(data []byte, at int) string {
 	return ""
 }
 
-// WithJSONFix returns a parser's message about data, followed by the remedy if data has a mistake that [JSONFix] knows.
-func WithJSONFix(message string, data []byte) string {
+// FirstJSONFix is like [JSONFix], for parsers that don't report where they have stopped.
+func FirstJSONFix(data []byte) string {
 	at, mistake := firstMistake(data)
-	if fix := JSONFix(data, at); mistake != nil && fix != "" {
+	if mistake == nil {
+		return ""
+	}
+	return JSONFix(data, at)
+}
+
+// WithJSONFix returns a parser's message about data, followed by the remedy of [FirstJSONFix] if there is one.
+func WithJSONFix(message string, data []byte) string {
+	if fix := FirstJSONFix(data); fix != "" {
 		return message + "; " + fix
 	}
 	return message
