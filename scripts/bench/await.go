@@ -45,8 +45,11 @@ func (m *meter) awaitTotals() error {
 		if err := m.awaitIdle(); err != nil {
 			return false, err
 		}
-
-		notices, err := m.view("/panel/backlog?owner=acme&period=1y")
-		return !strings.Contains(notices, "Totals for") && !strings.Contains(notices, "computed again"), err
+		return m.hasTotals()
 	})
+}
+
+func (m *meter) hasTotals() (bool, error) {
+	notices, err := m.view("/panel/backlog?owner=acme&period=1y")
+	return !strings.Contains(notices, "Totals for") && !strings.Contains(notices, "computed again"), err
 }

@@ -115,7 +115,18 @@ func (m *meter) fillArchive(flags ...string) error {
 		return err
 	}
 
-	for time.Since(start) < 30*time.Minute {
+	if err := m.awaitArchive(); err != nil {
+		return err
+	}
+
+	memory, err := m.peak()
+	fmt.Printf("  first round of the archive: %v, %d MB of memory in the node\n", time.Since(start).Round(100*time.Millisecond), memory/1e6)
+	return err
+}
+
+// awaitArchive waits until the node has updated its archive once.
+func (p *process) awaitArchive() error {
+	return await("the archive's first round", func() (bool, error) {
 		var status struct {
 			Recording struct {
 				Store struct {
@@ -123,21 +134,16 @@ func (m *meter) fillArchive(flags ...string) error {
 				}
 			}
 		}
-		if err := m.call("GET", "/v1/status", nil, &status); err != nil {
-			return err
+		if err := p.call("GET", "/v1/status", nil, &status); err != nil {
+			return false, err
 		}
+
 		archive := status.Recording.Store.Bucket
 		if archive.Error != "" {
-			return errors.New(archive.Error)
+			return false, errors.New(archive.Error)
 		}
-		if archive.Updated != "" {
-			memory, err := m.peak()
-			fmt.Printf("  first round of the archive: %v, %d MB of memory in the node\n", time.Since(start).Round(100*time.Millisecond), memory/1e6)
-			return err
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
-	return errors.New("the archive's first round takes more than half an hour")
+		return archive.Updated != "", nil
+	})
 }
 
 func (b *bench) restore(source, passphrase, dir string) error {

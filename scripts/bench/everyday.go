@@ -58,7 +58,7 @@ func trickle(server *httpsServer, duration time.Duration) ([]lap, error) {
 		connections = append(connections, transport)
 	}
 	onOpen := func(v visit) error {
-		return requestWith(connections[server.answered%len(connections)], server.Gateway, v)
+		return requestWith(connections[server.answered%len(connections)], "https://"+server.Gateway, v)
 	}
 	onNew := func(v visit) error { return requestOnce(server.Gateway, clientTLS(), v, false) }
 

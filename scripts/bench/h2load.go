@@ -82,7 +82,7 @@ func h2load(address, protocol string, length turnLength, seed int) (traffic, err
 	probe := visitors.next()
 	transport := newTransport(probe, protocol)
 	defer transport.CloseIdleConnections()
-	return traffic{Redirects: int(redirects.Load()), Elapsed: elapsed}, requestWith(transport, address, probe)
+	return traffic{Redirects: int(redirects.Load()), Elapsed: elapsed}, requestWith(transport, "https://"+address, probe)
 }
 
 // runH2load returns the number of redirects.
@@ -118,9 +118,9 @@ func newTransport(from visit, protocol string) *http.Transport {
 	}
 }
 
-// requestWith sends one request, and checks the response.
-func requestWith(transport *http.Transport, address string, v visit) error {
-	req, err := http.NewRequest(http.MethodGet, "https://"+address+v.path, nil)
+// requestWith sends one request to the server at a base URL, and checks the response.
+func requestWith(transport *http.Transport, base string, v visit) error {
+	req, err := http.NewRequest(http.MethodGet, base+v.path, nil)
 	if err != nil {
 		return err
 	}

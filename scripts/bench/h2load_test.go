@@ -31,7 +31,7 @@ func TestRequestsOnOpenConnectionsReuseThem(t *testing.T) {
 
 	const requests = 3
 	for range requests {
-		require.NoError(t, requestWith(transport, server.Listener.Addr().String(), visitors.next()))
+		require.NoError(t, requestWith(transport, server.URL, visitors.next()))
 	}
 	if got := connections.Load(); got != 1 {
 		t.Errorf("%d requests used %d connections, want 1", requests, got)

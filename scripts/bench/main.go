@@ -21,7 +21,7 @@ func main() {
 	tallygate := flag.String("tallygate", "bin/tallygate", "binary to measure")
 	baseline := flag.String("baseline", "", "second tallygate binary, to compare with in the parts https, everyday, logs, corrections, restore, telemetry and companies")
 	pairs := flag.Int("pairs", 0, "number of additional rounds of the part https, for a confidence interval of the comparison with -baseline")
-	events := flag.Int("events", 0, "size of the parts corrections, restore, telemetry and companies (default 500000), lines of imports (default 1000000), and redirects of a node's turn in the part https (default 100000)")
+	events := flag.Int("events", 0, "size of the parts corrections, restore, telemetry and companies (default 500000), events of the part small and lines of imports (default 1000000), and redirects of a node's turn in the part https (default 100000)")
 	inputs := flag.String("inputs", "", "write an access log, its catalog and its database of networks to this directory, instead of measuring")
 	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3; 5 in the part https)")
 	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 10s in the part https, where -events sets the turns of nodes)")
@@ -152,6 +152,7 @@ func (b *bench) choose(only string) ([]part, error) {
 		{"size", b.catalogSize},
 		{"growth", b.growth},
 		{"backup", b.backups},
+		{"small", b.small},
 		{"logs", b.logs},
 		{"logs-full", b.logsIntoFullStore},
 		{"logs-goatcounter", b.runGoatCounterImport},

@@ -27,6 +27,7 @@ type process struct {
 	cmd     *exec.Cmd
 	dir     string // data directory of a node
 	binary  string
+	cgroup  *cgroup // of the node and its commands; may be nil
 	Gateway string
 	Admin   string
 }
@@ -87,7 +88,15 @@ func startNode(binary string, cores int, extra ...string) (*process, error) {
 
 // cli returns a command for the node.
 func (p *process) cli(args ...string) *exec.Cmd {
-	return exec.Command(p.binary, append(args, "--data-dir", p.dir)...)
+	return p.execute(append(args, "--data-dir", p.dir)...)
+}
+
+// execute returns a command that runs the node's binary.
+func (p *process) execute(args ...string) *exec.Cmd {
+	if p.cgroup != nil {
+		return p.cgroup.command(p.binary, args...)
+	}
+	return exec.Command(p.binary, args...)
 }
 
 func (p *process) apply(text string) error {
@@ -107,7 +116,7 @@ func (p *process) start(cores int, extra ...string) error {
 	if cores == 1 {
 		p.cmd = pinned(0, p.binary, args...)
 	} else {
-		p.cmd = exec.Command(p.binary, args...)
+		p.cmd = p.execute(args...)
 	}
 	p.cmd.Stderr = os.Stderr
 	if err := p.cmd.Start(); err != nil {
