@@ -221,7 +221,8 @@ func failureOf(i wire.Import, status int) error {
 	case has(imports.DamagedFile):
 		return errors.New("a file is incomplete or damaged; check it, for example with gzip -t, and " + resume)
 	case i.AccessLog && i.Failed > requests/2:
-		return errors.New(failed + "correct them as shown above, or describe their format with --log-format or --fields, and run the command again")
+		return errors.New(failed + "unless the errors above name another remedy, describe their format with --log-format or --fields; " +
+			"then run the command again")
 	case i.AccessLog: // most logs have a few lines that were cut off
 		return nil
 	case has(imports.ArtifactNotFound):
