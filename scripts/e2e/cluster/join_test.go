@@ -24,7 +24,8 @@ func shortOrLong(short, full int) int {
 }
 
 func TestFiveNodesJoinOneSeedAndServeEveryChange(t *testing.T) {
-	c := startCluster(t, fiveNodes)
+	// The origin can't be reached, so each change would first wait for the trial of its new destination.
+	c := startCluster(t, fiveNodes, "--no-check-files")
 	start := time.Now() // the fifth node is up
 	c.awaitMembers(5, 5)
 	report(t, "five nodes joined by one seed: all are voters and known to each other %v after the fifth was up", time.Since(start).Round(10*time.Millisecond))
