@@ -93,7 +93,7 @@ func (s *smallServer) export() error {
 }
 
 // awaitCount waits until this many events meet a condition, and until their totals are computed. It doesn't wait for an idle
-// node, because the downloads go on.
+// node, because the node keeps serving downloads.
 func (s *smallServer) awaitCount(condition string, want int) error {
 	return await("the events where "+condition, func() (bool, error) {
 		time.Sleep(time.Second) // the query shouldn't be the job's main cost
