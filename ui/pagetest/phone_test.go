@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -40,6 +41,24 @@ func TestPhonesShowAllFiguresAndTheStartOfTheChart(t *testing.T) {
 			b.do(chromedp.EmulateViewport(360, height))
 			b.run(painted)
 			equal(t, "cut off on a narrow phone", eval[[]string](b, cutOff), []string{})
+		})
+	}
+}
+
+func TestPhonesShowEachShareBelowItsCount(t *testing.T) {
+	const (
+		belowCounts = `[...document.querySelectorAll(".list td[data-share]")].map((cell) => getComputedStyle(cell, "::after").content)`
+		inColumn    = `[...document.querySelectorAll(".list td.n.wide.quiet")].map((cell) => cell.textContent).filter(Boolean).map((share) => JSON.stringify(share))`
+	)
+	s := open(t, fake.Released)
+
+	for _, path := range []string{"/?owner=acme", "/companies?period=90d"} {
+		t.Run(path, func(t *testing.T) {
+			b := showIn(t, s, path, fake.Operator, 360)
+
+			shares := eval[[]string](b, inColumn)
+			require.NotEmpty(t, shares)
+			equal(t, "shares below the counts", eval[[]string](b, belowCounts), shares)
 		})
 	}
 }
