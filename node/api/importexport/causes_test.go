@@ -111,3 +111,22 @@ func TestAdviceForJSONThatIsNotInLines(t *testing.T) {
 		assert.Contains(t, i.Errors[0].Message, c.want, name)
 	}
 }
+
+func TestNameOfSeveralPackagesInInsights(t *testing.T) {
+	env, _ := newInsightsEnv(t)
+	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "rocket", Type: catalog.NPM}})
+
+	for _, parameter := range []string{packageParam, attachedParam} {
+		path := acmeInsights + "rollup=daily&breakdown=by-total&" + parameter
+
+		status, _, body := env.ask("GET", path+"=rocket", "ada", nil, nil)
+		assert.Equal(t, http.StatusNotFound, status, "status of %s", parameter)
+		assert.Contains(t, body, ambiguousName, "message of %s", parameter)
+
+		status, _, body = env.ask("GET", path+"=npm/rocket", "ada", nil, nil)
+		assert.Equal(t, http.StatusOK, status, "%s with the remedy: %s", parameter, body)
+
+		_, _, body = env.ask("GET", path+"=rocket", "eve", nil, nil)
+		assert.Contains(t, body, "nothing with the ID", "%s for a guest of another package", parameter)
+	}
+}

@@ -133,17 +133,21 @@ func selectArtifacts(view *catalog.View, r *http.Request, q *exports.Query) erro
 		return err
 	}
 
-	visiblePackage := func(text string) string {
-		if p, _ := packageOf(view, q.Owner, text); p != nil && identityOf(r.Context()).PackageRole(view, p) != "" {
-			return p.ID
+	visiblePackage := func(parameter, text string) (string, error) {
+		p, isAmbiguous := packageOf(view, q.Owner, text)
+		switch {
+		case isAmbiguous && q.SeesOwner:
+			return "", notFound(parameter + "=" + text + ": " + ambiguousName)
+		case p == nil || identityOf(r.Context()).PackageRole(view, p) == "":
+			return "", unknownArtifact(parameter, text)
 		}
-		return ""
+		return p.ID, nil
 	}
-	visiblePixel := func(text string) string {
+	visiblePixel := func(parameter, text string) (string, error) {
 		if p := pixelOf(view, q.Owner, text); p != nil && q.SeesOwner {
-			return p.ID
+			return p.ID, nil
 		}
-		return ""
+		return "", unknownArtifact(parameter, text)
 	}
 
 	if attachedTo != "" && pixels == nil {
@@ -157,9 +161,9 @@ func selectArtifacts(view *catalog.View, r *http.Request, q *exports.Query) erro
 		return err
 	}
 
-	packageID := visiblePackage(attachedTo)
-	if packageID == "" {
-		return unknownArtifact(attachedParam, attachedTo)
+	packageID, err := visiblePackage(attachedParam, attachedTo)
+	if err != nil {
+		return err
 	}
 	onlyPixelsOf(view, packageID, q)
 	return nil
@@ -196,8 +200,8 @@ func onlyPixelsOf(view *catalog.View, packageID string, q *exports.Query) {
 }
 
 // narrow applies the values of a parameter to a query's filter of packages or pixels. They are IDs, or all or none, and no value
-// means none. The function find returns the ID for a value, or "" if the caller may see no such artifact.
-func narrow(isFiltered *bool, ids *[]string, parameter string, values []string, find func(string) string) error {
+// means none. The function find returns the ID for a value, or an error if the caller may see no such artifact.
+func narrow(isFiltered *bool, ids *[]string, parameter string, values []string, find func(parameter, value string) (string, error)) error {
 	switch strings.Join(values, ",") {
 	case "all":
 		return nil
@@ -211,9 +215,9 @@ func narrow(isFiltered *bool, ids *[]string, parameter string, values []string, 
 			return invalidQuery(parameter + "=" + v + " can't be combined with other values")
 		}
 
-		id := find(v)
-		if id == "" {
-			return unknownArtifact(parameter, v)
+		id, err := find(parameter, v)
+		if err != nil {
+			return err
 		}
 		*ids = append(*ids, id)
 	}
