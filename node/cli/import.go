@@ -97,8 +97,8 @@ func (c *importCommand) resolveTarget(ctx context.Context) error {
 		return nil
 	case hasOwner:
 		// With --owner, the whole text is first of all a name, as images have names such as acme/app.
-		if found, err := c.packagesNamed(ctx, c.Owner, c.Package); err != nil || len(found) == 1 {
-			return nil //nolint:nilerr // see below
+		if c.mayBePackageName(ctx) {
+			return nil
 		}
 		c.Package = strings.TrimPrefix(c.Package, c.Owner+"/")
 	}
@@ -111,6 +111,23 @@ func (c *importCommand) resolveTarget(ctx context.Context) error {
 	}
 	c.Package = id
 	return nil
+}
+
+// mayBePackageName reports whether Package is the name of exactly one of the owner's packages, or the node can't tell.
+func (c *importCommand) mayBePackageName(ctx context.Context) bool {
+	if found, err := c.packagesNamed(ctx, c.Owner, c.Package); err == nil {
+		return len(found) == 1
+	}
+
+	// A token that may only write can't list packages, but it can try an import. Nodes that don't know dry runs refuse the media type.
+	dryRun := url.Values{wire.DryRunParam: {"true"}}
+	resp, err := c.do(ctx, http.MethodPost, c.path(), dryRun, http.NoBody, "Content-Type", wire.ImportMedia)
+	if err != nil {
+		return true
+	}
+	defer resp.Body.Close()
+
+	return resp.StatusCode != http.StatusNotFound
 }
 
 // importFile imports a file of events, or a pipe, whose format the node finds out.

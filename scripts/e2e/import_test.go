@@ -164,3 +164,25 @@ func TestEventExportIsCompatibleWithTheHostedService(t *testing.T) {
 		t.Errorf("%d different IDs, want %d", len(ids), downloads)
 	}
 }
+
+func TestImportWithATokenThatOnlyWrites(t *testing.T) {
+	t.Parallel()
+	n := harness.StartNode(t)
+	n.Apply(filesCatalog("https://origin.example"))
+	token := strings.TrimSpace(n.Run("token", "create", "ci", "--scopes", "write"))
+
+	importOne := func(version string) {
+		line := fmt.Sprintf(`{"$time":%d,"$version":%q}`, time.Now().Add(-time.Hour).Unix(), version)
+		n.Run("import", writeTemp(t, "events", line), "--owner", "acme", "--package", "acme/rocket", "--addr", "http://"+n.Admin, "--token", token)
+	}
+	packageOf := func(version string) string {
+		return n.Run("sql", "select package_type, package from events where version = '"+version+"'", "--format", "csv")
+	}
+
+	importOne("1.0")
+	assert.Contains(t, packageOf("1.0"), "file,rocket", "the name includes the owner")
+
+	n.Run("create", "package", "acme/docker/acme/rocket", "image=registry.example/acme/rocket")
+	importOne("2.0")
+	assert.Contains(t, packageOf("2.0"), "docker,acme/rocket", "an image has the whole name")
+}
