@@ -12,7 +12,7 @@ const idleAfter = 3500 * time.Millisecond
 
 // await checks a condition ten times a second, until it holds.
 func await(what string, done func() (bool, error)) error {
-	const timeout = 15 * time.Minute
+	const timeout = 30 * time.Minute
 
 	for start := time.Now(); time.Since(start) < timeout; time.Sleep(100 * time.Millisecond) {
 		ok, err := done()

@@ -127,18 +127,12 @@ func (m *meter) fillArchive(flags ...string) error {
 // awaitArchive waits until the node has updated its archive once.
 func (p *process) awaitArchive() error {
 	return await("the archive's first round", func() (bool, error) {
-		var status struct {
-			Recording struct {
-				Store struct {
-					Bucket struct{ Updated, Error string }
-				}
-			}
-		}
-		if err := p.call("GET", "/v1/status", nil, &status); err != nil {
+		status, err := p.recording()
+		if err != nil {
 			return false, err
 		}
 
-		archive := status.Recording.Store.Bucket
+		archive := status.Store.Bucket
 		if archive.Error != "" {
 			return false, errors.New(archive.Error)
 		}

@@ -81,12 +81,13 @@ func (b *bench) awaitRecorded(node *process, requests int) error {
 	}
 }
 
-// recordingStatus is the part of a node's status that counts its events.
+// recordingStatus is the part of a node's status about its events and their archive.
 type recordingStatus struct {
 	Recorder struct{ Recorded, Dropped, Waiting int }
 	Spool    struct{ Pending int }
 	Store    struct {
 		FileEvents int `json:"file_events"`
+		Bucket     struct{ Updated, Error string }
 	}
 }
 

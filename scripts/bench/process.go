@@ -113,10 +113,9 @@ func (p *process) start(cores int, extra ...string) error {
 		"run", "--data-dir", p.dir, "--gateway-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
 		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0", "--log-level", "warn", "--no-public-counts", "--no-check-files",
 	}, extra...)
+	p.cmd = p.execute(args...)
 	if cores == 1 {
-		p.cmd = pinned(0, p.binary, args...)
-	} else {
-		p.cmd = p.execute(args...)
+		p.cmd = pinned(0, p.cmd.Path, p.cmd.Args[1:]...)
 	}
 	p.cmd.Stderr = os.Stderr
 	if err := p.cmd.Start(); err != nil {
