@@ -35,7 +35,7 @@ const (
 // maxAnswer is the maximum size of a response, in bytes. Larger ones must be streams.
 const maxAnswer = 32 << 20
 
-// maxFrame is the largest HTTP/2 frame that the client accepts, in bytes. Only a complete frame counts as a sign of life. With
+// maxFrame is the largest HTTP/2 frame that either side accepts, in bytes. Only a complete frame counts as a sign of life. With
 // net/http's default of 1 MB, a slow link would look dead.
 const maxFrame = 16 << 10
 

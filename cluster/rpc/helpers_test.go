@@ -107,10 +107,11 @@ func serve(tb testing.TB, mux *Mux) (address string) {
 	return ln.Addr().String()
 }
 
-// slowRelay forwards connections to a node at 10 Mbit/s until the test ends.
-func slowRelay(tb testing.TB, n *node) (address string) {
+// slowRelay forwards connections to a node at a limited rate until the test ends.
+func slowRelay(tb testing.TB, n *node, megabits int) (address string) {
 	tb.Helper()
-	const rate, part = 10e6 / 8, 64 << 10 // bytes
+	rate := float64(megabits) * 1e6 / 8 // bytes a second
+	part := int(rate / 20)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(tb, err)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -234,7 +234,7 @@ func TestLargeEntryOverASlowLink(t *testing.T) {
 	respondToRaft(t, b, &raft.AppendEntriesResponse{Term: 1, Success: true})
 	trans := NewRaftTransport(a.mux, a.client, "a", "", nil)
 	defer trans.Close()
-	address := raft.ServerAddress(slowRelay(t, b))
+	address := raft.ServerAddress(slowRelay(t, b, 10))
 	args := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, Entries: entriesOf(1, 3<<20)}
 	assert.NoError(t, trans.AppendEntries("b", address, args, new(raft.AppendEntriesResponse)))
 }

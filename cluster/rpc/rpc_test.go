@@ -817,7 +817,21 @@ func TestLargeResponseOverASlowLink(t *testing.T) {
 	a.client.timeout = 2 * time.Second
 
 	var got []byte
-	err := a.client.Call(t.Context(), Peer{ID: "b", Address: slowRelay(t, b)}, "/v1/large", nil, &got)
+	err := a.client.Call(t.Context(), Peer{ID: "b", Address: slowRelay(t, b, 10)}, "/v1/large", nil, &got)
 	require.NoError(t, err)
 	assert.Equal(t, size, len(got), "bytes received")
+}
+
+// A frame of 1 MB would take longer than the client waits for a sign of life.
+func TestLargeRequestOverAVerySlowLink(t *testing.T) {
+	c := newCluster(t)
+	a, b := c.node(t, "a", false), c.node(t, "b", false)
+	const size = 1 << 20
+	b.mux.Handle("/v1/large", Func(2*size, func(_ context.Context, in []byte) (int, error) { return len(in), nil }))
+	peer := Peer{ID: "b", Address: slowRelay(t, b, 2)}
+	require.NoError(t, a.client.Call(t.Context(), peer, "/v1/large", []byte{1}, nil), "the first call, which learns the server's settings")
+
+	var got int
+	require.NoError(t, a.client.Call(t.Context(), peer, "/v1/large", make([]byte, size), &got))
+	assert.Equal(t, size, got, "bytes received")
 }

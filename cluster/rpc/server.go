@@ -71,6 +71,7 @@ func (m *Mux) newRPCServer() *http.Server {
 		MaxHeaderBytes: 8 << 10,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams,
+			MaxReadFrameSize:     maxFrame,
 			SendPingTimeout:      serverPingAfter,
 			PingTimeout:          serverPingTimeout,
 			WriteByteTimeout:     serverPingAfter + serverPingTimeout,
