@@ -130,3 +130,26 @@ func TestNameOfSeveralPackagesInInsights(t *testing.T) {
 		assert.Contains(t, body, "nothing with the ID", "%s for a guest of another package", parameter)
 	}
 }
+
+func TestNameOfSeveralPackagesIsNotTakenForAPixel(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "rocket", Type: catalog.NPM}})
+	env.apply(catalog.Op{Pixel: &catalog.Pixel{ID: "22222222-2222-4222-8222-222222222222", Owner: "acme", Name: "rocket", PackageID: "p-twin"}})
+
+	_, _, body := env.ask("GET", "/v2/packages/acme/rocket/events?start_date=2026-11-02&end_date=2026-11-03", "ada", nil, nil)
+
+	assert.Contains(t, body, ambiguousName)
+}
+
+func TestHiddenPackageMakesNoNameAmbiguous(t *testing.T) {
+	env := newTestEnv(t)
+	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "rocket", Type: catalog.NPM}})
+	env.apply(catalog.Op{Permission: &catalog.Permission{ID: "shared", OrganizationID: "o1", PackageID: "p-twin", UserID: "u-stranger", Level: catalog.RoleAdmin}})
+
+	status, _, body := env.ask("POST", "/v2/packages/acme/rocket/import", "eve", nil, nil)
+	assert.Equal(t, http.StatusOK, status, "import")
+	assert.Contains(t, body, "package p-twin", "target of the import")
+
+	status, _, body = env.ask("GET", "/v2/packages/acme/rocket/events?start_date=2026-11-02&end_date=2026-11-03", "eve", nil, nil)
+	assert.Equal(t, http.StatusOK, status, "export: %s", body)
+}

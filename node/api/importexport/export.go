@@ -45,12 +45,12 @@ func (h *Handler) exportRoutes() {
 	}))
 	h.handle("GET /v2/packages/{owner}/{id}/events", h.export("events", func(view *catalog.View, r *http.Request, q *exports.Query) error {
 		q.Kind = exports.Events
-		p, isAmbiguous := packageOf(view, q.Owner, r.PathValue("id"))
+		p, isAmbiguous := callersPackage(view, r, q.Owner, r.PathValue("id"))
 		if p != nil {
 			q.PackageIDs = []string{p.ID}
 			return nil
 		}
-		if p := pixelOf(view, q.Owner, r.PathValue("id")); p != nil { // as documented: "package or tracking pixel id"
+		if p := pixelOf(view, q.Owner, r.PathValue("id")); p != nil && !isAmbiguous { // as documented: "package or tracking pixel id"
 			q.PixelID = p.ID
 			return nil
 		}
@@ -82,7 +82,7 @@ func (h *Handler) exportRoutes() {
 func (h *Handler) export(name string, selection func(view *catalog.View, r *http.Request, q *exports.Query) error) operation {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		view, owner, id := h.opts.View(), r.PathValue("owner"), identityOf(r.Context())
-		p, _ := packageOf(view, owner, r.PathValue("id"))
+		p, _ := callersPackage(view, r, owner, r.PathValue("id"))
 		if strings.HasPrefix(r.Pattern, "GET /v2/packages/{owner}/") && r.PathValue("id") == "" {
 			p = anySharedPackage(view, id, owner)
 		}

@@ -25,7 +25,7 @@ const maxKey = 255 // maximum length of the value of wire.KeyHeader, in bytes
 
 func (h *Handler) importRoutes() {
 	h.handle("POST /v2/packages/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
-		p, isAmbiguous := packageOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))
+		p, isAmbiguous := callersPackage(h.opts.View(), r, r.PathValue("owner"), r.PathValue("id"))
 		return h.importInto(w, r, artifact{pkg: p, isAmbiguous: isAmbiguous})
 	})
 	h.handle("POST /v2/tracking-pixels/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
@@ -275,89 +275,4 @@ func (h *Handler) admit(r *http.Request, p *catalog.Package, scope catalog.Scope
 		return refuse(http.StatusServiceUnavailable, "unavailable", "this node can't record events right now")
 	}
 	return err
-}
-
-// artifact is the package or pixel of an event, or neither if it is unknown.
-type artifact struct {
-	pkg   *catalog.Package
-	pixel *catalog.Pixel
-
-	isAmbiguous bool // it is unknown, because packages of several types have the name
-}
-
-func (a artifact) name() string {
-	switch {
-	case a.pkg != nil:
-		return "package " + a.pkg.ID
-	case a.pixel != nil:
-		return "pixel " + a.pixel.ID
-	}
-	return ""
-}
-
-// known reports whether the artifact is known.
-func (a artifact) known() bool { return a.pkg != nil || a.pixel != nil }
-
-// packageOf returns a package of the owner by its ID, by its name if that is unique, or by TYPE/NAME. If packages of several types
-// have the name, it returns nil and true.
-func packageOf(view *catalog.View, owner, id string) (found *catalog.Package, isAmbiguous bool) {
-	if p := view.Package(id); p != nil && p.Owner == owner {
-		return p, false
-	}
-
-	for p := range view.PackagesOf(owner) {
-		if p.Name == id {
-			if found != nil {
-				return nil, true
-			}
-			found = p
-		}
-	}
-
-	if kind, name, hasType := strings.Cut(id, "/"); hasType && found == nil {
-		return view.PackageByName(owner, catalog.PackageType(kind), name), false
-	}
-	return found, false
-}
-
-const ambiguousName = "several packages have this name; give the package's ID, or TYPE/NAME as in file/rocket"
-
-// unknownInPath returns the error for a path that names no single package or pixel.
-func unknownInPath(isAmbiguous bool) error {
-	if isAmbiguous {
-		return notFound(ambiguousName + ", with %2F for the slash in a URL")
-	}
-	return notFound("the owner has no package or tracking pixel with this ID")
-}
-
-// pixelOf returns a pixel of the owner by its ID or name.
-func pixelOf(view *catalog.View, owner, id string) *catalog.Pixel {
-	if p := view.Pixel(id); p != nil && p.Owner == owner {
-		return p
-	}
-	return view.PixelByName(owner, id)
-}
-
-// mark sets the owner, the artifact and the default type of an event.
-func (a artifact) mark(e *event.Event, view *catalog.View) {
-	switch {
-	case a.pkg != nil:
-		e.Owner, e.PackageID, e.Package, e.PackageType = a.pkg.Owner, a.pkg.ID, a.pkg.Name, string(a.pkg.Type)
-		switch a.pkg.Type {
-		case catalog.Docker:
-			e.Type = event.ManifestFetch
-		case catalog.NPM:
-			e.Type = event.PackageInstall
-		case catalog.Event:
-			e.Type = event.Custom
-		default:
-			e.Type = event.BinaryDownload
-		}
-	case a.pixel != nil:
-		e.Owner, e.PixelID, e.Pixel = a.pixel.Owner, a.pixel.ID, a.pixel.Name
-		if p := view.Package(a.pixel.PackageID); a.pixel.PackageID != "" && p != nil {
-			e.PackageID, e.Package, e.PackageType = p.ID, p.Name, string(p.Type)
-		}
-		e.Type = event.PixelFetch
-	}
 }

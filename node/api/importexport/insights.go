@@ -134,11 +134,11 @@ func selectArtifacts(view *catalog.View, r *http.Request, q *exports.Query) erro
 	}
 
 	visiblePackage := func(parameter, text string) (string, error) {
-		p, isAmbiguous := packageOf(view, q.Owner, text)
+		p, isAmbiguous := callersPackage(view, r, q.Owner, text)
 		switch {
-		case isAmbiguous && q.SeesOwner:
-			return "", notFound(parameter + "=" + text + ": " + ambiguousName)
-		case p == nil || identityOf(r.Context()).PackageRole(view, p) == "":
+		case isAmbiguous:
+			return "", ambiguous(parameter + "=" + text + ": " + ambiguousName)
+		case p == nil:
 			return "", unknownArtifact(parameter, text)
 		}
 		return p.ID, nil

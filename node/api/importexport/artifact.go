@@ -1,0 +1,110 @@
+package importexport
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// artifact is the package or pixel of an event, or neither if it is unknown.
+type artifact struct {
+	pkg   *catalog.Package
+	pixel *catalog.Pixel
+
+	isAmbiguous bool // it is unknown, because packages of several types have the name
+}
+
+func (a artifact) name() string {
+	switch {
+	case a.pkg != nil:
+		return "package " + a.pkg.ID
+	case a.pixel != nil:
+		return "pixel " + a.pixel.ID
+	}
+	return ""
+}
+
+// known reports whether the artifact is known.
+func (a artifact) known() bool { return a.pkg != nil || a.pixel != nil }
+
+// packageOf returns a package of the owner by its ID, by its name if that is unique, or by TYPE/NAME. If packages of several types
+// have the name, it returns nil and true.
+func packageOf(view *catalog.View, owner, id string) (found *catalog.Package, isAmbiguous bool) {
+	return packageAmong(view, owner, id, func(*catalog.Package) bool { return true })
+}
+
+// callersPackage is like [packageOf], but knows only the packages that the caller may see. So a token for one package can use the
+// name that this package shares with another.
+func callersPackage(view *catalog.View, r *http.Request, owner, id string) (found *catalog.Package, isAmbiguous bool) {
+	caller := identityOf(r.Context())
+	return packageAmong(view, owner, id, func(p *catalog.Package) bool { return caller.PackageRole(view, p) != "" })
+}
+
+func packageAmong(view *catalog.View, owner, id string, isVisible func(*catalog.Package) bool) (found *catalog.Package, isAmbiguous bool) {
+	if p := view.Package(id); p != nil && p.Owner == owner && isVisible(p) {
+		return p, false
+	}
+
+	for p := range view.PackagesOf(owner) {
+		if p.Name == id && isVisible(p) {
+			if found != nil {
+				return nil, true
+			}
+			found = p
+		}
+	}
+
+	if kind, name, hasType := strings.Cut(id, "/"); hasType && found == nil {
+		if p := view.PackageByName(owner, catalog.PackageType(kind), name); p != nil && isVisible(p) {
+			return p, false
+		}
+	}
+	return found, false
+}
+
+const ambiguousName = "several packages have this name; give the package's ID, or TYPE/NAME as in file/rocket"
+
+// ambiguous returns the error for a name that several packages have.
+func ambiguous(message string) error { return refuse(http.StatusNotFound, "ambiguous-name", message) }
+
+// unknownInPath returns the error for a path that names no single package or pixel.
+func unknownInPath(isAmbiguous bool) error {
+	if isAmbiguous {
+		return ambiguous(ambiguousName + ", with %2F for the slash in a URL")
+	}
+	return notFound("the owner has no package or tracking pixel with this ID")
+}
+
+// pixelOf returns a pixel of the owner by its ID or name.
+func pixelOf(view *catalog.View, owner, id string) *catalog.Pixel {
+	if p := view.Pixel(id); p != nil && p.Owner == owner {
+		return p
+	}
+	return view.PixelByName(owner, id)
+}
+
+// mark sets the owner, the artifact and the default type of an event.
+func (a artifact) mark(e *event.Event, view *catalog.View) {
+	switch {
+	case a.pkg != nil:
+		e.Owner, e.PackageID, e.Package, e.PackageType = a.pkg.Owner, a.pkg.ID, a.pkg.Name, string(a.pkg.Type)
+		switch a.pkg.Type {
+		case catalog.Docker:
+			e.Type = event.ManifestFetch
+		case catalog.NPM:
+			e.Type = event.PackageInstall
+		case catalog.Event:
+			e.Type = event.Custom
+		default:
+			e.Type = event.BinaryDownload
+		}
+	case a.pixel != nil:
+		e.Owner, e.PixelID, e.Pixel = a.pixel.Owner, a.pixel.ID, a.pixel.Name
+		if p := view.Package(a.pixel.PackageID); a.pixel.PackageID != "" && p != nil {
+			e.PackageID, e.Package, e.PackageType = p.ID, p.Name, string(p.Type)
+		}
+		e.Type = event.PixelFetch
+	}
+}
