@@ -44,11 +44,14 @@ func (c *importCommand) Run(ctx context.Context, env *environment) error {
 	if err != nil {
 		return usage("%v", err)
 	}
-	if err := c.resolveTarget(ctx); err != nil {
+	if err := c.requireOwner(); err != nil {
 		return err
 	}
 	if c.Follow {
 		return c.follow(ctx, env, format)
+	}
+	if err := c.resolveTarget(ctx); err != nil {
+		return err
 	}
 
 	found, err := findImportFiles(env, c.Files, format)
@@ -78,56 +81,6 @@ func (c *importCommand) Run(ctx context.Context, env *environment) error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
-}
-
-// resolveTarget sets Owner, and turns Package into a name or ID that the node accepts.
-func (c *importCommand) resolveTarget(ctx context.Context) error {
-	words := splitOwner(c.Package)
-	hasOwner := len(words) == 2
-	switch {
-	case c.Owner == "" && c.Package == "":
-		return usage("missing --owner OWNER, or --package OWNER/NAME")
-	case c.Owner == "" && !hasOwner:
-		return ownerMissing(c.Package)
-	case c.Package == "":
-		return nil
-	case c.Owner == "":
-		c.Owner, c.Package = words[0], words[1]
-	case c.hasPackageWithID(ctx, c.Owner, c.Package): // the node also prefers an ID to a name
-		return nil
-	case hasOwner:
-		// With --owner, the whole text is first of all a name, as images have names such as acme/app.
-		if c.mayBePackageName(ctx) {
-			return nil
-		}
-		c.Package = strings.TrimPrefix(c.Package, c.Owner+"/")
-	}
-
-	// A failed lookup doesn't end the import: the token may only write, and --follow waits for a node that is down.
-	// The node then looks the name up itself.
-	id, err := c.packageID(ctx, c.Owner, c.Package)
-	if isUsageError(err) {
-		return err
-	}
-	c.Package = id
-	return nil
-}
-
-// mayBePackageName reports whether Package is the name of exactly one of the owner's packages, or the node can't tell.
-func (c *importCommand) mayBePackageName(ctx context.Context) bool {
-	if found, err := c.packagesNamed(ctx, c.Owner, c.Package); err == nil {
-		return len(found) == 1
-	}
-
-	// A token that may only write can't list packages, but it can try an import. Nodes that don't know dry runs refuse the media type.
-	dryRun := url.Values{wire.DryRunParam: {"true"}}
-	resp, err := c.do(ctx, http.MethodPost, c.path(), dryRun, http.NoBody, "Content-Type", wire.ImportMedia)
-	if err != nil {
-		return true
-	}
-	defer resp.Body.Close()
-
-	return resp.StatusCode != http.StatusNotFound
 }
 
 // importFile imports a file of events, or a pipe, whose format the node finds out.

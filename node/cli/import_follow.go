@@ -107,6 +107,10 @@ func followedFile(names []string) (string, error) {
 
 // run sends lines until ctx ends, or the node refuses them.
 func (f *follower) run(ctx context.Context) error {
+	if err := f.retry(ctx, func() error { return f.resolveTarget(ctx) }); err != nil {
+		return err
+	}
+
 	if len(f.Files) > 1 {
 		if err := f.retry(ctx, func() error { return f.sendAllFiles(ctx) }); err != nil {
 			return err

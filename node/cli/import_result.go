@@ -42,11 +42,12 @@ func readImport(resp *http.Response) (i wire.Import, err error) {
 
 	isBusy := e.Code == "too-many-active-imports" || e.Code == "already-running" || resp.StatusCode == http.StatusTooManyRequests
 	brokeOff := e.Code == "incomplete-body"
-	return i, &importRefusal{message: e.Message, temporary: isBusy || brokeOff || resp.StatusCode >= http.StatusInternalServerError}
+	return i, &importRefusal{code: e.Code, message: e.Message, temporary: isBusy || brokeOff || resp.StatusCode >= http.StatusInternalServerError}
 }
 
 // importRefusal is why a node hasn't begun an import.
 type importRefusal struct {
+	code      string // of the API, if the node has sent one
 	message   string
 	temporary bool
 }

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -46,6 +48,16 @@ func TestImportResolvesItsPackage(t *testing.T) {
 	}
 
 	assert.Contains(t, run(exitUsage, "import", "-", "--package", "app"), "with its owner")
+}
+
+func TestImportKeepsItsTargetWhileTheNodeIsUnavailable(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
+	defer node.Close()
+	c := importCommand{remote: remote{Addr: node.URL, Token: "t"}, Owner: "acme", Package: "acme/app"}
+
+	require.Error(t, c.resolveTarget(t.Context()))
+
+	assert.Equal(t, "acme/app", c.Package)
 }
 
 func TestNewTokenIsDescribed(t *testing.T) {

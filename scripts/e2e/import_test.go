@@ -186,3 +186,20 @@ func TestImportWithATokenThatOnlyWrites(t *testing.T) {
 	importOne("2.0")
 	assert.Contains(t, packageOf("2.0"), "docker,acme/rocket", "an image has the whole name")
 }
+
+func TestImportRefusesAnAmbiguousNameThatBeginsWithTheOwner(t *testing.T) {
+	t.Parallel()
+	n := harness.StartNode(t)
+	n.Apply(filesCatalog("https://origin.example"))
+	n.Run("create", "package", "acme/docker/acme/rocket", "image=registry.example/acme/rocket")
+	n.Run("create", "package", "acme/npm/acme/rocket")
+	file := writeTemp(t, "events", fmt.Sprintf(`{"$time":%d}`, time.Now().Add(-time.Hour).Unix()))
+
+	for _, scopes := range []string{"read,write", "write"} {
+		token := strings.TrimSpace(n.Run("token", "create", "ci", "--scopes", scopes))
+
+		_, err := n.Try("import", file, "--owner", "acme", "--package", "acme/rocket", "--addr", "http://"+n.Admin, "--token", token)
+
+		assert.ErrorContains(t, err, "several packages have this name", "with the scopes %s", scopes)
+	}
+}

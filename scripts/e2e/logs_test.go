@@ -164,3 +164,29 @@ packages:
 		t.Error("the address is in the data directory, a log or the events")
 	}
 }
+
+// After a boot, the command can start before the node.
+func TestFollowFindsItsPackageOnceTheNodeIsUp(t *testing.T) {
+	t.Parallel()
+	n := harness.StartNode(t)
+	n.Apply(filesCatalog("https://origin.example"))
+	n.Kill()
+	line := fmt.Sprintf(`198.51.100.7 - - [%s] "GET /dl/1.2/linux.tgz HTTP/1.1" 200 9 "-" "curl/8"`+"\n", time.Now().Format("02/Jan/2006:15:04:05 -0700"))
+	args := []string{"import", writeTemp(t, "access.log", line), "--follow", "--owner", "acme", "--package", "acme/rocket", "--data-dir", n.Dir}
+
+	follower := harness.StartProcess(t, "import --follow", exec.Command(harness.Binary(), args...))
+	harness.WaitFor(t, "a warning", func() error {
+		if !strings.Contains(follower.Log.String(), "trying again") {
+			return fmt.Errorf("got %s", follower.Log.String())
+		}
+		return nil
+	})
+	n.Start()
+
+	harness.WaitFor(t, "the line to count", func() error {
+		if got := n.Count("SELECT count(*) FROM downloads"); got != 1 {
+			return fmt.Errorf("got %d downloads, and the output %s", got, follower.Log.String())
+		}
+		return nil
+	})
+}
