@@ -53,10 +53,14 @@ func (c *importCommand) resolveTarget(ctx context.Context) error {
 	return nil
 }
 
-// isPackageName reports whether any of the owner's packages has the text of --package as its name.
+// isPackageName reports whether one of the owner's packages has the text of --package as its name.
 func (c *importCommand) isPackageName(ctx context.Context) (bool, error) {
-	if found, err := c.packagesNamed(ctx, c.Owner, c.Package); err == nil {
-		return len(found) > 0, nil
+	found, err := c.packagesNamed(ctx, c.Owner, c.Package)
+	switch {
+	case len(found) > 1:
+		return false, severalPackages(c.Package, found)
+	case err == nil:
+		return len(found) == 1, nil
 	}
 
 	// A token that may only write can't list packages, but it can try an import. Nodes that don't know dry runs refuse the media type.

@@ -32,7 +32,7 @@ func (c *remote) resolvePackage(ctx context.Context, owner, word string) (api.Pa
 	case err != nil || len(found) == 0:
 		return asID, err
 	case len(found) > 1:
-		return asID, usage("several packages are named %s; use one of %s", word, strings.Join(fullNames(found), ", "))
+		return asID, severalPackages(word, found)
 	}
 	return found[0], nil
 }
@@ -82,6 +82,11 @@ func (c *remote) isBareName(ctx context.Context, word string) bool {
 // ownerMissing returns the error for a bare name in --package.
 func ownerMissing(name string) error {
 	return usage("--package %s: name the package with its owner, such as acme/rocket", name)
+}
+
+// severalPackages returns the error for a name that several packages have.
+func severalPackages(name string, found []api.PackageIdentifier) error {
+	return usage("several packages are named %s; use one of %s", name, strings.Join(fullNames(found), ", "))
 }
 
 // isUsageError reports whether err is about the command's arguments, rather than from the node.

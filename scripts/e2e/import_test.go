@@ -195,11 +195,14 @@ func TestImportRefusesAnAmbiguousNameThatBeginsWithTheOwner(t *testing.T) {
 	n.Run("create", "package", "acme/npm/acme/rocket")
 	file := writeTemp(t, "events", fmt.Sprintf(`{"$time":%d}`, time.Now().Add(-time.Hour).Unix()))
 
-	for _, scopes := range []string{"read,write", "write"} {
+	for scopes, want := range map[string]string{
+		"read,write": "use one of acme/docker/acme/rocket, acme/npm/acme/rocket",
+		"write":      "several packages have this name",
+	} {
 		token := strings.TrimSpace(n.Run("token", "create", "ci", "--scopes", scopes))
 
 		_, err := n.Try("import", file, "--owner", "acme", "--package", "acme/rocket", "--addr", "http://"+n.Admin, "--token", token)
 
-		assert.ErrorContains(t, err, "several packages have this name", "with the scopes %s", scopes)
+		assert.ErrorContains(t, err, want, "with the scopes %s", scopes)
 	}
 }
