@@ -20,10 +20,10 @@ type Packages struct {
 	ids *catalog.IDs // read when first needed
 }
 
-// ID returns the ID of the visible package that the text refers to. The text may be an ID, a unique name, or TYPE/NAME.
-func (ps *Packages) ID(text string) (string, error) {
-	if ps.has(ps.View.Package(text)) {
-		return text, nil
+// Matching returns the visible packages that the text can refer to: as an ID, or else as a name, or else as TYPE/NAME.
+func (ps *Packages) Matching(text string) []*catalog.Package {
+	if p := ps.View.Package(text); ps.has(p) {
+		return []*catalog.Package{p}
 	}
 
 	found := ps.named(text, catalog.PackageTypes()...)
@@ -31,7 +31,12 @@ func (ps *Packages) ID(text string) (string, error) {
 	if hasType && len(found) == 0 {
 		found = ps.named(name, catalog.PackageType(kind))
 	}
+	return found
+}
 
+// ID returns the ID of the visible package that the text refers to. The text may be an ID, a unique name, or TYPE/NAME.
+func (ps *Packages) ID(text string) (string, error) {
+	found := ps.Matching(text)
 	switch len(found) {
 	case 0:
 		return "", fmt.Errorf("%s has no package with this ID or name: %.60q", cmp.Or(ps.Owner, "the gateway"), text)

@@ -2,8 +2,8 @@ package importexport
 
 import (
 	"net/http"
-	"strings"
 
+	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -43,25 +43,12 @@ func callersPackage(view *catalog.View, r *http.Request, owner, id string) (foun
 }
 
 func packageAmong(view *catalog.View, owner, id string, isVisible func(*catalog.Package) bool) (found *catalog.Package, isAmbiguous bool) {
-	if p := view.Package(id); p != nil && p.Owner == owner && isVisible(p) {
-		return p, false
+	packages := filter.Packages{View: view, Owner: owner, Visible: isVisible}
+	matches := packages.Matching(id)
+	if len(matches) == 1 {
+		return matches[0], false
 	}
-
-	for p := range view.PackagesOf(owner) {
-		if p.Name == id && isVisible(p) {
-			if found != nil {
-				return nil, true
-			}
-			found = p
-		}
-	}
-
-	if kind, name, hasType := strings.Cut(id, "/"); hasType && found == nil {
-		if p := view.PackageByName(owner, catalog.PackageType(kind), name); p != nil && isVisible(p) {
-			return p, false
-		}
-	}
-	return found, false
+	return nil, len(matches) > 1
 }
 
 const ambiguousName = "several packages have this name; give the package's ID, or TYPE/NAME as in file/rocket"
