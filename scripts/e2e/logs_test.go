@@ -131,12 +131,7 @@ packages:
 
 	n.Kill()
 	write(2)
-	harness.WaitFor(t, "a warning", func() error {
-		if !strings.Contains(follower.Log.String(), "trying again") {
-			return fmt.Errorf("got %s", follower.Log.String())
-		}
-		return nil
-	})
+	awaitLog(t, follower.Log.String, "trying again")
 	write(1)
 	rotate(".2")
 	write(4)
@@ -175,12 +170,7 @@ func TestFollowFindsItsPackageOnceTheNodeIsUp(t *testing.T) {
 	args := []string{"import", writeTemp(t, "access.log", line), "--follow", "--owner", "acme", "--package", "acme/rocket", "--data-dir", n.Dir}
 
 	follower := harness.StartProcess(t, "import --follow", exec.Command(harness.Binary(), args...))
-	harness.WaitFor(t, "a warning", func() error {
-		if !strings.Contains(follower.Log.String(), "trying again") {
-			return fmt.Errorf("got %s", follower.Log.String())
-		}
-		return nil
-	})
+	awaitLog(t, follower.Log.String, "trying again")
 	n.Start()
 
 	harness.WaitFor(t, "the line to count", func() error {

@@ -31,13 +31,13 @@ func TestNoNodeImportsIntoASealedMonth(t *testing.T) {
 	archiving := harness.StartNode(t, append(listeners, "--name", "archiving", "--retention", "90d", "--archive-url", t.TempDir(), "--archive-retention", "0", "--log-level", "debug")...)
 	archiving.Apply("organizations: [{name: acme}]\npackages: [{owner: acme, name: rocket, type: npm}]")
 	require.NoError(t, importAt(archiving, month))
-	awaitLog(t, archiving, month.Format(time.DateOnly)+" to ") // its totals
+	awaitLog(t, archiving.Log, month.Format(time.DateOnly)+" to ") // its totals
 
 	// Two days later, one start moves the month to a file, and the next one seals it.
 	archiving.ChangeOptions(func(o *harness.NodeOptions) { o.ClockAhead = 48 * time.Hour })
 	archiving.Stop()
 	archiving.Start()
-	awaitLog(t, archiving, "month="+month.Format("2006-01"))
+	awaitLog(t, archiving.Log, "month="+month.Format("2006-01"))
 	archiving.Stop()
 	archiving.Start()
 	awaitSealedMonth(t, archiving)
@@ -55,11 +55,11 @@ func TestNoNodeImportsIntoASealedMonth(t *testing.T) {
 	assert.ErrorContains(t, err, "the totals of its day are final", "an import into an empty day of the sealed month")
 }
 
-func awaitLog(t *testing.T, n *harness.Node, text string) {
+func awaitLog(t *testing.T, log func() string, text string) {
 	t.Helper()
 	harness.WaitFor(t, "the log to have "+text, func() error {
-		if !strings.Contains(n.Log(), text) {
-			return errors.New("it hasn't")
+		if !strings.Contains(log(), text) {
+			return fmt.Errorf("got %s", log())
 		}
 		return nil
 	})
