@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -24,7 +25,7 @@ func TestAddressesOfMembersSurviveARestart(t *testing.T) {
 	require.NoError(t, openPeers(dir).learn([]membership.Member{heard("dead", alive, 2), heard("moved", alive, 2), heard("removed", alive, 2)}, func(string) bool { return true }))
 	require.NoError(t, openPeers(dir).learn([]membership.Member{heard("dead", membership.StateDead, 3), heard("moved", alive, 3), heard("removed", alive, 3), heard("self", alive, 3)},
 		func(id string) bool { return id != "removed" }))
-	want := []peer{{ID: "dead", Name: "name", Region: "eu", Gossip: "192.0.2.1:1", Cluster: "192.0.2.1:2"}, {ID: "moved", Name: "name", Region: "eu", Gossip: "192.0.2.1:1", Cluster: "192.0.2.1:3"}}
+	want := []member.Peer{{ID: "dead", Name: "name", Region: "eu", Gossip: "192.0.2.1:1", Cluster: "192.0.2.1:2"}, {ID: "moved", Name: "name", Region: "eu", Gossip: "192.0.2.1:1", Cluster: "192.0.2.1:3"}}
 	if got := openPeers(dir).all(); !slices.Equal(got, want) {
 		t.Errorf("saved peers after a restart: got %v, want %v", got, want)
 	}

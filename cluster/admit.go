@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -227,7 +228,7 @@ func (c *Cluster) checkCopy(ctx context.Context, in rpc.JoinRequest) error {
 
 		ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 		defer cancel()
-		var r Report
+		var r member.Report
 		if err := c.client.Call(ctx, rpc.Peer{ID: in.NodeID, Address: at}, pathReport, struct{}{}, &r); err != nil {
 			return nil // it runs at the new address only
 		}

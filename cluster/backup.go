@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/backup"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // BackupOptions configure a backup.
@@ -23,10 +24,10 @@ type BackupOptions struct {
 const backupWait = 10 * time.Second
 
 // Backup writes a backup of the catalog with all acknowledged changes. If no leader responds, it backs up the catalog that this
-// node serves. Errors: [ErrNotJoined], and any error of [backup.Write].
+// node serves. Errors: [member.ErrNotJoined], and any error of [backup.Write].
 func (c *Cluster) Backup(ctx context.Context, w io.Writer, o BackupOptions) (backup.Header, error) {
 	if !c.Known() {
-		return backup.Header{}, fmt.Errorf("%w, so it has no catalog; back up another node", ErrNotJoined)
+		return backup.Header{}, fmt.Errorf("%w, so it has no catalog; back up another node", member.ErrNotJoined)
 	}
 	if err := c.refreshForBackup(ctx); err != nil {
 		c.log.Warn("cannot get the leader's newest changes; the backup has the catalog of this node", "version", c.View().Version(), "err", err)

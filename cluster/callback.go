@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -80,7 +81,7 @@ func (c *Cluster) handleCallBack(ctx context.Context, in callBackRequest) (callB
 	ctx, cancel := context.WithTimeout(ctx, callBackTimeout)
 	defer cancel()
 
-	var report Report
+	var report member.Report
 	err := c.client.Call(ctx, rpc.Peer{ID: in.ID, Address: in.Address}, pathReport, struct{}{}, &report)
 	reached := err == nil || errors.Is(err, rpc.ErrRefused) // a refusal counts: the callee may not know this node yet
 

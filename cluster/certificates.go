@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -121,7 +122,7 @@ func (c *Cluster) requestCertificate(ctx context.Context, csr []byte) (out certi
 	case c.opts.NodeID:
 		return c.issueCertificate(c.opts.NodeID, csr)
 	case "":
-		return out, ErrNoLeader
+		return out, member.ErrNoLeader
 	}
 
 	err = c.client.Call(ctx, rpc.Peer{ID: leaderID}, pathCertificate, certificateRequest{csr}, &out)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // node is a member of a cluster within the test process. It uses real sockets.
@@ -153,14 +154,14 @@ func awaitStable(t *testing.T, nodes []*node, voters int) {
 			var alive, lead, vote int
 			list := n.Roster()
 			for _, m := range list {
-				if m.State != StateAlive {
+				if m.State != member.StateAlive {
 					continue
 				}
 				alive++
-				if m.Role == RoleLeader {
+				if m.Role == member.RoleLeader {
 					lead++
 				}
-				if m.Role != RoleReplica {
+				if m.Role != member.RoleReplica {
 					vote++
 				}
 			}

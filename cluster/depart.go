@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -89,7 +90,7 @@ func (c *Cluster) removeNode(ctx context.Context, d departure) (departed, error)
 
 	n := c.findNode(d.Node)
 	if n == nil {
-		return departed{}, rpc.Errorf(codeUnknown, "%v: %q", ErrUnknownMember, d.Node)
+		return departed{}, rpc.Errorf(codeUnknown, "%v: %q", member.ErrUnknownMember, d.Node)
 	}
 	out := departed{ID: n.ID, Name: n.Name}
 	if n.State == d.State {

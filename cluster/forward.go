@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -30,7 +31,7 @@ func (c *Cluster) retryOnLeader(ctx context.Context, local func() error, remote 
 		case <-time.After(pause):
 		case <-changed:
 		case <-c.ctx.Done():
-			return ErrClosed
+			return member.ErrClosed
 		case <-ctx.Done():
 			if errors.Is(context.Cause(ctx), context.Canceled) {
 				return context.Cause(ctx)
@@ -54,7 +55,7 @@ func (c *Cluster) askVoters(ctx context.Context, changed <-chan struct{}, remote
 		}
 	}()
 
-	err := ErrNoLeader
+	err := member.ErrNoLeader
 	for _, peer := range c.leaderCandidates() {
 		err = remote(ctx, peer)
 		switch {
@@ -85,7 +86,7 @@ func (c *Cluster) leaderCandidates() []rpc.Peer {
 }
 
 // callLeader sends an operator's request to the leader, or calls local if this node is the leader.
-// It gives up when there is no leader for a while. Errors: a *[Refusal], [ErrNoLeader], ctx's error.
+// It gives up when there is no leader for a while. Errors: a *[member.Refusal], [member.ErrNoLeader], ctx's error.
 func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, local func() error) error {
 	ctx, cancel := c.whileElectable(ctx)
 	defer cancel()
@@ -110,9 +111,9 @@ func (c *Cluster) callLeader(ctx context.Context, path string, in, out any, loca
 	case !errors.As(err, &refused) || retryable(err):
 		return err
 	case refused.Code == codeLosesEvents:
-		return LosesEvents{Refusal: &Refusal{Reason: refused.Message}}
+		return member.LosesEvents{Refusal: &member.Refusal{Reason: refused.Message}}
 	}
-	return &Refusal{Reason: refused.Message}
+	return &member.Refusal{Reason: refused.Message}
 }
 
 // timeoutError returns the error for a caller that has stopped waiting for the leader. last is the
@@ -121,15 +122,15 @@ func (c *Cluster) timeoutError(last error) error {
 	err := c.Leaderless()
 	switch {
 	case err == nil:
-		return fmt.Errorf("%w (%w)", ErrLate, last)
-	case errors.Is(last, ErrNoLeader):
+		return fmt.Errorf("%w (%w)", member.ErrLate, last)
+	case errors.Is(last, member.ErrNoLeader):
 		return err
 	default:
 		return fmt.Errorf("%w (%w)", err, last)
 	}
 }
 
-// whileElectable returns a context that ends with [ErrNoLeader] when there was no leader for 15 s,
+// whileElectable returns a context that ends with [member.ErrNoLeader] when there was no leader for 15 s,
 // or for 3 s if too few voters respond to elect one.
 func (c *Cluster) whileElectable(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -144,7 +145,7 @@ func (c *Cluster) whileElectable(ctx context.Context) (context.Context, context.
 			if c.Leader() != "" {
 				lastLed = time.Now()
 			} else if time.Since(lastLed) > timeout {
-				cancel(ErrNoLeader)
+				cancel(member.ErrNoLeader)
 			}
 		}
 	}()

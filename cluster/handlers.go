@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -42,7 +43,7 @@ func (c *Cluster) registerHandlers() {
 	m.Handle(pathPromote, rpc.Func(0, c.handlePromotion))
 	m.Handle(pathDemote, rpc.Func(0, c.handleDemotion))
 	m.Handle(pathCallBack, rpc.Func(0, c.handleCallBack))
-	m.Handle(pathReport, rpc.Func(0, func(context.Context, struct{}) (Report, error) {
+	m.Handle(pathReport, rpc.Func(0, func(context.Context, struct{}) (member.Report, error) {
 		return c.Report(), nil
 	}))
 	m.Handle(pathRecheck, rpc.Func(0, func(context.Context, struct{}) (struct{}, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -97,7 +98,7 @@ func (c *Cluster) requestAdmission(ctx context.Context) error {
 		case c.Known():
 			return nil // this node is the only member
 		case len(c.opts.Join) > 0:
-			c.fail(&Refusal{Reason: fmt.Sprintf("--join %s is the address of this node itself, which has not joined a cluster yet. "+
+			c.fail(&member.Refusal{Reason: fmt.Sprintf("--join %s is the address of this node itself, which has not joined a cluster yet. "+
 				"To join a cluster, use the address of a member, and check that --advertise is this node's own. "+
 				"To create a new one, start this node once without --join and without the key file %s",
 				strings.Join(c.opts.Join, ","), c.keyPath())})
@@ -160,7 +161,7 @@ func (c *Cluster) logNotJoined(err error) {
 }
 
 // stopRefused ends the requests for admission with the reason why this node can't continue.
-func (c *Cluster) stopRefused(reason *Refusal) error {
+func (c *Cluster) stopRefused(reason *member.Refusal) error {
 	c.log.Error("the cluster rejected this node", "reason", reason.Reason)
 	c.fail(reason)
 	return suture.ErrDoNotRestart
@@ -181,7 +182,7 @@ func fromStranger(err error) bool {
 // decideStrangers decides what to do after all seeds have failed, some of them with a different key (see fromStranger). The node
 // continues on its own if alone is true, stops if refused isn't nil, and otherwise tries again. A node whose catalog lists other
 // members stops only if every seed has a different generation of the key, which shows that this node missed a rotation.
-func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *Refusal) {
+func (c *Cluster) decideStrangers(failed []error) (alone bool, refused *member.Refusal) {
 	first := slices.IndexFunc(failed, fromStranger)
 	if first < 0 {
 		return false, nil
@@ -249,7 +250,7 @@ func (c *Cluster) join(ctx context.Context, seed string) error {
 		if err := c.ring.SetAuthorities(answer.Authorities); err != nil {
 			return err
 		}
-		return cmp.Or(c.ring.SetCertificate(answer.Certificate), ErrNoLeader)
+		return cmp.Or(c.ring.SetCertificate(answer.Certificate), member.ErrNoLeader)
 	}
 
 	if err := c.applyJoinAnswer(answer); err != nil {
@@ -378,7 +379,7 @@ func (c *Cluster) storeJoinCertificate(cert []byte) error {
 func (c *Cluster) Known() bool { return c.replica.View().Version() > 0 }
 
 // Joined returns when the node has a catalog to serve. Only the first start with seeds has to
-// wait, until the cluster has admitted the node and sent its catalog. Errors: a *[Refusal],
+// wait, until the cluster has admitted the node and sent its catalog. Errors: a *[member.Refusal],
 // after which the node can't continue, or ctx's error.
 func (c *Cluster) Joined(ctx context.Context) error {
 	if c.Known() {
@@ -406,7 +407,7 @@ func (c *Cluster) Joined(ctx context.Context) error {
 	return c.progress.wait(ctx, max(needed, 1))
 }
 
-// Failed returns a channel with the reason why this node can't continue: a *[Refusal] of the
+// Failed returns a channel with the reason why this node can't continue: a *[member.Refusal] of the
 // cluster, for example because it was removed.
 func (c *Cluster) Failed() <-chan error { return c.failed }
 
@@ -418,17 +419,17 @@ func (c *Cluster) fail(err error) {
 }
 
 // refusalOf returns the reason if this node can't continue after the error, or nil if it can retry.
-func refusalOf(err error) *Refusal {
+func refusalOf(err error) *member.Refusal {
 	var e *rpc.Error
 	switch {
 	case errors.As(err, &e):
 		switch e.Code {
 		case rpc.CodeWrongKey, rpc.CodeOtherCluster, rpc.CodeNameTaken, rpc.CodeRemoved,
 			rpc.CodeOtherKey, rpc.CodeCopy, rpc.CodeClockOff, rpc.CodeVersion:
-			return &Refusal{Reason: e.Message}
+			return &member.Refusal{Reason: e.Message}
 		}
 	case errors.Is(err, keys.ErrPin), errors.Is(err, keys.ErrUntrusted), errors.Is(err, keys.ErrOtherCluster):
-		return &Refusal{Reason: fmt.Sprintf("the cluster of the --join address uses a different key (%v); copy cluster.key from the data directory of one of its members, and set --cluster-key-file to the copy", err)}
+		return &member.Refusal{Reason: fmt.Sprintf("the cluster of the --join address uses a different key (%v); copy cluster.key from the data directory of one of its members, and set --cluster-key-file to the copy", err)}
 	}
 	return nil
 }

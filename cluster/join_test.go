@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -28,7 +29,7 @@ func awaitRefusal(t *testing.T, opts Options) string {
 	if err == nil {
 		err = n.Joined(testContext(t))
 	}
-	var refused *Refusal
+	var refused *member.Refusal
 	if !errors.As(err, &refused) {
 		t.Fatalf("the node was not refused: %v", err)
 	}
@@ -106,7 +107,7 @@ func TestRemovedNodeCannotReturn(t *testing.T) {
 	_, _, err := kept.Remove(testContext(t), gone.opts.Name, false)
 	require.NoError(t, err)
 	err = awaitFailure(t, gone)
-	var refused *Refusal
+	var refused *member.Refusal
 	require.ErrorAs(t, err, &refused, "why the removed node stopped")
 	assert.Contains(t, refused.Reason, "a different, empty --data-dir", "why the removed node stopped")
 
@@ -133,7 +134,7 @@ func TestRemovedNodeCannotReturn(t *testing.T) {
 			}
 		}
 	}
-	if _, _, err := kept.Remove(testContext(t), "unknown", false); !errors.Is(err, ErrUnknownMember) {
+	if _, _, err := kept.Remove(testContext(t), "unknown", false); !errors.Is(err, member.ErrUnknownMember) {
 		t.Errorf("removing an unknown node: %v", err)
 	}
 }
@@ -188,7 +189,7 @@ func TestOnlyVoterContinuesBesideAStranger(t *testing.T) {
 	assert.ErrorContains(t, voter.RotateKey(testContext(t), false), "would keep the old key: "+other.opts.Name)
 	require.NoError(t, voter.RotateKey(testContext(t), true))
 	outdated := other.restart(func(o *Options) { o.KeyFile = "" })
-	var refused *Refusal
+	var refused *member.Refusal
 	err := awaitFailure(t, outdated)
 	require.ErrorAs(t, err, &refused, "why the node that missed the rotation stopped")
 	assert.Contains(t, refused.Reason, "copy", "why the node that missed the rotation stopped")
@@ -228,7 +229,7 @@ func TestCopyOfARunningNodeIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			copied := start(t, copyOf(n))
 			defer copied.stop()
-			var refused *Refusal
+			var refused *member.Refusal
 			err := awaitFailure(t, copied)
 			require.ErrorAs(t, err, &refused, "why the copy stopped")
 			assert.Contains(t, refused.Reason, n.ClusterAddress(), "why the copy stopped")
@@ -261,7 +262,7 @@ func TestNodeThatLeftCanRejoin(t *testing.T) {
 	assert.False(t, n.Voter, "a node that left must not be a voter")
 	assert.NotZero(t, n.Unseated, "catalog version at which the node lost its vote")
 
-	awaitState := func(want State) {
+	awaitState := func(want member.State) {
 		t.Helper()
 		testwait.For(t, "state "+string(want), func() error {
 			for _, m := range rest[0].Roster() {
@@ -272,13 +273,13 @@ func TestNodeThatLeftCanRejoin(t *testing.T) {
 			return nil
 		})
 	}
-	awaitState(StateLeft)
+	awaitState(member.StateLeft)
 	back := leaver.restart(nil)
 	awaitStable(t, append(rest, back), 3)
 	// A stopped node stays a member: others wait for its events, and keep those that it must
 	// receive.
 	back.stop()
-	awaitState(StateStopped)
+	awaitState(member.StateStopped)
 }
 
 // newPair returns a cluster of two nodes, of which one is a voter.
@@ -411,7 +412,7 @@ func TestWhereANodeLooksForMembers(t *testing.T) {
 	c := newIdle(t, memberNamed("self"), memberNamed("away"), memberNamed("runs"))
 	runs := c.meet(t, membership.Meta{ID: "runs", ClusterPort: 7}).Address().String()
 	c.opts.Join = []string{c.GossipAddress(), c.ClusterAddress(), "127.0.0.1:1", runs, "127.0.0.1:1"}
-	c.peers.list = []peer{{ID: "away", Gossip: "127.0.0.1:2", Cluster: "127.0.0.1:3"}, {ID: "here", Gossip: c.GossipAddress()}, {ID: "runs", Gossip: runs}}
+	c.peers.list = []member.Peer{{ID: "away", Gossip: "127.0.0.1:2", Cluster: "127.0.0.1:3"}, {ID: "here", Gossip: c.GossipAddress()}, {ID: "runs", Gossip: runs}}
 	if got, want := c.seeds(t.Context()), []string{"127.0.0.1:1", runs, "127.0.0.1:3"}; !slices.Equal(got, want) {
 		t.Errorf("the seeds are %q, want %q", got, want)
 	}

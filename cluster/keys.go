@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // startKind is the kind of a start.
@@ -45,10 +46,10 @@ func (c *Cluster) openKeys() (startKind, error) {
 	hasLog := consensus.Exists(c.opts.Dir)
 	if given == nil && !exists(c.ownKeyPath()) {
 		if len(c.opts.Join) > 0 {
-			return restart, &Refusal{Reason: fmt.Sprintf("joining a cluster requires its key; copy the file %s from the data directory of any member to %s. To create a new cluster instead, start without --join", keyFileName, c.keyPath())}
+			return restart, &member.Refusal{Reason: fmt.Sprintf("joining a cluster requires its key; copy the file %s from the data directory of any member to %s. To create a new cluster instead, start without --join", keyFileName, c.keyPath())}
 		}
 		if hasLog && keys.WasMember(c.opts.Dir) {
-			return restart, &Refusal{Reason: fmt.Sprintf("%s is missing, and the secrets of the catalog can't be read without it. Copy it from another member or a copy of this directory, or run `tallygate restore`. "+
+			return restart, &member.Refusal{Reason: fmt.Sprintf("%s is missing, and the secrets of the catalog can't be read without it. Copy it from another member or a copy of this directory, or run `tallygate restore`. "+
 				"If there is neither, the secrets are lost: delete %s to start this node once more, run `tallygate export`, and apply that to a node with an empty --data-dir", c.keyPath(), filepath.Join(c.opts.Dir, "keys"))}
 		}
 		return firstNode, c.newKeys()
@@ -57,7 +58,7 @@ func (c *Cluster) openKeys() (startKind, error) {
 	c.ring, err = keys.OpenKeyring(c.opts.Dir, c.opts.NodeID, given, c.opts.Logger)
 	switch {
 	case errors.Is(err, keys.ErrOtherCluster):
-		return restart, &Refusal{Reason: err.Error()}
+		return restart, &member.Refusal{Reason: err.Error()}
 	case err != nil:
 		return restart, err
 	}
@@ -78,7 +79,7 @@ func (c *Cluster) kindOfStart(hasKeyFile, hasLog bool) (startKind, error) {
 	case joins && hasLog && c.ring.Authority() != nil:
 		return restart, c.signSelf() // a voter whose certificate is damaged
 	case joins && hasLog:
-		return restart, &Refusal{Reason: fmt.Sprintf("%s contains the catalog of a separate cluster, which would be lost by joining another; start with an empty --data-dir, or without --join", c.opts.Dir)}
+		return restart, &member.Refusal{Reason: fmt.Sprintf("%s contains the catalog of a separate cluster, which would be lost by joining another; start with an empty --data-dir, or without --join", c.opts.Dir)}
 	case joins:
 		return newNode, nil
 	case c.ring.Authority() != nil:
@@ -90,10 +91,10 @@ func (c *Cluster) kindOfStart(hasKeyFile, hasLog bool) (startKind, error) {
 		return newNode, nil // its certificate is damaged, or only a key file outside the data directory is left: see awaitContact
 	}
 	if hasLog {
-		return restart, &Refusal{Reason: fmt.Sprintf("the files in %s are missing or can't be read. Put them back from a copy of the data directory, or run `tallygate restore`. Keep %s: the secrets of the catalog need it",
+		return restart, &member.Refusal{Reason: fmt.Sprintf("the files in %s are missing or can't be read. Put them back from a copy of the data directory, or run `tallygate restore`. Keep %s: the secrets of the catalog need it",
 			filepath.Join(c.opts.Dir, "keys"), c.keyPath())}
 	}
-	return restart, &Refusal{Reason: fmt.Sprintf("the key file %s exists, but this node has not joined a cluster yet; set --join to a member, or delete the file to create a new cluster", c.keyPath())}
+	return restart, &member.Refusal{Reason: fmt.Sprintf("the key file %s exists, but this node has not joined a cluster yet; set --join to a member, or delete the file to create a new cluster", c.keyPath())}
 }
 
 // keyPath returns the path of the operator's key file.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -75,15 +76,15 @@ func (c *Cluster) leads() bool { return c.raft.group() != nil && c.Leader() == c
 var errNotLeader = rpc.Errorf(codeNotLeader, "this node is not the leader")
 
 // Leaderless returns the reason why the configuration can't be changed now, with the remedy, or
-// nil while a leader is known. Errors: [ErrNotJoined], [ErrNoLeader].
+// nil while a leader is known. Errors: [member.ErrNotJoined], [member.ErrNoLeader].
 func (c *Cluster) Leaderless() error {
 	if !c.Known() {
 		c.joined.mu.Lock()
 		defer c.joined.mu.Unlock()
 		if c.joined.failed != nil {
-			return fmt.Errorf("%w: %w", ErrNotJoined, c.joined.failed)
+			return fmt.Errorf("%w: %w", member.ErrNotJoined, c.joined.failed)
 		}
-		return ErrNotJoined
+		return member.ErrNotJoined
 	}
 	if c.Leader() != "" {
 		return nil
@@ -91,7 +92,7 @@ func (c *Cluster) Leaderless() error {
 
 	away := c.unresponsive(isVoter)
 	if len(away) == 1 && voterOfPair(c.View(), c.opts.NodeID) != nil {
-		return remedy.Add(ErrNoLeader, fmt.Sprintf("Start %[1]s again, which is the only voter. If it runs at a new address, restart %[2]s with that in --join. "+
+		return remedy.Add(member.ErrNoLeader, fmt.Sprintf("Start %[1]s again, which is the only voter. If it runs at a new address, restart %[2]s with that in --join. "+
 			"Only if %[1]s is permanently lost, stop %[2]s, and run `tallygate recover --lost %[1]s` on its machine", away[0], c.opts.Name))
 	}
 	if len(away) > 0 {
@@ -99,16 +100,16 @@ func (c *Cluster) Leaderless() error {
 		if len(away) == len(c.Voters()) {
 			lastResort = "Only if their data is permanently lost, make a `tallygate backup` of node " + c.opts.Name + ", and create a new cluster from it with `tallygate restore`"
 		}
-		return remedy.Add(ErrNoLeader, "Start these voters again: "+strings.Join(away, ", ")+
+		return remedy.Add(member.ErrNoLeader, "Start these voters again: "+strings.Join(away, ", ")+
 			". If they run at new addresses, restart this node with one of these in --join. "+lastResort)
 	}
 
 	lostLog := c.votes(c.opts.NodeID) && c.raft.group() == nil
 	if lostLog && !c.othersHaveQuorum() {
-		return remedy.Add(ErrNoLeader, "It can't elect one, because this node's vote is needed and its raft data is lost. "+
+		return remedy.Add(member.ErrNoLeader, "It can't elect one, because this node's vote is needed and its raft data is lost. "+
 			"Make a `tallygate backup` of this node, and create a new cluster from it with `tallygate restore`")
 	}
-	return remedy.Add(ErrNoLeader, "try again in a moment")
+	return remedy.Add(member.ErrNoLeader, "try again in a moment")
 }
 
 // learnLeader records a member's claim to be the leader. Only claims of voters count, because the

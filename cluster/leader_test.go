@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -44,9 +45,9 @@ func TestErrorsWithoutALeaderNameMissingVoters(t *testing.T) {
 	_, leave := last.Leave(t.Context(), false)
 	for what, err := range map[string]error{"change": change, "remove": removal, "leave": leave, "rotate": last.RotateKey(t.Context(), false)} {
 		t.Run(what, func(t *testing.T) {
-			require.ErrorIs(t, err, ErrNoLeader)
+			require.ErrorIs(t, err, member.ErrNoLeader)
 			assert.ErrorContains(t, err, "n1, n2")
-			assert.Equal(t, 1, strings.Count(err.Error(), ErrNoLeader.Error()), "occurrences of %q in %q", ErrNoLeader, err)
+			assert.Equal(t, 1, strings.Count(err.Error(), member.ErrNoLeader.Error()), "occurrences of %q in %q", member.ErrNoLeader, err)
 		})
 	}
 }
@@ -82,7 +83,7 @@ func TestNodeWithTheLastCopyOfEventsMustBeForcedToLeave(t *testing.T) {
 		nodes = append(nodes, start(t, opts))
 	}
 	awaitStable(t, nodes, 1)
-	var loses LosesEvents
+	var loses member.LosesEvents
 	_, err := nodes[1].Leave(testContext(t), false)
 	require.ErrorAs(t, err, &loses, "leave")
 	assert.Equal(t, "node n2 has 5 events; wait, or use --force to lose them", loses.Reason, "reason for refusing to leave")
@@ -104,12 +105,12 @@ func TestReadyExplainsWhyANodeCannotJoin(t *testing.T) {
 	opts.Join = []string{page.Listener.Addr().String()}
 	n := start(t, opts)
 	testwait.For(t, "the reason", func() error {
-		if err := n.Ready(); !errors.Is(err, ErrNotJoined) || !strings.Contains(err.Error(), "not the gossip or cluster port") {
+		if err := n.Ready(); !errors.Is(err, member.ErrNotJoined) || !strings.Contains(err.Error(), "not the gossip or cluster port") {
 			return fmt.Errorf("ready: %w", err)
 		}
 		return nil
 	})
-	var refused *Refusal
+	var refused *member.Refusal
 	_, err := n.Leave(t.Context(), false)
 	require.ErrorAs(t, err, &refused, "leaving before the node has joined")
 	assert.Contains(t, refused.Reason, "stop it instead", "leaving before the node has joined")
@@ -179,7 +180,7 @@ func TestLeaderOfTheLatestTermIsBelieved(t *testing.T) {
 	}
 
 	c.leader.learn("b", 7)
-	assert.ErrorIs(t, c.timeoutError(context.DeadlineExceeded), ErrLate, "timeout while there is a leader")
+	assert.ErrorIs(t, c.timeoutError(context.DeadlineExceeded), member.ErrLate, "timeout while there is a leader")
 	assert.Equal(t, []string{"b", "a"}, c.Voters(), "voters, with the leader first")
 }
 

@@ -8,19 +8,20 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 // Leave takes this node out of the cluster until it is started again with the same data
 // directory. The process must stop afterwards. Without force, it fails while no other node has
-// this one's events. lost describes the events that are lost. Errors: a *[Refusal],
-// [ErrNoLeader], ctx's error.
+// this one's events. lost describes the events that are lost. Errors: a *[member.Refusal],
+// [member.ErrNoLeader], ctx's error.
 func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error) {
 	if !c.Known() {
-		return "", &Refusal{Reason: "this node has not joined a cluster yet, so it can't leave one; stop it instead"}
+		return "", &member.Refusal{Reason: "this node has not joined a cluster yet, so it can't leave one; stop it instead"}
 	}
 	if c.Alone() {
-		return "", &Refusal{Reason: "this is the only node of its cluster, so it can't leave; stop it instead"}
+		return "", &member.Refusal{Reason: "this is the only node of its cluster, so it can't leave; stop it instead"}
 	}
 
 	// Check whether events would be lost. The leader checks too, but it can only guess if it doesn't reach this node, and it
@@ -29,7 +30,7 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 	if !force && self != nil && c.opts.WouldLose != nil {
 		lost, remedy := c.opts.WouldLose(ctx, self)
 		if lost != "" {
-			return "", LosesEvents{Refusal: &Refusal{Reason: losesEvents(lost, remedy)}}
+			return "", member.LosesEvents{Refusal: &member.Refusal{Reason: losesEvents(lost, remedy)}}
 		}
 	}
 
@@ -45,7 +46,7 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (lost string, err error
 	request := departure{Node: c.opts.NodeID, State: catalog.NodeLeft, Keep: !force}
 	if err := c.depart(ctx, request, &out); err != nil {
 		c.leaving.Store(false)
-		if errors.As(err, new(*Refusal)) {
+		if errors.As(err, new(*member.Refusal)) {
 			c.certAccepted.Store(false) // the request was refused, so this node certainly hasn't left
 		}
 		return "", err
@@ -91,14 +92,14 @@ func (c *Cluster) AwaitStaying(ctx context.Context) {
 
 // Remove permanently removes another node, given by name or ID. From then on, all nodes reject
 // its certificate. Without force, it fails while no other node has its events. lost describes
-// the events that are lost. Errors: [ErrUnknownMember], a *[Refusal], [ErrNoLeader], ctx's error.
+// the events that are lost. Errors: [member.ErrUnknownMember], a *[member.Refusal], [member.ErrNoLeader], ctx's error.
 func (c *Cluster) Remove(ctx context.Context, node string, force bool) (gone *catalog.Node, lost string, err error) {
 	n := c.findNode(node)
 	switch {
 	case n == nil:
-		return nil, "", fmt.Errorf("%w: %q", ErrUnknownMember, node)
+		return nil, "", fmt.Errorf("%w: %q", member.ErrUnknownMember, node)
 	case n.ID == c.opts.NodeID:
-		return nil, "", &Refusal{Reason: "a node can't remove itself; run `tallygate leave` on it, or `tallygate remove` on another node"}
+		return nil, "", &member.Refusal{Reason: "a node can't remove itself; run `tallygate leave` on it, or `tallygate remove` on another node"}
 	case n.State == catalog.NodeRemoved:
 		return n, "", nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -23,7 +24,7 @@ func TestNoVoterLeavesWhileTheOthersHaveNoMajority(t *testing.T) {
 	crashed, leaving := rest[0], rest[1]
 	require.NoError(t, crashed.mux.Close()) // gossip still responds
 
-	var refused *Refusal
+	var refused *member.Refusal
 	_, err := leaving.Leave(testContext(t), true)
 	assert.ErrorAs(t, err, &refused, "leaving while another voter doesn't respond")
 	assert.ErrorContains(t, err, crashed.opts.Name+" doesn't respond", "leaving while another voter doesn't respond")
@@ -62,7 +63,7 @@ func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 
 	// A node that the leader has refused to let go is a member like before.
 	_, err = other.Leave(testContext(t), false)
-	require.ErrorAs(t, err, new(LosesEvents), "leaving without force")
+	require.ErrorAs(t, err, new(member.LosesEvents), "leaving without force")
 	assert.False(t, other.leaving.Load(), "the node must stop leaving after the refusal")
 	assert.False(t, other.certAccepted.Load(), "after the refusal, the node must not take a rejected certificate as proof that it has left")
 
@@ -142,7 +143,7 @@ func TestNameOfSeveralNodesMeansTheLatest(t *testing.T) {
 	assert.False(t, c.hasSuccessor(last), "the latest node of a name must have no successor")
 	assert.True(t, c.hasSuccessor(c.findNode("0")), "an earlier node of a name must have a successor")
 
-	if _, _, err := c.Remove(t.Context(), "unknown", false); !errors.Is(err, ErrUnknownMember) {
+	if _, _, err := c.Remove(t.Context(), "unknown", false); !errors.Is(err, member.ErrUnknownMember) {
 		t.Errorf("removing an unknown node: %v", err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 func TestConcurrentWritesInThreeRegions(t *testing.T) {
@@ -152,7 +153,7 @@ func TestNodeDoesNotStartAfterAFailedRestore(t *testing.T) {
 	if !errors.Is(err, full) {
 		t.Fatalf("restore: %v", err)
 	}
-	var refused *Refusal
+	var refused *member.Refusal
 	_, err = Open(opts)
 	require.ErrorAs(t, err, &refused, "start after a failed restore")
 	assert.Contains(t, refused.Reason, "restore", "start after a failed restore")
@@ -193,7 +194,7 @@ func TestRestoredClusterCanDecryptSecrets(t *testing.T) {
 	interrupted := &Cluster{opts: Options{Dir: opts.Dir, NodeID: opts.NodeID}, log: slog.New(slog.DiscardHandler)}
 	require.NoError(t, interrupted.newKeys())
 	require.NoError(t, os.WriteFile(filepath.Join(opts.Dir, restoringFileName), nil, 0o600))
-	var refused *Refusal
+	var refused *member.Refusal
 	if _, err := Open(opts); !errors.As(err, &refused) {
 		t.Fatalf("Open after an interrupted restore: %v", err)
 	}
@@ -270,7 +271,7 @@ func TestInterruptedRestoreKeepsWhatItReplaces(t *testing.T) {
 	n.stop()
 	const aside = replacedPrefix + "20260102T030405Z"
 	require.NoError(t, moveAside(n.opts.Dir, aside, []string{"raft"}))
-	var refused *Refusal
+	var refused *member.Refusal
 	if _, err := Open(n.opts); !errors.As(err, &refused) {
 		t.Errorf("started in the middle of a restore: %v", err)
 	}
@@ -313,7 +314,7 @@ func TestRecoverNeedsAllLostVoters(t *testing.T) {
 	one.stop()
 	nodes[1].stop()
 	o := RecoverOptions{Dir: one.opts.Dir, NodeID: one.opts.NodeID, Lost: []string{"n2"}}
-	var refused *Refusal
+	var refused *member.Refusal
 	err := Recover(o)
 	require.ErrorAs(t, err, &refused, "one voter not listed")
 	require.Contains(t, refused.Reason, "--lost n3", "one voter not listed")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // newEdge starts a node that never votes.
@@ -78,7 +79,7 @@ func TestNodeWithACatalogCreatesNoEmptyLog(t *testing.T) {
 	n.stop()
 	require.NoError(t, errors.Join(os.RemoveAll(filepath.Join(n.opts.Dir, "raft")), os.Remove(filepath.Join(n.opts.Dir, "keys", "node.crt"))))
 	n = n.restart(nil)
-	assert.Equal(t, RoleReplica, n.Role(), "role of a node that has lost its log")
+	assert.Equal(t, member.RoleReplica, n.Role(), "role of a node that has lost its log")
 	assert.NotNil(t, n.View().Organization("acme"), "organization in the node's copy of the catalog")
 }
 
@@ -166,7 +167,7 @@ func TestRecoverySparesAFormerVoter(t *testing.T) {
 	awaitStable(t, append(nodes, former), 3)
 	former.stop()
 	former = former.restart(func(o *Options) { o.NeverVote = true })
-	testwait.Until(t, "the voter to be replaced", func() bool { return former.Role() == RoleReplica && former.ring.Authority() == nil })
+	testwait.Until(t, "the voter to be replaced", func() bool { return former.Role() == member.RoleReplica && former.ring.Authority() == nil })
 	awaitStable(t, append(nodes, former), 3)
 	one := nodes[0]
 	// without a snapshot

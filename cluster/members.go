@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -24,10 +25,10 @@ func (c *Cluster) Alone() bool {
 
 // Members lists all nodes by name, including those that left, until another node takes their name. It requests a report from
 // each; nodes that don't respond within a second, or before ctx ends, are listed without a report.
-func (c *Cluster) Members(ctx context.Context) []Member {
+func (c *Cluster) Members(ctx context.Context) []member.Member {
 	view := c.View()
-	members := slices.DeleteFunc(c.Roster(), func(m Member) bool {
-		if m.State != StateLeft {
+	members := slices.DeleteFunc(c.Roster(), func(m member.Member) bool {
+		if m.State != member.StateLeft {
 			return false
 		}
 		return view.NodeByName(m.Name) != nil || strings.HasSuffix(m.Name, replacedSuffix(m.ID))
@@ -44,7 +45,7 @@ func (c *Cluster) Members(ctx context.Context) []Member {
 			continue
 		}
 
-		mayRespond := m.State == StateAlive || m.State == StateDraining || m.State == StateSuspect
+		mayRespond := m.State == member.StateAlive || m.State == member.StateDraining || m.State == member.StateSuspect
 		if !mayRespond {
 			continue
 		}
@@ -72,7 +73,7 @@ func (c *Cluster) Members(ctx context.Context) []Member {
 
 // Roster returns the nodes in the catalog as gossip sees them, including those that left. It
 // requests no reports.
-func (c *Cluster) Roster() []Member {
+func (c *Cluster) Roster() []member.Member {
 	view := c.View()
 	heard := make(map[string]membership.Member)
 	names := make(map[string]string)
@@ -82,13 +83,13 @@ func (c *Cluster) Roster() []Member {
 	}
 
 	leader := c.Leader()
-	var list []Member
+	var list []member.Member
 	for n := range view.Nodes() {
 		if n.State == catalog.NodeRemoved {
 			continue
 		}
 
-		m := Member{ID: n.ID, Name: n.Name, Region: n.Region, Role: RoleReplica, State: StateDead}
+		m := member.Member{ID: n.ID, Name: n.Name, Region: n.Region, Role: member.RoleReplica, State: member.StateDead}
 		if g, ok := heard[n.ID]; ok {
 			c.addGossipData(&m, g)
 			if g.SeenBy != "" {
@@ -97,39 +98,39 @@ func (c *Cluster) Roster() []Member {
 		}
 
 		if n.State == catalog.NodeLeft {
-			m.State = StateLeft
-		} else if m.State == StateLeft {
-			m.State = StateStopped // gossip also reports a node that merely stopped as having left
+			m.State = member.StateLeft
+		} else if m.State == member.StateLeft {
+			m.State = member.StateStopped // gossip also reports a node that merely stopped as having left
 		}
 
 		switch {
 		case n.ID == leader && m.State.Present():
-			m.Role = RoleLeader
+			m.Role = member.RoleLeader
 		case n.Voter:
-			m.Role = RoleVoter
+			m.Role = member.RoleVoter
 		}
 
 		if n.ID == c.opts.NodeID {
 			m.Self, m.ObservedBy = true, c.opts.Name
-			if m.State == StateDead {
-				m.State = StateAlive
+			if m.State == member.StateDead {
+				m.State = member.StateAlive
 			}
 		}
 		list = append(list, m)
 	}
 
-	slices.SortFunc(list, func(a, b Member) int {
+	slices.SortFunc(list, func(a, b member.Member) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	return list
 }
 
 // addGossipData adds the data from gossip.
-func (c *Cluster) addGossipData(m *Member, g membership.Member) {
-	m.State = State(g.State)
+func (c *Cluster) addGossipData(m *member.Member, g membership.Member) {
+	m.State = member.State(g.State)
 	m.Analytics = g.Roles.Has(membership.RoleAnalytics)
 	m.DNS = g.Roles.Has(membership.RoleDNS)
-	m.Events = []Events{"", EventsComplete, EventsIncomplete}[min(g.Extra[factEvents], 2)]
+	m.Events = []member.Events{"", member.EventsComplete, member.EventsIncomplete}[min(g.Extra[factEvents], 2)]
 	m.Public = publicOf(g)
 	m.Version, m.Format = g.Version, g.Formats[1]
 	m.CatalogVersion, m.KeyGeneration = g.CatalogVersion, g.KeyInUse
@@ -151,14 +152,14 @@ func (c *Cluster) addGossipData(m *Member, g membership.Member) {
 }
 
 // Role returns this node's role in the consensus group.
-func (c *Cluster) Role() Role {
+func (c *Cluster) Role() member.Role {
 	switch {
 	case c.raft.group() == nil:
-		return RoleReplica
+		return member.RoleReplica
 	case c.leads():
-		return RoleLeader
+		return member.RoleLeader
 	}
-	return RoleVoter
+	return member.RoleVoter
 }
 
 // Removed returns the IDs of the permanently removed nodes.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -23,22 +24,22 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 		opts.Public = append(opts.Public, netip.MustParseAddr(s))
 	}
 	opts.NeverVote, opts.Analytics, opts.DNS, opts.Version = true, true, true, "1.2.3"
-	opts.Vitals = func() Vitals { return Vitals{Unshipped: 7} }
+	opts.Vitals = func() member.Vitals { return member.Vitals{Unshipped: 7} }
 	edge := start(t, opts)
 	awaitStable(t, []*node{first, edge}, 1)
 	edge.SetPorts(Ports{Gateway: 1, Admin: 2, NATS: 3})
 
-	want := Member{
-		ID: edge.ID(), Name: "edge", Region: "us", Role: RoleReplica, Analytics: true, DNS: true, Version: "1.2.3", Format: catalog.Format,
+	want := member.Member{
+		ID: edge.ID(), Name: "edge", Region: "us", Role: member.RoleReplica, Analytics: true, DNS: true, Version: "1.2.3", Format: catalog.Format,
 		CatalogVersion: first.View().Version(), KeyGeneration: 1, Gossip: opts.GossipListen, Cluster: opts.ClusterListen,
 		Gateway: "127.0.0.1:1", Admin: "127.0.0.1:2", NATS: "127.0.0.1:3", Public: opts.Public[:4], ObservedBy: "n1",
 	}
 	for _, draining := range []bool{true, false} {
 		edge.SetDraining(draining)
 		edge.SetEvents(!draining)
-		want.State, want.Events = StateAlive, EventsComplete
+		want.State, want.Events = member.StateAlive, member.EventsComplete
 		if draining {
-			want.State, want.Events = StateDraining, EventsIncomplete
+			want.State, want.Events = member.StateDraining, member.EventsIncomplete
 		}
 		testwait.ForAssertions(t, "the announcement and a report", func(check *assert.Assertions) {
 			got := first.Members(t.Context())[0]
@@ -68,8 +69,8 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 	assert.NotZero(t, self.Report.AppliedIndex, "applied index of the first node")
 	assert.Equal(t, []netip.Addr{first.Address()}, self.Public, "public addresses of the first node")
 
-	assert.Equal(t, RoleLeader, first.Role(), "role of the first node")
-	assert.Equal(t, RoleReplica, edge.Role(), "role of the edge node")
+	assert.Equal(t, member.RoleLeader, first.Role(), "role of the first node")
+	assert.Equal(t, member.RoleReplica, edge.Role(), "role of the edge node")
 }
 
 func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
@@ -98,8 +99,8 @@ func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
 	c.leader.learn("stops", 1)
 	m := c.Members(t.Context())[4]
 	assert.False(t, m.State.Present(), "a stopped member must not be present, but is %s", m.State)
-	assert.NotEqual(t, StateLeft, m.State, "state of a stopped member")
-	assert.Equal(t, RoleVoter, m.Role, "role of a stopped leader")
+	assert.NotEqual(t, member.StateLeft, m.State, "state of a stopped member")
+	assert.Equal(t, member.RoleVoter, m.Role, "role of a stopped leader")
 	assert.Zero(t, m.CatalogLag, "catalog lag of a stopped member")
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -51,7 +52,7 @@ func (c *Cluster) meta() membership.Meta {
 // publicFacts announces the gateway's public addresses. Each takes two fields, for the halves of
 // the address in IPv6 form.
 func publicFacts(m *membership.Meta, addresses []netip.Addr) {
-	for i, a := range addresses[:min(len(addresses), MaxPublic)] {
+	for i, a := range addresses[:min(len(addresses), member.MaxPublic)] {
 		b := a.As16()
 		setFact(m, factPublic+uint16(2*i), binary.BigEndian.Uint64(b[:8]))
 		setFact(m, factPublic+uint16(2*i)+1, binary.BigEndian.Uint64(b[8:]))
@@ -73,7 +74,7 @@ func setFact(m *membership.Meta, fact uint16, value uint64) {
 // publicOf returns the public addresses that a member announces, or else the address at which
 // other nodes reach it.
 func publicOf(m membership.Member) (list []netip.Addr) {
-	for i := range uint16(MaxPublic) {
+	for i := range uint16(member.MaxPublic) {
 		high, low := m.Extra[factPublic+2*i], m.Extra[factPublic+2*i+1]
 		if high == 0 && low == 0 {
 			break

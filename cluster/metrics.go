@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/lib/metric"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // collector reads the cluster's metrics when they are collected.
@@ -63,13 +64,13 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(m.descs[name], prometheus.GaugeValue, v, labels...)
 	}
 
-	count := map[State]int{ // every state has a series, even if no member is in that state
-		StateAlive:    0,
-		StateSuspect:  0,
-		StateDraining: 0,
-		StateStopped:  0,
-		StateLeft:     0,
-		StateDead:     0,
+	count := map[member.State]int{ // every state has a series, even if no member is in that state
+		member.StateAlive:    0,
+		member.StateSuspect:  0,
+		member.StateDraining: 0,
+		member.StateStopped:  0,
+		member.StateLeft:     0,
+		member.StateDead:     0,
 	}
 	var trips []float64
 	for _, member := range c.Roster() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -21,7 +22,7 @@ import (
 // known catalog, without waiting for other nodes. A cluster of one is then writable; a node in a larger cluster accepts writes
 // once it has found the leader. Only a node that joins for the first time has no catalog yet: wait for [Cluster.Joined].
 //
-// The caller supervises [Cluster.Services]. Errors: a *[Refusal] with the remedy, and errors of
+// The caller supervises [Cluster.Services]. Errors: a *[member.Refusal] with the remedy, and errors of
 // the listeners, the disk and keys.
 func Open(opts Options) (_ *Cluster, err error) {
 	c := newUnopened(opts)
@@ -57,7 +58,7 @@ func Open(opts Options) (_ *Cluster, err error) {
 	}
 	if c.creating() {
 		if len(opts.Join) > 0 {
-			return nil, &Refusal{Reason: fmt.Sprintf("the first start in %s began to create a new cluster, and didn't finish. To finish it, start once without --join. To join another cluster, start with an empty --data-dir and a copy of a member's %s", opts.Dir, keyFileName)}
+			return nil, &member.Refusal{Reason: fmt.Sprintf("the first start in %s began to create a new cluster, and didn't finish. To finish it, start once without --join. To join another cluster, start with an empty --data-dir and a copy of a member's %s", opts.Dir, keyFileName)}
 		}
 		kind = firstNode
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -47,7 +48,7 @@ type Options struct {
 	// DNS announces that this node responds to DNS queries for the base domain.
 	DNS bool
 
-	// Public are the public addresses of this node's gateway, at most [MaxPublic]. Default:
+	// Public are the public addresses of this node's gateway, at most [member.MaxPublic]. Default:
 	// Advertise.
 	Public []netip.Addr
 
@@ -63,7 +64,7 @@ type Options struct {
 
 	// Vitals returns what a node reports in addition to the cluster's own data. It is called
 	// when the members are listed, and may be nil.
-	Vitals func() Vitals
+	Vitals func() member.Vitals
 
 	// WouldLose describes the events that the cluster would lose with a node, if any, and how
 	// to save them. The leader calls it before a node leaves or is removed, and so does a node

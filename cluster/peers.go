@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -17,8 +18,8 @@ import (
 type peers struct {
 	path string
 
-	mu   sync.Mutex // guards the fields below
-	list []peer     // by id
+	mu   sync.Mutex    // guards the fields below
+	list []member.Peer // by id
 }
 
 // openPeers reads the file. An unreadable file is ignored, because --join and gossip provide the
@@ -37,7 +38,7 @@ func (p *peers) learn(members []membership.Member, belongs func(id string) bool)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	known := make(map[string]peer)
+	known := make(map[string]member.Peer)
 	for _, one := range p.list {
 		if belongs(one.ID) {
 			known[one.ID] = one
@@ -49,7 +50,7 @@ func (p *peers) learn(members []membership.Member, belongs func(id string) bool)
 		if !isRunningPeer || !belongs(m.ID) || !m.Address.IsValid() {
 			continue
 		}
-		known[m.ID] = peer{
+		known[m.ID] = member.Peer{
 			ID:      m.ID,
 			Name:    m.Name,
 			Region:  m.Region,
@@ -58,7 +59,7 @@ func (p *peers) learn(members []membership.Member, belongs func(id string) bool)
 		}
 	}
 
-	list := slices.SortedFunc(maps.Values(known), func(a, b peer) int { return cmp.Compare(a.ID, b.ID) })
+	list := slices.SortedFunc(maps.Values(known), func(a, b member.Peer) int { return cmp.Compare(a.ID, b.ID) })
 	if slices.Equal(list, p.list) {
 		return nil
 	}
@@ -78,7 +79,7 @@ func (p *peers) write() error {
 	return os.Rename(p.path+".new", p.path)
 }
 
-func (p *peers) all() []peer {
+func (p *peers) all() []member.Peer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.list)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -55,8 +56,8 @@ type decision struct {
 //
 // When ctx ends first, the command may still take effect; it is safe to propose it again under
 // the same ID. Without a deadline, ctx gets one of 15 s, and more for a large command, but 3 s
-// while too few voters respond to elect a leader. Errors: [ErrNoLeader], [ErrLate], [ErrNotServed],
-// [ErrClosed], [ErrNotJoined], [consensus.ErrTooLarge], ctx's error.
+// while too few voters respond to elect a leader. Errors: [member.ErrNoLeader], [member.ErrLate], [member.ErrNotServed],
+// [member.ErrClosed], [member.ErrNotJoined], [consensus.ErrTooLarge], ctx's error.
 func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -84,7 +85,7 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 		return result, nil
 	}
 	if err := c.awaitServed(ctx, result.Version); err != nil {
-		return result, fmt.Errorf("%w (%w)", ErrNotServed, err)
+		return result, fmt.Errorf("%w (%w)", member.ErrNotServed, err)
 	}
 	return result, nil
 }
@@ -155,7 +156,7 @@ func retryable(err error) bool {
 	case errors.Is(err, consensus.ErrTooLarge),
 		errors.Is(err, rpc.ErrTooLarge),
 		errors.Is(err, catalog.ErrCommandDamaged),
-		errors.Is(err, ErrClosed):
+		errors.Is(err, member.ErrClosed):
 		return false
 	case errors.Is(err, consensus.ErrNotLeader),
 		errors.Is(err, consensus.ErrClosed),
@@ -164,7 +165,7 @@ func retryable(err error) bool {
 		errors.Is(err, rpc.ErrWrongNode),
 		errors.Is(err, context.DeadlineExceeded),
 		errors.Is(err, context.Canceled),
-		errors.Is(err, ErrNoLeader):
+		errors.Is(err, member.ErrNoLeader):
 		return true
 	}
 

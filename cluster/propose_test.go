@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -47,7 +48,7 @@ func TestProposeWaitsUntilTheNodeServesTheChange(t *testing.T) {
 	assert.Error(t, n.AwaitView(ended, 3), "AwaitView must wait for the next version")
 
 	n.stop()
-	if _, err := n.Propose(testContext(t), organization("late")); !errors.Is(err, ErrClosed) {
+	if _, err := n.Propose(testContext(t), organization("late")); !errors.Is(err, member.ErrClosed) {
 		t.Errorf("after Close: %v", err)
 	}
 }
@@ -117,7 +118,7 @@ func TestVoterForwardsAProposalOnce(t *testing.T) {
 		}
 		check.NotEqual(follower.ID(), d.Leader, "node that decided")
 		check.NotZero(d.Each[0].Version, "version of the change")
-		check.Equal(RoleVoter, follower.Role(), "role of the follower")
+		check.Equal(member.RoleVoter, follower.Role(), "role of the follower")
 	})
 
 	leader := awaitLeader(t, nodes)
@@ -219,12 +220,12 @@ func TestWhichErrorsAreRetriedAndWhichStopANode(t *testing.T) {
 	code := func(code string) error { return rpc.Errorf(code, "%s", code) }
 	for want, errs := range map[string][]error{
 		"retried": {
-			consensus.ErrNotLeader, consensus.ErrClosed, rpc.ErrUnreachable, rpc.ErrRefused, rpc.ErrWrongNode, context.DeadlineExceeded, context.Canceled, ErrNoLeader,
+			consensus.ErrNotLeader, consensus.ErrClosed, rpc.ErrUnreachable, rpc.ErrRefused, rpc.ErrWrongNode, context.DeadlineExceeded, context.Canceled, member.ErrNoLeader,
 			code(codeNotLeader), code(rpc.CodeUnavailable), code(rpc.CodeInternal), code(rpc.CodeUnknownPath),
 			proposalError(consensus.ErrNotLeader), proposalError(consensus.ErrClosed),
 		},
 		"returned": {
-			consensus.ErrTooLarge, catalog.ErrCommandDamaged, ErrClosed, code(rpc.CodeForbidden), code(codeQuorum), code(codeReplacing),
+			consensus.ErrTooLarge, catalog.ErrCommandDamaged, member.ErrClosed, code(rpc.CodeForbidden), code(codeQuorum), code(codeReplacing),
 			rpc.AsError(proposalError(consensus.ErrTooLarge)), rpc.AsError(proposalError(catalog.ErrCommandDamaged)), rpc.AsError(proposalError(catalog.ErrCommandFormat)),
 		},
 		"stops": {

@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -77,7 +78,7 @@ func Inspect(dir, nodeID string, logger *slog.Logger) (LogState, error) {
 
 // Recover turns a stopped voter into a cluster of one that continues from its log or its newer catalog. If a
 // majority of the voters is still alive, this would fork history, so every other voter must be listed as lost;
-// see [consensus.Recover]. Errors: a *[Refusal] that names a voter that is missing from Lost, or one in Lost
+// see [consensus.Recover]. Errors: a *[member.Refusal] that names a voter that is missing from Lost, or one in Lost
 // that still responds, and any error of [consensus.Recover].
 func Recover(o RecoverOptions) error {
 	state, err := Inspect(o.Dir, o.NodeID, o.Logger)
@@ -110,7 +111,7 @@ func Recover(o RecoverOptions) error {
 	})
 }
 
-// lostIDs returns the IDs of the nodes in Lost, or a *[Refusal] if another voter is missing there.
+// lostIDs returns the IDs of the nodes in Lost, or a *[member.Refusal] if another voter is missing there.
 func (o RecoverOptions) lostIDs(state LogState) ([]string, error) {
 	var lost []string
 	for _, name := range o.Lost {
@@ -123,13 +124,13 @@ func (o RecoverOptions) lostIDs(state LogState) ([]string, error) {
 		}
 	}
 	if len(missing) > 0 {
-		return nil, &Refusal{Reason: fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
+		return nil, &member.Refusal{Reason: fmt.Sprintf("the cluster can continue when %s returns, so start it again. Only if it is permanently lost, add --lost %s; otherwise there would be two conflicting clusters. If it may run at a new address, also add --join with that address",
 			strings.Join(missing, " or "), strings.Join(missing, " --lost "))}
 	}
 	return lost, nil
 }
 
-// checkNoVoterRuns returns a *[Refusal] if another voter is running, or may be.
+// checkNoVoterRuns returns a *[member.Refusal] if another voter is running, or may be.
 func (o RecoverOptions) checkNoVoterRuns(state LogState) error {
 	running, unchecked := o.runningVoters(state, o.Dir)
 	if len(running) > 0 {
@@ -137,16 +138,16 @@ func (o RecoverOptions) checkNoVoterRuns(state LogState) error {
 		if len(running) > 1 {
 			run = "are still running as voters"
 		}
-		return &Refusal{Reason: fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
+		return &member.Refusal{Reason: fmt.Sprintf("%s %s, so there would be two conflicting clusters. If most voters are running, wait until they elect a leader. Otherwise stop %s first, or recover from there if `tallygate status` shows a newer catalog",
 			names, run, names)}
 	}
 	return refuseUnchecked(unchecked)
 }
 
-// refuseUnchecked returns the *[Refusal] for an error of [RecoverOptions.runningVoters], or nil.
+// refuseUnchecked returns the *[member.Refusal] for an error of [RecoverOptions.runningVoters], or nil.
 func refuseUnchecked(unchecked error) error {
 	if unchecked != nil {
-		return &Refusal{Reason: "cannot check whether other voters are running: " + unchecked.Error()}
+		return &member.Refusal{Reason: "cannot check whether other voters are running: " + unchecked.Error()}
 	}
 	return nil
 }
@@ -197,11 +198,11 @@ type voterSearch struct {
 
 // visit starts to ask each node at its last known address and at all seeds. It also asks whichever member runs at these
 // addresses, because that member may have joined after this node stopped.
-func (s *voterSearch) visit(known []peer) {
+func (s *voterSearch) visit(known []member.Peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	var anyMember peer
+	var anyMember member.Peer
 	for _, at := range s.seeds {
 		s.askOnce(anyMember, at)
 	}
@@ -218,7 +219,7 @@ func (s *voterSearch) visit(known []peer) {
 }
 
 // askOnce starts a probe, unless the node was asked at that address before. The caller holds mu.
-func (s *voterSearch) askOnce(p peer, at string) {
+func (s *voterSearch) askOnce(p member.Peer, at string) {
 	to := rpc.Peer{ID: p.ID, Address: at}
 	if !s.asked[to] {
 		s.asked[to] = true
@@ -230,7 +231,7 @@ const askThere = "Run `tallygate members` there. If that shows no leader, stop t
 
 // probe asks a node at one address whether it votes, and visits the members that it knows.
 // If p has no ID, any node of this cluster may respond.
-func (s *voterSearch) probe(p peer, at string) {
+func (s *voterSearch) probe(p member.Peer, at string) {
 	// A node that rejects us may reset the connection before we read why. Its certificate shows that it runs.
 	var identified atomic.Pointer[keys.NodeIdentity]
 	identify := func(id keys.NodeIdentity) error {
@@ -244,7 +245,7 @@ func (s *voterSearch) probe(p peer, at string) {
 	ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
 	defer cancel()
 
-	var r Report
+	var r member.Report
 	err := client.Call(ctx, rpc.Peer{ID: p.ID, Address: at}, pathReport, nil, &r)
 	identity := identified.Load()
 	if identity != nil {
@@ -257,7 +258,7 @@ func (s *voterSearch) probe(p peer, at string) {
 		// node's known address.
 		responds := identity != nil || unverified && at == p.Cluster
 		isVoter := slices.Contains(s.voters, p.ID) || identity != nil && identity.Voter
-		r = Report{Votes: responds && isVoter}
+		r = member.Report{Votes: responds && isVoter}
 	}
 	s.visit(r.Peers)
 
@@ -298,10 +299,10 @@ func (o RecoverOptions) seeds() (all []string, failed error) {
 
 // withUnsavedPeers adds the nodes that are missing from the saved peers, whose file may be lost. Only members of the
 // group have an address in the log: the one at which they were added.
-func (s LogState) withUnsavedPeers(saved []peer) []peer {
+func (s LogState) withUnsavedPeers(saved []member.Peer) []member.Peer {
 	add := func(id, address string) {
-		if !slices.ContainsFunc(saved, func(p peer) bool { return p.ID == id }) {
-			saved = append(saved, peer{ID: id, Name: s.NodeName(id), Cluster: address})
+		if !slices.ContainsFunc(saved, func(p member.Peer) bool { return p.ID == id }) {
+			saved = append(saved, member.Peer{ID: id, Name: s.NodeName(id), Cluster: address})
 		}
 	}
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/replication"
 )
 
@@ -60,7 +61,7 @@ func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
 			o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}
 
 			err := Recover(o)
-			require.ErrorAs(t, err, new(*Refusal), "recovery while the voters run")
+			require.ErrorAs(t, err, new(*member.Refusal), "recovery while the voters run")
 			require.ErrorContains(t, err, "still running", "recovery while the voters run")
 
 			stopAll(nodes...)
@@ -95,7 +96,7 @@ func TestNodeWithoutACatalogWritesNoBackup(t *testing.T) {
 	n := start(t, joinOptions(t, first, "n2", "eu"))
 	var file bytes.Buffer
 	_, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
-	assert.ErrorIs(t, err, ErrNotJoined)
+	assert.ErrorIs(t, err, member.ErrNotJoined)
 	assert.Zero(t, file.Len(), "bytes written")
 }
 

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/replication"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -16,7 +17,7 @@ const onlyVersion = math.MaxUint64
 
 // CatchUp waits until this node serves all changes that the cluster had confirmed when it was called. Call it before you plan a
 // change based on [Cluster.View]: with an outdated catalog, there may seem to be nothing to do. Like [Cluster.Propose], it waits
-// up to 15 s for an election, and 3 s while too few voters respond. Errors: [ErrOutdated] with the cause and the remedy, ctx's error.
+// up to 15 s for an election, and 3 s while too few voters respond. Errors: [member.ErrOutdated] with the cause and the remedy, ctx's error.
 func (c *Cluster) CatchUp(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -48,17 +49,17 @@ func (c *Cluster) outdated(ctx context.Context, cause error) error {
 		return ctx.Err()
 	}
 	if err := c.Leaderless(); err != nil {
-		return fmt.Errorf("%w: %w", ErrOutdated, err)
+		return fmt.Errorf("%w: %w", member.ErrOutdated, err)
 	}
 
-	if errors.Is(cause, ErrLate) { // ErrLate's message refers to a change, but none was proposed
+	if errors.Is(cause, member.ErrLate) { // ErrLate's message refers to a change, but none was proposed
 		cause = errors.New("the leader did not respond in time")
 	}
-	return fmt.Errorf("%w: %w; try again, or use another node", ErrOutdated, cause)
+	return fmt.Errorf("%w: %w; try again, or use another node", member.ErrOutdated, cause)
 }
 
 // Refresh is like [Cluster.CatchUp], for callers that can continue with an outdated catalog: it asks once, and doesn't wait for
-// an election. Errors: [ErrNoLeader], the error of the call to the leader, and ctx's error.
+// an election. Errors: [member.ErrNoLeader], the error of the call to the leader, and ctx's error.
 func (c *Cluster) Refresh(ctx context.Context) error {
 	if c.leads() {
 		_, err := c.confirmedVersion(ctx)
@@ -67,7 +68,7 @@ func (c *Cluster) Refresh(ctx context.Context) error {
 
 	_, _, changed := c.leader.current()
 	if c.Leader() == "" {
-		return ErrNoLeader
+		return member.ErrNoLeader
 	}
 	var version uint64
 	err := c.askVoters(ctx, changed, func(ctx context.Context, peer rpc.Peer) (err error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -44,8 +45,8 @@ func TestNodeThatIsCutOffCannotCatchUp(t *testing.T) {
 
 	edge = edge.restart(func(o *Options) { o.leaderTimeout = time.Millisecond })
 	err := edge.CatchUp(t.Context())
-	assert.ErrorIs(t, err, ErrOutdated)
-	require.ErrorIs(t, err, ErrNoLeader)
+	assert.ErrorIs(t, err, member.ErrOutdated)
+	require.ErrorIs(t, err, member.ErrNoLeader)
 	assert.NotContains(t, err.Error(), "applied", "the error must not speak of a change")
 
 	if _, err := edge.leaderVersion(t.Context(), nil); err == nil {
@@ -80,7 +81,7 @@ func TestRejectedChangeIsNotCalledApplied(t *testing.T) {
 	})
 	testwait.Until(t, "a change that is applied elsewhere", func() bool {
 		_, err := propose(fmt.Sprint("org-", time.Now().UnixMilli()))
-		return errors.Is(err, ErrNotServed)
+		return errors.Is(err, member.ErrNotServed)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus/voters"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -126,7 +127,7 @@ func (c *Cluster) setReplaced(answer rpc.JoinAnswer) {
 	})
 
 	select {
-	case c.replacedBy <- &Refusal{Reason: answer.Replaced}:
+	case c.replacedBy <- &member.Refusal{Reason: answer.Replaced}:
 	default: // already known
 	}
 }

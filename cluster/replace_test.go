@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -109,7 +110,7 @@ func TestNewNodeWaitsForItsPredecessor(t *testing.T) {
 		return nil
 	})
 	nodes[2] = away.restart(nil)
-	var refused *Refusal
+	var refused *member.Refusal
 	err := awaitFailure(t, next)
 	require.ErrorAs(t, err, &refused, "why the new node stopped")
 	assert.Contains(t, refused.Reason, "choose another --name", "why the new node stopped")
@@ -141,7 +142,7 @@ func TestReplacedNodeReturns(t *testing.T) {
 	}
 	testwait.For(t, "the others to accept its connections", func() error {
 		for _, m := range nodes[0].Members(testContext(t)) {
-			if m.ID == old.opts.NodeID && m.Report != nil && m.Name != old.opts.Name && m.Role == RoleReplica {
+			if m.ID == old.opts.NodeID && m.Report != nil && m.Name != old.opts.Name && m.Role == member.RoleReplica {
 				return nil
 			}
 		}
@@ -157,7 +158,7 @@ func TestReplacedNodeReturns(t *testing.T) {
 
 	unshared = false
 	again := old.restart(move)
-	var refused *Refusal
+	var refused *member.Refusal
 	err = awaitFailure(t, again)
 	require.ErrorAs(t, err, &refused, "why the replaced node without events stopped")
 	assert.Contains(t, refused.Reason, "took its name", "why the replaced node without events stopped")
@@ -202,7 +203,7 @@ func TestReplacedNodeWithEventsMustBeForcedOut(t *testing.T) {
 	old.stop()
 	next := start(t, withoutData(t, old))
 	awaitStable(t, []*node{leader, next}, 1)
-	if _, _, err := leader.Remove(testContext(t), old.ID(), false); !errors.As(err, new(LosesEvents)) {
+	if _, _, err := leader.Remove(testContext(t), old.ID(), false); !errors.As(err, new(member.LosesEvents)) {
 		t.Errorf("got %v, want a refusal because of its events", err)
 	}
 

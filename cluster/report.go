@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -15,9 +16,9 @@ const (
 )
 
 // Report returns the status that this node reports about itself.
-func (c *Cluster) Report() Report {
+func (c *Cluster) Report() member.Report {
 	view := c.View()
-	r := Report{
+	r := member.Report{
 		Time:           c.now(),
 		Started:        c.started,
 		CatalogVersion: view.Version(),
@@ -56,12 +57,12 @@ func hexDigest(view *catalog.View) string {
 }
 
 // requestReport requests a member's report and measures the round trip.
-func (c *Cluster) requestReport(ctx context.Context, m *Member) {
+func (c *Cluster) requestReport(ctx context.Context, m *member.Member) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 
 	begun := c.now()
-	var r Report
+	var r member.Report
 	if err := c.client.Call(ctx, rpc.Peer{ID: m.ID}, pathReport, nil, &r); err != nil {
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/replication"
 )
 
@@ -54,12 +55,12 @@ type Restored struct {
 // after an interrupted restore would otherwise create an empty cluster.
 const restoringFileName = "restoring"
 
-// interruptedRestore returns the *[Refusal] for a data directory in which a restore was interrupted.
+// interruptedRestore returns the *[member.Refusal] for a data directory in which a restore was interrupted.
 func interruptedRestore(dir string) error {
 	if exists(filepath.Join(dir, survivorFolder, survivorBackup)) {
-		return &Refusal{Reason: fmt.Sprintf("the recovery of %s was interrupted; run `tallygate recover` again before you start the node", dir)}
+		return &member.Refusal{Reason: fmt.Sprintf("the recovery of %s was interrupted; run `tallygate recover` again before you start the node", dir)}
 	}
-	return &Refusal{Reason: fmt.Sprintf("restoring a backup into %s was interrupted; run `tallygate restore` again before you start the node", dir)}
+	return &member.Refusal{Reason: fmt.Sprintf("restoring a backup into %s was interrupted; run `tallygate restore` again before you start the node", dir)}
 }
 
 // replacedPrefix is the name prefix of the directories to which restores move the replaced files.
@@ -94,7 +95,7 @@ func HasCatalog(dir string) bool {
 	return slices.ContainsFunc(catalogFiles, func(name string) bool { return exists(filepath.Join(dir, name)) })
 }
 
-// CheckRestore returns the *[Refusal] that [Restore] would return for a data directory, without changing it.
+// CheckRestore returns the *[member.Refusal] that [Restore] would return for a data directory, without changing it.
 func CheckRestore(dir string, replace bool) error {
 	if replace || exists(filepath.Join(dir, restoringFileName)) {
 		return nil
@@ -102,7 +103,7 @@ func CheckRestore(dir string, replace bool) error {
 
 	for _, name := range catalogFiles {
 		if exists(filepath.Join(dir, name)) {
-			return &Refusal{Reason: fmt.Sprintf("%s already contains the data of a node (%s); to keep its events and replace its catalog, add --replace, otherwise restore into an empty --data-dir", dir, name)}
+			return &member.Refusal{Reason: fmt.Sprintf("%s already contains the data of a node (%s); to keep its events and replace its catalog, add --replace, otherwise restore into an empty --data-dir", dir, name)}
 		}
 	}
 	return nil
@@ -149,7 +150,7 @@ func catalogIn(dir string) (*catalog.View, error) {
 }
 
 // Restore creates a new cluster from a backup in a data directory. The node must not run, and is then started normally. An
-// interrupted restore can be repeated. Errors: a *[Refusal] if the directory contains a catalog and Replace is not set, and any
+// interrupted restore can be repeated. Errors: a *[member.Refusal] if the directory contains a catalog and Replace is not set, and any
 // error from reading the backup.
 func Restore(o RestoreOptions) (*Restored, error) {
 	restoring := filepath.Join(o.Dir, restoringFileName)

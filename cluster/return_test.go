@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -86,7 +87,7 @@ func TestRemovedVoterCannotReturnWithItsOwnCertificate(t *testing.T) {
 	for i := range rest {
 		rest[i] = rest[i].restart(nil)
 	}
-	var refused *Refusal
+	var refused *member.Refusal
 	err = awaitFailure(t, back)
 	require.ErrorAs(t, err, &refused, "why the removed node stopped")
 	assert.Contains(t, refused.Reason, "was permanently removed", "why the removed node stopped")

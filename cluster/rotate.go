@@ -62,7 +62,7 @@ type rotations struct {
 
 // RotateKey replaces the cluster key and the certificate authority without interruption, and
 // returns when that is done. It continues a rotation that was started before. Without force, it
-// fails with a *[Refusal] if members don't respond.
+// fails with a *[member.Refusal] if members don't respond.
 func (c *Cluster) RotateKey(ctx context.Context, force bool) error {
 	var begun rotationAnswer
 	err := c.callLeader(ctx, pathRotate, rotation{Force: force}, &begun, func() error {

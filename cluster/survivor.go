@@ -15,6 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/replication"
 )
 
@@ -45,7 +46,7 @@ type Survivor struct {
 }
 
 // BackUpSurvivor checks that the voter of a cluster of two is lost, and saves a backup in the data directory of the other node. If
-// the restore of that backup has begun, it reuses the backup instead of making another. Errors: [ErrNotSurvivor], a *[Refusal].
+// the restore of that backup has begun, it reuses the backup instead of making another. Errors: [ErrNotSurvivor], a *[member.Refusal].
 func BackUpSurvivor(o RecoverOptions) (*Survivor, error) {
 	folder := filepath.Join(o.Dir, survivorFolder)
 	s := &Survivor{BackupFile: filepath.Join(folder, survivorBackup), KeyFile: filepath.Join(folder, keyFileName)}
@@ -149,7 +150,7 @@ func catalogOfBackup(path string) (*catalog.View, error) {
 	return b.View(), nil
 }
 
-// checkVoterIsLost returns a *[Refusal] unless the voter is listed as lost, and doesn't respond.
+// checkVoterIsLost returns a *[member.Refusal] unless the voter is listed as lost, and doesn't respond.
 func (o RecoverOptions) checkVoterIsLost(voter *catalog.Node, keysDir string, begun bool) error {
 	state := LogState{Names: map[string]string{voter.ID: voter.Name}}
 	state.Voters = []string{voter.ID}
@@ -159,7 +160,7 @@ func (o RecoverOptions) checkVoterIsLost(voter *catalog.Node, keysDir string, be
 
 	hasAddress := len(o.Join) > 0 || openPeers(o.Dir).address(voter.ID) != ""
 	if !hasAddress {
-		return &Refusal{Reason: fmt.Sprintf("cannot check whether %s is running, because this node hasn't saved its address; add --join with that address", voter.Name)}
+		return &member.Refusal{Reason: fmt.Sprintf("cannot check whether %s is running, because this node hasn't saved its address; add --join with that address", voter.Name)}
 	}
 
 	running, unchecked := o.runningVoters(state, keysDir)
@@ -171,7 +172,7 @@ func (o RecoverOptions) checkVoterIsLost(voter *catalog.Node, keysDir string, be
 	if begun {
 		rejoin = "move this node's data directory aside, and let it join again"
 	}
-	return &Refusal{Reason: fmt.Sprintf("a voter is still running (%s), so there would be two conflicting clusters. To keep the cluster, %s. Otherwise stop the voter first",
+	return &member.Refusal{Reason: fmt.Sprintf("a voter is still running (%s), so there would be two conflicting clusters. To keep the cluster, %s. Otherwise stop the voter first",
 		strings.Join(running, ", "), rejoin)}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
@@ -114,7 +115,7 @@ func (w *watch) checkNode(n *catalog.Node) {
 		return
 	}
 	if isSelf {
-		c.fail(&Refusal{Reason: removedReason(n.ID)})
+		c.fail(&member.Refusal{Reason: removedReason(n.ID)})
 	} else if !w.removed[n.ID] {
 		w.removed[n.ID] = true
 		c.mux.Disconnect(n.ID)

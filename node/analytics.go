@@ -11,9 +11,9 @@ import (
 
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/peers"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // errNotJoined is returned until this node has joined the cluster. Analytics start earlier, to record the
@@ -165,7 +165,7 @@ func (a analyticsPeers) Nodes() (list []peers.Peer) {
 	return list
 }
 
-func (a analyticsPeers) peerOf(m cluster.Member) peers.Peer {
+func (a analyticsPeers) peerOf(m member.Member) peers.Peer {
 	p := peers.Peer{
 		ID:          m.ID,
 		Name:        m.Name,
@@ -173,10 +173,10 @@ func (a analyticsPeers) peerOf(m cluster.Member) peers.Peer {
 		NATSAddress: m.NATS,
 		Analytics:   m.Analytics,
 		Unheard:     m.Gossip == "",
-		Complete:    m.Events == cluster.EventsComplete,
-		Incomplete:  m.Events == cluster.EventsIncomplete,
-		Alive:       m.State == cluster.StateAlive || m.State == cluster.StateDraining,
-		Left:        m.State == cluster.StateLeft,
+		Complete:    m.Events == member.EventsComplete,
+		Incomplete:  m.Events == member.EventsIncomplete,
+		Alive:       m.State == member.StateAlive || m.State == member.StateDraining,
+		Left:        m.State == member.StateLeft,
 		RTT:         time.Duration(m.RoundTrip * float64(time.Millisecond)),
 		Since:       a.n.started, // a peer that gossip hasn't seen may have run until just before this node started
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 )
 
@@ -139,6 +139,6 @@ func (n *clusterLayer) writerFaults(id string, now time.Time) faultList {
 	return nil
 }
 
-func isRunningMember(m cluster.Member) bool {
-	return m.Self || m.State == cluster.StateAlive || m.State == cluster.StateDraining
+func isRunningMember(m member.Member) bool {
+	return m.Self || m.State == member.StateAlive || m.State == member.StateDraining
 }

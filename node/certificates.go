@@ -10,9 +10,9 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/server"
@@ -206,7 +206,7 @@ func (n *listenerLayer) servedEverywhere(ctx context.Context, domain, serial str
 	defer cancel()
 
 	in := servedRequest{Domain: domain, Serial: serial, Version: n.cluster.View().Version()}
-	members := slices.DeleteFunc(n.cluster.Roster(), func(m cluster.Member) bool { return m.State == cluster.StateLeft })
+	members := slices.DeleteFunc(n.cluster.Roster(), func(m member.Member) bool { return m.State == member.StateLeft })
 
 	list := make([]certificates.Served, len(members))
 	var asking sync.WaitGroup

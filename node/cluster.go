@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/version"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -98,12 +99,12 @@ func (n *clusterLayer) portForMembers(address string) uint16 {
 }
 
 // vitals returns this node's figures for other members.
-func (n *storageLayer) vitals() cluster.Vitals {
+func (n *storageLayer) vitals() member.Vitals {
 	started := n.serving.get()
 	if started == nil {
-		return cluster.Vitals{}
+		return member.Vitals{}
 	}
-	v := cluster.Vitals{Ready: allOK(started.Ready())}
+	v := member.Vitals{Ready: allOK(started.Ready())}
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

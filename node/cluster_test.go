@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -64,7 +64,7 @@ func TestUnreachableNodeMayHaveTheLastCopyOfEvents(t *testing.T) {
 	second, third := startJoined(t, first, "n2"), startJoined(t, first, "n3")
 	awaitText(t, "3 voters", func() string { return fmt.Sprint(len(second.cluster.Voters()), " voters") })
 	require.NoError(t, first.Stop())
-	var loses cluster.LosesEvents
+	var loses member.LosesEvents
 	_, _, err := second.cluster.Remove(t.Context(), "n1", false)
 	require.ErrorAs(t, err, &loses, "without force")
 	assert.Contains(t, loses.Reason, "last complete copy", "reason for the refusal")
@@ -111,7 +111,7 @@ func TestDescribeLastCopy(t *testing.T) {
 		"b has copied them (it can't if its --retention":                   {Stored: true, Events: 1},
 		"b has copied them, which can take ten minutes (it can't for days": {Stored: true},
 	} {
-		if _, remedy := describeLoss("a", only, []cluster.Member{{Name: "b"}}); !strings.Contains(remedy, want) {
+		if _, remedy := describeLoss("a", only, []member.Member{{Name: "b"}}); !strings.Contains(remedy, want) {
 			t.Errorf("%+v: got the remedy %q, want %q in it", only, remedy, want)
 		}
 	}

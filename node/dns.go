@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/nameserver"
 	"github.com/tallygate/tallygate/routing/domains"
@@ -60,11 +60,11 @@ func (n *gatewayLayer) serveNames() error {
 func (n *gatewayLayer) namedGateways() (list []nameserver.Gateway) {
 	probed := n.prober.Gateways()
 	for _, m := range n.cluster.Roster() {
-		if m.State == cluster.StateLeft {
+		if m.State == member.StateLeft {
 			continue
 		}
 
-		serves := m.State == cluster.StateAlive || m.State == cluster.StateSuspect
+		serves := m.State == member.StateAlive || m.State == member.StateSuspect
 		if g, ok := probed[m.ID]; ok && !g.Up {
 			serves = false
 		}
@@ -86,8 +86,8 @@ func (n *clusterLayer) answersDNS() bool {
 	if n.settings.ACME.DNSHook != "" {
 		return true
 	}
-	return slices.ContainsFunc(n.cluster.Roster(), func(m cluster.Member) bool {
-		return m.DNS && (m.State == cluster.StateAlive || m.State == cluster.StateDraining)
+	return slices.ContainsFunc(n.cluster.Roster(), func(m member.Member) bool {
+		return m.DNS && (m.State == member.StateAlive || m.State == member.StateDraining)
 	})
 }
 
@@ -140,7 +140,7 @@ func (n *gatewayLayer) awaitTXT(ctx context.Context, name, value string) {
 }
 
 // publishesTXT reports whether a member's name server returns a TXT record.
-func (n *gatewayLayer) publishesTXT(ctx context.Context, m cluster.Member, name, value string) bool {
+func (n *gatewayLayer) publishesTXT(ctx context.Context, m member.Member, name, value string) bool {
 	var answer txtAnswer
 	var err error
 	if m.Self {

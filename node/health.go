@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/node/version"
@@ -159,7 +159,7 @@ func (n *adminLayer) Status() wire.Status {
 	}
 
 	s.NeedsAttention, _ = n.problems.List(ctx, problems.Scope{Cluster: true}, problems.Fresh)
-	if err := n.cluster.Leaderless(); errors.Is(err, cluster.ErrNoLeader) {
+	if err := n.cluster.Leaderless(); errors.Is(err, member.ErrNoLeader) {
 		s.Raft.Problem = err.Error()
 	}
 	return s

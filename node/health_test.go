@@ -15,7 +15,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/status"
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/config"
 )
 
@@ -74,7 +74,7 @@ func TestHealthChecks(t *testing.T) {
 		assert.Equal(t, !drained, n.vitals().Ready, "drained=%t: readiness for other nodes", drained)
 	}
 
-	assert.ErrorIs(t, n.operations.Drain(t.Context(), "unknown", true), cluster.ErrUnknownMember, "draining an unknown node")
+	assert.ErrorIs(t, n.operations.Drain(t.Context(), "unknown", true), member.ErrUnknownMember, "draining an unknown node")
 	require.NoError(t, n.operations.Drain(t.Context(), n.id, true))
 	assert.True(t, n.draining.Load(), "the node didn't drain itself")
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -60,7 +60,7 @@ func (n *listenerLayer) leave(ctx context.Context, force bool) (lost string, err
 
 	// The node is sure that it is still a member only if the leader has asked about its events and then refused. After any other
 	// error, such as a lost response, the node may have left without knowing it.
-	refused := errors.As(err, new(*cluster.Refusal))
+	refused := errors.As(err, new(*member.Refusal))
 	wasAsked := n.departure.Load() != earlierDeparture
 	if refused && wasAsked {
 		n.endDeparture(nil)
@@ -152,7 +152,7 @@ func (n *clusterLayer) endDeparture(next *context.CancelFunc) {
 // wouldLose checks whether events would be lost if a node is removed. See [cluster.Options].
 func (n *clusterLayer) wouldLose(ctx context.Context, node *catalog.Node) (lost, remedy string) {
 	present := false
-	var storing []cluster.Member // the other analytics nodes that run
+	var storing []member.Member // the other analytics nodes that run
 	for _, m := range n.cluster.Roster() {
 		switch {
 		case !m.State.Present():
@@ -179,7 +179,7 @@ func (n *clusterLayer) wouldLose(ctx context.Context, node *catalog.Node) (lost,
 		return describeLoss(node.Name, only, storing)
 	}
 
-	anotherIsComplete := slices.ContainsFunc(storing, func(m cluster.Member) bool { return m.Events == cluster.EventsComplete })
+	anotherIsComplete := slices.ContainsFunc(storing, func(m member.Member) bool { return m.Events == member.EventsComplete })
 	if anotherIsComplete {
 		return "node " + node.Name + " is not responding and may have events that no other node has stored", "start it again"
 	}
@@ -205,7 +205,7 @@ func (n *clusterLayer) askLastCopy(ctx context.Context, node string, present boo
 
 // describeLoss returns a message about the events that only one node has, and how to save them. storing lists the other nodes
 // that store events.
-func describeLoss(name string, only analytics.LastCopy, storing []cluster.Member) (lost, remedy string) {
+func describeLoss(name string, only analytics.LastCopy, storing []member.Member) (lost, remedy string) {
 	const seeStatus = "correct the cause that `tallygate status` shows there"
 	switch {
 	case only == (analytics.LastCopy{}):
@@ -236,7 +236,7 @@ func describeLoss(name string, only analytics.LastCopy, storing []cluster.Member
 }
 
 // copyRemedy returns advice on how to copy the events that exist on only one node to another node.
-func copyRemedy(only analytics.LastCopy, storing []cluster.Member) string {
+func copyRemedy(only analytics.LastCopy, storing []member.Member) string {
 	if only.Awaited != "" {
 		return "wait until " + only.Awaited + " runs and has stored them (nodes with a shorter --retention don't count)"
 	}

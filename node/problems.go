@@ -16,10 +16,10 @@ import (
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/datadir"
 	"github.com/tallygate/tallygate/node/status/operations"
@@ -59,7 +59,7 @@ func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finde
 // unjoinedCluster describes a node that has no catalog yet, and so no list of members.
 func (n *clusterLayer) unjoinedCluster() problems.Cluster {
 	self := problems.Node{
-		Member:   cluster.Member{ID: n.id, Name: n.settings.Name, Self: true, State: cluster.StateAlive, Role: cluster.RoleReplica},
+		Member:   member.Member{ID: n.id, Name: n.settings.Name, Self: true, State: member.StateAlive, Role: member.RoleReplica},
 		Observed: problems.Observed{Faults: n.serviceFaults()},
 	}
 	return problems.Cluster{Nodes: []problems.Node{self}, Started: n.started}
@@ -198,7 +198,7 @@ func (n *clusterLayer) eventFaults(ctx context.Context, recording *status.Record
 // streamFaults returns the running members whose events this node has never been able to read.
 func (n *clusterLayer) streamFaults(recording *status.Recording) (faults faultList) {
 	for _, m := range n.cluster.Roster() {
-		isRunningPeer := !m.Self && m.State == cluster.StateAlive && m.Since != nil
+		isRunningPeer := !m.Self && m.State == member.StateAlive && m.Since != nil
 		hasSettled := isRunningPeer && min(time.Since(*m.Since), time.Since(n.started)) > time.Minute
 		neverOpened := slices.ContainsFunc(recording.Streams, func(s status.Stream) bool {
 			return s.Node == m.ID && s.Segments == nil && s.Error != ""

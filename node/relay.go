@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/routing/origin"
 )
@@ -47,7 +48,7 @@ func (r relay) RoundTrip(req *http.Request) (*http.Response, error) {
 		if len(askedRegions) == maxRelays || req.Context().Err() != nil {
 			break
 		}
-		if m.Self || m.State != cluster.StateAlive || askedRegions[m.Region] {
+		if m.Self || m.State != member.StateAlive || askedRegions[m.Region] {
 			continue
 		}
 		askedRegions[m.Region] = true

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/status/probe"
 )
 
@@ -53,7 +53,7 @@ func (n *gatewayLayer) clientsMustWait() bool {
 
 // cachedAnswers holds what this node knows about the cluster's DNS answers that resolvers may still have cached.
 type cachedAnswers struct {
-	members []cluster.Member
+	members []member.Member
 	probed  map[string]probe.Gateway // by node ID
 	oldest  time.Time                // earlier answers have expired
 	held    bool                     // systemd holds the listeners already
@@ -62,7 +62,7 @@ type cachedAnswers struct {
 // mayListOnlySelf reports whether this node may be the only working gateway in an answer. The states of this node
 // and of the name servers don't matter, because answers outlast a drain or a stop.
 func (c cachedAnswers) mayListOnlySelf() bool {
-	i := slices.IndexFunc(c.members, func(m cluster.Member) bool { return m.Self })
+	i := slices.IndexFunc(c.members, func(m member.Member) bool { return m.Self })
 	if i < 0 || !slices.ContainsFunc(c.members, c.mayAnswerDNS) {
 		return false
 	}
@@ -84,16 +84,16 @@ func (c cachedAnswers) mayListOnlySelf() bool {
 
 // mayAnswerDNS reports whether a member counts as a name server. Just after a start, this node hasn't learned the other members'
 // roles from gossip yet, so the decision of the previous process stands.
-func (c cachedAnswers) mayAnswerDNS(m cluster.Member) bool {
+func (c cachedAnswers) mayAnswerDNS(m member.Member) bool {
 	isUnheard := !m.Self && m.Gossip == ""
-	return m.State != cluster.StateLeft && (m.DNS || isUnheard && c.held)
+	return m.State != member.StateLeft && (m.DNS || isUnheard && c.held)
 }
 
 // servedThroughout reports whether a member has served without interruption since the oldest DNS answer that may
 // still be cached. Being up isn't enough: in a rolling upgrade, the previously restarted node is back before the
 // answers that omit it have expired.
-func (c cachedAnswers) servedThroughout(m cluster.Member) bool {
-	stayedAlive := m.State == cluster.StateAlive && m.Since != nil && m.Since.Before(c.oldest)
+func (c cachedAnswers) servedThroughout(m member.Member) bool {
+	stayedAlive := m.State == member.StateAlive && m.Since != nil && m.Since.Before(c.oldest)
 
 	g, isProbed := c.probed[m.ID]
 	keptResponding := !isProbed || g.Up && g.Since.Before(c.oldest)

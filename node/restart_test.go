@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/status/probe"
 )
 
@@ -23,9 +23,9 @@ func TestCachedAnswersMayListOnlyThisNode(t *testing.T) {
 		{"a second gateway serves", func(*cachedAnswers) {}, false},
 		{"it can't be probed", func(c *cachedAnswers) { clear(c.probed) }, false},
 		{"it is in another region", func(c *cachedAnswers) { c.members[second].Region = "south" }, true},
-		{"it is drained", func(c *cachedAnswers) { c.members[second].State = cluster.StateDraining }, true},
-		{"it is suspect", func(c *cachedAnswers) { c.members[second].State = cluster.StateSuspect }, true},
-		{"it is dead", func(c *cachedAnswers) { c.members[second].State = cluster.StateDead }, true},
+		{"it is drained", func(c *cachedAnswers) { c.members[second].State = member.StateDraining }, true},
+		{"it is suspect", func(c *cachedAnswers) { c.members[second].State = member.StateSuspect }, true},
+		{"it is dead", func(c *cachedAnswers) { c.members[second].State = member.StateDead }, true},
 		{"it has just come back", func(c *cachedAnswers) { c.members[second].Since = &after }, true},
 		{"it hangs", func(c *cachedAnswers) { c.probed["second"] = probe.Gateway{Since: before} }, true},
 		{"it hung a moment ago", func(c *cachedAnswers) { c.probed["second"] = probe.Gateway{Up: true, Since: after} }, true},
@@ -33,28 +33,28 @@ func TestCachedAnswersMayListOnlyThisNode(t *testing.T) {
 		{"it lacks IPv4", func(c *cachedAnswers) { c.members[second].Public = []netip.Addr{six.Next()} }, true},
 		{"this node lacks IPv6", func(c *cachedAnswers) { c.members[self].Public = []netip.Addr{four} }, false},
 		{"both are drained", func(c *cachedAnswers) {
-			c.members[self].State, c.members[second].State = cluster.StateDraining, cluster.StateDraining
+			c.members[self].State, c.members[second].State = member.StateDraining, member.StateDraining
 		}, true},
 		{"answers outlast their name server", func(c *cachedAnswers) {
-			c.members[second].State, c.members[nameServer].State = cluster.StateDead, cluster.StateStopped
+			c.members[second].State, c.members[nameServer].State = member.StateDead, member.StateStopped
 		}, true},
 		{"it got its listeners back, and has heard of no member yet", func(c *cachedAnswers) {
-			c.held, c.members = true, []cluster.Member{c.members[self], {State: cluster.StateDead}}
+			c.held, c.members = true, []member.Member{c.members[self], {State: member.StateDead}}
 		}, true},
 		{"it was alone until a member without DNS joined", func(c *cachedAnswers) {
-			c.held, c.members = true, []cluster.Member{c.members[self], {State: cluster.StateAlive, Gossip: "192.0.2.9:7946"}}
+			c.held, c.members = true, []member.Member{c.members[self], {State: member.StateAlive, Gossip: "192.0.2.9:7946"}}
 		}, false},
 		{"no member answers DNS", func(c *cachedAnswers) {
-			c.members[second].State, c.members[nameServer].DNS = cluster.StateDead, false
+			c.members[second].State, c.members[nameServer].DNS = member.StateDead, false
 		}, false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := cachedAnswers{
-				members: []cluster.Member{
-					self:       {Self: true, Region: "north", State: cluster.StateAlive, Since: &before, Public: []netip.Addr{four, six}},
-					second:     {ID: "second", Region: "north", State: cluster.StateAlive, Since: &before, Public: []netip.Addr{four.Next(), six.Next()}},
-					nameServer: {DNS: true, Region: "south", State: cluster.StateAlive, Since: &before},
+				members: []member.Member{
+					self:       {Self: true, Region: "north", State: member.StateAlive, Since: &before, Public: []netip.Addr{four, six}},
+					second:     {ID: "second", Region: "north", State: member.StateAlive, Since: &before, Public: []netip.Addr{four.Next(), six.Next()}},
+					nameServer: {DNS: true, Region: "south", State: member.StateAlive, Since: &before},
 				},
 				probed: map[string]probe.Gateway{"second": {Up: true, Since: before}},
 				oldest: oldest,

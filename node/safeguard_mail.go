@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/node/config"
@@ -96,7 +96,7 @@ func (s mailSafeguard) Status(ctx context.Context) (status safeguard.Status) {
 	return status
 }
 
-func (s mailSafeguard) resultOf(ctx context.Context, m *cluster.Member) (result notify.MailResult) {
+func (s mailSafeguard) resultOf(ctx context.Context, m *member.Member) (result notify.MailResult) {
 	if m.Self {
 		return s.ownResult()
 	}

@@ -35,7 +35,7 @@ const (
 
 // read collects a batch and offers it to the writer until it is accepted. While one batch is
 // being written, it collects the next.
-func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, segments []spool.Segment, next uint64) error {
+func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, segments []status.Segment, next uint64) error {
 	// Next blocks, so another goroutine calls it.
 	ctx, stop := context.WithCancel(ctx)
 	arrived := make(chan jetstream.Msg, 16)
@@ -113,7 +113,7 @@ func (r *Reader) read(ctx context.Context, messages jetstream.MessagesContext, s
 // receive reads one message. JetStream doesn't report gaps: it delivers the next message that
 // it has. At the first gap, the session ends and a new one checks again; messages that are
 // still missing then are lost.
-func (r *Reader) receive(msg jetstream.Msg, segments []spool.Segment, next uint64) (received, error) {
+func (r *Reader) receive(msg jetstream.Msg, segments []status.Segment, next uint64) (received, error) {
 	meta, err := msg.Metadata()
 	if err != nil {
 		return received{}, fmt.Errorf("read message: %w", err)
@@ -187,7 +187,7 @@ func (r *Reader) committed(part []received, rows []store.Row) {
 // the reader connects before the spool has noted the loss. The reader waits for message 21, and would skip the new messages 11 to 20.
 //
 // Each incarnation ends only one session, so that a damaged history can't keep its messages from being read.
-func (r *Reader) checkIncarnation(incarnation [16]byte, segments []spool.Segment, sequence uint64) error {
+func (r *Reader) checkIncarnation(incarnation [16]byte, segments []status.Segment, sequence uint64) error {
 	newest := segments[len(segments)-1]
 	isKnown := sequence < newest.First || incarnation == incarnationOf(newest)
 	if isKnown || incarnation == r.unlisted {

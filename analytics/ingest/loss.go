@@ -55,7 +55,7 @@ func (r *Reader) countCuts(cuts []spool.Cut, start startPosition) {
 			continue
 		}
 
-		stored := r.offsets[incarnationOf(spool.Segment{Incarnation: cut.Incarnation})]
+		stored := r.offsets[incarnationOf(status.Segment{Incarnation: cut.Incarnation})]
 		lost := Gap{Incarnation: cut.Incarnation, From: max(cut.From, stored+1), To: cut.To}
 		r.count(lost, lost.From)
 	}

@@ -326,7 +326,7 @@ func TestReaderFindsMessagesThatReuseLostSequences(t *testing.T) {
 	s.append(20)
 
 	r := New(Options{Node: "n1", Store: s.store})
-	staleHistory := []spool.Segment{{Incarnation: before, First: 1}}
+	staleHistory := []status.Segment{{Incarnation: before, First: 1}}
 	next := message{sequence: 21, incarnation: s.Status().Incarnation}
 	if _, err := r.receive(next, staleHistory, 21); !errors.Is(err, errNewIncarnation) {
 		t.Fatalf("a message of the new incarnation: got %v, want the session to end", err)

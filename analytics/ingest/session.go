@@ -115,7 +115,7 @@ type startPosition struct {
 // locate finds the first message that isn't stored, using the stream's segments, its first
 // sequence, and the stored position of each incarnation. If that is unclear, it starts too
 // early, because the store ignores duplicates.
-func locate(segments []spool.Segment, first uint64, stored map[[16]byte]uint64) startPosition {
+func locate(segments []status.Segment, first uint64, stored map[[16]byte]uint64) startPosition {
 	p := startPosition{next: max(first, 1)}
 	if len(segments) > 0 && segments[0].First > p.next {
 		return p // the stream begins with messages of incarnations that it no longer lists
@@ -150,7 +150,7 @@ func locate(segments []spool.Segment, first uint64, stored map[[16]byte]uint64) 
 }
 
 // lastStored returns the index of the last segment of which a message is stored, or -1.
-func lastStored(segments []spool.Segment, stored map[[16]byte]uint64) int {
+func lastStored(segments []status.Segment, stored map[[16]byte]uint64) int {
 	for i, seg := range slices.Backward(segments) {
 		if stored[incarnationOf(seg)] > 0 {
 			return i
@@ -160,7 +160,7 @@ func lastStored(segments []spool.Segment, stored map[[16]byte]uint64) int {
 }
 
 // Unread returns how many messages of a stream a store still has to read, like [locate].
-func Unread(segments []spool.Segment, first, last uint64, stored map[[16]byte]uint64) uint64 {
+func Unread(segments []status.Segment, first, last uint64, stored map[[16]byte]uint64) uint64 {
 	return last + 1 - min(last+1, locate(segments, first, stored).next)
 }
 
@@ -175,14 +175,14 @@ func newest(stored map[[16]byte]uint64, before uint64) (last uint64) {
 	return last
 }
 
-func incarnationOf(seg spool.Segment) [16]byte {
+func incarnationOf(seg status.Segment) [16]byte {
 	id, _ := uuid.Parse(seg.Incarnation) // Segments has validated it, or it is empty
 	return id
 }
 
 // segmentAt returns the segment that contains a sequence. If the stream no longer lists that segment, the result's Incarnation is empty.
-func segmentAt(segments []spool.Segment, sequence uint64) spool.Segment {
-	found := spool.Segment{First: sequence}
+func segmentAt(segments []status.Segment, sequence uint64) status.Segment {
+	found := status.Segment{First: sequence}
 	for _, seg := range segments {
 		if seg.First <= sequence {
 			found = seg

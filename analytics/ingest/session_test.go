@@ -20,9 +20,9 @@ import (
 )
 
 // segments returns segments for pairs of an incarnation and its first sequence.
-func segments(pairs ...any) (list []spool.Segment) {
+func segments(pairs ...any) (list []status.Segment) {
 	for i := 0; i < len(pairs); i += 2 {
-		list = append(list, spool.Segment{Incarnation: pairs[i].(string), First: uint64(pairs[i+1].(int))})
+		list = append(list, status.Segment{Incarnation: pairs[i].(string), First: uint64(pairs[i+1].(int))})
 	}
 	return list
 }
@@ -31,7 +31,7 @@ func TestReadingContinuesAfterTheLastStoredMessage(t *testing.T) {
 	const a, b, c = "0189f7ea-ae2c-4809-8aeb-b819cf5e9e7a", "0189f7ea-ae2c-4809-8aeb-b819cf5e9e7b", "0189f7ea-ae2c-4809-8aeb-b819cf5e9e7c"
 	type stored map[string]uint64
 	tests := map[string]struct {
-		segments []spool.Segment
+		segments []status.Segment
 		first    uint64
 		stored   stored
 		want     startPosition

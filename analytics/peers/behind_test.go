@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -28,7 +28,7 @@ func TestQueryOfAStoreThatStaysBehindFailsWithTheCause(t *testing.T) {
 
 func TestBackupWaitsForAsLongAsTheStoreMakesProgress(t *testing.T) {
 	const incarnation = "6f1d3c52-7b0e-4a39-9c55-0d2e8a41b7f3"
-	stream := RecordedStream{Node: "n1", Segments: []spool.Segment{{Incarnation: incarnation, First: 1}}, First: 1, Last: 300}
+	stream := RecordedStream{Node: "n1", Segments: []status.Segment{{Incarnation: incarnation, First: 1}}, First: 1, Last: 300}
 	b := &Backup{recorded: Recorded{nodes: []Peer{{ID: "n1", Name: "lima"}}, Streams: []RecordedStream{stream}}}
 
 	for stopsAt, want := range map[uint64]string{300: "", 280: "20 batches of events of node lima"} {

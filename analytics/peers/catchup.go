@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
-	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -334,7 +333,7 @@ func openStream(streams []status.Stream, node string) (_ status.Stream, ok bool)
 
 // segmentOf returns the position of a range's incarnation among the segments of a stream, or -1.
 func segmentOf(s status.Stream, g ingest.Gap) int {
-	return slices.IndexFunc(s.Segments, func(s spool.Segment) bool { return s.Incarnation == g.Incarnation })
+	return slices.IndexFunc(s.Segments, func(s status.Segment) bool { return s.Incarnation == g.Incarnation })
 }
 
 // willRead reports whether our reader will still receive the last message of a range: the reader hasn't passed that message, and

@@ -117,7 +117,7 @@ func TestOnlyEventsThatNoStreamProvidesAreCopied(t *testing.T) {
 	reading := func(sequence uint64, incarnations ...string) status.Stream {
 		s := status.Stream{Node: "a", Sequence: sequence}
 		for i, id := range incarnations {
-			s.Segments = append(s.Segments, spool.Segment{Incarnation: id, First: uint64(i)*100 + 1})
+			s.Segments = append(s.Segments, status.Segment{Incarnation: id, First: uint64(i)*100 + 1})
 		}
 		return s
 	}

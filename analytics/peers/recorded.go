@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/ingest"
 	"github.com/tallygate/tallygate/analytics/spool"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
 
@@ -26,10 +27,10 @@ type Recorded struct {
 
 // RecordedStream is the state of a node's stream.
 type RecordedStream struct {
-	Node     string          `json:"node"`
-	Segments []spool.Segment `json:"segments"`
-	First    uint64          `json:"first"`
-	Last     uint64          `json:"last"`
+	Node     string           `json:"node"`
+	Segments []status.Segment `json:"segments"`
+	First    uint64           `json:"first"`
+	Last     uint64           `json:"last"`
 }
 
 // Unread returns how many of the stream's messages a store with these positions hasn't read.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
 )
@@ -19,7 +18,7 @@ func TestShorterRetentionIsCopiedLast(t *testing.T) {
 	from := Other{Peer{ID: "short", Analytics: true, Alive: true}, keeping(30, upTo(9))}
 	long, down := Peer{ID: "long", Analytics: true, Alive: true}, Peer{ID: "long", Analytics: true}
 	away := Peer{ID: "a", NATSAddress: "x"}
-	open := []status.Stream{{Node: "a", Sequence: 5, Segments: []spool.Segment{{Incarnation: "1", First: 1}}}}
+	open := []status.Stream{{Node: "a", Sequence: 5, Segments: []status.Segment{{Incarnation: "1", First: 1}}}}
 	skipped := upTo(9, 2, 4)
 	for name, test := range map[string]struct {
 		ours    Coverage
@@ -57,7 +56,7 @@ func TestAnArchivingStoreReadsStreamsBeforeItCopies(t *testing.T) {
 	theirs.RetainsFrom, theirs.Expired = limit, []store.Period{{From: limit.AddDate(0, 0, -1), To: limit}}
 
 	from := Other{Peer{ID: "a", Analytics: true, Alive: true}, theirs}
-	streams := []status.Stream{{Node: "a", Sequence: 5, Segments: []spool.Segment{{Incarnation: "1", First: 1}}}}
+	streams := []status.Stream{{Node: "a", Sequence: 5, Segments: []status.Segment{{Incarnation: "1", First: 1}}}}
 	for _, ours.holdsRows = range []bool{false, true} {
 		reading, err := (&CatchUp{}).checkLastResort(ours, from, []Peer{from.Peer}, nil, streams)
 		assert.NoError(t, err, "the store holds rows: %t", ours.holdsRows)

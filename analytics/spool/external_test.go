@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
@@ -97,7 +98,7 @@ func TestExternalServersKeepTheStream(t *testing.T) {
 	if got := mustPublish(t, s, "c"); got != 3 {
 		t.Errorf("next sequence %d, want 3", got)
 	}
-	want := []Segment{{Incarnation: first, First: 1}, {Incarnation: s.Status().Incarnation, First: 3}}
+	want := []status.Segment{{Incarnation: first, First: 1}, {Incarnation: s.Status().Incarnation, First: 3}}
 	if got := segments(t, s); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("segments %v, want %v", got, want)
 	}

@@ -7,12 +7,14 @@ import (
 	"strconv"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/tallygate/tallygate/analytics/status"
 )
 
 // History is what a stream's metadata records about the stream's messages. It lets a reader detect messages that damage has
 // destroyed at either end of the stream, where they leave no visible gap.
 type History struct {
-	Segments []Segment
+	Segments []status.Segment
 	// Deleted is the last sequence that the spool has deleted on purpose. Later messages that are
 	// missing were lost.
 	Deleted uint64

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
@@ -19,14 +20,14 @@ const segmentsKey = "tallygate-segments"
 // messages in the stream need a segment.
 const maxSegments = 2000
 
-func formatSegments(segments []Segment) string {
-	return slicesx.Join(segments, ",", func(seg Segment) string { return fmt.Sprintf("%s:%d", seg.Incarnation, seg.First) })
+func formatSegments(segments []status.Segment) string {
+	return slicesx.Join(segments, ",", func(seg status.Segment) string { return fmt.Sprintf("%s:%d", seg.Incarnation, seg.First) })
 }
 
 // Segments reads the segments of a stream from its metadata. It returns an error if another program
 // created the stream.
-func Segments(metadata map[string]string) ([]Segment, error) {
-	var segments []Segment
+func Segments(metadata map[string]string) ([]status.Segment, error) {
+	var segments []status.Segment
 	for _, entry := range strings.Split(metadata[segmentsKey], ",") {
 		incarnation, first, _ := strings.Cut(entry, ":")
 		n, err := strconv.ParseUint(first, 10, 64)
@@ -36,15 +37,15 @@ func Segments(metadata map[string]string) ([]Segment, error) {
 		if k := len(segments); k > 0 && segments[k-1].First >= n {
 			return nil, fmt.Errorf("stream metadata: segment %q out of order", entry)
 		}
-		segments = append(segments, Segment{Incarnation: incarnation, First: n})
+		segments = append(segments, status.Segment{Incarnation: incarnation, First: n})
 	}
 	return segments, nil
 }
 
 // advance adds an incarnation that begins after the stream's last message. It drops segments
 // without messages.
-func advance(segments []Segment, state jetstream.StreamState, incarnation string) []Segment {
-	next := Segment{Incarnation: incarnation, First: state.LastSeq + 1}
+func advance(segments []status.Segment, state jetstream.StreamState, incarnation string) []status.Segment {
+	next := status.Segment{Incarnation: incarnation, First: state.LastSeq + 1}
 	for len(segments) > 0 && segments[len(segments)-1].First >= next.First {
 		segments = segments[:len(segments)-1]
 	}

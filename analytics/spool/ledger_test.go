@@ -13,13 +13,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // A damaged ledger must not make up a loss.
 func TestEveryWrongBitOfTheLedgerIsNoticed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "ledger")
-	want := History{Segments: []Segment{{Incarnation: uuid.NewString(), First: 3}}, Deleted: 2, Cuts: []Cut{{uuid.NewString(), 3, 9, 3}}}
+	want := History{Segments: []status.Segment{{Incarnation: uuid.NewString(), First: 3}}, Deleted: 2, Cuts: []Cut{{uuid.NewString(), 3, 9, 3}}}
 	l, err := createLedger(path, "stream", want, 2)
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(l.record(12345), l.close()))
@@ -60,7 +61,7 @@ func TestSpoolWorksWithoutItsLedger(t *testing.T) {
 }
 
 func TestCutsAreKeptUntilTheMessageAfterThemIsDeleted(t *testing.T) {
-	h := History{Segments: []Segment{{Incarnation: "a", First: 1}, {Incarnation: "b", First: 10}}, Deleted: 2}
+	h := History{Segments: []status.Segment{{Incarnation: "a", First: 1}, {Incarnation: "b", First: 10}}, Deleted: 2}
 	h.Cuts = h.cutsAfter(6, 15)
 	want := []Cut{{"a", 7, 10, 7}, {"b", 10, 16, 7}}
 	if got := h.begin(jetstream.StreamState{FirstSeq: 3, LastSeq: 6}, "c").Cuts; !reflect.DeepEqual(got, want) {

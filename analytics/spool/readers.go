@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -205,8 +206,8 @@ func (s *Spool) Unopened() bool {
 }
 
 // Status returns the current state from memory.
-func (s *Spool) Status() Status {
-	st := Status{Stream: s.stream, Pending: s.Pending(), Unshipped: s.Unshipped()}
+func (s *Spool) Status() status.Spool {
+	st := status.Spool{Stream: s.stream, Pending: s.Pending(), Unshipped: s.Unshipped()}
 	if err := s.Writable(); err != nil {
 		st.Error = err.Error()
 	}
@@ -222,9 +223,9 @@ func (s *Spool) Status() Status {
 		st.Oldest = s.oldest
 	}
 	for id, r := range s.readers {
-		st.Readers = append(st.Readers, ReaderStatus{Node: id, Stored: r.Stored, Behind: s.pendingAfter(r.Stored), Reported: r.Reported, Dropped: r.Dropped})
+		st.Readers = append(st.Readers, status.SpoolReader{Node: id, Stored: r.Stored, Behind: s.pendingAfter(r.Stored), Reported: r.Reported, Dropped: r.Dropped})
 	}
-	slices.SortFunc(st.Readers, func(a, b ReaderStatus) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(st.Readers, func(a, b status.SpoolReader) int { return strings.Compare(a.Node, b.Node) })
 	return st
 }
 

@@ -8,7 +8,7 @@
 // which restarts or repeats if the disk or the end of a file was lost. So each start of the
 // server creates a new incarnation at the next sequence, whether or not anything was lost. That
 // takes one entry in the stream's metadata, and ensures that a new event never has the position
-// of an old one. See [Segment]. [History] tells readers which messages were lost.
+// of an old one. See [status.Segment]. [History] tells readers which messages were lost.
 package spool
 
 import (

@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/thejerf/suture/v4"
 
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
@@ -75,7 +76,7 @@ func mustPublish(t *testing.T, s *Spool, id string) uint64 {
 	return sequence
 }
 
-func segments(t *testing.T, s *Spool) []Segment {
+func segments(t *testing.T, s *Spool) []status.Segment {
 	t.Helper()
 	list, err := Segments(mustStream(t, s).CachedInfo().Config.Metadata)
 	require.NoError(t, err)
@@ -101,7 +102,7 @@ func TestEachStartBeginsANewIncarnation(t *testing.T) {
 	if got := mustPublish(t, s, "c"); got != 3 {
 		t.Errorf("next sequence %d, want 3", got)
 	}
-	want := []Segment{{Incarnation: first, First: 1}, {Incarnation: s.Status().Incarnation, First: 3}}
+	want := []status.Segment{{Incarnation: first, First: 1}, {Incarnation: s.Status().Incarnation, First: 3}}
 	if got := segments(t, s); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("segments %v, want %v", got, want)
 	}
@@ -425,58 +426,58 @@ func smallDisk(t *testing.T, size string) string {
 func TestAdvanceSegments(t *testing.T) {
 	const a, b, c = "0189f7ea-ae2c-4809-8aeb-b819cf5e9e7a", "0189f7ea-ae2c-4809-8aeb-b819cf5e9e7b", "0189f7ea-ae2c-4809-8aeb-b819cf5e9e7c"
 	tests := map[string]struct {
-		segments    []Segment
+		segments    []status.Segment
 		first, last uint64
-		want        []Segment
+		want        []status.Segment
 	}{
-		"a new stream": {want: []Segment{{Incarnation: c, First: 1}}},
+		"a new stream": {want: []status.Segment{{Incarnation: c, First: 1}}},
 		"messages since the last start": {
-			segments: []Segment{{Incarnation: a, First: 1}},
+			segments: []status.Segment{{Incarnation: a, First: 1}},
 			first:    1,
 			last:     9,
-			want:     []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}},
+			want:     []status.Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}},
 		},
 		"no message since the last start": {
-			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			segments: []status.Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
 			first:    1,
 			last:     9,
-			want:     []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}},
+			want:     []status.Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 10}},
 		},
 		"the newest messages are lost": {
-			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			segments: []status.Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
 			first:    1,
 			last:     7,
-			want:     []Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 8}},
+			want:     []status.Segment{{Incarnation: a, First: 1}, {Incarnation: c, First: 8}},
 		},
 		"all files are lost": {
-			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
-			want:     []Segment{{Incarnation: c, First: 1}},
+			segments: []status.Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			want:     []status.Segment{{Incarnation: c, First: 1}},
 		},
 		"the oldest messages are removed": {
-			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			segments: []status.Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
 			first:    12,
 			last:     20,
-			want:     []Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
+			want:     []status.Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
 		},
 		"an incarnation is removed": {
-			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			segments: []status.Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
 			first:    10,
 			last:     20,
-			want:     []Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
+			want:     []status.Segment{{Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
 		},
 		"one of its messages is left": {
-			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			segments: []status.Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
 			first:    9,
 			last:     20,
-			want:     []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
+			want:     []status.Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}, {Incarnation: c, First: 21}},
 		},
 		"all messages are removed": {
-			segments: []Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
+			segments: []status.Segment{{Incarnation: a, First: 1}, {Incarnation: b, First: 10}},
 			first:    21,
 			last:     20,
-			want:     []Segment{{Incarnation: c, First: 21}},
+			want:     []status.Segment{{Incarnation: c, First: 21}},
 		},
-		"only the metadata is lost": {first: 5, last: 20, want: []Segment{{Incarnation: c, First: 21}}},
+		"only the metadata is lost": {first: 5, last: 20, want: []status.Segment{{Incarnation: c, First: 21}}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -493,7 +494,7 @@ func TestAdvanceSegments(t *testing.T) {
 		got, err := Segments(map[string]string{segmentsKey: bad})
 		assert.Error(t, err, "%q is read as %v", bad, got)
 	}
-	if got := advance(slices.Repeat([]Segment{{Incarnation: a, First: 5}}, maxSegments), jetstream.StreamState{LastSeq: 9}, c); len(got) != maxSegments {
+	if got := advance(slices.Repeat([]status.Segment{{Incarnation: a, First: 5}}, maxSegments), jetstream.StreamState{LastSeq: 9}, c); len(got) != maxSegments {
 		t.Errorf("%d segments, want %d", len(got), maxSegments)
 	}
 }

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 func TestNoChangeIsPlannedOnAnOutdatedCatalog(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.CatchUp = func(context.Context) error { return cluster.ErrOutdated }
+	env.api.opts.CatchUp = func(context.Context) error { return member.ErrOutdated }
 	before := env.catalog.View().Version()
 
 	for _, op := range env.api.operations {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // failing is a catalog that can't be changed.
@@ -32,9 +32,9 @@ func TestErrorsOfTheCluster(t *testing.T) {
 		want   string
 	}{
 		{&fs.PathError{Op: "write", Path: "raft/log", Err: syscall.ENOSPC}, 503, "disk of this node is full"},
-		{cluster.ErrNoLeader, 503, cluster.ErrNoLeader.Error()},
-		{cluster.ErrLate, 503, cluster.ErrLate.Error()},
-		{cluster.ErrNotJoined, 503, cluster.ErrNotJoined.Error()},
+		{member.ErrNoLeader, 503, member.ErrNoLeader.Error()},
+		{member.ErrLate, 503, member.ErrLate.Error()},
+		{member.ErrNotJoined, 503, member.ErrNotJoined.Error()},
 		{errors.New("raft/log is damaged"), 500, "request_id"},
 	} {
 		env.api.opts.Catalog = failing{env.catalog.(local), fmt.Errorf("commit: %w", tt.err)}

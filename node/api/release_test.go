@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
@@ -69,7 +69,7 @@ func (r refusing) Propose(context.Context, *catalog.Command) (catalog.Result, er
 func TestFailedWithdrawalSaysThatNothingWasStopped(t *testing.T) {
 	env := newTestEnv(t)
 	for want, c := range map[string]refusing{
-		"the cluster has no leader":       {err: cluster.ErrNoLeader},
+		"the cluster has no leader":       {err: member.ErrNoLeader},
 		"some nodes run an older version": {result: catalog.Result{Errors: []*catalog.Error{env.catalog.View().CheckFormat(catalog.Format + 1)}}},
 	} {
 		c.local = env.catalog.(local)

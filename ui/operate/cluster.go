@@ -12,10 +12,10 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/report/display"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -90,7 +90,7 @@ func (s *handler) clusterState(r *http.Request) (st clusterState) {
 	var nodes int64
 	regions, versions := map[string]bool{}, map[string][]string{}
 	for _, m := range st.Members {
-		if st.Rows = append(st.Rows, s.memberRow(m)); m.State != cluster.StateLeft {
+		if st.Rows = append(st.Rows, s.memberRow(m)); m.State != member.StateLeft {
 			nodes, regions[m.Region] = nodes+1, true
 		}
 		if m.Version != "" && m.State.Present() {
@@ -99,7 +99,7 @@ func (s *handler) clusterState(r *http.Request) (st clusterState) {
 	}
 
 	// The heading uses the same members as the rows, since the findings may be some seconds older.
-	members := slicesx.Map(st.Members, func(m Member) cluster.Member { return m.Member })
+	members := slicesx.Map(st.Members, func(m Member) member.Member { return m.Member })
 	st.Absence = problems.AbsenceOf(members, list).Title()
 
 	st.Terms = page.TermsOf(s.Catalog())
@@ -139,9 +139,9 @@ func describeVersions(nodes map[string][]string) string {
 // StateName returns the node's state in the words of the page.
 func (m memberRow) StateName() string {
 	switch m.State {
-	case cluster.StateAlive:
+	case member.StateAlive:
 		return "up"
-	case cluster.StateDead, cluster.StateSuspect:
+	case member.StateDead, member.StateSuspect:
 		return "not responding"
 	}
 	return string(m.State)
@@ -188,7 +188,7 @@ func (s *handler) findNode(r *http.Request) (row memberRow, found bool) {
 			continue
 		}
 
-		replacesFormerNode := found && row.State == cluster.StateLeft && m.State != cluster.StateLeft
+		replacesFormerNode := found && row.State == member.StateLeft && m.State != member.StateLeft
 		if !found || replacesFormerNode {
 			row, found = s.memberRow(m), true
 		}
@@ -233,7 +233,7 @@ func (s *handler) showNode(w http.ResponseWriter, r *http.Request, user *catalog
 	data.nodeState = s.nodeState(r, node)
 	data.MayChange = s.Access.May(s.Session(r), catalog.ScopeCluster)
 	data.Drain = page.Command{ID: "drain-command", Label: "Or run this on the " + data.Terms.Node, Text: "tallygate drain"}
-	if node.State == cluster.StateDraining {
+	if node.State == member.StateDraining {
 		data.Drain.Text += " --off"
 	}
 	data.Remove = page.Command{ID: "remove-command", Label: "Or run this on any other node", Text: "tallygate remove " + shell.Quote(node.Name)}
@@ -274,7 +274,7 @@ func (s *handler) removeNode(w http.ResponseWriter, r *http.Request, user *catal
 	}
 	typed := strings.TrimSpace(r.PostFormValue("name"))
 	if typed != node.Name {
-		return s.refuseNode(w, r, user, &cluster.Refusal{Reason: "The node was not removed. Type its name, " + node.Name + ", to confirm."}, typed)
+		return s.refuseNode(w, r, user, &member.Refusal{Reason: "The node was not removed. Type its name, " + node.Name + ", to confirm."}, typed)
 	}
 	if err := s.opts.Cluster.Remove(r.Context(), node.ID, r.PostFormValue("force") == "yes"); err != nil {
 		return s.refuseNode(w, r, user, err, typed)
@@ -285,14 +285,14 @@ func (s *handler) removeNode(w http.ResponseWriter, r *http.Request, user *catal
 // refuseNode shows a node's page with the reason why a change was refused.
 func (s *handler) refuseNode(w http.ResponseWriter, r *http.Request, user *catalog.User, err error, typed string) error {
 	reason := err.Error()
-	refused, ok := errors.AsType[*cluster.Refusal](err)
+	refused, ok := errors.AsType[*member.Refusal](err)
 	switch {
 	case ok:
 		reason = refused.Reason
-	case errors.Is(err, cluster.ErrUnknownMember):
+	case errors.Is(err, member.ErrUnknownMember):
 		return page.ErrNotFound
-	case !errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrLate):
+	case !errors.Is(err, member.ErrNoLeader) && !errors.Is(err, member.ErrLate):
 		return err
 	}
-	return s.showNode(w, r, user, http.StatusConflict, nodePage{Message: page.Sentence("", reason), Typed: typed, Loses: errors.As(err, new(cluster.LosesEvents))})
+	return s.showNode(w, r, user, http.StatusConflict, nodePage{Message: page.Sentence("", reason), Typed: typed, Loses: errors.As(err, new(member.LosesEvents))})
 }

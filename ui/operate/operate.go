@@ -12,10 +12,10 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/recorder"
-	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -111,7 +111,7 @@ type Operations interface {
 	Drain(ctx context.Context, nodeID string, on bool) error
 
 	// Remove removes a node permanently. It is refused if too few voters would remain for a
-	// quorum and, without force, if no other node has all of its events ([cluster.LosesEvents]).
+	// quorum and, without force, if no other node has all of its events ([member.LosesEvents]).
 	Remove(ctx context.Context, nodeID string, force bool) error
 }
 
@@ -127,7 +127,7 @@ type Cluster struct {
 
 // Member is one node, with what this node has observed of it.
 type Member struct {
-	cluster.Member
+	member.Member
 	Probe     Probe
 	Recording *Recording // nil: not known in time
 }
@@ -143,5 +143,5 @@ type Probe struct {
 // Recording is the state of a node's event stream.
 type Recording struct {
 	Recorder recorder.Stats
-	Spool    spool.Status // its readers have names in place of IDs
+	Spool    status.Spool // its readers have names in place of IDs
 }

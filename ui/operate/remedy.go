@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -26,7 +26,7 @@ func (s *handler) toDrain(r *http.Request) (d drainPage) {
 		switch {
 		case slices.Contains(names, m.Name) && m.State.Present():
 			d.Nodes, d.IDs = append(d.Nodes, m.Name), append(d.IDs, m.ID)
-		case m.State == cluster.StateAlive && m.Probe.Err == nil:
+		case m.State == member.StateAlive && m.Probe.Err == nil:
 			d.Others = append(d.Others, m.Name)
 		}
 	}
@@ -52,7 +52,7 @@ func (s *handler) drainNodes(_ http.ResponseWriter, r *http.Request, _ *catalog.
 	}
 	for i, id := range d.IDs {
 		err := s.opts.Cluster.Drain(r.Context(), id, true)
-		if refused, ok := errors.AsType[*cluster.Refusal](err); ok {
+		if refused, ok := errors.AsType[*member.Refusal](err); ok {
 			return "", &page.Refused{Status: http.StatusConflict, Message: d.Nodes[i] + ": " + refused.Reason}
 		} else if err != nil {
 			return "", err

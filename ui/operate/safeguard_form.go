@@ -7,9 +7,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/ui/figures/firststeps"
 	"github.com/tallygate/tallygate/ui/page"
@@ -120,7 +120,7 @@ func shownValues(r *http.Request, stored safeguard.Summary, email string) url.Va
 
 func (f safeguardForm) describeArchive(r *http.Request, data *safeguardPage) {
 	for _, m := range f.opts.Cluster.Cluster(r.Context()).Members {
-		if m.Analytics && m.State != cluster.StateLeft {
+		if m.Analytics && m.State != member.StateLeft {
 			data.Writers = append(data.Writers, m.Name)
 		}
 	}

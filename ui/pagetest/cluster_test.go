@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
-	"github.com/tallygate/tallygate/analytics/spool"
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/operate"
@@ -27,12 +27,12 @@ func hostileCluster(o *fake.World) {
 	o.Cluster.Faults = map[string][]problems.Fault{}
 	for i, name := range nasty {
 		c.Members = append(c.Members, operate.Member{
-			Member: cluster.Member{
-				ID: name, Name: name, Region: name, State: cluster.State(name), Role: cluster.Role(name), Version: name, ObservedBy: name, Gateway: name,
-				Report: &cluster.Report{Vitals: cluster.Vitals{Unshipped: uint64(i)}},
+			Member: member.Member{
+				ID: name, Name: name, Region: name, State: member.State(name), Role: member.Role(name), Version: name, ObservedBy: name, Gateway: name,
+				Report: &member.Report{Vitals: member.Vitals{Unshipped: uint64(i)}},
 			},
 			Probe:     operate.Probe{Checked: fake.Now, Err: errors.New(name)},
-			Recording: &operate.Recording{Spool: spool.Status{Error: name, Readers: []spool.ReaderStatus{{Node: name}}}},
+			Recording: &operate.Recording{Spool: status.Spool{Error: name, Readers: []status.SpoolReader{{Node: name}}}},
 		})
 		o.Cluster.Faults[name] = []problems.Fault{{Kind: problems.RecordingStopped, Detail: name, Remedy: name}}
 		c.Unmatched = append(c.Unmatched, unmatched.Row{Host: name, Path: name, Count: 1})
@@ -53,7 +53,7 @@ var serverFails = having(longAgo("p-server"), fake.Times(50, fake.Request("p-ser
 func troubled(o *fake.World) {
 	o.Store.Must(catalog.Op{Credential: &catalog.Credential{ID: "cr", Owner: fake.Member, Registry: "ghcr.io", Username: "bot", TokenHost: "auth.ghcr.io", Sealed: []byte("old"), ServePrivate: true}},
 		catalog.Op{Package: &catalog.Package{ID: "p-edge", Owner: fake.Member, Name: "edge", Type: catalog.Docker, Image: &catalog.Image{Registry: "quay.test", Repository: "acme/edge"}}})
-	o.Cluster.State.Members[1].State = cluster.StateAlive
+	o.Cluster.State.Members[1].State = member.StateAlive
 	refused := o.Store.View().Credential("cr").UpdatedAt
 	o.Cluster.Faults = map[string][]problems.Fault{"gw-fra-1": {{Kind: problems.PasswordRefused, Host: "ghcr.io", Owner: fake.Member, At: refused}}}
 	o.Cluster.Origins = map[string][]origin.Health{"gw-iad-1": {{Host: "quay.test", Failures: 5, Since: fake.Now, Error: "no such host"}}}
@@ -77,12 +77,12 @@ func TestClusterPageSaysWhetherAllIsWell(t *testing.T) {
 
 func TestClusterHeadingNamesAnAbsentNodeAtOnce(t *testing.T) {
 	for _, tt := range []struct {
-		state        cluster.State
+		state        member.State
 		leader, want string
 	}{
-		{cluster.StateDead, "gw-fra-1", "gw-iad-1 isn’t responding"},
-		{cluster.StateStopped, "gw-fra-1", "gw-iad-1 is stopped"},
-		{cluster.StateDead, "", "1 problem, and gw-iad-1 isn’t responding"},
+		{member.StateDead, "gw-fra-1", "gw-iad-1 isn’t responding"},
+		{member.StateStopped, "gw-fra-1", "gw-iad-1 is stopped"},
+		{member.StateDead, "", "1 problem, and gw-iad-1 isn’t responding"},
 	} {
 		away := func(o *fake.World) {
 			well(o)
@@ -168,7 +168,7 @@ func TestDrainAndRemoveNodes(t *testing.T) {
 func TestRemovingTheLastCopyOfEventsNeedsConfirmation(t *testing.T) {
 	s := open(t, nil).as(fake.Operator)
 	s.opts.Cluster.Loses = "node gw-iad-1 has the last complete copy of 5 events"
-	s.opts.Cluster.State.Members[1].Events = cluster.EventsIncomplete
+	s.opts.Cluster.State.Members[1].Events = member.EventsIncomplete
 	s.see("/cluster").within("#node-n2").want("events missing")
 	before := s.see("/cluster/gw-iad-1")
 	before.within("main").want("some events missing").lacks("empty data directory")
@@ -195,7 +195,7 @@ func TestOnlyOperatorsWithTheScopeChangeNodes(t *testing.T) {
 func TestNodeThatLeftDoesNotHideItsSuccessor(t *testing.T) {
 	for _, first := range []bool{true, false} {
 		s := open(t, func(o *fake.World) {
-			left := operate.Member{Member: cluster.Member{ID: "n0", Name: "gw-fra-1", Region: "old", State: cluster.StateLeft}}
+			left := operate.Member{Member: member.Member{ID: "n0", Name: "gw-fra-1", Region: "old", State: member.StateLeft}}
 			well(o)
 			o.Cluster.State.Members = slices.Insert(o.Cluster.State.Members, map[bool]int{false: 2}[first], left)
 		}).as(fake.Operator)
@@ -239,10 +239,10 @@ func TestDeadNodesAreShownToOperators(t *testing.T) {
 func TestFailedChangesOfNodesAreReported(t *testing.T) {
 	s := open(t, troubled).as(fake.Operator)
 	for err, want := range map[error][2]int{
-		&cluster.Refusal{Reason: "No."}: {http.StatusConflict, http.StatusConflict},
-		cluster.ErrNoLeader:             {http.StatusConflict, http.StatusInternalServerError},
-		cluster.ErrUnknownMember:        {http.StatusNotFound, http.StatusInternalServerError},
-		errDisk:                         {http.StatusInternalServerError, http.StatusInternalServerError},
+		&member.Refusal{Reason: "No."}: {http.StatusConflict, http.StatusConflict},
+		member.ErrNoLeader:             {http.StatusConflict, http.StatusInternalServerError},
+		member.ErrUnknownMember:        {http.StatusNotFound, http.StatusInternalServerError},
+		errDisk:                        {http.StatusInternalServerError, http.StatusInternalServerError},
 	} {
 		s.opts.Cluster.Fail = err
 		equal(t, err.Error(), [2]int{s.post("/cluster/gw-iad-1/drain", nil).StatusCode, s.post("/drain?node=gw-iad-1", nil).StatusCode}, want)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
@@ -182,7 +182,7 @@ func (c submission) run(t *testing.T) string {
 	for _, other := range others {
 		statuses = append(statuses, other.post(action, values).StatusCode)
 	}
-	s.opts.Store.Fail = cluster.ErrNoLeader
+	s.opts.Store.Fail = member.ErrNoLeader
 	warning := confirmEnding(s, action, values)
 	leaderless := s.post(action, values).StatusCode
 	s.opts.Store.Fail = nil
@@ -197,7 +197,7 @@ func (c submission) run(t *testing.T) string {
 	}
 	equal(t, c.name+" without a leader", leaderless, http.StatusServiceUnavailable)
 
-	outdated = cluster.ErrOutdated // by this node's catalog, there may be nothing left to do
+	outdated = member.ErrOutdated // by this node's catalog, there may be nothing left to do
 	equal(t, c.name+" again on an outdated catalog", s.post(action, values).StatusCode, http.StatusServiceUnavailable)
 	outdated = nil
 

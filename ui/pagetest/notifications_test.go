@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
@@ -51,7 +51,7 @@ func TestSubscribeAndUnsubscribe(t *testing.T) {
 	visitor.see("/notifications/unsubscribe?secret=" + secret) // as mail scanners do
 	equal(t, "form", visitor.see("/notifications/confirm?secret="+secret).within("main").attr("form", "action"), "/notifications/confirm")
 	visitor.submit("/notifications/confirm", url.Values{"secret": {secret}}, http.StatusOK).want("You are subscribed", "acme/server").lacks("s3cret")
-	s.opts.Store.Fail = cluster.ErrNoLeader
+	s.opts.Store.Fail = member.ErrNoLeader
 	visitor.submit("/notifications/unsubscribe", url.Values{"secret": {secret}}, http.StatusServiceUnavailable)
 	s.opts.Store.Fail = nil
 	if len(s.opts.Manage.Notify.Of(user.ID)) != 1 {
@@ -88,7 +88,7 @@ func TestNotificationsAreRefused(t *testing.T) {
 
 	s.submit("/notifications", form("owner:acme"), http.StatusSeeOther).want("Send a test message")
 	id := url.Values{"id": {s.opts.Manage.Notify.Of(fake.MemberID)[0].ID}}
-	s.opts.Store.Fail = cluster.ErrNoLeader
+	s.opts.Store.Fail = member.ErrNoLeader
 	s.submit("/notifications", form("package:p-server"), http.StatusServiceUnavailable)
 	s.submit("/notifications/remove", id, http.StatusServiceUnavailable)
 	s.opts.Store.Fail = nil

@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -68,9 +68,9 @@ func newWorld(t *testing.T) *world {
 		catalog.Op{Package: &catalog.Package{ID: "cli", Owner: "acme", Name: "cli", Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "get.acme.test"}}}},
 		catalog.Op{Permission: &catalog.Permission{ID: "p", OrganizationID: "acme", PackageID: "server", UserID: "kim", Level: catalog.RoleMember}})
 	for _, name := range []string{"eu1", "eu2", "us1"} {
-		w.cluster.Nodes = append(w.cluster.Nodes, Node{Member: cluster.Member{
-			Name: name, Region: name[:2], Role: cluster.RoleVoter, State: cluster.StateAlive, Self: name == "eu1", Since: new(now.Add(-day)),
-			Report: &cluster.Report{Time: now, Vitals: cluster.Vitals{DiskFree: 50e9, DiskTotal: 4e12}},
+		w.cluster.Nodes = append(w.cluster.Nodes, Node{Member: member.Member{
+			Name: name, Region: name[:2], Role: member.RoleVoter, State: member.StateAlive, Self: name == "eu1", Since: new(now.Add(-day)),
+			Report: &member.Report{Time: now, Vitals: member.Vitals{DiskFree: 50e9, DiskTotal: 4e12}},
 		}})
 	}
 	return w
@@ -152,7 +152,7 @@ func (w *world) list(scope Scope) string {
 
 func (w *world) away(i int, ago time.Duration) {
 	n := &w.cluster.Nodes[i]
-	n.State, n.Since, n.Report = cluster.StateDead, new(now.Add(-ago)), nil
+	n.State, n.Since, n.Report = member.StateDead, new(now.Add(-ago)), nil
 }
 
 func (w *world) down(last time.Duration, nodes ...int) {
@@ -199,36 +199,36 @@ func TestProblems(t *testing.T) {
 		"the last node that serves is stopped": {
 			func(w *world) {
 				w.away(0, time.Hour)
-				w.node(1).State, w.node(2).State, w.node(2).Report = cluster.StateDraining, cluster.StateLeft, nil
+				w.node(1).State, w.node(2).State, w.node(2).Report = member.StateDraining, member.StateLeft, nil
 			},
 			"critical node-down: eu1 isn’t responding | No other node takes new clients. | How to restart it",
 		},
 		"a replica is down, and another region answers": {
-			func(w *world) { w.away(2, time.Hour); w.node(2).Role = cluster.RoleReplica },
+			func(w *world) { w.away(2, time.Hour); w.node(2).Role = member.RoleReplica },
 			"warning node-down: us1 isn’t responding | eu1 and eu2 answer its downloads. | How to restart it",
 		},
 		"a gateway restarts, and a drained node's gateway is down": {
 			func(w *world) {
 				w.node(0).Gateway, w.node(0).GatewaySince = errors.New("refused"), now.Add(-59*time.Second)
-				w.node(1).Gateway, w.node(1).State = errors.New("refused"), cluster.StateDraining
+				w.node(1).Gateway, w.node(1).State = errors.New("refused"), member.StateDraining
 			},
 			"warning gateway-down: The gateway of eu2 isn’t responding | It is drained, so new clients use other nodes. | Show eu2",
 		},
 		"there is no leader": {
-			func(w *world) { w.away(1, 0); w.cluster.Leaderless = remedy.Add(cluster.ErrNoLeader, "start eu2") },
+			func(w *world) { w.away(1, 0); w.cluster.Leaderless = remedy.Add(member.ErrNoLeader, "start eu2") },
 			"warning no-leader: The configuration can’t be changed | Downloads continue. | Show eu2",
 		},
 		"figures just within their limits": {
 			func(w *world) {
-				w.node(0).Report.Vitals = cluster.Vitals{DiskFree: 1e9, DiskTotal: 10e9, Unshipped: 1, OldestUnshipped: now.Add(-time.Minute)}
-				w.node(1).Report.Vitals = cluster.Vitals{DiskFree: 20e9, DiskTotal: 4e12, OldestUnshipped: now.Add(-time.Hour)}
+				w.node(0).Report.Vitals = member.Vitals{DiskFree: 1e9, DiskTotal: 10e9, Unshipped: 1, OldestUnshipped: now.Add(-time.Minute)}
+				w.node(1).Report.Vitals = member.Vitals{DiskFree: 20e9, DiskTotal: 4e12, OldestUnshipped: now.Add(-time.Hour)}
 				w.node(0).Report.ClockOffset, w.node(2).Report.ClockOffset, w.node(2).RoundTrip = -1000, 3000, 3000
 				w.node(0).Report.CertificateExpires, w.node(0).Backup = now.Add(7*day), now.Add(-7*day)
 			}, "",
 		},
 		"figures beyond them": {
 			func(w *world) {
-				w.node(0).Report.Vitals = cluster.Vitals{Unshipped: 1, OldestUnshipped: now.Add(-61 * time.Second)}
+				w.node(0).Report.Vitals = member.Vitals{Unshipped: 1, OldestUnshipped: now.Add(-61 * time.Second)}
 				w.node(1).Report.CertificateExpires, w.node(2).Report.Diverged = now.Add(7*day-1), true
 			},
 			"warning node-certificate: The cluster certificate of eu2 wasn’t renewed | Downloads continue, but the node needs it to talk to the others. | Show eu2\n" +
@@ -237,7 +237,7 @@ func TestProblems(t *testing.T) {
 		},
 		"faults explain waiting events and unreadable statistics": {
 			func(w *world) {
-				w.node(0).Report.Vitals, w.err = cluster.Vitals{Unshipped: 1, OldestUnshipped: now.Add(-time.Hour)}, errors.New("unavailable")
+				w.node(0).Report.Vitals, w.err = member.Vitals{Unshipped: 1, OldestUnshipped: now.Add(-time.Hour)}, errors.New("unavailable")
 				w.node(0).Faults = []Fault{{Kind: RecordingStopped, Detail: "full"}, {Kind: StoreFails, Detail: "full"}, {Kind: NotReady, Detail: "no catalog"}}
 			},
 			"critical not-ready: Downloads can’t be served by eu1 | They fail for clients that are still sent there. | Show eu1\n" +
@@ -474,7 +474,7 @@ func TestProblems(t *testing.T) {
 			"critical origin-down-from-nodes: ghcr.io is down from eu1 and eu2 | 1,204 requests for 2 packages failed. | Drain these nodes",
 		},
 		"they are drained": {
-			func(w *world) { w.down(0, 1); w.fail("server", 1); w.node(1).State = cluster.StateDraining },
+			func(w *world) { w.down(0, 1); w.fail("server", 1); w.node(1).State = member.StateDraining },
 			"warning origin-down-from-nodes: ghcr.io is down from eu2 | It is drained, so new clients use other nodes. | Show eu2",
 		},
 		"an origin is down from all nodes": {
@@ -588,7 +588,7 @@ func TestWhatMembersAreShown(t *testing.T) {
 	}{
 		"unreadable statistics": {func(w *world) { w.err = errors.New("10.0.0.53 is down") }, ""},
 		"no leader": {
-			func(w *world) { w.away(1, 0); w.cluster.Leaderless = remedy.Add(cluster.ErrNoLeader, "start eu2") },
+			func(w *world) { w.away(1, 0); w.cluster.Leaderless = remedy.Add(member.ErrNoLeader, "start eu2") },
 			"warning no-leader: The configuration can’t be changed | Downloads continue. | ",
 		},
 		"a fault of their node, once": {
@@ -807,7 +807,7 @@ func TestSummariesAndEffects(t *testing.T) {
 		"absent nodes and failing packages": {
 			change: func(w *world) {
 				w.away(1, time.Hour)
-				w.node(2).State = cluster.StateDraining
+				w.node(2).State = member.StateDraining
 				w.fail("server", 1)
 				w.fail("moon", 1)
 			},

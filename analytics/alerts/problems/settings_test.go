@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // set gives each node a value of a setting. A node with an empty value doesn't report it.
@@ -89,7 +89,7 @@ func TestWarningAboutSettingsOutlastsARestart(t *testing.T) {
 		}
 	}
 	start := func(ago time.Duration, value Setting) {
-		n.State, n.Report = cluster.StateAlive, &cluster.Report{Time: now, Started: now.Add(-ago)}
+		n.State, n.Report = member.StateAlive, &member.Report{Time: now, Started: now.Add(-ago)}
 		w.set("a", x, x, value)
 	}
 	stop := func(ago time.Duration) {

@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/address"
@@ -16,7 +16,7 @@ import (
 
 // Cluster manages the cluster. The node implements it with a [cluster.Cluster].
 type Cluster interface {
-	Members(ctx context.Context) []cluster.Member
+	Members(ctx context.Context) []member.Member
 	Leaderless() error
 	View() *catalog.View
 	// Remove removes another node. If force is set, the result "lost" describes the events that only the removed node had.
@@ -104,7 +104,7 @@ func (a *API) cluster(r *api.Call, _ *none) (wire.ClusterStatus, error) {
 	}
 	for _, m := range s.Members {
 		s.CatalogVersion = max(s.CatalogVersion, m.CatalogVersion)
-		if m.Role == cluster.RoleLeader {
+		if m.Role == member.RoleLeader {
 			s.Leader = m.Name
 		}
 	}

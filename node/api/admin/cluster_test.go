@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // fakeCluster fails with the arguments that it gets.
@@ -21,15 +21,15 @@ type fakeCluster struct {
 }
 
 func refusal(args ...any) error {
-	return &cluster.Refusal{Reason: "[" + strings.TrimSpace(fmt.Sprintln(args...)) + "]"}
+	return &member.Refusal{Reason: "[" + strings.TrimSpace(fmt.Sprintln(args...)) + "]"}
 }
 
 func (c *fakeCluster) View() *catalog.View { return c.view() }
 func (c *fakeCluster) SetDraining(on bool) { c.draining = on }
 func (*fakeCluster) Leaderless() error     { return errors.New("no quorum") }
 
-func (*fakeCluster) Members(context.Context) []cluster.Member {
-	return []cluster.Member{{Name: "a", CatalogVersion: 77}, {Name: "b", Role: cluster.RoleLeader}, {Name: "c"}}
+func (*fakeCluster) Members(context.Context) []member.Member {
+	return []member.Member{{Name: "a", CatalogVersion: 77}, {Name: "b", Role: member.RoleLeader}, {Name: "c"}}
 }
 
 func (*fakeCluster) Remove(_ context.Context, node string, force bool) (*catalog.Node, string, error) {
@@ -37,7 +37,7 @@ func (*fakeCluster) Remove(_ context.Context, node string, force bool) (*catalog
 		return &catalog.Node{ID: "id2", Name: node, State: catalog.NodeLeft}, "5 events", nil
 	}
 	if node != "" {
-		return nil, "", cluster.ErrUnknownMember
+		return nil, "", member.ErrUnknownMember
 	}
 	return nil, "", refusal("remove", node, force)
 }

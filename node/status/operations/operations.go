@@ -16,9 +16,9 @@ import (
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/recorder"
-	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/certificates"
 	"github.com/tallygate/tallygate/node/status/probe"
@@ -64,7 +64,7 @@ func (r *recent[T]) get(maxAge time.Duration, compute func() T) T {
 // insight has the observations of a node's gateway, for the pages of all nodes.
 type insight struct {
 	Recorder  recorder.Stats    `json:"recorder"`
-	Spool     spool.Status      `json:"spool"`
+	Spool     status.Spool      `json:"spool"`
 	Unmatched []unmatched.Row   `json:"unmatched"`
 	Origins   []origin.Health   `json:"origins"`
 	Networks  networks          `json:"networks"`
@@ -143,14 +143,14 @@ func (o *Operations) Drain(ctx context.Context, nodeID string, on bool) error {
 		o.opts.Drain(on)
 		return nil
 	case o.opts.Cluster.View().NodeByID(nodeID) == nil:
-		return cluster.ErrUnknownMember
+		return member.ErrUnknownMember
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, client := o.opts.Cluster.RPC()
 	if err := client.Call(ctx, rpc.Peer{ID: nodeID}, pathDrain, draining{on}, nil); err != nil {
 		o.opts.Logger.With("component", "cluster").Warn("cannot reach a node to drain it", "peer", nodeID, "err", err)
-		return &cluster.Refusal{Reason: "The node isn’t responding, so it was not drained. Clients are sent to other nodes once it is marked as dead."}
+		return &member.Refusal{Reason: "The node isn’t responding, so it was not drained. Clients are sent to other nodes once it is marked as dead."}
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (o *Operations) Remove(ctx context.Context, nodeID string, force bool) erro
 }
 
 // ask requests the reports and observations of all running nodes.
-func (o *Operations) ask(ctx context.Context) (members []cluster.Member, insights map[string]insight) {
+func (o *Operations) ask(ctx context.Context) (members []member.Member, insights map[string]insight) {
 	ctx, cancel := context.WithTimeout(ctx, operationsTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -237,7 +237,7 @@ func (o *Operations) Cluster(ctx context.Context) operate.Cluster {
 		}
 		c.Members = append(c.Members, shown)
 		c.CatalogVersion = max(c.CatalogVersion, m.CatalogVersion)
-		if m.Role == cluster.RoleLeader {
+		if m.Role == member.RoleLeader {
 			c.Leader = m.Name
 			if m.Report != nil {
 				c.Term = m.Report.Term

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/ui/operate"
@@ -35,7 +35,7 @@ type uptimeRequest struct {
 type Options struct {
 	Log      *Log
 	Outages  *Outages
-	Members  func() []cluster.Member
+	Members  func() []member.Member
 	Gateways func() map[string]probe.Gateway // results of the last probes, by node ID
 	RPC      *rpc.Mux                        // serves requests of other nodes
 	Client   *rpc.Client
@@ -165,7 +165,7 @@ func (s *Service) ask(ctx context.Context) {
 	var asking sync.WaitGroup
 	asked := 0
 	for _, m := range s.opts.Members() {
-		if m.Self || m.State != cluster.StateAlive && m.State != cluster.StateDraining || asked == witnesses {
+		if m.Self || m.State != member.StateAlive && m.State != member.StateDraining || asked == witnesses {
 			continue
 		}
 		asked++
@@ -195,7 +195,7 @@ func (s *Service) present() *operate.Service {
 
 	hasMembers := map[string]bool{}
 	for _, m := range s.opts.Members() {
-		if m.State != cluster.StateLeft {
+		if m.State != member.StateLeft {
 			hasMembers[m.Region] = true
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/node/status/probe"
 )
 
@@ -128,7 +128,7 @@ func TestStateOfRegions(t *testing.T) {
 			return probe.Gateway{Up: true, Since: at("17 00:00:00").Add(time.Duration(hour) * time.Hour)}
 		}
 		down := func(hour int) probe.Gateway { return probe.Gateway{Since: up(hour).Since} }
-		var members []cluster.Member // none is alive, so none is asked
+		var members []member.Member // none is alive, so none is asked
 		gateways := map[string]probe.Gateway{}
 		for region, all := range map[string][]probe.Gateway{
 			"all up": {up(2), up(1), up(3)}, "all down": {down(2), down(3), down(1)}, "one up": {down(1), up(2), down(3)}, "own": {up(4), down(5)},
@@ -136,13 +136,13 @@ func TestStateOfRegions(t *testing.T) {
 		} {
 			for i, g := range all {
 				id := fmt.Sprint(region, i)
-				members, gateways[id] = append(members, cluster.Member{ID: id, Region: region, Self: id == "own0" || id == "alone0" || id == "others0"}), g
+				members, gateways[id] = append(members, member.Member{ID: id, Region: region, Self: id == "own0" || id == "alone0" || id == "others0"}), g
 			}
 		}
-		members = append(members, cluster.Member{ID: "new", Region: "not probed"})
+		members = append(members, member.Member{ID: "new", Region: "not probed"})
 		log := open(t, t.TempDir())
 		s := &Service{
-			opts:   Options{Log: log, Outages: OpenOutages(log, "eu"), Members: func() []cluster.Member { return members }, Gateways: func() map[string]probe.Gateway { return gateways }},
+			opts:   Options{Log: log, Outages: OpenOutages(log, "eu"), Members: func() []member.Member { return members }, Gateways: func() map[string]probe.Gateway { return gateways }},
 			wanted: make(chan struct{}, 1), fresh: make(chan struct{}),
 		}
 		s.Record(time.Now(), gateways)
@@ -189,9 +189,9 @@ func TestRecordsOfOtherNodesCountOnThePage(t *testing.T) {
 		other.Record(time.Now(), []Look{{Region: "eu", Own: true, Up: true}, {Region: "eu"}})
 		other.Save()
 		log := open(t, t.TempDir())
-		members := []cluster.Member{{ID: "not probed", Region: "eu"}}
+		members := []member.Member{{ID: "not probed", Region: "eu"}}
 		s := &Service{
-			opts: Options{Log: log, Outages: OpenOutages(log, "eu"), Members: func() []cluster.Member { return members }, Gateways: func() map[string]probe.Gateway { return nil }},
+			opts: Options{Log: log, Outages: OpenOutages(log, "eu"), Members: func() []member.Member { return members }, Gateways: func() map[string]probe.Gateway { return nil }},
 			seen: map[string][]Record{"left": open(t, dir).Since("")},
 		}
 		regions := s.present().Regions
@@ -207,18 +207,18 @@ func TestOnlyRegionsWithMembersAreListed(t *testing.T) {
 	for _, region := range []string{"dead", "left", "renamed", "serving", "stopped"} {
 		log.Record(time.Now(), []Look{{Region: region, Up: true}})
 	}
-	members := []cluster.Member{
-		{ID: "a", Region: "serving", State: cluster.StateAlive, Self: true},
-		{ID: "b", Region: "serving", State: cluster.StateLeft},
-		{ID: "c", Region: "left", State: cluster.StateLeft},
-		{ID: "d", Region: "dead", State: cluster.StateDead},
-		{ID: "e", Region: "stopped", State: cluster.StateStopped},
+	members := []member.Member{
+		{ID: "a", Region: "serving", State: member.StateAlive, Self: true},
+		{ID: "b", Region: "serving", State: member.StateLeft},
+		{ID: "c", Region: "left", State: member.StateLeft},
+		{ID: "d", Region: "dead", State: member.StateDead},
+		{ID: "e", Region: "stopped", State: member.StateStopped},
 	}
 	gateways := map[string]probe.Gateway{"a": {Up: true}, "d": {}, "e": {}}
 	s := &Service{opts: Options{
 		Log:      log,
 		Outages:  OpenOutages(log, "serving"),
-		Members:  func() []cluster.Member { return members },
+		Members:  func() []member.Member { return members },
 		Gateways: func() map[string]probe.Gateway { return gateways },
 	}}
 

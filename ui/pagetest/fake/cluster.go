@@ -12,10 +12,10 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/recorder"
-	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/sql"
-	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/unmatched"
 	"github.com/tallygate/tallygate/ui/figures/firststeps"
@@ -90,7 +90,7 @@ func (o *Operations) Cluster(context.Context) operate.Cluster {
 func (o *Operations) nodes(ctx context.Context) (c problems.Cluster) {
 	state := o.Cluster(ctx)
 	if state.Leader == "" {
-		c.Leaderless = remedy.Add(cluster.ErrNoLeader, "try again in a moment")
+		c.Leaderless = remedy.Add(member.ErrNoLeader, "try again in a moment")
 	}
 	for _, m := range state.Members {
 		c.Nodes = append(c.Nodes, problems.Node{
@@ -115,10 +115,10 @@ func (o *Operations) Drain(_ context.Context, nodeID string, on bool) error {
 func (o *Operations) Remove(_ context.Context, nodeID string, force bool) error {
 	return o.change(nodeID, func(i int) error {
 		if o.Refusal != "" {
-			return &cluster.Refusal{Reason: o.Refusal}
+			return &member.Refusal{Reason: o.Refusal}
 		}
 		if o.Loses != "" && !force {
-			return cluster.LosesEvents{Refusal: &cluster.Refusal{Reason: o.Loses}}
+			return member.LosesEvents{Refusal: &member.Refusal{Reason: o.Loses}}
 		}
 		o.State.Members = slices.Delete(slices.Clone(o.State.Members), i, i+1)
 		return nil
@@ -130,7 +130,7 @@ func (o *Operations) change(nodeID string, do func(i int) error) error {
 	defer o.mu.Unlock()
 	i := slices.IndexFunc(o.State.Members, func(m operate.Member) bool { return m.ID == nodeID })
 	if i < 0 {
-		return cluster.ErrUnknownMember
+		return member.ErrUnknownMember
 	}
 	if o.Fail != nil {
 		return o.Fail
@@ -141,41 +141,41 @@ func (o *Operations) change(nodeID string, do func(i int) error) error {
 // SampleCluster returns a cluster of four nodes. One lags behind, and one is down.
 func SampleCluster() operate.Cluster {
 	up := operate.Probe{Checked: Now, Up: true, Since: Now.AddDate(0, 0, -3)}
-	readers := []spool.ReaderStatus{{Node: "gw-fra-1"}, {Node: "gw-iad-1", Behind: 3}}
-	recording := func(recorded, dropped int64, bytes uint64, readers []spool.ReaderStatus) *operate.Recording {
-		return &operate.Recording{Recorder: recorder.Stats{Recorded: recorded, Dropped: dropped}, Spool: spool.Status{Bytes: bytes, Readers: readers}}
+	readers := []status.SpoolReader{{Node: "gw-fra-1"}, {Node: "gw-iad-1", Behind: 3}}
+	recording := func(recorded, dropped int64, bytes uint64, readers []status.SpoolReader) *operate.Recording {
+		return &operate.Recording{Recorder: recorder.Stats{Recorded: recorded, Dropped: dropped}, Spool: status.Spool{Bytes: bytes, Readers: readers}}
 	}
 	return operate.Cluster{
 		Leader: "gw-fra-1", Term: 14, CatalogVersion: 182_441,
 		Members: []operate.Member{
-			{Probe: up, Recording: recording(48_204_113, 0, 4_812_000_000, readers), Member: cluster.Member{
+			{Probe: up, Recording: recording(48_204_113, 0, 4_812_000_000, readers), Member: member.Member{
 				ID: "n1", Name: "gw-fra-1", Region: "eu-central", Role: "leader", State: "alive", Since: new(Now.AddDate(0, 0, -12)), ObservedBy: "gw-fra-1",
 				Version: "0.1.0", Analytics: true, Self: true, CatalogVersion: 182_441, Gateway: "192.0.2.10:80", Cluster: "192.0.2.10:7947",
-				Report: &cluster.Report{
-					Started: Now.AddDate(0, 0, -12), CertificateExpires: Now.AddDate(0, 0, 61), Vitals: cluster.Vitals{Ready: true, DiskFree: 412e9, DiskTotal: 512e9},
+				Report: &member.Report{
+					Started: Now.AddDate(0, 0, -12), CertificateExpires: Now.AddDate(0, 0, 61), Vitals: member.Vitals{Ready: true, DiskFree: 412e9, DiskTotal: 512e9},
 				},
 			}},
-			{Probe: up, Recording: recording(9_112_870, 0, 1_200_000_000, readers), Member: cluster.Member{
+			{Probe: up, Recording: recording(9_112_870, 0, 1_200_000_000, readers), Member: member.Member{
 				ID: "n2", Name: "gw-iad-1", Region: "us-east", Role: "voter", State: "draining", Since: new(Now.Add(-time.Hour)), ObservedBy: "gw-fra-1",
 				Version: "0.1.0", Analytics: true, CatalogVersion: 182_441, RoundTrip: 88,
-				Report: &cluster.Report{
+				Report: &member.Report{
 					Time: Now, Started: Now.Add(-30 * time.Hour), ClockOffset: -1.3, CertificateExpires: Now.AddDate(0, 0, 89),
-					Vitals: cluster.Vitals{Ready: true, DiskFree: 91e9, DiskTotal: 512e9, Unshipped: 3, OldestUnshipped: Now.Add(-600 * time.Millisecond)},
+					Vitals: member.Vitals{Ready: true, DiskFree: 91e9, DiskTotal: 512e9, Unshipped: 3, OldestUnshipped: Now.Add(-600 * time.Millisecond)},
 				},
 			}},
 			{
 				Probe:     operate.Probe{Checked: Now, Since: Now.Add(-4 * time.Minute), Err: errors.New("the gateway answered 503 Service Unavailable")},
 				Recording: recording(3_300_410, 12, 612_000_000, readers[:1]),
-				Member: cluster.Member{
+				Member: member.Member{
 					ID: "n3", Name: "gw-sin-1", Region: "ap-southeast", Role: "replica", State: "alive", Since: new(Now.Add(-5 * time.Hour)), ObservedBy: "gw-iad-1",
 					Version: "0.0.9", CatalogVersion: 182_437, CatalogLag: 4, RoundTrip: 182,
-					Report: &cluster.Report{
+					Report: &member.Report{
 						Time: Now, Started: Now.Add(-5 * time.Hour), ClockOffset: 2300, CertificateExpires: Now.AddDate(0, 0, 6),
-						Vitals: cluster.Vitals{DiskFree: 12e9, DiskTotal: 256e9, Unshipped: 4_210, OldestUnshipped: Now.Add(-12 * time.Second)},
+						Vitals: member.Vitals{DiskFree: 12e9, DiskTotal: 256e9, Unshipped: 4_210, OldestUnshipped: Now.Add(-12 * time.Second)},
 					},
 				},
 			},
-			{Probe: operate.Probe{Checked: Now, Since: Now.Add(-3 * time.Minute), Err: errors.New("the node is away")}, Member: cluster.Member{
+			{Probe: operate.Probe{Checked: Now, Since: Now.Add(-3 * time.Minute), Err: errors.New("the node is away")}, Member: member.Member{
 				ID: "n4", Name: "gw-fra-2", Region: "eu-central", Role: "voter", State: "dead", Since: new(Now.Add(-3 * time.Minute)), ObservedBy: "gw-iad-1", Version: "0.1.0", CatalogVersion: 182_440,
 			}},
 		},
