@@ -62,7 +62,7 @@ SEEDS    ?= 20
 STEPS    ?= 40
 DURATION ?= 30m
 BASE     ?= main
-RELEASES := $(shell awk '/^[0-9a-f]/ { print $$1 }' scripts/releases.txt)
+PREVIOUS := $(shell awk 'END { print $$1 }' scripts/releases.txt)
 ARCH     := $(shell go env GOARCH 2>/dev/null)
 
 ##@ Build and run
@@ -260,14 +260,13 @@ e2e: build $(CLIENT) test-tools ## Only the end-to-end tests, also the long ones
 	go test $(LONG_TESTS) -timeout 60m -v ./scripts/e2e/...
 
 # The binary of a released commit. Tests can't download its modules, because their network is closed.
-RELEASED := $(RELEASES:%=bin/released/%/tallygate)
 bin/released/%/tallygate: | setup-build
 	rm -rf $(@D)/source && mkdir -p $(@D)/source
 	git archive $* | tar -x -C $(@D)/source
 	go build -C $(@D)/source -buildvcs=false -o ../new ./node/tallygate
 	mv $(@D)/new $@ && rm -r $(@D)/source
 
-ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python $(patsubst %,bin/released/%/tallygate,9c62e965 d301c647 b2a4959e)
+ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python $(patsubst %,bin/released/%/tallygate,9c62e965 d301c647 $(PREVIOUS))
 
 FULL_TOOLS := $(addprefix $(TOOLS)/,helm caddy gitea nfpm powershell/pwsh conformance regctl oras containerd-2/ctr moby-2/dockerd imagecopy mailpit)
 
@@ -280,7 +279,7 @@ e2e-full: setup-clients $(FULL_TOOLS) $(ENGINES) e2e ## All tests: the long ones
 	go test $(LONG_TESTS) -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
 
 .PHONY: chaos
-chaos: build setup-test $(RELEASED) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
+chaos: build setup-test $(patsubst %,bin/released/%/tallygate,$(PREVIOUS) d301c647) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
 	go test $(LONG_TESTS) -timeout 60m -v ./scripts/e2e/cluster -long -seed $(SEED) -artifacts -outputdir $(CURDIR)/bin
 
 .PHONY: soak
@@ -370,7 +369,7 @@ release package-test: export GOTOOLCHAIN := $(RELEASE_GO)
 .PHONY: verify
 verify: export REQUIRE_PACKAGES := 1
 verify: setup-build ## All that a release needs, with a line for each step; takes hours, as root. It continues where it stopped on the same commit
-	@go run ./scripts/verify -logs bin/verify check-static other-clients race life chaos e2e-full package-test 'guard BASE=$(lastword $(RELEASES))'
+	@go run ./scripts/verify -logs bin/verify check-static other-clients race life chaos e2e-full package-test 'guard BASE=$(PREVIOUS)'
 
 .PHONY: package
 package: bin/linux-$(ARCH)/tallygate $(TOOLS)/nfpm ## A Debian package, into bin/

@@ -173,7 +173,7 @@ func Open(o Options) (_ *Analytics, err error) {
 		return nil, err
 	}
 	a.recorder = recorder.New(recorder.Options{
-		Spool: a.spool, Node: o.NodeName, Region: o.Region, Format: c.Format, Erase: a.enricher.Erase,
+		Spool: a.spool, Node: o.NodeName, Region: o.Region, AllUpgraded: c.AllUpgraded, Erase: a.enricher.Erase,
 		Logger: o.Logger, Registerer: o.Registerer, Fault: fault("recorder"),
 	})
 	managed := peers.Options{

@@ -26,9 +26,8 @@ type Cluster struct {
 	// repeatedly and at any time. If nil, no node is notified.
 	Announce func(complete bool)
 
-	// Format returns the newest format of catalog commands that all members read; see
-	// [recorder.Options]. It may be nil.
-	Format func() int
+	// AllUpgraded is [recorder.Options].AllUpgraded. It may be nil.
+	AllUpgraded func() bool
 
 	// NATSListen is the address where other nodes read this node's stream, as host:port; port 0 selects a free one. If empty, they can't
 	// read it. ServerTLS must request client certificates of the cluster, and Identify returns the node ID from such a certificate.

@@ -48,6 +48,7 @@ func (c *Cluster) openDuties() error {
 
 	c.duties = append([]Duty{
 		manager.Duty(),
+		{Name: "catalog-format", Run: c.raiseOldFormat},
 		{Name: "data-keys", Run: c.maintainDataKeys},
 		{Name: "key-rotation", Run: c.driveRotation},
 	}, c.opts.Duties...)

@@ -215,13 +215,9 @@ const copyTimeout = 2 * time.Second
 // from a copy of its data directory. Two nodes with one identity would vote twice, and the
 // events of one of them would never be read.
 func (c *Cluster) checkCopy(ctx context.Context, in rpc.JoinRequest) error {
-	if in.Started.IsZero() {
-		return nil
-	}
-
 	at, started := c.address, c.started
 	if in.NodeID != c.opts.NodeID {
-		at = c.peers.address(in.NodeID)
+		at = c.peers.get(in.NodeID).Cluster
 		if at == "" || at == in.ClusterAddress {
 			return nil
 		}
@@ -276,10 +272,10 @@ func (c *Cluster) checkClock(in rpc.JoinRequest, offset time.Duration) error {
 
 // checkFormat rejects a node that can't read the format in which the catalog is written.
 func (c *Cluster) checkFormat(in rpc.JoinRequest) error {
-	written := c.View().Format()
+	written := max(c.View().Format(), catalog.OldestFormat)
 	if in.Formats.Min > written || in.Formats.Max < written {
 		return rpc.Errorf(rpc.CodeVersion,
-			"the node (%s) reads catalog formats %d to %d, but this cluster (%s) writes format %d; run the same version as the other members",
+			"the node (%s) reads catalog formats %d to %d, but this cluster (%s) writes format %d; upgrade the older one, so that both run the same version",
 			in.Version, in.Formats.Min, in.Formats.Max, c.opts.Version, written)
 	}
 	return nil

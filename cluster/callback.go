@@ -70,7 +70,7 @@ func (c *Cluster) askForCallBack(ctx context.Context, address string) bool {
 	request := callBackRequest{ID: c.opts.NodeID, Name: c.opts.Name, Address: address}
 	var answer callBackAnswer
 	if err := c.client.Call(ctx, rpc.Peer{ID: members[0].ID}, pathCallBack, request, &answer); err != nil {
-		return false // the member is down, or runs an earlier release
+		return false // the member is down
 	}
 
 	c.noteCallBack(members[0].Name, request, answer.Reached)

@@ -89,9 +89,9 @@ type Cluster struct {
 	viewFormat int // of the last view, or 0; owned by viewChanged
 
 	// Owned by the service "cluster watch" (watch.go).
-	woken        chan struct{} // wakes the service
-	watched      signal        // notified after each check
-	commonFormat atomic.Int32  // 0: not known yet; a caller that needs it sooner also updates it
+	woken       chan struct{} // wakes the service
+	watched     signal        // notified after each check
+	allUpgraded atomic.Bool   // Open sets it too
 
 	// Owned by the service "cluster certificate" (certificates.go).
 	renewNow chan struct{} // wakes the service

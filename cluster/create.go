@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func (c *Cluster) initSingleNode() error {
 	view := c.View()
 	ops := append(c.clusterRecordOps(view), c.ownRecordOps(view)...)
 	if len(ops) > 0 {
-		result, err := group.Propose(ctx, c.command(ops...))
+		result, err := c.commit(ctx, c.command(ops...))
 		if err = errors.Join(err, result.Err()); err != nil {
 			return fmt.Errorf("save the cluster's first node: %w", err)
 		}
@@ -82,7 +83,7 @@ func (c *Cluster) clusterRecordOps(view *catalog.View) []catalog.Op {
 		ClusterID:     c.ring.Key().ClusterID,
 		KeyGeneration: c.ring.Key().Generation(),
 		Authorities:   c.ring.Authorities(),
-		Format:        view.FormatOfObjects(), // a restored catalog may have objects that earlier releases can't read
+		Format:        cmp.Or(c.opts.firstFormat, catalog.Format),
 	}
 	ops := []catalog.Op{{Cluster: record, IfVersion: new(uint64)}}
 

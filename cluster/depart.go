@@ -32,7 +32,7 @@ const (
 type departure struct {
 	Node  string            `json:"node"` // name or ID
 	State catalog.NodeState `json:"state"`
-	// Keep makes the leader refuse if events would be lost. Older versions don't send it.
+	// Keep makes the leader refuse if events would be lost.
 	Keep bool `json:"keep,omitempty"`
 }
 

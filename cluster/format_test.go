@@ -3,7 +3,9 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -42,7 +44,7 @@ func TestIncompatibleNodesAreRefused(t *testing.T) {
 		"clock ahead":               {func(in *rpc.JoinRequest) { in.Clock = in.Clock.Add(time.Minute) }, rpc.CodeClockOff, "ahead of"},
 		"clock behind":              {func(in *rpc.JoinRequest) { in.Clock = in.Clock.Add(-time.Hour) }, rpc.CodeClockOff, "behind"},
 		"older build":               {func(in *rpc.JoinRequest) { in.Formats = rpc.Formats{} }, rpc.CodeVersion, "run the same version"},
-		"newer build":               {func(in *rpc.JoinRequest) { in.Formats = rpc.Formats{Min: 7, Max: 9} }, rpc.CodeVersion, "run the same version"},
+		"newer build":               {func(in *rpc.JoinRequest) { in.Formats = rpc.Formats{Min: catalog.Format + 1, Max: catalog.Format + 2} }, rpc.CodeVersion, "run the same version"},
 		"member of another cluster": {func(in *rpc.JoinRequest) { in.ClusterID = catalog.NewID() }, rpc.CodeOtherCluster, "--join"},
 		"invalid node ID":           {func(in *rpc.JoinRequest) { in.NodeID = "../../etc" }, rpc.CodeBadRequest, "node.id"},
 		"invalid request for a known node ID": {func(in *rpc.JoinRequest) {
@@ -61,49 +63,85 @@ func TestIncompatibleNodesAreRefused(t *testing.T) {
 	}
 	// A returning member is accepted, because the leader's clock may be the wrong one.
 	if err := n.tryJoin(t, func(in *rpc.JoinRequest) {
-		in.NodeID, in.Name, in.Clock = n.opts.NodeID, n.opts.Name, in.Clock.Add(-time.Hour)
+		in.NodeID, in.Name, in.Started, in.Clock = n.opts.NodeID, n.opts.Name, n.started, in.Clock.Add(-time.Hour)
 	}); err != nil {
 		t.Errorf("returning member with another clock: %v", err)
 	}
+}
+
+// startInFormat starts the first node of a cluster whose catalog was created in an older format.
+func startInFormat(t *testing.T, opts Options, format int) *node {
+	t.Helper()
+	opts.firstFormat = format
+	return start(t, opts)
+}
+
+// proposeInNewestFormat proposes a command that the previous release can't read.
+func (n *node) proposeInNewestFormat(name string) error {
+	cmd := organization(name)
+	cmd.Format = catalog.Format
+	result, err := n.Propose(testContext(n.t), cmd)
+	return errors.Join(err, result.Err())
+}
+
+func TestNewClusterHasTheNewestFormat(t *testing.T) {
+	t.Parallel()
+	n := start(t, testOptions(t, "n1"))
+	assert.Equal(t, catalog.Format, n.View().Format())
+	assert.True(t, n.AllUpgraded(), "all members are upgraded")
+}
+
+func TestLeaderRaisesAnOldCatalogUnaskedAndNoFurther(t *testing.T) {
+	t.Parallel()
+	n := startInFormat(t, testOptions(t, "n1"), 1)
+	testwait.Until(t, "the format of the previous release", func() bool { return n.View().Format() == catalog.OldestFormat })
+
+	n.write("acme")
+	assert.Equal(t, catalog.OldestFormat, n.View().Format(), "format after an ordinary change")
+}
+
+func TestAbsentMemberBlocksOnlyTheNewestFormat(t *testing.T) {
+	t.Parallel()
+	n := start(t, testOptions(t, "n1"))
+	view, _ := catalog.NewStore().View().Preview(catalog.Actor{Kind: "local"}, time.Now(), []catalog.Op{
+		{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Authorities: [][]byte{{1}}, Format: 1}},
+		{Node: listed(catalog.NewID(), "absent", catalog.NodeMember)},
+	})
+
+	assert.Empty(t, n.unableToRead(view, catalog.OldestFormat), "members that block the format of the previous release")
+	assert.Equal(t, []string{"absent"}, n.unableToRead(view, catalog.Format), "members that block the newest format")
+}
+
+func TestUpgradedMemberThatIsDownDoesNotBlockTheNewestFormatAfterARestart(t *testing.T) {
+	t.Parallel()
+	first := startInFormat(t, testOptions(t, "n1"), catalog.OldestFormat)
+	edge := joinWithoutVote(t, first, "n2")
+	testwait.Until(t, "the stored format of n2", func() bool { return first.peers.get(edge.ID()).Format == catalog.Format })
+	stopAll(edge, first)
+
+	require.NoError(t, first.restart(nil).proposeInNewestFormat("acme"))
 }
 
 // The first command of a newer format raises the format of the catalog, but only if all members can
 // read it.
 func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	if format := nodes[0].View().Format(); format != 1 {
-		t.Fatalf("a new cluster has format %d, want 1, which the previous release can read", format)
-	}
-	org := catalog.Organization{ID: "noted", Name: "noted", Notes: []catalog.Note{{ID: "n", Date: "2026-11-30", Text: "x"}}}
-	propose := func(n *node) error {
-		result, err := n.Propose(testContext(t), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, catalog.Op{Organization: &org}))
-		return errors.Join(err, result.Err())
-	}
+	first := startInFormat(t, testOptions(t, "n1"), catalog.OldestFormat)
+	nodes := []*node{first, start(t, joinOptions(t, first, "n2", "us")), start(t, joinOptions(t, first, "n3", "ap"))}
+	awaitStable(t, nodes, 3)
+
 	old := nodes[2]
-	old.announce(func(m *membership.Meta) { m.Formats[1] = 1 })
-	testwait.For(t, "the others to see the older format", func() error {
-		for _, n := range nodes[:2] {
-			if behind := n.unableToRead(n.View(), catalog.Format); !slices.Equal(behind, []string{old.opts.Name}) {
-				return fmt.Errorf("got members with an older format: %q", behind)
-			}
-			if format := n.CommonFormat(); format != 1 {
-				return fmt.Errorf("all members read format %d", format)
-			}
-		}
-		return nil
-	})
-	for _, n := range nodes[:2] {
-		require.ErrorContains(t, propose(n), "upgrade", "%s proposed a command that %s can't read", n.opts.Name, old.opts.Name)
+	old.announce(func(m *membership.Meta) { m.Formats[1] = catalog.OldestFormat })
+	for i, n := range nodes[:2] {
+		testwait.Until(t, n.opts.Name+" to see the older format", func() bool { return !n.AllUpgraded() })
+		n.write(fmt.Sprint("ordinary", i))
+		require.ErrorContains(t, n.proposeInNewestFormat("early"), "upgrade", "%s proposed a command that %s can't read", n.opts.Name, old.opts.Name)
 	}
+
 	old.announce(func(m *membership.Meta) { m.Formats[1] = catalog.Format })
-	testwait.For(t, "the command to be accepted", func() error { return propose(nodes[0]) })
-	if format := nodes[0].View().Format(); format != catalog.Format {
-		t.Errorf("the catalog has format %d, want %d", format, catalog.Format)
-	}
-	if format := nodes[0].CommonFormat(); format != catalog.Format {
-		t.Errorf("all members read format %d, want %d", format, catalog.Format)
-	}
+	testwait.For(t, "the command to be accepted", func() error { return first.proposeInNewestFormat("late") })
+	assert.Equal(t, catalog.Format, first.View().Format(), "format of the catalog")
+	testwait.Until(t, "all members to count as upgraded", first.AllUpgraded)
 	awaitStable(t, nodes, 3)
 }
 
@@ -116,11 +154,11 @@ func TestAdmissionThatNeedsANewerFormatRaisesIt(t *testing.T) {
 		code     string
 	}{
 		"a node that reads the format is admitted": {reads: catalog.Format, admitted: true},
-		"an older node is refused":                 {reads: 1, code: rpc.CodeVersion},
+		"an older node is refused":                 {reads: catalog.OldestFormat, code: rpc.CodeVersion},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			leader := start(t, testOptions(t, "n1"))
+			leader := startInFormat(t, testOptions(t, "n1"), catalog.OldestFormat)
 			in := rpc.JoinRequest{NodeID: catalog.NewID(), Formats: rpc.Formats{Min: 1, Max: tt.reads}}
 			cmd := leader.command(catalog.Op{Node: listed(in.NodeID, "asking", catalog.NodeMember)})
 			cmd.Format = catalog.Format
@@ -149,63 +187,21 @@ func TestAdmissionThatNeedsANewerFormatRaisesIt(t *testing.T) {
 	}
 }
 
-func TestChangesOfTheCommonFormatAreReported(t *testing.T) {
+func TestOnlyAFormatThatThePreviousReleaseCannotReadIsAnnounced(t *testing.T) {
 	t.Parallel()
-	n1 := start(t, testOptions(t, "n1"))
-	if format := n1.CommonFormat(); format != catalog.Format {
-		t.Errorf("a single node starts with format %d, want %d", format, catalog.Format)
-	}
-
-	n2 := start(t, joinOptions(t, n1, "n2", "eu"))
-	testwait.For(t, "both nodes to report a format", func() error {
-		n2.announce(func(m *membership.Meta) { m.Formats[1] = 2 })
-		if n1.CommonFormat() != 2 || n2.CommonFormat() != catalog.Format { // n2 only pretends to the other
-			return fmt.Errorf("got the formats %d and %d", n1.CommonFormat(), n2.CommonFormat())
-		}
-		return nil
-	})
-}
-
-// A change of routes never waits for an upgrade. After an upgrade, the change raises the format for its audit entry.
-func TestAuditFormatWaitsForAllMembers(t *testing.T) {
-	t.Parallel()
-	nodes := threeVoters(t)
-	changes := 0
-	change := func(n *node) (stored string) {
-		changes++
-		p := &catalog.Package{ID: "p", Owner: "acme", Name: "cli", Type: catalog.File, Routes: []catalog.Route{
-			{ID: "a", IncomingPath: "/same"}, {ID: "b", IncomingPath: fmt.Sprint("/", changes)},
-		}}
-		result, err := n.Propose(testContext(t), catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true},
-			catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: p}))
-		err = errors.Join(err, result.Err())
+	for format, want := range map[int]int{1: 1, catalog.OldestFormat: 1, catalog.Format: 0} {
+		log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 		require.NoError(t, err)
-		for e := range n.View().Audit(catalog.AuditQuery{ID: "p"}) {
-			return e.After
-		}
-		return ""
+		opts := testOptions(t, "n1")
+		opts.Logger = slog.New(slog.NewTextHandler(log, nil))
+
+		n := startInFormat(t, opts, format)
+		require.NoError(t, n.proposeInNewestFormat("acme"))
+		n.stop()
+		n.restart(nil).stop()
+
+		logged, err := os.ReadFile(log.Name())
+		require.NoError(t, errors.Join(err, log.Close()))
+		assert.Equal(t, want, strings.Count(string(logged), "data=catalog"), "announcements from format %d:\n%s", format, logged)
 	}
-	followers := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n.leads() })
-	readsUpTo := func(format int) {
-		followers[0].announce(func(m *membership.Meta) { m.Formats[1] = format })
-		testwait.For(t, "the others to see the format", func() error {
-			for _, n := range nodes {
-				if n != followers[0] && n.CommonFormat() != format {
-					return fmt.Errorf("%s sees format %d", n.opts.Name, n.CommonFormat())
-				}
-			}
-			return nil
-		})
-	}
-	readsUpTo(catalog.AuditListsFormat - 1)
-	for _, n := range nodes {
-		stored := change(n)
-		assert.Contains(t, stored, "/same", "audit entry that %s stored while an older member runs", n.opts.Name)
-		assert.Equal(t, 1, n.View().Format(), "catalog format on %s while an older member runs", n.opts.Name)
-	}
-	readsUpTo(catalog.Format)
-	if stored := change(followers[1]); strings.Contains(stored, "/same") {
-		t.Errorf("after the upgrade, got %s, want only the changed route", stored)
-	}
-	awaitStable(t, nodes, 3)
 }

@@ -111,7 +111,7 @@ func (c *Cluster) resolve(nodeID string) (string, error) {
 		}
 	}
 
-	address := c.peers.address(nodeID)
+	address := c.peers.get(nodeID).Cluster
 	if address == "" {
 		return "", fmt.Errorf("the address of node %s is unknown", nodeID)
 	}

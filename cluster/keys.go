@@ -136,7 +136,7 @@ func (c *Cluster) replacedCluster(id string) bool {
 		return true
 	}
 
-	// Older versions didn't record these IDs. They only kept the key file of the replaced cluster.
+	// 0.2.0 and older didn't record these IDs. They only kept the key file of the replaced cluster.
 	files, _ := filepath.Glob(filepath.Join(c.opts.Dir, replacedPrefix+"*", keyFileName)) // the pattern is valid
 	return slices.ContainsFunc(files, func(file string) bool {
 		key, err := keys.ReadKey(file)

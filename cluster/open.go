@@ -77,7 +77,7 @@ func Open(opts Options) (_ *Cluster, err error) {
 	}
 
 	if c.Known() {
-		c.updateCommonFormat()
+		c.updateAllUpgraded(c.View())
 	}
 	return c, nil
 }
@@ -126,10 +126,6 @@ func (c *Cluster) openCatalog() (err error) {
 		return err
 	}
 	c.onClose(c.replica.Close)
-
-	if !c.Known() {
-		c.saveFirstFormat()
-	}
 	return nil
 }
 

@@ -86,6 +86,8 @@ type Options struct {
 	leaderTimeout  time.Duration // replaces stuckTimeout, and the first pause of AwaitStaying
 	stall          time.Duration // see consensus.Options.StallTimeout
 
+	firstFormat int // of a new cluster, in tests of upgrades; default [catalog.Format]
+
 	wrapTransport func(*rpc.RaftTransport) raft.Transport // for tests that simulate faults
 
 	clockError time.Duration // added to the time that other nodes see

@@ -56,6 +56,7 @@ func (p *peers) learn(members []membership.Member, belongs func(id string) bool)
 			Region:  m.Region,
 			Gossip:  m.Address.String(),
 			Cluster: withPort(m.Address, m.ClusterPort),
+			Format:  m.Formats[1],
 		}
 	}
 
@@ -85,11 +86,12 @@ func (p *peers) all() []member.Peer {
 	return slices.Clone(p.list)
 }
 
-func (p *peers) address(id string) string {
+// get returns what is known of a member, or zero.
+func (p *peers) get(id string) member.Peer {
 	for _, one := range p.all() {
 		if one.ID == id {
-			return one.Cluster
+			return one
 		}
 	}
-	return ""
+	return member.Peer{}
 }

@@ -21,7 +21,7 @@ type voterRequest struct {
 	Authorities [][]byte `json:"authorities,omitempty"` // trusted ones, DER
 	Signers     [][]byte `json:"signers,omitempty"`     // private keys of authorities, encrypted with the cluster key
 
-	// CatalogVersion is the version at which the leader decided. Older versions don't send it.
+	// CatalogVersion is the version at which the leader decided.
 	CatalogVersion uint64 `json:"catalog_version,omitempty"`
 }
 
@@ -83,7 +83,7 @@ func (c *Cluster) handleDemotion(ctx context.Context, in voterRequest) (voterAns
 	// A delayed request from a former leader must not delete a log that the current leader relies on.
 	self := c.View().NodeByID(c.opts.NodeID)
 	votesInNewerCatalog := self != nil && self.Voter && in.CatalogVersion < self.Version
-	if in.CatalogVersion > 0 && votesInNewerCatalog {
+	if votesInNewerCatalog {
 		return voterAnswer{}, rpc.Errorf(rpc.CodeUnavailable, "the request is outdated: this node is a voter in a newer catalog")
 	}
 

@@ -29,8 +29,7 @@ const pathPropose = "/v1/proposals"
 // codeNotLeader is returned by a node that isn't the leader and couldn't forward the command.
 const codeNotLeader = "not_leader"
 
-// proposals are encoded commands for the leader. This version sends one at a time; earlier versions
-// send up to 128.
+// proposals are encoded commands for the leader. Nodes send one at a time.
 type proposals struct {
 	Commands  [][]byte `json:"commands"`
 	Forwarded bool     `json:"forwarded,omitempty"` // by a voter; it isn't forwarded again
@@ -67,7 +66,7 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 		defer cancel()
 	}
 
-	// A leader of an older version couldn't decode the command.
+	// A leader of the previous release couldn't decode the command.
 	view := c.View()
 	if cmd.Format > view.Format() && len(c.unableToRead(view, cmd.Format)) > 0 {
 		return catalog.Result{Version: view.Version(), Errors: []*catalog.Error{view.CheckFormat(cmd.Format)}}, nil
@@ -206,7 +205,6 @@ func (c *Cluster) handleProposals(ctx context.Context, p proposals) (decisions, 
 
 // commitEncoded is like commit for a command of another node.
 func (c *Cluster) commitEncoded(ctx context.Context, group *consensus.Consensus, command []byte) decision {
-	c.raiseFormatIfUseful(ctx, group, func() (*catalog.Command, error) { return catalog.DecodeCommand(command) })
 	result, err := c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.ProposeFromMember(ctx, command) })
 
 	return decision{
@@ -236,7 +234,6 @@ func (c *Cluster) commit(ctx context.Context, cmd *catalog.Command) (catalog.Res
 		return catalog.Result{}, consensus.ErrNotLeader
 	}
 
-	c.raiseFormatIfUseful(ctx, group, func() (*catalog.Command, error) { return cmd, nil })
 	return c.proposeRaisingFormat(ctx, group, func() (catalog.Result, error) { return group.Propose(ctx, cmd) })
 }
 

@@ -252,7 +252,7 @@ func TestRecoveryAsksMembersThatJoinedAfterTheVoterStopped(t *testing.T) {
 	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
 	edge.stop()
 	edge = edge.restart(func(o *Options) { o.Join = []string{moved.GossipAddress()} })
-	testwait.Until(t, "the new address", func() bool { return edge.peers.address(moved.ID()) == moved.ClusterAddress() })
+	testwait.Until(t, "the new address", func() bool { return edge.peers.get(moved.ID()).Cluster == moved.ClusterAddress() })
 
 	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{edge.ClusterAddress()}}
 	assert.ErrorContains(t, Recover(o), "n1 is still running")

@@ -32,7 +32,7 @@ func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
 		{stage: catalog.RotationUse, force: true, want: "old trusts"},
 	} {
 		c.set(t, catalog.Op{Cluster: &catalog.Cluster{
-			ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}},
+			ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}}, Format: catalog.Format,
 			Rotation: &catalog.KeyRotation{Generation: 2, Stage: tt.stage, Sealed: []byte{1}},
 		}})
 
@@ -47,7 +47,7 @@ func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
 			t.Errorf("%+v: waits for %q", tt, got)
 		}
 	}
-	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
+	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
 	assert.ErrorContains(t, c.followRotation(c.View()), "copy a cluster.key with that generation")
 }
 
@@ -58,7 +58,7 @@ func TestOldKeyIsKeptWhileTheCertificateOrASecretNeedsIt(t *testing.T) {
 	next, authority, err := first.Rotate()
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(c.setKey(next), c.ring.SetAuthority(authority)))
-	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{authority.Certificate()}}})
+	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{authority.Certificate()}}})
 	follow := func(step string, generations, announced int) {
 		t.Helper()
 		require.NoError(t, c.followRotation(c.View()))

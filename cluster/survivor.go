@@ -158,7 +158,7 @@ func (o RecoverOptions) checkVoterIsLost(voter *catalog.Node, keysDir string, be
 		return err
 	}
 
-	hasAddress := len(o.Join) > 0 || openPeers(o.Dir).address(voter.ID) != ""
+	hasAddress := len(o.Join) > 0 || openPeers(o.Dir).get(voter.ID).Cluster != ""
 	if !hasAddress {
 		return &member.Refusal{Reason: fmt.Sprintf("cannot check whether %s is running, because this node hasn't saved its address; add --join with that address", voter.Name)}
 	}

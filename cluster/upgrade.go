@@ -6,72 +6,89 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/lib/conversion"
 )
 
-// During an upgrade, nodes of two releases work together. The first command that needs a newer
-// format of the catalog raises the format, if every member can read it. Until then, the previous
-// release can be installed again.
+// During an upgrade, nodes of two releases work together. The leader raises the catalog to [catalog.OldestFormat] at once, which both
+// read. The first command that needs [catalog.Format] raises it again, if every member can read that. Until then, the previous release
+// can be installed again.
 
-// raiseFormatIfUseful raises the catalog's format before a command is proposed, if a newer format records the
-// command better and every member can read that format. If not, the command is applied in the current format.
-// cmd is called only if the format can be raised.
-func (c *Cluster) raiseFormatIfUseful(ctx context.Context, group *consensus.Consensus, cmd func() (*catalog.Command, error)) {
-	view := c.View()
-	canReach := func(format int) bool { return view.Format() < format && c.CommonFormat() >= format }
-	if !canReach(catalog.AuditListsFormat) && !canReach(catalog.PastFormat) && !canReach(catalog.KeptFormat) {
-		return
+// raiseOldFormat is the leader's duty for a catalog below [catalog.OldestFormat].
+func (c *Cluster) raiseOldFormat(ctx context.Context, _ uint64) error {
+	if group := c.raft.group(); group != nil {
+		if err := c.raiseFormat(ctx, group, catalog.OldestFormat); err != nil {
+			return err
+		}
 	}
 
-	leaderID, _ := group.Leader()
-	if leaderID != c.opts.NodeID {
-		return
-	}
-	decoded, err := cmd()
-	if err != nil {
-		return // proposing the command returns the error
-	}
-
-	forLists := canReach(catalog.AuditListsFormat) && view.ChangesLists(decoded)
-	forPast := canReach(catalog.PastFormat) && view.WantsPastFormat(decoded)
-	forKept := canReach(catalog.KeptFormat) && view.WantsKeptFormat(decoded)
-	isUseful := forLists || forPast || forKept
-	if !isUseful || decoded.Governs() { // a governing command may write the cluster's record, which raising the format also changes
-		return
-	}
-
-	if _, err := c.raiseFormat(ctx, group); err != nil {
-		c.log.Warn("cannot switch to a newer format of catalog commands", "err", err)
-	}
+	<-ctx.Done()
+	return ctx.Err()
 }
 
-// proposeRaisingFormat proposes a command. If the command is rejected because it needs a newer format, and every member can read
-// a newer format, it raises the catalog's format and proposes the command again.
+// proposeRaisingFormat proposes a command. If the command is rejected because it needs a newer format, it raises the catalog's
+// format as far as necessary, and proposes the command again.
 func (c *Cluster) proposeRaisingFormat(ctx context.Context, group *consensus.Consensus, propose func() (catalog.Result, error)) (catalog.Result, error) {
 	result, err := propose()
-	needsNewer := len(result.Errors) > 0 && result.Errors[0].Code == catalog.CodeCommandFormat
-	if err != nil || !needsNewer {
-		return result, err
-	}
+	for _, format := range []int{catalog.OldestFormat, catalog.Format} {
+		needsNewer := len(result.Errors) > 0 && result.Errors[0].Code == catalog.CodeCommandFormat
+		if err != nil || !needsNewer {
+			break
+		}
 
-	raised, err := c.raiseFormat(ctx, group)
-	if err != nil || !raised {
-		return result, err
+		if err := c.raiseFormat(ctx, group, format); err != nil {
+			return result, err
+		}
+		result, err = propose()
 	}
-	return propose()
+	return result, err
 }
 
-// unableToRead returns the names of members that can't read a format. Missing members count with their last known format. Members
-// that haven't been seen since this node started are assumed to read the present format.
+// raiseFormat raises the catalog to a format. It does nothing if some member can't read that.
+func (c *Cluster) raiseFormat(ctx context.Context, group *consensus.Consensus, format int) error {
+	c.admissions.format.Lock() // a node admitted in the meantime would not be counted
+	defer c.admissions.format.Unlock()
+
+	view := c.View()
+	if view.Format() >= format {
+		return nil
+	}
+	if behind := c.unableToRead(view, format); len(behind) > 0 {
+		c.log.Info("some members can't read all changes; upgrade them", "format", format, "behind", behind)
+		return nil
+	}
+
+	next := *view.Cluster()
+	next.Format = format
+	cmd := c.command(catalog.Op{Cluster: &next, IfVersion: &view.Cluster().Version})
+	cmd.Format = view.Format() // the catalog accepts no newer one yet
+
+	_, term := group.Leader()
+	result, err := group.ProposeAs(ctx, term, cmd)
+	if err = errors.Join(err, result.Err()); err != nil {
+		return err
+	}
+
+	c.log.Info("switched to a newer format of catalog commands", "format", format)
+	return nil
+}
+
+// unableToRead returns the names of the members that can't read a format. An absent member counts with its last known format, but
+// at least with [catalog.OldestFormat]: if it is older, it is refused when it returns.
 func (c *Cluster) unableToRead(view *catalog.View, format int) (names []string) {
 	for n := range view.Nodes() {
 		if n.State != catalog.NodeMember || n.ID == c.opts.NodeID {
 			continue
 		}
 
-		newest := view.Format()
-		if m, ok := c.gossip.Member(n.ID); ok {
-			newest = max(newest, m.Formats[1])
+		m, isKnown := c.gossip.Member(n.ID)
+		newest := max(view.Format(), m.Formats[1])
+		if !isKnown {
+			newest = max(newest, c.peers.get(n.ID).Format)
 		}
+		if !isKnown || !m.State.Present() {
+			newest = max(newest, catalog.OldestFormat)
+		}
+
 		if newest < format {
 			names = append(names, n.Name)
 		}
@@ -79,53 +96,19 @@ func (c *Cluster) unableToRead(view *catalog.View, format int) (names []string) 
 	return names
 }
 
-// CommonFormat returns the newest format of catalog commands that all members read. The catalog may
-// use an older one. It is updated after each change of the members.
-func (c *Cluster) CommonFormat() int {
-	format := c.commonFormat.Load()
-	if format > 0 {
-		return int(format)
-	}
-	return c.updateCommonFormat()
+// AllUpgraded reports whether all members are known to read [catalog.Format]. It is updated after each change of the members.
+func (c *Cluster) AllUpgraded() bool { return c.allUpgraded.Load() }
+
+// updateAllUpgraded must not be called without a catalog, because that lists the members.
+func (c *Cluster) updateAllUpgraded(view *catalog.View) {
+	c.allUpgraded.Store(len(c.unableToRead(view, catalog.Format)) == 0)
 }
 
-func (c *Cluster) updateCommonFormat() int {
-	view, format := c.View(), catalog.Format
-	for format > view.Format() && len(c.unableToRead(view, format)) > 0 {
-		format--
+// announceFormat logs when the catalog gets a format that the previous release can't read, which may be weeks after the upgrade.
+func (c *Cluster) announceFormat(view *catalog.View) {
+	before := c.viewFormat
+	c.viewFormat = view.Format()
+	if before > 0 && view.Format() > max(before, catalog.OldestFormat) {
+		conversion.Announce(c.log, "catalog", before, view.Format())
 	}
-
-	c.commonFormat.Store(int32(format))
-	return format
-}
-
-// raiseFormat raises the catalog's format to the newest one that every member can read.
-func (c *Cluster) raiseFormat(ctx context.Context, group *consensus.Consensus) (raised bool, err error) {
-	c.admissions.format.Lock() // a node admitted in the meantime would not be counted
-	defer c.admissions.format.Unlock()
-
-	view := c.View()
-	cl := view.Cluster()
-	if cl == nil || view.Format() >= catalog.Format {
-		return cl != nil, nil
-	}
-
-	format := c.updateCommonFormat()
-	if format < catalog.Format {
-		c.log.Info("some members can't read all changes; upgrade them", "format", catalog.Format, "behind", c.unableToRead(view, catalog.Format))
-	}
-	if format == view.Format() {
-		return false, nil
-	}
-
-	next := *cl
-	next.Format = format
-	_, term := group.Leader()
-	result, err := group.ProposeAs(ctx, term, c.command(catalog.Op{Cluster: &next, IfVersion: &cl.Version}))
-	if err = errors.Join(err, result.Err()); err != nil {
-		return false, err
-	}
-
-	c.log.Info("switched to a newer format of catalog commands", "format", format)
-	return true, nil
 }

@@ -70,7 +70,8 @@ func (w *watch) check() {
 	}
 
 	c.raft.restartIfWedged()
-	c.updateCommonFormat()
+	c.checkOldMembers(view)
+	c.updateAllUpgraded(view)
 
 	for n := range view.Nodes() {
 		w.checkNode(n)

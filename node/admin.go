@@ -65,8 +65,6 @@ func (n *adminLayer) newAPI(pages http.Handler, importExport *importexport.Handl
 		SQL:          n.analytics.SQL(),
 		Routes:       n.routeChecker(),
 
-		CommonFormat: n.cluster.CommonFormat,
-
 		Access:  n.access,
 		Session: n.sessionSecret,
 		Sealer:  n.cluster.Sealer(),
@@ -143,7 +141,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 	editor := api.NewEditor(api.Options{
 		Catalog: n.cluster, Check: n.routeChecker().Check, Table: n.publisher.Table, Lookups: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain,
 
-		Tester: n.destinationTester(), CommonFormat: n.cluster.CommonFormat,
+		Tester: n.destinationTester(),
 	})
 
 	opts := ui.Options{
@@ -187,8 +185,6 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			Releases:  n.releases.reader.Peek,
 			PixelBase: n.pixelBase,
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },
-
-			CommonFormat: n.cluster.CommonFormat,
 		},
 		ImageMoves:   imagemoves.Options{Registries: n.images, Reports: n.analytics.Reports()},
 		Releases:     n.withdrawals,

@@ -74,7 +74,10 @@ func (n *storageLayer) analyticsCluster() *analytics.Cluster {
 		Peers:      analyticsPeers{n.process},
 		Caller:     analyticsPeers{n.process},
 		SaltHashes: peers.SaltHashes{Hash: n.saltHash, SetHash: n.setSaltHash},
-		Format:     n.commonFormat,
+		AllUpgraded: func() bool {
+			c := n.joined.get()
+			return c != nil && c.AllUpgraded()
+		},
 		Voters: func() []string {
 			if c := n.joined.get(); c != nil {
 				return c.Voters()
@@ -117,16 +120,6 @@ func (n *storageLayer) analyticsCluster() *analytics.Cluster {
 			return identity.ID, err
 		},
 	}
-}
-
-// commonFormat returns the newest catalog format that all members read, or 0 if that isn't known yet. A node without a catalog
-// knows no members, and would wrongly assume that they all read its own format.
-func (n *process) commonFormat() int {
-	c := n.joined.get()
-	if c == nil || !c.Known() {
-		return 0
-	}
-	return c.CommonFormat()
 }
 
 // handleAnalyticsCalls registers the handlers through which other nodes query this node's analytics.

@@ -61,23 +61,22 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 	}
 
 	applied, err := admin.Apply(ctx, admin.ApplyOptions{
-		Catalog:      n.cluster,
-		CommonFormat: n.cluster.CommonFormat,
-		BaseDomain:   n.settings.BaseDomain,
-		Table:        n.publisher.Table,
-		Name:         filepath.Base(path),
-		Data:         data,
-		Manifest:     true,
-		Owner:        n.settings.ManifestOwner,
-		Users:        true,
-		Caller:       access.Local,
-		Actor:        catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
+		Catalog:    n.cluster,
+		BaseDomain: n.settings.BaseDomain,
+		Table:      n.publisher.Table,
+		Name:       filepath.Base(path),
+		Data:       data,
+		Manifest:   true,
+		Owner:      n.settings.ManifestOwner,
+		Users:      true,
+		Caller:     access.Local,
+		Actor:      catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
 	})
 	if err != nil {
 		return fmt.Errorf("import %s: %w", path, err)
 	}
 
-	for _, warning := range applied.Effects.Only(effects.EndedAddress, effects.EndedWithdrawals, effects.LostDecisions, effects.Collision).Texts() {
+	for _, warning := range applied.Effects.Only(effects.EndedAddress, effects.EndedWithdrawals, effects.Collision).Texts() {
 		n.logger.Warn("check the imported manifest", "warning", warning)
 	}
 	n.logger.Info("manifest imported", "changes", len(applied.Plan.Changes), "unchanged", applied.Plan.Unchanged)

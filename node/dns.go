@@ -169,7 +169,6 @@ func (n *gatewayLayer) newDomains() *domains.Verifier {
 		Propose:   n.cluster.Propose,
 		ProposeAs: n.cluster.ProposeAs,
 		Shown:     n.publisher.Wait,
-		Format:    n.cluster.CommonFormat,
 
 		Resolver: domains.NewResolver(n.settings.Domains.Resolvers),
 		Base:     n.settings.BaseDomain,

@@ -7,7 +7,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/node/api/importexport"
-	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 )
 
@@ -16,7 +15,6 @@ func (n *storageLayer) openImports() (*imports.Manager, error) {
 	return imports.Open(imports.Options{
 		Dir:           filepath.Join(n.settings.DataDir, "imports"),
 		Store:         n.analytics.Recorder().Store,
-		CanShare:      func() bool { return n.commonFormat() >= event.ImportRecordsFormat },
 		CountImported: n.countImported,
 		Logger:        n.logger,
 		Registerer:    n.registry,
@@ -59,7 +57,6 @@ func (n *adminLayer) newImportExport(own *imports.Manager) *importexport.Handler
 		Backlog:  n.analytics.Reports().Backlog,
 		Reported: n.analytics.Reported,
 		Enricher: n.analytics.Enricher(),
-		Format:   n.commonFormat,
 		Clients:  useragent.New(),
 		Node:     n.settings.Name,
 		Region:   n.settings.Region,

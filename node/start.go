@@ -120,6 +120,11 @@ func openStorage(ctx context.Context, p *process) (*storageLayer, error) {
 		return nil, err
 	}
 
+	members := cluster.Options{Dir: dir, KeyFile: n.settings.Cluster.KeyFile, Join: n.settings.Cluster.Join}
+	if err := cluster.CheckMembers(ctx, members); err != nil {
+		return nil, err
+	}
+
 	n.kept.CloseUnused(n.httpAddresses()...)
 	if err := portsFree(n.settings, n.kept.Has); err != nil {
 		return nil, err

@@ -41,7 +41,7 @@ func variablesOf(pairs ...string) (list []event.Variable) {
 
 func TestExclusionsHaveTheFiltersOfReports(t *testing.T) {
 	if got, want := catalog.FilterNames, slicesx.Strings(report.Dimensions()); !slices.Equal(got, want) {
-		t.Errorf("the catalog accepts %v, but reports have %v; see catalog.filterFormats and report.LabeledDimensions", got, want)
+		t.Errorf("the catalog accepts %v, but reports have %v; see catalog.FilterNames and report.LabeledDimensions", got, want)
 	}
 }
 

@@ -32,8 +32,6 @@ type Change struct {
 	Lookups report.Lookups // may be nil
 	Orphans *OrphanSearch  // the search that chose the IDs of new objects; may be nil
 	Trial   *Trial         // may be nil
-
-	CommonFormat func() int // returns the newest format that all members can read; may be nil
 }
 
 // Of returns the effects of a change, beginning with the addresses that will no longer be served. It doesn't apply the change.

@@ -15,7 +15,6 @@ type Kind int
 const (
 	EndedAddress          Kind = iota // an address is no longer served
 	EndedWithdrawals                  // a package is deleted, and only gets its withdrawals back if it is created again
-	LostDecisions                     // a deletion can't keep withdrawals, confirmed files and notes during an upgrade
 	Collision                         // a route hides an installer or a repository, or loses a path to one
 	RestoredCounts                    // a new package or pixel inherits restored statistics, or only might match them
 	TransferredExclusions             // other exclusions apply after a transfer

@@ -22,13 +22,11 @@ func TestDeletionSaysWhetherWithdrawalsReturn(t *testing.T) {
 		return catalog.NewCommand(time.Now(), access.Local.Actor(""), ops...)
 	}
 
-	const previous, upgraded = catalog.KeptFormat - 1, catalog.KeptFormat
 	store := catalog.NewStore()
 	for _, op := range []catalog.Op{
 		{Organization: &catalog.Organization{ID: "wind", Name: "wind"}},
 		put("kite", "kite", catalog.Withdrawal{Version: "2.1", Reason: "torn"}),
 		put("sail", "sail"),
-		{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Format: previous, Authorities: [][]byte{{1}}}},
 	} {
 		result, _ := store.Apply(command(op))
 		require.NoError(t, result.Err())
@@ -36,19 +34,17 @@ func TestDeletionSaysWhetherWithdrawalsReturn(t *testing.T) {
 
 	const ended = "ends its withdrawals (2.1)"
 	for _, tt := range []struct {
-		name         string
-		commonFormat int
-		cmd          *catalog.Command
-		want         string
+		name string
+		cmd  *catalog.Command
+		want string
 	}{
-		{name: "nothing is withdrawn", commonFormat: previous, cmd: command(remove("sail")), want: ""},
-		{name: "a package of another name replaces it", commonFormat: upgraded, cmd: command(remove("kite"), put("new", "kyte")), want: ended},
-		{name: "another package takes its name", commonFormat: upgraded, cmd: command(remove("kite"), put("sail", "kite")), want: ended},
-		{name: "it is created again at once", commonFormat: upgraded, cmd: command(remove("kite"), put("new", "kite")), want: ""},
-		{name: "a member runs the previous release", commonFormat: previous, cmd: command(remove("kite"), put("new", "kite")), want: "withdraw 2.1 again"},
+		{name: "nothing is withdrawn", cmd: command(remove("sail")), want: ""},
+		{name: "a package of another name replaces it", cmd: command(remove("kite"), put("new", "kyte")), want: ended},
+		{name: "another package takes its name", cmd: command(remove("kite"), put("sail", "kite")), want: ended},
+		{name: "it is created again at once", cmd: command(remove("kite"), put("new", "kite")), want: ""},
 	} {
-		change := Change{Command: tt.cmd, Caller: access.Local, Before: store.View(), CommonFormat: func() int { return tt.commonFormat }}
-		got := strings.Join(Of(t.Context(), change).Only(EndedWithdrawals, LostDecisions).Texts(), "|")
+		change := Change{Command: tt.cmd, Caller: access.Local, Before: store.View()}
+		got := strings.Join(Of(t.Context(), change).Only(EndedWithdrawals).Texts(), "|")
 		if tt.want == "" {
 			assert.Empty(t, got, tt.name)
 		} else {

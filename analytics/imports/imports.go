@@ -249,9 +249,6 @@ type Request struct {
 	RetainsFrom time.Time            `json:"-"`
 	Warn        func(message string) `json:"-"`
 
-	// Untraced is set while some nodes can't store an event's import ID. The import then can't be undone.
-	Untraced bool `json:"-"`
-
 	// Size returns how many bytes of the body were read, decompressed; nil: unknown.
 	Size func() int64 `json:"-"`
 

@@ -26,9 +26,7 @@ type Options struct {
 	// Store returns once the events are durable. After an error, they may or may not be stored.
 	Store func(ctx context.Context, events []*event.Event) error
 
-	// CanShare reports whether all nodes can read import records. If it is nil, records are never shared. CountImported is the
-	// [lookup.Store] method of the same name, and is required if CanShare is set.
-	CanShare      func() bool
+	// CountImported is the [lookup.Store] method of the same name. If it is nil, the records of imports are never shared.
 	CountImported func(ctx context.Context, importID string) (map[string]int64, error)
 
 	Running int // limit for concurrent imports in the whole cluster; default 15

@@ -114,9 +114,7 @@ func (r *run) chooseID(all knownImports) {
 	}
 
 	r.state.ID = r.unusedID(r.state.ID, all)
-	if !r.q.Untraced {
-		r.state.RecordedAs = r.state.ID
-	}
+	r.state.RecordedAs = r.state.ID
 }
 
 // becomeRetryOf makes the run a further attempt of an import, whose state it will replace.

@@ -20,7 +20,7 @@ import (
 const shareEvery = time.Second
 
 // Serve shares the states that weren't shared when their import ended: because the node was killed, the spool was
-// full, or some nodes had an earlier release. It runs until ctx ends.
+// full, or 0.4.0 or older ran the import. It runs until ctx ends.
 func (m *Manager) Serve(ctx context.Context) error {
 	failing := false
 	for range loop.NowAndEvery(ctx, shareEvery) {
@@ -54,9 +54,9 @@ func (m *Manager) ShareAll(ctx context.Context) error {
 	return nil
 }
 
-// share writes the record of an import to the spool. It does nothing while some nodes can't read such records.
+// share writes the record of an import to the spool.
 func (m *Manager) share(ctx context.Context, i Import) error {
-	if m.opts.CanShare == nil || !m.opts.CanShare() {
+	if m.opts.CountImported == nil {
 		return nil
 	}
 	if err := m.findParts(ctx, &i); err != nil {

@@ -1,6 +1,7 @@
 package imports
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -19,13 +20,21 @@ func (n *node) sharedBatches(want error) int {
 	return len(n.batches) - before
 }
 
+// setSharing decides whether the node shares the states of imports. A test node begins without that.
+func (n *node) setSharing(on bool) {
+	n.opts.CountImported = nil
+	if on {
+		n.opts.CountImported = func(context.Context, string) (map[string]int64, error) { return map[string]int64{}, nil }
+	}
+}
+
 func TestAStateIsSharedUntilTheSpoolTakesIt(t *testing.T) {
-	canShare := false
-	n := newNode(t, Options{CanShare: func() bool { return canShare }})
+	n := newNode(t, Options{})
 	n.send(keyed("mine"), body(3), nil, 3)
 
 	full := errors.New("the spool is full")
-	canShare, n.stored = true, func() error { return full }
+	n.setSharing(true)
+	n.stored = func() error { return full }
 	n.sharedBatches(full)
 
 	n.stored = nil
@@ -35,20 +44,20 @@ func TestAStateIsSharedUntilTheSpoolTakesIt(t *testing.T) {
 
 func TestAnImportThatContinuesWhileItsStateIsSharedIsSharedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		canShare := false
-		n := newNode(t, Options{CanShare: func() bool { return canShare }})
+		n := newNode(t, Options{})
 		n.send(keyed("mine"), body(3), ErrBody, 3)
 
 		time.Sleep(time.Minute)
-		canShare = true
+		n.setSharing(true)
 		n.stored = func() error {
-			canShare, n.stored = false, nil
+			n.setSharing(false)
+			n.stored = nil
 			_, err := n.Run(t.Context(), keyed("mine"), lines(body(5)), n.decoder)
 			return err
 		}
 		n.sharedBatches(nil)
 
-		canShare = true
+		n.setSharing(true)
 		if got := n.sharedBatches(nil); got != 1 {
 			t.Errorf("the next round stored %d batches, want the final state", got)
 		}

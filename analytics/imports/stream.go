@@ -134,9 +134,7 @@ func (r *run) registerStream(first string) error {
 	if err := r.chooseStreamID(); err != nil {
 		return err
 	}
-	if !r.q.Untraced {
-		r.state.RecordedAs = r.state.ID
-	}
+	r.state.RecordedAs = r.state.ID
 
 	r.state.Status = Importing
 	return r.announce()

@@ -138,14 +138,3 @@ func TestAnUndoneFileIsImportedAgainOnAnyNode(t *testing.T) {
 		t.Error("the file was taken as imported")
 	}
 }
-
-func TestUntracedImportsAreRecordedAsNothing(t *testing.T) {
-	n := newTracedNode(t)
-	q := keyed("a")
-	q.Untraced = true
-	n.send(q, body(300), ErrBody, 300)
-
-	if i := n.send(keyed("a"), body(400), nil, 400); i.RecordedAs != "" {
-		t.Errorf("recorded as %s, which a part of its events lacks", i.RecordedAs)
-	}
-}

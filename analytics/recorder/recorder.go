@@ -40,9 +40,9 @@ type Options struct {
 	Node   string // fills Event.Node
 	Region string // fills Event.Region
 
-	// Format returns the newest format of catalog commands that all members of the cluster can read. It is called for each event,
-	// to clear the fields that older members don't know. If Format is nil, all members are assumed to run this release.
-	Format func() int
+	// AllUpgraded reports whether all members of the cluster are known to run this release. Until they are, events lose the fields
+	// that the previous release doesn't know. It is called for each event, and may be nil.
+	AllUpgraded func() bool
 
 	// Erase removes what must not be recorded from an event. It may be nil.
 	Erase func(*event.Event)
@@ -291,8 +291,8 @@ func (r *Recorder) complete(e *event.Event) {
 	if r.opts.Erase != nil {
 		r.opts.Erase(e)
 	}
-	if r.opts.Format != nil {
-		e.Restrict(r.opts.Format())
+	if r.opts.AllUpgraded != nil && !r.opts.AllUpgraded() {
+		e.Restrict()
 	}
 }
 

@@ -375,15 +375,6 @@ func TestImportsKeepTheirFieldsAndGetIDsOfNow(t *testing.T) {
 	}
 }
 
-func TestEventsHaveOnlyFieldsThatAllMembersKnow(t *testing.T) {
-	e := &event.Event{ID: [16]byte{1}, Time: time.Now(), Sender: event.Person, NetworkOwner: "DFN", Uncounted: event.Head}
-	whole, want := *e, *e
-	want.Restrict(1)
-	New(Options{Format: func() int { return 1 }}).Record(e)
-	assert.Equal(t, want, *e, "event in format 1")
-	assert.NotEqual(t, whole, *e, "format 1 must drop some fields")
-}
-
 func TestPanicsInServeLoseNoEvents(t *testing.T) {
 	for _, step := range []string{"append", "appended"} {
 		t.Run("at "+step, func(t *testing.T) {

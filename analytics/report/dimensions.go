@@ -55,7 +55,7 @@ type LabeledDimension struct {
 }
 
 // LabeledDimensions lists all dimensions except variables, in the order of menus and URLs. Adding an entry named after a text
-// column makes the column available as a filter and as a list. Add the dimension to the catalog's filterFormats too.
+// column makes the column available as a filter and as a list. Add the dimension to [catalog.FilterNames] too.
 var LabeledDimensions = []LabeledDimension{
 	{ByPackage, "Package", "Packages"},
 	{ByVersion, "Version", "Versions"},

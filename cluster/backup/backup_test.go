@@ -85,7 +85,7 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 	}
 	// The first node of the new cluster can have the name of an old one.
 	apply(t, store, now,
-		catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: next.Key.ClusterID, KeyGeneration: 1, Authorities: ring.Authorities()}},
+		catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: next.Key.ClusterID, KeyGeneration: 1, Authorities: ring.Authorities()}},
 		catalog.Op{Node: &catalog.Node{ID: "first", Name: "one", Region: "eu", State: catalog.NodeMember, PublicKey: ring.PublicKey(), Voter: true}})
 	apply(t, store, now, catalog.Op{Session: &catalog.Session{ID: "s", UserID: "u", Hash: hash("another"), ExpiresAt: now.Add(time.Hour)}})
 

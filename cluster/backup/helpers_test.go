@@ -57,7 +57,7 @@ func newOldClusterOf(tb testing.TB, n int) *oldCluster {
 	o.sealer = keys.NewSealer(o.ring)
 	dk := o.sealer.NewDataKey()
 	apply(tb, o.store, then,
-		catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: c.Key.ClusterID, KeyGeneration: 1, Authorities: o.ring.Authorities()}},
+		catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: c.Key.ClusterID, KeyGeneration: 1, Authorities: o.ring.Authorities()}},
 		catalog.Op{Node: &catalog.Node{ID: "voter", Name: "one", Region: "eu", State: catalog.NodeMember, PublicKey: o.ring.PublicKey(), Voter: true}},
 		catalog.Op{DataKey: dk})
 	apply(tb, o.store, then,

@@ -246,7 +246,7 @@ func (tx *transaction) recordUse(c *checker, u *TokenUse) {
 const MayRotate = time.Minute
 
 // Confirmed reports whether the browser has used the session's latest secret. A node records that use by storing the session
-// unchanged, which moves UpdatedAt away from RotatedAt. Nodes of earlier releases record no use, but they set RotatedAt slightly
+// unchanged, which moves UpdatedAt away from RotatedAt. 0.2.0 and older recorded no use, but they set RotatedAt slightly
 // before UpdatedAt, so their sessions count as confirmed.
 func (s *Session) Confirmed() bool { return !s.UpdatedAt.Equal(s.RotatedAt) }
 

@@ -8,9 +8,6 @@ import (
 // AddressObject is the ID of the only object of kind [KindAddress].
 const AddressObject = "address"
 
-// AddressFormat is the format that introduced [Address].
-const AddressFormat = 6
-
 // LocalBase is the base domain of a gateway that has neither an address nor --base-domain.
 const LocalBase = "gateway.localhost"
 

@@ -233,8 +233,7 @@ func storeWithFormat(t *testing.T, format int) (s *Store, apply func(Op) *AuditE
 	mustApply(t, s, org("acme"), Op{Cluster: &Cluster{ID: ClusterObject, ClusterID: "c", Authorities: [][]byte{{1}}, Format: format}})
 	return s, func(op Op) *AuditEntry {
 		t.Helper()
-		r, _ := s.Apply(NewCommand(testTime, operator(), op))
-		require.NoError(t, r.Err())
+		applyInCatalogsFormat(t, s, op)
 		entries := trail(s.View())
 		return entries[len(entries)-1]
 	}
@@ -400,25 +399,5 @@ func TestAuditTrailHasALimitOfEntriesAndOfBytes(t *testing.T) {
 		got := (auditTrail{}).append(entries)
 		assert.Equal(t, want, got.count, "kept entries of %d bytes", size)
 		assert.EqualValues(t, 2, got.at(0).Number, "number of the oldest kept entry of %d bytes", size)
-	}
-}
-
-func TestChangesOfListsAreRecognized(t *testing.T) {
-	v := withEveryKind(t).View()
-	two := []Route{{}, {}}
-	for name, tt := range map[string]struct {
-		op   Op
-		want bool
-	}{
-		"a package loses its three routes": {put(pkg("acme", "rocket")), true},
-		"a package with routes is deleted": {remove(KindPackage, "package-acme-rocket"), true},
-		"a package gets two routes":        {put(&Package{ID: "package-events", Routes: two}), true},
-		"a Python package gets two files":  {put(&Package{ID: "package-python", Index: &PythonProject{Files: []PythonFile{{}, {}}}}), true},
-		"an unchanged event package":       {put(v.Package("package-events")), false},
-		"an unchanged Python package":      {put(v.Package("package-python")), false},
-		"a new package":                    {put(&Package{ID: "new", Routes: two}), false},
-		"an organization":                  {org("acme"), false},
-	} {
-		assert.Equal(t, tt.want, v.ChangesLists(command("x", tt.op)), "%s: the command changes lists", name)
 	}
 }

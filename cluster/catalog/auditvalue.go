@@ -9,32 +9,6 @@ import (
 	"strings"
 )
 
-// AuditListsFormat is the format of the catalog from which the audit log stores only the changed
-// elements of lists. The log is part of the state, so all members must switch at the same command.
-const AuditListsFormat = 5
-
-// ChangesLists reports whether a command changes or deletes a package with several routes or files.
-// Such a command doesn't need [AuditListsFormat], but its entry in the audit log is better with it.
-func (v *View) ChangesLists(cmd *Command) bool {
-	several := func(p *Package) bool {
-		if p == nil {
-			return false
-		}
-		severalFiles := p.Index != nil && len(p.Index.Files) > 1
-		return len(p.Routes) > 1 || severalFiles
-	}
-
-	return slices.ContainsFunc(cmd.Ops, func(op Op) bool {
-		ref, _ := op.Target()
-		if ref.Kind != KindPackage {
-			return false
-		}
-
-		before := v.Package(ref.ID)
-		return before != nil && (several(before) || several(op.Package))
-	})
-}
-
 // Changed returns Before and After with their lists reduced to the changed elements, even if the entry was stored before
 // [AuditListsFormat].
 func (e *AuditEntry) Changed() (before, after string) {

@@ -18,7 +18,7 @@ type Cluster struct {
 	Authorities [][]byte `json:"authorities"`
 
 	// Format is the newest format of commands in use, which every member can read. It never
-	// decreases. Zero means one.
+	// decreases. Zero, which releases up to 0.9.0 wrote for a new cluster, means one.
 	Format int `json:"format,omitempty"`
 
 	// Rotation is set while the cluster key is rotated.

@@ -10,10 +10,6 @@ import (
 	"github.com/google/uuid"
 )
 
-// Format is the newest format of commands that this build can read. [FormatOf] and the members'
-// versions decide which one it writes.
-const Format = 12
-
 // Kind is a type of objects in the catalog.
 type Kind string
 
@@ -80,7 +76,7 @@ type Actor struct {
 	SessionID string `json:"session_id,omitempty"` // of a signed-in user
 }
 
-// delegatedPrefix begins the kind of a delegated actor. Earlier releases accept any kind.
+// delegatedPrefix begins the kind of a delegated actor.
 const delegatedPrefix = "node for "
 
 // Delegated returns the actor for a command that a node proposes with its own rights on behalf of the requester a. The node must
@@ -230,80 +226,8 @@ func NewCommand(now time.Time, actor Actor, ops ...Op) *Command {
 	return &Command{Format: FormatOf(ops), ID: NewID(), Time: now.UTC().Round(0), Actor: actor, Ops: ops}
 }
 
-// During a rolling upgrade, nodes of two formats work together. A command has the oldest format
-// that supports all of its operations, so that older nodes can read everything they know. The first
-// command of a newer format makes the leader record in the catalog that every member can read it
-// ([Cluster.Format]), or is rejected. The leader checks this before it appends a command to the log,
-// because a node has to stop at a log entry that it can't read. The effect of a command of a given
-// format never changes: see TestStoredLogGivesTheSameResults. A new field or value needs a newer
-// format: see TestNewFieldsAndValuesNeedANewFormat.
-
-// FormatOf returns the oldest format that supports the operations.
-func FormatOf(ops []Op) int {
-	format := 1
-	for i := range ops {
-		format = max(format, ops[i].since(), ops[i].filtersSince())
-	}
-	return format
-}
-
-// FormatFor is [FormatOf] for commands that may change exclusions or credentials. Earlier formats reject some exclusions,
-// depending on the actor and the catalog, and don't check who may change a credential.
-func (v *View) FormatFor(actor Actor, ops []Op) int {
-	format := FormatOf(ops)
-	changesCredential := func(op Op) bool { return op.Credential != nil || op.deletes(KindCredential) }
-	if !actor.trusted() && slices.ContainsFunc(ops, changesCredential) {
-		format = max(format, OwnersFormat)
-	}
-
-	tx := &transaction{View: v, actor: actor, limited: v.LimitedToken(actor)}
-	for i := range ops {
-		if ops[i].Package != nil {
-			break // later exclusions were added by [Transfers], and need no newer format
-		}
-
-		x := ops[i].Exclusion
-		if ops[i].deletes(KindExclusion) {
-			x = v.Exclusion(ops[i].Delete.ID)
-		}
-		if x == nil {
-			continue
-		}
-
-		byPackageAdmin := !actor.trusted() && !tx.actorRole(x.Owner).Includes(RoleAdmin)
-		forDeletedPackage := x.PackageID != "" && v.Package(x.PackageID) == nil && v.Exclusion(x.ID) == nil
-		if byPackageAdmin || forDeletedPackage {
-			return max(format, PackageCorrectionsFormat)
-		}
-	}
-	return format
-}
-
-// since returns the oldest format that has all [features] that the operation uses.
-func (op *Op) since() int {
-	format := 1
-	for _, f := range features {
-		if f.usedBy(op) {
-			format = max(format, f.format)
-		}
-	}
-	return format
-}
-
 // deletes reports whether the operation deletes an object of a kind.
 func (op *Op) deletes(kind Kind) bool { return op.Delete != nil && op.Delete.Kind == kind }
-
-// Format returns the newest format that every member can read. Commands must not have a newer one.
-func (v *View) Format() int {
-	if cl := v.Cluster(); cl != nil {
-		return max(cl.Format, 1)
-	}
-	return Format // no other node has joined yet
-}
-
-// CheckFormat returns an error if a command of the format may not be appended to the log in
-// this state.
-func (v *View) CheckFormat(format int) *Error { return checkFormat(format, v.Format()) }
 
 // Commands and snapshots are encoded as CBOR, Core Deterministic (RFC 8949, section 4.2.1), with
 // the names of the json tags. The digest requires that a value has only one encoding.

@@ -51,7 +51,6 @@ func TestOnlyAdminsOfItsOwnerChangeACredential(t *testing.T) {
 	} {
 		s := withCredentials(t, tt.role)
 		cmd := NewCommand(testTime, Actor{Kind: "user", ID: "u"}, tt.op)
-		cmd.Format = s.View().FormatFor(cmd.Actor, cmd.Ops)
 
 		var got Code
 		if r, _ := s.Apply(cmd); len(r.Errors) > 0 {
@@ -60,12 +59,6 @@ func TestOnlyAdminsOfItsOwnerChangeACredential(t *testing.T) {
 		if got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
-	}
-}
-
-func TestOperatorsChangeCredentialsBesideOlderNodes(t *testing.T) {
-	if got := NewStore().View().FormatFor(operator(), []Op{{Credential: credential("a", "acme", "quay.io")}}); got != 1 {
-		t.Errorf("got format %d, want 1", got)
 	}
 }
 

@@ -2,9 +2,6 @@ package catalog
 
 import "slices"
 
-// OwnersFormat is the format that introduced [Package.ListsDefaultHost], and the check of a credential's owner.
-const OwnersFormat = 11
-
 // DefaultHostWord stands for the default host in a list of a package's domains. No domain can have this name.
 const DefaultHostWord = "default_host"
 
@@ -26,7 +23,7 @@ func defaultHost(owner string, t PackageType, base string) string {
 func (p *Package) UsesDefaultHost() bool { return len(p.Domains) == 0 || p.ListsDefaultHost }
 
 // ListDefaultHost sets whether the default host serves the package in addition to its domains. Set Domains first. A package
-// without domains always uses its default host, so the flag stays false, and the package needs no newer format.
+// without domains always uses its default host, so the flag stays false.
 func (p *Package) ListDefaultHost(listed bool) { p.ListsDefaultHost = listed && len(p.Domains) > 0 }
 
 // DomainNames returns the names of a package's domains, followed by "" if it uses its default host.

@@ -24,9 +24,6 @@ const (
 	Lost     DomainState = "lost"
 )
 
-// ReadyFormat is the format that introduced the state [Ready].
-const ReadyFormat = 8
-
 // Serves reports whether traffic for the domain is served.
 func (s DomainState) Serves() bool {
 	return s == Ready || s.Established()

@@ -6,9 +6,6 @@ import (
 	"strings"
 )
 
-// PixelErasureFormat is the format that introduced [Erasure.PixelID].
-const PixelErasureFormat = 9
-
 // Erasure removes a variable from all stored and future events of a package or a pixel. It also removes the query parameter of the
 // same name from the events' referrers and pages. An erasure is never changed or deleted, even when its package is deleted,
 // because events may come back from a spool, another node or a backup.
@@ -19,7 +16,7 @@ type Erasure struct {
 	Variable  string `json:"variable"`
 
 	// LastOwner is the owner of a package or pixel that was deleted before the erasure. Apply can't look up a deleted package, so
-	// [View.NewErasure] sets LastOwner and Paths in advance. Since format 8.
+	// [View.NewErasure] sets LastOwner and Paths in advance.
 	LastOwner string `json:"last_owner,omitempty"`
 
 	// Apply sets these fields from the catalog at that moment, so that all nodes erase the same data, however late they do it.

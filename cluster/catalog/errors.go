@@ -45,8 +45,8 @@ func checkFormat(format, inUse int) *Error {
 	}
 	return &Error{
 		Code: CodeCommandFormat,
-		Message: fmt.Sprintf("command has format %d, but some members of the cluster only read formats 1 to %d; upgrade them (`tallygate members` shows their versions)",
-			format, inUse),
+		Message: fmt.Sprintf("this change needs catalog format %d, but some nodes are only known to read format %d; "+
+			"upgrade or remove them (`tallygate members` shows their versions), and try again", format, inUse),
 	}
 }
 

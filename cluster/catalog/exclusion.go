@@ -11,13 +11,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
-// CorrectionsFormat is the format that introduced [Exclusion], [Erasure], [Telemetry] and the type [Other] of networks.
-const CorrectionsFormat = 7
-
-// PackageCorrectionsFormat is the format from which deleted packages can get corrections, and admins of a package can
-// undo imports into it.
-const PackageCorrectionsFormat = 8
-
 // Limits of corrections. They are needed because each new event is compared with all corrections of its owner.
 const (
 	MaxExclusions = 200 // of an owner
@@ -34,7 +27,7 @@ type Exclusion struct {
 	Import string `json:"import,omitempty"` // the ID that the events of an import have
 	CIDR   string `json:"cidr,omitempty"`   // applies to new events only, and permanently: addresses aren't stored
 
-	QueryFormat int `json:"query_format,omitempty"` // see [ListsFormat]
+	QueryFormat int `json:"query_format,omitempty"` // see [QueryFormat]
 
 	PackageID string `json:"package_id,omitempty"`
 

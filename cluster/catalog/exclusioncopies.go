@@ -9,8 +9,7 @@ import (
 )
 
 // Exclusions belong to an owner, but events belong to a package. So a command that gives an owner a package also gives that owner
-// the exclusions that apply to the package's events. It does so with ordinary operations, so that nodes running an earlier release
-// apply them too.
+// the exclusions that apply to the package's events. It does so with ordinary operations, which [Transfers] adds.
 
 // CoversPackage reports whether the exclusion may select events of a package, provided that the package belongs to the
 // exclusion's owner. An empty ID stands for pixels without a package.

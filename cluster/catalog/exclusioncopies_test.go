@@ -30,7 +30,6 @@ func applyCompleted(t *testing.T, s *Store, ops ...Op) {
 	t.Helper()
 	ops, _, errs := Transfers(s.View(), ops)
 	require.Empty(t, errs, "errors of the transfer")
-	require.LessOrEqual(t, s.View().FormatFor(operator(), ops), CorrectionsFormat, "format that the transfer needs")
 
 	mustApply(t, s, ops...)
 }

@@ -1,22 +1,12 @@
 package catalog
 
-import (
-	"errors"
-	"maps"
-	"net/url"
-	"slices"
-	"strings"
-)
+import "errors"
 
-// filterFormats maps each filter of a query, except "variable:NAME", to the first format that knows it. A new filter needs an
-// unreleased format: older members would reject the filter in an exclusion, and ignore it in a segment.
-var filterFormats = map[string]int{
-	"arch": 1, "city": 1, "client": 1, "company": 1, "country": 1, "domain": 1, "major_version": 1, "minor_version": 1, "network_owner": 1,
-	"network_type": 1, "package": 1, "page": 1, "platform": 1, "region": 1, "sender": 1, "state": 1, "type": 1, "version": 1,
-
-	resolvedVersion: 11,
-
-	pathFilter: 1, // it has no effect in a segment without [ListsFormat]
+// FilterNames are the filters of a query, besides "variable:NAME", sorted. A new filter needs a line in [features]: the previous
+// release would reject it in an exclusion, and ignore it in a segment.
+var FilterNames = []string{
+	"arch", "city", "client", "company", "country", "domain", "major_version", "minor_version", "network_owner", "network_type",
+	"package", "page", pathFilter, "platform", "region", resolvedVersion, "sender", "state", "type", "version",
 }
 
 const (
@@ -33,35 +23,12 @@ var notInExclusions = map[string]error{
 // RefuseInExclusion returns why exclusions can't have a filter, or nil if they can.
 func RefuseInExclusion(filter string) error { return notInExclusions[filter] }
 
-// ListsFormat is the format from which a filter on a variable matches any item of a list, and from which segments can filter by
-// path. A query that was stored without it keeps its meaning.
-const ListsFormat = 12
-
-// QueryFormat returns the QueryFormat for a new exclusion or segment. common is the newest format that all members can read.
-func QueryFormat(query string, common int) int {
+// QueryFormat returns the QueryFormat for a new exclusion or segment. A query that was stored without [ListsFormat] keeps its
+// meaning: a filter on a variable matches no item of a list, and a filter by path has no effect.
+func QueryFormat(query string) int {
 	x := Exclusion{Query: query}
-	if x.hasFilter(pathFilter) || len(x.variables()) > 0 && common >= ListsFormat {
+	if x.hasFilter(pathFilter) || len(x.variables()) > 0 {
 		return ListsFormat
 	}
 	return 0
-}
-
-// FilterNames are the filters of a query, besides "variable:NAME", sorted.
-var FilterNames = slices.Sorted(maps.Keys(filterFormats))
-
-// filtersSince returns the oldest format that knows all filters of an operation's exclusion or segment.
-func (op *Op) filtersSince() int {
-	var filters url.Values // if the query is invalid, only its valid filters
-	switch {
-	case op.Exclusion != nil:
-		filters, _ = url.ParseQuery(op.Exclusion.Query)
-	case op.Segment != nil:
-		filters, _ = url.ParseQuery(op.Segment.Query)
-	}
-
-	format := 1
-	for key := range filters {
-		format = max(format, filterFormats[strings.TrimSuffix(key, "!")])
-	}
-	return format
 }

@@ -8,9 +8,6 @@ import (
 // A release job needs to change one package, so its token can be limited to that package. What such a token may change is
 // listed here, and everything else is refused. That way, a new kind of object is closed to it until somebody decides otherwise.
 
-// LimitedTokenFormat is the format that introduced [Token.PackageID]. Earlier releases would give such a token all rights of its user.
-const LimitedTokenFormat = 12
-
 // TokensOfPackage returns the tokens of all users that are limited to a package, ordered by ID.
 func (v *View) TokensOfPackage(packageID string) iter.Seq[*Token] {
 	return list[Token](v, byPackage, join(packageID, ""))
@@ -29,14 +26,6 @@ func (v *View) LimitedRole(t *Token, p *Package) Role {
 		return RoleAdmin
 	}
 	return role
-}
-
-// FormatOfObjects returns the oldest format whose nodes respect everything in a restored catalog, or 0 if all do.
-func (v *View) FormatOfObjects() int {
-	if hasAny(list[Token](v, byPackage, "")) {
-		return LimitedTokenFormat
-	}
-	return v.FormatOfPast()
 }
 
 // LimitedToken returns the actor's token if it is limited to a package, and otherwise nil.

@@ -37,7 +37,6 @@ func storeWithLimitedToken(t *testing.T) *Store {
 
 func submit(store *Store, actor Actor, ops ...Op) Result {
 	cmd := NewCommand(time.Now(), actor, ops...)
-	cmd.Format = store.View().FormatFor(actor, ops)
 	result, _ := store.Apply(cmd)
 	return result
 }
@@ -120,9 +119,4 @@ func TestALimitedTokenHasNoMoreRightsThanItsUser(t *testing.T) {
 	mustSubmit(t, store, trustedNode, Op{Permission: store.View().NewPermission("p", rocket, "kim", RoleMember)}, Op{Token: ofKim})
 
 	assertFirstCode(t, CodeForbidden, submit(store, Actor{Kind: "token", ID: "kims"}, Op{Package: rocket}).Errors)
-}
-
-// A restore creates a new cluster, which must not admit nodes that would ignore the limit.
-func TestALimitedTokenRaisesTheFormatOfARestoredCatalog(t *testing.T) {
-	assert.Equal(t, LimitedTokenFormat, storeWithLimitedToken(t).View().FormatOfObjects())
 }

@@ -93,9 +93,6 @@ func TestMistakesInMirrors(t *testing.T) {
 		{"a URL instead of a registry", pulled(Mirror{For: cn, Origin: "https://mirror.example/"}), CodeRegistryInvalidCharacters, "image.mirrors[0].origin"},
 		{"an invalid repository", pulled(Mirror{For: cn, Origin: "mirror.example/Acme"}), CodeImageNameInvalidCharacters, "image.mirrors[0].origin"},
 	})
-	if cmd := NewCommand(testTime, operator(), routed(Mirror{For: cn, Origin: "https://mirror.example/"})); cmd.Format != 3 {
-		t.Errorf("got format %d, want 3, which the previous release refuses", cmd.Format)
-	}
 }
 
 func TestPlaceOfAClient(t *testing.T) {

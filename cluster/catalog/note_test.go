@@ -2,11 +2,8 @@ package catalog
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 func TestMistakesInNotes(t *testing.T) {
@@ -21,38 +18,16 @@ func TestMistakesInNotes(t *testing.T) {
 	})
 }
 
-// Nodes of earlier releases can't decode commands with the new fields.
-func TestNewFieldsNeedANewerFormat(t *testing.T) {
-	notes := []Note{{ID: "n", Date: "2026-11-30", Text: "x"}}
+func TestLogsBeforeUpdateChecksReplayWithoutThem(t *testing.T) {
 	checks := putWith(pkg("acme", "rocket"), func(p *Package) {
 		p.Routes = []Route{{ID: "r", Kind: CheckRoute, IncomingPath: "/check", LatestVersion: "1"}}
 	})
-	s := NewStore()
-	old := &Cluster{ID: ClusterObject, ClusterID: "c", Authorities: [][]byte{{1}}, Format: 1}
-	for _, ops := range [][]Op{{{Cluster: old}}, {org("acme"), put(pkg("acme", "rocket"))}} {
-		r, _ := s.Apply(NewCommand(testTime, operator(), ops...))
-		require.NoError(t, r.Err())
-	}
-	for i, op := range []Op{
-		putWith(pkg("acme", "rocket"), func(p *Package) { p.Notes = notes }),
-		{Organization: &Organization{ID: "org-acme", Name: "acme", Notes: notes}},
-		{Organization: &Organization{ID: "org-acme", Name: "acme", HideFrontPage: true}},
-		checks,
-	} {
-		cmd := NewCommand(testTime, operator(), op)
-		if r, _ := s.Apply(cmd); fmt.Sprint(codes(r.Errors)) != fmt.Sprint([]Code{CodeCommandFormat}) {
-			t.Errorf("case %d: format %d, errors %v", i, cmd.Format, r.Errors)
-		}
-	}
 	for format, want := range map[int][]Code{2: {CodeRouteKind}, 3: nil} {
 		cmd := NewCommand(testTime, operator(), org("acme"), checks)
 		cmd.Format = format
 		if r, _ := NewStore().Apply(cmd); !slices.Equal(codes(r.Errors), want) {
 			t.Errorf("update checks in format %d: %v, want %v", format, r.Errors, want)
 		}
-	}
-	if cmd := NewCommand(testTime, operator(), put(pkg("acme", "rocket"))); cmd.Format != 1 {
-		t.Errorf("a package without notes has format %d, want 1", cmd.Format)
 	}
 }
 

@@ -11,9 +11,6 @@ import (
 // Events outlive their packages and owners. So the catalog keeps a small record of each package, pixel and owner that is gone,
 // and [IDs] uses these records to find out who owns the events. Only Apply writes the records (past_record.go).
 
-// PastFormat is the format that introduced [Deletion] and [FormerOwner].
-const PastFormat = 9
-
 // Deletion is the record of a deleted package or pixel, stored under the object's ID. The record is removed
 // when an object gets that ID again.
 type Deletion struct {
@@ -133,19 +130,7 @@ func (v *View) recordsPast() bool {
 	if cl := v.Cluster(); cl != nil && cl.Format >= PastFormat {
 		return true
 	}
-	return v.FormatOfPast() > 0
-}
-
-// FormatOfPast returns the oldest format that supports the stored [Deletion] and [FormerOwner] records, or 0 if
-// no record is stored.
-func (v *View) FormatOfPast() int {
-	switch {
-	case hasAny(list[Deletion](v, byName, "")):
-		return KeptFormat
-	case hasAny(list[Deletion](v, byID, "")) || hasAny(list[FormerOwner](v, byID, "")):
-		return PastFormat
-	}
-	return 0
+	return hasAny(list[Deletion](v, byID, "")) || hasAny(list[FormerOwner](v, byID, ""))
 }
 
 // past returns all records, the oldest first.

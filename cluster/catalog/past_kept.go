@@ -5,9 +5,6 @@ import "slices"
 // Suppose that somebody deletes the wrong package, and applies the catalog file again. The file doesn't know that a version was
 // withdrawn on a page. So the package's [Deletion] keeps such decisions, and Apply puts them back.
 
-// KeptFormat is the format that introduced [Kept].
-const KeptFormat = 10
-
 // Kept holds the data that a deleted package regains when its owner creates it again. Its lists have the same length limits as in
 // a [Package].
 type Kept struct {
@@ -32,19 +29,11 @@ func (d *Deletion) keptKey() string {
 	return join(string(d.Type), d.Name, d.ID)
 }
 
-// recordsKept reports whether deleting a package saves its [Kept] data. This depends only on [Cluster.Format], so that nodes
-// running earlier releases, and replays of their logs, reach the same state.
+// recordsKept reports whether deleting a package saves its [Kept] data. This depends only on [Cluster.Format], so that a
+// replay of a log of 0.9.0 or older reaches the same state.
 func (v *View) recordsKept() bool {
 	cl := v.Cluster()
 	return cl != nil && cl.Format >= KeptFormat
-}
-
-// WantsKeptFormat reports whether the leader should raise the format before a command, because it deletes a package
-// with something to keep.
-func (v *View) WantsKeptFormat(cmd *Command) bool {
-	return slices.ContainsFunc(cmd.Ops, func(op Op) bool {
-		return op.deletes(KindPackage) && keptOf(v.Package(op.Delete.ID)) != nil
-	})
 }
 
 // KeptFor returns the deletion whose [Kept] a new package gets, or nil. It prefers the deletion with the package's ID. Files and

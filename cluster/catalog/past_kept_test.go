@@ -58,7 +58,7 @@ func TestAPackageThatComesBackKeepsItsDecisions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, decisions := withDecisions(t, KeptFormat)
 			for _, ops := range tt.commands {
-				applyInLowestFormat(t, s, ops...)
+				applyInCatalogsFormat(t, s, ops...)
 
 				var snapshot bytes.Buffer
 				require.NoError(t, s.WriteSnapshot(&snapshot))
@@ -78,23 +78,12 @@ func TestAPackageThatComesBackKeepsItsDecisions(t *testing.T) {
 	}
 }
 
-func TestDeletionsKeepNothingThatOlderMembersCannotRead(t *testing.T) {
+func TestDeletionsInLogsBeforeKeptFormatKeepNothing(t *testing.T) {
 	for _, format := range []int{PastFormat, KeptFormat} {
 		s, _ := withDecisions(t, format)
-		applyInLowestFormat(t, s, remove(KindPackage, "first"))
-		if got := s.View().FormatOfPast(); got != format {
-			t.Errorf("the records need format %d, want %d", got, format)
-		}
-	}
-}
-
-func TestOnlyDeletingDecisionsWantsTheFormatThatKeepsThem(t *testing.T) {
-	s, _ := withDecisions(t, PastFormat)
-	applyInLowestFormat(t, s, kiteOf("harbor"))
-	for id, want := range map[string]bool{"first": true, "kite": false, "unknown": false} {
-		if got := s.View().WantsKeptFormat(command("c", remove(KindPackage, id))); got != want {
-			t.Errorf("%s: got %t, want %t", id, got, want)
-		}
+		applyInCatalogsFormat(t, s, remove(KindPackage, "first"))
+		kept := get[Deletion](s.View(), byID, "first").Kept
+		require.Equal(t, format == KeptFormat, kept != nil, "the deletion keeps something in format %d", format)
 	}
 }
 

@@ -7,17 +7,9 @@ import (
 	"strings"
 )
 
-// Before [PastFormat], only the audit log records deleted packages, pixels and owners. The command that raises the format
-// converts the remaining entries to records. This conversion is part of Apply, so its result for a given log must never change.
-
-// WantsPastFormat reports whether the leader should raise the format before a command: it deletes something whose events
-// stay, or the audit log may soon forget an earlier deletion.
-func (v *View) WantsPastFormat(cmd *Command) bool {
-	isHalfFull := v.audit.count > MaxAuditEntries/2 || v.audit.bytes > MaxAuditBytes/2
-	return isHalfFull || slices.ContainsFunc(cmd.Ops, func(op Op) bool {
-		return op.deletes(KindPackage) || op.deletes(KindPixel) || op.deletes(KindOrganization) || op.deletes(KindUser)
-	})
-}
+// Releases up to 0.9.0 may leave a catalog below [PastFormat]. In it, only the audit log records deleted packages, pixels and owners.
+// The command that raises the format converts the remaining entries to records. This conversion is part of Apply, so its result for a
+// given log must never change.
 
 func (tx *transaction) migratePast() {
 	deletions, owners := tx.before.past()

@@ -131,10 +131,12 @@ func TestRecordsSurviveARestoreAndHaveNoAddress(t *testing.T) {
 	}
 }
 
-// applyInLowestFormat is like mustApply, but also works in a cluster with an earlier format.
-func applyInLowestFormat(t *testing.T, s *Store, ops ...Op) {
+// applyInCatalogsFormat is like mustApply, but also works in a cluster with an earlier format.
+func applyInCatalogsFormat(t *testing.T, s *Store, ops ...Op) {
 	t.Helper()
-	result, _ := s.Apply(NewCommand(testTime, operator(), ops...))
+	cmd := NewCommand(testTime, operator(), ops...)
+	cmd.Format = min(cmd.Format, s.View().Format())
+	result, _ := s.Apply(cmd)
 	require.NoError(t, result.Err())
 }
 
@@ -143,7 +145,7 @@ func TestOwnersThatAreDeletedTogetherKeepTheirOwnExclusions(t *testing.T) {
 		s := NewStore()
 		mustApply(t, s, clusterWithFormat(format), harbor, meadow, ofHarbor("a", Exclusion{Query: "version=1"}),
 			Op{Exclusion: &Exclusion{ID: "b", Owner: "meadow", Query: "version=2"}})
-		applyInLowestFormat(t, s, remove(KindOrganization, "harbor-1"), remove(KindOrganization, "meadow-1"))
+		applyInCatalogsFormat(t, s, remove(KindOrganization, "harbor-1"), remove(KindOrganization, "meadow-1"))
 
 		wantInForce(t, s, "harbor", "version=1")
 		wantInForce(t, s, "meadow", "version=2")
@@ -155,7 +157,7 @@ func TestAnErasureKnowsThePathsOfADeletedPackage(t *testing.T) {
 		s, p := NewStore(), pkg("acme", "rocket")
 		p.Routes = []Route{{ID: "a", IncomingPath: "/for/{email}"}, {ID: "b", IncomingPath: "/get/{version}"}}
 		mustApply(t, s, clusterWithFormat(format), org("acme"), put(p))
-		applyInLowestFormat(t, s, remove(KindPackage, p.ID))
+		applyInCatalogsFormat(t, s, remove(KindPackage, p.ID))
 
 		erasure := s.View().NewErasure("e", s.View().IDs().DeletedPackage(p.ID), "email")
 		if got := strings.Join(erasure.Paths, " "); got != "/for/{email}" {
@@ -178,16 +180,8 @@ func TestAnExclusionWhoseQueryTheAuditLogOmitsIsNotMigrated(t *testing.T) {
 	s := NewStore()
 	mustApply(t, s, clusterWithFormat(PastFormat-1), harbor, ofHarbor("short", Exclusion{Query: filter + "1"}),
 		ofHarbor("long", Exclusion{Query: filter + strings.Repeat("2", MaxAuditValueBytes-len(filter))}))
-	applyInLowestFormat(t, s, remove(KindOrganization, "harbor-1"))
+	applyInCatalogsFormat(t, s, remove(KindOrganization, "harbor-1"))
 
-	applyInLowestFormat(t, s, clusterWithFormat(PastFormat))
+	applyInCatalogsFormat(t, s, clusterWithFormat(PastFormat))
 	wantInForce(t, s, "harbor", "version=1")
-}
-
-func TestDeletingWhatHasEventsWantsTheRecords(t *testing.T) {
-	for kind, want := range map[Kind]bool{KindPackage: true, KindPixel: true, KindOrganization: true, KindUser: true, KindMembership: false} {
-		if got := NewStore().View().WantsPastFormat(command("c", remove(kind, "x"))); got != want {
-			t.Errorf("%s: got %t, want %t", kind, got, want)
-		}
-	}
 }

@@ -13,10 +13,10 @@ type Permission struct {
 	UserID    string `json:"user_id"`
 	Level     Role   `json:"level"`
 
-	// OrganizationID is the ID of the organization that owns the package, or empty if a user owns it. Since format 6.
+	// OrganizationID is the ID of the organization that owns the package, or empty if a user owns it.
 	OrganizationID string `json:"organization_id,omitempty"`
 
-	// InvitationID is set by a command that accepts an invitation, as in [Membership]. Since format 6.
+	// InvitationID is set by a command that accepts an invitation, as in [Membership].
 	InvitationID string `json:"invitation_id,omitempty"`
 
 	Meta
@@ -340,7 +340,7 @@ func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool
 		return admin(o.Owner)
 
 	case *Credential:
-		// Only operators propose credentials in earlier formats: see [View.FormatFor].
+		// Releases up to 0.9.0 gave an older format only to the credentials of operators.
 		return o.Owner, tx.format < OwnersFormat || tx.Role(user, o.Owner).Includes(RoleAdmin)
 
 	case *Pixel, *Collection, *Segment, *Share:

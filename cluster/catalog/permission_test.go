@@ -35,7 +35,6 @@ func TestAdminsOfAPackageExcludeOnlyItsImports(t *testing.T) {
 			x := tt.exclusion
 			x.ID, x.Owner = "x", "founder"
 			cmd := NewCommand(time.Now(), Actor{Kind: "user", ID: tt.user}, Op{Exclusion: &x})
-			cmd.Format = store.View().FormatFor(cmd.Actor, cmd.Ops)
 			result, _ = store.Apply(cmd)
 
 			assertFirstCode(t, tt.code, result.Errors)

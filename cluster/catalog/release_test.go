@@ -14,7 +14,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,17 +24,11 @@ import (
 
 var release = flag.String("release", "", "store the fields and values of this commit in testdata/releases")
 
-// fieldOfPast matches the fields of the records that Apply writes from [PastFormat] on.
-var fieldOfPast = regexp.MustCompile(`^(Deletion|FormerOwner|leftExclusion|nameClaim|ownerAt)\.`)
-
-// fieldOfKept matches the fields that Apply writes from [KeptFormat] on.
-var fieldOfKept = regexp.MustCompile(`^(Deletion\.kept$|Kept\.)`)
-
-// Members of a released version stop at a command with a field or a value that they don't know. So
+// Members of the previous release stop at a command with a field or a value that they don't know. So
 // [FormatOf] must return a newer format for such a command: the leader accepts it only when all
 // members can read it.
 //
-// testdata/releases lists the fields and values of each release. Add a release with
+// testdata/releases lists the fields and values of the previous release. Replace it at a release with
 //
 //	make test PACKAGE=cluster/catalog ARGS='-run TestNewFields -release COMMIT'
 func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
@@ -54,36 +47,30 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 
 	releases, err := filepath.Glob("testdata/releases/*.txt")
 	require.NoError(t, err)
-	require.NotEmpty(t, releases, "files in testdata/releases")
+	require.Len(t, releases, 1, "files in testdata/releases")
+	stored, err := os.ReadFile(releases[0])
+	require.NoError(t, err)
+	lines := strings.Split(strings.TrimSpace(string(stored)), "\n")
+	require.Equal(t, fmt.Sprint("Format = ", OldestFormat), lines[0], "OldestFormat must be the format of the previous release")
 
-	for _, path := range releases {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
-			stored, err := os.ReadFile(path)
-			require.NoError(t, err)
-			lines := strings.Split(strings.TrimSpace(string(stored)), "\n")
-			format, err := strconv.Atoi(strings.TrimPrefix(lines[0], "Format = "))
-			require.NoError(t, err)
-			for _, item := range present[1:] {
-				if slices.Contains(lines, item) {
-					continue
-				}
-				waitsForFormat := format < PastFormat && fieldOfPast.MatchString(item) || format < KeptFormat && fieldOfKept.MatchString(item)
-				if len(uses[item]) == 0 && !waitsForFormat {
-					t.Errorf("%s isn't part of commands, so no format keeps it from members with this release, "+
-						"which can't read snapshots with unknown fields", item)
-				}
-				for _, use := range uses[item] {
-					if got := FormatOf([]Op{use.op}); got <= format {
-						t.Errorf("%s (in %s) has format %d, but this release reads formats up to %d and doesn't know it: "+
-							"add it to features.go with a newer format, and increase Format if a release already has that", item, use.path, got, format)
-					}
-				}
+	for _, item := range present[1:] {
+		if slices.Contains(lines, item) {
+			continue
+		}
+		if len(uses[item]) == 0 {
+			t.Errorf("%s isn't part of commands, so no format keeps it from members with the previous release, "+
+				"which can't read snapshots with unknown fields", item)
+		}
+		for _, use := range uses[item] {
+			if FormatOf([]Op{use.op}) <= OldestFormat {
+				t.Errorf("the previous release doesn't know %s (in %s): add it to features in formats.go, "+
+					"and increase Format if it equals OldestFormat", item, use.path)
 			}
-		})
+		}
 	}
 }
 
-// storeRelease writes what a commit knows to testdata/releases.
+// storeRelease replaces the content of testdata/releases with what a commit knows.
 func storeRelease(t *testing.T, commit string) {
 	t.Helper()
 	archive, err := exec.CommandContext(t.Context(), "git", "archive", commit, ".").Output()
@@ -104,6 +91,8 @@ func storeRelease(t *testing.T, commit string) {
 		require.NoError(t, err)
 	}
 	list := strings.Join(fieldsAndValues(t, sources), "\n") + "\n"
+	require.NoError(t, os.RemoveAll("testdata/releases"))
+	require.NoError(t, os.Mkdir("testdata/releases", 0o750))
 	require.NoError(t, os.WriteFile(filepath.Join("testdata/releases", commit+".txt"), []byte(list), 0o600))
 }
 

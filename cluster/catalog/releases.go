@@ -14,9 +14,6 @@ import (
 // What people decide about releases is part of the package instead.
 const ReleaseLists = "releases/"
 
-// ReleasesFormat is the format that introduced withdrawals, approvals, advisories and installers.
-const ReleasesFormat = 6
-
 // Limits of a package.
 const (
 	MaxWithdrawals    = 200 // withdrawals in force; the same number of undone withdrawals is kept in addition
@@ -141,8 +138,7 @@ func (p *Package) Withdraw(w Withdrawal) (reason string) {
 		w.Reason = known.Reason
 	}
 
-	// The new withdrawal comes first, so that its errors are reported at index 0. The stored withdrawals stay in the list,
-	// because their number affects the format of the command.
+	// The new withdrawal comes first, so that its errors are reported at index 0.
 	p.Withdrawn = slices.Concat([]Withdrawal{w}, p.Withdrawn)
 	return w.Reason
 }

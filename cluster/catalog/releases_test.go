@@ -266,8 +266,10 @@ func TestUndoneWithdrawalsDontFillTheLimit(t *testing.T) {
 	}
 
 	mustApply(t, s, Op{Approve: &Approval{PackageID: "package-acme-rocket", Version: "5"}})
-	if result, _ := s.Apply(NewCommand(testTime, operator(), withdrawing(next))); result.Err() == nil {
-		t.Error("a command of an older format has another result than on older nodes")
+	stored := NewCommand(testTime, operator(), withdrawing(next))
+	stored.Format = ReleasesFormat
+	if result, _ := s.Apply(stored); result.Err() == nil {
+		t.Error("a command of 0.3.0 has another result than it had")
 	}
 	require.NoError(t, withdraw(t, s, "admin", next).Err())
 

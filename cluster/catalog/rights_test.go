@@ -163,9 +163,6 @@ func TestAccessToOnePackageOfAnOrganization(t *testing.T) {
 	invite := Op{Invitation: &Invitation{ID: "i", PackageID: rocket.ID, Role: RoleMember, Hash: hashOf(RoleMember), ExpiresAt: time.Now().Add(time.Hour)}}
 	taken, joined := grant("other", RoleMember), member("other", RoleMember)
 	taken.Permission.InvitationID, joined.Membership.InvitationID = "i", "i"
-	if FormatOf([]Op{grant("new", RoleMember)}) != ReleasesFormat {
-		t.Error("older nodes would get a permission that they refuse")
-	}
 	for i, step := range []struct {
 		by   string
 		op   Op

@@ -18,7 +18,7 @@ const (
 	CatchAllRoute RouteKind = "catch-all" // a path prefix ending in "/*"; the rest and the query are kept byte for byte
 
 	// CheckRoute has a template for the update checks of installed programs. They count as active
-	// installations, not as downloads. Since format 3.
+	// installations, not as downloads.
 	CheckRoute RouteKind = "check"
 )
 
@@ -45,17 +45,17 @@ type Route struct {
 	// ones are down.
 	FailoverOrigins []string `json:"failover_origins,omitempty"`
 
-	// Mirrors are further outgoing templates for certain clients. Since format 3.
+	// Mirrors are further outgoing templates for certain clients.
 	Mirrors []Mirror `json:"mirrors,omitempty"`
 
-	// PlatformURLs are outgoing templates for the clients of some [RoutePlatforms], in place of all others. Since format 8.
+	// PlatformURLs are outgoing templates for the clients of some [RoutePlatforms], in place of all others.
 	PlatformURLs map[string]string `json:"platform_urls,omitempty"`
 
 	// Version fills {version} in the outgoing templates if the incoming path lacks that variable. It is [LatestVersion], a series
-	// such as 1.4, or a path variable that holds a series, such as {series}. Since format 8.
+	// such as 1.4, or a path variable that holds a series, such as {series}.
 	Version string `json:"version,omitempty"`
 
-	// AlwaysProxy makes the gateway send the origin's file itself, if that is small. Since format 8.
+	// AlwaysProxy makes the gateway send the origin's file itself, if that is small.
 	AlwaysProxy bool `json:"always_proxy,omitempty"`
 
 	// RedirectStatus is 301, 302, 307 or 308. Zero: 302 for GET and HEAD, 307
@@ -68,7 +68,7 @@ type Route struct {
 
 	// LatestVersion is the version that update checks report as the newest. If it is empty, they report the
 	// newest version of the package's files.
-	LatestVersion string `json:"latest_version,omitempty"` // since format 3
+	LatestVersion string `json:"latest_version,omitempty"`
 
 	// Domain limits the route to one of the package's domains. Empty: all.
 	Domain string `json:"domain,omitempty" memory:"shared"`

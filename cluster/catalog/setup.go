@@ -12,10 +12,6 @@ const SetupObject = "setup"
 // Safeguards is the name prefix of the secrets that hold the settings for mail, archive and heartbeat.
 const Safeguards = "safeguards/"
 
-// SafeguardsFormat is the catalog format that introduced the [Safeguards] secrets. An older leader would ignore them, and
-// silently send no mail or heartbeat.
-const SafeguardsFormat = 10
-
 // maxDismissedSteps is far above the actual number of setup steps. The catalog doesn't check step names against a list, because
 // later releases may add steps.
 const maxDismissedSteps = 32

@@ -7,10 +7,6 @@ import (
 	"strings"
 )
 
-// MovedDomainsFormat is the format of the first release with the keys for domains that move from a web server:
-// [Package.FirstMatch], [Route.AlwaysProxy], [Route.Version] and [Route.PlatformURLs].
-const MovedDomainsFormat = 8
-
 // LatestVersion is the [Route.Version] that leads to the newest release.
 const LatestVersion = "latest"
 

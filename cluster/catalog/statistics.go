@@ -9,13 +9,10 @@ type Segment struct {
 	Name  string `json:"name"`  // unique within an owner
 	Query string `json:"query"` // of the page's address: "country=DE&client!=pip"
 
-	QueryFormat int `json:"query_format,omitempty"` // see [ListsFormat]
+	QueryFormat int `json:"query_format,omitempty"` // see [QueryFormat]
 
 	Meta
 }
-
-// SharingFormat introduced [Share.AllPackages] and [Share.Installations].
-const SharingFormat = 8
 
 // Share lets anyone with the link view the statistics of an owner, a package or a segment without signing
 // in.
@@ -26,8 +23,8 @@ type Share struct {
 	SegmentID string `json:"segment_id,omitempty"`
 	Hash      string `json:"hash" audit:"secret"` // SHA-256 of the link's secret, hex
 
-	AllPackages   bool `json:"all_packages,omitempty"`  // of the owner. Since format 8.
-	Installations bool `json:"installations,omitempty"` // also show active installations. Since format 8.
+	AllPackages   bool `json:"all_packages,omitempty"`  // of the owner
+	Installations bool `json:"installations,omitempty"` // also show active installations
 
 	Meta
 }

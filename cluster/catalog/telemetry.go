@@ -41,8 +41,7 @@ type TelemetryChange struct {
 	OptOut         *string
 }
 
-// Apply returns t with the change applied, as a value for [Package.Telemetry]. It returns nil if no setting remains, so that nodes
-// running earlier releases can still read the package.
+// Apply returns t with the change applied, as a value for [Package.Telemetry]. It returns nil if no setting remains.
 func (c TelemetryChange) Apply(t Telemetry) *Telemetry {
 	t.InstallationID = *cmp.Or(c.InstallationID, &t.InstallationID)
 	t.PublicPage = *cmp.Or(c.PublicPage, &t.PublicPage)
@@ -102,7 +101,7 @@ func (t *Telemetry) Keeps(name string) bool {
 	return !t.IsID(name)
 }
 
-// keepsByName is [Telemetry.Keeps] for commands before [ListsFormat], in which a list doesn't stand for its items.
+// keepsByName is [Telemetry.Keeps] for the commands of 0.9.0 and older that lack [ListsFormat]. In them, a list doesn't stand for its items.
 func (t *Telemetry) keepsByName(name string) bool {
 	if t == nil {
 		return true

@@ -44,4 +44,5 @@ type Peer struct {
 	Region  string `json:"region"`
 	Gossip  string `json:"gossip"`  // HOST:PORT
 	Cluster string `json:"cluster"` // HOST:PORT
+	Format  int    `json:"format"`  // newest format of catalog commands that it read; zero if 0.9.0 or older saw it last
 }

@@ -226,7 +226,7 @@ type JoinRequest struct {
 	Formats Formats   `json:"formats"` // of catalog commands that the node can read
 	Clock   time.Time `json:"clock"`   // the node's time when it sent the request
 	Voter   string    `json:"voter"`   // preference: auto or never
-	Started time.Time `json:"started"` // distinguishes this run of the node from others; zero for older versions
+	Started time.Time `json:"started"` // distinguishes this run of the node from others
 
 	// Addresses at which other nodes reach the node, host:port.
 	GossipAddress  string `json:"gossip_address"`
@@ -236,7 +236,7 @@ type JoinRequest struct {
 	CatalogVersion uint64 `json:"catalog_version"`
 
 	// Unshared is true if the node has events that no other node has. If another node has taken its
-	// name, it hands them over before it stops. Older versions don't send it.
+	// name, it hands them over before it stops.
 	Unshared bool `json:"unshared,omitempty"`
 
 	// Stranded is true if the node is a voter whose certificate is from a replaced authority. It accepts an answer with

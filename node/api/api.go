@@ -108,9 +108,6 @@ type Options struct {
 	// undone. If RecordedAs is nil, the import's own ID is used.
 	RecordedAs func(ctx context.Context, owner, importID string) (string, error)
 
-	// CommonFormat returns the newest format of commands that all members can read. If it is nil, the format is zero.
-	CommonFormat func() int
-
 	// OrganizationsPerUser is how many organizations a user may own. Zero: no limit.
 	OrganizationsPerUser int
 

@@ -101,7 +101,6 @@ func (c *Call) tryChange(ops []catalog.Op) (conflicts bool, err error) {
 		return false, refused(c.op, errs)
 	}
 	cmd := catalog.NewCommand(a.opts.Now(), c.Actor(), complete...)
-	cmd.Format = before.FormatFor(cmd.Actor, cmd.Ops)
 	if errs := a.rejectionErrors(before, cmd); errs != nil {
 		return false, refused(c.op, errs)
 	}

@@ -16,7 +16,7 @@ import (
 // callers know; an edit contains whole objects, and can change several at once.
 type Editor struct{ api *API }
 
-// NewEditor returns an editor. Of the options, it uses Catalog, Check, Table, Lookups, Tester, BaseDomain, CommonFormat and Now.
+// NewEditor returns an editor. Of the options, it uses Catalog, Check, Table, Lookups, Tester, BaseDomain and Now.
 func NewEditor(opts Options) *Editor {
 	if opts.Now == nil {
 		opts.Now = time.Now
@@ -44,7 +44,7 @@ func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string,
 
 	found := effects.Of(ctx, effects.Change{
 		Command: cmd, Caller: id, Before: view, Table: e.api.table(), Lookups: e.api.opts.Lookups, Orphans: orphans,
-		Trial: effects.NewTrial(e.api.opts.Tester), CommonFormat: e.api.opts.CommonFormat,
+		Trial: effects.NewTrial(e.api.opts.Tester),
 	})
 	if err := confirmed.Check(found); err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (e *Editor) Preview(id access.Identity, ops ...catalog.Op) effects.List {
 		return nil
 	}
 
-	ended := effects.Preview(effects.Change{Command: cmd, Caller: id, Before: view, Table: e.api.table(), CommonFormat: e.api.opts.CommonFormat})
+	ended := effects.Preview(effects.Change{Command: cmd, Caller: id, Before: view, Table: e.api.table()})
 	if len(ended) == 0 || e.Refused(id, ops...) != nil {
 		return nil
 	}

@@ -35,7 +35,7 @@ func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List
 
 	list := effects.Of(c.Context(), effects.Change{
 		Command: cmd, Caller: c.Caller, Before: before, Table: c.api.table(), Lookups: c.api.opts.Lookups, Orphans: c.orphanSearch,
-		Trial: c.trial, CommonFormat: c.api.opts.CommonFormat,
+		Trial: c.trial,
 	})
 	if !effects.Allowed(c.Context(), list) {
 		return nil, &Error{Status: http.StatusConflict, Message: "the change needs a confirmation"}

@@ -180,7 +180,7 @@ func (c *Call) parseEntry(section string, keys map[string]any) (*catalogfile.Doc
 // planEntry returns the operations that apply the result of [Call.parseEntry].
 func (c *Call) planEntry(section string, doc *catalogfile.Document) ([]catalog.Op, error) {
 	options := Planning{
-		Owner: c.owner, Actor: c.Actor(), Now: c.api.opts.Now(), Orphans: c.orphans(), CommonFormat: c.api.opts.CommonFormat,
+		Owner: c.owner, Actor: c.Actor(), Now: c.api.opts.Now(), Orphans: c.orphans(),
 		Owns: func(owner string) bool { return owner == c.owner }, BaseDomain: c.api.opts.BaseDomain,
 	}.Prepare(doc)
 

@@ -192,7 +192,7 @@ func createErasure(c *Call, in *struct{ Body ErasureBody }) (*output[Erasure], e
 		return e, nil, err
 	})
 	if err != nil {
-		return nil, explainOldNodes(err, "Nothing was erased")
+		return nil, err
 	}
 	return erasures.respond(c, e)
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"net/http"
 	"slices"
@@ -135,7 +134,7 @@ func createExclusion(c *Call, in *struct{ Body ExclusionBody }) (*output[Exclusi
 		return parts[0], slicesx.Map(parts[1:], exclusions.put), nil
 	})
 	if err != nil {
-		return nil, explainOldNodes(err, "Nothing was excluded")
+		return nil, err
 	}
 	return exclusions.respond(c, x)
 }
@@ -164,19 +163,10 @@ func deleteExclusion(c *Call, _ *none) (*none, error) {
 			return []catalog.Op{op}, nil
 		})
 		if err != nil {
-			return nil, explainOldNodes(err, "Nothing was deleted")
+			return nil, err
 		}
 	}
 	return nil, nil
-}
-
-// explainOldNodes rewords the error for a change that nodes with an older version can't read. The new message begins with the
-// text in "outcome".
-func explainOldNodes(err error, outcome string) error {
-	if e, ok := errors.AsType[*Error](err); ok && e.Code == string(catalog.CodeCommandFormat) {
-		e.Message = outcome + ", because some nodes run an older version. Upgrade or remove them, and repeat this; `tallygate members` lists them."
-	}
-	return err
 }
 
 func previewExclusion(c *Call, in *struct{ Body ExclusionBody }) (*output[ExclusionPreview], error) {
@@ -237,7 +227,7 @@ func (b *ExclusionBody) exclusion(c *Call, id string) (_ *catalog.Exclusion, err
 	if err != nil {
 		return nil, invalidParameter("query", err.Error())
 	}
-	x.QueryFormat = c.queryFormat(x.Query)
+	x.QueryFormat = catalog.QueryFormat(x.Query)
 
 	if b.Package != "" {
 		if x.PackageID, err = packageID(c, "package", b.Package); err != nil {

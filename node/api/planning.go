@@ -22,8 +22,7 @@ type Planning struct {
 
 	Administers func(*catalog.Package) bool // may be nil
 
-	BaseDomain   string
-	CommonFormat func() int // may be nil
+	BaseDomain string
 }
 
 // Prepare normalizes a document, and returns the options for planning it. It supplies the rules that package
@@ -35,12 +34,8 @@ func (p Planning) Prepare(doc *catalogfile.Document) catalogfile.PlanOptions {
 		}
 	}
 
-	options := catalogfile.PlanOptions{
+	return catalogfile.PlanOptions{
 		Owner: p.Owner, Prune: p.Prune, Actor: p.Actor, Now: p.Now.UTC(), Owns: p.Owns, Administers: p.Administers, Orphans: p.Orphans.Find,
 		NewID: catalog.NewID, Includes: table.PatternTakes, ReadFilters: filter.Reader{}.Exclusion, BaseDomain: p.BaseDomain,
 	}
-	if p.CommonFormat != nil {
-		options.Format = p.CommonFormat()
-	}
-	return options
 }

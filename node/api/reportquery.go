@@ -84,15 +84,6 @@ func (c *Call) filterReader() filter.Reader {
 	return filter.Reader{Packages: &filter.Packages{View: c.view, Owner: c.owner, Visible: visible}}
 }
 
-// queryFormat returns the format for the query of a new exclusion or segment.
-func (c *Call) queryFormat(query string) int {
-	common := c.view.Format()
-	if c.api.opts.CommonFormat != nil {
-		common = c.api.opts.CommonFormat()
-	}
-	return catalog.QueryFormat(query, common)
-}
-
 // checkParameters treats unknown parameters like unknown fields of a body: see [Call.checkExtraFields].
 func (c *Call) checkParameters(names []string) error {
 	query := c.URL.Query()

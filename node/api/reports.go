@@ -284,7 +284,7 @@ func (a *API) segments() {
 				return nil, nil, invalidParameter("query", err.Error())
 			}
 			WarnIgnored(c.response, "parameters", ignored)
-			return &catalog.Segment{ID: id, Owner: c.owner, Name: b.Name, Query: query, QueryFormat: c.queryFormat(query)}, nil, nil
+			return &catalog.Segment{ID: id, Owner: c.owner, Name: b.Name, Query: query, QueryFormat: catalog.QueryFormat(query)}, nil, nil
 		})
 	remove(a, segments, operation{subject: ofOwner, path: path + "/{segment_id}", id: "deleteSegment", summary: "Delete a saved filter and its share links", tag: tag, ours: true})
 }

@@ -43,14 +43,11 @@ func (a *API) shares() {
 			PackageID     string `json:"package_id,omitempty" doc:"Exactly one of package_id, segment_id and all_packages is set"`
 			SegmentID     string `json:"segment_id,omitempty"`
 			AllPackages   bool   `json:"all_packages,omitempty" doc:"Show all of the owner's packages with their names, including future ones"`
-			Installations *bool  `json:"installations,omitempty" doc:"Also show active installations. Default: true, once all nodes support it"`
+			Installations *bool  `json:"installations,omitempty" doc:"Also show active installations. Default: true"`
 		},
 		) (*catalog.Share, error) {
 			s := &catalog.Share{ID: id, Owner: c.owner, PackageID: b.PackageID, SegmentID: b.SegmentID, AllPackages: b.AllPackages, Hash: hash}
-			s.Installations = c.view.Format() >= catalog.SharingFormat
-			if b.Installations != nil {
-				s.Installations = *b.Installations
-			}
+			s.Installations = b.Installations == nil || *b.Installations
 			return s, nil
 		},
 		func(s *Share, secret string) { s.Path = SharedPath + secret })

@@ -2,14 +2,11 @@ package api
 
 import (
 	"testing"
-
-	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 func TestShareLinksShowInstallationsUnlessTurnedOff(t *testing.T) {
 	const shares, shown = "/v1/owners/acme/shares", `"installations":true`
 	env := newTestEnv(t)
-	env.apply(catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Authorities: [][]byte{{1}}, Format: catalog.SharingFormat}})
 
 	env.as("bob", "POST", shares, `{"package_id":"npm","installations":false}`).expect(t, 201, "!"+shown)
 	created := env.as("bob", "POST", shares, `{"all_packages":true}`).expect(t, 201, shown, `"all_packages":true`, `"path":"/shared/tgv_`)

@@ -40,7 +40,7 @@ func TestRestoredClusterReplacesTheAccountKey(t *testing.T) {
 			}
 			require.NoError(t, tm.putAccount(stored, 0))
 			tc.now = tc.now.Add(time.Minute)
-			tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: current, KeyGeneration: 1, Authorities: [][]byte{{1}}}})
+			tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: current, KeyGeneration: 1, Authorities: [][]byte{{1}}}})
 			for range 3 {
 				require.NoError(t, tm.moveAccount())
 			}
@@ -71,7 +71,7 @@ func TestInterruptedKeyChangeContinuesAfterARestore(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, first.putAccount(accountSecret{Cluster: catalog.NewID(), Key: a.Key, Generation: 2}, a.version))
 	current := catalog.NewID()
-	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: current, KeyGeneration: 1, Authorities: [][]byte{{1}}}})
+	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: current, KeyGeneration: 1, Authorities: [][]byte{{1}}}})
 
 	propose, writes := first.i.opts.ProposeAs, 0
 	first.i.opts.ProposeAs = func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error) {
@@ -114,7 +114,7 @@ func TestKnownAccountNeedsNoBinding(t *testing.T) {
 func TestAccountIsFoundAfterAnInterruptedKeyChange(t *testing.T) {
 	tc := newTestCluster(t)
 	issuer := newFakeACME(t, tc)
-	cluster := &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: catalog.NewID(), KeyGeneration: 1, Authorities: [][]byte{{1}}}
+	cluster := &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: catalog.NewID(), KeyGeneration: 1, Authorities: [][]byte{{1}}}
 	tc.put(t, catalog.Op{Cluster: cluster})
 	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
 	first := tc.lead(t, issuer)
@@ -147,7 +147,7 @@ func TestAccountKeyIsAsNewAsTheClusterKey(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tc := newTestCluster(t)
 			issuer := newFakeACME(t, tc)
-			cluster := catalog.Cluster{ID: catalog.ClusterObject, ClusterID: catalog.NewID(), KeyGeneration: 1, Authorities: [][]byte{{1}}}
+			cluster := catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: catalog.NewID(), KeyGeneration: 1, Authorities: [][]byte{{1}}}
 			rotate := func() {
 				next := cluster
 				tc.put(t, catalog.Op{Cluster: &next})

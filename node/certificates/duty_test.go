@@ -125,7 +125,7 @@ func TestDutiesRunByThemselves(t *testing.T) {
 		_, err := i.leading().scheduleRevocation(t.Context(), issuer.issued[0].Raw)
 		require.NoError(t, err)
 		before, _ := i.account()
-		tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
+		tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
 		pass(3 * i.opts.Scan)
 		after, _ := i.account()
 		assert.NotEqual(t, before.Key, after.Key, "the account key must change with the cluster's key")

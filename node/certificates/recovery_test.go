@@ -158,7 +158,7 @@ func TestDeactivatedAccountIsReplacedWithItsKey(t *testing.T) {
 	if problem := tc.store.failing(name); !strings.Contains(problem, "key rotate") {
 		t.Errorf("no remedy in %q", problem)
 	}
-	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: catalog.NewID(), KeyGeneration: 2, Authorities: [][]byte{{1}}}})
+	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: catalog.NewID(), KeyGeneration: 2, Authorities: [][]byte{{1}}}})
 	require.NoError(t, tm.moveAccount())
 	tc.now = tc.now.Add(time.Hour)
 	tm.scanAndWait()

@@ -88,7 +88,7 @@ func (v *Verifier) write(view *catalog.View, d *catalog.Domain, before *catalog.
 	holder := view.ServingDomain(d.Name)
 	contested := holder != nil && holder.ID != d.ID && state.Serves()
 	switch {
-	case state == catalog.Ready && !v.mayBeReady(d):
+	case state == catalog.Ready && !mayBeReady(d):
 		state = d.State
 	case contested && hasLostItsProof(view, holder):
 		ops = append(ops, change(holder, catalog.Lost))
@@ -118,22 +118,18 @@ func (v *Verifier) write(view *catalog.View, d *catalog.Domain, before *catalog.
 }
 
 // mayBeReady reports whether a claim can be in the state [catalog.Ready]. An IP address can't be proved.
-func (v *Verifier) mayBeReady(d *catalog.Domain) bool {
+func mayBeReady(d *catalog.Domain) bool {
 	_, err := netip.ParseAddr(d.Name)
-	return err != nil && !v.hasOlderNodes()
+	return err != nil
 }
 
-// hasOlderNodes reports whether some node doesn't know the state [catalog.Ready].
-func (v *Verifier) hasOlderNodes() bool { return v.opts.Format() < catalog.ReadyFormat }
-
-// isUnblocked reports whether a pending claim was proved at the last check, and nothing keeps it from being served any longer: the
-// other owner has left, or all nodes are upgraded.
-func (v *Verifier) isUnblocked(view *catalog.View, d *catalog.Domain) bool {
+// isUnblocked reports whether a pending claim was proved at the last check, and the owner that kept it from being served has left.
+func isUnblocked(view *catalog.View, d *catalog.Domain) bool {
 	if d.State != catalog.Pending {
 		return false
 	}
 	last := view.DomainCheck(d.ID)
-	return last != nil && last.Proof.Outcome == catalog.RecordRight && view.ServingDomain(d.Name) == nil && v.mayBeReady(d)
+	return last != nil && last.Proof.Outcome == catalog.RecordRight && view.ServingDomain(d.Name) == nil && mayBeReady(d)
 }
 
 // hasLostItsProof reports whether a served claim is failing and its TXT record is missing or wrong. Another owner's proof then

@@ -105,21 +105,6 @@ func TestProofAloneReplacesOnlyAClaimWithoutOne(t *testing.T) {
 	}
 }
 
-func TestDomainIsReadyOnceAllNodesAreUpgraded(t *testing.T) {
-	v := newTestVerifier(t)
-	format := catalog.ReadyFormat - 1
-	v.opts.Format = func() int { return format }
-	id := v.claim("acme", "get.acme.org")
-	v.zones.set(t, oldServer, v.proofOf(id))
-	v.expect("with older nodes", id, 0, catalog.Pending, "upgrade all nodes")
-	if v.isListed(id) {
-		t.Error("the claim is checked without a pause")
-	}
-
-	format = catalog.ReadyFormat
-	v.expect("upgraded", id, 0, catalog.Ready, "Served")
-}
-
 func TestIPAddressIsNeverReady(t *testing.T) {
 	v := newTestVerifier(t)
 	id := v.claim("acme", "192.0.2.9")

@@ -156,8 +156,6 @@ func (v *Verifier) describe(view *catalog.View, d *catalog.Domain, seen *catalog
 	switch {
 	case seen.At.IsZero():
 		return begin + ": its records haven't been checked.", "Set the records below."
-	case d.State == catalog.Pending && seen.Proof.Outcome == catalog.RecordRight && v.hasOlderNodes():
-		return begin + ": " + problem + ".", "Set the records below, or ask an operator to upgrade all nodes. Then the TXT record is enough to be served."
 	case seen.Proof.Missed() || seen.Target.Missed():
 		return begin + ": " + problem + ".", "Set the records below. DNS caches may take up to an hour to see them."
 	case problem != "":

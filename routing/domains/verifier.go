@@ -35,9 +35,6 @@ type Options struct {
 	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)
 	Shown     func(ctx context.Context, version uint64) error
 
-	// Format returns the newest format of the catalog that all nodes read. If nil, [catalog.Format] is assumed.
-	Format func() int
-
 	Resolver *Resolver
 	Base     string              // the node's base domain, in canonical form; see [catalog.Address.Base]
 	Members  func() []netip.Addr // addresses of the cluster's nodes; if nil, only the addresses that Base resolves to count
@@ -78,9 +75,6 @@ type Verifier struct {
 func New(opts Options) *Verifier {
 	if opts.Now == nil {
 		opts.Now = time.Now
-	}
-	if opts.Format == nil {
-		opts.Format = func() int { return catalog.Format }
 	}
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
@@ -172,7 +166,7 @@ func (v *Verifier) due(started time.Time) (ids []string, next time.Time) {
 		case d.State == catalog.Asserted && seen != nil && seen.Target.Outcome == catalog.RecordRight: // served without a check
 		case seen == nil && d.State == catalog.Asserted && d.CreatedAt.Before(started) && now.Before(started.Add(firstPause)):
 			next = timex.Earliest(next, started.Add(firstPause))
-		case isDue(seen, now), v.isUnblocked(view, d):
+		case isDue(seen, now), isUnblocked(view, d):
 			ids = append(ids, d.ID)
 		case seen.Next.Before(next):
 			next = seen.Next
@@ -207,7 +201,7 @@ func (v *Verifier) CheckBase(ctx context.Context, owner string) catalog.DomainFi
 func (v *Verifier) checkClaim(ctx context.Context, term uint64, id string) {
 	view := v.opts.View()
 	d, before := view.Domain(id), view.DomainCheck(id)
-	if d == nil || !isDue(before, v.opts.Now()) && !v.isUnblocked(view, d) {
+	if d == nil || !isDue(before, v.opts.Now()) && !isUnblocked(view, d) {
 		return // the claim was deleted or checked after it was queued
 	}
 	looking, cancel := context.WithTimeout(ctx, checkTimeout)

@@ -87,28 +87,14 @@ func (e *Event) texts() [textFields]*string {
 	}
 }
 
-// textFieldsOf returns how many string fields a member knows, given the newest format of catalog commands that it reads. Members
-// of earlier releases know fewer fields.
-func textFieldsOf(format int) int {
-	switch {
-	case format < 3:
-		return 32
-	case format < 7:
-		return 34
-	default:
-		return textFields
-	}
-}
+// releasedTextFields is how many of [Event.texts] the previous release knows.
+const releasedTextFields = 39
 
-// Restrict clears the fields that members of earlier releases don't know, so that analytics nodes store identical rows even if
-// they run different releases. format is the newest format of catalog commands that all members read.
-func (e *Event) Restrict(format int) {
-	known := textFieldsOf(format)
-	if known == textFields {
-		return
-	}
+// Restrict clears the fields that the previous release doesn't know, so that analytics nodes store identical rows even if
+// they run different releases.
+func (e *Event) Restrict() {
 	texts := e.texts()
-	for _, text := range texts[known:] {
+	for _, text := range texts[releasedTextFields:] {
 		*text = ""
 	}
 }

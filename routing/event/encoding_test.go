@@ -90,18 +90,13 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 	assert.Equal(t, e, got[1], "the event that follows unknown fields")
 }
 
-// Releases read formats of catalog commands up to 1, 3 and 7. A new field needs a newer format, which
-// textFieldsOf compares: see the comment on catalog.FormatOf. The 39th, ImportRecord, is no column:
-// imports wait for format 8 before they send it.
-func TestFieldsUnknownToOlderMembersAreCleared(t *testing.T) {
-	for format, known := range map[int]int{1: 32, 3: 34, 7: 39} {
-		e := full(t)
-		e.Restrict(format)
-		for i, text := range e.texts() {
-			if (*text != "") != (i < known) {
-				t.Errorf("format %d, field %d: got %q; textFieldsOf in encoding.go must return %d for this format", format, i, *text, known)
-			}
-		}
+// A new field also needs a catalog format that the previous release can't read, by which nodes know that all are upgraded.
+func TestRestrictKeepsWhatThePreviousReleaseKnows(t *testing.T) {
+	const released = 39
+	e := full(t)
+	e.Restrict()
+	for i, text := range e.texts() {
+		assert.Equal(t, i < released, *text != "", "field %d is kept", i)
 	}
 }
 

@@ -7,10 +7,6 @@ import (
 	"strings"
 )
 
-// ImportRecordsFormat is the catalog format of the first release whose stores keep the records of imports, and support events
-// that belong to several imports.
-const ImportRecordsFormat = 8
-
 // RowPrefix is the prefix of the unique ID of an event that was imported from a table, such as an export. The row's id follows
 // it.
 const RowPrefix = "export:"

@@ -235,11 +235,7 @@ func erasureRefused(w http.ResponseWriter, err error) error {
 	}
 
 	if refusal, ok := errors.AsType[catalog.Refusal](err); ok {
-		message := page.Sentence("The variable", refusal[0].Message)
-		if refusal[0].Code == catalog.CodeCommandFormat {
-			message = "Some nodes run an older version. Upgrade or remove them, and try again."
-		}
-		return &page.Refused{Part: "erase", Message: nothing + message}
+		return &page.Refused{Part: "erase", Message: nothing + page.Sentence("The variable", refusal[0].Message)}
 	}
 
 	status, message := manage.PasswordRefusal(w, err)

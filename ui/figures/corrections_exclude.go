@@ -266,7 +266,7 @@ func (d *datesForm) period(zone *time.Location) (from, to time.Time, problem str
 // newExclusion returns the exclusion of the page's events in the chosen period, or a sentence that explains why they can't be excluded.
 func (st state) newExclusion(during string, dates *datesForm) (x catalog.Exclusion, problem string) {
 	x = catalog.Exclusion{Owner: st.owner, Query: filter.Query(st.filters)}
-	x.QueryFormat = catalog.QueryFormat(x.Query, catalog.Format) // for the preview; the API sets it again
+	x.QueryFormat = catalog.QueryFormat(x.Query) // for the preview; the API sets it again
 	if st.pkg != nil {
 		x.PackageID = st.pkg.ID
 	}

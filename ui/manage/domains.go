@@ -49,8 +49,6 @@ type domainCard struct {
 	Change   bool
 	Wrong    string // error message; may be empty
 	Copied   []page.Command
-
-	OffersDefaultHost bool
 }
 
 type domainPackage struct{ Name, Href string }
@@ -150,7 +148,7 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 }
 
 func (s *handler) domainCard(user *catalog.User, d domains.Status, anchor string) domainCard {
-	card := domainCard{Status: d, Anchor: anchor, Change: s.MayEdit(user, d.Owner), OffersDefaultHost: s.offersDefaultHost()}
+	card := domainCard{Status: d, Anchor: anchor, Change: s.MayEdit(user, d.Owner)}
 	if claim := s.Catalog().Domain(d.ID); claim != nil {
 		card.Version = claim.Version
 	}
@@ -242,9 +240,6 @@ func (s *handler) checkDomain(w http.ResponseWriter, r *http.Request, user *cata
 	}
 	return nil
 }
-
-// offersDefaultHost reports whether all nodes can serve a package at its default host in addition to its domains.
-func (s *handler) offersDefaultHost() bool { return s.opts.CommonFormat() >= catalog.OwnersFormat }
 
 func (s *handler) attachDomain(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	r.Body = http.MaxBytesReader(w, r.Body, page.MaxForm)

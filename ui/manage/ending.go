@@ -17,17 +17,15 @@ type ending struct {
 
 // deletion is what deleting a package would do.
 type deletion struct {
-	Ends           *ending // may be nil
-	Warnings       []string
-	LosesDecisions bool
+	Ends     *ending // may be nil
+	Warnings []string
 }
 
 func (s *handler) deletionOf(r *http.Request, p *catalog.Package) deletion {
 	list := s.previewEffects(r, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}})
 	return deletion{
-		Ends:           endingOf(list),
-		Warnings:       slicesx.Map(list.Only(effects.EndedWithdrawals, effects.LostDecisions), page.EffectSentence),
-		LosesDecisions: len(list.Only(effects.LostDecisions)) > 0,
+		Ends:     endingOf(list),
+		Warnings: slicesx.Map(list.Only(effects.EndedWithdrawals), page.EffectSentence),
 	}
 }
 

@@ -48,9 +48,6 @@ type Options struct {
 	Notify  *notify.Service
 	Reports Reports
 
-	// CommonFormat returns the newest format of the catalog that all nodes can read.
-	CommonFormat func() int
-
 	// ReportsWait is how long a page waits for statistics. Zero means a few seconds.
 	ReportsWait time.Duration
 

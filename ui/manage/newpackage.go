@@ -47,8 +47,6 @@ type packageEditPage struct {
 	Question    *page.Question // what the user has to confirm; may be nil
 	Deletion    deletion
 
-	OffersDefaultHost bool
-
 	// Conflict has the differences if someone else saved the package in the meantime.
 	Conflict []difference
 	Deleting string // name that was entered to confirm deletion
@@ -252,7 +250,6 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 	}
 	data.MayAddOwner = data.Form.Version == 0 && s.mayAddOwner(user)
 	data.MayUseHTTP = user.Operator
-	data.OffersDefaultHost = s.offersDefaultHost()
 
 	for d := range s.Catalog().DomainsOf(data.Form.Owner) {
 		if s.MayEdit(user, d.Owner) { // not for admins of only this package

@@ -132,18 +132,6 @@ func TestFirstDomainKeepsTheDefaultHost(t *testing.T) {
 	s.submit("/packages/edit", v, http.StatusConflict).want("acme.gateway.tallygate.example/")
 }
 
-func TestAddingADomainBesideOlderNodesWarnsAboutTheGatewayHost(t *testing.T) {
-	s := open(t, func(w *fake.World) { w.Manage.CommonFormat = func() int { return catalog.OwnersFormat - 1 } }).as(fake.Member)
-	v := s.see("/packages/new?paste=" + url.QueryEscape("https://dl.acme.org/v1.2/rocket-linux-amd64.tgz")).fields("#package-form")
-	s.submit("/packages/new", v, http.StatusSeeOther)
-	v = s.see("/packages/edit?package=" + v.Get("id")).fields("#package-form")
-	v.Set("domain", "get.rocket.example")
-	s.submit("/packages/outlook", v, http.StatusOK).within("#outlook").want("no longer served at acme.gateway.tallygate.example/")
-	s.see("/domains").want("the gateway’s own host stops serving it immediately")
-	d := s.send(s.submit("/packages/edit", v, http.StatusConflict).want("Save anyway"), http.StatusSeeOther)
-	d.within(".notice").want("served once its domain’s TXT record is set").lacks("Try")
-}
-
 func TestConfirmationCoversOnlyTheAddressesThatItShowed(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	v := s.see("/packages/edit?package=p-agent").fields("#package-form")

@@ -101,7 +101,7 @@ func (p *planner) planExclusion(desired *catalog.Exclusion, pos *Position) {
 	if current != nil {
 		desired.ID, desired.Meta, desired.QueryFormat = current.ID, current.Meta, current.QueryFormat
 	} else {
-		desired.ID, desired.QueryFormat = p.opts.NewID(), catalog.QueryFormat(desired.Query, p.opts.Format)
+		desired.ID, desired.QueryFormat = p.opts.NewID(), catalog.QueryFormat(desired.Query)
 	}
 	p.put(catalog.Op{Exclusion: desired}, exclusionName(desired), current, desired, desired.Version, step{pos: pos, rank: rankExclusion})
 }

@@ -28,7 +28,7 @@ func TestAFileHasTheSameEffectAfterAWrongPrune(t *testing.T) {
 				w := newTestCatalog(t)
 				w.apply(file(", id: g, notes: [{date: 2026-11-01, text: Talk}]" +
 					", withdrawn: [{version: '1.0', reason: Leaks a key}, {version: '1.1', reason: False alarm}]"))
-				cluster := &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Format: catalog.KeptFormat, Authorities: [][]byte{{1}}}
+				cluster := &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", Format: catalog.Format, Authorities: [][]byte{{1}}}
 				undo := &catalog.Approval{PackageID: "g", Version: "1.1"}
 				result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Cluster: cluster}, catalog.Op{Approve: undo}))
 				require.NoError(t, result.Err())

@@ -29,10 +29,6 @@ type PlanOptions struct {
 	// BaseDomain is the node's setting. With it, a package can list its default host by name.
 	BaseDomain string
 
-	// Format is the newest format of commands that all members can read. From format 4 on, new files
-	// of Python projects get the current time, unless the document has another one.
-	Format int
-
 	// Owns reports whether the actor may change an owner's objects. Other owners' objects are
 	// not changed, and errors don't reveal anything about them. If nil, the actor may change
 	// everything.

@@ -534,9 +534,15 @@ packages:
 		}
 		return list
 	}
-	w.apply(one) // members of a release that doesn't know the field
+	w.apply(one)
+	undated := *w.store.View().PackageByName("acme", catalog.Python, "skates") // as 0.2.0 stored it
+	undated.Index = new(*undated.Index)
+	undated.Index.Files = slices.Clone(undated.Index.Files)
+	undated.Index.Files[0].UploadTime = ""
+	result, _ := w.store.Apply(catalog.NewCommand(now, operator, catalog.Op{Package: &undated}))
+	require.NoError(t, result.Err())
 	checkLines(t, times(), "")
-	w.opts.Format = catalog.Format
+
 	w.opts.Now = now.Add(48 * time.Hour)
 	w.applyUnchanged(one)
 	w.apply(two)

@@ -144,13 +144,8 @@ func inherit(current, desired *catalog.Package) {
 	}
 }
 
-// setUploadTimes dates the files of a new or changed Python project: see [PlanOptions.Format]. current may be nil.
+// setUploadTimes dates the files of a new or changed Python project, unless the document dates them. current may be nil.
 func (p *planner) setUploadTimes(current, desired *catalog.Package) {
-	hasFiles := desired.Index != nil && len(desired.Index.Files) > 0
-	if !hasFiles || p.opts.Format < catalog.UploadTimeFormat {
-		return
-	}
-
 	now := uploadTime(p.opts.Now)
 	if current == nil {
 		desired.Index = withUploadTimes(desired.Index, nil, now, now)

@@ -181,9 +181,11 @@ packages:
         hash: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
         gpg_sig: false
         requires_python: ">=3.9"
+        upload_time: "2026-11-24T12:00:00Z"
       - file_name: acme_rocket-1.0.tar.gz
         version: "1.0"
         url: https://files.example/acme_rocket-1.0.tar.gz
+        upload_time: "2026-11-24T12:00:00Z"
   - owner: default
     name: seen.acme.org
     type: file

@@ -81,9 +81,6 @@ type Options struct {
 
 	// Origin is the site that browsers see, if a proxy changes the Host of requests, or empty.
 	Origin string
-
-	// CommonFormat is [ApplyOptions].CommonFormat.
-	CommonFormat func() int
 }
 
 // SQL runs queries, here or on another node.
@@ -121,7 +118,6 @@ func New(opts Options) *API {
 	if opts.Table == nil {
 		a.opts.Table = opts.Routes.Table
 	}
-	a.opts.Options.CommonFormat = opts.CommonFormat
 	a.public = api.New(a.opts.Options)
 	for _, pattern := range a.public.Patterns() {
 		a.mux.Handle(pattern, a.public)
@@ -269,10 +265,7 @@ func readJSON(c *api.Call, into any) error {
 
 // propose changes the catalog on behalf of the caller.
 func (a *API) propose(c *api.Call, ops ...catalog.Op) error {
-	cmd := catalog.NewCommand(a.opts.Now(), c.Actor(), ops...)
-	cmd.Format = a.opts.Catalog.View().FormatFor(cmd.Actor, ops)
-
-	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
+	result, err := a.opts.Catalog.Propose(c.Context(), catalog.NewCommand(a.opts.Now(), c.Actor(), ops...))
 	if err != nil {
 		return err
 	}

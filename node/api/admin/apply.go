@@ -47,9 +47,6 @@ type ApplyOptions struct {
 	BaseDomain string                                                 // names below it can't be claimed
 	Check      func(*catalog.View, *catalog.Command) []*catalog.Error // as in [api.Options]. By default, a [publish.Checker] is used
 
-	// CommonFormat returns the value for [document.PlanOptions].Format. If CommonFormat is nil, the format is zero.
-	CommonFormat func() int
-
 	// Table returns the routing table, for [effects.Change]. It may be nil.
 	Table func() *table.Table
 
@@ -110,7 +107,7 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	orphans := effects.NewOrphanSearch(ctx, o.Lookups, o.Actor)
 	options := api.Planning{
 		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Administers: o.Administers, Orphans: orphans,
-		BaseDomain: o.BaseDomain, CommonFormat: o.CommonFormat,
+		BaseDomain: o.BaseDomain,
 	}.Prepare(doc)
 
 	for attempt := 0; ; attempt++ {
@@ -178,9 +175,8 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 	}
 
 	change := effects.Change{
-		Command:      &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()},
-		CommonFormat: o.CommonFormat,
-		Caller:       o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Trial: o.Trial,
+		Command: &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()},
+		Caller:  o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Trial: o.Trial,
 	}
 	if o.Table != nil {
 		change.Table = o.Table()
@@ -265,7 +261,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	}
 
 	applied, err := Apply(c.Context(), ApplyOptions{
-		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, CommonFormat: a.opts.CommonFormat, Lookups: a.opts.Lookups,
+		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, Lookups: a.opts.Lookups,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Trial: trial,

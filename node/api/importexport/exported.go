@@ -96,10 +96,6 @@ func (r *rows) keepOwnColumns(e *event.Event, to artifact) {
 // original file recognize the event. The import IDs keep an undo of the original import in effect.
 func (r *rows) keepIdentity(e *event.Event) {
 	e.UniqueID = cmp.Or(event.Cut(r.get("unique_id"), event.MaxString), e.UniqueID)
-	if !r.lines.h.keepsRecords() {
-		return
-	}
-
 	for id := range strings.FieldsSeq(r.get("import_id")) {
 		if uuid.Validate(id) == nil {
 			e.ImportID = event.AddImport(e.ImportID, id)

@@ -12,7 +12,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/routing/event"
 )
 
 // Stores tells imports what the cluster has stored.
@@ -48,9 +47,6 @@ func (h *Handler) store() lookup.Store {
 	return h.opts.Stores.Lookup()
 }
 
-// keepsRecords reports whether all members run a release that keeps the records of imports.
-func (h *Handler) keepsRecords() bool { return h.opts.Format() >= event.ImportRecordsFormat }
-
 // catchUp gets the leader's catalog, because an import may have been undone on another node a moment ago. Imports
 // also work without a leader.
 func (h *Handler) catchUp(ctx context.Context) {
@@ -65,7 +61,6 @@ func (h *Handler) catchUp(ctx context.Context) {
 
 // readHistory asks a store for the records of earlier imports. If complete is set, it waits for the store or returns
 // [imports.ErrNoStore]. Otherwise, it waits only briefly, and returns an empty history if the store doesn't answer.
-// While a member runs a release that keeps no records, a failed request returns an empty history even if complete is set.
 func (h *Handler) readHistory(ctx context.Context, q lookup.Query, complete bool) (history, error) {
 	store := h.store()
 	if store == nil {
@@ -76,7 +71,7 @@ func (h *Handler) readHistory(ctx context.Context, q lookup.Query, complete bool
 	if ctx.Err() != nil {
 		return history{}, ctx.Err()
 	}
-	if err != nil && complete && h.keepsRecords() {
+	if err != nil && complete {
 		h.opts.Logger.Warn("cannot read the records of imports", "err", err)
 		return history{}, imports.ErrNoStore
 	}
@@ -122,16 +117,12 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 
 	// The lines of an access log are deduplicated by their IDs alone, so a log can be imported while the analytics
 	// nodes are down.
-	hasUndos := len(q.Undone) > 0
-	needsStore := !q.DryRun && (!q.AccessLog || hasUndos)
+	needsStore := !q.DryRun && (!q.AccessLog || len(q.Undone) > 0)
 
 	query := lookup.Query{Owners: view.NamesOf(q.Owner), Target: q.Target, ID: q.Appends, KeyID: imports.KeyID(q.Key)}
 	past, err := h.readHistory(ctx, query, needsStore)
 	if err != nil {
 		return err
-	}
-	if past.store == nil && needsStore && hasUndos { // the store may run an earlier release, which keeps no records
-		return imports.ErrNoStore
 	}
 
 	fmt.Fprintln(checked, past.database)
@@ -143,5 +134,5 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 // noStore returns the response for [imports.ErrNoStore].
 func noStore() error {
 	return tryLater(10, "unavailable", "no analytics node can say what was imported before, so events might count twice; "+
-		"try again when one with this version runs and has caught up, and remove nodes that won't return (see tallygate status)")
+		"try again when one runs and has caught up, and remove nodes that won't return (see tallygate status)")
 }

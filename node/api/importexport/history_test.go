@@ -47,7 +47,7 @@ func (s *testStores) ImportRecords(ctx context.Context, q lookup.Query) (lookup.
 func (env *testEnv) replaceNode() {
 	var err error
 	env.imports, err = imports.Open(imports.Options{
-		Dir: env.t.TempDir(), Store: env.put, CanShare: env.handler.keepsRecords, CountImported: env.store.CountImported,
+		Dir: env.t.TempDir(), Store: env.put, CountImported: env.store.CountImported,
 	})
 	require.NoError(env.t, err)
 	env.handler.opts.Imports, env.handler.opts.States = env.imports, &peers.Imports{Own: env.imports, Peers: &peers.List{}}
@@ -413,16 +413,11 @@ func TestOthersWhoGetANameSeeNoneOfItsImports(t *testing.T) {
 	assert.NotContains(t, answer, unmatched.ID, "the list must not have the former owner's import")
 }
 
-func TestStatesAreSharedOnceAllNodesAreUpgraded(t *testing.T) {
+func TestSharedStatesHaveNoTextOfLines(t *testing.T) {
 	env := newTestEnv(t)
-	env.handler.opts.Format = func() int { return event.ImportRecordsFormat - 1 }
 	env.sendFile(rocketPath, growingFiles["JSON"](5))
 	env.sendFile(importPath, strings.Replace(logLine(0, "1", 200), "/dl/", "/secret/", 1))
-	if got := env.query("SELECT count(*) FROM imports"); got != "0" {
-		t.Fatalf("%s records were sent to nodes that can't read them", got)
-	}
 
-	env.handler.opts.Format = func() int { return event.ImportRecordsFormat }
 	require.NoError(t, env.imports.ShareAll(t.Context()))
 	if got := env.query("SELECT count(*) FROM imports WHERE state NOT LIKE '%secret%'"); got != "2" {
 		t.Errorf("got %s records without text of lines, want 2", got)

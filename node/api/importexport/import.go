@@ -92,13 +92,12 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (imports.Request, error) {
 	owner, query := r.PathValue("owner"), r.URL.Query()
 	q := imports.Request{
-		Owner:    owner,
-		Former:   view.NamesOf(owner)[1:],
-		Target:   to.name(),
-		Key:      strings.TrimSpace(r.Header.Get(wire.KeyHeader)),
-		Since:    map[string]time.Time{},
-		Appends:  query.Get(wire.AppendParam),
-		Untraced: h.opts.Format() < catalog.CorrectionsFormat,
+		Owner:   owner,
+		Former:  view.NamesOf(owner)[1:],
+		Target:  to.name(),
+		Key:     strings.TrimSpace(r.Header.Get(wire.KeyHeader)),
+		Since:   map[string]time.Time{},
+		Appends: query.Get(wire.AppendParam),
 	}
 	if len(q.Key) > maxKey {
 		return q, refuse(http.StatusUnprocessableEntity, "invalid-key", wire.KeyHeader+" is longer than 255 bytes")

@@ -60,9 +60,6 @@ type Options struct {
 	// CatchUp waits until View has the leader's catalog. It may be nil.
 	CatchUp func(context.Context) error
 
-	// Format returns the newest format of catalog commands that all members read. If it is nil, this build's format is assumed.
-	Format func() int
-
 	// IdleTimeout is how long a client may send nothing before its request ends. The default is one minute.
 	IdleTimeout time.Duration
 
@@ -111,9 +108,6 @@ func New(o Options) *Handler {
 	}
 	if o.SealedMonths == nil {
 		o.SealedMonths = func(context.Context) []string { return nil }
-	}
-	if o.Format == nil {
-		o.Format = func() int { return catalog.Format }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

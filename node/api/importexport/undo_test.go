@@ -44,9 +44,6 @@ func TestEachImportOfAFileIsUndoneByItsOwnID(t *testing.T) {
 	if got := env.query("SELECT import_id FROM events_all"); strings.TrimSpace(got) != second.RecordedAs {
 		t.Errorf("the events are of %q, want one of %s", got, second.RecordedAs)
 	}
-
-	env.handler.opts.Format = func() int { return catalog.CorrectionsFormat - 1 }
-	expect("acme", send("sha256:2").ID, "by package, from and to")
 }
 
 func TestColumnsOfJudgementsAreImported(t *testing.T) {

@@ -10,27 +10,16 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-// beforeExclusions is the last released version that doesn't know exclusions.
-const beforeExclusions = "e35abb70"
-
-func TestExclusionsWaitForAnUpgradeAndReachLaterNodes(t *testing.T) {
+func TestExclusionsReachLaterNodes(t *testing.T) {
 	if !*long {
-		t.Skip("runs in make chaos: it builds a released version")
+		t.Skip("runs in make chaos: it starts three nodes one after the other")
 	}
 	harness.NeedsSandbox(t)
-	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}}
-	c := newCluster(t, specs)
-	for i, binary := range []string{harness.Released(t, beforeExclusions), ""} {
-		m := c.newMember(i, specs[i])
-		options := c.nodeOptions(m, specs[i])
-		options.Binary = binary
-		m.Node = harness.StartNodeWith(t, options)
-		c.nodes = append(c.nodes, m)
-	}
-	old, upgraded := c.nodes[0], c.nodes[1]
+	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}})
+	first, second := c.nodes[0], c.nodes[1]
 	c.awaitMembers(2, target(2))
-	old.createOrganization(t)
-	old.Apply(packageYAML("rocket", "files"))
+	first.createOrganization(t)
+	first.Apply(packageYAML("rocket", "files"))
 	c.awaitEqualCatalogs()
 
 	download := func(m *member) {
@@ -50,28 +39,14 @@ func TestExclusionsWaitForAnUpgradeAndReachLaterNodes(t *testing.T) {
 			})
 		}
 	}
-	download(old)
-	download(upgraded)
+	download(first)
+	download(second)
 	awaitRows(4, 0)
 
-	exclude := func() (string, error) {
-		return upgraded.Try("create", "exclusion", "acme", "query=version=spam", "-o", "json")
-	}
-	_, err := exclude()
-	require.ErrorContains(t, err, "Nothing was excluded, because some nodes run an older version", "with a released member")
-
-	old.Stop()
-	old.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = "" })
-	old.Start()
-	c.awaitMembers(2, target(2))
-	var created string
-	harness.WaitFor(t, "the exclusion to be accepted", func() (err error) {
-		created, err = exclude()
-		return err
-	})
+	created := second.Run("create", "exclusion", "acme", "query=version=spam", "-o", "json")
 	awaitRows(2, 2)
 
-	late := c.startNode(2, specs[2])
+	late := c.startNode(2, nodeSpec{"ap1", "ap"})
 	c.awaitMembers(3, 3)
 	download(late)
 	awaitRows(3, 3)

@@ -76,7 +76,7 @@ var actions = []action{
 	}},
 }
 
-// upgrade is the first action in a cluster of which one node still runs a released version.
+// upgrade is the first action in a cluster of which one node still runs the previous release.
 var upgrade = action{"upgrade", false, (*chaos).upgrade, (*chaos).start}
 
 // TestPairsOfOperations does one operation and up to ten seconds later another, again and again in
@@ -157,18 +157,17 @@ type chaos struct {
 	events map[string]string // acknowledged events: data directory of the node that received them, or "" if all have them
 }
 
-// startChaos starts three to five nodes. In most seeds, they first run a released version
+// startChaos starts three to five nodes. In most seeds, they first run the previous release
 // and all but the last one are upgraded in turn.
 func startChaos(t *testing.T, seed uint64) *chaos {
 	t.Helper()
 	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}, {"eu2", "eu"}, {"us2", "us"}}[:3+seed%3]
 	c := &chaos{testCluster: newCluster(t, specs), logs: t.ArtifactDir(), events: map[string]string{}}
 
-	released := harness.Releases(t)
-	c.lastRelease = harness.Released(t, released[len(released)-1])
+	c.lastRelease = harness.Released(t, harness.PreviousRelease(t))
 	binary := ""
-	if n := seed / 3 % uint64(len(released)+1); n > 0 {
-		binary = harness.Released(t, released[n-1])
+	if seed/3%4 > 0 {
+		binary = c.lastRelease
 	}
 	for i, spec := range specs {
 		m := c.newMember(i, spec)
@@ -205,7 +204,7 @@ func (c *chaos) stop(m *member) {
 // upgrade restarts a node with the current version.
 func (c *chaos) upgrade(m *member) {
 	m.Stop()
-	m.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = "" })
+	m.install("")
 	c.start(m)
 }
 
@@ -214,10 +213,10 @@ func (c *chaos) upgrade(m *member) {
 func (c *chaos) stepBack(m *member) {
 	c.lose(m)
 	c.stop(m)
-	m.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = c.lastRelease })
+	m.install(c.lastRelease)
 	c.t.Logf("%s with the last release: %v", m.name, c.start(m))
 	m.Kill()
-	m.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = "" })
+	m.install("")
 }
 
 // target returns the number of voters of a cluster.

@@ -2,15 +2,8 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -19,152 +12,166 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-// nextFormat is the patch for a hypothetical later build with catalog format NEXT, which has a new
-// operation that renames an organization by ID. Each old text must occur exactly once.
-var nextFormat = []struct{ file, old, new string }{
-	{"cluster/catalog/command.go", "const Format = NOW\n", "const Format = NEXT\n"},
-	{"cluster/catalog/command.go", "type Op struct {\n", "type Op struct {\n\tRename *Rename `json:\"rename,omitempty\"`\n"},
-	{"cluster/catalog/transaction.go", "\t\tcase op.Convert != nil:\n", "\t\tcase op.Rename != nil:\n\t\t\ttx.rename(c, op.Rename)\n\t\tcase op.Convert != nil:\n"},
-	{"cluster/catalog/command.go", "func (op *Op) since() int {\n", `func (op *Op) since() int {
-	if op.Rename != nil {
-		return NEXT
-	}
+// tooOld is a release that doesn't work with this version: 0.5.0. Its database and its catalog both need a conversion.
+const tooOld = "d301c647"
 
-`},
-	{"cluster/catalog/command.go", "// FormatOf returns the oldest", `// Rename gives an organization another name.
-type Rename struct {
-	ID   string ` + "`json:\"id\"`" + `
-	Name string ` + "`json:\"name\"`" + `
-}
-
-func (tx *transaction) rename(c *checker, r *Rename) {
-	org, ok := tx.find(KindOrganization, r.ID).(*Organization)
-	if !ok {
-		c.fail("rename.id", CodeNotFound, "there is no such organization")
-		return
-	}
-	next := *org
-	next.Name = r.Name
-	tx.put(c, &next, nil)
-}
-
-// FormatOf returns the oldest`},
-	{"cluster/catalog/transaction.go", "\tcase op.Delete != nil:\n\t\treturn *op.Delete, \"\"\n", "\tcase op.Rename != nil:\n\t\treturn Ref{Kind: KindOrganization, ID: op.Rename.ID}, \"\"\n\tcase op.Delete != nil:\n\t\treturn *op.Delete, \"\"\n"},
-}
-
-// buildNextFormat builds the product with [nextFormat] applied. It returns the binary's path and
-// its format.
-func buildNextFormat(t *testing.T) (binary, format string) {
+// startReleased starts three nodes of a released commit, with the package rocket. Up to 0.9.0, their catalog has format 1.
+func startReleased(t *testing.T, commit string) *testCluster {
 	t.Helper()
-	dir := t.TempDir()
-	source, err := os.ReadFile(filepath.Join(harness.Root(), "cluster/catalog/command.go"))
-	require.NoError(t, err)
-	var now int
-	if m := regexp.MustCompile(`const Format = (\d+)`).FindSubmatch(source); m != nil {
-		now, _ = strconv.Atoi(string(m[1]))
+	if !*long {
+		t.Skip("runs in make chaos: it builds a released version")
 	}
-	format = strconv.Itoa(now + 1)
-	formats := strings.NewReplacer("NOW", strconv.Itoa(now), "NEXT", format)
-	overlay := struct{ Replace map[string]string }{map[string]string{}}
-	for i, e := range nextFormat {
-		path := filepath.Join(harness.Root(), e.file)
-		from := path
-		if edited, ok := overlay.Replace[path]; ok {
-			from = edited
-		}
-		source, err := os.ReadFile(from)
-		require.NoError(t, err)
-		before, after := formats.Replace(e.old), formats.Replace(e.new)
-		if strings.Count(string(source), before) != 1 {
-			t.Fatalf("%s must have this text exactly once: %s", e.file, before)
-		}
-		to := filepath.Join(dir, fmt.Sprintf("%d.go", i))
-		require.NoError(t, os.WriteFile(to, []byte(strings.Replace(string(source), before, after, 1)), 0o600))
-		overlay.Replace[path] = to
+	harness.NeedsSandbox(t)
+
+	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}}
+	c := newCluster(t, specs)
+	for i, spec := range specs {
+		m := c.newMember(i, spec)
+		options := c.nodeOptions(m, spec)
+		options.Binary = harness.Released(t, commit)
+		m.Node = harness.StartNodeWith(t, options)
+		c.nodes = append(c.nodes, m)
 	}
-	data, err := json.Marshal(overlay)
-	require.NoError(t, err)
-	file := filepath.Join(dir, "overlay.json")
-	require.NoError(t, os.WriteFile(file, data, 0o600))
-	binary = filepath.Join(dir, "tallygate")
-	build := exec.Command("go", "build", "-overlay", file, "-ldflags", "-X github.com/tallygate/tallygate/node/version.Version=next", "-o", binary, "./node/tallygate")
-	build.Dir = harness.Root()
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build with the next format: %v\n%s", err, out)
+	c.awaitMembers(3, 3)
+
+	c.nodes[0].createOrganization(t)
+	c.nodes[0].Apply(packageYAML("rocket", "files"))
+	for _, m := range c.nodes {
+		require.NoError(t, m.awaitRedirect(context.Background(), "rocket", "files"))
 	}
-	return binary, format
+	return c
 }
 
-// TestRollingUpgradeToANewCatalogFormat upgrades a cluster node by node to a build with one more
-// operation.
-func TestRollingUpgradeToANewCatalogFormat(t *testing.T) {
-	if !*long {
-		t.Skip("runs in make chaos: it builds the product again. Package cluster has a short test")
-	}
-	next, format := buildNextFormat(t)
-	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}})
-	c.awaitMembers(3, 3)
-	ctx := context.Background()
-	c.nodes[0].createOrganization(t)
-	c.awaitEqualCatalogs()
-	_, err := c.nodes[0].write(ctx, "steady", "one")
-	require.NoError(t, err)
-	c.awaitEqualCatalogs()
-	for _, m := range c.nodes {
-		require.NoError(t, m.awaitRedirect(ctx, "steady", "one"))
-	}
-	created, err := c.nodes[0].api(ctx, http.MethodPost, "/v1/commands",
-		`{"ops":[{"organization":{"id":"01a20f00-0000-7000-8000-000000000001","name":"before"}}]}`)
-	if err != nil {
-		t.Fatalf("%v: %s", err, created)
-	}
-	c.awaitEqualCatalogs()
-	rename := func(m *member, name string) error {
-		_, err := m.api(ctx, http.MethodPost, "/v1/commands",
-			fmt.Sprintf(`{"ops":[{"rename":{"id":"01a20f00-0000-7000-8000-000000000001","name":%q}}]}`, name))
-		return err
-	}
+// install sets the binary of a node's next start. It is this version if binary is empty.
+func (m *member) install(binary string) {
+	m.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = binary })
+}
 
-	l := startLoad(t, c.nodes, "steady", true)
+// downloadOnEach requests a version of rocket from each running node.
+func (c *testCluster) downloadOnEach(version string) {
+	c.t.Helper()
+	for _, m := range c.running() {
+		require.NoError(c.t, downloadFrom(m.http, "http://"+m.host.Address+":8080/rocket/"+version), m.name)
+	}
+}
+
+// awaitRequests waits until each running node has stored exactly that many requests for a version of rocket.
+func (c *testCluster) awaitRequests(version string, want int64) {
+	c.t.Helper()
+	for _, m := range c.running() {
+		harness.WaitFor(c.t, fmt.Sprintf("%d requests for version %s on %s", want, version, m.name), func() error {
+			rows, err := m.TrySQL("select count(*)::VARCHAR as requests from events where version = '" + version + "'")
+			if err == nil && rows[0]["requests"] != fmt.Sprint(want) {
+				err = fmt.Errorf("got %v", rows)
+			}
+			return err
+		})
+	}
+}
+
+// withdrawOnEach withdraws a version of rocket through each running node, and waits until all refuse it.
+func (c *testCluster) withdrawOnEach(prefix string) {
+	c.t.Helper()
+	for i, asked := range c.running() {
+		version := fmt.Sprint(prefix, ".", i)
+		c.downloadOnEach(version) // only a known version can be withdrawn
+		c.awaitRequests(version, int64(len(c.running())))
+		asked.Run("withdraw", "acme", "rocket", version, "--reason", "Stolen token", "--yes")
+
+		for _, m := range c.running() {
+			harness.WaitFor(c.t, m.name+" to refuse version "+version, func() error {
+				if got := m.Get("GET", "get.acme.test", "/rocket/"+version).StatusCode; got != http.StatusGone {
+					return fmt.Errorf("status %d", got)
+				}
+				return nil
+			})
+		}
+	}
+}
+
+func TestRollingUpgradeFromThePreviousRelease(t *testing.T) {
+	previous := harness.PreviousRelease(t)
+	c := startReleased(t, previous)
+
+	l := startLoad(t, c.nodes, "rocket", true)
 	for i, m := range c.nodes {
 		m.Stop()
-		m.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = next })
+		m.install("")
 		m.Start()
 		c.awaitMembers(3, 3)
-		// Operations that both builds support work on every node.
-		for j, each := range c.nodes {
-			if _, err := each.write(ctx, fmt.Sprint("of", j), fmt.Sprint("v", i)); err != nil {
-				t.Errorf("%d nodes upgraded: write on %s: %v", i+1, each.name, err)
-			}
-		}
-		c.awaitEqualCatalogs()
-		if i < len(c.nodes)-1 {
-			assert.ErrorContains(t, rename(m, "early"), "format", "the new operation with %d nodes upgraded", i+1)
-			// Nodes of the older build can restart, also while the leader has the newer one.
-			old := c.nodes[i+1]
-			old.Stop()
-			old.Start()
-			c.awaitMembers(3, 3)
-		}
-	}
-	harness.WaitFor(t, "the new operation to be accepted", func() error { return rename(c.nodes[1], "after") })
-	c.awaitEqualCatalogs()
-	for _, m := range c.nodes {
-		body, err := m.api(ctx, http.MethodGet, "/v1/export", "")
-		require.NoError(t, err, "export of %s", m.name)
-		assert.Contains(t, string(body), "after", "%s must show the organization's new name", m.name)
-		assert.NotContains(t, string(body), "early", "%s must not show the refused name", m.name)
 
-		log := m.Log()
-		assert.NotContains(t, log, "must be upgraded", "%s couldn't read a command", m.name)
-		assert.NotContains(t, log, "upgrade this node", "%s couldn't read a command", m.name)
+		for j, each := range c.nodes {
+			_, err := each.write(context.Background(), fmt.Sprint("of", j), fmt.Sprint("v", i))
+			require.NoError(t, err, "a change on %s with %d nodes upgraded", each.name, i+1)
+		}
 	}
 	l.end(t)
+	c.awaitEqualCatalogs()
+	c.awaitRequests("1", l.served.Load()+3) // startReleased has tried each node
 
-	// A node of the older build can no longer join.
-	outdated := c.nodeOptions(c.newMember(3, nodeSpec{"late", "eu"}), nodeSpec{"late", "eu"})
-	if output := harness.ExpectRefusal(t, outdated); !strings.Contains(output, "format "+format) {
-		t.Errorf("a node of the older format wasn't refused:\n%s", output)
+	// No change has needed the newest format, so there is still a way back.
+	back := c.nodes[0]
+	assert.NotContains(t, back.Log(), "data=catalog", "announcements of a conversion")
+	back.Stop()
+	back.install(harness.Released(t, previous))
+	back.Start()
+	c.awaitMembers(3, 3)
+	report(t, "3 nodes of the previous release upgraded one by one under %d downloads: 0 failed, and each is stored once", l.served.Load())
+}
+
+// The upgraded nodes have never seen the dead one, so they don't know what it reads.
+func TestDeadMemberOfThePreviousReleaseBlocksNoWithdrawal(t *testing.T) {
+	c := startReleased(t, harness.PreviousRelease(t))
+	dead := c.nodes[2]
+	dead.Kill()
+	c.awaitDead(dead.name)
+
+	for _, m := range c.nodes[:2] {
+		m.Stop()
+		m.install("")
+		m.Start()
+		c.leader()
 	}
-	report(t, "3 nodes upgraded one by one to format %s under %d downloads: 0 failed; the new operation was refused until all were upgraded", format, l.served.Load())
+	c.withdrawOnEach("2")
+
+	dead.Start()
+	c.awaitMembers(3, 3)
+	c.withdrawOnEach("3")
+}
+
+func TestOlderClusterStopsAllNodesToUpgrade(t *testing.T) {
+	c := startReleased(t, tooOld)
+	c.downloadOnEach("2")
+	c.awaitRequests("2", 3)
+	first, late := c.nodes[0], c.nodes[2]
+
+	// A rolling upgrade is refused, and leaves the data to the old version.
+	first.Stop()
+	first.install("")
+	output := harness.ExpectRefusal(t, first.Options())
+	assert.Contains(t, output, "Stop all nodes")
+	assert.NotContains(t, output, "converting")
+	first.install(harness.Released(t, tooOld))
+	first.Start()
+	c.awaitMembers(3, 3)
+	c.awaitRequests("2", 3)
+
+	for _, m := range c.nodes {
+		m.Stop()
+	}
+	for _, m := range c.nodes[:2] {
+		m.install("")
+		m.Start()
+	}
+	c.leader()
+	c.withdrawOnEach("3")
+
+	// The member that was forgotten is refused, and stops no other.
+	assert.Contains(t, harness.ExpectRefusal(t, late.Options()), "upgrade")
+	late.install("")
+	late.Start()
+	c.awaitMembers(3, 3)
+	c.awaitEqualCatalogs()
+	c.downloadOnEach("2")
+	c.awaitRequests("2", 6)
 }

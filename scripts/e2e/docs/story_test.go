@@ -17,13 +17,13 @@ const onlyInStory = "upgrade.md"
 func story(t *testing.T) string {
 	t.Helper()
 	return strings.Join([]string{
-		"old='" + harness.Released(t, "b2a4959e") + "'",
+		"old='" + harness.Released(t, harness.PreviousRelease(t)) + "'",
 		storySetup,
 
 		guide(t, "first-release.md"),
 		guide(t, "backup-and-restore.md", "Keep an archive", "Keep daily files"),
 		guide(t, growingGuide, "2. Prepare the first node"),
-		`tallygate key show >cluster.key; on_each "us1 ap1" join_by_hand`,
+		"add_node us1; add_node ap1",
 		"echo 'join: [us1.example.org, ap1.example.org]' >>etc/config.yaml",
 		guide(t, growingGuide, "4. Check the cluster", "6. Try losing one"),
 		"all_is_well; before_upgrade=$downloads",
@@ -82,14 +82,6 @@ on_each() { # SERVERS COMMAND...
 		for command in "${@:2}"; do $command; done
 	done
 	server $here
-}
-join_by_hand() { # the old version has no add-node
-	local name=${PWD##*/}
-	install -m 600 ../eu1/cluster.key etc
-	printf '%s\n' "name: $name" "region: ${name%1}" "advertise: $(address_of $name)" 'join: [eu1.example.org]' \
-		'cluster-key-file: /etc/tallygate/cluster.key' >>etc/config.yaml
-	systemctl start tallygate
-	tallygate geo update
 }
 
 downloads=0

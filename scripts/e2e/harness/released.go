@@ -9,19 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Releases returns the released commits, the oldest first.
-func Releases(t *testing.T) (commits []string) {
+// PreviousRelease returns the last released commit.
+func PreviousRelease(t *testing.T) string {
 	t.Helper()
 	list, err := os.ReadFile(filepath.Join(Root(), "scripts", "releases.txt"))
 	require.NoError(t, err)
 
-	for line := range strings.Lines(string(list)) {
-		fields := strings.Fields(line)
-		if len(fields) > 0 && fields[0] != "#" {
-			commits = append(commits, fields[0])
-		}
-	}
-	return commits
+	lines := strings.Split(strings.TrimSpace(string(list)), "\n")
+	return strings.Fields(lines[len(lines)-1])[0]
 }
 
 // Released returns the path of the binary of a released commit, which it builds once. In a sandbox, that works only if Go has

@@ -201,10 +201,9 @@ func Sample() *World {
 		Manage: manage.Options{
 			Editor: api.NewEditor(api.Options{Catalog: w.Store, Table: w.Store.table, BaseDomain: baseDomain, Now: Clock}),
 			Table:  w.Store.table, Origins: Origins{{Origin: "ghcr.io", Asked: "acme/server", Found: true, Text: "Image found, with the tag 1.18.0."}}, Badges: http.HandlerFunc(serveBadge), PixelBase: func() string { return baseDomain },
-			Domains:      domains.New(domains.Options{View: w.Store.View, Propose: w.Store.Propose, Base: baseDomain, Now: Clock}),
-			CommonFormat: func() int { return catalog.Format },
-			ReportsWait:  time.Hour,
-			Notify:       w.notifications(),
+			Domains:     domains.New(domains.Options{View: w.Store.View, Propose: w.Store.Propose, Base: baseDomain, Now: Clock}),
+			ReportsWait: time.Hour,
+			Notify:      w.notifications(),
 			Releases: func(context.Context, releases.Project, func([]releases.Release) bool) ([]releases.Release, error) {
 				return nil, webapi.ErrMissing
 			},
