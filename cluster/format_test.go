@@ -205,3 +205,24 @@ func TestOnlyAFormatThatThePreviousReleaseCannotReadIsAnnounced(t *testing.T) {
 		assert.Equal(t, want, strings.Count(string(logged), "data=catalog"), "announcements from format %d:\n%s", format, logged)
 	}
 }
+
+func TestUpgradedClusterFollowsNewRulesWithoutRaisingItsFormat(t *testing.T) {
+	t.Parallel()
+	n := startInFormat(t, testOptions(t, "n1"), catalog.OldestFormat)
+	n.write("acme")
+	propose := func(ops ...catalog.Op) error {
+		result, err := n.Propose(testContext(t), n.command(ops...))
+		return errors.Join(err, result.Err())
+	}
+	declaring := func(variable string) catalog.Op {
+		return catalog.Op{Package: &catalog.Package{
+			ID: "beat", Owner: "acme", Name: "beat", Type: catalog.Event, Routes: []catalog.Route{{ID: "r", IncomingPath: "/beat"}},
+			Telemetry: &catalog.Telemetry{Declared: true, Variables: []string{variable}},
+		}}
+	}
+
+	x := &catalog.Exclusion{ID: "x", Owner: "acme", Query: "variable:tools.name!=make", QueryFormat: catalog.ListsFormat}
+	require.NoError(t, propose(declaring("tools"), catalog.Op{Exclusion: x}))
+	require.ErrorContains(t, propose(declaring("nodes")), `must have the list with "tools.name"`)
+	assert.Equal(t, catalog.OldestFormat, n.View().Format(), "format of the catalog")
+}

@@ -71,6 +71,9 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 	if cmd.Format > view.Format() && len(c.unableToRead(view, cmd.Format)) > 0 {
 		return catalog.Result{Version: view.Version(), Errors: []*catalog.Error{view.CheckFormat(cmd.Format)}}, nil
 	}
+	if errs := view.CheckNewerRules(cmd); len(errs) > 0 {
+		return catalog.Result{Version: view.Version(), Errors: errs}, nil
+	}
 
 	result, err := c.decide(ctx, cmd)
 	if err != nil {

@@ -194,6 +194,8 @@ type Error struct {
 	Object  string `json:"object,omitempty"` // the object as a person names it: "acme/rocket"
 	Field   string `json:"field,omitempty"`  // "routes[2].outgoing_url"
 	Message string `json:"message"`          // the problem and the remedy, in lower case
+
+	format int // of the catalog, from which Apply finds this error; zero if it always does
 }
 
 func (e *Error) Error() string {

@@ -142,9 +142,13 @@ func (e *Erasure) checkOthers(c *checker, object *erasedObject) {
 	}
 	c.count("", count, MaxErasures, "erased variables", "stop sending such variables, or use a new package")
 
+	const needed = "exclusion %s filters by this variable or by what it fills, and would exclude other events without it; delete that exclusion first"
 	for x := range c.tx.ExclusionsOf(object.owner) {
-		if e.breaks(x, object) {
-			c.fail("variable", CodeOperationInvalid, "exclusion %s filters by this variable or by what it fills, and would exclude other events without it; delete that exclusion first", quoted(x.ID))
+		switch {
+		case e.breaksByName(x, object):
+			c.fail("variable", CodeOperationInvalid, needed, quoted(x.ID))
+		case e.breaks(x, object):
+			c.failFrom(listMembersFormat, "variable", CodeOperationInvalid, needed, quoted(x.ID))
 		}
 	}
 }

@@ -3,6 +3,8 @@ package catalog
 import (
 	"cmp"
 	"slices"
+
+	"github.com/tallygate/tallygate/cluster/lib/items"
 )
 
 // ErasuresMissingIn returns the erasures of variables that another catalog doesn't erase.
@@ -48,12 +50,22 @@ func (v *View) WithErasuresOf(replaced *View) (_ *View, dropped []*Exclusion) {
 // breaks reports whether the erasure would change which events of its package or pixel an exclusion selects. Without the
 // variable, "variable:env!=production" would match all events, and "variable:env=test" none.
 func (e *Erasure) breaks(x *Exclusion, object *erasedObject) bool {
+	isErased := func(stored string) bool { return items.Covers(e.Variable, stored) }
+	readsErased := slices.ContainsFunc(x.variables(), func(name string) bool { return x.reads(name, isErased) })
+	return e.breaksByName(x, object) || readsErased && e.sharesEvents(x, object)
+}
+
+// breaksByName is [Erasure.breaks] for catalogs of 0.9.0 and older, in which a list doesn't stand for its items.
+func (e *Erasure) breaksByName(x *Exclusion, object *erasedObject) bool {
+	readsVariable := x.hasFilter(variableFilter+e.Variable) || slices.ContainsFunc(filledFilters[e.Column()], x.hasFilter)
+	return readsVariable && e.sharesEvents(x, object)
+}
+
+// sharesEvents reports whether an exclusion may apply to the events of the erasure's package or pixel.
+func (e *Erasure) sharesEvents(x *Exclusion, object *erasedObject) bool {
 	// An event keeps the package that its pixel belonged to at the time, so an exclusion for any of the owner's
 	// packages may apply.
 	coversOwner := (x.PackageID == "" || e.PixelID != "") && x.Owner == object.owner
 	coversPackage := x.PackageID != "" && x.PackageID == object.packageID
-	if !coversOwner && !coversPackage {
-		return false
-	}
-	return x.hasFilter(variableFilter+e.Variable) || slices.ContainsFunc(filledFilters[e.Column()], x.hasFilter)
+	return coversOwner || coversPackage
 }

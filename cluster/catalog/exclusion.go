@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/cluster/lib/syntax"
 )
 
@@ -88,6 +89,14 @@ func (x *Exclusion) variables() (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// reads reports whether the exclusion's filter on a variable can match a stored name that is lost.
+func (x *Exclusion) reads(variable string, isLost func(stored string) bool) bool {
+	if x.QueryFormat < ListsFormat {
+		return isLost(variable)
+	}
+	return slices.ContainsFunc(items.Examples(variable), isLost)
 }
 
 // ReplaceFilterValues returns a query with each value replaced by the result of replace, which gets the filter's name

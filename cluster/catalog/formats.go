@@ -1,5 +1,7 @@
 package catalog
 
+import "slices"
+
 // A node works with the previous release, and with no older one. All members therefore read [OldestFormat], and a command has that
 // format unless it uses one of the [features]. The first such command makes the leader record in the catalog that every member can
 // read it ([Cluster.Format]), or is rejected. The leader checks this before it appends a command to the log, because a node has to
@@ -28,6 +30,32 @@ const (
 	OwnersFormat             = 11 // 0.8.0: only the admins of its owner change a credential
 	ListsFormat              = 12 // 0.9.0: a variable stands for the items of its list, and segments filter by path
 )
+
+// listMembersFormat is the format of the catalog from which a list can't be dropped or erased while an exclusion filters by a member
+// of its items. A new rule asks for the catalog's format, as this one does, because a command's format only says who can read it.
+const listMembersFormat = 13
+
+// failFrom is [checker.fail] for a rule that Apply follows once the catalog has a format. Previews always follow it.
+func (c *checker) failFrom(format int, field string, code Code, message string, args ...any) {
+	if c.tx.catalogFormat >= format {
+		c.fail(field, code, message, args...)
+		c.tx.errors[len(c.tx.errors)-1].format = format
+	}
+}
+
+// CheckNewerRules returns the errors of a command that breaks a rule of a newer format than the catalog's. Proposers call it, so that
+// an upgraded cluster follows such rules before some change raises its format.
+func (v *View) CheckNewerRules(cmd *Command) []*Error {
+	if v.Format() >= Format {
+		return nil
+	}
+
+	errs := Validate(v, cmd)
+	if !slices.ContainsFunc(errs, func(e *Error) bool { return e.format > v.Format() }) {
+		return nil // the leader decides, because this view may be outdated
+	}
+	return errs
+}
 
 // feature is a kind of operation, a field, a value or a filter that the previous release doesn't know.
 type feature struct {

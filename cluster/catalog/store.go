@@ -132,6 +132,7 @@ func (v *View) apply(cmd *Command, encoded []byte, audit bool) (next *View, resu
 	}
 
 	tx := newTransaction(v, cmd)
+	tx.catalogFormat = inUse
 	mayRun := tx.checkCommand(cmd)
 	if mayRun {
 		tx.run(cmd.Ops)

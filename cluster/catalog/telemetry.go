@@ -156,6 +156,7 @@ func (p *Package) checkExclusionsKeepVariables(c *checker, before *Telemetry) {
 	if c.tx.format < ListsFormat {
 		keeps = (*Telemetry).keepsByName
 	}
+	isDropped := func(stored string) bool { return keeps(before, stored) && !keeps(p.Telemetry, stored) }
 
 	for x := range c.tx.ExclusionsOf(p.Owner) {
 		if x.PackageID != "" && x.PackageID != p.ID {
@@ -163,8 +164,12 @@ func (p *Package) checkExclusionsKeepVariables(c *checker, before *Telemetry) {
 		}
 
 		for _, name := range x.variables() {
-			if keeps(before, name) && !keeps(p.Telemetry, name) {
+			switch {
+			case isDropped(name):
 				c.fail("variables", CodeOperationInvalid, "must have %s, because exclusion %s filters by it; declare it, or delete that exclusion first", quoted(name), quoted(x.ID))
+			case x.reads(name, isDropped):
+				c.failFrom(listMembersFormat, "variables", CodeOperationInvalid,
+					"must have the list with %s, because exclusion %s filters by it; declare the list, or delete that exclusion first", quoted(name), quoted(x.ID))
 			}
 		}
 	}

@@ -67,6 +67,9 @@ type transaction struct {
 	next   uint64 // version of the catalog after the command
 	format int    // of the command
 
+	// catalogFormat decides which rules apply. It is [Format] in previews.
+	catalogFormat int
+
 	errors  []*Error
 	changes []Change
 	changed map[Ref]int // index into changes
@@ -81,6 +84,8 @@ func newTransaction(before *View, cmd *Command) *transaction {
 		now:     cmd.Time.UTC().Round(0), // no monotonic clock
 		next:    before.version + 1,
 		format:  cmd.Format,
+
+		catalogFormat: Format,
 	}
 }
 

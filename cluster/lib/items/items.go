@@ -77,6 +77,22 @@ func ListSQL(column string) string {
 // Of reports whether a stored name is the given variable, or one of its items.
 func Of(variable, stored string) bool { return stored == variable || List(stored) == variable }
 
+// Examples returns a stored name for each way in which a filter on a variable can match: the name itself, and the name as an item of
+// each list that it may be in. Ask [Covers] about these, because tools doesn't cover tools.name, but it does cover tools.0.name.
+func Examples(variable string) []string {
+	examples := []string{variable}
+	if IsItem(variable) {
+		return examples
+	}
+
+	for i, c := range variable {
+		if c == '.' {
+			examples = append(examples, variable[:i]+".0"+variable[i:])
+		}
+	}
+	return examples
+}
+
 // Pattern returns a regular expression (RE2) that matches the whole names for which [Of] is true. The variable must have no index.
 func Pattern(variable string) string {
 	const indexes = "(?:" + indexPattern + ")*"

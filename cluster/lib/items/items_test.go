@@ -64,3 +64,17 @@ func TestARepeatedKeyIsNumberedUntilItsListIsFull(t *testing.T) {
 	assert.Equal(t, []string{"p", "p.1", "p.2"}, names[:3])
 	assert.Len(t, names, Max)
 }
+
+func TestExamplesHaveAnItemOfEachListThatAFilterReads(t *testing.T) {
+	for variable, want := range map[string][]string{
+		"tools":           {"tools"},
+		"tools.name":      {"tools.name", "tools.0.name"},
+		"tools.1.name":    {"tools.1.name"},
+		"build.tools.tag": {"build.tools.tag", "build.0.tools.tag", "build.tools.0.tag"},
+	} {
+		assert.Equal(t, want, Examples(variable))
+		for _, stored := range want {
+			assert.True(t, Of(variable, stored), "a filter on %s reads %s", variable, stored)
+		}
+	}
+}
