@@ -5,8 +5,7 @@ SHELL := /bin/bash -eu -o pipefail
 .DEFAULT_GOAL := help
 
 # One set of flags for builds and tests, so that they share what is compiled. DWARF takes time to write, and no binary keeps it.
-# cluster/rpc/DESIGN.md explains the tag.
-export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=http2legacy
+export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 # The compiler needs a third less time if it collects less garbage. An exported GOGC would also reach tests and nodes.
 # `make build` and `make run` do without it, because they also run on machines with little memory.
 check check-static test test-integration race race-quick e2e e2e-full: export GOFLAGS := $(GOFLAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=1500MiB'
@@ -387,7 +386,7 @@ bin/linux-arm64/tallygate: CC_PREFIX := aarch64-linux-gnu-
 # offset table (-fpic in gcc(1)). mold needs hardly any.
 bin/linux-arm64/tallygate: LINKER := -B/usr/libexec/mold
 bin/linux-%/tallygate: $(SOURCES) | setup-build setup-%
-	GOARCH=$* CGO_ENABLED=1 CC=$(CC_PREFIX)gcc CXX=$(CC_PREFIX)g++ go build -buildvcs=auto -tags netgo,osusergo,http2legacy -ldflags '$(GO_LDFLAGS) -extldflags "-static $(LINKER)"' -o $@ ./node/tallygate
+	GOARCH=$* CGO_ENABLED=1 CC=$(CC_PREFIX)gcc CXX=$(CC_PREFIX)g++ go build -buildvcs=auto -tags netgo,osusergo -ldflags '$(GO_LDFLAGS) -extldflags "-static $(LINKER)"' -o $@ ./node/tallygate
 
 .PHONY: release
 release: setup-release bin/linux-amd64/tallygate bin/linux-arm64/tallygate clients $(TOOLS)/nfpm $(TOOLS)/cyclonedx-gomod ## Archives, packages, images and clients for amd64 and arm64, with an install script, a Homebrew formula, checksums, a bill of materials and, with SIGN=KEY, a GPG signature; into bin/release

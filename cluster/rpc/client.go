@@ -1,4 +1,3 @@
-//nolint:staticcheck // x/net/http2 is deprecated, and net/http has no pool by node id yet: see DESIGN.md
 package rpc
 
 import (
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/net/http2"
 
 	"github.com/tallygate/tallygate/cluster/keys"
 )
@@ -64,8 +62,8 @@ type ClientOptions struct {
 	Registerer prometheus.Registerer // nil: no metrics are registered
 }
 
-// Client calls other nodes. It uses one connection for each node, which it opens for the first
-// call. It is safe for concurrent use. Close it at the end.
+// Client calls other nodes. Calls to a node share a connection, which the first call
+// opens. It is safe for concurrent use. Close it at the end.
 type Client struct {
 	ring    *keys.Keyring
 	allowed func(keys.NodeIdentity) error
@@ -73,15 +71,14 @@ type Client struct {
 	timeout time.Duration
 	log     *slog.Logger
 	metrics *clientMetrics
-	http    *http2.Transport
 
-	ctx    context.Context // of connection attempts; canceled by Close
+	ctx    context.Context // of links and joins; canceled by Close
 	cancel context.CancelFunc
-	work   sync.WaitGroup // connection attempts and joins in progress
+	work   sync.WaitGroup // links, and joins in progress
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
-	links  map[string]*nodeConn // by node ID
+	links  map[string]*link // by node ID
 }
 
 // NewClient creates a client. If its metrics can't be registered, it logs that and continues
@@ -99,24 +96,12 @@ func NewClient(opts ClientOptions) *Client {
 		timeout: opts.Timeout,
 		log:     logger,
 		metrics: metrics,
-		links:   make(map[string]*nodeConn),
+		links:   make(map[string]*link),
 	}
 	if c.timeout <= 0 {
 		c.timeout = DefaultTimeout
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.http = &http2.Transport{
-		ConnPool:           (*pool)(c),
-		DisableCompression: true,
-		// If all streams are in use, a call waits for one. A second connection would only hide that
-		// the peer is overloaded.
-		StrictMaxConcurrentStreams: true,
-		MaxReadFrameSize:           maxFrame,
-		ReadIdleTimeout:            pingAfter,
-		PingTimeout:                pingTimeout,
-		WriteByteTimeout:           pingAfter + pingTimeout,
-		IdleConnTimeout:            idleTimeout,
-	}
 	return c
 }
 
@@ -279,8 +264,7 @@ func (c *Client) send(ctx context.Context, peer Peer, path string, in any, timeo
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
 	}
-	req, err := http.NewRequestWithContext(context.WithValue(ctx, peerKey, peer), http.MethodPost,
-		"https://"+rpcHost+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+rpcHost+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -292,7 +276,7 @@ func (c *Client) send(ctx context.Context, peer Peer, path string, in any, timeo
 	if timeout > 0 && timeout < maxTimeout {
 		req.Header[headerTimeout] = []string{strconv.FormatInt(timeout.Microseconds(), 10)}
 	}
-	resp, err := c.http.RoundTrip(req)
+	resp, err := c.roundTrip(peer, req)
 	if err != nil {
 		return nil, transportError(ctx, err)
 	}
@@ -326,14 +310,14 @@ func (c *Client) enter() error {
 	return nil
 }
 
-// Forget closes the connection to a node, and ends its calls. Later calls open another one if
+// Forget closes the connections to a node, and ends its calls. Later calls open a new one if
 // Allowed permits it.
 func (c *Client) Forget(nodeID string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if l, ok := c.links[nodeID]; ok {
-		l.closeNow()
+		l.cancel()
 		delete(c.links, nodeID)
 	}
 }
@@ -342,10 +326,6 @@ func (c *Client) Forget(nodeID string) {
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closed = true
-	for _, l := range c.links {
-		l.closeNow()
-	}
-	clear(c.links)
 	c.mu.Unlock()
 
 	c.cancel()
@@ -356,18 +336,29 @@ func (c *Client) Close() error {
 
 // transportError converts the error of a request that got no response into one of this package's errors.
 func transportError(ctx context.Context, err error) error {
-	var stream http2.StreamError
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case isOurs(err):
 		return err
-	case errors.As(err, &stream):
+	case errors.As(err, new(streamReset)):
 		// The connection works: the handler had started to respond, and then failed.
-		return Errorf(CodeInternal, "the node aborted its response (%s)", stream.Code)
+		return Errorf(CodeInternal, "the node aborted its response")
 	default:
 		return dialError(err)
 	}
+}
+
+// streamReset matches the error of an HTTP/2 stream that was reset. net/http doesn't export that type, but errors.As converts it
+// to any struct with these fields.
+type streamReset struct {
+	StreamID uint32
+	Code     uint32
+	Cause    error
+}
+
+func (e streamReset) Error() string {
+	return fmt.Sprintf("stream %d was reset with code %d", e.StreamID, e.Code)
 }
 
 func isOurs(err error) bool {

@@ -1,201 +1,173 @@
-//nolint:staticcheck // x/net/http2 is deprecated, and net/http has no pool by node id yet: see DESIGN.md
 package rpc
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"time"
-
-	"golang.org/x/net/http2"
+	"sync"
+	"sync/atomic"
 
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
-// pool provides HTTP/2 with the connection to the node in a request's context. It uses x/net's transport instead of net/http's,
-// because x/net's allows one connection for each node ID, whatever the node's address. That connection is dialed once for all
-// waiting requests.
-type pool Client
+// link is the transport to one node. It exists while it has users, so nothing remains of a node that has left.
+type link struct {
+	client    *Client
+	nodeID    string
+	transport *http.Transport
 
-// nodeConn is the connection to one node. Client.mu guards its fields.
-type nodeConn struct {
-	cc      *http2.ClientConn // nil if there is no working connection
-	conn    *tls.Conn         // used by cc
-	dialing *dialing          // nil if no dial is in progress
+	ctx    context.Context
+	cancel context.CancelFunc // ends its dials and closes its connections
+
+	users       int // calls that wait for a response, dials and open connections; guarded by Client.mu
+	lastFailure atomic.Pointer[dialFailure]
 }
 
-// dialing is a connection attempt in progress.
-type dialing struct {
+// dialFailure is the result of a dial that failed.
+type dialFailure struct {
 	address string
-	cancel  context.CancelFunc
-	done    chan struct{} // closed at the end; err is set before
 	err     error
 }
 
-// closeNow closes the connection below TLS, so that the peer can't delay it. The caller holds
-// Client.mu, and removes the link from Client.links.
-func (l *nodeConn) closeNow() {
-	if l.dialing != nil {
-		l.dialing.cancel()
-	}
-	if l.conn != nil {
-		l.conn.NetConn().Close()
-	}
+// caller is what a dial knows about its call. net/http passes it on in the context.
+type caller struct {
+	peer        Peer
+	lastFailure *dialFailure // of the link, when the call began
 }
 
-// GetClientConn implements http2.ClientConnPool.
-func (p *pool) GetClientConn(req *http.Request, _ string) (*http2.ClientConn, error) {
-	ctx := req.Context()
-	peer, ok := ctx.Value(peerKey).(Peer)
-	if !ok {
-		return nil, errors.New("the request has no node ID")
+// roundTrip sends a request to a peer.
+func (c *Client) roundTrip(peer Peer, req *http.Request) (*http.Response, error) {
+	l, err := c.acquireLink(peer.ID)
+	if err != nil {
+		return nil, err
 	}
-	// Limit the attempts of one call, in case each new connection closes immediately.
-	for range 3 {
-		cc, wait, err := (*Client)(p).connection(peer)
-		if cc != nil || err != nil {
-			return cc, err
-		}
-		select {
-		case <-wait.done:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		// Another caller's attempt may have used an old address.
-		if wait.err != nil && (peer.Address == "" || peer.Address == wait.address) {
-			return nil, wait.err
-		}
-	}
-	return nil, fmt.Errorf("%w: its connections close immediately", ErrUnreachable)
+	defer l.release()
+
+	ctx := context.WithValue(req.Context(), callerKey, caller{peer, l.lastFailure.Load()})
+	return l.transport.RoundTrip(req.WithContext(ctx))
 }
 
-// MarkDead implements http2.ClientConnPool.
-func (p *pool) MarkDead(cc *http2.ClientConn) {
-	c := (*Client)(p)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, l := range c.links {
-		if l.cc == cc {
-			l.cc, l.conn = nil, nil
-		}
-	}
-}
-
-// connection returns the connection to a peer, or the connection attempt to wait for.
-func (c *Client) connection(peer Peer) (*http2.ClientConn, *dialing, error) {
+// acquireLink returns the link to a node. The caller must release it.
+func (c *Client) acquireLink(nodeID string) (*link, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
-		return nil, nil, ErrClosed
+		return nil, ErrClosed
 	}
-	l := c.links[peer.ID]
+
+	l := c.links[nodeID]
 	if l == nil {
-		l = new(nodeConn)
-		c.links[peer.ID] = l
-	}
-	if l.cc != nil {
-		// Don't reserve a stream: HTTP/2 counts reservations as streams in use, so with more
-		// waiting requests than streams, none would continue. If the connection ends before the
-		// request is sent, the transport calls GetClientConn again.
-		if l.cc.CanTakeNewRequest() || isBusy(l.cc) {
-			return l.cc, nil, nil
-		}
-		l.cc, l.conn = nil, nil // it is closing
-	}
-	if l.dialing == nil {
-		ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
-		d := &dialing{address: peer.Address, cancel: cancel, done: make(chan struct{})}
-		l.dialing = d
+		l = c.newLink(nodeID)
+		c.links[nodeID] = l
 		c.work.Add(1)
-		go c.connect(ctx, peer, l, d)
 	}
-	return nil, l.dialing, nil
+	l.users++
+	return l, nil
 }
 
-// isBusy reports whether a connection that can't take a request is only waiting for a free stream. x/net refuses requests for
-// that reason only where it wraps net/http; see DESIGN.md.
-func isBusy(cc *http2.ClientConn) bool {
-	state := cc.State()
-	return state.StreamsActive > 0 && !state.Closing && !state.Closed
+func (c *Client) newLink(nodeID string) *link {
+	var protocols http.Protocols
+	protocols.SetHTTP2(true)
+
+	l := &link{client: c, nodeID: nodeID}
+	l.ctx, l.cancel = context.WithCancel(c.ctx)
+	l.transport = &http.Transport{
+		Protocols:          &protocols,
+		DialTLSContext:     l.dial,
+		MaxConnsPerHost:    1, // one dial at a time; net/http doesn't count connections whose streams are all in use
+		DisableCompression: true,
+		IdleConnTimeout:    idleTimeout,
+		// Don't set StrictMaxConcurrentRequests: calls would stall (golang/go#70809).
+		HTTP2: &http.HTTP2Config{
+			MaxReadFrameSize: maxFrame,
+			SendPingTimeout:  pingAfter,
+			PingTimeout:      pingTimeout,
+			WriteByteTimeout: pingAfter + pingTimeout,
+		},
+	}
+	return l
 }
 
-// connect dials for all waiting requests. It doesn't use a caller's context, because one
-// canceled request must not affect the others.
-func (c *Client) connect(ctx context.Context, peer Peer, l *nodeConn, d *dialing) {
-	defer c.work.Done()
-	defer d.cancel()
-	conn, err := c.dial(ctx, peer, keys.ProtocolRPC)
-	var cc *http2.ClientConn
-	if err == nil {
-		cc, err = c.http.NewClientConn(conn)
-		if err != nil {
-			conn.NetConn().Close()
-			err = fmt.Errorf("%w: %w", ErrUnreachable, withoutAddresses(err))
-		}
+// retain adds a user, unless the link has ended.
+func (l *link) retain() error {
+	l.client.mu.Lock()
+	defer l.client.mu.Unlock()
+	if l.ctx.Err() != nil {
+		return fmt.Errorf("%w: the connection attempt was canceled", ErrUnreachable)
 	}
+	l.users++
+	return nil
+}
+
+// release removes a user. The link ends with its last one.
+func (l *link) release() {
+	c := l.client
 	c.mu.Lock()
-	l.dialing = nil
-	switch {
-	case err != nil:
-		if c.links[peer.ID] == l {
-			delete(c.links, peer.ID) // otherwise, removed nodes would remain in the map
-		}
-	case c.links[peer.ID] != l: // removed in the meantime
-		conn.NetConn().Close()
-		err = fmt.Errorf("%w: the connection attempt was canceled", ErrUnreachable)
-	default:
-		l.cc, l.conn = cc, conn
+	defer c.mu.Unlock()
+
+	l.users--
+	if l.users > 0 {
+		return
 	}
-	d.err = err
-	c.mu.Unlock()
-	close(d.done)
+	l.cancel()
+	if c.links[l.nodeID] == l { // after Forget, the node may have another link
+		delete(c.links, l.nodeID)
+	}
+	c.work.Done()
 }
 
-// dial opens an authenticated connection to a node, and rejects the certificates of all others.
-func (c *Client) dial(ctx context.Context, peer Peer, protocol string) (_ *tls.Conn, err error) {
-	defer func() { c.metrics.dialled(protocol, err) }()
-	address := peer.Address
-	if c.resolve != nil && address == "" {
-		if address, err = c.resolve(peer.ID); err != nil {
-			return nil, fmt.Errorf("%w: unknown address: %w", ErrUnreachable, err)
-		}
+// dial opens a connection for the transport. It continues if its call is canceled, because other calls may wait for it.
+func (l *link) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	// After a failed dial, net/http dials for each waiting call in turn. If the node is silent, the tenth call would wait for ten
+	// timeouts. So these calls share the failure, unless they know another address.
+	call, _ := ctx.Value(callerKey).(caller)
+	failure := l.lastFailure.Load()
+	failedMeanwhile := failure != call.lastFailure
+	if failedMeanwhile && (call.peer.Address == "" || call.peer.Address == failure.address) {
+		return nil, failure.err
 	}
-	if address == "" {
-		return nil, fmt.Errorf("%w: unknown address", ErrUnreachable)
-	}
-	conf := c.ring.ClientTLS(peer.ID, keys.TLSOptions{
-		NextProtos: []string{protocol},
-		Allowed:    c.allowed,
-	})
-	conn, err := dialTLS(ctx, address, conf)
-	if isAlert(err) {
-		// In TLS 1.3, the peer checks our certificate only after our side of the handshake has ended. So an alert during the
-		// handshake doesn't mean that the intended node rejected us. It may come from a node with a new disk at the same address,
-		// which has no certificate yet.
-		return nil, fmt.Errorf("%w: the node at %s can't accept connections of members: %w", ErrUnreachable, address, err)
-	}
-	if err != nil {
-		return nil, dialError(err)
-	}
-	return conn, nil
-}
 
-func dialTLS(ctx context.Context, address string, conf *tls.Config) (*tls.Conn, error) {
-	dialer := net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}
-	raw, err := dialer.DialContext(ctx, "tcp", address)
-	if err != nil {
+	if err := l.retain(); err != nil {
 		return nil, err
 	}
-	limitUnsent(raw)
-	conn := tls.Client(raw, conf)
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer l.release()
+
+	ctx, cancel := context.WithTimeout(l.ctx, dialTimeout)
 	defer cancel()
-	if err := conn.HandshakeContext(ctx); err != nil {
-		raw.Close()
+	conn, err := l.client.dial(ctx, l.dialTCP, call.peer, keys.ProtocolRPC)
+	if err != nil {
+		l.lastFailure.Store(&dialFailure{call.peer.Address, err})
 		return nil, err
 	}
 	return conn, nil
+}
+
+// dialTCP opens a connection that is a user of the link. If the link ends, it is closed below TLS, so that the peer can't delay that.
+func (l *link) dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := dialTCP(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.retain(); err != nil {
+		conn.Close()
+		return nil, err
+	}
+
+	stop := context.AfterFunc(l.ctx, func() { conn.Close() })
+	return &linkConn{Conn: conn, release: sync.OnceFunc(func() {
+		stop()
+		l.release()
+	})}, nil
+}
+
+// linkConn is a connection that releases its link when it is closed.
+type linkConn struct {
+	net.Conn
+	release func()
+}
+
+func (c *linkConn) Close() error {
+	defer c.release()
+	return c.Conn.Close()
 }

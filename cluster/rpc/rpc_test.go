@@ -1,4 +1,3 @@
-//nolint:staticcheck // see client.go
 package rpc
 
 import (
@@ -10,8 +9,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,7 +55,7 @@ func TestConcurrentCallsShareAConnection(t *testing.T) {
 	a, b, _ := pair(t)
 	a.mux.Handle("/v1/echo", Func(0, echo))
 	var calls sync.WaitGroup
-	for i := range 2 * maxStreams { // more than the limit, so that some wait
+	for i := range 100 { // as many as net/http sends before it knows the server's limit
 		calls.Go(func() {
 			var got echoResponse
 			err := b.client.Call(t.Context(), a.peer(), "/v1/echo", echoRequest{N: i}, &got)
@@ -67,6 +68,36 @@ func TestConcurrentCallsShareAConnection(t *testing.T) {
 	if got := a.handshakes(t, outcomeOK); got != 1 {
 		t.Errorf("%v handshakes, want 1", got)
 	}
+}
+
+func TestCallsAboveTheLimitOfStreamsDoNotWait(t *testing.T) {
+	a, b, _ := pair(t)
+	const total = 2 * maxStreams
+	var arrived atomic.Int32
+	all := make(chan struct{})
+	a.mux.Handle("/v1/meet", Func(0, func(ctx context.Context, _ struct{}) (struct{}, error) {
+		if arrived.Add(1) == total {
+			close(all)
+		}
+		select {
+		case <-all:
+			return struct{}{}, nil
+		case <-ctx.Done():
+			return struct{}{}, ctx.Err()
+		}
+	}))
+
+	var calls sync.WaitGroup
+	for i := range total {
+		calls.Go(func() { assert.NoError(t, b.client.Call(t.Context(), a.peer(), "/v1/meet", nil, nil), "call %d", i) })
+	}
+	calls.Wait()
+	assert.Less(t, a.handshakes(t, outcomeOK), float64(total/10), "handshakes")
+
+	b.client.Forget("a")
+	testwait.Until(t, "Forget has closed all connections", func() bool {
+		return a.value(t, "tallygate_rpc_connections", "protocol", keys.ProtocolRPC) == 0
+	})
 }
 
 var errPlain = errors.New("the disk is full")
@@ -169,12 +200,12 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 		return echo(ctx, in)
 	}))
 	send := func(method, path string, header http.Header, body []byte) error {
-		req, err := http.NewRequestWithContext(context.WithValue(t.Context(), peerKey, a.peer()), method, "https://"+rpcHost+path, bytes.NewReader(body))
+		req, err := http.NewRequestWithContext(t.Context(), method, "https://"+rpcHost+path, bytes.NewReader(body))
 		require.NoError(t, err)
 		if header != nil {
 			req.Header = header
 		}
-		resp, err := b.client.http.RoundTrip(req)
+		resp, err := b.client.roundTrip(a.peer(), req)
 		require.NoError(t, err)
 		defer resp.Body.Close()
 		got, _ := io.ReadAll(resp.Body)
@@ -521,31 +552,72 @@ func TestClientResolvesNodeIDs(t *testing.T) {
 	}
 }
 
-// onWait is a context that calls a function before each wait for it.
-type onWait struct {
-	context.Context
-	f func()
-}
-
-func (c onWait) Done() <-chan struct{} {
-	c.f()
-	return c.Context.Done()
-}
-
 func TestFailedDialOfAnotherCallCountsOnlyForItsAddress(t *testing.T) {
-	a, b, _ := pair(t)
-	for address, want := range map[string]error{"old": errPlain, "": errPlain, a.address: nil} {
-		other := &dialing{address: "old", cancel: func() {}, done: make(chan struct{}), err: errPlain}
-		b.client.links["a"] = &nodeConn{dialing: other}
-		ctx := onWait{context.WithValue(t.Context(), peerKey, Peer{ID: "a", Address: address}), sync.OnceFunc(func() {
-			b.client.Forget("a")
-			close(other.done)
-		})}
-		if _, err := (*pool)(b.client).GetClientConn(new(http.Request).WithContext(ctx), ""); !errors.Is(err, want) {
-			t.Errorf("address %q: got %v, want %v", address, err, want)
-		}
-		b.client.Forget("a")
+	c := newCluster(t)
+	a := c.node(t, "a", true)
+	a.mux.Handle("/v1/echo", Func(0, echo))
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close()
+	old := silent.Addr().String()
+
+	for name, tc := range map[string]struct {
+		address string
+		want    error
+	}{
+		"same address":    {old, ErrUnreachable},
+		"no address":      {"", ErrUnreachable},
+		"another address": {a.address, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := c.node(t, "b", false)
+			first, second := make(chan error), make(chan error)
+			go func() { first <- b.client.Call(t.Context(), Peer{ID: "a", Address: old}, "/v1/echo", nil, nil) }()
+			conn, err := silent.Accept()
+			require.NoError(t, err)
+
+			// The first dial fails when the second call asks for a connection.
+			ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GetConn: func(string) { conn.Close() }})
+			go func() { second <- b.client.Call(ctx, Peer{ID: "a", Address: tc.address}, "/v1/echo", nil, nil) }()
+
+			assert.ErrorIs(t, <-first, ErrUnreachable, "first call")
+			assert.ErrorIs(t, <-second, tc.want, "second call")
+			assert.Equal(t, 1.0, b.value(t, "tallygate_rpc_dials_total", "outcome", "failed"), "failed dials")
+		})
 	}
+}
+
+func TestDialOutlivesItsCall(t *testing.T) {
+	a, _, c := pair(t)
+	a.mux.Handle("/v1/echo", Func(0, echo))
+	ctx, cancel := context.WithCancel(t.Context())
+	returned := make(chan struct{})
+	client := NewClient(ClientOptions{Keyring: c.Ring(t, "d", false), Resolve: func(string) (string, error) {
+		cancel()
+		<-returned
+		return a.address, nil
+	}})
+	defer client.Close()
+
+	assert.ErrorIs(t, client.Call(ctx, Peer{ID: "a"}, "/v1/echo", nil, nil), context.Canceled, "first call")
+	close(returned)
+	assert.Equal(t, 1.0, a.handshakes(t, outcomeOK), "handshakes")
+}
+
+func TestClientKeepsNothingOfANodeThatHasLeft(t *testing.T) {
+	a, b, _ := pair(t)
+	a.mux.Handle("/v1/echo", Func(0, echo))
+	require.NoError(t, b.client.Call(t.Context(), a.peer(), "/v1/echo", nil, nil))
+	require.Equal(t, 1, countLinks(b.client), "links while the connection is open")
+
+	require.NoError(t, a.mux.Close())
+	testwait.Until(t, "the client has no link", func() bool { return countLinks(b.client) == 0 })
+}
+
+func countLinks(c *Client) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.links)
 }
 
 func TestForgetEndsCalls(t *testing.T) {
@@ -600,7 +672,7 @@ func TestUnreachableNode(t *testing.T) {
 	if err := b.client.Call(t.Context(), Peer{ID: "a"}, "/v1/echo", nil, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("no address: %v", err)
 	}
-	if len(b.client.links) != 0 {
+	if countLinks(b.client) != 0 {
 		t.Error("the client keeps state of unreachable nodes")
 	}
 	if got := b.value(t, "tallygate_rpc_calls_total", "outcome", callUnreachable); got != 3 {

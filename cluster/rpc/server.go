@@ -32,6 +32,7 @@ type contextKey int
 const (
 	peerKey contextKey = iota
 	exporterKey
+	callerKey
 )
 
 // PeerFrom returns the node that sent the request, according to its certificate. It is zero outside

@@ -16,7 +16,7 @@ import (
 
 // builds lists the configurations that `make release` builds, each for amd64 and arm64.
 var builds = []struct{ system, cgo, tags string }{
-	{"linux", "1", "netgo,osusergo,http2legacy"},
+	{"linux", "1", "netgo,osusergo"},
 	{"linux", "0", ""},
 	{"darwin", "0", ""},
 	{"windows", "0", ""},
