@@ -8,10 +8,10 @@ import (
 // Collection creates a package for each image that matches its pattern, at the first pull.
 type Collection struct {
 	ID       string `json:"id"`
-	Owner    string `json:"owner" memory:"shared"`
+	Owner    string `json:"owner"`
 	Pattern  string `json:"pattern"` // "acme/*", "acme/{a, b}", "**"
 	Domain   string `json:"domain"`  // default: OWNER.docker.BASE
-	Registry string `json:"registry" memory:"shared"`
+	Registry string `json:"registry"`
 
 	AlwaysProxy bool `json:"always_proxy,omitempty"`
 	PlainHTTP   bool `json:"plain_http,omitempty"` // only operators may set it

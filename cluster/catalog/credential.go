@@ -10,8 +10,8 @@ import (
 // than the registry allows anonymously and, if the owner enables it, to serve private images to clients with a gateway token.
 type Credential struct {
 	ID       string `json:"id"`
-	Owner    string `json:"owner,omitempty" memory:"shared"` // empty for the operator's credential, for public images of every owner
-	Registry string `json:"registry" memory:"shared"`        // host[:port]; an owner has at most one credential for each
+	Owner    string `json:"owner,omitempty"` // empty for the operator's credential, for public images of every owner
+	Registry string `json:"registry"`        // host[:port]; an owner has at most one credential for each
 	Username string `json:"username"`
 
 	// Sealed is the encrypted password, bound to "credential/ID". Only nodes can read it.

@@ -40,7 +40,7 @@ func (s DomainState) Established() bool {
 type Domain struct {
 	ID    string      `json:"id"`
 	Name  string      `json:"name"` // in the form of CanonicalDomain
-	Owner string      `json:"owner" memory:"shared"`
+	Owner string      `json:"owner"`
 	State DomainState `json:"state"`
 
 	// Code is the value of the TXT record that proves the claim. The name of the record contains

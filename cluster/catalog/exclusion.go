@@ -21,7 +21,7 @@ const (
 // Exclusion takes an owner's events out of all statistics. An event must match all fields that are set.
 type Exclusion struct {
 	ID    string `json:"id"`
-	Owner string `json:"owner" memory:"shared"`
+	Owner string `json:"owner"`
 
 	// At most one of these three is set.
 	Query  string `json:"query,omitempty"`  // filters as in [Segment.Query]

@@ -12,8 +12,8 @@ import (
 type Image struct {
 	// Name is the repository in the address that clients use: DOMAIN/Name. Default: Repository.
 	Name       string `json:"name,omitempty"`
-	Registry   string `json:"registry" memory:"shared"` // host[:port] of the backend registry
-	Repository string `json:"repository"`               // repository at the backend
+	Registry   string `json:"registry"`   // host[:port] of the backend registry
+	Repository string `json:"repository"` // repository at the backend
 
 	// FailoverRegistries are other registries with the same repository.
 	FailoverRegistries []string `json:"failover_registries,omitempty"`

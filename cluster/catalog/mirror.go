@@ -16,7 +16,7 @@ import (
 // Mirror is an origin that only certain clients use. For them, it comes before the general origins.
 type Mirror struct {
 	// For lists the clients, in the form of [CanonicalClients].
-	For []string `json:"for" memory:"shared"`
+	For []string `json:"for"`
 
 	// Origin is an outgoing URL of a route, the URL of a package index, or a registry. A registry
 	// may be followed by the repository there: registry.example/acme/rocket.

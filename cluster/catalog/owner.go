@@ -14,7 +14,7 @@ import (
 // are used as OWNER in host names and paths.
 type Organization struct {
 	ID   string `json:"id"`
-	Name string `json:"name" memory:"shared"` // a DNS label in lower case, unique among organizations and users
+	Name string `json:"name"` // a DNS label in lower case, unique among organizations and users
 
 	Description  string `json:"description,omitempty"`
 	Website      string `json:"website,omitempty"`
@@ -35,7 +35,7 @@ type Organization struct {
 // User is a person or a program that signs in. A user can also own packages.
 type User struct {
 	ID   string `json:"id"`
-	Name string `json:"name" memory:"shared"`
+	Name string `json:"name"`
 
 	// Operator grants the permissions of the cluster's operator: full access to all organizations,
 	// which is recorded in the audit log, to the cluster itself, and to SQL.

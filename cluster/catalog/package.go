@@ -24,9 +24,9 @@ const (
 // Package is a published artifact and how it is served. Owner, type and name together are unique.
 type Package struct {
 	ID    string      `json:"id"` // any string, because imported manifests have their own
-	Owner string      `json:"owner" memory:"shared"`
+	Owner string      `json:"owner"`
 	Name  string      `json:"name"`
-	Type  PackageType `json:"type" memory:"shared"`
+	Type  PackageType `json:"type"`
 
 	ShortDescription string `json:"short_description,omitempty"`
 	LongDescription  string `json:"long_description,omitempty"`
@@ -74,7 +74,7 @@ type Package struct {
 // PackageDomain is a domain name that serves a package.
 type PackageDomain struct {
 	ID        string    `json:"id"`
-	Name      string    `json:"name" memory:"shared"` // lower case, no port, no trailing dot
+	Name      string    `json:"name"` // lower case, no port, no trailing dot
 	CreatedAt time.Time `json:"created_at"`
 }
 

@@ -9,7 +9,7 @@ import (
 // Pixel is a tracking pixel: an image whose requests are counted as page views.
 type Pixel struct {
 	ID        string   `json:"id"`
-	Owner     string   `json:"owner" memory:"shared"`
+	Owner     string   `json:"owner"`
 	Name      string   `json:"name,omitempty"`       // unique within an owner
 	PackageID string   `json:"package_id,omitempty"` // optional; a package of the same owner
 	Domains   []string `json:"domains,omitempty"`    // custom pixel domains in addition to static.BASE

@@ -17,7 +17,7 @@ type PythonProject struct {
 
 	// RepositoryURL is the simple index of the origin, with a trailing slash. The project's page is
 	// RepositoryURL + Project + "/". If it is empty, only Files are served.
-	RepositoryURL   string       `json:"repository_url,omitempty" memory:"shared"`
+	RepositoryURL   string       `json:"repository_url,omitempty"`
 	FailoverIndexes []string     `json:"failover_indexes,omitempty"`
 	Mirrors         []Mirror     `json:"mirrors,omitempty"` // indexes for certain clients; since format 3
 	Files           []PythonFile `json:"files,omitempty"`
@@ -38,11 +38,11 @@ type PythonFile struct {
 	FileName       string `json:"file_name"`
 	Version        string `json:"version"`
 	URL            string `json:"url"`
-	HashType       string `json:"hash_type,omitempty" memory:"shared"` // as in the fragment of a simple index: "sha256"
-	Hash           string `json:"hash,omitempty"`                      // hex
+	HashType       string `json:"hash_type,omitempty"` // as in the fragment of a simple index: "sha256"
+	Hash           string `json:"hash,omitempty"`      // hex
 	GPGSig         *bool  `json:"gpg_sig,omitempty"`
 	RequiresPython string `json:"requires_python,omitempty"`
-	Domain         string `json:"domain,omitempty" memory:"shared"` // one of the package's domains; default: all
+	Domain         string `json:"domain,omitempty"` // one of the package's domains; default: all
 
 	// UploadTime is when the file was published, as returned by [CanonicalTime]. Installers can ignore
 	// files that are too new. Since format 4.

@@ -34,8 +34,8 @@ func (k RouteKind) For(path string) RouteKind {
 // Route maps requests on the package's domains to an origin's URL.
 type Route struct {
 	ID           string    `json:"id"`
-	Kind         RouteKind `json:"kind,omitempty" memory:"shared"` // default: see [RouteKind.For]
-	IncomingPath string    `json:"incoming_path"`                  // starts with "/"; a template may carry a query
+	Kind         RouteKind `json:"kind,omitempty"` // default: see [RouteKind.For]
+	IncomingPath string    `json:"incoming_path"`  // starts with "/"; a template may carry a query
 
 	// OutgoingURL is the template of the redirect. If nil, the route responds with 200 and
 	// records an event. An update check gets the newest version.
@@ -71,7 +71,7 @@ type Route struct {
 	LatestVersion string `json:"latest_version,omitempty"`
 
 	// Domain limits the route to one of the package's domains. Empty: all.
-	Domain string `json:"domain,omitempty" memory:"shared"`
+	Domain string `json:"domain,omitempty"`
 
 	CreatedAt time.Time `json:"created_at"`
 }

@@ -311,7 +311,6 @@ func (sr *snapshotReader) take(n int) ([]byte, error) {
 // loader adds the records of a snapshot to an empty database.
 type loader struct {
 	db       *database
-	strings  *stringPacker
 	header   *snapshotHeader
 	counts   [len(kinds)]int
 	lastKind int            // of the previous object; they are in order
@@ -323,7 +322,7 @@ type loader struct {
 }
 
 func newLoader() *loader {
-	return &loader{db: newDatabase(), uses: make(map[string]int), strings: newStringPacker()}
+	return &loader{db: newDatabase(), uses: make(map[string]int)}
 }
 
 // load adds a record.
@@ -400,7 +399,6 @@ func (l *loader) loadObject(number int, body []byte) error {
 	if err := decoding.Unmarshal(body, obj); err != nil {
 		return err
 	}
-	l.strings.pack(obj)
 	if obj.id() == "" {
 		return fmt.Errorf("a %s without an ID", kinds[number])
 	}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"testing"
 	"testing/iotest"
-	"unsafe"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -215,14 +214,6 @@ func TestBranchCannotChangeTheKindOfAnObject(t *testing.T) {
 		}
 	}()
 	s.View().Branch(nil, func(any) any { return node("a", "one") })
-}
-
-func TestRestoredPackagesShareTheNameOfTheirOwner(t *testing.T) {
-	v := restored(t, withPackages(t, 1001)).View()
-	a, b := v.PackageByName("owner-0", File, "rocket-0"), v.PackageByName("owner-0", File, "rocket-1000")
-	if unsafe.StringData(a.Owner) != unsafe.StringData(b.Owner) {
-		t.Error("each package has its own copy of the owner's name")
-	}
 }
 
 func TestBranchKnowsWhichDomainsAreInUse(t *testing.T) {

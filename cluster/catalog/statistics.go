@@ -5,7 +5,7 @@ import "iter"
 // Segment is a named set of filters for statistics.
 type Segment struct {
 	ID    string `json:"id"`
-	Owner string `json:"owner" memory:"shared"`
+	Owner string `json:"owner"`
 	Name  string `json:"name"`  // unique within an owner
 	Query string `json:"query"` // of the page's address: "country=DE&client!=pip"
 
@@ -18,7 +18,7 @@ type Segment struct {
 // in.
 type Share struct {
 	ID        string `json:"id"`
-	Owner     string `json:"owner" memory:"shared"`
+	Owner     string `json:"owner"`
 	PackageID string `json:"package_id,omitempty"` // one of PackageID, SegmentID and AllPackages is set
 	SegmentID string `json:"segment_id,omitempty"`
 	Hash      string `json:"hash" audit:"secret"` // SHA-256 of the link's secret, hex
