@@ -352,11 +352,6 @@ guard: $(TOOLS)/benchstat ## What the hot paths allocate and events take on disk
 profile: build setup-bench ## Flame graphs and profiles of a node under load, into bin/profiles
 	go run ./scripts/bench -tallygate bin/tallygate -duration 10s -profiles bin/profiles
 
-.PHONY: bench-cluster
-bench-cluster: build setup-bench ## Writes of a cluster of three against etcd's, paired in one run
-	go build -C scripts/bench/etcdload -o $(CURDIR)/bin/etcdload .
-	go run ./scripts/bench/cluster -tallygate bin/tallygate -etcdload bin/etcdload
-
 ##@ Release
 
 # Releases are built and tried with the newest Go, whose security fixes last longest. The go command downloads it.
