@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
+	"github.com/tallygate/tallygate/routing/repeat"
 )
 
 // Builder runs the steps that are common to live and imported events: it recognizes the client, sets variables and telemetry,
@@ -21,7 +22,7 @@ import (
 type Builder struct {
 	clients  Clients
 	enricher Enricher
-	repeats  *repeats // for an import, nil until the first range request
+	repeats  *repeat.Tracker // for an import, nil until the first range request
 }
 
 // NewBuilder returns a Builder for one import. It is not safe for concurrent use.
@@ -207,11 +208,11 @@ func (b *Builder) foldParts(e *event.Event, h http.Header, counts *bool) {
 		return
 	}
 	if b.repeats == nil {
-		b.repeats = newRepeats()
+		b.repeats = repeat.NewTracker()
 	}
 
 	file := e.Version + " " + e.Platform + " " + e.Arch // an object has no path
-	standsForDownload := b.repeats.foldInstallation(e, h, "", file)
+	standsForDownload := b.repeats.FoldInstallation(e, h, "", file)
 	if standsForDownload {
 		e.SetCountable(nil, counts, "")
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/repeat"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -40,8 +41,8 @@ func (rq *request) reasonOfFile(e *event.Event, file table.File) string {
 
 // asksForArtifact reports whether a path that the client chose leads to a download, rather than to a page or to metadata.
 func (rq *clientRequest) asksForArtifact(e *event.Event, file table.File) bool {
-	if isOSTree(e, rq.r.Header) {
-		return installsCommit(file.Path, first(rq.r.Header[flatpakRef]))
+	if repeat.IsOSTree(e, rq.r.Header) {
+		return repeat.InstallsCommit(file.Path, first(rq.r.Header[repeat.FlatpakRef]))
 	}
 	if loadsPage(rq.r.Header, file.Path) {
 		return false

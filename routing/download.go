@@ -42,15 +42,15 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	rq.enrich(e, m.Rule, nil, pathReason)
 
 	// Several requests may be one installation.
-	standsForDownload := g.repeats.foldInstallation(e, rq.r.Header, file.Path, rq.query)
+	standsForDownload := g.repeats.FoldInstallation(e, rq.r.Header, file.Path, rq.query)
 	if standsForDownload {
 		e.SetCountable(nil, m.Rule.Route.Counts, pathReason) // decide again, ignoring the request's method and range
 	}
 
-	rq.unmaskFalseBrowser(e) // must follow foldInstallation, which looks for download managers that pose as browsers
+	rq.unmaskFalseBrowser(e) // must follow FoldInstallation, which looks for download managers that pose as browsers
 
 	// Several files may be one update.
-	replaced := g.repeats.foldUpdate(e, file.Path)
+	replaced := g.repeats.FoldUpdate(e, file.Path)
 	if replaced != nil {
 		g.opts.Recorder.Record(replaced)
 	}
@@ -60,7 +60,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	case !e.Countable:
 	case isOwnInstallScript(file):
 		if routeCounts(m.Rule, false) == nil {
-			g.repeats.scripts.addScript(e)
+			g.repeats.AddScript(e)
 		}
 	case rq.isBuild(e, file):
 		g.retractScripts(e)
@@ -71,7 +71,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 // retractScripts finds the install scripts that led to the download of a build, and records them again as not counting.
 func (g *Gateway) retractScripts(build *event.Event) {
-	for _, script := range g.repeats.scripts.addBuild(build) {
+	for _, script := range g.repeats.AddBuild(build) {
 		g.opts.Recorder.Record(script)
 	}
 }
@@ -82,13 +82,13 @@ func (rq *clientRequest) foldAndRecord(e *event.Event, rule *table.Rule) {
 	g := rq.gateway
 	switch {
 	case rule.Kind == table.PythonRule:
-		if standsForDownload := g.repeats.foldPythonFile(e, rq.r.Header); standsForDownload {
+		if standsForDownload := g.repeats.FoldPythonFile(e, rq.r.Header); standsForDownload {
 			e.SetCountable(nil, nil, "")
 		}
 
 	case rq.kind == kindApt, rq.kind == kindRPM:
 		file, _ := repository.ParsePoolPath(table.RepositoryOf(rq.path), rq.path)
-		if replaced := g.repeats.foldPooled(e, rq.kind, file.Name, file.Arch == repository.AllArchitectures); replaced != nil {
+		if replaced := g.repeats.FoldPooled(e, rq.kind.String(), file.Name, file.Arch == repository.AllArchitectures); replaced != nil {
 			g.opts.Recorder.Record(replaced)
 		}
 	}

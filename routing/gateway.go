@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/repeat"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -28,7 +29,7 @@ type Gateway struct {
 	source  *clientaddress.Resolver
 	logger  *slog.Logger
 	metrics *metrics
-	repeats *repeats
+	repeats *repeat.Tracker
 
 	spellings *releases.Spellings
 
@@ -61,7 +62,7 @@ func New(opts Options) (*Gateway, error) {
 		source:    clientaddress.New(opts.TrustedProxies),
 		logger:    opts.Logger.With("component", "routing"),
 		metrics:   m,
-		repeats:   newRepeats(),
+		repeats:   repeat.NewTracker(),
 		spellings: releases.NewSpellings(opts.Releases),
 		requests:  sync.Pool{New: func() any { return new(request) }},
 	}, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
+	"github.com/tallygate/tallygate/routing/repeat"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -87,7 +88,7 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 		if e.Version == "" && file.OpenEnded {
 			set.ReadShape(e, file.Path)
 		}
-		set.ReadFlatpakRef(e, first(rq.r.Header[flatpakRef]))
+		set.ReadFlatpakRef(e, first(rq.r.Header[repeat.FlatpakRef]))
 		if e.Version == "" && !rq.otherTarget {
 			e.Version = versionOfTarget
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/repeat"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -134,7 +135,7 @@ func NewReplayer(opts ReplayOptions) (*Replayer, error) {
 		source:  clientaddress.New(nil),
 		logger:  opts.Logger,
 		metrics: m,
-		repeats: newRepeats(),
+		repeats: repeat.NewTracker(),
 	}
 	r.rq.gateway, r.rq.table, r.rq.r = r.gateway, t, &r.http
 	r.http.URL = new(url.URL)
@@ -293,7 +294,7 @@ func matchedRule(rq *request) (*table.Rule, bool) { return rq.match.Rule, true }
 // replayHooks are the Enricher and the Recorder of a replayer's gateway.
 type replayHooks struct{ r *Replayer }
 
-// Enrich also sets the unique ID, which must happen before [repeats] copies the event.
+// Enrich also sets the unique ID, which must happen before [repeat.Tracker] copies the event.
 func (h replayHooks) Enrich(e *event.Event, src Source) {
 	e.UniqueID = h.r.id
 	e.Status = h.r.line.Status
@@ -304,9 +305,9 @@ func (h replayHooks) Enrich(e *event.Event, src Source) {
 
 func (h replayHooks) Record(e *event.Event) {
 	if e.UniqueID == h.r.id {
-		h.r.result.Event = cloneEvent(e)
+		h.r.result.Event = repeat.CloneEvent(e)
 	} else {
-		h.r.result.Retracted = append(h.r.result.Retracted, cloneEvent(e))
+		h.r.result.Retracted = append(h.r.result.Retracted, repeat.CloneEvent(e))
 	}
 }
 

@@ -1,4 +1,4 @@
-package routing
+package repeat
 
 import (
 	"net/http"
@@ -7,18 +7,18 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// flatpakRef is the header in which Flatpak names what it pulls, such as app/org.acme.Rocket/x86_64/stable.
-const flatpakRef = "Flatpak-Ref"
+// FlatpakRef is the header in which Flatpak names what it pulls, such as app/org.acme.Rocket/x86_64/stable.
+const FlatpakRef = "Flatpak-Ref"
 
-// isOSTree reports whether a request is for an OSTree repository, from which one pull fetches many files.
-func isOSTree(e *event.Event, h http.Header) bool {
-	return e.Client == "libostree" || len(h[flatpakRef]) > 0
+// IsOSTree reports whether a request is for an OSTree repository, from which one pull fetches many files.
+func IsOSTree(e *event.Event, h http.Header) bool {
+	return e.Client == "libostree" || len(h[FlatpakRef]) > 0
 }
 
-// installsCommit reports whether a request to an OSTree repository is for the content of an application, a runtime or a system.
+// InstallsCommit reports whether a request to an OSTree repository is for the content of an application, a runtime or a system.
 // Translations, debug data and the catalog of applications don't qualify, because they are fetched along with such content, or
 // during checks for updates.
-func installsCommit(path, ref string) bool {
+func InstallsCommit(path, ref string) bool {
 	kind, rest, _ := strings.Cut(ref, "/")
 	id, _, _ := strings.Cut(rest, "/")
 

@@ -1,4 +1,6 @@
-package routing
+// Package repeat decides whether a request is part of an earlier download, so that one installation counts once. It marks the
+// events that don't count, and leaves recording them to the caller.
+package repeat
 
 import (
 	"cmp"
@@ -16,15 +18,15 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
-// repeats remembers recent downloads, because some programs fetch a file several times, or only parts of
-// it, for one installation.
-type repeats struct {
+// Tracker remembers recent downloads, because some programs fetch a file several times, or only parts of
+// it, for one installation. It is safe for concurrent use.
+type Tracker struct {
 	seed    maphash.Seed
 	scripts *scriptRuns
 
 	mu      sync.Mutex
 	recent  [maxRepeats]sighting                      // indexed by key; a collision overwrites the slot, to avoid allocations; guarded by mu
-	updates lru.Unlocked[uint64, *event.Event]        // the last delta file of each update, see [repeats.foldUpdate]; guarded by mu
+	updates lru.Unlocked[uint64, *event.Event]        // the last delta file of each update, see [Tracker.FoldUpdate]; guarded by mu
 	pools   lru.Unlocked[uint64, []*poolInstallation] // recent installations by client, oldest first; guarded by mu
 
 	blockMaps lru.Unlocked[uint64, blockMap] // by client and described file; guarded by mu
@@ -37,9 +39,15 @@ type sighting struct {
 }
 
 const (
+	// Window is the time within which a second fetch belongs to the same installation.
+	Window = time.Minute
+
+	// PartsTime is the longest pause between the parts of one download.
+	PartsTime = time.Hour
+)
+
+const (
 	maxRepeats = 1 << 16
-	repeatTime = time.Minute // a second fetch within this time belongs to the same installation
-	partsTime  = time.Hour   // the longest pause between the parts of one download
 
 	maxUpdates = 2048
 	updateTime = 10 * time.Minute // the longest pause between two files of one update
@@ -92,8 +100,9 @@ var takeOver = map[string]bool{
 	"JDownloader":            true,
 }
 
-func newRepeats() *repeats {
-	return &repeats{
+// NewTracker returns a tracker that has seen no download.
+func NewTracker() *Tracker {
+	return &Tracker{
 		seed:    maphash.MakeSeed(),
 		scripts: newScriptRuns(),
 		updates: lru.NewUnlocked[uint64, *event.Event](maxUpdates, nil),
@@ -103,13 +112,13 @@ func newRepeats() *repeats {
 	}
 }
 
-// foldUpdate counts an update as one download, of the version that ends up installed. Updaters fetch a delta for each version in
+// FoldUpdate counts an update as one download, of the version that ends up installed. Updaters fetch a delta for each version in
 // between, and fall back to the whole program if the deltas don't apply.
 //
-// For example, an updater fetches the delta to 1.1, which counts, and then the delta to 1.2. On the second request, foldUpdate
+// For example, an updater fetches the delta to 1.1, which counts, and then the delta to 1.2. On the second request, FoldUpdate
 // returns the event for 1.1, marked as not counting. The caller must record that event again, so that it replaces the stored
-// event with the same unique ID. If e doesn't continue an update, foldUpdate returns nil.
-func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event) {
+// event with the same unique ID. If e doesn't continue an update, FoldUpdate returns nil.
+func (r *Tracker) FoldUpdate(e *event.Event, file string) (replaced *event.Event) {
 	if e.Type != event.BinaryDownload || !e.Countable || e.SourceID == [16]byte{} {
 		return nil
 	}
@@ -141,12 +150,12 @@ func (r *repeats) foldUpdate(e *event.Event, file string) (replaced *event.Event
 	}
 
 	e.UniqueID = cmp.Or(e.UniqueID, "update:"+event.FormatID(e.ID))
-	r.updates.Add(key, cloneEvent(e))
+	r.updates.Add(key, CloneEvent(e))
 	return replaced
 }
 
 // updateKey identifies the updater of e, and the program that it updates: the file's name up to the version.
-func (r *repeats) updateKey(e *event.Event, file string) uint64 {
+func (r *Tracker) updateKey(e *event.Event, file string) uint64 {
 	program := file[strings.LastIndexByte(file, '/')+1:]
 	if i := strings.IndexAny(program, digits); i > 0 {
 		program = program[:i]
@@ -160,17 +169,17 @@ func (r *repeats) updateKey(e *event.Event, file string) uint64 {
 	return h.Sum64()
 }
 
-// foldInstallation counts the requests of one installation as one download: it excludes e if an earlier request already counts.
+// FoldInstallation counts the requests of one installation as one download: it excludes e if an earlier request already counts.
 // It returns true if e is a HEAD or range request that stands for the whole download. The caller must then decide again whether e
 // counts, ignoring the method and the range. Requests are for the same file if their paths and queries are equal.
-func (r *repeats) foldInstallation(e *event.Event, h http.Header, file, query string) (standsForDownload bool) {
+func (r *Tracker) FoldInstallation(e *event.Event, h http.Header, file, query string) (standsForDownload bool) {
 	if e.Type != event.BinaryDownload {
 		return false
 	}
 
 	// One pull from an OSTree repository fetches many files. The first one counts.
-	if e.Countable && isOSTree(e, h) {
-		repeated := r.remember(r.key(e, "ostree", first(h[flatpakRef])), e, updateTime)
+	if e.Countable && IsOSTree(e, h) {
+		repeated := r.remember(r.key(e, "ostree", h.Get(FlatpakRef)), e, updateTime)
 		if repeated {
 			exclude(e, event.Range)
 		}
@@ -181,7 +190,7 @@ func (r *repeats) foldInstallation(e *event.Event, h http.Header, file, query st
 		return false
 	}
 
-	ranges := first(h["Range"])
+	ranges := h.Get("Range")
 	standsForDownload = r.foldRequest(e, ranges, file, query)
 	if e.Countable || standsForDownload {
 		r.foldFallback(e, ranges, query)
@@ -190,8 +199,8 @@ func (r *repeats) foldInstallation(e *event.Event, h http.Header, file, query st
 	return standsForDownload
 }
 
-// foldRequest is the part of [repeats.foldInstallation] that depends on how a client fetches a file. ranges is the Range header.
-func (r *repeats) foldRequest(e *event.Event, ranges, file, query string) (standsForDownload bool) {
+// foldRequest is the part of [Tracker.FoldInstallation] that depends on how a client fetches a file. ranges is the Range header.
+func (r *Tracker) foldRequest(e *event.Event, ranges, file, query string) (standsForDownload bool) {
 	isPart := ranges != "" && (e.Countable || e.Uncounted == event.Range)
 
 	switch {
@@ -201,7 +210,7 @@ func (r *repeats) foldRequest(e *event.Event, ranges, file, query string) (stand
 			return false
 		}
 		r.remember(r.key(e, "zsync"), e, updateTime)
-		repeated := r.remember(r.key(e, "twice", e.Path, query), e, repeatTime)
+		repeated := r.remember(r.key(e, "twice", e.Path, query), e, Window)
 		if repeated {
 			exclude(e, event.SamePull)
 		}
@@ -225,7 +234,7 @@ func (r *repeats) foldRequest(e *event.Event, ranges, file, query string) (stand
 	switch {
 	case fetchTwice[e.Client] && e.Countable, isHomebrewHead:
 		// The first of two requests stands for the download.
-		repeated := r.remember(r.key(e, "twice", e.Path, query), e, repeatTime)
+		repeated := r.remember(r.key(e, "twice", e.Path, query), e, Window)
 		if !repeated {
 			return !e.Countable
 		}
@@ -236,21 +245,21 @@ func (r *repeats) foldRequest(e *event.Event, ranges, file, query string) (stand
 
 	case takeOver[e.Client], isPart && isBrowser:
 		// A browser has begun the download, and a download manager continues. Some download managers send the browser's User-Agent.
-		if r.seen(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime) {
+		if r.seen(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, Window) {
 			exclude(e, event.SamePull)
 		}
 
 	case isBrowser:
-		r.remember(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, repeatTime)
+		r.remember(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, Window)
 	}
 	return false
 }
 
-// foldPythonFile is [repeats.foldInstallation] for the requests to a package index. An installer that has already fetched a file's
+// FoldPythonFile is [Tracker.FoldInstallation] for the requests to a package index. An installer that has already fetched a file's
 // metadata downloads the file itself only once, so each of its requests for the file is an installation.
-func (r *repeats) foldPythonFile(e *event.Event, h http.Header) (standsForDownload bool) {
+func (r *Tracker) FoldPythonFile(e *event.Event, h http.Header) (standsForDownload bool) {
 	if !fetchTwice[e.Client] {
-		return r.foldInstallation(e, h, e.Path, "")
+		return r.FoldInstallation(e, h, e.Path, "")
 	}
 
 	file, isMetadata := strings.CutSuffix(e.Path, ".metadata")
@@ -259,16 +268,16 @@ func (r *repeats) foldPythonFile(e *event.Event, h http.Header) (standsForDownlo
 
 	switch {
 	case isMetadata && e.Status < http.StatusBadRequest, isServedPart:
-		r.remember(key, e, partsTime)
+		r.remember(key, e, PartsTime)
 		return false
-	case r.seen(key, e, partsTime):
+	case r.seen(key, e, PartsTime):
 		return false
 	}
-	return r.foldInstallation(e, h, e.Path, "")
+	return r.FoldInstallation(e, h, e.Path, "")
 }
 
-// cloneEvent returns a copy of e that stays valid when the next request reuses e.
-func cloneEvent(e *event.Event) *event.Event {
+// CloneEvent returns a copy of e that stays valid when the next request reuses e.
+func CloneEvent(e *event.Event) *event.Event {
 	clone := *e
 	clone.Variables = slices.Clone(e.Variables)
 	return &clone
@@ -280,13 +289,13 @@ func exclude(e *event.Event, reason string) {
 }
 
 // key identifies what the source of e requested from its package.
-func (r *repeats) key(e *event.Event, what ...string) uint64 {
+func (r *Tracker) key(e *event.Event, what ...string) uint64 {
 	return r.keyAt(e.SourceID, e, what...)
 }
 
-// keyAt is like [repeats.key], but the caller chooses the pseudonym. Programs on one machine have different source
+// keyAt is like [Tracker.key], but the caller chooses the pseudonym. Programs on one machine have different source
 // IDs, but share an endpoint ID.
-func (r *repeats) keyAt(who [16]byte, e *event.Event, what ...string) uint64 {
+func (r *Tracker) keyAt(who [16]byte, e *event.Event, what ...string) uint64 {
 	var h maphash.Hash
 	h.SetSeed(r.seed)
 	h.Write(who[:])
@@ -300,14 +309,14 @@ func (r *repeats) keyAt(who [16]byte, e *event.Event, what ...string) uint64 {
 }
 
 // seen reports whether key was remembered close to the time of e. The parameter "within" is the maximum time difference.
-func (r *repeats) seen(key uint64, e *event.Event, within time.Duration) bool {
+func (r *Tracker) seen(key uint64, e *event.Event, within time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.recent[key%maxRepeats].isRecent(key, e, within)
 }
 
-// remember remembers a key at the time of e. It returns what [repeats.seen] would have returned before.
-func (r *repeats) remember(key uint64, e *event.Event, within time.Duration) (repeated bool) {
+// remember remembers a key at the time of e. It returns what [Tracker.seen] would have returned before.
+func (r *Tracker) remember(key uint64, e *event.Event, within time.Duration) (repeated bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -317,8 +326,8 @@ func (r *repeats) remember(key uint64, e *event.Event, within time.Duration) (re
 	return repeated
 }
 
-// take is like [repeats.seen], but forgets the key, so that it is found only once.
-func (r *repeats) take(key uint64, e *event.Event, within time.Duration) bool {
+// take is like [Tracker.seen], but forgets the key, so that it is found only once.
+func (r *Tracker) take(key uint64, e *event.Event, within time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

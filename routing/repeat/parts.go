@@ -1,4 +1,4 @@
-package routing
+package repeat
 
 import (
 	"math"
@@ -38,9 +38,9 @@ var fetchParts = map[string]bool{
 	"electron-builder": true,
 }
 
-// foldPart handles a range request for [repeats.foldInstallation]. isScattered is false if the range doesn't belong to a download
+// foldPart handles a range request for [Tracker.FoldInstallation]. isScattered is false if the range doesn't belong to a download
 // in scattered parts, and e is then unchanged.
-func (r *repeats) foldPart(e *event.Event, ranges, query string) (standsForDownload, isScattered bool) {
+func (r *Tracker) foldPart(e *event.Event, ranges, query string) (standsForDownload, isScattered bool) {
 	parts := r.key(e, "parts", e.Path, query)
 	offset, size := firstRange(ranges)
 	isMultiple := strings.Contains(ranges, ",")
@@ -49,7 +49,7 @@ func (r *repeats) foldPart(e *event.Event, ranges, query string) (standsForDownl
 	switch {
 	case r.takeBlockMap(e, offset):
 		// Each block map begins an update, so several machines at one address count separately.
-		r.remember(parts, e, partsTime)
+		r.remember(parts, e, PartsTime)
 		return true, true
 
 	case mayBeEmbeddedMap && r.mayReadMap(e, ranges, parts):
@@ -58,9 +58,9 @@ func (r *repeats) foldPart(e *event.Event, ranges, query string) (standsForDownl
 		r.addBlockMap(e, e.Path, offset)
 		return false, true
 
-	case fetchParts[e.Client], isMultiple, r.seen(parts, e, partsTime):
+	case fetchParts[e.Client], isMultiple, r.seen(parts, e, PartsTime):
 		// The first of many ranges stands for the download.
-		repeated := r.remember(parts, e, partsTime)
+		repeated := r.remember(parts, e, PartsTime)
 		if repeated {
 			exclude(e, event.Range)
 		}
@@ -71,32 +71,32 @@ func (r *repeats) foldPart(e *event.Event, ranges, query string) (standsForDownl
 
 // mayReadMap reports whether a small range of an AppImage may be its block map: it is the client's first request for the file, or the
 // same range as that request. The updaters behind one address all read the same map, whereas the parts of a download differ.
-func (r *repeats) mayReadMap(e *event.Event, ranges string, parts uint64) bool {
+func (r *Tracker) mayReadMap(e *event.Event, ranges string, parts uint64) bool {
 	sameRange := r.key(e, "map", e.Path, ranges)
-	isFirst := !r.seen(parts, e, partsTime) && !r.seen(r.key(e, "begun", e.Path), e, partsTime)
-	if !isFirst && !r.seen(sameRange, e, partsTime) {
+	isFirst := !r.seen(parts, e, PartsTime) && !r.seen(r.key(e, "begun", e.Path), e, PartsTime)
+	if !isFirst && !r.seen(sameRange, e, PartsTime) {
 		return false
 	}
 
-	r.remember(sameRange, e, partsTime)
+	r.remember(sameRange, e, PartsTime)
 	return true
 }
 
 // foldFallback excludes the first request for a whole file that follows a counted range of it. e must count, or stand for a
 // download.
-func (r *repeats) foldFallback(e *event.Event, ranges, query string) {
+func (r *Tracker) foldFallback(e *event.Event, ranges, query string) {
 	key := r.key(e, "range", e.Path, query)
 	switch {
 	case ranges != "" && ranges != wholeFile:
-		r.remember(key, e, partsTime)
-	case e.Countable && r.take(key, e, partsTime):
+		r.remember(key, e, PartsTime)
+	case e.Countable && r.take(key, e, PartsTime):
 		exclude(e, event.Range)
 	}
 }
 
 // noteFile remembers what tells an update from other ranges: that a client has read a .blockmap file, or that it has begun an
 // ordinary download, whose further parts may come in any order.
-func (r *repeats) noteFile(e *event.Event, standsForDownload bool) {
+func (r *Tracker) noteFile(e *event.Event, standsForDownload bool) {
 	described, isBlockMap := strings.CutSuffix(e.Path, blockMapSuffix)
 	isRead := e.Uncounted != event.Head && e.Uncounted != event.Method
 
@@ -107,13 +107,13 @@ func (r *repeats) noteFile(e *event.Event, standsForDownload bool) {
 	case e.Countable && !standsForDownload:
 		r.takeBlockMap(e, 0) // the client fetches the whole file after all, so a range would only resume it
 		if isAppImage(e.Path) {
-			r.remember(r.key(e, "begun", e.Path), e, partsTime)
+			r.remember(r.key(e, "begun", e.Path), e, PartsTime)
 		}
 	}
 }
 
 // addBlockMap remembers that the client of e has read the block map of the file at a path.
-func (r *repeats) addBlockMap(e *event.Event, file string, offset uint64) {
+func (r *Tracker) addBlockMap(e *event.Event, file string, offset uint64) {
 	key := r.key(e, file)
 
 	r.mu.Lock()
@@ -123,14 +123,14 @@ func (r *repeats) addBlockMap(e *event.Event, file string, offset uint64) {
 
 // takeBlockMap reports whether the range of e, which begins at offset, is the first after the file's block map. If so, it forgets
 // the map.
-func (r *repeats) takeBlockMap(e *event.Event, offset uint64) bool {
+func (r *Tracker) takeBlockMap(e *event.Event, offset uint64) bool {
 	key := r.key(e, e.Path)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	read, ok := r.blockMaps.Get(key)
-	follows := ok && offset < read.offset && e.Time.Sub(read.at).Abs() < partsTime
+	follows := ok && offset < read.offset && e.Time.Sub(read.at).Abs() < PartsTime
 	if follows {
 		r.blockMaps.Remove(key)
 	}

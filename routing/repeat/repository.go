@@ -1,4 +1,4 @@
-package routing
+package repeat
 
 import (
 	"cmp"
@@ -18,30 +18,31 @@ type poolInstallation struct {
 	provisional *event.Event
 }
 
-// Limits of what [repeats] remembers about repositories.
+// Limits of what [Tracker] remembers about repositories.
 const (
 	maxPoolClients       = 2048
 	maxPoolInstallations = 32  // concurrent installations per client
 	maxPoolNames         = 256 // package names per installation
 )
 
-// foldPooled counts the files of one installation, a program and its dependencies, as one download. name is the name of the apt
-// or rpm package that e downloads. If a client fetches the same name again, it is taken for another machine at the same address.
+// FoldPooled counts the files of one installation, a program and its dependencies, as one download. kind is "apt" or "rpm", and
+// name is the name of the package that e downloads. If a client fetches the same name again, it is taken for another machine at the
+// same address.
 //
 // Clients may fetch dependencies first, which often contain only data and are built for all architectures (forAll). So the first
-// file for a specific architecture counts instead. foldPooled then returns the event that no longer counts, like
-// [repeats.foldUpdate].
-func (r *repeats) foldPooled(e *event.Event, of kind, name string, forAll bool) (replaced *event.Event) {
+// file for a specific architecture counts instead. FoldPooled then returns the event that no longer counts, like
+// [Tracker.FoldUpdate].
+func (r *Tracker) FoldPooled(e *event.Event, kind, name string, forAll bool) (replaced *event.Event) {
 	if !e.Countable || e.SourceID == [16]byte{} {
 		return nil
 	}
-	key, hash := r.key(e, of.String()), maphash.String(r.seed, name)
+	key, hash := r.key(e, kind), maphash.String(r.seed, name)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	recent, _ := r.pools.Get(key)
-	recent = slices.DeleteFunc(recent, func(in *poolInstallation) bool { return e.Time.Sub(in.at).Abs() >= repeatTime })
+	recent = slices.DeleteFunc(recent, func(in *poolInstallation) bool { return e.Time.Sub(in.at).Abs() >= Window })
 	i := slices.IndexFunc(recent, func(in *poolInstallation) bool {
 		return len(in.names) < maxPoolNames && !slices.Contains(in.names, hash)
 	})
@@ -49,7 +50,7 @@ func (r *repeats) foldPooled(e *event.Event, of kind, name string, forAll bool) 
 	var in *poolInstallation
 	switch {
 	case i < 0:
-		in = newPoolInstallation(e, of, forAll)
+		in = newPoolInstallation(e, kind, forAll)
 		recent = append(slices.Delete(recent, 0, max(0, len(recent)+1-maxPoolInstallations)), in)
 	case recent[i].provisional != nil && !forAll:
 		in = recent[i]
@@ -68,11 +69,11 @@ func (r *repeats) foldPooled(e *event.Event, of kind, name string, forAll bool) 
 
 // newPoolInstallation returns the installation that begins with e. A file for all architectures gets a unique ID, by
 // which its event can be replaced.
-func newPoolInstallation(e *event.Event, of kind, forAll bool) *poolInstallation {
+func newPoolInstallation(e *event.Event, kind string, forAll bool) *poolInstallation {
 	if !forAll {
 		return new(poolInstallation)
 	}
 
-	e.UniqueID = cmp.Or(e.UniqueID, of.String()+":"+event.FormatID(e.ID))
-	return &poolInstallation{provisional: cloneEvent(e)}
+	e.UniqueID = cmp.Or(e.UniqueID, kind+":"+event.FormatID(e.ID))
+	return &poolInstallation{provisional: CloneEvent(e)}
 }

@@ -1,4 +1,4 @@
-package routing
+package repeat
 
 import (
 	"cmp"
@@ -10,6 +10,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/lru"
 	"github.com/tallygate/tallygate/routing/event"
 )
+
+// AddScript remembers the event of a project's own install script, which counts until its build follows.
+func (r *Tracker) AddScript(e *event.Event) { r.scripts.addScript(e) }
+
+// AddBuild remembers the download of a build, and returns the events of the scripts that no longer count because of it. The caller
+// must record them again.
+func (r *Tracker) AddBuild(e *event.Event) (replaced []*event.Event) { return r.scripts.addBuild(e) }
 
 // scriptRuns counts a project's own install script and the build that it fetches as one download. The build is the event that
 // counts, because it shows the platform. But a script may fetch its build elsewhere, so the script counts until a build follows.
@@ -68,16 +75,16 @@ func (s *scriptRuns) addScript(e *event.Event) {
 		return
 	}
 
-	waiting := slices.DeleteFunc(s.take(key), func(script *event.Event) bool { return e.Time.Sub(script.Time) >= repeatTime })
+	waiting := slices.DeleteFunc(s.take(key), func(script *event.Event) bool { return e.Time.Sub(script.Time) >= Window })
 	if len(waiting) < maxScriptsOfMachine {
 		e.UniqueID = cmp.Or(e.UniqueID, "script:"+event.FormatID(e.ID))
-		waiting = append(waiting, cloneEvent(e))
+		waiting = append(waiting, CloneEvent(e))
 	}
 	s.put(key, waiting)
 }
 
 // addBuild remembers the download of a build, and returns the events of the scripts that no longer count because of it. The caller must
-// record these events again, as with [repeats.foldUpdate]. Several events are returned if someone read the script before running it.
+// record these events again, as with [Tracker.FoldUpdate]. Several events are returned if someone read the script before running it.
 func (s *scriptRuns) addBuild(e *event.Event) (replaced []*event.Event) {
 	key, ok := s.key(e)
 	if !ok {
@@ -108,7 +115,7 @@ func (s *scriptRuns) addBuild(e *event.Event) (replaced []*event.Event) {
 // followsScript reports whether a request at the given time came soon enough after a script to have been made by it.
 func followsScript(at time.Time, script *event.Event) bool {
 	delay := at.Sub(script.Time)
-	return delay >= 0 && delay < repeatTime
+	return delay >= 0 && delay < Window
 }
 
 // take removes and returns the scripts of a machine. The caller holds mu.

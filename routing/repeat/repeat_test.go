@@ -1,4 +1,4 @@
-package routing
+package repeat
 
 import (
 	"net/http"
@@ -17,17 +17,17 @@ func TestDebsOfOneInstallationAreOneDownload(t *testing.T) {
 		{"two machines at once", "data_all data_all rocket_amd64 rocket_amd64", "rocket_amd64 rocket_amd64"},
 		{"a later command", "rocket_amd64 pause docs_all", "rocket_amd64 docs_all"},
 	} {
-		r, now := newRepeats(), time.Now()
+		r, now := NewTracker(), time.Now()
 		var stored []*event.Event
 		for file := range strings.FieldsSeq(tt.requests) {
 			name, arch, ok := strings.Cut(file, "_")
 			if !ok {
-				now = now.Add(repeatTime)
+				now = now.Add(Window)
 				continue
 			}
 
 			e := &event.Event{ID: event.NewID(now), Time: now, Path: file, SourceID: [16]byte{1}, Countable: true}
-			replaced := r.foldPooled(e, kindApt, name, arch == "all")
+			replaced := r.FoldPooled(e, "apt", name, arch == "all")
 			for i := range stored {
 				if replaced != nil && stored[i].UniqueID == replaced.UniqueID {
 					stored[i] = replaced
@@ -58,14 +58,14 @@ func TestWheelThatIsFetchedTwiceIsOneDownload(t *testing.T) {
 		{"uv", "a.whl.metadata a.whl a.whl.metadata a.whl", 2},
 		{"pip", "a.whl a.whl", 2},
 	} {
-		r, got := newRepeats(), 0
+		r, got := NewTracker(), 0
 		for file := range strings.FieldsSeq(tt.requests) {
 			e := &event.Event{Type: event.BinaryDownload, Time: time.Now(), Path: "/simple/a/" + file, Client: tt.client, SourceID: [16]byte{1}, Countable: true}
 			if strings.HasSuffix(file, ".metadata") {
 				e.Type, e.Countable = event.IndexFetch, false
 			}
 
-			if r.foldPythonFile(e, http.Header{}); e.Countable {
+			if r.FoldPythonFile(e, http.Header{}); e.Countable {
 				got++
 			}
 		}
