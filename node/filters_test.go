@@ -47,6 +47,7 @@ func TestAFilterMeansTheSameAtEveryEntrance(t *testing.T) {
 		{query: "platform=Darwin", downloads: 1},
 		{query: "platform!=osx", downloads: 14},
 		{query: "platform=solaris", downloads: 12},
+		{query: "platform=sunos", downloads: 12},
 		{query: "arch=x86_64", downloads: 2},
 		{query: "country=norway&country=gb", downloads: 3},
 		{query: "country=", downloads: 12},

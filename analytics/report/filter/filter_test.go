@@ -16,22 +16,37 @@ import (
 
 func TestNewQueriesAreTranslatedOrRefused(t *testing.T) {
 	for query, want := range map[string]string{
-		"client%21=a%20b&version=":      "client%21=a%20b&version=",
-		"country=xk&major_version=v2":   "country=XK&major_version=2",
-		"minor_version=nightly":         "minor_version=nightly",
-		"type=Pull":                     "type=pull&type=manifest-fetch",
-		"type=manifest-fetch&type=pull": "type=manifest-fetch&type=pull",
-		"platform=aarch64":              "filter by arch arm64",
-		"platform!=Unknown":             "leave the value empty",
-		"arch=none":                     "leave the value empty",
-		"version=%ff":                   "encode it as UTF-8",
-		"version=%zz":                   errSyntax.Error(),
-		"version!=All+others":           errOthers.Error(),
+		"client%21=a%20b&version=":        "client%21=a%20b&version=",
+		"country=xk&major_version=v2":     "country=XK&major_version=2",
+		"minor_version=nightly":           "minor_version=nightly",
+		"type=Pull":                       "type=pull&type=manifest-fetch",
+		"type=manifest-fetch&type=pull":   "type=manifest-fetch&type=pull",
+		"platform=SunOS":                  "platform=sunos&platform=solaris&platform=illumos",
+		"platform=solaris&platform=sunos": "platform=solaris&platform=illumos&platform=sunos",
+		"platform=aarch64":                "filter by arch arm64",
+		"platform!=Unknown":               "leave the value empty",
+		"arch=none":                       "leave the value empty",
+		"version=%ff":                     "encode it as UTF-8",
+		"version=%zz":                     errSyntax.Error(),
+		"version!=All+others":             errOthers.Error(),
 	} {
 		got, err := Reader{}.Exclusion(query)
 		if got != want && !strings.HasSuffix(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %q, %v, want %q", query, got, err, want)
 		}
+	}
+}
+
+func TestSynonymsAreNotShown(t *testing.T) {
+	for query, want := range map[string][]string{
+		"platform=sunos&platform=linux":   {"sunos", "linux"},
+		"platform=solaris":                {"solaris"},
+		"platform=illumos&platform=sunos": {"illumos"},
+		"type=manifest-fetch&type=pull":   {"pull"},
+	} {
+		parameters, _ := url.ParseQuery(query)
+		filters, _ := Reader{}.URL(parameters)
+		assert.Equal(t, want, Shown(filters[0]), query)
 	}
 }
 

@@ -124,6 +124,7 @@ func (r Reader) rewrite(query string) (string, error) {
 				parts = append(parts, part)
 			case !isListedSynonym:
 				parts = append(parts, rawKey+"="+url.QueryEscape(value))
+				parameters.Add(key, value) // another value may have the same synonym
 			}
 		}
 	}

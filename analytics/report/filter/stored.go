@@ -59,8 +59,8 @@ func onlyFirst(filters []report.Filter) []report.Filter {
 func readStored(parameters url.Values) []report.Filter {
 	return collect(parameters, func(key, text string) []string {
 		d, _ := parseKey(key)
-		code := synonym(d, text)
-		if code != "" && slices.Contains(parameters[key], code) {
+		listsCode := slices.ContainsFunc(synonyms(d, text), func(code string) bool { return slices.Contains(parameters[key], code) })
+		if listsCode {
 			return []string{text}
 		}
 		return []string{display.CodeOf(string(d), text)}

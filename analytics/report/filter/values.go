@@ -16,7 +16,7 @@ import (
 )
 
 // Values translates the text of a filter into the value that events store. It returns an error if no event can have that value.
-// It returns two values if events can contain the text itself as well as its translation.
+// If events can contain the text itself as well as synonyms, it returns them all, the text first.
 func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 	switch {
 	case !d.Known() || !utf8.ValidString(string(d)):
@@ -32,9 +32,9 @@ func (r Reader) Values(d report.Dimension, text string) ([]string, error) {
 	}
 
 	own := strings.ToLower(text)
-	other := synonym(d, own)
-	if other != "" {
-		return []string{own, other}, nil
+	others := synonyms(d, own)
+	if len(others) > 0 {
+		return append([]string{own}, others...), nil
 	}
 
 	value, err := r.translate(d, text)
@@ -76,24 +76,31 @@ func (r Reader) translate(d report.Dimension, text string) (string, error) {
 	return value, nil
 }
 
-// synonym returns the translation of a value that events can also have untranslated, or else "". A program may send the type
-// "install", which is also the name of package-install. Clients report solaris, but a file built for Solaris counts as sunos.
-func synonym(d report.Dimension, value string) string {
-	isSunOS := value == "solaris" || value == "illumos"
+// sunOSNames are the names of one platform. New events have the first, but 0.9.0 also stored the others.
+var sunOSNames = []string{"sunos", "solaris", "illumos"}
+
+// synonyms returns the other values that events can have for the same thing. For example, a program may send the type "install",
+// which is also the name of package-install.
+func synonyms(d report.Dimension, value string) []string {
 	switch {
-	case d == report.ByType:
-		return event.TypeNames[value]
-	case d == report.ByPlatform && isSunOS:
-		return "sunos"
+	case d == report.ByType && event.TypeNames[value] != "":
+		return []string{event.TypeNames[value]}
+	case d == report.ByPlatform && slices.Contains(sunOSNames, value):
+		return slices.DeleteFunc(slices.Clone(sunOSNames), func(name string) bool { return name == value })
 	}
-	return ""
+	return nil
 }
 
 // Shown returns the values of a filter without the synonyms that [Reader.Values] has added.
 func Shown(f report.Filter) []string {
-	return slices.DeleteFunc(slices.Clone(f.Values), func(value string) bool {
-		return value != "" && slices.ContainsFunc(f.Values, func(other string) bool { return synonym(f.Dimension, other) == value })
-	})
+	shown := slices.Clone(f.Values)
+	for _, value := range f.Values {
+		if slices.Contains(shown, value) { // of values that are each other's synonyms, the first stays
+			others := synonyms(f.Dimension, value)
+			shown = slices.DeleteFunc(shown, func(v string) bool { return slices.Contains(others, v) })
+		}
+	}
+	return shown
 }
 
 func oneOf(d report.Dimension, text string, valid []string) (string, error) {

@@ -273,28 +273,19 @@ func extra(c *Client, name, value string) {
 }
 
 // platforms maps words in User-Agents to operating systems, including names of distributions.
-var platforms = map[string]string{
-	"linux": "linux", "debian": "linux", "ubuntu": "linux", "fedora": "linux", "centos": "linux",
-	"rhel": "linux", "redhat": "linux", "rocky": "linux", "almalinux": "linux", "alpine": "linux",
-	"opensuse": "linux", "suse": "linux", "sles": "linux", "raspbian": "linux", "amzn": "linux",
-	"darwin": "macos", "mac": "macos", "macos": "macos", "macosx": "macos", "macintosh": "macos", "osx": "macos",
-	"windows": "windows", "win32": "windows", "win64": "windows", "win": "windows", "winnt": "windows",
-	"mswin": "windows", "mingw": "windows", "mingw32": "windows", "mingw64": "windows", "cygwin": "windows", "msys": "windows",
-	"freebsd": "freebsd", "openbsd": "openbsd", "netbsd": "netbsd", "dragonfly": "dragonfly",
-	"android": "android", "ios": "ios", "iphone": "ios", "ipad": "ios", "ipados": "ios",
-	"sunos": "solaris", "solaris": "solaris", "illumos": "illumos", "aix": "aix", "cros": "chromeos", "chromeos": "chromeos",
-}
+var platforms = event.SystemNames(map[string]string{
+	"redhat": "linux", "rocky": "linux", "almalinux": "linux", "opensuse": "linux", "suse": "linux", "sles": "linux",
+	"raspbian": "linux", "amzn": "linux",
+	"win32": "windows", "win64": "windows", "mswin": "windows", "mingw32": "windows", "mingw64": "windows",
+	"ipad": "ios", "cros": "chromeos", "chromeos": "chromeos",
+})
 
 // arches maps words found in User-Agents to Go's names of architectures.
-var arches = map[string]string{
-	"amd64": "amd64", "x86_64": "amd64", "x64": "amd64",
-	"arm64": "arm64", "aarch64": "arm64", "armv8": "arm64", "armv8l": "arm64", "arm64v8": "arm64", "arm64e": "arm64",
-	"386": "386", "i386": "386", "i486": "386", "i586": "386", "i686": "386", "x86": "386", "ia32": "386",
-	"arm": "arm", "armhf": "arm", "armv6": "arm", "armv6l": "arm", "armv7": "arm", "armv7l": "arm", "armhfp": "arm", "armv5tel": "arm",
-	"ppc64le": "ppc64le", "ppc64el": "ppc64le", "powerpc64le": "ppc64le", "ppc64": "ppc64", "s390x": "s390x",
-	"riscv64": "riscv64", "loong64": "loong64", "loongarch64": "loong64",
-	"mips": "mips", "mipsel": "mipsle", "mips64": "mips64", "mips64el": "mips64le", "sparc64": "sparc64",
-}
+var arches = event.ArchNames(map[string]string{
+	"armv8": "arm64", "armv8l": "arm64", "arm64e": "arm64",
+	"armhf": "arm", "armv6": "arm", "armv6l": "arm", "armv7": "arm", "armv7l": "arm", "armhfp": "arm", "armv5tel": "arm",
+	"sparc64": "sparc64",
+})
 
 // platformOf returns the operating system that a word names, or "". In the names of build targets, the
 // release follows the system: darwin23, freebsd14.

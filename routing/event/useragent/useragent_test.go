@@ -519,7 +519,7 @@ func TestRubyNamesItsPlatform(t *testing.T) {
 	r := New()
 	for host, want := range map[string]string{
 		"x86_64-apple-darwin15.5.0": "macos", "arm64-apple-darwin23": "macos", "x86_64-unknown-freebsd10.3": "freebsd",
-		"sparc-sun-solaris2.11": "solaris", "x64-mswin64-140": "windows", "x64-mingw-ucrt": "windows",
+		"sparc-sun-solaris2.11": "sunos", "x64-mswin64-140": "windows", "x64-mingw-ucrt": "windows",
 		"x86_64-pc-linux-gnu": "linux", "x86_64-mac1": "",
 	} {
 		if got := r.Recognize("bundler/2.5.3 rubygems/3.5.3 ruby/3.3.0 (" + host + ") command/install").Platform; got != want {

@@ -14,43 +14,29 @@ const maxPlatform = 64
 // documented platform names of similar gateways (macos, darwin, linux, windows, ios, android, aix, freebsd, openbsd, sunos,
 // unknownplatform, allplatforms), Go's GOOS, Node's os.platform(), Python's platform.system() and sys.platform, Rust's target
 // triples, and common names of release files.
-var systems = map[string]string{
-	"linux": "linux", "gnu": "linux", "musl": "linux", "linuxmusl": "linux",
-	"manylinux": "linux", "musllinux": "linux", "alpine": "linux", "debian": "linux", "ubuntu": "linux",
-	"fedora": "linux", "rhel": "linux", "centos": "linux", "deb": "linux", "rpm": "linux", "appimage": "linux",
-
-	"macos": "macos", "darwin": "macos", "mac": "macos", "osx": "macos", "macosx": "macos", "macintosh": "macos",
+var systems = event.SystemNames(map[string]string{
+	"gnu": "linux", "musl": "linux", "linuxmusl": "linux", "manylinux": "linux", "musllinux": "linux",
+	"deb": "linux", "rpm": "linux", "appimage": "linux",
 	"apple": "macos", "mac os": "macos", "mac os x": "macos", "os x": "macos",
-
-	"windows": "windows", "win": "windows", "winnt": "windows",
-	"windows_nt": "windows", "nt": "windows", "mingw": "windows", "msys": "windows",
-	"cygwin": "windows", "msvc": "windows", "pc-windows": "windows",
-
-	"ios": "ios", "iphoneos": "ios", "iphone": "ios", "ipados": "ios",
-	"android": "android", "androideabi": "android",
-	"freebsd": "freebsd", "openbsd": "openbsd", "netbsd": "netbsd", "dragonfly": "dragonfly",
-	"sunos": "sunos", "solaris": "sunos", "illumos": "sunos",
-	"aix": "aix", "plan9": "plan9", "haiku": "haiku", "fuchsia": "fuchsia",
+	"windows_nt": "windows", "nt": "windows", "msvc": "windows", "pc-windows": "windows",
+	"iphoneos": "ios", "androideabi": "android",
+	"plan9": "plan9", "haiku": "haiku", "fuchsia": "fuchsia",
 	"js": "js", "wasi": "wasi", "wasip1": "wasi", "wasm": "wasm",
 
 	"allplatforms": "all", "all": "all", "any": "all", "noarch": "all", "universal": "all",
 
 	"unknownplatform": "", "unknown": "", "none": "", "null": "", "undefined": "", "n/a": "", "-": "",
-}
+})
 
 // arches maps names of architectures to Go's names. The many names of 32-bit ARM follow a pattern, which archOf handles.
-var arches = map[string]string{
+var arches = event.ArchNames(map[string]string{
 	"amd64v1": "amd64", "amd64v2": "amd64", "amd64v3": "amd64", "amd64v4": "amd64",
-	"amd64": "amd64", "x86_64": "amd64", "x8664": "amd64", "x64": "amd64", "x86-64": "amd64", "64bit": "amd64", "64-bit": "amd64", "intel64": "amd64",
-	"arm64": "arm64", "aarch64": "arm64", "arm64v8": "arm64", "arm64ec": "arm64",
-	"386": "386", "i386": "386", "i486": "386", "i586": "386", "i686": "386", "x86": "386", "x32": "386", "ia32": "386", "32bit": "386", "32-bit": "386",
-	"arm":   "arm",
-	"ppc64": "ppc64", "ppc64le": "ppc64le", "powerpc64": "ppc64", "powerpc64le": "ppc64le", "ppc64el": "ppc64le", "ppcle64": "ppc64le",
-	"s390x": "s390x", "s39064": "s390x", "riscv64": "riscv64", "riscv64gc": "riscv64", "loong64": "loong64", "loongarch64": "loong64",
-	"mips": "mips", "mipsle": "mipsle", "mipsel": "mipsle", "mips64": "mips64", "mips64le": "mips64le", "mips64el": "mips64le",
-	"wasm32":     "wasm",
+	"x8664": "amd64", "x86-64": "amd64", "64bit": "amd64", "64-bit": "amd64", "intel64": "amd64",
+	"x32": "386", "32bit": "386", "32-bit": "386",
+	"arm64ec": "arm64", "powerpc64": "ppc64", "ppcle64": "ppc64le", "s39064": "s390x", "riscv64gc": "riscv64",
+	"mipsle": "mipsle", "mips64le": "mips64le", "wasm32": "wasm",
 	"universal2": "all", "universal": "all", "noarch": "all",
-}
+})
 
 // macs maps the words that can follow a name of macOS, as in mac-intel, to architectures.
 var macs = map[string]string{"intel": "amd64", "apple": "arm64", "silicon": "arm64", "applesilicon": "arm64", "m1": "arm64"}
