@@ -184,7 +184,7 @@ func (e *exporter) value(indent string, value any) {
 	case keys:
 		e.print("\n")
 		for _, k := range v {
-			e.print(indent, "  ", scalarKey(k.name), ":")
+			e.print(indent, "  ", scalar(k.name, ""), ":")
 			e.value(indent+"  ", k.value)
 		}
 	case []keys:

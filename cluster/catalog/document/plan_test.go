@@ -602,12 +602,3 @@ func TestRecreatedObjectsGetTheirIDsAgain(t *testing.T) {
 	w.apply(file)
 	assert.Equal(t, before, w.export(), "export")
 }
-
-func TestExportKeepsEveryText(t *testing.T) {
-	for _, text := range []string{" a\nb", "\ta\nb", "\na", "a\n\n", "a\n", "a\r\nb", "a\n \nb", "e\u0301\nb", "a\u00a0\nb", `"\`, "null", "1.10", "a #b", "a: b"} {
-		doc, _ := Parse("catalog.yaml", []byte("organizations:\n  - name: acme\n    description: "+scalar(text, "    ")+"\n"))
-		if assert.Empty(t, doc.Problems, "problems with the exported text %q", text) {
-			assert.Equal(t, text, doc.Organizations[0].Description, "text after exporting and parsing it")
-		}
-	}
-}

@@ -140,7 +140,7 @@ packages:
     domains:
       - dl.acme.org
     routes:
-      - incoming_path: "^/r/(?<version>[^/]+)/(?<platform>linux|mac)$"
+      - incoming_path: ^/r/(?<version>[^/]+)/(?<platform>linux|mac)$
         outgoing_url: https://origin.example/{version}/{platform}
         kind: regexp
   - owner: acme
@@ -180,7 +180,7 @@ packages:
         hash_type: sha256
         hash: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
         gpg_sig: false
-        requires_python: ">=3.9"
+        requires_python: '>=3.9'
         upload_time: "2026-11-24T12:00:00Z"
       - file_name: acme_rocket-1.0.tar.gz
         version: "1.0"
