@@ -157,7 +157,7 @@ var replaceErrors = sync.OnceFunc(func() {
 			if c := callOf(ctx.Context()); c != nil {
 				e.RequestID, e.problem = c.RequestID, isProblem(c.URL.Path)
 				if status == http.StatusBadRequest {
-					e.Message = syntax.WithJSONFix(e.Message, c.sent.Bytes())
+					e.Message = syntax.WithJSONPosition(e.Message, c.sent.Bytes())
 				}
 			}
 		}

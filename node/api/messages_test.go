@@ -31,7 +31,7 @@ func TestErrorsNameTheField(t *testing.T) {
 			code:    "public-domain-is-invalid-scarf-domain",
 			message: "is a host of the gateway itself; packages without a domain are served",
 		},
-		"comment in JSON":  {body: "{\n// why\n}", code: "invalid-request", message: "remove the comment"},
+		"comment in JSON":  {body: "{\n// why\n}", code: "invalid-request", message: "invalid character '/' looking for beginning of object key string, at line 2, column 1"},
 		"invalid JSON":     {body: `name=x`, code: "invalid-request", message: "is not valid JSON"},
 		"body above 1 MiB": {body: `{"type":"npm","name":"` + strings.Repeat("x", 1<<20) + `"}`, code: "body-too-large", message: "larger than 1 MiB"},
 		"invalid UTF-8":    {body: "{\"type\":\"npm\",\"name\":\"caf\xe9\"}", field: "name", code: "text-has-invalid-characters", message: "UTF-8"},

@@ -1,7 +1,9 @@
 package accesslog
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -47,10 +49,11 @@ const accessLogger = "http.log.access"
 
 // notJSON returns the error for a line that isn't valid JSON.
 func notJSON(line string) error {
-	if fix := syntax.FirstJSONFix([]byte(line)); fix != "" {
-		return errors.New("not valid JSON; " + fix)
+	err := json.Unmarshal([]byte(line), new(struct{}))
+	if err == nil || syntax.IsCutOff(err) {
+		return errJSON
 	}
-	return errJSON
+	return fmt.Errorf("not valid JSON: %w", err)
 }
 
 // splitJSON splits a line that is a JSON object.

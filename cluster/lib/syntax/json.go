@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -11,6 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 )
+
+const betweenTokens = whiteSpace + ",:"
 
 // readJSON passes the entries of one or more JSON objects to visit. After an error, offset is where
 // reading stopped.
@@ -21,7 +24,6 @@ func readJSON(data []byte, visit func(Entry)) (offset int, err error) {
 	s := &jsonStream{data: data, line: 1, column: 1, dec: json.NewDecoder(bytes.NewReader(data))}
 	s.dec.UseNumber()
 	for document := 0; ; document++ {
-		start := int(s.dec.InputOffset())
 		node, err := s.token()
 		if errors.Is(err, io.EOF) {
 			return 0, nil
@@ -33,7 +35,7 @@ func readJSON(data []byte, visit func(Entry)) (offset int, err error) {
 			err = s.entries(document, visit)
 		}
 		if err != nil {
-			return s.stopped(start, err)
+			return s.stoppedAt(err), err
 		}
 	}
 }
@@ -107,7 +109,7 @@ func (s *jsonStream) token() (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.advance(func(c byte) bool { return strings.IndexByte(" \t\r\n,:", c) >= 0 }, len(s.data))
+	s.advance(func(c byte) bool { return strings.IndexByte(betweenTokens, c) >= 0 }, len(s.data))
 	n := &Node{Kind: yaml.ScalarNode, Line: s.line, Column: s.column}
 	s.advance(func(byte) bool { return true }, int(s.dec.InputOffset()))
 	switch v := token.(type) {
@@ -144,18 +146,29 @@ func (s *jsonStream) advance(pass func(byte) bool, until int) {
 	}
 }
 
-// stopped returns the offset of the byte that caused an error, and the error to report. start is the offset of the document with the error.
-func (s *jsonStream) stopped(start int, err error) (int, error) {
-	// Within a value, the offset in an error of [json.Decoder.Token] omits earlier bytes, so check the document again.
-	if errors.As(err, new(*json.SyntaxError)) {
-		if at, mistake := firstMistake(s.data[start:]); mistake != nil {
-			return start + at, mistake
-		}
+// stoppedAt returns the offset of the token that caused an error. The offset in an error of [json.Decoder.Token] is of no use,
+// because it omits earlier bytes (golang/go#34543).
+func (s *jsonStream) stoppedAt(err error) int {
+	at := int(s.dec.InputOffset())
+	switch {
+	case IsCutOff(err):
+		return len(s.data)
+	case errors.As(err, new(*json.SyntaxError)):
+		return at
 	}
-	if IsCutOff(err) {
-		return len(s.data), err
+	return max(at-1, 0) // the token was read, but it doesn't start an object
+}
+
+// WithJSONPosition returns a parser's message about data, followed by the position of the syntax error if data has one before
+// its end.
+func WithJSONPosition(message string, data []byte) string {
+	wrong, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(struct{})))
+	if !ok || IsCutOff(wrong) {
+		return message
 	}
-	return max(int(s.dec.InputOffset())-1, 0), err
+
+	line, column := position(data, int(wrong.Offset)-1)
+	return fmt.Sprintf("%s, at line %d, column %d", message, line, column)
 }
 
 // IsCutOff reports whether an error of package json means that the input ends too early. The error for that depends on the function

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"errors"
 	"path"
+	"regexp"
 	"unicode/utf8"
 
 	// This library's nodes keep the line, column, comments and aliases, which error messages need. encoding/json and decoding
@@ -16,6 +17,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
+
+const whiteSpace = " \t\r\n"
 
 // Node is a value in a file with its position.
 type Node = yaml.Node
@@ -52,19 +55,12 @@ func (r *Reader) Read(data []byte, visit func(Entry)) {
 	case bytes.HasPrefix(start, []byte("{")):
 		r.readBraces(data, visit)
 	case startsSlashComment(start): // YAML would take it for text, and blame a later line
-		fix := useHashComments
-		if r.isNamedJSON() {
-			fix = removeComment
-		}
-
 		line, column := position(data, len(data)-len(start))
-		r.Add(&Problem{Line: line, Column: column, Message: "a comment can't start with " + string(start[:2]), Fix: fix})
+		r.Add(&Problem{Line: line, Column: column, Message: "a comment can't start with " + string(start[:2]), Fix: useHashComments})
 	default:
 		r.readYAML(data, visit)
 	}
 }
-
-func (r *Reader) isNamedJSON() bool { return path.Ext(r.File) == ".json" }
 
 // readBraces reads a file that starts with a brace: JSON, or YAML in flow style, which allows comments and unquoted words.
 func (r *Reader) readBraces(data []byte, visit func(Entry)) {
@@ -74,14 +70,26 @@ func (r *Reader) readBraces(data []byte, visit func(Entry)) {
 		return
 	}
 
-	meantAsJSON := r.isNamedJSON() || isCommentAt(data, at)
+	meantAsJSON := path.Ext(r.File) == ".json" || isCommentAt(data, at)
 	if !meantAsJSON && r.wholeIsYAML(data) {
 		r.readYAML(data, skip(visited, visit))
 		return
 	}
 
 	line, column := position(data, at)
-	r.Add(&Problem{Line: line, Column: column, Message: "this is not JSON: " + jsonMessage(err), Fix: JSONFix(data, at)})
+	r.Add(&Problem{Line: line, Column: column, Message: "this is not JSON: " + jsonMessage(err)})
+}
+
+// inlineComment matches a comment in JavaScript, but not an unquoted value of YAML such as //host or /*.
+var inlineComment = regexp.MustCompile(`^(//\s|/\*[^,\]}].*\*/)`)
+
+// isCommentAt reports whether the next token after an offset is a comment in JavaScript. YAML would make it part of a value.
+func isCommentAt(data []byte, at int) bool {
+	rest := bytes.TrimLeft(data[at:], betweenTokens)
+	before := data[:len(data)-len(rest)]
+
+	startsLine := bytes.HasSuffix(bytes.TrimRight(before, " \t"), []byte("\n"))
+	return inlineComment.Match(rest) || startsLine && bytes.HasPrefix(rest, []byte("//"))
 }
 
 // skip ignores the first n entries, which were already visited.

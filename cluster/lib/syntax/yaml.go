@@ -190,6 +190,13 @@ func (r *Reader) syntaxError(text []byte, line int, err error) {
 	})
 }
 
+const useHashComments = "remove the comment, or start each of its lines with #"
+
+// startsSlashComment reports whether text starts like a comment in JavaScript.
+func startsSlashComment(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("//")) || bytes.HasPrefix(text, []byte("/*"))
+}
+
 // syntaxFix returns a fix for common errors.
 func syntaxFix(message string, line []byte) string {
 	indent := line[:len(line)-len(bytes.TrimLeft(line, " \t"))]

@@ -257,7 +257,10 @@ func readJSON(c *api.Call, into any) error {
 	if err := dec.Decode(into); errors.As(err, new(*http.MaxBytesError)) {
 		return errLargeJSON
 	} else if err != nil {
-		message := syntax.WithJSONFix(err.Error(), read.Bytes())
+		message := err.Error()
+		if errors.As(err, new(*json.SyntaxError)) {
+			message = syntax.WithJSONPosition(message, read.Bytes())
+		}
 		return &api.Error{Status: http.StatusBadRequest, Title: "the request body is not the expected JSON", Message: message}
 	}
 	return nil

@@ -99,12 +99,12 @@ func TestAdviceForJSONThatIsNotInLines(t *testing.T) {
 		"wrong value in an array":    {"", "[\n" + `{"$time":1795521600,"$version":{}}` + "\n]", "at byte 32"},
 		"log as an array":            {"", "[" + request + "," + request + "]", splitArray},
 		"log as an indented array":   {"&fields=time=time", "[\n" + strings.ReplaceAll(request, ",", ",\n") + "\n]", splitArray},
-		"comment on its own line":    {"", "// May\n" + `{"$time":1795521600}`, "remove the comment"},
-		"comment after an object":    {"", `{"$time":1795521600} // May`, "remove the comment"},
-		"comma after the last field": {"", `{"$time":1795521600,}`, "remove the comma"},
+		"comment on its own line":    {"", "// May\n" + `{"$time":1795521600}`, "each line must be one JSON object"},
+		"comment after an object":    {"", `{"$time":1795521600} // May`, "at byte 22"},
+		"comma after the last field": {"", `{"$time":1795521600,}`, "name in quotes, at byte 21"},
 		"cut line in an array":       {"", "[\n" + `{"$time":1795521600},` + "\n" + `{"$time":1795521600` + "\n]", "at byte"},
-		"comment in a log":           {"", request + "\n" + request + " // May", "remove the comment"},
-		"single quotes":              {"", `{'$time':1795521600}`, "double quotes"},
+		"comment in a log":           {"", request + "\n" + request + " // May", "invalid character '/'"},
+		"single quotes":              {"", `{'$time':1795521600}`, "name in quotes, at byte 2"},
 	} {
 		i := env.importBody("/v2/packages/acme/p-file/import?dry_run=true"+c.query, c.body+"\n", nil)
 		require.NotEmpty(t, i.Errors, name)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/syntax"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
@@ -66,14 +65,7 @@ func (l *lines) noObject(line []byte, objects int, fault *collect.Fault) string 
 	const rule = "each line must be one JSON object"
 	begins, ends := bytes.HasPrefix(line, []byte("{")), bytes.HasSuffix(line, []byte("}"))
 
-	fix := ""
-	if fault != nil {
-		fix = syntax.JSONFix(line, int(fault.At))
-	}
-
 	switch {
-	case fix != "":
-		return fmt.Sprintf("not valid JSON, at byte %d of the line; %s", fault.At+1, fix)
 	case line[0] == '[', l.array.found && (!begins || !ends):
 		return rule + ", not an array; " + splitArray
 	case string(line) == "{":
