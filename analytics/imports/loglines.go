@@ -3,6 +3,7 @@ package imports
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"io"
 	"strings"
 
@@ -47,6 +48,12 @@ func LogLine(line []byte) string {
 	}
 	return strings.TrimSpace(string(line))
 }
+
+// ErrEncoding is the error for a line of text in another encoding.
+var ErrEncoding = errors.New(text.Undecodable + "; " + text.SaveAsUTF8)
+
+// HasZeroBytes reports whether a result of [LogLine] had zero bytes after its start, as UTF-16 without a byte order mark does.
+func HasZeroBytes(line string) bool { return strings.Contains(line, "\xFF") }
 
 // DetectLog passes the first lines of r to a format detector, without consuming them. r's buffer size must be [Buffer].
 func DetectLog(r *bufio.Reader, format accesslog.Format) *accesslog.Detector {

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"unicode/utf8"
 
-	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -108,7 +107,7 @@ func (b *reader) read() {
 	case err != nil:
 		next.problem = &Log{Type: FailedToDecode, Class: Failure, Message: err.Error()}
 	case !utf8.Valid(data):
-		next.problem = &Log{Type: FailedToDecode, Class: Failure, Message: text.Undecodable + "; " + text.SaveAsUTF8}
+		next.problem = &Log{Type: FailedToDecode, Class: Failure, Message: ErrEncoding.Error()}
 	default:
 		next.event, next.problem = b.decoder.Decode(data)
 	}

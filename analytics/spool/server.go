@@ -187,7 +187,7 @@ func (s *Spool) dial(run *session, name string, options ...nats.Option) (*nats.C
 // the client's handshake, so the connection may be reset before the alert is read.
 var refusedClient = regexp.MustCompile(`remote error: tls:|after TLS handshake|broken pipe|connection reset`)
 
-// credentials is nats.UserCredentials for a file in any encoding and with any line breaks. The file is read again for each
+// credentials is nats.UserCredentials for a file that may have a byte order mark and any line breaks. The file is read again for each
 // connection.
 func credentials(path string) nats.Option {
 	load := func() (o nats.Options, err error) {

@@ -70,7 +70,7 @@ func ParseKey(b []byte) (*Key, error) {
 	case len(bytes.TrimSpace(b)) == 0:
 		return nil, fmt.Errorf("%w: it is empty; copy the file again from a node of the cluster", ErrKeyFile)
 	case err != nil:
-		return nil, fmt.Errorf("%w: it is not text", ErrKeyFile)
+		return nil, fmt.Errorf("%w: it is not text in UTF-8; %s, or copy it again from a node of the cluster", ErrKeyFile, text.SaveAsUTF8)
 	}
 	p := new(keyParser)
 	number := 0

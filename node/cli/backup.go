@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/status"
@@ -35,7 +36,7 @@ type passphrase struct {
 
 // read returns the passphrase, and also the passphrase as earlier releases read it. The two differ if the file was saved with a
 // byte order mark or in UTF-16, or if the variable ends with a line break.
-func (p *passphrase) read() (secret, former string, err error) {
+func (p *passphrase) read(inFile func([]byte) string) (secret, former string, err error) {
 	if p.PassphraseFile == "" {
 		former = os.Getenv("TALLYGATE_PASSPHRASE")
 		return text.SecretVariable(former), former, nil
@@ -46,12 +47,31 @@ func (p *passphrase) read() (secret, former string, err error) {
 	}
 
 	line, _, _ := strings.Cut(string(data), "\n")
-	return config.Passphrase(data), strings.TrimSuffix(line, "\r"), nil
+	return inFile(data), strings.TrimSuffix(line, "\r"), nil
+}
+
+// storedPassphrase is [config.Passphrase] for opening a backup. 0.9.0 also encrypted backups with the text of a file in UTF-16
+// without a byte order mark.
+func storedPassphrase(data []byte) string {
+	if len(data) < 2 || (data[0] == 0) == (data[1] == 0) {
+		return config.Passphrase(data)
+	}
+
+	mark := "\xFF\xFE"
+	if data[0] == 0 {
+		mark = "\xFE\xFF"
+	}
+	if marked := append([]byte(mark), data...); utf8.ValidString(text.Secret(marked)) {
+		data = marked
+	}
+	return config.Passphrase(data)
 }
 
 // explainPassphrase adds the likely cause to an error about the passphrase of a backup that was read.
 func explainPassphrase(err error, secret string) error {
 	switch {
+	case errors.Is(err, keys.ErrPassphrase) && config.StartsWithZeroByte(secret):
+		return fmt.Errorf("%w; the passphrase %s", err, text.ZeroBytes)
 	case errors.Is(err, keys.ErrPassphrase) && config.Quoted(secret):
 		return fmt.Errorf("%w; the passphrase %s", err, config.QuotesKept)
 	case errors.Is(err, keys.ErrPassphrase) && secret != "":
@@ -75,9 +95,12 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 	if c.RequireStatistics && c.CatalogOnly {
 		return usage("--require-statistics can't be used with --catalog-only")
 	}
-	secret, _, err := c.read()
+	secret, _, err := c.read(config.Passphrase)
 	if err != nil {
 		return err
+	}
+	if config.StartsWithZeroByte(secret) {
+		return usage("the passphrase %s", text.ZeroBytes)
 	}
 	if secret == "" && !c.NoPassphrase {
 		return usage("a backup needs a passphrase to protect its secrets: set TALLYGATE_PASSPHRASE or --passphrase-file, or use --no-passphrase")

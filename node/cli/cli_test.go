@@ -197,10 +197,11 @@ func TestEncodingsOfConfigurationFile(t *testing.T) {
 		utf16 = append(utf16, byte(r), 0)
 	}
 	for name, tt := range map[string]struct{ text, want string }{
-		"byte order mark": {"\uFEFF" + text, `node.yaml:2: log-level "from-file"`},
-		"UTF-16":          {string(utf16), `node.yaml:2: log-level "from-file"`},
-		"CR line endings": {strings.ReplaceAll(text, "\n", "\r"), `node.yaml:2: log-level "from-file"`},
-		"Latin-1":         {"# K\xF6ln\n", "line 1, column 4: this character can't be decoded; save the file as UTF-8"},
+		"byte order mark":       {"\uFEFF" + text, `node.yaml:2: log-level "from-file"`},
+		"UTF-16":                {string(utf16), `node.yaml:2: log-level "from-file"`},
+		"UTF-16 without a mark": {string(utf16[2:]), "line 1, column 2: this character can't be decoded; save the file as UTF-8"},
+		"CR line endings":       {strings.ReplaceAll(text, "\n", "\r"), `node.yaml:2: log-level "from-file"`},
+		"Latin-1":               {"# K\xF6ln\n", "line 1, column 4: this character can't be decoded; save the file as UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := tempFile(t, "node.yaml", tt.text)
@@ -233,6 +234,46 @@ func TestPassphraseOfEarlierRelease(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBackupsOpenWithThePassphraseFileThat090Read(t *testing.T) {
+	const secret = "correct horse"
+	spread := strings.Join(strings.Split(secret+"\r\n", ""), "\x00")
+	sealer := keys.NewSealer(keystest.New(t).Ring(t, "first", true))
+
+	for name, tt := range map[string]struct{ file, used string }{
+		"UTF-16":                   {"\xFF\xFE" + spread + "\x00", secret},
+		"UTF-16 LE without a mark": {spread + "\x00", secret},
+		"UTF-16 BE without a mark": {"\x00" + spread, secret},
+		"random bytes":             {"a\x00\x3D\xD8 random \x80", "a\x00\x3D\xD8 random \x80"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var data bytes.Buffer
+			_, err := backup.Write(&data, catalog.NewStore().View(), sealer, backup.Options{Passphrase: tt.used, Now: time.Now()})
+			require.NoError(t, err)
+
+			file, passphrase := tempFile(t, "backup", data.String()), tempFile(t, "passphrase", tt.file)
+			code, _, stderr := runCLI(t, "restore", file, "--passphrase-file", passphrase, "--dry-run", "--data-dir", t.TempDir())
+			assert.Equal(t, exitDone, code, "exit code; stderr: %s", stderr)
+		})
+	}
+}
+
+func TestSecretsInUTF16NeedTheirMark(t *testing.T) {
+	const content = "p\x00a\x00s\x00s\x00w\x00o\x00r\x00d\x00"
+	file := tempFile(t, "secret", content)
+
+	for _, args := range [][]string{
+		{"backup", "-", "--passphrase-file", file},
+		{"run", "--gateway-listen", "x", "--archive-url", t.TempDir(), "--archive-passphrase-file", file},
+		{"run", "--gateway-listen", "x", "--github-token-file", file},
+	} {
+		_, _, stderr := runCLI(t, append(args, "--data-dir", t.TempDir())...)
+		assert.Contains(t, stderr, "save the file as UTF-8", "message of %q", args)
+	}
+
+	_, err := readSecret(strings.NewReader(content), "password", "--password-stdin")
+	assert.ErrorContains(t, err, "save the file as UTF-8", "secret on standard input")
 }
 
 // Images have neither a shell nor tar, so files are copied through standard output.

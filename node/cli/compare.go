@@ -178,7 +178,12 @@ func readCompared(ctx context.Context, env *environment, compared *compare.Compa
 			return fmt.Errorf("read %s after line %d: %w", name, number, err)
 		}
 
-		if err := compared.AddLine(ctx, number, imports.LogLine(line), lines.Cut()); err != nil {
+		content := imports.LogLine(line)
+		if imports.HasZeroBytes(content) {
+			compared.AddUnreadable(number, imports.ErrEncoding)
+			continue
+		}
+		if err := compared.AddLine(ctx, number, content, lines.Cut()); err != nil {
 			return err
 		}
 	}

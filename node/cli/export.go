@@ -122,7 +122,7 @@ func (c *exportCommand) readFile() (*catalog.View, error) {
 
 // readBackup returns the catalog in a backup, without reading its statistics.
 func (c *exportCommand) readBackup(file *bufio.Reader) (*catalog.View, error) {
-	secret, former, err := c.read()
+	secret, former, err := c.read(storedPassphrase)
 	if err != nil {
 		return nil, err
 	}

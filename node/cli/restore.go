@@ -28,7 +28,7 @@ func (c *restoreCommand) Run(ctx context.Context, env *environment) error {
 	if c.Backup == "-" && c.PassphraseFile == "/dev/stdin" {
 		return usage("the backup and the passphrase can't both come from standard input; set TALLYGATE_PASSPHRASE")
 	}
-	secret, former, err := c.read()
+	secret, former, err := c.read(storedPassphrase)
 	if err != nil {
 		return err
 	}

@@ -209,6 +209,8 @@ func secretIn(env *environment, flag, file string, decode func([]byte) string) (
 		return "", usage("the file of %s is empty", flag)
 	case !utf8.ValidString(secret): // JSON encoding would replace the invalid bytes
 		return "", usage("the file of %s has letters that aren't UTF-8; save it as UTF-8", flag)
+	case strings.Contains(secret, "\x00"):
+		return "", usage("the file of %s %s", flag, text.ZeroBytes)
 	}
 	return secret, nil
 }

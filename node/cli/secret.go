@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/cluster/lib/text"
@@ -18,6 +19,9 @@ func readSecret(in io.Reader, what, flag string) (string, error) {
 	secret := text.Secret(data)
 	if !utf8.ValidString(secret) { // JSON encoding would replace the invalid bytes
 		return "", usage("the %s on standard input has letters that aren't UTF-8; save the file as UTF-8", what)
+	}
+	if strings.Contains(secret, "\x00") {
+		return "", usage("the %s on standard input %s", what, text.ZeroBytes)
 	}
 	if secret == "" {
 		return "", usage("no %s on standard input; for example: … %s < FILE", what, flag)

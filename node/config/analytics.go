@@ -133,7 +133,9 @@ func (v *validator) archive(c *Config) (passphrase string) {
 		return ""
 	}
 	passphrase = Passphrase(data)
-	if err := keys.CheckPassphrase(passphrase); err != nil {
+	if StartsWithZeroByte(passphrase) {
+		v.wrong(passphraseFile, c.ArchivePassphraseFile, text.ZeroBytes)
+	} else if err := keys.CheckPassphrase(passphrase); err != nil {
 		v.wrong(passphraseFile, c.ArchivePassphraseFile, "the "+err.Error())
 	} else if Quoted(passphrase) {
 		v.warn(passphraseFile, c.ArchivePassphraseFile, "the passphrase "+inQuotes+removeQuotes)
@@ -145,6 +147,12 @@ func (v *validator) archive(c *Config) (passphrase string) {
 func Passphrase(data []byte) string {
 	line, _, _ := strings.Cut(text.Secret(data), "\n")
 	return strings.TrimSuffix(line, "\r")
+}
+
+// StartsWithZeroByte reports whether one of the first two bytes of a passphrase is zero. 0.9.0 decoded such a file as UTF-16 or
+// UTF-32. It must not encrypt anything, or a series of backups would change its passphrase unnoticed.
+func StartsWithZeroByte(passphrase string) bool {
+	return strings.Contains(passphrase[:min(len(passphrase), 2)], "\x00")
 }
 
 // isWithin reports whether an absolute path is dir itself or lies below dir.

@@ -84,6 +84,8 @@ func (v *validator) secret(field, path, what string) string {
 		v.wrong(field, path, unreadable(err))
 	} else if content == "" {
 		v.wrong(field, path, "is empty; write "+what+" to it")
+	} else if strings.Contains(content, "\x00") {
+		v.wrong(field, path, text.ZeroBytes)
 	} else if Quoted(content) {
 		v.warn(field, path, what+" "+inQuotes+removeQuotes)
 	}

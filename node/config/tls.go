@@ -227,9 +227,15 @@ func (v *validator) bindings(field, path string, directories []string) map[strin
 		v.wrong(field, path, unreadable(err))
 		return nil
 	}
+	content := text.Secret(data)
+	if strings.Contains(content, "\x00") {
+		v.wrong(field, path, text.ZeroBytes)
+		return nil
+	}
+
 	all := make(map[string]Binding)
 	number := 0
-	for line := range strings.Lines(text.Secret(data)) {
+	for line := range strings.Lines(content) {
 		number++
 		f := strings.Fields(line)
 		if len(f) == 0 || strings.HasPrefix(f[0], "#") {

@@ -295,6 +295,9 @@ func subjectOf(der []byte) string {
 // callback returns an error.
 func readPEM(data []byte, invalid func(der []byte, err error) error) (certificates []*x509.Certificate, keys []*pem.Block, err error) {
 	decoded, err := text.Decode(data, "")
+	if err != nil && bytes.Contains(bytes.ReplaceAll(data, []byte{0}, nil), []byte("-----BEGIN ")) {
+		return nil, nil, fmt.Errorf("isn't UTF-8: %w", err)
+	}
 	if err != nil {
 		return nil, nil, nil // a binary file
 	}

@@ -114,6 +114,7 @@ func TestCheckPairReadsTheWholeChain(t *testing.T) {
 		"joined without a line break":      {slices.Concat(bytes.TrimSpace(leaf), issuer), key, ""},
 		"with byte order marks":            {slices.Concat(bom, leaf, bom, issuer), slices.Concat(bom, key), ""},
 		"in UTF-16":                        {utf16(slices.Concat(leaf, issuer)), utf16(key), ""},
+		"in UTF-16 without a mark":         {utf16(slices.Concat(leaf, issuer))[2:], key, "save the file as UTF-8"},
 		"with CR line endings":             {bytes.ReplaceAll(slices.Concat(leaf, issuer), []byte("\n"), []byte("\r")), key, ""},
 		"indented, as in a YAML file":      {bytes.ReplaceAll(slices.Concat(leaf, issuer), []byte("\n"), []byte("\n    ")), key, ""},
 		"key after EC parameters":          {slices.Concat(leaf, issuer), slices.Concat(parameters, key), ""},

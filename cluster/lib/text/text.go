@@ -14,10 +14,8 @@ import (
 	stdunicode "unicode"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
 	"golang.org/x/text/transform"
 	"golang.org/x/text/unicode/norm"
 )
@@ -28,24 +26,27 @@ const mark = "\uFEFF" // the byte order mark
 // breaks and without byte order marks, including those within joined files.
 //
 // charset is the declared encoding, such as windows-1252, or empty. A byte order mark takes
-// precedence over it. Without either, text is UTF-8 or UTF-16. An unknown charset is an error.
+// precedence over it. Without either, text is UTF-8. An unknown charset is an error.
 //
 // Bytes that can't be decoded, and NUL, which only occurs in text with another encoding, are
 // replaced by invalid UTF-8, so that a caller can reject a single record instead of a large
 // file. Callers must pass the text to [Check].
+//
+// Imports recognize a line by its number and its text. If the result for a file differed from
+// that of 0.9.0, its import couldn't be repeated or continued.
 func NewReader(r io.Reader, charset string) (io.Reader, error) {
-	d := &decoder{declared: transform.Nop}
+	declared := transform.Transformer(transform.Nop)
 	switch charset = strings.ToLower(strings.TrimSpace(charset)); charset {
 	case "", "utf-8", "utf8", "us-ascii", "ascii":
-	case "utf-16": // the byte order mark, or else the first character, shows the byte order
 	default:
 		e, err := htmlindex.Get(charset)
 		if err != nil {
 			return nil, fmt.Errorf("unknown charset %q; use UTF-8, or the name of a code page such as windows-1252", charset)
 		}
-		d.declared = marking{e.NewDecoder()}
+		declared = e.NewDecoder()
 	}
-	r = transform.NewReader(r, d)
+
+	r = transform.NewReader(r, marking{unicode.BOMOverride(declared)})
 	r = transform.NewReader(r, new(cleaner))
 	return norm.NFC.Reader(r), nil
 }
@@ -70,16 +71,19 @@ func Decode(data []byte, charset string) ([]byte, error) {
 	return decoded, Check(decoded)
 }
 
-// Secret returns the text of a file with a password, passphrase or token: decoded, and without its byte order mark and the line
-// breaks at its end, which editors and echo add. Earlier releases kept some of these characters, so if the result doesn't work,
-// for example to decrypt a backup, callers must also try the raw bytes.
+// Secret returns the text of a file with a password, passphrase or token: without its byte order mark and the line breaks at its
+// end, which editors and echo add. It is decoded only if the mark says UTF-16; any other secret keeps its raw bytes. Earlier
+// releases kept the mark, so if the result doesn't decrypt a backup, callers must also try the file as it is.
 func Secret(data []byte) string {
-	decoded, _, err := transform.Bytes(&decoder{declared: transform.Nop}, data)
+	decoded, _, err := transform.Bytes(marking{unicode.BOMOverride(transform.Nop)}, data)
 	if err != nil || !utf8.Valid(decoded) {
-		decoded = data // a secret may consist of random bytes
+		decoded = bytes.TrimPrefix(data, []byte(mark)) // a secret may consist of random bytes
 	}
-	return strings.TrimRight(strings.TrimPrefix(string(decoded), mark), "\r\n")
+	return strings.TrimRight(string(decoded), "\r\n")
 }
+
+// ZeroBytes is the message for a secret with zero bytes. It begins with a verb.
+const ZeroBytes = "has zero bytes, like UTF-16 without a byte order mark; " + SaveAsUTF8
 
 // SecretVariable is like [Secret] for an environment variable or argument. Such a value can't contain zero bytes, so a shell that
 // reads it from a UTF-16 file drops the zero bytes but keeps the byte order mark.
@@ -151,55 +155,16 @@ func Check(text []byte) error {
 	}
 }
 
-// decoder finds the encoding in the first bytes and decodes to UTF-8. It leaves byte
-// order marks to [cleaner].
-type decoder struct {
-	declared transform.Transformer
-	chosen   transform.Transformer // nil before the first byte
-}
-
-func (d *decoder) Reset() { d.chosen = nil }
-
-func (d *decoder) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
-	if d.chosen == nil {
-		if len(src) < 4 && !atEOF {
-			return 0, 0, transform.ErrShortSrc
-		}
-		d.declared.Reset()
-		d.chosen = d.declared
-		if e := detect(src); e != nil {
-			d.chosen = marking{e.NewDecoder()}
-		} else if bytes.HasPrefix(src, []byte(mark)) {
-			d.chosen = transform.Nop
-		}
-	}
-	return d.chosen.Transform(dst, src, atEOF)
-}
-
-// detect returns the encoding of text that starts in UTF-16 or UTF-32, or nil. Without a mark, it is UTF-16 if the first
-// character is ASCII, as it is in all our formats. In UTF-16, such a character includes a zero byte, which text in UTF-8 or a
-// code page never contains.
-func detect(head []byte) encoding.Encoding {
-	has := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
-	switch {
-	case has("\xFF\xFE\x00\x00"):
-		return utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)
-	case has("\x00\x00\xFE\xFF"):
-		return utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)
-	case has("\xFF\xFE"), len(head) > 1 && head[0] != 0 && head[1] == 0:
-		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	case has("\xFE\xFF"), len(head) > 1 && head[0] == 0 && head[1] != 0:
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
-	}
-	return nil
-}
-
 // marking turns input that a decoder of package encoding can't decode into invalid UTF-8. Such
 // decoders return U+FFFD instead, which could also be a character of the file.
 type marking struct{ transform.Transformer }
 
 func (m marking) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
 	nDst, nSrc, err = m.Transformer.Transform(dst, src, atEOF)
+	if bytes.Contains(src[:nSrc], []byte("\uFFFD")) { // the input is UTF-8, which is only copied
+		return nDst, nSrc, err
+	}
+
 	for rest := dst[:nDst]; ; {
 		at := bytes.Index(rest, []byte("\uFFFD"))
 		if at < 0 {

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/japanese"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
 	"golang.org/x/text/unicode/norm"
 	"pgregory.net/rapid"
 )
@@ -39,12 +38,11 @@ func TestReaderDecodesAllEncodings(t *testing.T) {
 		name, charset, letters string
 		encoding               encoding.Encoding
 	}{
-		{name: "UTF-8", letters: "aü\u0308e\u0301ß漢😀\" ,", encoding: encoding.Nop},
-		{name: "UTF-8 with a byte order mark", charset: "windows-1252", letters: "aü\u0308e\u0301ß漢😀\" ,", encoding: unicode.UTF8BOM},
+		{name: "UTF-8", letters: "\uFFFDaü\u0308e\u0301ß漢😀\" ,", encoding: encoding.Nop},
+		{name: "UTF-8 with a byte order mark", charset: "windows-1252", letters: "\uFFFDaü\u0308e\u0301ß漢😀\" ,", encoding: unicode.UTF8BOM},
 		{name: "UTF-16 LE", letters: "aü\u0308e\u0301ß漢😀\" ,", encoding: unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)},
 		{name: "UTF-16 BE", letters: "aü\u0308e\u0301ß漢😀\" ,", encoding: unicode.UTF16(unicode.BigEndian, unicode.UseBOM)},
-		{name: "UTF-16 LE without a byte order mark", letters: "aü漢😀\" ,", encoding: unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
-		{name: "UTF-32", letters: "aü漢😀\" ,", encoding: utf32.UTF32(utf32.LittleEndian, utf32.UseBOM)},
+		{name: "declared UTF-16 LE", charset: "utf-16le", letters: "aü漢😀\" ,", encoding: unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
 		{name: "windows-1252", charset: "windows-1252", letters: "aüß€\" ,", encoding: charmap.Windows1252},
 		{name: "windows-1251", charset: "Windows-1251", letters: "aЖя\" ,", encoding: charmap.Windows1251},
 		{name: "Shift JIS", charset: "shift_jis", letters: "a漢字\" ,", encoding: japanese.ShiftJIS},
@@ -74,8 +72,6 @@ func TestByteOrderMarksAreRemoved(t *testing.T) {
 		"\uFEFF\uFEFFa":                          "a",
 		"a\r\uFEFFb\n\r\n\rc":                    "a\nb\n\n\nc",
 		"\xFF\xFEa\x00\n\x00\xFF\xFEb\x00\r\x00": "a\nb\n",
-		"\x00a\x00b":                             "ab",
-		"\x00\x00\xFE\xFF\x00\x00\x00a":          "a",
 		"\uFEFF":                                 "",
 		"":                                       "",
 		"a":                                      "a",
@@ -95,6 +91,10 @@ func TestDecodeReportsThePositionOfAnError(t *testing.T) {
 		{"byte that the code page doesn't define", "windows-1253", "ab\xD2", 1, 3},
 		{"half a surrogate pair", "", "\xFF\xFEa\x00\x3D\xD8b\x00", 1, 2},
 		{"odd number of bytes in UTF-16", "", "\xFE\xFF\x00a\x00", 1, 2},
+		{"UTF-16 LE without a byte order mark", "", "a\x00b\x00", 1, 2},
+		{"UTF-16 BE without a byte order mark", "", "\x00a\x00b", 1, 1},
+		{"UTF-32 LE", "", "\xFF\xFE\x00\x00a\x00\x00\x00", 1, 1},
+		{"UTF-32 BE", "", "\x00\x00\xFE\xFF\x00\x00\x00a", 1, 1},
 		{"UTF-16 after UTF-8", "", "a\n\xFF\xFEb\x00", 2, 1},
 		{"UTF-16 without a byte order mark after UTF-8", "", "ab\nc\x00d\x00", 2, 2},
 	} {
@@ -121,7 +121,9 @@ func TestSecretRemovesOnlyMarksAndLineEnds(t *testing.T) {
 		"\uFEFF“secret”\n\n":                     "“secret”",
 		"\npw\r":                                 "\npw",
 		"\xFF\xFEp\x00w\x00\r\x00\n\x00":         "pw",
-		"p\x00w\x00\n\x00":                       "pw",
+		"p\x00w\x00\n\x00":                       "p\x00w\x00\n\x00",
+		"\uFEFFK\xF6ln":                          "K\xF6ln",
+		"\uFEFF\uFEFFpw":                         "\uFEFFpw",
 		"\xFF\xFE\x3D\xD8 random bytes \x80\x81": "\xFF\xFE\x3D\xD8 random bytes \x80\x81",
 		"K\xF6ln\n":                              "K\xF6ln",
 		"":                                       "",

@@ -92,19 +92,21 @@ func TestAdviceForJSONThatIsNotInLines(t *testing.T) {
 	)
 	env := newTestEnv(t)
 	for name, c := range map[string]struct{ query, body, want string }{
-		"indented array":             {"", "\n[\n" + object + ",\n" + object + "\n]", splitArray},
-		"brackets next to braces":    {"", "[" + object + ", " + object + "]", splitArray},
-		"first key next to a brace":  {"", "[{\"$time\": 1795521600,\n\"a\": 1}]", splitArray},
-		"indented objects":           {"", object + "\n" + object, "`jq -c .`"},
-		"wrong value in an array":    {"", "[\n" + `{"$time":1795521600,"$version":{}}` + "\n]", "at byte 32"},
-		"log as an array":            {"", "[" + request + "," + request + "]", splitArray},
-		"log as an indented array":   {"&fields=time=time", "[\n" + strings.ReplaceAll(request, ",", ",\n") + "\n]", splitArray},
-		"comment on its own line":    {"", "// May\n" + `{"$time":1795521600}`, "each line must be one JSON object"},
-		"comment after an object":    {"", `{"$time":1795521600} // May`, "at byte 22"},
-		"comma after the last field": {"", `{"$time":1795521600,}`, "name in quotes, at byte 21"},
-		"cut line in an array":       {"", "[\n" + `{"$time":1795521600},` + "\n" + `{"$time":1795521600` + "\n]", "at byte"},
-		"comment in a log":           {"", request + "\n" + request + " // May", "invalid character '/'"},
-		"single quotes":              {"", `{'$time':1795521600}`, "name in quotes, at byte 2"},
+		"indented array":               {"", "\n[\n" + object + ",\n" + object + "\n]", splitArray},
+		"brackets next to braces":      {"", "[" + object + ", " + object + "]", splitArray},
+		"first key next to a brace":    {"", "[{\"$time\": 1795521600,\n\"a\": 1}]", splitArray},
+		"indented objects":             {"", object + "\n" + object, "`jq -c .`"},
+		"wrong value in an array":      {"", "[\n" + `{"$time":1795521600,"$version":{}}` + "\n]", "at byte 32"},
+		"log as an array":              {"", "[" + request + "," + request + "]", splitArray},
+		"log as an indented array":     {"&fields=time=time", "[\n" + strings.ReplaceAll(request, ",", ",\n") + "\n]", splitArray},
+		"comment on its own line":      {"", "// May\n" + `{"$time":1795521600}`, "each line must be one JSON object"},
+		"comment after an object":      {"", `{"$time":1795521600} // May`, "at byte 22"},
+		"comma after the last field":   {"", `{"$time":1795521600,}`, "name in quotes, at byte 21"},
+		"cut line in an array":         {"", "[\n" + `{"$time":1795521600},` + "\n" + `{"$time":1795521600` + "\n]", "at byte"},
+		"comment in a log":             {"", request + "\n" + request + " // May", "invalid character '/'"},
+		"UTF-16 without a mark":        {"", strings.Join(strings.Split(`{"$time":1795521600}`, ""), "\x00"), "save the file as UTF-8"},
+		"log in UTF-16 without a mark": {"&fields=time=time", strings.Join(strings.Split(request, ""), "\x00"), "save the file as UTF-8"},
+		"single quotes":                {"", `{'$time':1795521600}`, "name in quotes, at byte 2"},
 	} {
 		i := env.importBody("/v2/packages/acme/p-file/import?dry_run=true"+c.query, c.body+"\n", nil)
 		require.NotEmpty(t, i.Errors, name)

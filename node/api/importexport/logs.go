@@ -213,6 +213,8 @@ func (l *logs) decode(text string) imports.Line {
 
 	request, err := l.parser.Parse(text, l.lines.Cut())
 	switch {
+	case err != nil && imports.HasZeroBytes(text):
+		return l.unreadable(imports.ErrEncoding.Error())
 	case err != nil && text != "" && l.array.found:
 		return l.unreadable("each line must be one request, but this file is a JSON array; " + splitArray)
 	case l.unknown && errors.Is(err, accesslog.ErrNoRequest) && accesslog.LooksLikeRequest(text):

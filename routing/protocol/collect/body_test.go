@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -75,7 +76,8 @@ func TestBodyCharsets(t *testing.T) {
 		"UTF-8 declared as ISO 8859-1": {`{"a":"Köln"}`, "application/json; charset=iso-8859-1", `{"a":"Köln"}`},
 		"decomposed characters":        {"{\"a\":\"Ko\u0308ln\"}", "", `{"a":"Köln"}`},
 		"UTF-16":                       {"\xff\xfe{\x00}\x00", "", "{}"},
-		"UTF-16 without a mark":        {"{\x00\"\x00a\x00\"\x00:\x001\x00}\x00", "", `{"a":1}`},
+		"UTF-16 without a mark":        {"{\x00\"\x00a\x00\"\x00:\x001\x00}\x00", "", "{\uFFFD\"\uFFFDa\uFFFD\"\uFFFD:\uFFFD1\uFFFD}\uFFFD"},
+		"declared UTF-16":              {"{\x00}\x00", "application/json; charset=utf-16", "{}"},
 		"declared code page":           {"{\"a\":\"K\xf6ln\"}", "text/plain; charset=windows-1252", `{"a":"Köln"}`},
 		"undeclared code page":         {"{\"a\":\"K\xf6ln\"}", "", `{"a":"K�ln"}`},
 		"unknown charset":              {"{\"a\":\"K\xf6ln\"}", "text/plain; charset=unheard-of", `{"a":"K�ln"}`},
@@ -85,6 +87,18 @@ func TestBodyCharsets(t *testing.T) {
 		b := ReadBody(r, 100)
 		assert.Equal(t, tt.want, string(b.Bytes), "%s: decoded body", name)
 		assert.Nil(t, b.Partial, "%s: fault", name)
+	}
+}
+
+func TestBodyInUTF16NeedsItsMark(t *testing.T) {
+	for _, body := range []string{"{\x00}\x00", "\x00{\x00}"} {
+		b := ReadBody(httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body)), 100)
+		objects, fault := Parse(b.Bytes, b.Partial, ImportLimits(100), time.Now())
+
+		assert.Empty(t, objects, "objects of %q", body)
+		if assert.NotNil(t, fault, "fault of %q", body) {
+			assert.Contains(t, fault.Reason, "send UTF-8", "reason for %q", body)
+		}
 	}
 }
 

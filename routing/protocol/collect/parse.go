@@ -33,6 +33,9 @@ func Parse(body []byte, partial *Fault, limits Limits, now time.Time) ([]Object,
 		p.pos = 3
 	}
 	fault := p.body()
+	if fault != nil && bytes.HasPrefix(body[min(p.pos, len(body)):], []byte("\uFFFD")) { // from [ReadBody]
+		fault.Reason = text.Undecodable + "; send UTF-8"
+	}
 	if partial != nil && (fault == nil || fault.At >= int64(len(body))) {
 		// The parser stopped at the end of an incomplete body.
 		f := *partial
