@@ -93,6 +93,10 @@ func OpenWithPassphrase(passphrase, purpose string, sealed []byte) ([]byte, erro
 		return nil, fmt.Errorf("%w: invalid Argon2 parameters: %d passes, %d KiB, %d lanes", ErrSealed, passes, memory, lanes)
 	}
 	plain, err := passphraseKey(passphrase, head).Open(nil, nil, rest, passphraseData(head, purpose))
+	if err != nil && !utf8.ValidString(passphrase) {
+		// Up to 0.9.0, tallygate backup sent the passphrase as text in JSON, which replaces each invalid byte by U+FFFD.
+		return OpenWithPassphrase(string([]rune(passphrase)), purpose, sealed)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w is wrong, or the data is damaged", ErrPassphrase)
 	}

@@ -160,14 +160,19 @@ func (c *backupCommand) confirm(ctx context.Context, env *environment, withStati
 
 // save writes a backup to f and gives the file its final name. copied is nil if the backup contains no statistics.
 func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFile, secret string, earlier *status.EarlierBackup) (size int64, copied *status.CopyInfo, err error) {
-	answer, err := c.request(ctx, env, wire.BackupRequest{
+	request := wire.BackupRequest{
 		Passphrase:   secret,
 		NoPassphrase: c.NoPassphrase,
 		Statistics:   !c.CatalogOnly,
 		NoSalt:       c.NoSalt,
 		Earlier:      earlier,
 		Confirm:      true,
-	})
+	}
+	if !utf8.ValidString(secret) {
+		request.RawPassphrase = []byte(secret)
+	}
+
+	answer, err := c.request(ctx, env, request)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -245,6 +246,7 @@ func TestBackupsOpenWithThePassphraseFileThat090Read(t *testing.T) {
 		"UTF-16":                   {"\xFF\xFE" + spread + "\x00", secret},
 		"UTF-16 LE without a mark": {spread + "\x00", secret},
 		"UTF-16 BE without a mark": {"\x00" + spread, secret},
+		"Windows-1252":             {"gr\xFC\xDFe aus Bonn\r\n", "gr\uFFFD\uFFFDe aus Bonn"},
 		"random bytes":             {"a\x00\x3D\xD8 random \x80", "a\x00\x3D\xD8 random \x80"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -257,6 +259,19 @@ func TestBackupsOpenWithThePassphraseFileThat090Read(t *testing.T) {
 			assert.Equal(t, exitDone, code, "exit code; stderr: %s", stderr)
 		})
 	}
+}
+
+func TestBackupSendsTheRawBytesOfItsPassphrase(t *testing.T) {
+	const secret = "gr\xFC\xDFe aus Bonn"
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var in wire.BackupRequest
+		assert.NoError(t, json.NewDecoder(r.Body).Decode(&in), "body for %s", r.URL.Path)
+		_, _ = w.Write(in.RawPassphrase)
+	}))
+	defer node.Close()
+
+	_, stdout, stderr := runCLI(t, "backup", "-", "--passphrase-file", tempFile(t, "passphrase", secret), "--addr", node.URL, "--token", "t")
+	assert.Equal(t, secret, stdout, "passphrase that the node got; stderr: %s", stderr)
 }
 
 func TestSecretsInUTF16NeedTheirMark(t *testing.T) {

@@ -37,6 +37,9 @@ func (a *API) backup(w http.ResponseWriter, r *api.Call) error {
 	if err := readJSON(r, &in); err != nil {
 		return err
 	}
+	if len(in.RawPassphrase) > 0 {
+		in.Passphrase = string(in.RawPassphrase)
+	}
 	if err := backup.CheckPassphrase(in.Passphrase, in.NoPassphrase); err != nil {
 		return &api.Error{Status: http.StatusUnprocessableEntity, Title: "the backup failed", Message: err.Error()}
 	}

@@ -49,6 +49,7 @@ func TestBackups(t *testing.T) {
 	f.expect("POST", path, `{}`, 422, "passphrase")
 	f.expect("POST", path, `{"passphrase":"hush"}`, 422, "too short")
 	f.expect("POST", path, `{"passphrase":"long enough"}`, 200, "passphrase long enough, salt true, statistics false")
+	f.expect("POST", path, `{"passphrase_base64":"bG9uZyBlbm91Z2j8"}`, 200, "passphrase long enough\xFC,")
 	f.expect("POST", path, complete, 200, "salt false, statistics true")
 
 	info, _ := base64.StdEncoding.DecodeString(f.do(f.api.Local(), "POST", path, complete).Header().Get(wire.BackupStatistics))

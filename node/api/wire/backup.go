@@ -7,6 +7,9 @@ type BackupRequest struct {
 	Passphrase   string `json:"passphrase"`
 	NoPassphrase bool   `json:"no_passphrase"`
 
+	// RawPassphrase replaces Passphrase if that isn't UTF-8, which text in JSON must be.
+	RawPassphrase []byte `json:"passphrase_base64,omitempty"`
+
 	Statistics bool `json:"statistics,omitempty"` // add all events and totals
 	NoSalt     bool `json:"no_salt,omitempty"`    // leave out the key of this month's pseudonyms
 
