@@ -5,7 +5,8 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/httpheader"
 )
 
 // list returns all objects of a list.
@@ -44,9 +45,7 @@ func cloneWith(query, replaced url.Values) url.Values {
 func pageOf(value any, header http.Header) (items []any, next string) {
 	switch v := value.(type) {
 	case []any:
-		if link, ok := strings.CutSuffix(header.Get("Link"), `>; rel="next"`); ok {
-			next = strings.TrimPrefix(link, "<")
-		}
+		next, _ = httpheader.NextLink(header.Values("Link")) // nodes send no malformed links
 		return v, next
 	case map[string]any:
 		if page, ok := v["event_imports"].([]any); ok {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/httpheader"
 )
 
 // The pattern is needed because embedding a folder omits files with an underscore.
@@ -142,7 +143,7 @@ func (s *Site) send(w http.ResponseWriter, r *http.Request, status int, name str
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Add("Vary", "Accept-Encoding, Cookie, HX-Request")
-	if !zip || body.Len() < minZip || !AcceptsGzip(r) {
+	if !zip || body.Len() < minZip || !httpheader.AcceptsGzip(r.Header) {
 		w.WriteHeader(status)
 		_, _ = body.WriteTo(w) // fails only when the browser has gone
 		return nil
@@ -167,7 +168,7 @@ func NewStatic(body []byte) *Static { return &Static{body, compress(body)} }
 func (s *Static) Send(w http.ResponseWriter, r *http.Request) {
 	h, body := w.Header(), s.plain
 	h.Add("Vary", "Accept-Encoding")
-	if AcceptsGzip(r) {
+	if httpheader.AcceptsGzip(r.Header) {
 		h.Set("Content-Encoding", "gzip")
 		body = s.zipped
 	}
@@ -251,16 +252,4 @@ func (s *Site) ServeAsset(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.writeError(w, r, ErrNotFound)
-}
-
-// AcceptsGzip reads Accept-Encoding as far as browsers use it (RFC 9110, section
-// 12.5.3): a list of codings, "gzip;q=0" being a refusal.
-func AcceptsGzip(r *http.Request) bool {
-	for coding := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
-		name, weight, _ := strings.Cut(strings.TrimSpace(coding), ";")
-		if strings.EqualFold(name, "gzip") {
-			return strings.TrimRight(strings.ReplaceAll(weight, " ", ""), "0.") != "q="
-		}
-	}
-	return false
 }

@@ -6,7 +6,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/httpheader"
 )
 
 // maxPages is the maximum number of pages that [Pages] requests. GitHub lists at most 10,000 releases, in pages of 100 or fewer.
@@ -40,8 +41,9 @@ func Pages[T any](ctx context.Context, c *Client, next string, enough func(page 
 		if page.isCut {
 			break // the next page would leave a gap
 		}
-		if next = nextPage(header); next == "" {
-			return list, true, nil
+		next, whole = httpheader.NextLink(header.Values("Link"))
+		if next == "" {
+			return list, whole, nil
 		}
 		if listed >= maxListed || enough != nil && enough(page.items) {
 			break
@@ -67,15 +69,4 @@ func smallerPage(at string) string {
 	q.Set("page", strconv.Itoa((max(page, 1)-1)*size/fewer+1))
 	u.RawQuery = q.Encode()
 	return u.String()
-}
-
-// nextPage returns the link to the next page, or "" on the last one (RFC 8288).
-func nextPage(header http.Header) string {
-	for link := range strings.SplitSeq(strings.Join(header.Values("Link"), ","), ",") {
-		target, parameters, _ := strings.Cut(strings.TrimSpace(link), ">")
-		if strings.Contains(parameters, `rel="next"`) {
-			return strings.TrimPrefix(target, "<")
-		}
-	}
-	return ""
 }

@@ -3,6 +3,8 @@ package container
 import (
 	"net/url"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/httpheader"
 )
 
 // maxLinks limits the links of one response. Pagination needs one.
@@ -18,7 +20,7 @@ func rewriteLinks(lines []string, base *url.URL, repository, name string) string
 			continue
 		}
 		for line != "" && len(out) < maxLinks {
-			target, params, rest, ok := cutLink(line)
+			target, params, rest, ok := httpheader.CutLink(line)
 			if !ok {
 				break
 			}
@@ -45,50 +47,16 @@ func rewriteLinks(lines []string, base *url.URL, repository, name string) string
 	return strings.Join(out, ", ")
 }
 
-// nextPage returns the query of the link to a list's next page, or "". Some registries also link to the previous page. ok is false
-// if there may be a next page that can't be requested.
+// nextPage returns the query of the link to a list's next page, or "". ok is false if there may be a next page that can't be
+// requested.
 func nextPage(lines []string) (query string, ok bool) {
-	for _, line := range lines {
-		for strings.Trim(line, " \t,") != "" {
-			target, params, rest, ok := cutLink(line)
-			if !ok {
-				return "", false
-			}
-			line = rest
-
-			params = strings.ToLower(params)
-			if strings.Contains(params, "next") || !strings.Contains(params, "rel") {
-				_, query, _ = strings.Cut(target, "?")
-				return query, query != ""
-			}
-		}
-	}
-	return "", true
-}
-
-// cutLink removes the first link: <target>, and its parameters up to an unquoted comma.
-func cutLink(s string) (target, params, rest string, ok bool) {
-	s = strings.TrimLeft(s, " \t,")
-	if !strings.HasPrefix(s, "<") {
-		return "", "", "", false
-	}
-	target, s, ok = strings.Cut(s[1:], ">")
-	if !ok {
-		return "", "", "", false
+	target, ok := httpheader.NextLink(lines)
+	if target == "" {
+		return "", ok
 	}
 
-	quoted := false
-	for i := 0; i < len(s); i++ {
-		switch {
-		case s[i] == '"':
-			quoted = !quoted
-		case s[i] == '\\' && quoted:
-			i++
-		case s[i] == ',' && !quoted:
-			return target, strings.TrimRight(s[:i], " \t"), s[i+1:], true
-		}
-	}
-	return target, strings.TrimRight(s, " \t"), "", true
+	_, query, _ = strings.Cut(target, "?")
+	return query, query != ""
 }
 
 // validInLink reports whether a part of a URL is valid between the brackets of a link.

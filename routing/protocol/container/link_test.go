@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/lib/httpheader"
 )
 
 func TestRewriteLinks(t *testing.T) {
@@ -74,7 +76,7 @@ func FuzzRewriteLinks(f *testing.F) {
 		}
 		rest := rewriteLinks([]string{line}, base, "acme/app", "rocket")
 		for rest != "" {
-			target, _, next, ok := cutLink(rest)
+			target, _, next, ok := httpheader.CutLink(rest)
 			if !ok {
 				t.Fatalf("%q gives %q", line, rest)
 			}

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/lib/httpheader"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -153,7 +154,7 @@ func (b *body) bytes() int64 { return int64(len(b.plain) + len(b.gzipped) + 256)
 func (b *body) write(w http.ResponseWriter, r *http.Request, f format) int {
 	h := w.Header()
 	data, tag, length := b.plain, b.etag, b.length
-	if b.gzipped != nil && acceptsGzip(r.Header["Accept-Encoding"]) {
+	if b.gzipped != nil && httpheader.AcceptsGzip(r.Header) {
 		data, tag, length = b.gzipped, b.gzipTag, b.gzippedBytes
 		h.Set("Content-Encoding", "gzip")
 	}
@@ -182,20 +183,6 @@ func matchesTag(lines []string, tag string) bool {
 			item = strings.TrimSpace(item)
 			if item == "*" || strings.TrimPrefix(item, "W/") == tag {
 				return true
-			}
-		}
-	}
-	return false
-}
-
-// acceptsGzip reports whether a client explicitly accepts gzip.
-func acceptsGzip(lines []string) bool {
-	for _, line := range lines {
-		for item := range strings.SplitSeq(line, ",") {
-			name, params, _ := strings.Cut(item, ";")
-			name = strings.TrimSpace(name)
-			if strings.EqualFold(name, "gzip") || name == "*" {
-				return parseQuality(params) > 0
 			}
 		}
 	}
@@ -268,7 +255,7 @@ func negotiate(accept []string) format {
 		}
 		name, params, _ := strings.Cut(item, ";")
 		name = strings.ToLower(strings.TrimSpace(name))
-		q := parseQuality(params)
+		q := httpheader.Quality(params)
 		set := func(f format, p int) {
 			// A format can be requested as "latest" and by its version. The higher quality wins.
 			if p > precision[f] || p == precision[f] && q > quality[f] {
@@ -302,23 +289,6 @@ func negotiate(accept []string) format {
 		}
 	}
 	return best
-}
-
-// parseQuality returns the weight in a media range's parameters in thousandths: 1000 if it is
-// missing, 0 if it is invalid.
-func parseQuality(params string) int {
-	for p := range strings.SplitSeq(params, ";") {
-		name, value, ok := strings.Cut(p, "=")
-		if !ok || !strings.EqualFold(strings.TrimSpace(name), "q") {
-			continue
-		}
-		q, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-		if err != nil || !(q >= 0 && q <= 1) {
-			return 0
-		}
-		return int(q*1000 + 0.5)
-	}
-	return 1000
 }
 
 // acceptable lists the supported media types, for clients that accept none of them.
