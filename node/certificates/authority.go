@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/tallygate/tallygate/node/version"
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
 // authority is one ACME issuer (RFC 8555), for one term of the leader.
@@ -379,11 +379,9 @@ func (r *responses) pause(err error, now time.Time) time.Duration {
 		return 0
 	}
 
-	pause := usualLimit
-	if seconds, err := strconv.Atoi(r.retryAfter); err == nil {
-		pause = time.Duration(min(seconds, int(maxLimit/time.Second))) * time.Second
-	} else if at, err := http.ParseTime(r.retryAfter); err == nil {
-		pause = at.Sub(now)
+	pause, ok := origin.ParseRetryAfter(r.retryAfter, now)
+	if !ok {
+		return usualLimit
 	}
 	return min(max(pause, time.Second), maxLimit)
 }
