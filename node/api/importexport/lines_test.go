@@ -220,7 +220,7 @@ func TestTimeFormats(t *testing.T) {
 	env := newTestEnv(t)
 	const moment = "2026-11-02 09:30:00"
 	table, lines := "id,time,package\n", ""
-	for i, text := range []string{moment + "+00", "2026-11-02 01:30:00 PST", "20261102093000", fmt.Sprint(time.Date(2026, 11, 2, 9, 30, 0, 0, time.UTC).UnixMicro())} {
+	for i, text := range []string{moment + "+00", "2026-11-02 01:30:00 -0800 PST", "20261102093000", fmt.Sprint(time.Date(2026, 11, 2, 9, 30, 0, 0, time.UTC).UnixMicro())} {
 		table += fmt.Sprintf("%d,%s,rocket\n", i, text)
 		lines += fmt.Sprintf(`{"$time":"%s","$package":"rocket"}`+"\n", text)
 	}

@@ -109,7 +109,7 @@ func TestParse(t *testing.T) {
 		"invalid address":                {body: `{"$remote_address":"152.241.796.177"}`, at: 19, bad: "$remote_address is not an IP address"},
 		"a header with a third property": {body: `{"$headers":[{"name":"a","x":1}]}`, at: 25, bad: "a header can only have the properties name and value"},
 		"headers are a string":           {body: `{"$headers":"a"}`, at: 12, bad: "$headers must be an object or an array"},
-		"time in words":                  {body: `{"$time":"yesterday"}`, at: 9, bad: "$time is neither an ISO 8601 time nor Unix time"},
+		"time in words":                  {body: `{"$time":"yesterday"}`, at: 9, bad: "$time is neither an ISO 8601 time nor Unix time: write it as 2026-11-30 09:05:00+01:00"},
 		"time too old":                   {body: `{"$time":"2026-11-17T11:59:59Z"}`, at: 9, bad: "$time is more than 168h0m0s ago; older events can be imported"},
 		"implausible year":               {body: `{"$time":"0026-11-17T11:59:59Z"}`, at: 9, bad: "$time is in the year 26; correct it"},
 		"time in the future":             {body: `{"$time": 1795522201}`, at: 10, bad: "$time is more than 10m0s in the future"},

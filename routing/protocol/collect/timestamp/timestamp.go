@@ -11,210 +11,117 @@ import (
 
 // Errors of [Parse]. Each completes a sentence that starts with the name of the field.
 var (
-	errForm      = errors.New("is neither an ISO 8601 time nor Unix time")
-	errOrder     = errors.New("doesn't show which number is the month: write the date as 2026-11-30")
-	errZone      = errors.New("has an unknown or ambiguous time zone: write the offset, such as +01:00")
-	errRounded   = errors.New("is a rounded number: in the spreadsheet, format the column as a number without decimals and save the file again")
-	errShortened = errors.New("is not a complete date: in the spreadsheet, format the column as yyyy-mm-dd hh:mm:ss and save the file again")
+	errForm    = errors.New("is neither an ISO 8601 time nor Unix time: write it as 2026-11-30 09:05:00+01:00")
+	errOrder   = errors.New("doesn't show which number is the month: write the date as 2026-11-30")
+	errZone    = errors.New("has a time zone that is neither UTC nor an offset: write the offset, such as +01:00")
+	errRounded = errors.New("is a rounded number: write all its digits")
+)
+
+// layouts are the forms of a time without its zone. Package time also accepts a fraction after the seconds.
+var layouts = []string{
+	"2006-1-2 15:04:05", "2006-1-2T15:04:05", "2006-1-2 15:04", "2006-1-2T15:04", "2006-1-2",
+	"2006/1/2 15:04:05", "2006/1/2 15:04", "2006/1/2",
+	"20060102T150405", "20060102T1504", "20060102 150405", "20060102 15:04:05", "20060102T15:04:05", "20060102150405", "200601021504", "20060102",
+}
+
+// zoneLayouts are the forms of a zone. None contains MST: for that, package time takes the offset from the local zone, and reads a
+// name that it doesn't know as UTC. UTC and GMT are plain text in a layout.
+var zoneLayouts = []string{"Z07:00", "Z07", "Z0700", "UTC", "GMT", "Z07:00:00"}
+
+var (
+	// zoneName matches an offset and the name that Go and Java write after it.
+	zoneName = regexp.MustCompile(`^(Z|[+-][\d:]+)(?: [A-Z]{3,5}| [+-]\d\d(?:\d\d)?|\[[\w/+-]+\])$`)
+	yearLast = regexp.MustCompile(`^\d{1,2}[./-]\d{1,2}[./-]\d{2,4}(\D|$)`)
 )
 
 // Parse reads a time and returns it in UTC. Without a zone, the time is UTC. It takes:
 //
 //   - ISO 8601, extended or basic, with a space or a T between date and time, as
-//     PostgreSQL, DuckDB and the standard libraries of languages write it
+//     PostgreSQL, DuckDB and the standard libraries of languages write it. The zone is an offset, Z, UTC or GMT.
 //   - Unix time in seconds, milliseconds, microseconds or nanoseconds, also with a fraction.
 //     The number of digits determines the unit.
-//   - offsets, and names of zones that have one meaning
 func Parse(s string) (time.Time, error) {
-	s = strings.TrimSpace(spaces.Replace(s))
-	if s == "" || len(s) > 64 {
+	// Most times are RFC 3339, which package time reads fastest.
+	if t, err := time.ParseInLocation(time.RFC3339, s, time.UTC); err == nil {
+		return t.UTC(), nil
+	}
+
+	// Web pages and JavaScript put no-break spaces into times.
+	s = strings.ReplaceAll(strings.ReplaceAll(s, "\u00A0", " "), "\u202F", " ")
+	s = strings.ToUpper(strings.TrimSpace(s))
+	if len(s) > 64 {
 		return time.Time{}, errForm
 	}
-	if strings.ContainsAny(s, "eE") {
-		if v, err := strconv.ParseFloat(strings.Replace(s, ",", ".", 1), 64); err == nil {
-			mantissa := s[:strings.IndexAny(s, "eE")]
-			if len(mantissa) <= len("1.79552160") {
-				return time.Time{}, errRounded // the rounding error exceeds a second
-			}
-			s = strconv.FormatFloat(v, 'f', -1, 64)
-		}
-	}
-	digits := len(s) - len(strings.TrimLeft(s, "0123456789"))
 
-	// A compact time is yyyymmdd, optionally followed by hhmm, hhmmss or hhmmss and milliseconds. Twelve digits may also be Unix
-	// time, so they must begin with a century.
-	isCompactMinute := digits == 12 && (s[:2] == "19" || s[:2] == "20")
-	compact := digits == 8 || isCompactMinute || digits == 14 || digits == 17
-	if digits == 17 {
-		s = s[:14] + "." + s[14:]
+	isNumber := strings.Trim(strings.Replace(s, "E+", "", 1), "0123456789.,E") == ""
+	if isNumber {
+		return parseNumber(strings.Replace(s, ",", ".", 1))
 	}
-	if !compact && (digits == len(s) || s[digits] == '.' || s[digits] == ',') {
-		if t, ok := unix(s, digits); ok {
-			return t, nil
-		}
-	} else if t, err := calendar(s); !errors.Is(err, errForm) {
-		return t, err
-	}
+	return parseCalendar(s)
+}
+
+// parseCalendar reads a date, with or without a time of day and a zone.
+func parseCalendar(s string) (time.Time, error) {
+	date := min(len(s), len("2006-01-02T"))
+	zone := strings.TrimLeft(s[date:], "0123456789:.,")
+
+	t, ok := parseAny(layouts, strings.TrimSuffix(s, zone))
 	switch {
-	case dayFirst.MatchString(s):
+	case !ok && yearLast.MatchString(s):
 		return time.Time{}, errOrder
-	case shortened.MatchString(s):
-		return time.Time{}, errShortened
-	}
-	return time.Time{}, errForm
-}
-
-// spaces replaces the no-break spaces that web pages and JavaScript use in times.
-var spaces = strings.NewReplacer("\u00A0", " ", "\u202F", " ")
-
-var (
-	dayFirst = regexp.MustCompile(`^\d{1,2}[./-]\d{1,2}[./-]\d{2,4}(\D|$)`)
-	// shortened matches the forms that spreadsheets turn a time into: the number of days since 1900 with a fraction, or a time
-	// without its date.
-	shortened = regexp.MustCompile(`^(\d{5}([.,]\d+)?|\d{1,2}:\d\d([:.,]\d+)*)$`)
-)
-
-// unix parses a Unix time. digits is the number of digits before the decimal point, which determines the unit.
-func unix(s string, digits int) (time.Time, bool) {
-	scale := map[int]int{9: 9, 10: 9, 12: 6, 13: 6, 15: 3, 16: 3, 18: 0, 19: 0}
-	zeros, ok := scale[digits]
-	if !ok {
-		return time.Time{}, false
-	}
-	fraction := ""
-	if digits < len(s) {
-		fraction = s[digits+1:]
-	}
-	if strings.Trim(fraction, "0123456789") != "" {
-		return time.Time{}, false
-	}
-	n, err := strconv.ParseInt((s[:digits] + fraction + "000000000")[:digits+zeros], 10, 64)
-	return time.Unix(0, n).UTC(), err == nil
-}
-
-// calendar reads a date, with or without a time of day and a zone.
-func calendar(s string) (time.Time, error) {
-	c := cursor{text: s}
-	year := c.number(4, 4)
-	separator := c.skip("-/")
-	shortest := 2
-	if separator != 0 {
-		shortest = 1
-	}
-	month := c.number(shortest, 2)
-	if separator != 0 && c.skip(string(separator)) == 0 {
+	case !ok:
 		return time.Time{}, errForm
+	case zone == "":
+		return t, nil
 	}
-	day := c.number(shortest, 2)
-	var hour, minute, second, nanosecond int
-	if c.text != "" {
-		if c.skip("Tt ") == 0 && separator != 0 {
-			return time.Time{}, errForm
-		}
-		hour = c.number(1, 2)
-		c.skip(":")
-		minute = c.number(2, 2)
-		if c.skip(":") != 0 || c.digit() {
-			second = c.number(2, 2)
-		}
-		if c.skip(".,") != 0 {
-			nanosecond = c.fraction()
-		}
-	}
-	// A day can end with 24:00, and a minute with a leap second.
-	isEndOfDay := hour == 24 && minute+second+nanosecond == 0
-	isWithinDay := hour <= 23 && minute <= 59 && second <= 60
-	isValidClock := isWithinDay || isEndOfDay
-	if c.bad || year == 0 || !isValidClock {
-		return time.Time{}, errForm
-	}
-	if date := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC); int(date.Month()) != month || date.Day() != day {
-		return time.Time{}, errForm
-	}
-	offset, ok := zone(strings.TrimSpace(c.text))
+
+	z, ok := parseAny(zoneLayouts, zoneName.ReplaceAllString(strings.TrimSpace(zone), "$1"))
 	if !ok {
 		return time.Time{}, errZone
 	}
-	return time.Date(year, time.Month(month), day, hour, minute, second-offset, nanosecond, time.UTC), nil
+	_, offset := z.Zone()
+	return t.Add(-time.Duration(offset) * time.Second), nil
 }
 
-// zones maps the names of time zones to their offsets in hours. Names such as CST, IST and BST are left out, because they mean
-// different offsets in different countries.
-var zones = map[string]int{
-	"Z": 0, "UTC": 0, "UT": 0, "GMT": 0, "WET": 0, "WEST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "MSK": 3, "JST": 9,
-	"EST": -5, "EDT": -4, "MST": -7, "MDT": -6, "PST": -8, "PDT": -7,
-}
-
-// zone returns the offset of a zone in seconds. A name after an offset, as Go and Java write
-// it, is ignored.
-func zone(s string) (offset int, ok bool) {
-	if s == "" {
-		return 0, true
-	}
-	if hours, known := zones[strings.ToUpper(s)]; known {
-		return hours * 3600, true
-	}
-	c := cursor{text: s}
-	sign := c.skip("+-")
-	hours, minutes, seconds := c.number(2, 2), 0, 0
-	if c.skip(":") != 0 || c.digit() {
-		minutes = c.number(2, 2)
-		if c.skip(":") != 0 { // PostgreSQL, for times before zones were introduced
-			seconds = c.number(2, 2)
+// parseAny parses s with the first layout that fits.
+func parseAny(layouts []string, s string) (time.Time, bool) {
+	for _, layout := range layouts {
+		if t, err := time.ParseInLocation(layout, s, time.UTC); err == nil {
+			return t, true
 		}
 	}
-
-	isInRange := hours <= 15 && minutes <= 59 && seconds <= 59
-	if sign == 0 || c.bad || !isInRange {
-		return 0, false
-	}
-	if c.text != "" && !zoneName.MatchString(c.text) {
-		return 0, false
-	}
-	offset = hours*3600 + minutes*60 + seconds
-	if sign == '-' {
-		offset = -offset
-	}
-	return offset, true
+	return time.Time{}, false
 }
 
-var zoneName = regexp.MustCompile(`^( [A-Z]{3,5}| [+-]\d\d(\d\d)?|\[[\w/+-]+\])$`)
+// fractionDigits maps the number of digits of a Unix time to the number of further digits that make it nanoseconds.
+var fractionDigits = map[int]int{9: 9, 10: 9, 12: 6, 13: 6, 15: 3, 16: 3, 18: 0, 19: 0}
 
-// cursor reads numbers from the start of a text.
-type cursor struct {
-	text string
-	bad  bool // a number was missing or too short
-}
-
-func (c *cursor) digit() bool { return c.text != "" && c.text[0] >= '0' && c.text[0] <= '9' }
-
-// skip consumes and returns the next character if it is one of the given characters. Otherwise, it returns 0.
-func (c *cursor) skip(characters string) (skipped byte) {
-	if c.text != "" && strings.IndexByte(characters, c.text[0]) >= 0 {
-		skipped, c.text = c.text[0], c.text[1:]
+// parseNumber reads a Unix time, or a date and time without separators.
+func parseNumber(s string) (time.Time, error) {
+	if mantissa, _, hasExponent := strings.Cut(s, "E"); hasExponent {
+		v, err := strconv.ParseFloat(s, 64)
+		if err != nil {
+			return time.Time{}, errForm
+		}
+		if len(mantissa) <= len("1.79552160") {
+			return time.Time{}, errRounded // the rounding error exceeds a second
+		}
+		s = strconv.FormatFloat(v, 'f', -1, 64)
 	}
-	return skipped
-}
 
-// number reads a decimal number. The parameters are its minimum and maximum number of digits.
-func (c *cursor) number(least, most int) (n int) {
-	read := 0
-	for ; read < most && c.digit(); read++ {
-		n, c.text = n*10+int(c.text[0]-'0'), c.text[1:]
+	whole, fraction, _ := strings.Cut(s, ".")
+	more, isUnix := fractionDigits[len(whole)]
+	beginsWithCentury := strings.HasPrefix(s, "19") || strings.HasPrefix(s, "20")
+	switch {
+	case len(s) == len("yyyymmddhhmmssSSS") && s == whole:
+		return parseCalendar(s[:14] + "." + s[14:])
+	case !isUnix, len(whole) == len("yyyymmddhhmm") && beginsWithCentury:
+		return parseCalendar(s)
 	}
-	c.bad = c.bad || read < least
-	return n
-}
 
-// fraction reads the digits after a decimal point as nanoseconds.
-func (c *cursor) fraction() int {
-	before := len(c.text)
-	n := c.number(1, 9)
-	for range 9 - (before - len(c.text)) {
-		n *= 10
+	n, err := strconv.ParseInt((whole + fraction + "000000000")[:len(whole)+more], 10, 64)
+	if err != nil {
+		return time.Time{}, errForm
 	}
-	for c.digit() { // finer than a nanosecond
-		c.text = c.text[1:]
-	}
-	return n
+	return time.Unix(0, n).UTC(), nil
 }
