@@ -419,8 +419,6 @@ func TestOversizedBodiesAreBounded(t *testing.T) {
 		"a row of 40 MB":   {start: "head\n", text: endless[:40<<20], events: 1, problem: "2 error: the row" + long},
 		"an endless row":   {start: "head\n", text: endless, events: 0, problem: "2 error: the line" + long},
 		"another encoding": {text: "caf\xe9", events: 1, problem: "1 error: " + text.Undecodable + "; " + text.SaveAsUTF8},
-
-		"a quote that isn't closed in a row's size": {start: "head\n\"", text: strings.Repeat(endless[:1<<10]+"\n", 300), events: 301},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, Options{})
@@ -443,6 +441,21 @@ func TestOversizedBodiesAreBounded(t *testing.T) {
 			if used := after.TotalAlloc - before.TotalAlloc; used > 16<<20 {
 				t.Errorf("%d MiB were allocated, want at most 16", used>>20)
 			}
+		})
+	}
+}
+
+func TestABrokenQuoteEndsTheImport(t *testing.T) {
+	for name, rows := range map[string]int{"at the end of the file": 2, "when the row outgrows its limit": 300} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t, Options{})
+			rest := strings.Repeat(strings.Repeat("a", 1<<10)+"\n", rows)
+
+			state := n.run(hashed("broken"), tableRows(strings.NewReader("head\none\n\"two\n"+rest)), ErrBody, 1)
+			assert.Equal(t, Aborted, state.Status, "status")
+			n.expectLog(state, "3 error: "+(&QuoteError{Line: 3}).Error())
+
+			n.run(hashed("corrected"), tableRows(strings.NewReader("head\none\ntwo\n"+rest)), nil, 2+rows)
 		})
 	}
 }

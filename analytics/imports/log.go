@@ -108,6 +108,9 @@ func abortReason(err error) string {
 	if missing, ok := errors.AsType[*MissingMonthError](err); ok {
 		return missing.Error()
 	}
+	if quote, ok := errors.AsType[*QuoteError](err); ok {
+		return quote.Error()
+	}
 
 	switch {
 	case errors.Is(err, ErrNoStore):

@@ -186,6 +186,7 @@ func (w *world) send(t *rapid.T, key, text string, calm bool) (err error) {
 				t.Fatalf("%q is stored %d times after a success, want at least %d", e, stored[e], n)
 			}
 		}
+	case w.hasBrokenQuote(text) && errors.As(err, new(*QuoteError)):
 	case q.matchesByLines() && errors.Is(err, ErrDiverged):
 	case !q.matchesByLines() && (errors.Is(err, ErrOtherBody) || errors.Is(err, errShorter)):
 	case fault == "client" && errors.Is(err, ErrBody), fault == "store" && errors.Is(err, event.ErrUnavailable), errors.Is(err, errCrash):
@@ -193,6 +194,11 @@ func (w *world) send(t *rapid.T, key, text string, calm bool) (err error) {
 		t.Fatalf("got error %v with the fault %s", err, fault)
 	}
 	return err
+}
+
+// hasBrokenQuote reports whether a table was truncated within a quoted field. It may have grown again since.
+func (w *world) hasBrokenQuote(text string) bool {
+	return w.table && strings.Contains(strings.ReplaceAll(text, "\"x\ny\nz\",", ""), `"`)
 }
 
 func refused(err error) bool {
@@ -228,7 +234,7 @@ func TestNoLineIsLost(t *testing.T) {
 			}
 			key := rapid.SampledFrom([]string{hashKey, hashKey, "", "", "nightly", "weekly"}).Draw(t, "key")
 			if err := w.send(t, key, *log, false); refused(err) {
-				if err := w.send(t, fmt.Sprint("new", len(w.sizes)), *log, true); err != nil { // the remedy
+				if err := w.send(t, fmt.Sprint("new", len(w.sizes)), *log, true); err != nil && !w.hasBrokenQuote(*log) { // the remedy
 					t.Fatalf("with a new key: %v", err)
 				}
 			}

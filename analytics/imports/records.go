@@ -39,14 +39,15 @@ func StartsWithLongArray(r *bufio.Reader) bool {
 
 // Lines implements [Records] with one record for each non-empty line.
 type Lines struct {
-	r    *bufio.Reader
-	line int64
-	buf  []byte
-	cut  bool // the last line has no line break
+	r     *bufio.Reader
+	limit int // bytes of the longest line, with its line break
+	line  int64
+	buf   []byte
+	cut   bool // the last line has no line break
 }
 
 // NewLines returns a Lines that reads from r.
-func NewLines(r io.Reader) *Lines { return &Lines{r: bufio.NewReaderSize(r, 64<<10)} }
+func NewLines(r io.Reader) *Lines { return &Lines{r: bufio.NewReaderSize(r, 64<<10), limit: MaxRecord} }
 
 // Next implements [Records].
 func (l *Lines) Next() ([]byte, int64, error) {
@@ -83,7 +84,7 @@ func (l *Lines) read() (text []byte, long bool, err error) {
 		if n > maxEndless {
 			return nil, true, errEndless
 		}
-		long = n > MaxRecord
+		long = n > l.limit
 		if !long {
 			l.buf = append(l.buf, part...)
 		}

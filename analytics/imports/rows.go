@@ -3,9 +3,8 @@ package imports
 import (
 	"bufio"
 	"bytes"
-	"errors"
+	"encoding/csv"
 	"fmt"
-	"io"
 	"strings"
 )
 
@@ -15,22 +14,33 @@ const headerLines = 10
 // separators are the characters that can separate fields.
 const separators = ",;\t|"
 
-// Buffer is the minimum buffer size of a reader for [NewRows]: a row must fit into it.
+// Buffer is the minimum buffer size of a reader for [NewRows]: the header must fit into it.
 const Buffer = MaxRecord + 1
 
-// Rows reads the rows of a table: CSV according to RFC 4180, also with other separators. Quotes
-// inside an unquoted field, and quotes that are never closed, are text.
+// QuoteError reports a field that begins with a quote but doesn't end with one. It ends the import, because nothing shows where the
+// next row begins.
+type QuoteError struct {
+	Line int64 // first line of the row
+}
+
+func (e *QuoteError) Error() string {
+	return fmt.Sprintf("the row in line %d has a broken quote, or is cut off: a value that begins with a quote must end with one, "+
+		"right before the separator, and quotes inside it must be doubled; correct the file and import it again", e.Line)
+}
+
+// Rows reads the rows of a table: CSV according to RFC 4180, also with other separators. Quotes inside an unquoted field are text.
+//
+// A record is the row as the file spells it, with LF for line breaks and without the last one. Stored imports are recognized by a hash
+// of their heading, records and line numbers, so these must not change between releases.
 type Rows struct {
 	Header []string // names of the columns
 	Line   int64    // first line of the current row, starting with 1
 
-	r        *bufio.Reader
-	next     int64 // line after the current row
-	size     int   // size of the current row in bytes, with its line break
-	cut      bool  // the current row has no line break
-	unclosed bool  // the current row contains a quote that is never closed
-	open     bool  // this row or an earlier one was read up to the end of the body
-	split    splitter
+	csv    *csv.Reader
+	text   rowText
+	fields []string
+	quoted []bool // for each field
+	err    error  // of the header
 }
 
 // NewRows searches the first lines for the header, and returns the rows below it. If it finds no header, it
@@ -39,22 +49,37 @@ func NewRows(r *bufio.Reader, isHeader func(fields []string) bool) *Rows {
 	begin := 0
 	for line := int64(1); line <= headerLines; line++ {
 		text, whole := peekLine(r, begin)
-		for i := range separators {
-			s := splitter{separator: separators[i]}
-			s.finish(text)
-			header := s.fields(string(text), nil)
-			if isHeader(header) {
-				_, _ = r.Discard(min(begin+len(text)+1, r.Buffered())) // never fails: it is in the buffer
-				return &Rows{Header: header, r: r, next: line + 1, split: splitter{separator: separators[i]}}
+		begin += len(text) + 1
+
+		for _, separator := range separators {
+			first := newRows(bufio.NewReader(bytes.NewReader(text)), separator, line)
+			_, _, err := first.Next()
+			if len(first.fields) > 0 && isHeader(first.fields) {
+				_, _ = r.Discard(min(begin, r.Buffered())) // never fails: it is in the buffer
+				rows := newRows(r, separator, line+1)
+				rows.Header, rows.Line, rows.err = first.fields, line, err
+				return rows
 			}
 		}
 
 		if !whole {
 			break
 		}
-		begin += len(text) + 1
 	}
 	return nil
+}
+
+// newRows returns the rows of r, whose first line has the given number.
+func newRows(r *bufio.Reader, separator rune, line int64) *Rows {
+	c := &Rows{text: rowText{lines: &Lines{r: r, limit: Buffer, line: line - 1}}}
+
+	c.csv = csv.NewReader(&c.text)
+	c.csv.Comma = separator
+	c.csv.FieldsPerRecord = -1
+	c.csv.ReuseRecord = true
+	c.csv.LazyQuotes = true                    // databases write JSON without quotes around it, and spreadsheets ="1.10"
+	c.csv.TrimLeadingSpace = separator != '\t' // it would trim tabs too, and so drop empty fields
+	return c
 }
 
 // peekLine returns the line that begins at an offset, and whether it ends with a line break.
@@ -74,182 +99,114 @@ func peekLine(r *bufio.Reader, begin int) (line []byte, whole bool) {
 	}
 }
 
-// Next implements [Records].
+// Next implements [Records]. It returns a [*QuoteError] for a broken quote.
 func (c *Rows) Next() ([]byte, int64, error) {
-	for {
-		_, _ = c.r.Discard(c.size) // never fails: it is in the buffer
-		c.Line = c.next
-		row, err := c.read()
-		if err != nil || len(bytes.TrimSpace(row)) > 0 {
-			return row, c.Line, err
+	if c.err != nil {
+		return nil, c.Line, c.err
+	}
+
+	err := c.text.startRow()
+	c.Line = c.text.lines.line
+	if err != nil {
+		return nil, c.Line, err
+	}
+
+	c.fields, err = c.csv.Read()
+	if err != nil && !IsTooLong(err) {
+		return nil, c.Line, err
+	}
+
+	// A row that outgrows the limit after its first line has a quote that is still open.
+	if err != nil || !c.checkFields() {
+		return nil, c.Line, &QuoteError{c.Line}
+	}
+	return bytes.TrimSuffix(c.text.row, []byte("\n")), c.Line, nil
+}
+
+// checkFields notes which fields are in quotes, and trims the others. It reports whether all quoted fields are well-formed. With
+// LazyQuotes, encoding/csv doesn't check that, and a quote that isn't closed would silently swallow the following rows.
+func (c *Rows) checkFields() bool {
+	c.quoted = c.quoted[:0]
+	firstLine, _ := c.csv.FieldPos(0)
+
+	for i, value := range c.fields {
+		line, column := c.csv.FieldPos(i)
+		rest, quoted := bytes.CutPrefix(c.text.row[c.text.starts[line-firstLine]+column-1:], []byte(`"`))
+		c.quoted = append(c.quoted, quoted)
+
+		switch {
+		case !quoted:
+			c.fields[i] = strings.TrimSpace(value)
+			if strings.HasPrefix(c.fields[i], `"`) { // after a tab and a space
+				return false
+			}
+		case !bytes.HasPrefix(rest, []byte(strings.ReplaceAll(value, `"`, `""`)+`"`)):
+			return false
 		}
 	}
+	return true
 }
 
 // Cut implements [Records].
-func (c *Rows) Cut() bool { return c.open }
+func (c *Rows) Cut() bool { return c.text.lines.Cut() }
 
 // Heading implements [Records].
-func (c *Rows) Heading() string { return fmt.Sprintf("%c%q", c.split.separator, c.Header) }
+func (c *Rows) Heading() string { return fmt.Sprintf("%c%q", c.csv.Comma, c.Header) }
 
-// read returns the next row, which stays in the buffer.
-func (c *Rows) read() ([]byte, error) {
-	c.split.reset()
-	c.size, c.cut, c.unclosed = 0, false, false
-	for {
-		window, err := c.r.Peek(max(c.split.at+1, c.r.Buffered()))
-		if c.split.scan(window) {
-			c.size = c.split.at + 1
-			c.next += int64(bytes.Count(window[:c.size], []byte{'\n'}))
-			return window[:c.split.at], nil
-		}
-
-		atEnd := errors.Is(err, io.EOF)
-		bufferFull := errors.Is(err, bufio.ErrBufferFull)
-		c.open = c.open || atEnd
-		switch {
-		case err == nil: // the rest of the row is yet to arrive
-		case !atEnd && !bufferFull:
-			return nil, err
-		case c.split.state == quoted && bytes.IndexByte(window[c.split.begin():], '\n') >= 0:
-			// A stray quote would swallow all later rows. Take it as text, so that the row ends at the next line break.
-			c.unclosed = true
-			c.split.unquote()
-		case bufferFull:
-			return nil, c.skipLine()
-		case len(window) == 0:
-			c.Line--
-			return nil, err
-		default: // a last row without a line break
-			c.size = len(window)
-			c.cut = true
-			c.unclosed = c.unclosed || c.split.state == quoted
-			c.next++
-			c.split.finish(window)
-			return window, nil
-		}
-	}
-}
-
-// skipLine skips a line that is too long.
-func (c *Rows) skipLine() error {
-	c.next++
-	for n := 0; n <= maxEndless; {
-		part, err := c.r.ReadSlice('\n')
-		n += len(part)
-
-		if err == nil || errors.Is(err, io.EOF) {
-			c.open = c.open || err != nil
-			return &tooLong{"the row"}
-		}
-		if !errors.Is(err, bufio.ErrBufferFull) {
-			return err
-		}
-	}
-	return errEndless
-}
-
-// Fields returns the fields of the current row, in the given slice if it is large enough. complete
-// is false if the body seems to end within the row.
-func (c *Rows) Fields(row []byte, into []string) (fields []string, complete bool) {
-	fields = c.split.fields(string(row), into)
-
-	// Missing fields, a missing line break and an unclosed quote each occur in complete files too. Any two of them together
-	// mean that the row is truncated.
-	short := len(fields) < len(c.Header)
-	endsInQuotes := c.cut && c.unclosed
-	endsEarly := short && (c.cut || c.unclosed)
-	return fields, !endsInQuotes && !endsEarly
+// Fields returns the fields of the current row, without quotes and outer spaces. They are valid until the next call of Next.
+// complete is false if the body seems to end within the row.
+func (c *Rows) Fields() (fields []string, complete bool) {
+	// Missing fields and a missing line break each occur in complete files too, but not together.
+	truncated := len(c.fields) < len(c.Header) && c.Cut()
+	return c.fields, !truncated
 }
 
 // Quoted reports whether a field of the current row was in quotes.
-func (c *Rows) Quoted(field int) bool { return c.split.ended[field].quoted }
+func (c *Rows) Quoted(field int) bool { return c.quoted[field] }
 
-// splitter divides a row into fields, also while the row is still being read.
-type splitter struct {
-	separator byte
-	at        int // bytes that were scanned
-	ended     []field
-	state     state // state of the current field
+// rowText passes lines to a [csv.Reader], and keeps those of the current row. It passes one line at a time, so that the reader never
+// reads ahead. It also limits the size of a row, which the reader doesn't.
+type rowText struct {
+	lines  *Lines
+	row    []byte
+	starts []int // offset of each line in row
+	passed int   // bytes of row
 }
 
-type field struct {
-	end    int
-	quoted bool
-}
-
-type state int
-
-const (
-	blank  state = iota // only spaces so far
-	plain               // without quotes
-	quoted              // between quotes
-	closed              // after the closing quote, or after the first quote of an escaped pair
-)
-
-func (s *splitter) reset() { s.at, s.ended, s.state = 0, s.ended[:0], blank }
-
-// begin returns the start of the current field.
-func (s *splitter) begin() int {
-	if len(s.ended) == 0 {
-		return 0
-	}
-	return s.ended[len(s.ended)-1].end + 1
-}
-
-// unquote scans the current field again, with its quotes as text.
-func (s *splitter) unquote() { s.at, s.state = s.begin(), plain }
-
-// scan continues to scan text, which must start at the beginning of the row. It reports whether the row ends within text. If
-// so, s.at is the offset of the line break.
-func (s *splitter) scan(text []byte) bool {
-	for ; s.at < len(text); s.at++ {
-		b := text[s.at]
-		switch {
-		case s.state == quoted:
-			if b == '"' {
-				s.state = closed
-			}
-		case b == s.separator, b == '\n':
-			s.ended = append(s.ended, field{s.at, s.state == closed})
-			s.state = blank
-			if b == '\n' {
-				return true
-			}
-		case s.state == plain, b == ' ', b == '\t':
-		case b == '"':
-			s.state = quoted
-		case s.state == closed: // text after the closing quote
-			s.unquote()
-			s.at--
-		default:
-			s.state = plain
+// startRow reads the first line of the next row, and skips empty lines.
+func (t *rowText) startRow() error {
+	for {
+		t.row, t.starts, t.passed = t.row[:0], t.starts[:0], 0
+		if err := t.addLine(); err != nil || len(bytes.TrimSpace(t.row)) > 0 {
+			return err
 		}
 	}
-	return false
 }
 
-// finish scans a row that has no line break.
-func (s *splitter) finish(row []byte) {
-	s.scan(row)
-	for s.state == quoted { // the quote is never closed
-		s.unquote()
-		s.scan(row)
+// addLine appends the next line to the row.
+func (t *rowText) addLine() error {
+	line, long, err := t.lines.read()
+	if err != nil {
+		return err
 	}
-	s.ended = append(s.ended, field{len(row), s.state == closed})
+
+	t.starts = append(t.starts, len(t.row))
+	t.row = append(t.row, bytes.TrimRight(line, "\r\n")...)
+	if long || len(t.row) > MaxRecord {
+		return &tooLong{"the row"}
+	}
+	t.row = append(t.row, '\n')
+	return nil
 }
 
-// fields returns the fields of a row that was scanned, without quotes and outer spaces.
-func (s *splitter) fields(row string, into []string) []string {
-	into = into[:0]
-	begin := 0
-	for _, f := range s.ended {
-		text := strings.TrimSpace(row[begin:f.end])
-		if f.quoted {
-			text = strings.ReplaceAll(text[1:len(text)-1], `""`, `"`)
+func (t *rowText) Read(p []byte) (int, error) {
+	if t.passed == len(t.row) {
+		if err := t.addLine(); err != nil {
+			return 0, err
 		}
-		into = append(into, text)
-		begin = f.end + 1
 	}
-	return into
+
+	n := copy(p, t.row[t.passed:])
+	t.passed += n
+	return n, nil
 }

@@ -216,7 +216,7 @@ func failureOf(i wire.Import, status int) error {
 
 	switch {
 	case i.Status != imports.Done && status == http.StatusBadRequest:
-		return errors.New("the file is incomplete or damaged; check it, for example with gzip -t, and " + resume)
+		return errors.New("the file is incomplete or damaged; correct the line above or check the file with gzip -t, and " + resume)
 	case i.Status != imports.Done:
 		return errors.New("the import did not finish: " + resume)
 	case has(imports.DamagedFile):

@@ -163,8 +163,11 @@ func sendWarning(w http.ResponseWriter, message string) {
 // respondToImport sends the state of an import that has ended, or returns the error to send.
 func respondToImport(w http.ResponseWriter, state wire.Import, err error) error {
 	missing, isMissing := errors.AsType[*imports.MissingMonthError](err)
+	quote, hasBrokenQuote := errors.AsType[*imports.QuoteError](err)
 
 	switch {
+	case hasBrokenQuote && state.ID == "": // it had not started
+		return refuse(http.StatusBadRequest, "broken-quote", quote.Error())
 	case isMissing && state.ID == "": // it had not started
 		return tryLater(60, "unavailable", missing.Error())
 	case errors.Is(err, imports.ErrNoStore) && state.ID == "":

@@ -23,20 +23,24 @@ import (
 func TestGrownLogsCountOnce(t *testing.T) {
 	utf16 := func(text string) string { return strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
 	const line = `{"$time":"2026-10-05T08:30:00Z"}` + "\n"
-	for name, tt := range map[string]struct{ first, more, suffix string }{
-		"UTF-16":                  {"\xFF\xFE" + utf16(line), utf16(line), imports.CutLine},
-		"a row cut inside quotes": {"id,time,user_agent,version\n1,2026-10-05T08:30:00Z,\"a\nb\n", "c\",1.0\n2,2026-10-05T08:30:00Z,d,1.0\n", ""},
+	for name, tt := range map[string]struct {
+		first, more, suffix string
+		status              int // of the first import
+	}{
+		"UTF-16":                  {"\xFF\xFE" + utf16(line), utf16(line), imports.CutLine, http.StatusOK},
+		"a row cut inside quotes": {"id,time,user_agent,version\n1,2026-10-05T08:30:00Z,\"a\nb\n", "c\",1.0\n2,2026-10-05T08:30:00Z,d,1.0\n", "", http.StatusBadRequest},
 	} {
 		t.Run(name, func(t *testing.T) {
 			env := newTestEnv(t)
 			const path = "/v2/packages/acme/rocket/import"
-			env.importBody(path, tt.first, map[string]string{wire.KeyHeader: "monday"})
+			status, _, answer := env.ask(http.MethodPost, path, "ada", map[string]string{wire.KeyHeader: "monday"}, strings.NewReader(tt.first))
+			assert.Equal(t, tt.status, status, "first import: status; body: %s", answer)
 			env.importBody(path, tt.first+tt.more, map[string]string{wire.KeyHeader: "tuesday", wire.ContinuesHeader: "monday" + tt.suffix})
 			if got := env.query("SELECT count(*) FROM events"); got != "2" {
 				t.Errorf("%s events are stored, want 2", got)
 			}
 			header := map[string]string{wire.KeyHeader: "wednesday", wire.ContinuesHeader: "tuesday"}
-			status, _, answer := env.ask(http.MethodPost, path, "ada", header, strings.NewReader(strings.ReplaceAll(tt.first+tt.more, "5", "6")))
+			status, _, answer = env.ask(http.MethodPost, path, "ada", header, strings.NewReader(strings.ReplaceAll(tt.first+tt.more, "5", "6")))
 			assert.Equal(t, http.StatusUnprocessableEntity, status, "another log: status")
 			assert.Contains(t, answer, "--key", "another log")
 		})

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/api/wire"
 )
 
 func gzipped(t *testing.T, text string) string {
@@ -143,6 +144,27 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 	i = env.importBody("/v2/acme/import", fmt.Sprintf(row, 1)+fmt.Sprintf(row, 2), nil)
 	require.Len(t, i.Warnings, 2, "lines of an export: warnings")
 	assert.Regexp(t, `: channel \(2\)$`, i.Warnings[1].Message, "lines of an export: warning about unknown columns")
+}
+
+func TestABrokenQuoteIsReportedWithItsLine(t *testing.T) {
+	env := newTestEnv(t)
+	const header, row = "id,time,package,version\n", "r1,2026-11-02 09:30:00,rocket,1.0\n"
+	const message = "the row in line 3 has a broken quote"
+	broken := header + row + `r2,2026-11-02 09:30:00,rocket,"1.0` + "\n" + row
+
+	for _, path := range []string{"/v2/acme/import?dry_run=true", "/v2/acme/import"} {
+		status, _, answer := env.ask("POST", path, "ada", nil, strings.NewReader(broken))
+		assert.Equal(t, http.StatusBadRequest, status, "%s: status", path)
+		assert.Contains(t, answer, message, path)
+	}
+
+	// The quote is found while the body is compared with an earlier import, so no import begins.
+	key := map[string]string{wire.KeyHeader: "may"}
+	env.importBody("/v2/acme/import", header+row+row, key)
+	status, _, answer := env.ask("POST", "/v2/acme/import", "ada", key, strings.NewReader(broken))
+	assert.Equal(t, http.StatusBadRequest, status, "status with a used key")
+	assert.Contains(t, answer, `"broken-quote"`, "response with a used key")
+	assert.Contains(t, answer, message, "response with a used key")
 }
 
 // The values are as spreadsheets with German settings, word processors and PowerShell write them.

@@ -142,10 +142,10 @@ func (r *rows) ignore(column int) {
 	r.ignored[column] = ignored{i.count + 1, cmp.Or(i.line, r.table.Line)}
 }
 
-// Decode implements [imports.Decoder].
-func (r *rows) Decode(record []byte) (*event.Event, *imports.Log) {
+// Decode implements [imports.Decoder]. It decodes the table's current row.
+func (r *rows) Decode([]byte) (*event.Event, *imports.Log) {
 	var complete bool
-	r.fields, complete = r.table.Fields(record, r.fields)
+	r.fields, complete = r.table.Fields()
 	switch {
 	case !slices.ContainsFunc(r.fields, func(s string) bool { return s != "" }):
 		return nil, imports.Skip
