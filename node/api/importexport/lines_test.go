@@ -146,6 +146,15 @@ r8;2026-11-02 09:37:00;rocket;1.10;;;;;;;;;;;more
 	assert.Regexp(t, `: channel \(2\)$`, i.Warnings[1].Message, "lines of an export: warning about unknown columns")
 }
 
+// Spreadsheets drop the seconds when they save a file.
+func TestTheZoneOfAColumnAppliesToEachSpelling(t *testing.T) {
+	env := newTestEnv(t)
+	for _, spelling := range []string{"2026-11-02 10:30:00", "2026-11-02 10:30", "2026/11/2 10:30", "2026-11-02T09:30:00Z"} {
+		e := env.decode("id,time (Europe/Berlin),package\nr1," + spelling + ",rocket\n")
+		assert.Equal(t, "2026-11-02 09:30:00", e.Time.UTC().Format(time.DateTime), "time of %s", spelling)
+	}
+}
+
 func TestABrokenQuoteIsReportedWithItsLine(t *testing.T) {
 	env := newTestEnv(t)
 	const header, row = "id,time,package,version\n", "r1,2026-11-02 09:30:00,rocket,1.0\n"

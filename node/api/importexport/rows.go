@@ -29,6 +29,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event/privacy"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
+	"github.com/tallygate/tallygate/routing/protocol/collect/timestamp"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
 )
 
@@ -129,7 +130,7 @@ func columnZone(header string) (string, *time.Location) {
 func (r *rows) time() (time.Time, error) {
 	text := r.get("time")
 	if r.zone != nil {
-		if t, err := time.ParseInLocation(time.DateTime, text, r.zone); err == nil {
+		if t, err := timestamp.ParseIn(text, r.zone); err == nil {
 			text = t.Format(time.RFC3339Nano)
 		}
 	}

@@ -40,7 +40,10 @@ var (
 //     PostgreSQL, DuckDB and the standard libraries of languages write it. The zone is an offset, Z, UTC or GMT.
 //   - Unix time in seconds, milliseconds, microseconds or nanoseconds, also with a fraction.
 //     The number of digits determines the unit.
-func Parse(s string) (time.Time, error) {
+func Parse(s string) (time.Time, error) { return ParseIn(s, time.UTC) }
+
+// ParseIn is like [Parse], but a date and time without a zone is in the given location.
+func ParseIn(s string, in *time.Location) (time.Time, error) {
 	// Most times are RFC 3339, which package time reads fastest.
 	if t, err := time.ParseInLocation(time.RFC3339, s, time.UTC); err == nil {
 		return t.UTC(), nil
@@ -55,27 +58,30 @@ func Parse(s string) (time.Time, error) {
 
 	isNumber := strings.Trim(strings.Replace(s, "E+", "", 1), "0123456789.,E") == ""
 	if isNumber {
-		return parseNumber(strings.Replace(s, ",", ".", 1))
+		return parseNumber(strings.Replace(s, ",", ".", 1), in)
 	}
-	return parseCalendar(s)
+	return parseCalendar(s, in)
 }
 
 // parseCalendar reads a date, with or without a time of day and a zone.
-func parseCalendar(s string) (time.Time, error) {
+func parseCalendar(s string, in *time.Location) (time.Time, error) {
 	date := min(len(s), len("2006-01-02T"))
 	zone := strings.TrimLeft(s[date:], "0123456789:.,")
+	if zone != "" {
+		in = time.UTC
+	}
 
-	t, ok := parseAny(layouts, strings.TrimSuffix(s, zone))
+	t, ok := parseAny(layouts, strings.TrimSuffix(s, zone), in)
 	switch {
 	case !ok && yearLast.MatchString(s):
 		return time.Time{}, errOrder
 	case !ok:
 		return time.Time{}, errForm
 	case zone == "":
-		return t, nil
+		return t.UTC(), nil
 	}
 
-	z, ok := parseAny(zoneLayouts, zoneName.ReplaceAllString(strings.TrimSpace(zone), "$1"))
+	z, ok := parseAny(zoneLayouts, zoneName.ReplaceAllString(strings.TrimSpace(zone), "$1"), time.UTC)
 	if !ok {
 		return time.Time{}, errZone
 	}
@@ -84,9 +90,9 @@ func parseCalendar(s string) (time.Time, error) {
 }
 
 // parseAny parses s with the first layout that fits.
-func parseAny(layouts []string, s string) (time.Time, bool) {
+func parseAny(layouts []string, s string, in *time.Location) (time.Time, bool) {
 	for _, layout := range layouts {
-		if t, err := time.ParseInLocation(layout, s, time.UTC); err == nil {
+		if t, err := time.ParseInLocation(layout, s, in); err == nil {
 			return t, true
 		}
 	}
@@ -97,7 +103,7 @@ func parseAny(layouts []string, s string) (time.Time, bool) {
 var fractionDigits = map[int]int{9: 9, 10: 9, 12: 6, 13: 6, 15: 3, 16: 3, 18: 0, 19: 0}
 
 // parseNumber reads a Unix time, or a date and time without separators.
-func parseNumber(s string) (time.Time, error) {
+func parseNumber(s string, in *time.Location) (time.Time, error) {
 	if mantissa, _, hasExponent := strings.Cut(s, "E"); hasExponent {
 		v, err := strconv.ParseFloat(s, 64)
 		if err != nil {
@@ -114,9 +120,9 @@ func parseNumber(s string) (time.Time, error) {
 	beginsWithCentury := strings.HasPrefix(s, "19") || strings.HasPrefix(s, "20")
 	switch {
 	case len(s) == len("yyyymmddhhmmssSSS") && s == whole:
-		return parseCalendar(s[:14] + "." + s[14:])
+		return parseCalendar(s[:14]+"."+s[14:], in)
 	case !isUnix, len(whole) == len("yyyymmddhhmm") && beginsWithCentury:
-		return parseCalendar(s)
+		return parseCalendar(s, in)
 	}
 
 	n, err := strconv.ParseInt((whole + fraction + "000000000")[:len(whole)+more], 10, 64)

@@ -80,6 +80,17 @@ func TestTheLocalZoneDoesNotMatter(t *testing.T) {
 	assert.ErrorIs(t, err, errZone, "the name of the local zone")
 }
 
+func TestParseInAppliesToTimesWithoutAZone(t *testing.T) {
+	for _, s := range []string{
+		"2026-11-30 10:05:00", "2026-11-30 10:05", "2026-11-30T10:05:00", "2026/11/30 10:05", "20261130100500",
+		"2026-11-30T09:05:00Z", "2026-11-30 09:05 UTC", "2026-11-30 11:05:00+02", "1796029500",
+	} {
+		got, err := ParseIn(s, time.FixedZone("", 3600))
+		require.NoError(t, err, "ParseIn(%q)", s)
+		assert.Equal(t, time.Date(2026, 11, 30, 9, 5, 0, 0, time.UTC), got, "ParseIn(%q)", s)
+	}
+}
+
 // Most live events have such times.
 func TestRFC3339AllocatesNothing(t *testing.T) {
 	for _, s := range []string{"2026-11-30T09:05:00Z", "2026-11-30T10:05:00.123+01:00"} {
