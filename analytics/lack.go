@@ -44,10 +44,10 @@ func (a *Analytics) ExplainReportsLack(ctx context.Context) peers.Lack {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	has, err := a.reportedCoverage(ctx)
-	if err != nil || has.Lack == nil || !has.Lack.Any() {
+	if err != nil || !has.Lack.Any() {
 		return lack
 	}
-	return *has.Lack
+	return has.Lack
 }
 
 // AwaitRecorded waits until exports include every event that was acknowledged by now. The returned exports fail rather than omit
@@ -63,7 +63,7 @@ func (a *Analytics) AwaitRecorded(ctx context.Context) (archive.Exports, error) 
 	lack, err := peers.Await(ctx, peers.SettleTime, func() (peers.Lack, error) {
 		has, err := a.reportedCoverage(ctx)
 		recorded.Gaps = has.Gaps
-		return recorded.Lack(has, a.ReportsLack()), err
+		return recorded.Lack(has), err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("find out which events are stored: %w", err)

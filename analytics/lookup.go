@@ -26,7 +26,7 @@ func (a *Analytics) AwaitLookup(ctx context.Context) error {
 	recorded := a.manager.Recorded(ctx)
 	lack, err := peers.Await(ctx, peers.StallTime, func() (peers.Lack, error) {
 		has, err := a.reportedCoverage(ctx)
-		return recorded.Lack(has, a.ReportsLack()).WithoutFiles(), err
+		return recorded.Lack(has).WithoutFiles(), err
 	})
 	if err == nil && lack.Any() {
 		return fmt.Errorf("the analytics node lacks %s", lack)

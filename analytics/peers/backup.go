@@ -61,7 +61,7 @@ func (m *Manager) BeginBackup(ctx context.Context, own *CatchUp, caller Caller) 
 	// Ask the stores before the streams, so that no noted store is ahead of the noted streams.
 	for _, other := range Survey(ctx, caller, b.nodes, m.opts.Self) {
 		b.stored = append(b.stored, other.Coverage)
-		b.retentions[other.ID] = other.retention()
+		b.retentions[other.ID] = other.Retention
 	}
 	b.recorded = m.Recorded(ctx)
 
@@ -198,7 +198,7 @@ func (b *Backup) compare(ctx context.Context, source copySource) Lack {
 		return Lack{Unknown: "an unknown number of events (" + err.Error() + ")"}
 	}
 
-	lack := b.recorded.Lack(has, source.lacks())
+	lack := b.recorded.Lack(has)
 	if len(lack.Unread) > 0 {
 		return lack
 	}

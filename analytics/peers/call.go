@@ -45,7 +45,7 @@ const (
 	frameEnd   = 'z' // a value
 
 	maxFrame   = 1 << 20   // bytes in a data frame
-	maxValue   = 256 << 20 // bytes in the last frame; earlier releases accept only maxFrame
+	maxValue   = 256 << 20 // bytes in the last frame
 	maxRequest = 1 << 20
 )
 

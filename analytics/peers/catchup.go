@@ -163,7 +163,8 @@ func (c *CatchUp) copyFromPeer(ctx context.Context) {
 	others := Survey(ctx, c.opts.Caller, nodes, c.opts.Self)
 	allAnswered := c.silentMember(nodes, others) == ""
 	c.recordSurvey(nodes, others)
-	c.opts.Manager.opts.Retention.Join(slicesx.Map(others, Other.retention), allAnswered)
+	retentions := slicesx.Map(others, func(o Other) time.Duration { return o.Retention })
+	c.opts.Manager.opts.Retention.Join(retentions, allAnswered)
 
 	streams := c.opts.Manager.Streams() // first, so that no reader is ahead of our positions
 	var ours Coverage

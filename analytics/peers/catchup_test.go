@@ -69,7 +69,8 @@ func TestCopiesAreTriedInOrderAndRepeatedAfterAPause(t *testing.T) {
 		return func() error { tried = append(tried, node); return err }
 	}
 	long, short := upTo(1), upTo(1)
-	long.KeptSince, short.DeletesUntil = time.Now().AddDate(-1, 0, 0), time.Now().AddDate(0, -1, 0)
+	long.KeptSince, short.RetainsFrom = time.Now().AddDate(-1, 0, 0), time.Now().AddDate(0, -1, 0)
+	short.DeletesUntil = short.RetainsFrom
 	callers := importNodes{
 		"short": answering(short, failing("short", nil)),
 		"near":  answering(long, failing("near", &Failure{Code: codeCopying})),

@@ -32,7 +32,7 @@ func isCopying(err error) bool {
 
 // copyRequest asks for a copy of a store.
 type copyRequest struct {
-	Backup bool `json:"backup,omitempty"` // the copy is for a backup, so it may lack month files; older versions ignore this
+	Backup bool `json:"backup,omitempty"` // the copy is for a backup, so it may lack month files
 }
 
 // copyHead is the header that precedes the database file in a copy.
@@ -43,9 +43,8 @@ type copyHead struct {
 
 	Retention *time.Duration `json:"retention,omitempty"` // see [status.CopyInfo]
 
-	// Older versions don't send these.
-	Coverage *Coverage       `json:"coverage,omitempty"` // just before the snapshot
-	History  json.RawMessage `json:"history,omitempty"`  // see [history]
+	Coverage Coverage        `json:"coverage"`          // just before the snapshot
+	History  json.RawMessage `json:"history,omitempty"` // see [history]
 }
 
 // copyFrom copies another node's store, merges our store into the copy, and replaces our store with the result.
@@ -257,8 +256,8 @@ func (c *CatchUp) sendCopy(ctx context.Context, w io.Writer, snapshot func(conte
 		Contents:  contents,
 		Gaps:      joinGaps(slices.Concat(before.Gaps, c.opts.Gaps.List())),
 		Size:      info.Size(),
-		Retention: before.Retention,
-		Coverage:  &before,
+		Retention: &before.Retention,
+		Coverage:  before,
 		History:   held,
 	})
 	if err != nil {

@@ -15,23 +15,24 @@ type Coverage struct {
 	Positions []store.Position `json:"positions"`
 	Gaps      []ingest.Gap     `json:"gaps"`
 	Partial   bool             `json:"partial,omitempty"` // month files are missing, so the store can't be copied
-	Lack      *Lack            `json:"lack,omitempty"`    // see [CatchUp.Incomplete]; older versions don't send it
+	Lack      Lack             `json:"lack"`              // see [CatchUp.Incomplete]
 
 	// Nodes may differ in their retention.
-	KeptSince    time.Time `json:"kept_since,omitzero"`    // the first day with rows in the retention; zero from older versions
+	KeptSince    time.Time `json:"kept_since,omitzero"`    // the first day with rows in the retention, or else the present time
 	DeletesUntil time.Time `json:"deletes_until,omitzero"` // see [store.Store.DeletesUntil]
-	// DeletesUntil is derived from RetainsFrom and Expired. Older versions don't send these two fields.
+	// DeletesUntil is derived from RetainsFrom and Expired.
 	RetainsFrom time.Time      `json:"retains_from,omitzero"`
 	Expired     []store.Period `json:"expired,omitempty"`
-	// Retention is the retention in force; zero means forever. Older versions don't send it.
-	Retention *time.Duration `json:"retention,omitempty"`
+	// Retention is the retention in force; zero means forever.
+	Retention time.Duration `json:"retention"`
 	// WillRetainFrom is what RetainsFrom would be under a shorter retention that doesn't apply yet. It is zero if no such change
 	// is pending.
 	WillRetainFrom time.Time `json:"will_retain_from,omitzero"`
-	// Longer lists the IDs of the members that are known to have a longer retention. Older versions don't send it.
+	// Longer lists the IDs of the members that are known to have a longer retention.
 	Longer []string `json:"longer,omitempty"`
 
-	Totals bool `json:"totals,omitempty"` // the node serves PathTotals; older versions don't
+	// Totals is always true. Without it, a node of 0.9.0 doesn't compare the totals of expired days.
+	Totals bool `json:"totals,omitempty"`
 
 	// These fields are set only for this node's own store.
 	filesLost      int64     // see [store.Store.FilesLost]
@@ -56,22 +57,14 @@ const expiryLag = 3 * 24 * time.Hour
 
 // outlasts reports whether this store keeps rows of a period that the other store deletes.
 func (c Coverage) outlasts(other Coverage) bool {
-	since := c.KeptSince
-	if since.IsZero() { // an older version: it may have rows of all days that it doesn't delete
-		since = c.DeletesUntil.Add(expiryLag)
-	}
-
-	if len(other.Expired) == 0 {
-		return since.Before(other.DeletesUntil)
-	}
-	if since.Before(other.RetainsFrom) {
+	if c.KeptSince.Before(other.RetainsFrom) {
 		return true
 	}
 
 	// Ignore periods that both stores have deleted. For example, both delete March, their retention is raised, and January is
 	// imported. Each store then keeps rows from before a period that the other has deleted, but neither outlasts the other.
 	for _, deleted := range other.Expired {
-		if since.Before(deleted.To) && !c.hasDeleted(deleted) {
+		if c.KeptSince.Before(deleted.To) && !c.hasDeleted(deleted) {
 			return true
 		}
 	}

@@ -86,7 +86,7 @@ func TestCoveragesBehaveLikeSetsOfMessages(t *testing.T) {
 
 func TestStoreContainsAnotherOnlyIfItKeepsItsRows(t *testing.T) {
 	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
-	deleting := Coverage{DeletesUntil: day(10)}
+	deleting := Coverage{RetainsFrom: day(10), DeletesUntil: day(10)}
 	expired := func(from, to int) Coverage { // it has rows from the first day on
 		return Coverage{KeptSince: day(1), DeletesUntil: day(to), Expired: []store.Period{{From: day(from), To: day(to)}}}
 	}
@@ -96,17 +96,14 @@ func TestStoreContainsAnotherOnlyIfItKeepsItsRows(t *testing.T) {
 		ours, other Coverage
 		want        bool
 	}{
-		"its first day is kept here":        {ours: deleting, other: Coverage{KeptSince: day(10)}, want: true},
-		"its first day is deleted here":     {ours: deleting, other: Coverage{KeptSince: day(9)}, want: false},
-		"older version, similar retention":  {ours: deleting, other: Coverage{DeletesUntil: day(7)}, want: true},
-		"older version, longer retention":   {ours: deleting, other: Coverage{DeletesUntil: day(6)}, want: false},
-		"older version without a retention": {ours: deleting, other: Coverage{}, want: false},
-		"neither has a retention":           {ours: Coverage{}, other: Coverage{}, want: true},
-		"the same days have expired":        {ours: expired(5, 8), other: expired(5, 8), want: true},
-		"an earlier day has expired here":   {ours: expired(4, 8), other: expired(5, 8), want: false},
-		"a later day has expired here":      {ours: expired(5, 9), other: expired(5, 8), want: false},
-		"its first day will expire here":    {ours: limited, other: expired(5, 8), want: false},
-		"files are missing here":            {ours: Coverage{Partial: true}, other: Coverage{}, want: false},
+		"its first day is kept here":      {ours: deleting, other: Coverage{KeptSince: day(10)}, want: true},
+		"its first day is deleted here":   {ours: deleting, other: Coverage{KeptSince: day(9)}, want: false},
+		"neither has a retention":         {ours: Coverage{}, other: Coverage{}, want: true},
+		"the same days have expired":      {ours: expired(5, 8), other: expired(5, 8), want: true},
+		"an earlier day has expired here": {ours: expired(4, 8), other: expired(5, 8), want: false},
+		"a later day has expired here":    {ours: expired(5, 9), other: expired(5, 8), want: false},
+		"its first day will expire here":  {ours: limited, other: expired(5, 8), want: false},
+		"files are missing here":          {ours: Coverage{Partial: true}, other: Coverage{}, want: false},
 	} {
 		assert.Equal(t, test.want, test.ours.Contains(test.other), "%s: our store contains the other", name)
 	}

@@ -2,11 +2,9 @@ package peers
 
 import (
 	"context"
-	"fmt"
 	"io"
 
 	"github.com/tallygate/tallygate/analytics/exports"
-	"github.com/tallygate/tallygate/analytics/report"
 )
 
 // Exports writes exports. *exports.Exporter implements it for this node's store.
@@ -38,15 +36,11 @@ type RemoteExports struct {
 
 // Write implements [Exports].
 func (r RemoteExports) Write(ctx context.Context, w io.Writer, q exports.Query) (exports.Result, error) {
-	result, err := answer[exports.Result](ctx, r.Remote, w, exportRequest{q, r.events})
-	if lacksResolvedVersion(err) {
-		err = fmt.Errorf("%w: %w", exports.ErrQuery, report.ErrOlderNode)
-	}
-	return result, err
+	return answer[exports.Result](ctx, r.Remote, w, exportRequest{q, r.events})
 }
 
 // With returns a copy of r whose exports succeed only on a store that contains all the given events. Each export checks the store
-// again, because another node may answer after a crash. Nodes of older versions skip the check.
+// again, because another node may answer after a crash.
 func (r RemoteExports) With(events Recorded) RemoteExports {
 	r.events = &events
 	return r
@@ -60,7 +54,7 @@ func (r RemoteExports) Stored(ctx context.Context) (Coverage, error) {
 // positionsRequest asks for the [Coverage] of the store that answers other queries.
 type positionsRequest struct {
 	Waits    bool `json:"waits,omitempty"`    // see [CatchUp.awaitedCoverage]
-	Verifies bool `json:"verifies,omitempty"` // see [CatchUp.VerifyFiles]; older versions ignore it
+	Verifies bool `json:"verifies,omitempty"` // see [CatchUp.VerifyFiles]
 }
 
 func (positionsRequest) path() string { return PathPositions }

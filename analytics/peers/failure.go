@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"cmp"
 	"errors"
 
 	"github.com/tallygate/tallygate/analytics/exports"
@@ -16,7 +15,7 @@ import (
 type Failure struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
-	Reason  string `json:"reason,omitempty"` // the reason of a [sql.Refused]; earlier releases don't send it
+	Reason  string `json:"reason,omitempty"` // the reason of a [sql.Refused]
 	is      error
 }
 
@@ -79,7 +78,7 @@ func codeOf(err error) string {
 func (f *Failure) resolve() *Failure {
 	switch f.Code {
 	case "refused":
-		f.is = &sql.Refused{Reason: cmp.Or(f.Reason, f.Message)}
+		f.is = &sql.Refused{Reason: f.Reason}
 	case "failed":
 		f.is = &sql.Failed{Err: errors.New(f.Message)}
 	}
@@ -89,7 +88,7 @@ func (f *Failure) resolve() *Failure {
 		}
 	}
 
-	// ErrBehind is recognized by its message. It can't get its own code, because earlier releases try the next node only for codes
+	// ErrBehind is recognized by its message. It can't get its own code, because nodes of 0.9.0 try the next node only for codes
 	// that they know.
 	if f.Message == ErrBehind.Error() {
 		f.is = ErrBehind

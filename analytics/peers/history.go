@@ -65,7 +65,7 @@ func (c *CatchUp) historyOf(ctx context.Context, before Coverage) (json.RawMessa
 		Gaps:      before.Gaps,
 		KeptSince: before.KeptSince,
 		Expired:   before.Expired,
-		Retention: *before.Retention,
+		Retention: before.Retention,
 	})
 }
 
@@ -99,8 +99,8 @@ func (h history) isMissingFrom(has Coverage, now time.Time) bool {
 // totals are never deleted.
 func (h history) hasMonthsMissingFrom(later json.RawMessage) bool {
 	var has history
-	if err := json.Unmarshal(later, &has); err != nil || has.Months == nil {
-		return false // the later backup came from a node of an earlier release
+	if err := json.Unmarshal(later, &has); err != nil {
+		return false
 	}
 
 	for month, counts := range h.Months {
@@ -124,12 +124,12 @@ const (
 // lostHistory describes the events that the copied store has lost, or returns "". If an earlier backup is given, the store is
 // also compared with that backup.
 func (h copyHead) lostHistory(earlier *status.EarlierBackup) (string, error) {
-	if earlier != nil && h.Coverage != nil {
+	if earlier != nil {
 		var had history
 		if err := json.Unmarshal(earlier.History, &had); err != nil {
 			return "", fmt.Errorf("read which events %s has: %w", earlier.Name, err)
 		}
-		if had.isMissingFrom(*h.Coverage, time.Now()) || had.hasMonthsMissingFrom(h.History) {
+		if had.isMissingFrom(h.Coverage, time.Now()) || had.hasMonthsMissingFrom(h.History) {
 			return fmt.Sprintf(lacksEarlierBackup, earlier.Name), nil
 		}
 	}

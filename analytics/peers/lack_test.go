@@ -22,7 +22,7 @@ func TestAwaitLastsAsLongAsTheStoreGetsCloser(t *testing.T) {
 		"it reads slowly for minutes": {func(d time.Duration) Lack { return unread(20 - d/(StallTime/2)) }, ""},
 		"it stalls":                   {func(time.Duration) Lack { return unread(2) }, "2 batches of events of node a, not stored yet"},
 		"a file stays missing":        {func(time.Duration) Lack { return Lack{Months: []string{"2026-03"}} }, lacksFiles},
-		"an older node gives no reason": {
+		"gossip gives no reason": {
 			func(time.Duration) Lack { return Peer{Name: "b", Incomplete: true}.Announced().WithoutFiles() }, "events that node b lacks",
 		},
 	} {

@@ -97,14 +97,9 @@ func (m *Manager) RecordedBy(ctx context.Context, node string) (RecordedStream, 
 	}, err
 }
 
-// Lack returns the recorded batches that a store hasn't read yet, plus anything else that its coverage reports as missing. The
-// coverage of an older release doesn't say what is missing, so the parameter "announced", which comes from gossip, is used instead.
-func (r *Recorded) Lack(has Coverage, announced Lack) Lack {
-	lack := announced
-	if has.Lack != nil {
-		lack = *has.Lack
-	}
-
+// Lack returns the recorded batches that a store hasn't read yet, plus anything else that its coverage reports as missing.
+func (r *Recorded) Lack(has Coverage) Lack {
+	lack := has.Lack
 	lack.Unread = nil // batches written after the snapshot don't matter
 	for _, s := range r.Streams {
 		lack.addUnread(labelOf(r.nodes, s.Node), s.Unread(has.Positions))
@@ -119,7 +114,7 @@ func (r *Recorded) check(ctx context.Context, own *Queries) error {
 		return err
 	}
 
-	missing := Lack{Unread: r.Lack(stored, Lack{}).Unread}
+	missing := Lack{Unread: r.Lack(stored).Unread}
 	for _, g := range stored.Gaps {
 		if len(without(g, r.Gaps)) > 0 {
 			missing.Gaps = "events of node " + g.Node

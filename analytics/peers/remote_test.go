@@ -66,10 +66,6 @@ func TestErrorsKeepTheirIdentityOnOtherNodes(t *testing.T) {
 	var refused *sql.Refused
 	require.ErrorAs(t, failureOf(&sql.Refused{Reason: "why"}).resolve(), &refused, "a refused statement")
 	assert.Equal(t, "why", refused.Reason, "reason of the refusal")
-
-	old := (&Failure{Code: "refused", Message: "refused: why"}).resolve()
-	require.ErrorAs(t, old, new(*sql.Refused), "a statement that an earlier release refused")
-	assert.EqualError(t, old, "refused: why", "a statement that an earlier release refused")
 }
 
 func TestExportsNeedAStoreWithNoMoreGaps(t *testing.T) {

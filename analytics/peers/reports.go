@@ -126,8 +126,7 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 	return nil, unknownMethod(q.Method)
 }
 
-// ofSources ends the names of methods that count sources. Older nodes would count events for a unit that they don't know, but they
-// refuse an unknown method.
+// ofSources ends the names of methods that count sources. Nodes of 0.9.0 send these names.
 const ofSources = "-of-sources"
 
 func askReport[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, error) {
@@ -135,18 +134,7 @@ func askReport[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, e
 	if q.Per == report.PerSource {
 		q.Method += ofSources
 	}
-
-	out, err := answer[Out](ctx, r, io.Discard, q)
-	if !lacksResolvedVersion(err) {
-		return out, err
-	}
-	if q.Query.MustResolve {
-		return out, report.ErrOlderNode
-	}
-
-	out, err = answer[Out](ctx, r, io.Discard, q.withRecordedVersions())
-	addResolvedList(out)
-	return out, err
+	return answer[Out](ctx, r, io.Discard, q)
 }
 
 // Totals implements [Reports].

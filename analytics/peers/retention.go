@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/ingest"
-	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/spool"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
@@ -38,18 +37,6 @@ func (c Coverage) Planned() Coverage {
 	return c
 }
 
-// retention returns the retention that is in force for the store. Older versions don't report it, so for them it is derived from
-// the first day that the store retains.
-func (o Other) retention() time.Duration {
-	switch {
-	case o.Retention != nil:
-		return *o.Retention
-	case o.retainsFrom().IsZero():
-		return retention.Forever
-	}
-	return time.Since(o.retainsFrom()).Truncate(24 * time.Hour)
-}
-
 // Longer returns the IDs of the members that this node knows to have a longer retention than the node whose ID is given.
 func (m *Manager) Longer(store string) []string { return m.opts.Owner.Longer(store) }
 
@@ -69,23 +56,15 @@ func (m *Manager) Awaited(store string, longer []string, leaving string) string 
 	return ""
 }
 
-// retainsFrom returns the first day within the store's retention. It also works with the coverage that older versions report.
-func (c Coverage) retainsFrom() time.Time {
-	if len(c.Expired) == 0 {
-		return c.DeletesUntil
-	}
-	return c.RetainsFrom
-}
-
 // keepsLonger reports whether this store or its archive keeps rows that the other store deletes, or would delete if it had them.
 func (c Coverage) keepsLonger(other Coverage) bool {
 	archivesDeletedDays := c.holdsRows && len(other.Expired) > 0
-	return archivesDeletedDays || c.outlasts(other) || c.retainsFrom().Add(expiryLag).Before(other.retainsFrom())
+	return archivesDeletedDays || c.outlasts(other) || c.RetainsFrom.Add(expiryLag).Before(other.RetainsFrom)
 }
 
 // longestFirst sorts stores by retention, the longest first. Stores are copied in this order.
 func longestFirst(a, b Other) int {
-	return cmp.Or(a.retainsFrom().Compare(b.retainsFrom()), a.DeletesUntil.Compare(b.DeletesUntil))
+	return cmp.Or(a.RetainsFrom.Compare(b.RetainsFrom), a.DeletesUntil.Compare(b.DeletesUntil))
 }
 
 // checkLastResort returns an error if the store to be copied has a shorter retention than ours, and a member may have events that

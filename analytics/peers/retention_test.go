@@ -12,7 +12,8 @@ import (
 
 func TestShorterRetentionIsCopiedLast(t *testing.T) {
 	keeping := func(days int, c Coverage) Coverage {
-		c.DeletesUntil = time.Now().AddDate(0, 0, -days)
+		c.RetainsFrom = time.Now().AddDate(0, 0, -days)
+		c.DeletesUntil = c.RetainsFrom
 		return c
 	}
 	from := Other{Peer{ID: "short", Analytics: true, Alive: true}, keeping(30, upTo(9))}
@@ -52,7 +53,7 @@ func TestShorterRetentionIsCopiedLast(t *testing.T) {
 func TestAnArchivingStoreReadsStreamsBeforeItCopies(t *testing.T) {
 	limit := time.Now().AddDate(0, 0, -90)
 	ours, theirs := upTo(5), upTo(9)
-	ours.KeptSince, ours.DeletesUntil = time.Now(), limit
+	ours.KeptSince, ours.RetainsFrom, ours.DeletesUntil = time.Now(), limit, limit
 	theirs.RetainsFrom, theirs.Expired = limit, []store.Period{{From: limit.AddDate(0, 0, -1), To: limit}}
 
 	from := Other{Peer{ID: "a", Analytics: true, Alive: true}, theirs}

@@ -110,7 +110,7 @@ func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 	}
 	ours.Gaps = c.opts.Gaps.List()
 	ours.Partial = s.Partial()
-	ours.Lack = new(c.Incomplete())
+	ours.Lack = c.Incomplete()
 	ours.filesLost = s.FilesLost()
 	ours.holdsRows = s.HoldsRows()
 	ours.missingHeldRow = s.OldestMissingHeldRow()
@@ -122,7 +122,7 @@ func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 	ours.Expired, _ = s.ExpiredPeriods() // the database was open just now
 
 	keeper := c.opts.Manager.opts.Retention
-	ours.Retention = new(keeper.InForce())
+	ours.Retention = keeper.InForce()
 	shorter, _ := keeper.Pending()
 	if shorter != nil {
 		ours.WillRetainFrom = now.Add(-shorter.To).UTC().Truncate(24 * time.Hour)

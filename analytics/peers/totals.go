@@ -26,9 +26,9 @@ type comparison struct {
 type dayPair struct{ ours, theirs store.DayTotal }
 
 // compareDays returns the days that have expired in at least one of the two stores. If a store doesn't have the day, its side of
-// the pair is the zero value. The list is empty if the other node runs an older version.
+// the pair is the zero value.
 func (c *CatchUp) compareDays(ctx context.Context, ours Coverage, other Other) (pairs []dayPair, err error) {
-	if !other.Totals || len(ours.Expired)+len(other.Expired) == 0 {
+	if len(ours.Expired)+len(other.Expired) == 0 {
 		return nil, nil
 	}
 

@@ -52,18 +52,17 @@ func TestTotalsAreComparedForDaysThatExpiredElsewhere(t *testing.T) {
 	_, err := c.opts.Store.Write(t.Context(), []store.Message{{Node: "a", Sequence: 1, Events: []*event.Event{e, e}}})
 	require.NoError(t, err)
 	for name, test := range map[string]struct {
-		node         string
-		theirs       store.DayTotal
-		serves, want bool
+		node   string
+		theirs store.DayTotal
+		want   bool
 	}{
-		"the same total":   {node: "a", theirs: store.DayTotal{Day: day, Events: 2, Expired: true}, serves: true, want: true},
-		"a lower total":    {node: "a", theirs: store.DayTotal{Day: day, Events: 1, Expired: true}, serves: true, want: false},
-		"both have rows":   {node: "a", theirs: store.DayTotal{Day: day, Events: 1}, serves: true, want: true}, // positions decide
-		"no answer":        {node: "down", theirs: store.DayTotal{}, serves: true, want: false},
-		"an older version": {node: "down", theirs: store.DayTotal{}, want: true},
+		"the same total": {node: "a", theirs: store.DayTotal{Day: day, Events: 2, Expired: true}, want: true},
+		"a lower total":  {node: "a", theirs: store.DayTotal{Day: day, Events: 1, Expired: true}, want: false},
+		"both have rows": {node: "a", theirs: store.DayTotal{Day: day, Events: 1}, want: true}, // positions decide
+		"no answer":      {node: "down", theirs: store.DayTotal{}, want: false},
 	} {
 		c.opts.Caller = importNodes{"a": handle(func(context.Context, time.Time, io.Writer) (any, error) { return []store.DayTotal{test.theirs}, nil })}
-		other := Other{Peer{ID: test.node}, Coverage{Totals: test.serves, Expired: []store.Period{{}}, DeletesUntil: day.AddDate(0, 0, 1)}}
+		other := Other{Peer{ID: test.node}, Coverage{Expired: []store.Period{{}}, DeletesUntil: day.AddDate(0, 0, 1)}}
 		assert.Equal(t, test.want, c.TotalsAreIn(t.Context(), Coverage{}, other), "%s: the other store has our totals", name)
 	}
 }

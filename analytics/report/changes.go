@@ -20,8 +20,8 @@ type Changes struct {
 	Rows  []Change `json:"rows"`  // as from [Reader.Top]
 	Moved []Change `json:"moved"` // values whose count changed most, largest difference first
 
-	// Total is the count of all values, including those beyond the limit. It is zero from older nodes, and for a variable, whose
-	// items may add up to more than its events.
+	// Total is the count of all values, including those beyond the limit. It is zero for a variable, whose items
+	// may add up to more than its events.
 	Total int64 `json:"total,omitempty"`
 
 	// Compared is false if the earlier period can't be counted: its events have expired, or there

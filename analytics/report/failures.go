@@ -18,7 +18,7 @@ type Failure struct {
 	Last      time.Time `json:"last"`
 
 	// Pulls is the number of clients whose pulls of an image failed, however many layers and retries were involved. It is zero
-	// for other packages, and in the answers of older nodes.
+	// for other packages.
 	Pulls int64 `json:"pulls,omitempty"`
 	Layer bool  `json:"layer,omitempty"` // the latest failed request was for a layer
 

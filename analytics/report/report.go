@@ -41,18 +41,15 @@ type Query struct {
 	// ignore it.
 	Measure Measure
 
-	// OnlyFailed limits [Reader.Events] to downloads that were refused or have failed. Older nodes ignore it.
+	// OnlyFailed limits [Reader.Events] to downloads that were refused or have failed.
 	OnlyFailed bool `json:",omitempty"`
 
-	// WithTags makes [Reader.Redirects] list the tags of images instead of files. Older nodes ignore it.
+	// WithTags makes [Reader.Redirects] list the tags of images instead of files.
 	WithTags bool `json:",omitempty"`
 
 	// WithTotal makes [Reader.Top] set each row's Total to the count of the whole query, without reading anything twice. It stays
-	// zero where [Changes.Total] does, and for [ByVariable]. Older nodes ignore it.
+	// zero where [Changes.Total] does, and for [ByVariable].
 	WithTotal bool `json:",omitempty"`
-
-	// MustResolve makes a report with [ByResolvedVersion] fail if an older node answers it. By default, that node is asked for [ByVersion].
-	MustResolve bool `json:"-"`
 
 	names        *Names // renames and transfers in the store that is queried
 	withExcluded bool   // also select the rows that exclusions cover

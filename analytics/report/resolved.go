@@ -1,7 +1,6 @@
 package report
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,9 +13,6 @@ import (
 // A pull of "latest" is recorded with that tag as its version, and with the digest that it delivered. The store's table
 // image_tags records the release tags that have pointed to each digest. Reports look the digest up when they read rows or totals,
 // so a tag that becomes known later also names the earlier pulls.
-
-// ErrOlderNode is returned if a query must resolve versions, and the node that answers it can't.
-var ErrOlderNode = errors.New("an analytics node is too old for resolved_version; upgrade all analytics nodes, or use version")
 
 // ReleaseDimension returns the dimension that tells the releases of a package apart. p is nil for a deleted package. Only images
 // need [ByResolvedVersion]. For other packages, [ByVersion] has the same values and is quicker to read.

@@ -42,10 +42,9 @@ type Position struct {
 	// to messages that no longer exist.
 	Incarnation string `json:"incarnation"`
 	Sequence    uint64 `json:"sequence"`
-	// Retention is how long the reader keeps events, or [Forever]. Older versions send zero.
+	// Retention is how long the reader keeps events, or [Forever].
 	Retention time.Duration `json:"retention,omitempty"`
-	// InForce is the retention that applies at present. It is longer than Retention while a shorter setting is pending. Older
-	// versions send zero.
+	// InForce is the retention that applies at present. It is longer than Retention while a shorter setting is pending.
 	InForce time.Duration `json:"in_force,omitempty"`
 }
 

@@ -63,7 +63,6 @@ func (in *ReportQuery) query(c *Call, now time.Time) (q report.Query, err error)
 	if err != nil {
 		return q, invalidParameter("filter", err.Error())
 	}
-	q.MustResolve = q.FiltersBy(report.ByResolvedVersion)
 	return q, nil
 }
 

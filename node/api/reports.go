@@ -88,7 +88,6 @@ type RankingQuery struct {
 
 func (in *RankingQuery) query(c *Call, now time.Time) (report.Query, error) {
 	q, err := in.ReportQuery.query(c, now)
-	q.MustResolve = q.MustResolve || in.By == report.ByResolvedVersion
 	return q, cmp.Or(err, known("by", in.By))
 }
 
@@ -233,8 +232,6 @@ func mountReport[In, Out any](a *API, name, id, summary string, read func(contex
 // reportError returns the response for an error of [Reports], or nil for nil.
 func (c *Call) reportError(err error) error {
 	switch {
-	case errors.Is(err, report.ErrOlderNode):
-		return invalidParameter("", err.Error())
 	case errors.Is(err, report.ErrExpired):
 		return &Error{Status: http.StatusUnprocessableEntity, Code: "events-expired", Message: err.Error()}
 	case errors.Is(err, report.ErrBehind):

@@ -89,23 +89,21 @@ func (s *handler) failedRequests(w http.ResponseWriter, r *http.Request, user *c
 	})
 	data.More = len(list) > eventsPerPage
 	for _, e := range list[:min(len(list), eventsPerPage)] {
-		if row, ok := s.newFailedDownload(st, e); ok {
-			data.Rows = append(data.Rows, row)
-		}
+		data.Rows = append(data.Rows, s.newFailedDownload(st, e))
 	}
 
 	s.addNotFound(r.Context(), st, &data)
 	return s.Render(w, r, http.StatusOK, "failed.gohtml", data)
 }
 
-// newFailedDownload returns the row of an event. ok is false if the event hasn't failed, because an older node has answered.
-func (s *handler) newFailedDownload(st state, e report.Event) (row failedDownload, ok bool) {
+// newFailedDownload returns the row of a download that was refused or has failed.
+func (s *handler) newFailedDownload(st state, e report.Event) failedDownload {
 	value := map[string]string{}
 	for i, v := range e.Values {
 		value[failedColumns[i]] = v
 	}
 
-	row = failedDownload{
+	row := failedDownload{
 		Time:    e.Time.In(st.period.Zone),
 		Address: value["domain"] + value["path"],
 		Package: value["owner"] + "/" + value["package"],
@@ -119,7 +117,7 @@ func (s *handler) newFailedDownload(st state, e report.Event) (row failedDownloa
 	case event.Failed:
 		row.Reason = "Failed with " + value["status"] + " at " + cmp.Or(value["origin_host"], "its origin")
 	}
-	return row, row.Reason != ""
+	return row
 }
 
 // addNotFound adds the 404s of the shown owner's hosts. They belong to no package and may contain what people have typed, so

@@ -56,7 +56,7 @@ func (g *variableGroup) postpone() {
 }
 
 // loadTogether loads all of the group's panels with one report, and reports whether that succeeded. If not, the panels may still
-// load one by one: a single panel needs less memory and time, and analytics nodes of earlier releases don't support groups.
+// load one by one: a single panel needs less memory and time.
 func (s *handler) loadTogether(ctx context.Context, st state, g *variableGroup) bool {
 	var share report.Dimension
 	if st.showsShares() {

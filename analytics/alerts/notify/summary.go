@@ -149,7 +149,7 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 		return failed(err)
 	}
 
-	// Analytics nodes of earlier releases can't list companies. The summary is still useful without them.
+	// The summary is still useful without companies.
 	companies, err := s.addCompanies(ctx, sum, q, c)
 	if err != nil {
 		s.opts.Logger.Warn("cannot list companies for a summary", "err", err)

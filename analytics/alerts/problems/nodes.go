@@ -44,7 +44,7 @@ type Node struct {
 	GatewaySince time.Time
 }
 
-// Observed is what a node reports about itself. Nodes of earlier releases report nothing.
+// Observed is what a node reports about itself.
 type Observed struct {
 	Faults []Fault `json:"faults,omitempty"`
 

@@ -134,7 +134,7 @@ func (l failures) requests() (n int64) {
 	return n
 }
 
-// pulls returns the number of failed pulls. Older nodes report only the number of requests, which is used instead.
+// pulls returns the number of failed pulls. For packages that aren't images, each request counts.
 func (l failures) pulls() (n int64) {
 	for _, f := range l {
 		n += cmp.Or(f.Pulls, f.Requests)

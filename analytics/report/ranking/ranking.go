@@ -196,7 +196,7 @@ func (r Reader) describeGroup(ctx context.Context, g group, rows map[string]*Row
 	})
 	all.Go(func() error {
 		q := report.Query{Owner: g.Owner, From: report.DaysAfter(r.Now.UTC(), -recentDays), To: r.Now, Measure: g.Measure}
-		versions, _ = r.Reports.Pairs(ctx, q.Where(only), [2]report.Dimension{report.ByPackage, report.ByResolvedVersion}, trend.MaxPackages) // older nodes can't answer it
+		versions, _ = r.Reports.Pairs(ctx, q.Where(only), [2]report.Dimension{report.ByPackage, report.ByResolvedVersion}, trend.MaxPackages) // the list is useful without versions
 		return ctx.Err()
 	})
 	if err := all.Wait(); err != nil {

@@ -138,8 +138,8 @@ func (r Reader) firstDayWith(ctx context.Context, q report.Query, m report.Measu
 }
 
 // KnownSources returns the query for the sources to show next to q's measure. It uses [report.Measure.Sources], but falls back to all
-// sources if the store doesn't know which sources downloaded. This happens for days that expired in version 0.5.0 or earlier, and on
-// nodes of such a version. The only way to tell is that a report with the measure fails, so KnownSources probes with a cheap series.
+// sources if the store doesn't know which sources downloaded. This happens for days that expired in version 0.5.0 or earlier.
+// The only way to tell is that a report with the measure fails, so KnownSources probes with a cheap series.
 func (r Reader) KnownSources(ctx context.Context, q report.Query) (report.Query, error) {
 	q.Measure = q.Measure.Sources()
 	if q.Measure == report.UniqueSources {
@@ -149,7 +149,7 @@ func (r Reader) KnownSources(ctx context.Context, q report.Query) (report.Query,
 	probe := r.InUTC(q)
 	probe.Filters, probe.Bots = nil, false // so that daily totals answer
 	_, err := r.Reports.Series(ctx, probe, report.Day)
-	if errors.Is(err, report.ErrExpired) || errors.Is(err, report.ErrQuery) {
+	if errors.Is(err, report.ErrExpired) || errors.Is(err, report.ErrPoints) {
 		q.Measure = report.UniqueSources
 		return q, nil
 	}
