@@ -48,7 +48,7 @@ type Subscription struct {
 	Key       string    `json:"key"` // authorizes the links in messages
 	CreatedAt time.Time `json:"created_at"`
 
-	// SigningKey signs the requests to a generic webhook. Subscriptions created by earlier releases have none.
+	// SigningKey signs the requests to a generic webhook. Subscriptions created by 0.2.0 and older have none.
 	SigningKey string `json:"signing_key,omitempty"`
 
 	// Automatic marks a subscription that the service created itself, to carry messages about releases or important changes to an
@@ -89,31 +89,12 @@ type Subscription struct {
 	version uint64
 }
 
-// Subscriptions are secrets of the catalog: addresses and URLs of webhooks are encrypted, and nodes
-// of earlier releases replicate them without knowing their contents.
-//
-// A leader that runs an earlier release drops unknown fields when it saves a subscription. To prevent that, subscriptions that
-// need newer fields are stored under a newer prefix, where earlier releases don't look.
-var secretPrefixes = []string{"notifications/", "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"}
+// Subscriptions are secrets of the catalog, so that addresses and URLs of webhooks are encrypted.
+const secretPrefix = "notifications/"
 
-// secretName returns the name of the subscription's secret. It never changes.
-func (sub *Subscription) secretName() string {
-	hasLaterKind := slices.ContainsFunc(sub.Kinds, func(k Kind) bool { return k != OriginFailure && k != WeeklySummary })
-
-	// The prefix depends on the newest feature that the subscription uses.
-	prefix := secretPrefixes[0]
-	switch {
-	case slices.Contains(sub.Kinds, ClusterProblem):
-		prefix = secretPrefixes[4]
-	case sub.Automatic:
-		prefix = secretPrefixes[3]
-	case sub.SigningKey != "":
-		prefix = secretPrefixes[2]
-	case sub.SegmentID != "" || hasLaterKind:
-		prefix = secretPrefixes[1]
-	}
-	return prefix + sub.UserID + "/" + sub.ID
-}
+// secretPrefixes are the prefixes to read. 0.9.0 and older chose among them by the features of a subscription, and 0.9.0 reads
+// all five. Saving a subscription renames its secret to secretPrefix.
+var secretPrefixes = []string{secretPrefix, "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"}
 
 // secret returns the secret of a user's subscription, or nil.
 func secret(view *catalog.View, userID, id string) *catalog.Secret {
@@ -302,7 +283,7 @@ func (s *Service) save(sub *Subscription) (*catalog.Command, error) {
 	if err := sub.trimPending(); err != nil {
 		return nil, err
 	}
-	return s.seal(sub.ID, sub.secretName(), sub.version, sub)
+	return s.seal(sub.ID, secretPrefix+sub.UserID+"/"+sub.ID, sub.version, sub)
 }
 
 // seal returns the command that stores a value as an encrypted secret, provided that the secret is still at the given version.

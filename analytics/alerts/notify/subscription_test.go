@@ -224,20 +224,25 @@ func TestOtherUsersCannotUseASubscription(t *testing.T) {
 	}
 }
 
-// Each release reads the prefixes that it knows, and drops unknown fields.
-func TestAnOlderLeaderFindsNoSubscriptionThatItWouldDamage(t *testing.T) {
-	for sub, want := range map[*Subscription]string{
-		{Kinds: []Kind{OriginFailure, WeeklySummary}}:       "notifications/",
-		{Kinds: []Kind{WeeklySummary, NewCompany}}:          "notifications-2/",
-		{Kinds: []Kind{WeeklySummary}, SegmentID: "s"}:      "notifications-2/",
-		{Kinds: []Kind{WeeklySummary}, SigningKey: "whsec"}: "notifications-3/",
-		{Automatic: true}: "notifications-4/",
-		{Kinds: []Kind{ClusterProblem}, SigningKey: "whsec"}: "notifications-5/",
-	} {
-		sub.UserID, sub.ID = "user", "id"
-		if sub.secretName() != want+"user/id" {
-			t.Errorf("%+v is stored as %s, want %s", sub, sub.secretName(), want)
-		}
+// 0.9.0 stores subscriptions under five prefixes, and renames them again while it leads during an upgrade.
+func TestSubscriptionsOfEveryPrefixAreReadAndSaved(t *testing.T) {
+	for _, prefix := range []string{"notifications/", "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"} {
+		w, hook := newWorld(t), newWebhook(t)
+		s := w.node()
+		sub := w.mustSubscribe(s, &Subscription{UserID: "u-eve", OwnerID: "u-eve", Channel: Webhook, Address: hook.URL, Kinds: []Kind{OriginFailure}})
+
+		moved, err := s.seal(sub.ID, prefix+"u-eve/"+sub.ID, w.stored(s, sub).version, sub)
+		require.NoError(t, err, prefix)
+		require.NoError(t, s.propose(t.Context(), byKim, moved), prefix)
+		require.Len(t, s.Of("u-eve"), 1, "subscriptions under %s", prefix)
+
+		changed := w.stored(s, sub)
+		changed.Problem = "gone"
+		saved, err := s.save(changed)
+		require.NoError(t, err, prefix)
+		require.NoError(t, s.propose(t.Context(), byKim, saved), prefix)
+		assert.Len(t, s.Of("u-eve"), 1, "subscriptions after saving one of %s", prefix)
+		assert.Equal(t, "gone", w.stored(s, sub).Problem, "problem after saving a subscription of %s", prefix)
 	}
 }
 
