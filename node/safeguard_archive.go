@@ -21,7 +21,6 @@ import (
 const (
 	pathArchiveState = "/v1/archive/state" // asks a node for its archiveState
 	pathArchiveTest  = "/v1/archive/test"  // asks a node for its probeResult about a bucket
-	pathArchiveProbe = "/v1/archive/probe" // like pathArchiveTest, but returns only the failure; for earlier releases
 
 	archiveProbeTimeout = 20 * time.Second
 )
@@ -84,10 +83,9 @@ func (s archiveSafeguard) Test(ctx context.Context, value safeguard.Archive, _ s
 		return s.n.probeArchive(ctx, value)
 	}
 
-	result, err := s.probeOnWriter(ctx, value)
+	var result probeResult
+	err := s.n.call(ctx, 2*archiveProbeTimeout, value.Node, pathArchiveTest, value, &result)
 	switch {
-	case rpc.CodeOf(err) == rpc.CodeUnknownPath:
-		return fmt.Errorf("node %s runs an earlier version; upgrade it first", s.nameOf(value.Node))
 	case err != nil:
 		return fmt.Errorf("node %s didn't respond: %w; start it, or choose another node", s.nameOf(value.Node), err)
 	case result.Failure != "":
@@ -112,16 +110,6 @@ func probeResultOf(err error) probeResult {
 		return probeResult{Failure: err.Error()}
 	}
 	return probeResult{}
-}
-
-// probeOnWriter asks the node that will write the archive to test a bucket. A node of an earlier release doesn't detect that a
-// bucket is public.
-func (s archiveSafeguard) probeOnWriter(ctx context.Context, value safeguard.Archive) (result probeResult, err error) {
-	err = s.n.call(ctx, 2*archiveProbeTimeout, value.Node, pathArchiveTest, value, &result)
-	if rpc.CodeOf(err) == rpc.CodeUnknownPath {
-		err = s.n.call(ctx, 2*archiveProbeTimeout, value.Node, pathArchiveProbe, value, &result.Failure)
-	}
-	return result, err
 }
 
 // Status implements [safeguard.Service].
@@ -221,9 +209,6 @@ func (n *clusterLayer) handleArchiveCalls() {
 	mux, _ := n.cluster.RPC()
 
 	mux.Handle(pathArchiveState, rpc.Func(0, func(context.Context, struct{}) (archiveState, error) { return n.archiveState(), nil }))
-	mux.Handle(pathArchiveProbe, rpc.Func(0, func(ctx context.Context, value safeguard.Archive) (failure string, _ error) {
-		return probeResultOf(n.probeArchive(ctx, value)).Failure, nil
-	}))
 	mux.Handle(pathArchiveTest, rpc.Func(0, func(ctx context.Context, value safeguard.Archive) (probeResult, error) {
 		return probeResultOf(n.probeArchive(ctx, value)), nil
 	}))

@@ -63,7 +63,7 @@ func TestNewLeaderRepeatsTheLastDelta(t *testing.T) {
 		assert.NoError(t, d.verify(testCluster, h.view()), "signature of the repeated delta")
 
 		if answer, _ := NewServer(r.Log(), r.View).Deltas(t.Context(), DeltasRequest{From: 10}); len(answer.Deltas) != 1 {
-			t.Error("earlier releases can't fetch the signed delta")
+			t.Error("a request for signed deltas doesn't get the signed delta")
 		}
 		if advance(time.Hour); !slices.Equal(gossip.keys()[1:], []string{"h", "h"}) {
 			t.Errorf("broadcast %v, want the head to be repeated once", gossip.keys())

@@ -355,14 +355,13 @@ func TestServerLimits(t *testing.T) {
 		req          DeltasRequest
 		count, first int
 	}{
-		"all deltas":                            {req: DeltasRequest{From: 3, MaxBytes: 1 << 20, Unsigned: true}, count: 19, first: 3},
-		"deltas up to MaxBytes":                 {req: DeltasRequest{From: 3, MaxBytes: 3000, Unsigned: true}, count: 2, first: 3},
-		"at least one delta":                    {req: DeltasRequest{From: 3, MaxBytes: -1, Unsigned: true}, count: 1, first: 3},
-		"version older than the log":            {req: DeltasRequest{From: 2, MaxBytes: 1 << 20, Unsigned: true}, count: 0, first: 3},
-		"version not committed yet":             {req: DeltasRequest{From: 22, MaxBytes: 1 << 20, Unsigned: true}, count: 0, first: 3},
-		"earlier release gets signed deltas":    {req: DeltasRequest{From: 21, MaxBytes: 1 << 20}, count: 1, first: 3},
-		"earlier release must fetch a snapshot": {req: DeltasRequest{From: 3, MaxBytes: 1 << 20}, count: 0, first: 0},
-		"earlier release with Seals":            {req: DeltasRequest{From: 21, MaxBytes: 1 << 20, Seals: true}, count: 0, first: 0},
+		"all deltas":                 {req: DeltasRequest{From: 3, MaxBytes: 1 << 20, Unsigned: true}, count: 19, first: 3},
+		"deltas up to MaxBytes":      {req: DeltasRequest{From: 3, MaxBytes: 3000, Unsigned: true}, count: 2, first: 3},
+		"at least one delta":         {req: DeltasRequest{From: 3, MaxBytes: -1, Unsigned: true}, count: 1, first: 3},
+		"version older than the log": {req: DeltasRequest{From: 2, MaxBytes: 1 << 20, Unsigned: true}, count: 0, first: 3},
+		"version not committed yet":  {req: DeltasRequest{From: 22, MaxBytes: 1 << 20, Unsigned: true}, count: 0, first: 3},
+		"only signed deltas":         {req: DeltasRequest{From: 21, MaxBytes: 1 << 20}, count: 1, first: 3},
+		"no signed delta":            {req: DeltasRequest{From: 3, MaxBytes: 1 << 20}, count: 0, first: 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			answer, err := server.Deltas(context.Background(), c.req)

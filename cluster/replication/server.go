@@ -32,7 +32,6 @@ type DeltasRequest struct {
 	// Unsigned accepts deltas without a signature, because the certificate proves that the peer
 	// is a voter. Without it, the answer ends before the first delta that the leader hasn't signed.
 	Unsigned bool `json:"unsigned,omitempty"`
-	Seals    bool `json:"seals,omitempty"` // sent by voters of earlier releases to ask for signatures, which they don't need
 }
 
 // DeltasAnswer contains as many deltas as exist and fit, or none if the peer doesn't have From.
@@ -61,7 +60,7 @@ func (s *Server) Deltas(_ context.Context, req DeltasRequest) (DeltasAnswer, err
 	limit := min(max(req.MaxBytes, 0), maxAnswerBytes)
 	size := 0
 	for _, d := range s.log.from(req.From) {
-		if req.Seals || !req.Unsigned && len(d.Signature) == 0 {
+		if !req.Unsigned && len(d.Signature) == 0 {
 			break
 		}
 		b := d.Encode()

@@ -241,7 +241,7 @@ func (t *term) order(ctx context.Context, o *attempt) (stored, error) {
 			continue
 		}
 
-		cert := stored{Issuer: a.key(), Certificate: string(chain), Key: key, Meta: "{}", SetAt: t.i.opts.now().UTC()}
+		cert := stored{Issuer: a.key(), Certificate: string(chain), Key: key, SetAt: t.i.opts.now().UTC()}
 		isEarly := old.pair != nil && cert.SetAt.Before(old.set.Add(old.life()/2))
 		if isEarly {
 			cert.Early = old.early
