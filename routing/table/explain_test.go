@@ -144,15 +144,6 @@ func TestConflictsBetweenPackages(t *testing.T) {
 	assert.Contains(t, warnings[maxTies], "were not checked", "the note about the rest")
 }
 
-func TestMovedRoutes(t *testing.T) {
-	tab := mustBuild(t, newFakeSource().add(file("p", routes(
-		route("/{version}/{file}"), catchAll("/docs/*"), catchAll("/*"), route("/dl/{file}"),
-	))))
-	got := tab.MovedRoutes()
-	require.Len(t, got, 1, "only the catch-all that takes paths from a template is reported")
-	assert.Contains(t, got[0], "catch-all /docs/* serves it")
-}
-
 func TestASCIIHost(t *testing.T) {
 	for text, want := range map[string]string{
 		"HTTPS://Bücher.test:8443/Ü?a=B": "https://xn--bcher-kva.test:8443/Ü?a=B", "bücher.test/a": "xn--bcher-kva.test/a",

@@ -79,11 +79,6 @@ func (r *Rule) tie() tie {
 	return tie{r.class(), r.rank, r.beginning()}
 }
 
-// formerOrder returns the position of the rule's kind in the order in which earlier versions of Tallygate tried routes.
-func (r *Rule) formerOrder() int {
-	return slices.Index([]RuleKind{TemplateRule, RegexpRule, EventRule, CatchAllRule}, r.Kind)
-}
-
 // theSelected is the usual name of the winner in [Rule.beats].
 const theSelected = "the selected one"
 

@@ -67,24 +67,7 @@ const maxTies = 10
 // ExportWarnings names the routes of different packages that serve a URL only because they are older. An exported catalog doesn't
 // record when routes were created, so another route may serve the URL after an import. Only the packages of the given owners are
 // checked, or all packages if owners is nil.
-func (t *Table) ExportWarnings(owners []string) []string {
-	tied := func(a, b *Rule) bool { return a.Kind == b.Kind && a.rank == b.rank && a.id() != b.id() }
-	return t.conflictTexts(owners, tied, "; a catalog file has no ages of routes, so the other one may serve it elsewhere: change one of the paths")
-}
-
-// MovedRoutes describes URLs whose serving route differs from earlier releases, which tried routes by kind: templates, regular
-// expressions, event paths, catch-alls. The limits of [Table.ExportWarnings] apply.
-func (t *Table) MovedRoutes() []string {
-	moved := func(a, b *Rule) bool {
-		winner, loser := inOrder(a, b)
-		return a.Route != nil && b.Route != nil && !winner.ordered && winner.formerOrder() > loser.formerOrder()
-	}
-	return t.conflictTexts(nil, moved, "")
-}
-
-// conflictTexts describes the overlaps that the filter "include" accepts, on the hosts of the given owners, or on all hosts if
-// owners is nil. It appends remark to each description.
-func (t *Table) conflictTexts(owners []string, include func(a, b *Rule) bool, remark string) (texts []string) {
+func (t *Table) ExportWarnings(owners []string) (texts []string) {
 	hosts := t.hostsWhere(func(h *Host) bool {
 		isAsked := owners == nil || slices.Contains(owners, h.owner)
 		mayHaveTwoRules := h.more != nil || h.patterns.count() > 1
@@ -92,14 +75,14 @@ func (t *Table) conflictTexts(owners []string, include func(a, b *Rule) bool, re
 	})
 
 	s := newOverlapSearch(maxTies)
-	s.include = include
+	s.include = func(a, b *Rule) bool { return a.Kind == b.Kind && a.rank == b.rank && a.id() != b.id() }
 	for _, h := range hosts {
 		s.within(h, h.Rules())
 	}
 
 	found, complete := s.conflicts()
 	for _, c := range found {
-		texts = append(texts, c.String()+remark)
+		texts = append(texts, c.String()+"; a catalog file has no ages of routes, so the other one may serve it elsewhere: change one of the paths")
 	}
 	if !complete {
 		texts = append(texts, "the remaining packages were not checked for routes with the same path")

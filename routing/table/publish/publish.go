@@ -109,17 +109,11 @@ func (p *Publisher) Serve(ctx context.Context) error {
 	}
 	p.mu.Unlock()
 
-	var background sync.WaitGroup
-	defer background.Wait()
 	for {
 		p.hook("publish")
-		first := p.current.Load() == nil
 		built, err := p.step()
 		if err != nil {
 			return err
-		}
-		if built && first {
-			background.Go(p.logMovedRoutes)
 		}
 		if built {
 			continue
@@ -130,12 +124,6 @@ func (p *Publisher) Serve(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-}
-
-func (p *Publisher) logMovedRoutes() {
-	for _, route := range p.current.Load().MovedRoutes() {
-		p.logger.Info("another route serves this URL than in older releases", "routes", route)
 	}
 }
 
