@@ -403,24 +403,20 @@ var organizationFields = map[string]string{"website": "The website", "billing_em
 
 func (s *handler) editOrganization(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	org, fields := r.PathValue("organization"), fieldsOf(r)
-	in := map[string]any{}
-	if r.PostForm.Has("as_" + defaultVariables[0]) { // pages of older versions don't have these fields
-		overrides, no := overridesOf(r)
-		if no != nil {
-			return "", no
-		}
+	overrides, no := overridesOf(r)
+	if no != nil {
+		return "", no
+	}
 
-		if saved := s.Catalog().Organization(org); saved != nil {
-			for name, as := range saved.VariableOverrides {
-				if strings.ContainsFunc(name, separates) {
-					overrides[name] = as
-				}
+	if saved := s.Catalog().Organization(org); saved != nil {
+		for name, as := range saved.VariableOverrides {
+			if strings.ContainsFunc(name, separates) {
+				overrides[name] = as
 			}
 		}
-
-		in["variable_overrides"] = overrides
-		in["hide_front_page"] = r.PostForm.Has("hide_front_page")
 	}
+
+	in := map[string]any{"variable_overrides": overrides, "hide_front_page": r.PostForm.Has("hide_front_page")}
 	for name, value := range fields {
 		in[name] = value
 	}

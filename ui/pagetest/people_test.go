@@ -118,11 +118,9 @@ func TestCreateOrganizations(t *testing.T) {
 	s.submit("/people/organizations", url.Values{"name": {"x"}}, http.StatusInternalServerError).lacks(errDisk.Error())
 }
 
-// Pages of older versions have no fields for variables and the front page.
-func TestOldFormsKeepTheVariables(t *testing.T) {
+func TestSettingsSaveVariablesAndTheFrontPage(t *testing.T) {
 	s := open(t, nil).as(fake.Organizer)
 	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}, "as_version": {"build"}, "hide_front_page": {"on"}}, http.StatusSeeOther)
-	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}}, http.StatusSeeOther)
 	equal(t, "variables", s.view().Organization("comet").VariableOverrides, map[string]string{"os name": "platform", "build": "version"})
 	equal(t, "hidden front page", s.view().Organization("comet").HideFrontPage, true)
 	s.submit("/organizations/comet/settings", url.Values{"name": {"comet"}, "as_version": {""}}, http.StatusSeeOther)
