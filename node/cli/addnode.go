@@ -84,8 +84,6 @@ func askSocket(ctx context.Context, dataDir, method, path string, out any) error
 	switch {
 	case errors.Is(err, errNoNode):
 		return fmt.Errorf("%w at %s; check that it is running", errNoNode, node.socket())
-	case lacksOperation(err):
-		return errors.New("the running node is older than this program; restart it with this version")
 	case errors.As(err, new(*api.Error)):
 		return errors.New(err.Error()) // for an *api.Error, report would omit the text that callers wrap around it
 	}

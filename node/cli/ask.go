@@ -43,7 +43,7 @@ func (c *sqlCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	in := map[string]string{"query": query, "format": c.Format}
-	if owner != "" { // older nodes don't know this field
+	if owner != "" {
 		in["owner"] = owner
 	}
 	body, err := json.Marshal(in)
@@ -114,9 +114,7 @@ func (c *statusCommand) Run(ctx context.Context, env *environment) error {
 		memory += " of " + bytesText(s.Limits.Memory)
 	}
 	rows = append(rows, [2]string{"memory", fmt.Sprintf("%s, %d goroutines", memory, s.Goroutines)})
-	if s.Limits.Spool > 0 { // older nodes don't report limits
-		rows = append(rows, [2]string{"limits", fmt.Sprintf("%s memory for analytics, %s disk for the spool", bytesText(s.Limits.Analytics), bytesText(s.Limits.Spool))})
-	}
+	rows = append(rows, [2]string{"limits", fmt.Sprintf("%s memory for analytics, %s disk for the spool", bytesText(s.Limits.Analytics), bytesText(s.Limits.Spool))})
 	for _, step := range s.Steps {
 		mark := "not done yet"
 		if step.Done {
@@ -134,8 +132,8 @@ func (c *statusCommand) Run(ctx context.Context, env *environment) error {
 	for _, p := range s.NeedsAttention {
 		rows = append(rows, [2]string{"problem", p.Title + ". " + p.Detail()})
 	}
-	for _, check := range s.Checks { // earlier releases send no list of problems, and the list omits draining
-		if check.Message != "" && (s.NeedsAttention == nil || !check.OK) {
+	for _, check := range s.Checks { // the list of problems omits draining
+		if check.Message != "" && !check.OK {
 			rows = append(rows, [2]string{"check", check.Name + ": " + check.Message})
 		}
 	}

@@ -22,7 +22,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 	"github.com/tallygate/tallygate/cluster/lib/text"
-	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/config"
 	"github.com/tallygate/tallygate/node/datadir/disk"
@@ -31,7 +30,7 @@ import (
 // passphrase reads the passphrase of a backup from a file or the environment. A flag
 // would show it to other users of the machine.
 type passphrase struct {
-	PassphraseFile string `name:"passphrase-file" aliases:"archive-passphrase-file" env:"TALLYGATE_PASSPHRASE_FILE" help:"File with the backup's passphrase in its first line. Default: the value of $$TALLYGATE_PASSPHRASE." placeholder:"FILE"`
+	PassphraseFile string `name:"passphrase-file" env:"TALLYGATE_PASSPHRASE_FILE" help:"File with the backup's passphrase in its first line. Default: the value of $$TALLYGATE_PASSPHRASE." placeholder:"FILE"`
 }
 
 // read returns the passphrase, and also the passphrase as earlier releases read it. The two differ if the file was saved with a
@@ -148,7 +147,7 @@ func (c *backupCommand) confirm(ctx context.Context, env *environment, withStati
 		query.Set(wire.BackupDisk, disk.ID(c.File))
 	}
 
-	// Ignore errors. A node of an earlier release doesn't know this request, and has already recorded the backup.
+	// Ignore errors, because the file is saved. Without the confirmation, the node goes on reporting that a backup is due.
 	var receipt wire.BackupReceipt
 	_ = c.ask(ctx, "POST", "/v1/cluster/backup/saved", query, wire.BackupSaved{Statistics: withStatistics}, &receipt)
 
@@ -182,7 +181,7 @@ func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFil
 	if copied == nil && c.RequireStatistics {
 		return 0, nil, errors.New("no backup was saved, because the statistics can't be copied; fix the cause above, or save the rest with --catalog-only")
 	}
-	if copied != nil && answer.Header.Get("Warning") == "" { // nodes of earlier releases send no warning
+	if copied != nil && answer.Header.Get("Warning") == "" { // an incomplete backup must not pass unnoticed if the header is missing
 		warnOfLack(env.stderr, copied.Shortfall)
 	}
 
@@ -239,32 +238,12 @@ func (c *backupCommand) request(ctx context.Context, env *environment, r wire.Ba
 	if r.Statistics && isTerminal(env.stderr) {
 		defer afterAWhile(env, "waiting for an analytics node to copy the statistics; it makes one copy at a time")()
 	}
-	send := func(r wire.BackupRequest) (*http.Response, error) {
-		body, err := json.Marshal(r)
-		if err != nil {
-			return nil, err
-		}
-		return c.send(ctx, "POST", "/v1/cluster/backup", url.Values{"progress": {"true"}}, bytes.NewReader(body))
-	}
 
-	answer, err := send(r)
-	refused, ok := errors.AsType[*api.Error](err)
-	if !ok || !strings.Contains(refused.Message, "unknown field") {
-		return answer, err
+	body, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
 	}
-
-	// The node is of an earlier release.
-	if r.Earlier != nil {
-		r.Earlier = nil
-		return c.request(ctx, env, r)
-	}
-	if r.NoSalt && !r.NoPassphrase {
-		return nil, errors.New("the node runs an older version, which can't leave out the salt; upgrade it, or use another node")
-	}
-	if r.Statistics {
-		fmt.Fprintln(env.stderr, "warning: the backup has no statistics, because the node runs an older version; upgrade it, or use another node")
-	}
-	return send(wire.BackupRequest{Passphrase: r.Passphrase, NoPassphrase: r.NoPassphrase})
+	return c.send(ctx, "POST", "/v1/cluster/backup", url.Values{"progress": {"true"}}, bytes.NewReader(body))
 }
 
 func receiveBackup(env *environment, to io.Writer, answer *http.Response) (size int64, err error) {

@@ -35,6 +35,10 @@ func TestDefaultsFollowTheCaller(t *testing.T) {
 			if r.Method == http.MethodDelete {
 				w.WriteHeader(http.StatusNoContent)
 			}
+			if strings.HasSuffix(r.URL.Path, "/health") {
+				fmt.Fprint(w, `{"needs_attention":[]}`)
+				return
+			}
 			fmt.Fprint(w, tt.caller)
 		}))
 		expect(t, tt.args+" --token t --addr "+node.URL, exitDone, "")

@@ -348,21 +348,37 @@ func TestBackupFiles(t *testing.T) {
 	assert.Equal(t, "-rw-------", info.Mode().Perm().String(), "permissions of the backup")
 }
 
-// A node of an earlier release refuses fields that it doesn't know.
-func TestBackupOfAnOlderNode(t *testing.T) {
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte("statistics")) || bytes.Contains(body, []byte("no_salt")) {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusBadRequest)
-			io.WriteString(w, `{"message":"json: unknown field \"statistics\""}`)
-		}
-	}))
-	defer node.Close()
+func TestANodeOfAnotherVersionGetsOneMessage(t *testing.T) {
 	t.Setenv("TALLYGATE_PASSPHRASE", "correct horse battery")
+	for name, c := range map[string]struct {
+		args     string
+		status   int
+		response string
+	}{
+		"unknown operation":     {"whoami", 404, `{"title":"operation not found","message":"GET /v1/whoami is not part of this API"}`},
+		"unknown field":         {"backup - --no-salt", 400, `{"message":"json: unknown field \"no_salt\""}`},
+		"unknown parameter":     {"stats acme --period 7d", 422, `{"message":"\"period\" is not a parameter of this report"}`},
+		"unknown media type":    {"import - --owner acme --dry-run", 415, `{"code":"unsupported-media-type","message":"Content-Type"}`},
+		"no list of problems":   {"health", 200, `{"domains":[]}`},
+		"the format is ignored": {"export --format nginx", 200, "packages: []"},
+	} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			media := "application/json"
+			if !strings.HasPrefix(c.response, "{") {
+				media = "application/yaml"
+			}
+			w.Header().Set("Content-Type", media)
+			w.Header().Set("X-Request-Id", "1")
+			w.WriteHeader(c.status)
+			io.WriteString(w, c.response)
+		}))
+		code, out, problems := runCLI(t, append(strings.Fields(c.args), "--addr", node.URL, "--token", "t")...)
+		node.Close()
 
-	run := runner(t, node.URL)
-	assert.Contains(t, run(exitDone, "backup", "-"), "no statistics, because the node runs an older version")
-	assert.Contains(t, run(exitRefused, "backup", "-", "--no-salt"), "can't leave out the salt", "with --no-salt")
+		assert.Equal(t, exitRefused, code, "%s: exit code", name)
+		assert.Empty(t, out, "%s: stdout", name)
+		assert.Contains(t, problems, "use the same version of tallygate as the node", "%s: stderr", name)
+	}
 }
 
 // The file is the only copy of the spare key.

@@ -73,10 +73,16 @@ func (c *remote) tokenRejected() error {
 	return fmt.Errorf("%w: it is invalid, expired or revoked; create a new one at %s/account, or with `tallygate token create` on a machine that runs a node", errTokenRejected, c.Addr)
 }
 
-// lacksOperation reports whether err means that the node runs a version without the operation.
-func lacksOperation(err error) bool {
-	refused, ok := errors.AsType[*api.Error](err)
-	return ok && refused.Title == "operation not found"
+// otherVersion returns the error for a node that can't do what this program asks for. cause says how that showed.
+func otherVersion(cause string) error {
+	return fmt.Errorf("%s; the node may run another version, so use the same version of tallygate as the node", cause)
+}
+
+// isUnknownRequest reports whether the node doesn't know an operation, a field or a parameter that this program has sent.
+func isUnknownRequest(refused *api.Error) bool {
+	return refused.Title == "operation not found" ||
+		strings.Contains(refused.Message, "json: unknown field") ||
+		strings.Contains(refused.Message, "is not a parameter of this report")
 }
 
 // needsOperator reports whether err means that only operators may send the request.
@@ -180,6 +186,9 @@ func (c *remote) send(ctx context.Context, method, path string, query url.Values
 	refused := &api.Error{}
 	if json.Unmarshal(data, refused) != nil || refused.Error() == "" {
 		return nil, fmt.Errorf("the node returned %s: %s", resp.Status, strings.TrimSpace(string(data)))
+	}
+	if isUnknownRequest(refused) {
+		return nil, otherVersion(refused.Message)
 	}
 	return nil, refused
 }

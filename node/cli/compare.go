@@ -199,9 +199,6 @@ func (c *explainCommand) preview(ctx context.Context, requests []compare.Request
 
 	var out api.Previews
 	err := c.ask(ctx, http.MethodPost, "/v1/previews", nil, query, &out)
-	if lacksOperation(err) {
-		err = errors.New("this node runs an older version, which can't compare; upgrade it")
-	}
 
 	return slicesx.Map(out.Previews, func(p api.Preview) compare.Preview {
 		return compare.Preview{Owner: p.Owner, Package: p.Package, Route: p.Route, Counting: p.Counting, Answer: compare.Answer(p.Answer)}

@@ -35,9 +35,6 @@ func (c *remote) withEntry(ctx context.Context, t target, value any) (map[string
 
 	var entry api.Entry
 	err := c.ask(ctx, http.MethodGet, t.entryPath(), nil, nil, &entry)
-	if lacksOperation(err) { // an older node
-		return fields, nil
-	}
 	if err != nil {
 		return nil, t.missed(err)
 	}
@@ -55,7 +52,7 @@ func (c *remote) withEntry(ctx context.Context, t target, value any) (map[string
 const shownAddresses = 3
 
 // printWithAddresses prints one object. The table of a package gets a last column with its addresses, unless they
-// can't be read: the node may be older, or the token may only write.
+// can't be read: the token may only write.
 func (c *remote) printWithAddresses(ctx context.Context, o output, w io.Writer, t target, value any) error {
 	fields, isObject := value.(map[string]any)
 	if !isObject || o.Output != "table" || t.kind.section != "packages" {
@@ -83,8 +80,6 @@ func (c *remote) writeEntry(ctx context.Context, method string, t target, fields
 	var entry api.Entry
 	err := c.ask(ctx, method, t.entryPath(), nil, api.EntryBody{Keys: asKeys(fields)}, &entry)
 	switch refused, _ := errors.AsType[*api.Error](err); {
-	case lacksOperation(err):
-		return nil, errors.New("this node runs an older version, which doesn't have all these fields; upgrade all nodes, or use `tallygate apply`")
 	case refused != nil && refused.Code == api.CodeUnknownKey:
 		return nil, usage("%s: %s", t.kind.names[0], refused.Message)
 	case refused != nil && len(refused.Errors) > 0:

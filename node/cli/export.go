@@ -60,7 +60,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 		}
 		defer answer.Body.Close()
 		if c.Format != "catalog" && answer.Header.Get("Content-Type") == "application/yaml" {
-			return errors.New("the node runs an older version, which only exports the catalog; save that to a file and use --file")
+			return otherVersion("the node sent its catalog instead of a configuration")
 		}
 		_, err = io.Copy(w, answer.Body)
 		return err

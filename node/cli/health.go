@@ -44,6 +44,10 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 	if err != nil {
 		return err
 	}
+	if h.NeedsAttention == nil { // don't report that all is healthy
+		return otherVersion("the node sent no list of problems")
+	}
+
 	if c.Output != "table" {
 		return c.encode(env.stdout, h)
 	}
@@ -53,8 +57,7 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 		}
 		fmt.Fprintf(env.stdout, "%s: %s\n  cause   %s\n  effect  %s\n  action  %s\n", p.Severity, p.Title, p.Cause, p.Effect, p.Action.Text)
 	}
-	listed := h.NeedsAttention != nil // earlier releases have only domains and origins
-	hasNoProblems := listed && len(h.NeedsAttention) == 0
+	hasNoProblems := len(h.NeedsAttention) == 0
 	beforeNote := "\n"
 	switch {
 	case h.Incomplete:
@@ -63,21 +66,15 @@ func (c *healthCommand) Run(ctx context.Context, env *environment) error {
 		beforeNote = "" // the note that names these nodes is the first line
 	case hasNoProblems:
 		fmt.Fprintln(env.stdout, "All healthy.")
-	case !listed && h.Problem != "":
-		fmt.Fprintln(env.stdout, "This node: "+h.Problem+".")
-	case !listed && len(h.Domains)+len(h.Origins) == 0:
-		fmt.Fprintln(env.stdout, "No problems with domains or origins.")
 	}
 	for _, note := range h.Notes {
 		fmt.Fprintln(env.stdout, beforeNote+"note:", note)
 	}
 
-	if listed && !c.All || len(h.Domains)+len(h.Origins) == 0 {
+	if !c.All || len(h.Domains)+len(h.Origins) == 0 {
 		return nil
 	}
-	if listed {
-		fmt.Fprintln(env.stdout)
-	}
+	fmt.Fprintln(env.stdout)
 	w := tabwriter.NewWriter(env.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TYPE\tNAME\tSTATE\tOWNER\tDETAILS")
 	for _, d := range h.Domains {

@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +11,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/accesslog"
 )
@@ -26,7 +22,6 @@ type importCommand struct {
 	Package string   `env:"-" xor:"target" help:"Package for all events: OWNER/NAME or OWNER/TYPE/NAME, or its name or ID with --owner. For an access log, its routes apply whatever the host. Default: the owner's routes, $$package or $$tracking_pixel in each JSON event, or the columns of a CSV file." placeholder:"PACKAGE"`
 	Pixel   string   `env:"-" xor:"target" help:"Name or ID of the tracking pixel for all events." placeholder:"PIXEL"`
 	DryRun  bool     `env:"-" xor:"dry" help:"Show what would count, and store nothing."`
-	Format  string   `env:"-" default:"auto" enum:"auto,ndjson,csv" hidden:"" help:"Format for nodes of earlier releases. Others look at the content."`
 	Key     string   `env:"-" help:"Idempotency key for a file of events. Importing it again with the same key resumes an interrupted import and never counts events twice. Default: the SHA-256 of the decompressed file; none for standard input." placeholder:"KEY"`
 
 	Domain    string `env:"-" group:"Access logs" help:"Domain whose routes apply to all lines, if the log has no host or another one." placeholder:"DOMAIN"`
@@ -115,7 +110,7 @@ func (c *importCommand) importFile(ctx context.Context, env *environment, name s
 	}
 
 	key := c.Key
-	var header []string
+	header := []string{"Content-Type", wire.ImportMedia}
 	if file != nil && key == "" && !isParquet && !c.DryRun { // the rows of an export have IDs, and never count twice
 		var earlier []string
 		if key, earlier, err = c.keys(ctx, file); err != nil {
@@ -131,15 +126,8 @@ func (c *importCommand) importFile(ctx context.Context, env *environment, name s
 
 	watched, bar := sending(env, from, size, "importing")
 	defer bar.Clear() //nolint:errcheck // fails only if the terminal is closed
-	in := bufio.NewReaderSize(watched, 64<<10)
 
-	if len(c.query()) > 0 {
-		header = append(header, "Content-Type", wire.ImportMedia)
-	} else {
-		header = append(header, c.describe(in)...)
-	}
-
-	i, status, err := c.upload(ctx, env, in, header...)
+	i, status, err := c.upload(ctx, env, watched, header...)
 	if err != nil {
 		return err
 	}
@@ -225,28 +213,4 @@ func (w wholeFile) Read(p []byte) (int, error) {
 		err = errors.New("the file got shorter during the import; if it is a log that was rotated, import the rotated copy")
 	}
 	return n, err
-}
-
-// describe returns the headers that tell nodes of earlier releases the format and compression of the body. Newer
-// nodes look at the content.
-func (c *importCommand) describe(in *bufio.Reader) (header []string) {
-	_, _ = in.Peek(2) // an error will occur again when the body is sent
-	head, _ := in.Peek(in.Buffered())
-	var body io.Reader = bytes.NewReader(head)
-	if bytes.HasPrefix(head, []byte("\x1f\x8b")) {
-		header = append(header, "Content-Encoding", "gzip")
-		if z, err := gzip.NewReader(body); err == nil {
-			body = z
-		}
-	}
-	start := make([]byte, 512)
-	if decoded, err := text.NewReader(body, ""); err == nil {
-		n, _ := io.ReadFull(decoded, start) // fails if the body is shorter
-		start = bytes.TrimSpace(start[:n])
-	}
-	looksLikeCSV := len(start) > 0 && start[0] != '{' && start[0] != '['
-	if c.Format == "csv" || c.Format == "auto" && looksLikeCSV {
-		return append(header, "Content-Type", "text/csv")
-	}
-	return append(header, "Content-Type", "application/x-ndjson")
 }

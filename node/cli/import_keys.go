@@ -21,7 +21,7 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
-// keys returns the idempotency key of a file, which is the SHA-256 of its decompressed content, and the keys of earlier versions
+// keys returns the idempotency key of a file, which is the SHA-256 of its decompressed content, and the keys of beginnings
 // of the file that may already be imported. With these keys, the node imports only the new lines of a log that has grown.
 func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, earlier []string, err error) {
 	known, err := c.imported(ctx)
@@ -58,8 +58,8 @@ func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, 
 const maxContinues = 100
 
 // likeliestKeys selects at most maxContinues keys to send. It prefers keys that match a known import, and then keys of
-// longer prefixes. Keys without a match fill the remaining room: older nodes don't list the targets of imports, so
-// a match may be missed.
+// longer prefixes. Keys without a match fill the remaining room: the node also knows imports that the list
+// lacks, such as those of other owners.
 func likeliestKeys(keys []string, known []wire.Import) []string {
 	if len(keys) <= maxContinues {
 		return keys
@@ -111,7 +111,8 @@ func keysOf(r io.Reader, sizes []int64) (key string, beginnings []string, err er
 	return sum(), beginnings, err
 }
 
-// importsPage is the largest page of imports that a node of an earlier release sends.
+// importsPage is the largest page of imports. A node that ignores [wire.AllParam], as 0.4.0 does, accepts the upload all the same.
+// Without the further pages, a log that has grown would count twice there.
 const importsPage = 100
 
 // imported returns the owner's finished imports.
@@ -138,7 +139,7 @@ func (c *importCommand) importsOf(ctx context.Context, query url.Values) ([]wire
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound:
-		return nil, nil // the upload will report the same problem, or an earlier release doesn't let this token list imports
+		return nil, nil // the upload will report the same problem
 	default: // without the list, a log that has grown would be imported in full
 		var e api.Error
 		_ = json.NewDecoder(resp.Body).Decode(&e) // a proxy may have answered

@@ -97,7 +97,6 @@ func TestImportsOfLogsThatFail(t *testing.T) {
 			response: `{"id":"i","status":"done","access_log":true,"events_total":9,"error_log_sample":[{"type":"damaged-file"}]}`,
 			want:     "gzip -t",
 		},
-		{args: []string{log}, status: 415, response: `{"code":"unsupported-media-type","message":"Content-Type"}`, want: "older release"},
 		{args: []string{log, "--follow"}, status: 403, response: `{"code":"forbidden","message":"this requires the role admin"}`, want: "role admin"},
 		{args: []string{zipped, "--follow"}, status: 200, want: "is compressed"},
 		{args: []string{dir, "--follow"}, status: 200, want: "not a folder"},

@@ -35,7 +35,7 @@ func readImport(resp *http.Response) (i wire.Import, err error) {
 	_ = json.Unmarshal(data, &e) // a proxy may have answered
 	switch {
 	case e.Code == "unsupported-media-type":
-		e.Message = "this node is of an older release, which knows neither access logs nor --dry-run; upgrade it"
+		e.Message = otherVersion("the node doesn't accept " + wire.ImportMedia).Error()
 	case e.Message == "":
 		e.Message = fmt.Sprintf("the node answered %s: %s", resp.Status, strings.TrimSpace(string(data)))
 	}

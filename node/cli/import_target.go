@@ -63,7 +63,7 @@ func (c *importCommand) isPackageName(ctx context.Context) (bool, error) {
 		return len(found) == 1, nil
 	}
 
-	// A token that may only write can't list packages, but it can try an import. Nodes that don't know dry runs refuse the media type.
+	// A token that may only write can't list packages, but it can try an import.
 	dryRun := url.Values{wire.DryRunParam: {"true"}}
 	resp, err := c.do(ctx, http.MethodPost, c.path(), dryRun, http.NoBody, "Content-Type", wire.ImportMedia)
 	if err != nil {

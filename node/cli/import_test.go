@@ -112,7 +112,6 @@ func TestImportRequest(t *testing.T) {
 			body: "{}\n",
 		},
 		"compressed, for a pixel": {args: []string{file("a.gz", zipped.String()), "--pixel", "x"}, path: "/v2/tracking-pixels/acme/x/import", body: zipped.String()},
-		"format flag":             {args: []string{file("b", "id\n"), "--format", "csv"}, path: "/v2/acme/import", body: "id\n"},
 		"standard input":          {args: []string{"-"}, stdin: "{}", path: "/v2/acme/import", key: "none", body: "{}"},
 		"own key":                 {args: []string{"-", "--key", "k"}, stdin: "{}", path: "/v2/acme/import", key: "k", body: "{}"},
 		"own key for a file":      {args: []string{file("c", "{}"), "--key", "k"}, path: "/v2/acme/import", key: "k", body: "{}"},
@@ -253,45 +252,6 @@ func TestImportIntoReports(t *testing.T) {
 		}
 
 		server.Close()
-	}
-}
-
-// Nodes of earlier releases know the format and compression of a body only from its headers.
-func TestImportContentType(t *testing.T) {
-	var got http.Header
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		got = r.Header
-		_, _ = io.WriteString(w, `{"id":"i1","status":"done"}`)
-	}))
-	defer server.Close()
-	zip := func(text string) string {
-		var b bytes.Buffer
-		z := gzip.NewWriter(&b)
-		_, _ = io.WriteString(z, text)
-		_ = z.Close()
-		return b.String()
-	}
-	const lines, table = "application/x-ndjson", "text/csv"
-	for _, tt := range []struct{ body, format, media, encoding string }{
-		{body: "{}\n", format: "auto", media: lines},
-		{format: "auto", media: lines},
-		{body: "[{}]\n", format: "auto", media: lines},
-		{body: "{}\n", format: "csv", media: table},
-		{body: "\uFEFF{}\n", format: "auto", media: lines},
-		{body: "id,time\n", format: "auto", media: table},
-		{body: "\xFF\xFEi\x00d\x00", format: "auto", media: table},
-		{body: zip("{}\n"), format: "auto", media: lines, encoding: "gzip"},
-		{body: zip("id,time\n"), format: "auto", media: table, encoding: "gzip"},
-		{body: "# May\n{}\n", format: "ndjson", media: lines},
-	} {
-		var out, problems bytes.Buffer
-		args := []string{"import", "-", "--owner", "acme", "--addr", server.URL, "--token", "t", "--format", tt.format}
-		code := Main(t.Context(), args, strings.NewReader(tt.body), &out, &problems)
-		require.Equal(t, exitDone, code, "%q as %s: exit code; output:\n%s%s", tt.body, tt.format, &out, &problems)
-
-		assert.Equal(t, tt.media, got.Get("Content-Type"), "%q as %s: Content-Type", tt.body, tt.format)
-		assert.Equal(t, tt.encoding, got.Get("Content-Encoding"), "%q as %s: Content-Encoding", tt.body, tt.format)
 	}
 }
 

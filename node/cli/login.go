@@ -82,9 +82,6 @@ func (c *remote) user(ctx context.Context) (string, error) {
 
 func (c *remote) caller(ctx context.Context) (caller api.Caller, err error) {
 	err = c.ask(ctx, http.MethodGet, "/v1/whoami", nil, nil, &caller)
-	if lacksOperation(err) {
-		err = errors.New("this node runs an older version, which doesn't support logins; upgrade all nodes, or use --addr and --token")
-	}
 	return caller, err
 }
 

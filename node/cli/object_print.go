@@ -117,7 +117,7 @@ func (c *getCommand) printPackages(ctx context.Context, w io.Writer, t target, q
 			return errors.New("invalid response from the node: an entry of the list has no package")
 		}
 
-		if addresses, _ := entry["addresses"].([]any); len(addresses) > 0 { // older nodes send none
+		if addresses, _ := entry["addresses"].([]any); len(addresses) > 0 {
 			fields["address"] = addresses[0]
 		}
 		packages = append(packages, fields)

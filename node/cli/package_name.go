@@ -130,7 +130,7 @@ func (c *remote) packagesNamed(ctx context.Context, owner, name string) (found [
 	return slices.DeleteFunc(found, func(p api.PackageIdentifier) bool { return p.Name != name }), err
 }
 
-// listPackages returns an owner's packages with a name; older nodes ignore the name. It asks for a list, because the path of a
+// listPackages returns an owner's packages with a name. It asks for a list, because the path of a
 // package with a name such as routes means something else.
 func (c *remote) listPackages(ctx context.Context, owner, name string) ([]api.PackageIdentifier, error) {
 	all, err := c.list(ctx, "/v2/packages/"+url.PathEscape(owner), url.Values{"name": {name}, "per_page": {"1000"}})

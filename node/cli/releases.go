@@ -35,10 +35,6 @@ func (c *ofPackage) releases(ctx context.Context, method, below string, in, out 
 		err = c.ask(ctx, method, "/v1/releases/"+url.PathEscape(owner)+"/"+url.PathEscape(id)+below, nil, in, out)
 	}
 	switch e, ok := errors.AsType[*api.Error](err); {
-	case lacksOperation(err) && below == "/refresh":
-		return errors.New("this node runs an older version, which can't refresh releases; upgrade all nodes")
-	case lacksOperation(err):
-		return errors.New("this node runs an older version, which can't list or withdraw releases; upgrade all nodes")
 	case ok && e.Code == string(catalog.CodeNotFound):
 		return nameError{fmt.Errorf("package %s/%s not found, or you don't have access to it", owner, name)}
 	case ok && len(e.Errors) == 0:

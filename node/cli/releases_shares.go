@@ -21,7 +21,7 @@ func (c *ofPackage) shares(ctx context.Context, env *environment) *api.ReleasesR
 		err = c.ask(ctx, http.MethodGet, "/v1/reports/"+url.PathEscape(string(c.Owner))+"/releases", url.Values{"package": {id}}, nil, &shares)
 	}
 
-	if err != nil && !lacksOperation(err) {
+	if err != nil {
 		fmt.Fprintln(env.stderr, "warning: cannot read the shares of the releases:", err)
 	}
 

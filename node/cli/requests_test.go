@@ -162,7 +162,7 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "withdraw acme rocket 1.2 --yes", output: "missing --reason", code: exitUsage},
 		{args: "withdraw acme rocket 1.2 --undo", output: "a token can't do this", code: exitRefused},
 		{args: "releases acme " + rocket, answer: `[{"version":"1.2","tags":["a","b"],"withdrawn":"bad","advisories":["A-1"]}]`, requests: "GET /v1/releases/acme/" + rocket, output: "1.2 - 2 withdrawn: bad; affected by A-1"},
-		{args: "health", answer: `{"problem":"a task hangs"}`, requests: "GET /v1/health?problems=true", output: "This node: a task hangs."},
+		{args: "health", answer: `{"needs_attention":[{"severity":"warning","title":"A task hangs"}]}`, requests: "GET /v1/health?problems=true", output: "warning: A task hangs"},
 		{args: "health acme --all", answer: health, requests: "GET /v1/owners/acme/health", output: "o.test down acme used by 2 packages and 1 collection, failing since 2026-11-24T12:00:00Z: refused"},
 		{args: "members", answer: `{"problem":"no quorum","members":[{"name":"a","self":true,"region":"eu","catalog_version":7,"catalog_lag":2,"round_trip_ms":1.5}]}`, requests: "GET /v1/cluster", output: "a* eu 7 2 1.5 ms - - - - tallygate: no quorum"},
 		{args: "status", answer: `{"checks":[{"name":"drain","message":"drained"}],"needs_attention":[]}`, requests: "GET /v1/status", output: "check drain: drained"},

@@ -3,11 +3,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -276,4 +278,10 @@ func (s *stepBars) clear() {
 	if s.bar != nil {
 		_ = s.bar.Clear()
 	}
+}
+
+// absolutePath returns a path for a command that may be run in another directory.
+func absolutePath(path string) string {
+	full, _ := filepath.Abs(path) // empty after an error
+	return cmp.Or(full, path)
 }

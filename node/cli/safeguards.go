@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
@@ -107,28 +106,12 @@ func (c *safeguardsArchiveCommand) Run(ctx context.Context, env *environment) er
 	if before.Set && before.Target != saved.Target {
 		fmt.Fprintln(env.stdout, safeguard.LeftBehind)
 	}
-	_, err = fmt.Fprintf(env.stdout, "Keep both keys, the passphrase and this command away from the server:\n\n%s\n\nThe file credentials has this form:\n\n%s\n",
-		c.commandToKeep(env, saved), safeguard.CredentialsFile)
-	return err
-}
-
-// commandToKeep returns the command that restores an archive. A node of an earlier release sends none.
-func (c *safeguardsArchiveCommand) commandToKeep(env *environment, saved safeguard.Summary) string {
-	switch {
-	case saved.RestoreCommand != "":
-		return saved.RestoreCommand
-	case c.Addr == "":
-		return safeguard.RestoreCommand(saved.Target, absolutePath(c.DataDir))
+	if saved.RestoreCommand == "" {
+		return otherVersion("the archive is set, but the node sent no command that restores it")
 	}
-
-	fmt.Fprintln(env.stderr, "warning: the node runs an earlier version; replace DATA_DIR below with the absolute path of its data directory")
-	return safeguard.RestoreCommand(saved.Target, "DATA_DIR")
-}
-
-// absolutePath returns a path for a command that may be run in another directory.
-func absolutePath(path string) string {
-	full, _ := filepath.Abs(path) // empty after an error
-	return cmp.Or(full, path)
+	_, err = fmt.Fprintf(env.stdout, "Keep both keys, the passphrase and this command away from the server:\n\n%s\n\nThe file credentials has this form:\n\n%s\n",
+		saved.RestoreCommand, safeguard.CredentialsFile)
+	return err
 }
 
 type safeguardsMailCommand struct {

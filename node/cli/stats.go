@@ -70,7 +70,7 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 	pkg := strings.TrimPrefix(name[len(owner):], "/")
 
 	query := url.Values{"from": {c.From}, "to": {c.To}, "tz": {c.Zone}, "filter": c.Filter, "measure": {c.Measure}}
-	if c.Period != "" { // older nodes refuse the parameter
+	if c.Period != "" {
 		query.Set("period", c.Period)
 	}
 	if c.Days != nil {
@@ -88,8 +88,6 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 	reports := "/v1/reports/" + url.PathEscape(owner)
 	err := c.ask(ctx, http.MethodGet, reports+"/summary", query, nil, &summary.SummaryReport)
 	switch refused, _ := errors.AsType[*api.Error](err); {
-	case lacksOperation(err):
-		return errors.New("this node runs an older version, which has no summary of statistics; upgrade all nodes")
 	case isNotFound(err):
 		return nameError{fmt.Errorf("owner %s not found, or you don't have access to it; `tallygate whoami` lists your organizations", owner)}
 	case refused != nil && len(refused.Errors) > 0:
@@ -128,8 +126,6 @@ func listQuery(query url.Values, s *api.SummaryReport, by analytics.Dimension, l
 // statsError rewords an error about an API parameter so that it names the command's flag or argument.
 func statsError(e api.FieldError, owner, pkg string) error {
 	switch {
-	case e.Field == "period" && strings.Contains(e.Message, "is not a parameter"):
-		return errors.New("this node runs an older version, which has no --period; use --from and --to, or upgrade all nodes")
 	case e.Field != "package":
 		return usage("--%s: %s", e.Field, strings.TrimPrefix(e.Message, e.Field+": "))
 	case pkg == "":

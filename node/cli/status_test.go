@@ -19,15 +19,15 @@ func TestStatusAndHealthShowTheProblems(t *testing.T) {
 	const full = `{"ready":true,"recording":{"recorder":{"recorded":9,"waiting":30}},"checks":[{"name":"analytics","ok":true,"message":"no space left"}]`
 	const listed = full + `,"needs_attention":[{"severity":"warning","title":"Events aren't stored","cause":"No space left.","effect":"Downloads continue.","action":{"text":"Free some."}}]}`
 	for _, c := range []struct{ command, answer, want string }{
-		{"status", listed, "goroutines\nproblem    Events aren't stored. No space left. Downloads continue. Free some.\n"},
-		{"status", full + "}", "goroutines\ncheck      analytics: no space left\n"}, // of an earlier release
+		{"status", listed, "spool\nproblem    Events aren't stored. No space left. Downloads continue. Free some.\n"},
+		{"status", `{"recording":{"recorder":{"recorded":9,"waiting":30}},"checks":[{"name":"drain","message":"draining"}]}`, "spool\ncheck      drain: draining\n"},
 		{"health", listed, "warning: Events aren't stored\n  cause   No space left.\n  effect  Downloads continue.\n  action  Free some.\n"},
 		{"health", `{"needs_attention":[]}`, "All healthy.\n"},
 		{"health", `{"needs_attention":[],"incomplete":true}`, "Try again in a moment.\n"},
-		{"health", `{"domains":[{"name":"a.test","state":"lost","owner":"acme","summary":"Gone."}]}`, "acme   Gone.\n"},
+		{"health --all", `{"needs_attention":[],"domains":[{"name":"a.test","state":"lost","owner":"acme","summary":"Gone."}]}`, "acme   Gone.\n"},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, c.answer) }))
-		code, out, problems := runCLI(t, c.command, "--addr", server.URL, "--token", "t")
+		code, out, problems := runCLI(t, append(strings.Fields(c.command), "--addr", server.URL, "--token", "t")...)
 		server.Close()
 		assert.Equal(t, exitDone, code, "%s with %s: exit code; stderr: %s", c.command, c.answer, problems)
 		assert.Regexp(t, regexp.QuoteMeta(c.want)+"$", out, "%s with %s: end of the output", c.command, c.answer)

@@ -124,7 +124,7 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	if in.PackageID != "" && made.PackageID != in.PackageID {
-		return fmt.Errorf("this node can't limit tokens, so the new token %q has all your rights; delete it, and upgrade all nodes", c.Name)
+		return otherVersion(fmt.Sprintf("the node didn't limit the new token %q, which has all your rights: delete it", c.Name))
 	}
 
 	limit := c.Package

@@ -1,8 +1,7 @@
 package wire
 
 // BackupDisk is the query parameter, sent along with [BackupSaved], that identifies the disk holding the backup file. If the
-// parameter is absent, the file is assumed not to be on a node's disk. The ID isn't a field of the body, because earlier releases
-// would reject the unknown field.
+// parameter is absent, the file is assumed not to be on a node's disk.
 const BackupDisk = "disk"
 
 // BackupReceipt is the response to [BackupSaved].

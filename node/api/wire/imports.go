@@ -18,8 +18,8 @@ const ContinuesHeader = "Tallygate-Continues"
 // WarningHeader has a warning about an import that is running, in a response with status 102.
 const WarningHeader = "Tallygate-Warning"
 
-// ImportMedia is a media type for any body of an import. Earlier releases refuse this type, which is intended: otherwise they
-// would ignore the parameters below, and really import the body of a dry run.
+// ImportMedia is a media type for any body of an import. The command line always sends it. A node that is too old to know
+// the parameters below refuses this type, and so doesn't import the body of a dry run.
 const ImportMedia = "application/vnd.tallygate.import"
 
 // The query parameters of an import. All but the first are for access logs.
@@ -71,5 +71,5 @@ type Missing struct {
 	More     bool     `json:"more,omitempty" doc:"A list is incomplete"`
 }
 
-// AllParam asks for the whole list of imports. Nodes of earlier releases send a page.
+// AllParam asks for the whole list of imports.
 const AllParam = "all"
