@@ -110,7 +110,7 @@ func (b *Backup) readList(ctx context.Context) (*fileList, error) {
 	return list, nil
 }
 
-// Time returns the time up to which the archive contains all events. It is zero if the archive is from an earlier release,
+// Time returns the time up to which the archive contains all events. It is zero if the archive is from 0.3.0 or older,
 // which kept neither a list nor the totals of expired days.
 func (b *Backup) Time() time.Time { return b.list.Time }
 

@@ -43,10 +43,10 @@ const claimFile = "_tallygate.json"
 // claim is the content of claimFile.
 type claim struct {
 	Node     string   `json:"node"`
-	Nonce    string   `json:"nonce,omitempty"`    // random, chosen when Node got the prefix; earlier releases omit it
+	Nonce    string   `json:"nonce,omitempty"`    // random, chosen when Node got the prefix; 0.6.0 and older omit it
 	Database string   `json:"database,omitempty"` // ID of the database whose file names have no suffix
 	Former   []string `json:"former,omitempty"`   // nodes from which the prefix was taken over
-	// Listed is true if the archive must contain listFile to be complete. Earlier releases wrote no list.
+	// Listed is true if the archive must contain listFile to be complete. 0.3.0 and older wrote no list.
 	Listed bool `json:"listed,omitempty"`
 	// Sealed is true if a month was ever sealed. It distinguishes an archive that lost its seals from an archive that never had any.
 	Sealed bool `json:"sealed,omitempty"`
@@ -127,7 +127,7 @@ func (c claim) check(node string) error {
 }
 
 // id identifies the claim, and changes with each takeover. Two prefixes of one node have different claim IDs,
-// unless an earlier release claimed both.
+// unless 0.6.0 or older claimed both.
 func (c claim) id() string { return c.Node + "/" + c.Nonce }
 
 // writers returns all nodes that have ever claimed the prefix.

@@ -25,9 +25,9 @@ const (
 	restoreDir = "_restore/"
 	// listFile names the files of the archive. It is compressed, because gzip has a checksum.
 	listFile = restoreDir + "files.json.gz"
-	// listFormat must increase when earlier versions would restore an archive wrongly, or destroy a part of it.
-	// Versions that write format 1 would delete sealed months. Versions that write format 2 would overwrite newer
-	// files after a return to an old data directory.
+	// listFormat must increase when a released version would restore an archive wrongly, or destroy a part of it.
+	// 0.4.0 and 0.5.0 write format 1, and would delete sealed months. Builds before 0.6.0 that write format 2 would overwrite
+	// newer files after a return to an old data directory.
 	listFormat = 3
 )
 
@@ -129,7 +129,7 @@ func readList(ctx context.Context, from Destination) (*fileList, error) {
 	return list, nil
 }
 
-// announceFormat logs once that the round converts the archive of an earlier release. The first releases wrote no list.
+// announceFormat logs once that the round converts an archive of an older format. 0.3.0 and older wrote no list.
 func (r *round) announceFormat() {
 	hasOlderList := r.earlier.Format > 0 && r.earlier.Format < listFormat
 	neverHadList := r.earlier.Format == 0 && !r.claimed.Listed

@@ -37,7 +37,7 @@ func FindOccupant(ctx context.Context, address, credentialsFile string) (*Occupa
 		return &Occupant{Node: c.Node, HasCatalog: list.Catalog != ""}, nil
 	case claimErr != nil: // a proxy's error page looks like a damaged claim, too
 		return nil, fmt.Errorf("%s there has no node ID", claimFile)
-	case errors.Is(err, fs.ErrNotExist) && !c.Listed: // earlier releases wrote neither a list nor a catalog
+	case errors.Is(err, fs.ErrNotExist) && !c.Listed: // 0.3.0 and older wrote neither a list nor a catalog
 		err = nil
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("%w: %s is missing", ErrDamaged, listFile)

@@ -76,7 +76,7 @@ func (r *round) isBehind(ctx context.Context) (bool, error) {
 		return false, fmt.Errorf("compare the database with the archive: %w", err)
 	}
 
-	if r.list.Written == nil { // an earlier release lists only the positions of its last round
+	if r.list.Written == nil { // 0.5.0 and older list only the positions of their last round
 		r.list.Written = map[string]reach{r.earlier.Suffix: {Positions: r.earlier.Positions, Gaps: own.Gaps}}
 	}
 	return own.coverage().IsBehind(r.list.Written[r.suffix].coverage()), nil

@@ -21,7 +21,7 @@ func (r *Rules) labelNetwork(e *event.Event) {
 		found.Domain = "" // the domain belongs to the company of an earlier catalog entry, which may have been wrong
 	}
 
-	// Events of earlier releases don't record the source of their network type. Medium confidence identifies the built-in list,
+	// Events of 0.3.0 and older don't record the source of their network type. Medium confidence identifies the built-in list,
 	// because no other source used it.
 	followsList := e.NetworkSource != "" || e.Confidence == string(catalog.Medium)
 	recordedType := e.NetworkType

@@ -179,7 +179,7 @@ func (k *key) prefix(h *hasher, kind byte, at time.Time) []byte {
 	return append(b, kind)
 }
 
-// sum returns the HMAC-SHA256 (RFC 2104) of data, cut to 64 bits, or to 128 bits for salts of earlier versions. Short pseudonyms save
+// sum returns the HMAC-SHA256 (RFC 2104) of data, cut to 64 bits, or to 128 bits for salts of 0.1.0. Short pseudonyms save
 // space, because random bits can't be compressed. Among ten million visitors, the probability of any collision is 3 in a million.
 func (h *hasher) sum(data []byte) (id [16]byte) {
 	h.mac.Reset()

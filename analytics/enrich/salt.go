@@ -156,7 +156,7 @@ func (s *Salts) Known(name string) (salts [][]byte, shared bool, err error) {
 	}
 	files, err := list(filepath.Join(s.dir, keptDir), saltPrefix+name)
 	for _, path := range files {
-		// Earlier releases wrote one file per month, with additional fields that are ignored here.
+		// 0.1.0 wrote one file per month, with additional fields that are ignored here.
 		var kept struct{ Salt []byte }
 		if text, err := os.ReadFile(path); err == nil && json.Unmarshal(text, &kept) == nil && len(kept.Salt) == saltBytes {
 			salts = append(salts, kept.Salt)

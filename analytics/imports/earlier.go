@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// This file handles import states that earlier releases wrote. Their spans have no marks, and only name the series of the first
-// lines. A run follows such a state after making the same checks as that release: it compares the key, the first record and the
+// This file handles import states that 0.2.0 and older wrote. Their spans have no marks, and only name the series of the first
+// lines. A run follows such a state after making the same checks as those releases: it compares the key, the first record and the
 // tags. The run then saves a state with marks.
 
 func (i *Import) series() string { return cmp.Or(i.Series, i.ID) }

@@ -94,7 +94,7 @@ type Import struct {
 	// It is empty if the events carry no import ID.
 	RecordedAs string `json:"recorded_as,omitempty"`
 
-	// KeyID identifies the import's key, independently of the owner. It is empty without a key, and in states of earlier releases.
+	// KeyID identifies the import's key, independently of the owner. It is empty without a key, and in states of 0.4.0 and older.
 	KeyID string `json:"key_id,omitempty"`
 
 	// Parts holds the counts for each package and pixel in the import, by [event.Event.Subject].
@@ -126,7 +126,7 @@ type Import struct {
 	Artifacts string `json:"artifacts,omitempty"`
 
 	// Spans cover the lines that are or may be stored, in ascending order. Series is the series for lines after the last span.
-	// Marked is false if an earlier release wrote the state: see [Match.earlierSpans].
+	// Marked is false if 0.2.0 or older wrote the state: see [Match.earlierSpans].
 	Spans  []Span `json:"shared,omitempty"`
 	Series string `json:"series,omitempty"`
 	Marked bool   `json:"marked,omitempty"`
@@ -205,7 +205,7 @@ type Request struct {
 
 	// Continues lists the keys of earlier bodies that are a prefix of this body, such as a log before it grew. The run skips
 	// the lines of the longest such body that was imported. A key ends with [CutLine] if the last line of its body was
-	// incomplete, because the states of earlier releases don't record this.
+	// incomplete, because the states of 0.2.0 and older don't record this.
 	Continues []string `json:",omitempty"`
 
 	// Artifacts identifies the owner's packages and pixels at this time: it changes when one is

@@ -65,7 +65,7 @@ func (r *Request) keyMatcher(keys ...string) func(*Import) bool {
 			return ids[i.KeyID]
 		}
 
-		// States of earlier releases lack KeyID, so compare the import ID, which is derived from the key.
+		// States of 0.4.0 and older lack KeyID, so compare the import ID, which is derived from the key.
 		isElsewhere := i.keyed() && (i.Owner != r.Owner || i.Target != r.Target)
 		givesID := func(key string) bool { return IDOf(i.Owner, i.Target, key) == i.ID }
 		return ids[i.ID] || isElsewhere && slices.ContainsFunc(keys, givesID)

@@ -12,7 +12,7 @@ import (
 // Match is an earlier import that may have had the same body as a request, with the data needed to compare the two bodies.
 type Match struct {
 	Import
-	Tags []byte `json:"tags,omitempty"`    // only in states of an earlier release: see [run.hasTags]
+	Tags []byte `json:"tags,omitempty"`    // only in states of 0.2.0 and older: see [run.hasTags]
 	Key  []byte `json:"tag_key,omitempty"` // HMAC key of the node that computed the marks
 }
 

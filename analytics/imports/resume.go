@@ -41,7 +41,7 @@ func (r *run) resume() (repeated *Import, err error) {
 		return nil, ErrRunning
 	}
 
-	// An earlier release imports a file, the node is upgraded, and the file is sent again. The state has no marks to
+	// 0.2.0 imports a file, the node is upgraded, and the file is sent again. The state has no marks to
 	// compare the body with. But the key is a hash of the body, so the same key means the same file.
 	if finished && !same.Marked && r.q.hasContentKey() && !same.outdated(r.q) {
 		return &same.Import, nil
@@ -310,7 +310,7 @@ func (r *run) hasHeadOf(i *Match) (bool, error) {
 		return r.nextRecordsMatch(i, headSpans(spansAfter(i.Spans, r.state.From)))
 	}
 
-	// A state of an earlier release is compared by its tags. Without tags, the only evidence is the first record,
+	// A state of 0.2.0 or older is compared by its tags. Without tags, the only evidence is the first record,
 	// by which the state was found.
 	neitherHasKey := r.q.Key == "" && !i.keyed()
 	if len(i.Tags) > 0 || neitherHasKey {

@@ -79,7 +79,7 @@ func (m *Manager) share(ctx context.Context, i Import) error {
 	return m.markShared(&i)
 }
 
-// findParts fills in [Import.Parts] for a state of an earlier release, by counting the import's stored rows.
+// findParts fills in [Import.Parts] for a state of 0.4.0 or older, by counting the import's stored rows.
 func (m *Manager) findParts(ctx context.Context, i *Import) error {
 	if len(i.Parts) > 0 || i.Target != "" || i.RecordedAs == "" || i.Imported == 0 {
 		return nil

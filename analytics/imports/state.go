@@ -133,7 +133,7 @@ func (m *Manager) loadState(id string) error {
 	return nil
 }
 
-// prune removes the oldest imports beyond the limit, and expired tags of earlier releases. The caller
+// prune removes the oldest imports beyond the limit, and expired tags of 0.2.0 and older. The caller
 // holds mu, or is the only user.
 func (m *Manager) prune() {
 	for _, i := range m.imports {

@@ -61,10 +61,9 @@ func roundTrip(t *testing.T, scope sql.Scope) (got sql.Scope) {
 	return got
 }
 
-// Older nodes ignore the scope and would run the statement on all rows. So statements with a scope
-// use methods that those nodes don't know.
-func TestOlderNodesRefuseStatementsWithAScope(t *testing.T) {
-	older := handle(func(_ context.Context, in struct {
+// For the plain names of methods, a node of 0.9.0 ignores the scope and runs the statement on all rows.
+func TestStatementsWithAScopeUseOtherMethods(t *testing.T) {
+	plainOnly := handle(func(_ context.Context, in struct {
 		Method string `json:"method"`
 	}, _ io.Writer,
 	) (any, error) {
@@ -73,7 +72,7 @@ func TestOlderNodesRefuseStatementsWithAScope(t *testing.T) {
 		}
 		return nil, unknownMethod(in.Method)
 	})
-	remote := Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": http.Handler(older)}, Logger: slog.New(slog.DiscardHandler)}
+	remote := Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": http.Handler(plainOnly)}, Logger: slog.New(slog.DiscardHandler)}
 	result, err := remote.Write(t.Context(), io.Discard, sql.All, "SELECT 1", sql.CSV)
 	require.NoError(t, err, "statement without a scope")
 	assert.EqualValues(t, 1, result.Rows, "rows of a statement without a scope")

@@ -2,9 +2,8 @@
 // PyPI, npm, Homebrew and crates.io. These counts are never added to the gateway's own counts, because each service counts
 // something else, and a redirected download counts in both places.
 //
-// The leader reads each counter once a day and stores its history in the catalog, as a secret, which nodes of earlier releases
-// replicate without knowing its contents. As a result, every node can show the history, neither --retention nor deleting the
-// package removes it, and the next leader can continue it.
+// The leader reads each counter once a day and stores its history in the catalog, as a secret. As a result, every node can show
+// the history, neither --retention nor deleting the package removes it, and the next leader can continue it.
 package publiccounts
 
 import (

@@ -28,7 +28,7 @@ const denseIDs = 40_000
 // 5 bytes are stored. Among 10,000 IDs, two have the same 5 bytes with a probability of 1 in
 // 20,000.
 const (
-	formLongIDs = 0 // followed by 8 bytes per ID, as earlier versions wrote
+	formLongIDs = 0 // followed by 8 bytes per ID, as 0.1.0 wrote
 	formSketch  = 1 // followed by a HyperLogLog sketch
 	formIDs     = 2 // followed by 5 bytes per ID, ascending
 )

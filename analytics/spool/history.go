@@ -32,7 +32,7 @@ type Cut struct {
 	Next uint64 `json:"next"`
 }
 
-// The other keys in the stream's metadata. Earlier releases don't write them.
+// The other keys in the stream's metadata. 0.3.0 and older didn't write them.
 const (
 	deletedKey = "tallygate-deleted"
 	cutsKey    = "tallygate-cuts"

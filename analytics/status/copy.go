@@ -13,9 +13,9 @@ type CopyInfo struct {
 	Node     string   `json:"node"` // name of the node that made it
 	Shortfall
 
-	// Retention is the copied store's retention; zero means forever. It is nil if an earlier release made the copy.
+	// Retention is the copied store's retention; zero means forever. It is nil if 0.4.0 or older made the copy.
 	Retention *time.Duration `json:"retention,omitempty"`
-	// History describes which events the copy has, for package peers. It is nil if an earlier release made the copy.
+	// History describes which events the copy has, for package peers. It is nil if 0.5.0 or older made the copy.
 	History json.RawMessage `json:"history,omitempty"`
 }
 
@@ -60,7 +60,7 @@ type Contents struct {
 
 	Partial bool `json:"partial,omitempty"` // month files were missing
 
-	Summary Summary `json:"summary,omitzero"` // zero from nodes of earlier releases
+	Summary Summary `json:"summary,omitzero"` // zero in backups from before 0.4.0
 }
 
 // Summary is an overview of a store or its copy, to show to users.

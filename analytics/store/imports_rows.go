@@ -154,7 +154,7 @@ func inSecondsOf(_ context.Context, _ database, wanted []*Row) (string, error) {
 
 // compare describes a stored row to the importer, including whether it differs from the wanted row.
 func (s *Store) compare(wanted, stored *Row) lookup.Row {
-	// Normalize both rows first. An erasure, a renamed company, or a URL parameter that an earlier version kept must not make an
+	// Normalize both rows first. An erasure, a renamed company, or a URL parameter that 0.5.0 or older kept must not make an
 	// unchanged line look like a correction.
 	privacy.CleanURLs(stored.Event)
 	rules := s.judging.wanted.Load()

@@ -84,8 +84,8 @@ type upgradeState struct {
 	reread, recounted bool
 }
 
-// upgradeRows corrects what an older version has stored. It does so again whenever the database was reopened, because the file may
-// have been replaced by another node's copy.
+// upgradeRows stores the events that the previous release set aside, and recounts the pulls of 0.1.0. It does so again whenever the
+// database was reopened, because the file may have been replaced by another node's copy.
 func (s *Store) upgradeRows(ctx context.Context, done *upgradeState) {
 	db := s.engine.instance()
 	if db != done.db {

@@ -38,7 +38,7 @@ func twinLines(surplus, theirs, allOurs string) string {
 }
 
 // linesIn returns a query for the rows of a table whose unique ID is an [event.LineID]. It ignores the parameters of
-// referrers, because earlier versions kept more of them.
+// referrers, because 0.5.0 and older kept more of them.
 func linesIn(table string) string {
 	return `SELECT time, incarnation, sequence, position, struct_pack(id, incarnation, sequence, position) AS place,
 			split_part(unique_id, ':', 1) AS series, try_cast(split_part(unique_id, ':', 2) AS BIGINT) AS line,

@@ -93,7 +93,7 @@ func (s *Store) VerifyFiles(ctx context.Context) error {
 	return s.verify(ctx, s.folder.allFiles(), !s.hasArchive())
 }
 
-// VerifyFile is [Store.VerifyFiles] for one file. A file from an older release may have no recorded checksum. VerifyFile then
+// VerifyFile is [Store.VerifyFiles] for one file. A file from 0.5.0 or older may have no recorded checksum. VerifyFile then
 // records the given checksum, which comes from an archive's list of files, or computes one if none is given.
 func (s *Store) VerifyFile(ctx context.Context, path, listed string) error {
 	if listed != "" {
@@ -205,5 +205,5 @@ func (m *monthFolder) fetchFile(ctx context.Context, f file, fetch func(io.Write
 	if _, err := m.checkFile(ctx, f); err != nil {
 		return err
 	}
-	return m.checkRows(ctx, f) // an older release may have archived the file when it was already damaged
+	return m.checkRows(ctx, f) // 0.5.0 or older may have archived the file when it was already damaged
 }

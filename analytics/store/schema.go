@@ -102,7 +102,7 @@ func applyMigration(ctx context.Context, db *sql.DB, statements string) error {
 	return tx.Commit()
 }
 
-// upgradeFrom returns the statements that bring a database of an earlier version to [schemaVersion]. The steps don't
+// upgradeFrom returns the statements that bring a database of any older schema to [schemaVersion]. The steps don't
 // use [event.Columns], because a released step must never change.
 func upgradeFrom(version int) (statements string) {
 	switch version {

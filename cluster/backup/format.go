@@ -77,7 +77,7 @@ func encodeCBOR(v any) ([]byte, error) {
 	return mode.Marshal(v)
 }
 
-// decodeCBOR rejects invalid data, but ignores unknown fields. A new field that older versions must not ignore therefore needs a
+// decodeCBOR rejects invalid data, but ignores unknown fields. A new field that released versions must not ignore therefore needs a
 // new format number.
 func decodeCBOR(b []byte, v any) error {
 	mode, err := cbor.DecOptions{

@@ -21,7 +21,7 @@ import (
 // migrateBytes is how much of the old log is copied in one transaction.
 const migrateBytes = 1 << 20
 
-// migrateLog copies the log that earlier versions wrote to raft/log with raft-wal into the state file. After a crash, the
+// migrateLog copies the log that 0.1.0 wrote to raft/log with raft-wal into the state file. After a crash, the
 // migration runs again, because the old log is renamed only when the copy is complete.
 func (f *files) migrateLog(logger *slog.Logger) error {
 	old := filepath.Join(f.root, "log")

@@ -54,7 +54,7 @@ func (c *Consensus) propose(ctx context.Context, encoded, fence []byte) (catalog
 		return catalog.Result{}, err
 	}
 
-	// Members that run an older version would stop applying the log at a command in a newer format.
+	// Members that still run the previous release would stop applying the log at a command in a newer format.
 	view := c.fsm.store.View()
 	if cmd.Format > view.Format() {
 		return catalog.Result{Version: view.Version(), Errors: []*catalog.Error{view.CheckFormat(cmd.Format)}}, nil

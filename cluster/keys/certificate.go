@@ -270,7 +270,7 @@ func identityOf(cert *x509.Certificate) (NodeIdentity, error) {
 		case u.Path == "/voter" && !id.Voter:
 			id.Voter = true
 			if u.RawQuery == "" {
-				break // older versions issued voter certificates without a catalog version
+				break // builds before 0.1.0 issued voter certificates without a catalog version
 			}
 			version, ok := strings.CutPrefix(u.RawQuery, asOf)
 			var err error

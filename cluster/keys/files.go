@@ -29,7 +29,7 @@ const (
 	fileCertificate = "keys/node.crt"
 	fileAuthorities = "keys/authorities.crt"
 	fileSigners     = "keys/authority.key"
-	// formerFileKey is a second copy of the cluster key, which earlier versions wrote first. It is deleted when the key changes.
+	// formerFileKey is a second copy of the cluster key, which 0.1.0 wrote first. It is deleted when the key changes.
 	formerFileKey = "keys/cluster.key"
 
 	pemPrivateKey  = "PRIVATE KEY"

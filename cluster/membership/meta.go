@@ -109,7 +109,7 @@ const (
 	fieldExtra // this and all higher numbers are entries of Extra, numbered fieldExtra + key
 )
 
-// metaVersion is the first byte of the encoding. It only changes if older nodes must not read it.
+// metaVersion is the first byte of the encoding. It only changes if nodes of the previous release must not read it.
 const metaVersion = 1
 
 // encode returns the version byte and the fields in ascending order. Each field is

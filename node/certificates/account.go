@@ -18,13 +18,13 @@ import (
 // because anyone with the old cluster key could read the old account key. The same applies to a restored cluster, which has a key
 // of its own.
 type accountSecret struct {
-	Cluster string `json:"cluster,omitempty"` // ID of the cluster that made the newest key; empty in earlier versions
+	Cluster string `json:"cluster,omitempty"` // ID of the cluster that made the newest key; empty in 0.2.0 and older
 
 	Key        string `json:"key"`                  // PEM
 	Generation int    `json:"generation,omitempty"` // generation of the cluster's key when Key was made; 0: the first
 
 	Next           string   `json:"next,omitempty"`            // PEM: the new key, while it is registered with the issuers
-	NextGeneration int      `json:"next_generation,omitempty"` // of the cluster's key when Next was made; 0: unknown, from an earlier version
+	NextGeneration int      `json:"next_generation,omitempty"` // of the cluster's key when Next was made; 0: unknown, from 0.2.0 or older
 	Moved          []string `json:"moved,omitempty"`           // directories of issuers that already use the new key
 }
 

@@ -45,7 +45,7 @@ func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, 
 	}
 	if z, err := gzip.NewReader(f); err == nil {
 		// If decompression fails, keep the key of the compressed bytes, and let the node report the damage. Otherwise, add that
-		// key to the earlier keys, because earlier releases identified compressed files by their compressed bytes.
+		// key to the earlier keys, because 0.1.0 identified compressed files by their compressed bytes.
 		if text, grown, err := keysOf(z, sizes); err == nil {
 			key, earlier = text, append(append(grown, earlier...), key)
 		}

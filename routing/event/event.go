@@ -146,7 +146,7 @@ const (
 	PlatformManifest                         // a manifest from such a list; the event's platform comes from the list
 )
 
-// The values of [Event.NetworkSource]. Events of earlier releases have none.
+// The values of [Event.NetworkSource]. Events of 0.3.0 and older have none.
 const (
 	FromList     = "list"     // the built-in list, whether or not it knew the ASN
 	FromCatalog  = "catalog"  // the catalog's entry for the ASN

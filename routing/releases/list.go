@@ -46,7 +46,7 @@ type Release struct {
 	Appeared time.Time `json:"appeared,omitzero"`
 
 	// FirstUpload is when the oldest of the files was uploaded, which may be before Published. It is zero if the host doesn't tell, and
-	// in a list from an earlier version of Tallygate until the release is read again.
+	// in a list from Tallygate 0.8.0 or older until the release is read again.
 	FirstUpload time.Time `json:"first_upload,omitzero"`
 
 	Immutable bool `json:"immutable,omitempty"` // the host allows no more uploads

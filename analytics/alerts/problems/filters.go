@@ -11,8 +11,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// wrongFilter is an exclusion or a segment with values that can never match. New ones are refused, but earlier
-// releases stored them.
+// wrongFilter is an exclusion or a segment with values that can never match. New ones are refused, but 0.4.0
+// and older stored them.
 type wrongFilter struct {
 	kind     catalog.Kind
 	id       string

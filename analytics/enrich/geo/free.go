@@ -35,7 +35,7 @@ func FreeOrigins(country, asn string) ([]Origin, error) {
 }
 
 // isReplaceable reports whether an installed database can be replaced by the free database without losing detail. Both arguments
-// are database types. `make geo` in earlier releases installed the types "tallygate-asn" and "country ipvall".
+// are database types. `make geo` in 0.3.0 and older installed the types "tallygate-asn" and "country ipvall".
 func isReplaceable(installed, free string) bool {
 	installed = strings.ToLower(installed)
 	return installed == "" || strings.HasPrefix(installed, free) || installed == "tallygate-asn" || installed == "country ipvall"

@@ -33,7 +33,7 @@ func (h *Handler) RecordedAs(ctx context.Context, owner, id string) (string, err
 }
 
 // checkRowsOf returns an error unless the store contains events of the owner that belong to an import. This finds imports that
-// have no record, because their events came from an export or from a backup of an earlier release.
+// have no record, because their events came from an export or from a backup of 0.4.0 or older.
 func (h *Handler) checkRowsOf(ctx context.Context, v *viewer, id string) error {
 	if store := h.store(); store != nil {
 		counts, err := store.CountImported(ctx, id)

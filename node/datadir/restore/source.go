@@ -56,8 +56,8 @@ type Contents struct {
 
 // Statistics describes the statistics in a backup.
 type Statistics struct {
-	status.Summary           // without days if an earlier release made the copy
-	Time           time.Time // when the statistics were up to date; zero for an earlier release's archive
+	status.Summary           // without days for a copy from before 0.4.0
+	Time           time.Time // when the statistics were up to date; zero for an archive of 0.3.0 or older
 	status.Shortfall
 	Retention   *time.Duration // see [status.CopyInfo]
 	MayHaveMore bool           // files of an earlier database may contain events that Summary doesn't count

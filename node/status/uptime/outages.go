@@ -125,7 +125,7 @@ func (o *Outages) addOutageUntil(now time.Time) {
 		return
 	}
 
-	// If the log contains checks during the supposed outage, the node wasn't down: an earlier release ran meanwhile, or the clock
+	// If the log contains checks during the supposed outage, the node wasn't down: 0.6.0 or older ran meanwhile, or the clock
 	// was behind in the last run. The first minute may have a check from just before a crash.
 	if o.log.checkedBetween(from.Add(time.Minute), to) {
 		return

@@ -127,7 +127,7 @@ func DropParametersWith(e *event.Event, value string) {
 	}
 }
 
-// Comparable returns a copy of e without the credentials and parameters that only earlier versions stored. To compare an imported
+// Comparable returns a copy of e without the credentials and parameters that only 0.5.0 and older stored. To compare an imported
 // line with a stored row, apply it to both. The parameter "line" is the imported event. Variables that occur in that event are
 // kept, even if they are named like credentials.
 func Comparable(e, line *event.Event) *event.Event {

@@ -13,8 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Store keeps values in the catalog as secrets that contain compressed JSON. Nodes of earlier releases can replicate secrets
-// without understanding their contents. Store is safe for concurrent use.
+// Store keeps values in the catalog as secrets that contain compressed JSON. It is safe for concurrent use.
 type Store struct {
 	View      func() *catalog.View
 	ProposeAs func(ctx context.Context, term uint64, cmd *catalog.Command) (catalog.Result, error)

@@ -95,11 +95,11 @@ func isCopied(name, value string) bool {
 	return value != "" && !ownField.MatchString(name)
 }
 
-// refusedByStricterRules is the start of the error that earlier releases stored for valid names such as rocket_exporter. Files
+// refusedByStricterRules is the start of the error that 0.4.0 and older stored for valid names such as rocket_exporter. Files
 // with this error are read again.
 const refusedByStricterRules = "its control file lacks a valid Package, Version or Architecture"
 
-// rechecked validates a stored stanza again with the current rules, because an earlier release may have stored a field
+// rechecked validates a stored stanza again with the current rules, because 0.3.0 or older may have stored a field
 // that breaks apt.
 func (d Content) rechecked() Content {
 	m := sizeField.FindStringSubmatch(d.Stanza)

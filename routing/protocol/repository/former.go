@@ -16,7 +16,7 @@ type formerList struct {
 	Parts        []part    `json:"parts,omitempty"`
 	Replaced     time.Time `json:"replaced"`
 
-	Text string `json:"text,omitempty"` // set by earlier releases instead of SHA256 and Parts
+	Text string `json:"text,omitempty"` // set by 0.3.0 and older instead of SHA256 and Parts
 }
 
 // part is a piece of a former list: a range of bytes in the current list, followed by literal text.

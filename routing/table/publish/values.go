@@ -11,7 +11,7 @@ import (
 )
 
 // mistyped returns errors for new values that were pasted with stray quotes or spaces. The catalog accepts such values, because
-// commands that earlier versions of Tallygate accepted must still give the same result.
+// commands that Tallygate 0.2.0 and older accepted must still give the same result.
 func mistyped(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) {
 	for op := range cmd.Ops {
 		o := cmd.Ops[op].Organization
