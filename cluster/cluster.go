@@ -15,8 +15,7 @@
 //	replica/             a replica's copy of the catalog
 //	creating             ID of a new cluster, until the first start has succeeded
 //	restored             IDs of the clusters that were restored or replaced here
-//	first-format         catalog format of the version with which this node began
-//	peers.json           last known addresses of other members
+//	peers.json           last known addresses and catalog formats of other members
 package cluster
 
 import (

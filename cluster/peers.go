@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
-// peers are the last known addresses of the members. They are stored on disk, so that the node
+// peers are the last known addresses and formats of the members. They are stored on disk, so that the node
 // finds the cluster after a restart without --join.
 type peers struct {
 	path string

@@ -175,7 +175,7 @@ func (h *hasher) verify(ctx context.Context, known bool, stored, password string
 	err = h.in(ctx, known, func() {
 		ok = subtle.ConstantTimeCompare(want.of(password), want.sum) == 1
 		if !ok {
-			// If a password file began with a byte order mark, earlier releases hashed the mark as part of the password.
+			// If a password file began with a byte order mark, 0.1.0 hashed the mark as part of the password.
 			ok = subtle.ConstantTimeCompare(want.of("\uFEFF"+password), want.sum) == 1
 			stale = stale || ok
 		}

@@ -33,7 +33,7 @@ type passphrase struct {
 	PassphraseFile string `name:"passphrase-file" env:"TALLYGATE_PASSPHRASE_FILE" help:"File with the backup's passphrase in its first line. Default: the value of $$TALLYGATE_PASSPHRASE." placeholder:"FILE"`
 }
 
-// read returns the passphrase, and also the passphrase as earlier releases read it. The two differ if the file was saved with a
+// read returns the passphrase, and also the passphrase as 0.3.0 and older read it. The two differ if the file was saved with a
 // byte order mark or in UTF-16, or if the variable ends with a line break.
 func (p *passphrase) read(inFile func([]byte) string) (secret, former string, err error) {
 	if p.PassphraseFile == "" {

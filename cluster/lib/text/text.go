@@ -72,8 +72,8 @@ func Decode(data []byte, charset string) ([]byte, error) {
 }
 
 // Secret returns the text of a file with a password, passphrase or token: without its byte order mark and the line breaks at its
-// end, which editors and echo add. It is decoded only if the mark says UTF-16; any other secret keeps its raw bytes. Earlier
-// releases kept the mark, so if the result doesn't decrypt a backup, callers must also try the file as it is.
+// end, which editors and echo add. It is decoded only if the mark says UTF-16; any other secret keeps its raw bytes. 0.3.0
+// and older kept the mark, so if the result doesn't decrypt a backup, callers must also try the file as it is.
 func Secret(data []byte) string {
 	decoded, _, err := transform.Bytes(marking{unicode.BOMOverride(transform.Nop)}, data)
 	if err != nil || !utf8.Valid(decoded) {

@@ -26,7 +26,7 @@ type Source struct {
 	Location string
 	Stdin    io.Reader
 
-	// FormerPassphrase is tried if Passphrase doesn't open a catalog's backup. It is the passphrase as earlier releases read
+	// FormerPassphrase is tried if Passphrase doesn't open a catalog's backup. It is the passphrase as 0.3.0 and older read
 	// it, which differs for some passphrase files.
 	Passphrase, FormerPassphrase string
 
