@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
@@ -23,6 +24,30 @@ func (c *Cluster) raiseOldFormat(ctx context.Context, _ uint64) error {
 
 	<-ctx.Done()
 	return ctx.Err()
+}
+
+// campaignEvery is the pause between two attempts of leadToRaiseFormat.
+const campaignEvery = 10 * time.Second
+
+// leadToRaiseFormat makes this voter the leader if the catalog may otherwise stay below [catalog.OldestFormat]. A leader of 0.9.0
+// doesn't raise it while a member is absent that it hasn't seen, and so refuses every command of the upgraded nodes.
+func (w *watch) leadToRaiseFormat(view *catalog.View) {
+	c, group := w.c, w.c.raft.group()
+	if view.Format() >= catalog.OldestFormat || group == nil || !c.caughtUp(view) || time.Since(w.campaigned) < campaignEvery {
+		return
+	}
+
+	leader, isKnown := c.gossip.Member(c.Leader())
+	leaderMayRefuse := isKnown && leader.Formats[1] == catalog.OldestFormat && len(c.unresponsive(anyNode)) > 0
+	if !leaderMayRefuse {
+		return
+	}
+
+	c.log.Info("taking over from a leader of the previous release, to raise the catalog's format", "peer", leader.ID)
+	w.campaigned = time.Now()
+	ctx, cancel := context.WithTimeout(c.ctx, time.Second)
+	defer cancel()
+	group.Campaign(ctx)
 }
 
 // proposeRaisingFormat proposes a command. If the command is rejected because it needs a newer format, it raises the catalog's

@@ -27,6 +27,8 @@ type watch struct {
 
 	lostVoter string // see [Cluster.lostVoter]
 
+	campaigned time.Time // see leadToRaiseFormat
+
 	leaderless time.Time // when the current period without a leader began, or zero
 	logged     bool      // whether this was logged
 }
@@ -72,6 +74,7 @@ func (w *watch) check() {
 	c.raft.restartIfWedged()
 	c.checkOldMembers(view)
 	c.updateAllUpgraded(view)
+	w.leadToRaiseFormat(view)
 
 	for n := range view.Nodes() {
 		w.checkNode(n)

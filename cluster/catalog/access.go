@@ -60,7 +60,7 @@ type Session struct {
 	// Such a session has no permissions.
 	Pending bool `json:"pending,omitempty"`
 
-	Method SignInMethod `json:"method,omitempty"`  // empty for sessions of 0.2.0 and older
+	Method SignInMethod `json:"method,omitempty"`  // may be empty
 	MadeBy string       `json:"made_by,omitempty"` // ID of the token that created it; the session has its scopes and ends with it
 
 	Meta

@@ -119,19 +119,27 @@ func TestRollingUpgradeFromThePreviousRelease(t *testing.T) {
 	report(t, "3 nodes of the previous release upgraded one by one under %d downloads: 0 failed, and each is stored once", l.served.Load())
 }
 
-// The upgraded nodes have never seen the dead one, so they don't know what it reads.
+// After their restarts, neither the leader of the previous release nor the upgraded node knows what the dead member reads.
 func TestDeadMemberOfThePreviousReleaseBlocksNoWithdrawal(t *testing.T) {
 	c := startReleased(t, harness.PreviousRelease(t))
-	dead := c.nodes[2]
+	upgraded, old, dead := c.nodes[0], c.nodes[1], c.nodes[2]
 	dead.Kill()
-	c.awaitDead(dead.name)
+	old.Stop()
+	upgraded.Stop()
 
-	for _, m := range c.nodes[:2] {
-		m.Stop()
-		m.install("")
-		m.Start()
-		c.leader()
-	}
+	old.Start()
+	upgraded.install("")
+	upgraded.Start()
+	harness.WaitFor(t, "a change on the upgraded node", func() error {
+		_, err := upgraded.write(context.Background(), "kite", "files")
+		return err
+	})
+	c.withdrawOnEach("1.1")
+
+	old.Stop()
+	old.install("")
+	old.Start()
+	c.leader()
 	c.withdrawOnEach("2")
 
 	dead.Start()
