@@ -335,6 +335,7 @@ func (r Recovery) removeLost(logger *slog.Logger) (err error) {
 	}
 
 	cmd := catalog.NewCommand(r.Time, catalog.Actor{Kind: "local", Operator: true}, ops...)
+	cmd.Format = min(cmd.Format, store.View().Format()) // the leader raises an older catalog when the node runs again
 	result, err := c.Propose(context.Background(), cmd)
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ func TestHostsOfAFormerAddressKeepHTTPS(t *testing.T) {
 		tc := newTestCluster(t)
 		tc.store.opts.Names.Base = catalog.LocalBase
 		issuer := newFakeACME(t, tc)
-		tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{[]byte("x")}, Format: catalog.Format}})
+		tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{[]byte("x")}, Format: catalog.Format}})
 		tc.put(t, catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}})
 		tc.put(t, catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "get.acme.org"}})
 		tm := tc.lead(t, issuer)
@@ -53,7 +53,7 @@ func TestHostsOfAFormerAddressKeepHTTPS(t *testing.T) {
 
 func TestAddressKeepsItsUploadedCertificateWithoutTheDomain(t *testing.T) {
 	tc := newTestCluster(t)
-	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{[]byte("x")}, Format: catalog.Format}})
+	tc.put(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{[]byte("x")}, Format: catalog.Format}})
 	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
 	serial := tc.upload(t, "get.acme.org", "get.acme.org")
 	tc.put(t, catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject, Name: "get.acme.org"}})
