@@ -50,7 +50,13 @@ func CheckMembers(ctx context.Context, opts Options) error {
 
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
-	return refuseOldMembers(membership.Peek(ctx, key, key.ClusterID, seeds))
+	running := membership.Peek(ctx, key, key.ClusterID, seeds)
+
+	isUpgraded := slices.ContainsFunc(running, func(m membership.Meta) bool { return m.Formats[1] > catalog.OldestFormat })
+	if isUpgraded {
+		return nil // an old member in the list is about to be refused
+	}
+	return refuseOldMembers(running)
 }
 
 // checkOldMembers stops this node if it finds the old members that [CheckMembers] couldn't reach.

@@ -55,11 +55,14 @@ func TestOldMemberThatReturnsStopsNoUpgradedNode(t *testing.T) {
 	t.Parallel()
 	old := start(t, testOptions(t, "n1"))
 	upgraded := joinWithoutVote(t, old, "n2")
+	old.pretendToRead(1)
+	assert.NoError(t, CheckMembers(testContext(t), joinOptions(t, old, "n3", "eu")), "a new node")
+
+	old.pretendToRead(catalog.Format)
 	testwait.Until(t, "the stored format of n1", func() bool { return upgraded.peers.get(old.ID()).Format == catalog.Format })
 	upgraded.stop()
-
 	old.pretendToRead(1)
-	assert.NoError(t, CheckMembers(testContext(t), upgraded.opts))
+	assert.NoError(t, CheckMembers(testContext(t), upgraded.opts), "a node that has run beside upgraded ones")
 }
 
 func TestRunningNodeStopsBesideOldMembersOnlyWhileTheCatalogIsOld(t *testing.T) {

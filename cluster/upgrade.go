@@ -26,8 +26,8 @@ func (c *Cluster) raiseOldFormat(ctx context.Context, _ uint64) error {
 	return ctx.Err()
 }
 
-// campaignEvery is the pause between two attempts of leadToRaiseFormat.
-const campaignEvery = 10 * time.Second
+// campaignEvery is the pause between two attempts of leadToRaiseFormat. An attempt fails while this node's log is incomplete.
+const campaignEvery = 3 * time.Second
 
 // leadToRaiseFormat makes this voter the leader if the catalog may otherwise stay below [catalog.OldestFormat]. A leader of 0.9.0
 // doesn't raise it while a member is absent that it hasn't seen, and so refuses every command of the upgraded nodes.
@@ -50,13 +50,24 @@ func (w *watch) leadToRaiseFormat(view *catalog.View) {
 	group.Campaign(ctx)
 }
 
+// awaitOldestFormat reports whether the catalog gets [catalog.OldestFormat] within a few attempts of leadToRaiseFormat.
+func (c *Cluster) awaitOldestFormat(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 3*campaignEvery)
+	defer cancel()
+	return c.await(ctx, func() bool { return c.View().Format() >= catalog.OldestFormat })
+}
+
+// needsNewerFormat reports whether a command was rejected because of the catalog's format.
+func needsNewerFormat(result catalog.Result) bool {
+	return len(result.Errors) > 0 && result.Errors[0].Code == catalog.CodeCommandFormat
+}
+
 // proposeRaisingFormat proposes a command. If the command is rejected because it needs a newer format, it raises the catalog's
 // format as far as necessary, and proposes the command again.
 func (c *Cluster) proposeRaisingFormat(ctx context.Context, group *consensus.Consensus, propose func() (catalog.Result, error)) (catalog.Result, error) {
 	result, err := propose()
 	for _, format := range []int{catalog.OldestFormat, catalog.Format} {
-		needsNewer := len(result.Errors) > 0 && result.Errors[0].Code == catalog.CodeCommandFormat
-		if err != nil || !needsNewer {
+		if err != nil || !needsNewerFormat(result) {
 			break
 		}
 

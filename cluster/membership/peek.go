@@ -93,7 +93,8 @@ func (p *peeker) DialTimeout(address string, timeout time.Duration) (net.Conn, e
 }
 
 func (*peeker) FinalAdvertiseAddr(string, int) (net.IP, int, error) { return net.IPv6loopback, 0, nil }
-func (*peeker) WriteTo([]byte, string) (time.Time, error)           { return time.Time{}, errPeeking }
-func (*peeker) PacketCh() <-chan *memberlist.Packet                 { return nil }
-func (*peeker) StreamCh() <-chan net.Conn                           { return nil }
-func (*peeker) Shutdown() error                                     { return nil }
+
+func (*peeker) WriteTo([]byte, string) (time.Time, error) { return time.Time{}, errPeeking }
+func (*peeker) PacketCh() <-chan *memberlist.Packet       { return nil }
+func (*peeker) StreamCh() <-chan net.Conn                 { return nil }
+func (*peeker) Shutdown() error                           { return nil }

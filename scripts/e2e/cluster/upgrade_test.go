@@ -130,10 +130,9 @@ func TestDeadMemberOfThePreviousReleaseBlocksNoWithdrawal(t *testing.T) {
 	old.Start()
 	upgraded.install("")
 	upgraded.Start()
-	harness.WaitFor(t, "a change on the upgraded node", func() error {
-		_, err := upgraded.write(context.Background(), "kite", "files")
-		return err
-	})
+	c.leader()
+	_, err := upgraded.write(context.Background(), "kite", "files")
+	require.NoError(t, err, "the first change on the upgraded node")
 	c.withdrawOnEach("1.1")
 
 	old.Stop()
@@ -145,6 +144,19 @@ func TestDeadMemberOfThePreviousReleaseBlocksNoWithdrawal(t *testing.T) {
 	dead.Start()
 	c.awaitMembers(3, 3)
 	c.withdrawOnEach("3")
+}
+
+func TestThisVersionRecoversAClusterOfThePreviousRelease(t *testing.T) {
+	c := startReleased(t, harness.PreviousRelease(t))
+	for _, m := range c.nodes {
+		m.Stop()
+	}
+
+	survivor := c.nodes[0]
+	survivor.install("")
+	survivor.Run("recover", "--lost", "us1,ap1")
+	survivor.Start()
+	c.withdrawOnEach("2")
 }
 
 func TestOlderClusterStopsAllNodesToUpgrade(t *testing.T) {
