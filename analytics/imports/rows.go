@@ -6,6 +6,8 @@ import (
 	"encoding/csv"
 	"fmt"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // headerLines is how many lines are searched for the header, which can have a title above it.
@@ -25,7 +27,7 @@ type QuoteError struct {
 
 func (e *QuoteError) Error() string {
 	return fmt.Sprintf("the row in line %d has a broken quote, or is cut off: a value that begins with a quote must end with one, "+
-		"right before the separator, and quotes inside it must be doubled; correct the file and import it again", e.Line)
+		"without a space before the separator or the line's end, and quotes inside it must be doubled; correct the file and import it again", e.Line)
 }
 
 // Rows reads the rows of a table: CSV according to RFC 4180, also with other separators. Quotes inside an unquoted field are text.
@@ -54,6 +56,10 @@ func NewRows(r *bufio.Reader, isHeader func(fields []string) bool) *Rows {
 		for _, separator := range separators {
 			first := newRows(bufio.NewReader(bytes.NewReader(text)), separator, line)
 			_, _, err := first.Next()
+			if err != nil { // find the header anyway, so that the error names its quote
+				first.fields = slicesx.Map(strings.Split(string(text), string(separator)), func(name string) string { return strings.Trim(name, `" `) })
+			}
+
 			if len(first.fields) > 0 && isHeader(first.fields) {
 				_, _ = r.Discard(min(begin, r.Buffered())) // never fails: it is in the buffer
 				rows := newRows(r, separator, line+1)

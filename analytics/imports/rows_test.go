@@ -149,3 +149,12 @@ func TestLongArraysAreRecognized(t *testing.T) {
 		assert.Equal(t, want, StartsWithLongArray(bufio.NewReaderSize(strings.NewReader(text), Buffer)), "%.10q starts with a long array", text)
 	}
 }
+
+func TestHeaderWithSpacesAfterItsQuotesIsRefusedForThat(t *testing.T) {
+	in := bufio.NewReaderSize(strings.NewReader("\"id\" , \"time\"\n1,2\n"), Buffer)
+	rows := NewRows(in, func(fields []string) bool { return slices.Contains(fields, "id") && slices.Contains(fields, "time") })
+	require.NotNil(t, rows, "rows")
+
+	_, _, err := rows.Next()
+	assert.Equal(t, &QuoteError{Line: 1}, err)
+}

@@ -1,6 +1,12 @@
 package httpheader
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
+
+// relParam captures the relations in the parameters of a link.
+var relParam = regexp.MustCompile(`(?:^|[;\s])rel\s*=\s*("[^"]*"|[^;]*)`)
 
 // NextLink returns the target of the link to a list's next page, or "". Some servers also link to the previous page, and some name no
 // relation. ok is false if the Link headers are malformed, so that there may be a next page.
@@ -13,8 +19,8 @@ func NextLink(lines []string) (target string, ok bool) {
 			}
 			line = rest
 
-			params = strings.ToLower(params)
-			if strings.Contains(params, "next") || !strings.Contains(params, "rel") {
+			rel := relParam.FindStringSubmatch(strings.ToLower(params))
+			if rel == nil || strings.Contains(rel[1], "next") {
 				return target, target != ""
 			}
 		}

@@ -12,15 +12,16 @@ func TestNextLink(t *testing.T) {
 		lines, want string
 		malformed   bool
 	}{
-		"no link":                 {},
-		"only the previous page":  {lines: `</a>; rel="prev"`},
-		"after another link":      {lines: `</a>; rel="prev", </b>; rel="next"`, want: "/b"},
-		"in a second header":      {lines: "</a>; rel=prev\n</b>; rel=next", want: "/b"},
-		"without a relation":      {lines: `</b>`, want: "/b"},
-		"a comma in the target":   {lines: `</b?ids=1,2>; rel="next"`, want: "/b?ids=1,2"},
-		"a comma in quotes":       {lines: `</b>; title="a, b"; rel="next"`, want: "/b"},
-		"an empty target":         {lines: `<>; rel="next"`, malformed: true},
-		"a target without its <>": {lines: `/b; rel="next"`, malformed: true},
+		"no link":                   {},
+		"only the previous page":    {lines: `</a>; rel="prev"`},
+		"after another link":        {lines: `</a>; rel="prev", </b>; rel="next"`, want: "/b"},
+		"in a second header":        {lines: "</a>; rel=prev\n</b>; rel=next", want: "/b"},
+		"without a relation":        {lines: `</b>`, want: "/b"},
+		"a comma in the target":     {lines: `</b?ids=1,2>; rel="next"`, want: "/b?ids=1,2"},
+		"a comma in quotes":         {lines: `</b>; title="a, b"; rel="next"`, want: "/b"},
+		"next in another parameter": {lines: `</a>; rel="preload"; imagesrcset="/_next/a.png", </b>; rel="next"`, want: "/b"},
+		"an empty target":           {lines: `<>; rel="next"`, malformed: true},
+		"a target without its <>":   {lines: `/b; rel="next"`, malformed: true},
 	} {
 		target, ok := NextLink(strings.Split(tt.lines, "\n"))
 		assert.Equal(t, tt.want, target, "%s: target", name)
