@@ -77,8 +77,8 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 
 	result, err := c.decide(ctx, cmd)
 	refusedByOldLeader := err == nil && needsNewerFormat(result) && view.Format() < catalog.OldestFormat
-	if refusedByOldLeader && c.awaitOldestFormat(ctx) {
-		result, err = c.decide(ctx, cmd)
+	if refusedByOldLeader {
+		result, err = c.decideAfterRaise(ctx, cmd)
 	}
 	if err != nil {
 		return result, err

@@ -27,7 +27,9 @@ type watch struct {
 
 	lostVoter string // see [Cluster.lostVoter]
 
-	campaigned time.Time // see leadToRaiseFormat
+	// See leadToRaiseFormat.
+	campaigned    time.Time
+	campaignPause time.Duration
 
 	leaderless time.Time // when the current period without a leader began, or zero
 	logged     bool      // whether this was logged
