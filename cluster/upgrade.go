@@ -18,13 +18,20 @@ import (
 
 // raiseOldFormat is the leader's duty for a catalog below [catalog.OldestFormat].
 func (c *Cluster) raiseOldFormat(ctx context.Context, _ uint64) error {
-	if group := c.raft.group(); group != nil {
+	canRaise := func() bool {
+		view := c.View()
+		return view.Format() < catalog.OldestFormat && len(c.unableToRead(view, catalog.OldestFormat)) == 0
+	}
+
+	for c.await(ctx, canRaise) {
+		group := c.raft.group()
+		if group == nil {
+			return consensus.ErrNotLeader
+		}
 		if err := c.raiseFormat(ctx, group, catalog.OldestFormat); err != nil {
 			return err
 		}
 	}
-
-	<-ctx.Done()
 	return ctx.Err()
 }
 
