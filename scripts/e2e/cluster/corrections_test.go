@@ -15,8 +15,9 @@ func TestExclusionsReachLaterNodes(t *testing.T) {
 		t.Skip("runs in make chaos: it starts three nodes one after the other")
 	}
 	harness.NeedsSandbox(t)
-	c := startCluster(t, []nodeSpec{{"eu1", "eu"}, {"us1", "us"}})
-	first, second := c.nodes[0], c.nodes[1]
+	specs := []nodeSpec{{"eu1", "eu"}, {"us1", "us"}, {"ap1", "ap"}}
+	c := newCluster(t, specs)
+	first, second := c.startNode(0, specs[0]), c.startNode(1, specs[1])
 	c.awaitMembers(2, target(2))
 	first.createOrganization(t)
 	first.Apply(packageYAML("rocket", "files"))
@@ -46,7 +47,7 @@ func TestExclusionsReachLaterNodes(t *testing.T) {
 	created := second.Run("create", "exclusion", "acme", "query=version=spam", "-o", "json")
 	awaitRows(2, 2)
 
-	late := c.startNode(2, nodeSpec{"ap1", "ap"})
+	late := c.startNode(2, specs[2])
 	c.awaitMembers(3, 3)
 	download(late)
 	awaitRows(3, 3)
