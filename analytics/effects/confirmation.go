@@ -41,7 +41,7 @@ func (c Confirmation) Check(list List) error {
 }
 
 // Guard carries the user's confirmation with a request that a page sends to the API within the node. API requests without a Guard
-// never need a confirmation.
+// are [Change.Refusable] instead.
 type Guard struct {
 	Confirmation Confirmation
 	Err          error // set if the guard has stopped the change
@@ -54,13 +54,14 @@ func WithGuard(ctx context.Context, g *Guard) context.Context {
 	return context.WithValue(ctx, guardKey{}, g)
 }
 
-// Allowed reports whether a request may cause the effects. One without a [Guard] always may.
-func Allowed(ctx context.Context, list List) bool {
-	g, ok := ctx.Value(guardKey{}).(*Guard)
-	if !ok {
-		return true
-	}
+// GuardOf returns the guard of a request, or nil.
+func GuardOf(ctx context.Context) *Guard {
+	g, _ := ctx.Value(guardKey{}).(*Guard)
+	return g
+}
 
+// Allows reports whether the user has confirmed the effects.
+func (g *Guard) Allows(list List) bool {
 	g.Err = g.Confirmation.Check(list)
 	return g.Err == nil
 }

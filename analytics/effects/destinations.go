@@ -3,7 +3,6 @@ package effects
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -32,8 +31,12 @@ func (c Change) destinations(ctx context.Context, preview func() (*catalog.View,
 	if c.Trial == nil || c.Table == nil {
 		return nil
 	}
-	if c.Trial.tester == nil || !slices.ContainsFunc(c.Command.Ops, c.mayMove) {
+	if c.Trial.tester == nil {
 		return c.Trial.found
+	}
+	moved := c.movedPackages()
+	if len(moved) == 0 {
+		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, trialTime)
@@ -43,12 +46,9 @@ func (c Change) destinations(ctx context.Context, preview func() (*catalog.View,
 	after := c.Table.Update(view, changes)
 
 	var moves []filecheck.Move
-	seen := map[string]bool{} // a transfer has two operations for the same package
-	for i := range c.Command.Ops {
-		op := c.Command.Ops[i]
-		if c.mayMove(op) && !seen[op.Package.ID] && view.Package(op.Package.ID) != nil {
-			seen[op.Package.ID] = true
-			moves = append(moves, filecheck.Move{PackageID: op.Package.ID, Before: c.Table, After: after})
+	for _, id := range moved {
+		if view.Package(id) != nil {
+			moves = append(moves, filecheck.Move{PackageID: id, Before: c.Table, After: after})
 		}
 	}
 
@@ -77,13 +77,34 @@ func (t *Trial) try(ctx context.Context, moves []filecheck.Move) []filecheck.Out
 	return t.tester.Try(ctx, moves)
 }
 
-// mayMove reports whether an operation may send the downloads of an existing package elsewhere.
-func (c Change) mayMove(op catalog.Op) bool {
-	if op.Package == nil {
-		return false
+// movedPackages returns the IDs of the existing packages whose downloads the change may send elsewhere: by a new destination, or by
+// a new route of another package.
+func (c Change) movedPackages() (ids []string) {
+	seen := map[string]bool{} // a transfer has two operations for the same package
+	add := func(id string) {
+		if !seen[id] {
+			seen[id] = true
+			ids = append(ids, id)
+		}
 	}
-	was := c.Before.Package(op.Package.ID)
-	return was != nil && filecheck.Destinations(was) != filecheck.Destinations(op.Package)
+
+	for i := range c.Command.Ops {
+		p := c.Command.Ops[i].Package
+		if p == nil {
+			continue
+		}
+
+		was := c.Before.Package(p.ID)
+		if was != nil && filecheck.Destinations(was) != filecheck.Destinations(p) {
+			add(p.ID)
+		}
+		for _, id := range c.Table.Displaced(was, p) {
+			if maySee(c.Before, c.Caller, c.Before.Package(id)) {
+				add(id)
+			}
+		}
+	}
+	return ids
 }
 
 // brokenText names no URL of a destination, because that may contain a secret.

@@ -1,8 +1,8 @@
 // Package effects finds the consequences of a catalog change that its author may not expect.
 //
-// The API, `tallygate apply` and the admin pages all use [Of] to find the effects. The first two make the change, and show its effects
-// as warnings. Pages first ask for a [Confirmation] if an address would no longer be served, if downloads would fail at a
-// new destination, or if a transfer would change figures.
+// The API, `tallygate apply` and the admin pages all use [Of] to find the effects. Pages first ask for a [Confirmation] if an address
+// would no longer be served, if downloads would fail at a new destination, or if a transfer would change figures. The other entrances
+// refuse a change that has [List.Breaking] effects, unless it is forced. They show all other effects as warnings.
 package effects
 
 import (
@@ -32,6 +32,9 @@ type Change struct {
 	Lookups report.Lookups // may be nil
 	Orphans *OrphanSearch  // the search that chose the IDs of new objects; may be nil
 	Trial   *Trial         // may be nil
+
+	// Refusable is set unless somebody confirms or forces the change. Only then do lost addresses count as [List.Breaking].
+	Refusable bool
 }
 
 // Of returns the effects of a change, beginning with the addresses that will no longer be served. It doesn't apply the change.
@@ -43,10 +46,20 @@ func Of(ctx context.Context, c Change) List {
 		return next
 	}
 
+	ended, collided := Preview(c), collisions(c.Before, c.Table, c.Caller, c.Table.NewCollisions(c.Before, cmd))
+
+	// Both wait for others, and share the promised time.
+	var unknownUse List
+	var lookup sync.WaitGroup
+	lookup.Go(func() { unknownUse = c.markUsed(ctx, ended, collided) })
+	tried := c.destinations(ctx, preview)
+	lookup.Wait()
+
 	return slices.Concat(
-		Preview(c),
-		c.destinations(ctx, preview),
-		collisions(c.Before, c.Table, c.Caller, c.Table.NewCollisions(c.Before, cmd)),
+		ended,
+		tried,
+		collided,
+		unknownUse,
 		listOf(RestoredCounts, c.Orphans.warnings(c.Before, cmd.Ops)),
 		c.exclusions(ctx),
 		c.unservedDomains(after),
@@ -62,7 +75,10 @@ func Preview(c Change) List {
 
 func (c Change) endedAddresses() List {
 	return slicesx.Map(c.Table.EndedAddresses(c.Before, c.Command), func(a table.EndedAddress) Effect {
-		return Effect{Kind: EndedAddress, Text: a.String(), Ended: &a, needsConfirmation: true}
+		if a.IsTaken && !maySee(c.Before, c.Caller, a.Served.(*catalog.Package)) {
+			a.Object = "package that has it"
+		}
+		return Effect{Kind: EndedAddress, Text: a.String(), Ended: &a, needsConfirmation: true, loser: a.Served}
 	})
 }
 

@@ -26,6 +26,7 @@ const (
 	SharedLimit                       // all users of an image share a registry's limit
 	BrokenDownloads                   // a new destination doesn't serve what clients have recently downloaded
 	UntriedDestination                // a new destination, the old one or the statistics didn't answer
+	UnknownUse                        // the statistics didn't say whether a lost address is in use
 )
 
 // total returns a sentence that counts the effects of the kind.
@@ -54,6 +55,9 @@ type Effect struct {
 
 	needsConfirmation bool   // clients lose an address or a download, or a transfer changes figures
 	gist              string // Text without generated IDs, which differ on each attempt; empty if Text contains none
+
+	loser  any  // the package, collection or pixel that loses an address; may be nil
+	isUsed bool // loser has had recent requests
 }
 
 // List holds the effects of a change.

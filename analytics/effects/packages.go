@@ -91,9 +91,15 @@ func newOverlaps(view *catalog.View, t *table.Table, caller access.Identity, for
 // collisions returns an effect for each collision between two packages that the caller may see.
 func collisions(view *catalog.View, t *table.Table, caller access.Identity, all []table.Collision) (list List) {
 	for _, c := range all {
-		if maySee(view, caller, c.Package) && maySee(view, caller, c.Rule.Package) {
-			list = append(list, Effect{Kind: Collision, Text: c.String(), needsConfirmation: takesPath(t, c)})
+		if !maySee(view, caller, c.Package) || !maySee(view, caller, c.Rule.Package) {
+			continue
 		}
+
+		e := Effect{Kind: Collision, Text: c.String(), needsConfirmation: takesPath(t, c)}
+		if loser := view.Package(c.Loser().ID); e.needsConfirmation && loser != nil {
+			e.loser = loser
+		}
+		list = append(list, e)
 	}
 	return list
 }

@@ -23,7 +23,7 @@ func (a *API) table() *table.Table {
 }
 
 // Effects returns the effects of a command that is about to be proposed. An invalid command has no effects. Effects returns an
-// error if the request comes from a page whose user has yet to confirm the effects.
+// error if the request comes from a page whose user has yet to confirm the effects, or if it isn't forced and would break downloads.
 func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List, error) {
 	if len(catalog.Validate(before, cmd)) > 0 {
 		return nil, nil
@@ -33,12 +33,24 @@ func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List
 		c.trial = effects.NewTrial(c.api.opts.Tester)
 	}
 
+	force, err := IsForced(c.URL.Query())
+	if err != nil {
+		return nil, err
+	}
+	guard := effects.GuardOf(c.Context())
+	deletesNamedObject := c.Method == http.MethodDelete || len(cmd.Ops) == 1 && cmd.Ops[0].Delete != nil
+	refusable := guard == nil && !force && !deletesNamedObject
+
 	list := effects.Of(c.Context(), effects.Change{
 		Command: cmd, Caller: c.Caller, Before: before, Table: c.api.table(), Lookups: c.api.opts.Lookups, Orphans: c.orphanSearch,
-		Trial: c.trial,
+		Trial: c.trial, Refusable: refusable,
 	})
-	if !effects.Allowed(c.Context(), list) {
+
+	switch {
+	case guard != nil && !guard.Allows(list):
 		return nil, &Error{Status: http.StatusConflict, Message: "the change needs a confirmation"}
+	case refusable && len(list.Breaking()) > 0:
+		return nil, BreakingChange(list)
 	}
 	return list, nil
 }

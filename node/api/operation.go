@@ -108,9 +108,16 @@ var pathParameter = regexp.MustCompile(`\{(\w+)\}`)
 var descriptions = map[string]string{
 	"collection_id": "Collection ID", "tracking_pixel_id": "Tracking pixel ID", "organization_member": "Username of the member",
 	"If-Match": "ETag of the object as you last read it. If the object has changed since, nothing is written, and the response is 409 with the current object",
+	ForceParam: "Make the change even if it breaks downloads. Otherwise, the response to such a change is 422 with the code " + CodeBreakingChange,
 }
 
-// parameters returns the parameters of an operation's path, and If-Match.
+// mayBreakDownloads reports whether the operation can be refused with [CodeBreakingChange].
+func (op *operation) mayBreakDownloads() bool {
+	servedObjects := []string{"Packages", "Domains and routes", "Collections", "Tracking pixels", "Catalog entries", "Organizations", "Users"}
+	return op.scope == catalog.ScopeWrite && op.method != http.MethodDelete && slices.Contains(servedObjects, op.tag)
+}
+
+// parameters returns the parameters of an operation's path, If-Match and force.
 func (op *operation) parameters() (list []*huma.Param) {
 	add := func(in, name string) {
 		description := descriptions[name]
@@ -127,6 +134,10 @@ func (op *operation) parameters() (list []*huma.Param) {
 	}
 	if op.conditional {
 		add("header", "If-Match")
+	}
+	if op.mayBreakDownloads() {
+		add("query", ForceParam)
+		list[len(list)-1].Schema.Type = huma.TypeBoolean
 	}
 	return list
 }
@@ -362,7 +373,7 @@ func (a *API) failure(c *Call, err error) *Error {
 	e.RequestID, e.problem = c.RequestID, isProblem(c.URL.Path)
 	if public {
 		e.Title = ""
-	} else {
+	} else if e.Code != CodeBreakingChange {
 		e.Code = ""
 	}
 	return e

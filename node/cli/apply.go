@@ -18,6 +18,7 @@ import (
 
 type applyCommand struct {
 	remote
+	forceFlag
 	File   string `short:"f" required:"" env:"-" predictor:"file" help:"Catalog file, or - for standard input." placeholder:"FILE"`
 	Format string `env:"-" default:"catalog" enum:"catalog,manifest" help:"Format of the file: catalog, or manifest for a gateway manifest."`
 	Owner  string `env:"-" help:"Owner of entries that don't specify one. Default for manifests: default." placeholder:"OWNER"`
@@ -26,6 +27,7 @@ type applyCommand struct {
 }
 
 func (c *applyCommand) Run(ctx context.Context, env *environment) error {
+	c.insists = c.insistence(env)
 	name, data, err := c.read(env.stdin)
 	refused, _ := errors.AsType[*api.Error](err)
 	isTooLarge := refused != nil && refused.Status == http.StatusRequestEntityTooLarge

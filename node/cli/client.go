@@ -34,11 +34,12 @@ type remote struct {
 	Token   string `name:"token" group:"gateway" help:"API token. Default: that of your login to the gateway." placeholder:"TOKEN"`
 	DataDir string `name:"data-dir" group:"gateway" default:"${data}" help:"Data directory of a node on this machine, to connect through its admin.sock." placeholder:"DIR"`
 
-	warnings   io.Writer // for warnings of the node; nil: not shown
-	changing   bool      // the command bases a change on what it reads, so it must read the leader's catalog
-	loginUser  string    // the user's name, if Token comes from a stored login
-	namedData  bool      // a flag or a variable has set DataDir
-	unselected error     // why the logins select no gateway; it matters only to commands that send a request
+	warnings   io.Writer   // for warnings of the node; nil: not shown
+	changing   bool        // the command bases a change on what it reads, so it must read the leader's catalog
+	insists    *insistence // nil unless the command has --force
+	loginUser  string      // the user's name, if Token comes from a stored login
+	namedData  bool        // a flag or a variable has set DataDir
+	unselected error       // why the logins select no gateway; it matters only to commands that send a request
 }
 
 // AfterApply is called before the command runs.
@@ -166,6 +167,16 @@ func proxyError(r *http.Response) error {
 
 // send is like do, but returns an *api.Error if the node rejects the request.
 func (c *remote) send(ctx context.Context, method, path string, query url.Values, body io.Reader, header ...string) (*http.Response, error) {
+	once := func(query url.Values) (*http.Response, error) {
+		return c.sendOnce(ctx, method, path, query, body, header...)
+	}
+	if c.insists == nil || method == http.MethodGet {
+		return once(query)
+	}
+	return c.insists.send(ctx, query, body, once)
+}
+
+func (c *remote) sendOnce(ctx context.Context, method, path string, query url.Values, body io.Reader, header ...string) (*http.Response, error) {
 	resp, err := c.do(ctx, method, path, query, body, header...)
 	if err != nil {
 		return nil, err

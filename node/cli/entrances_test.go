@@ -114,19 +114,22 @@ var endedAddress = regexp.MustCompile(`([^\s">]+)(?:</code>)? no longer serves`)
 
 // entrances are the ways to change a package on a node.
 type entrances struct {
-	dir, admin      string
-	socket, browser *http.Client
+	dir, admin, gateway string
+	socket, browser     *http.Client
 
 	id    string // of the package
 	count int    // of packages so far
 }
 
-func startEntrances(t *testing.T) *entrances {
+func startEntrances(t *testing.T, change ...func(*config.Config)) *entrances {
 	const free = "127.0.0.1:0"
 	c := config.Config{
 		DataDir: t.TempDir(), Name: "n1", Region: "test", Voter: "auto", BaseDomain: "base.test", ManifestOwner: "default",
 		GatewayListen: free, AdminListen: free, GossipListen: free, ClusterListen: free, NATSListen: free,
-		SpoolSync: "2m", SpoolMaxBytes: "256MB", AnalyticsMemory: "256MB", LogLevel: "info", LogFormat: "text",
+		SpoolSync: "2m", SpoolMaxBytes: "256MB", AnalyticsMemory: "256MB", LogLevel: "info", LogFormat: "text", Analytics: true,
+	}
+	for _, f := range change {
+		f(&c)
 	}
 	settings, err := c.Validate()
 	require.NoError(t, err)
@@ -137,7 +140,7 @@ func startEntrances(t *testing.T) *entrances {
 	require.NoError(t, n.Start(t.Context()))
 	t.Cleanup(func() { require.NoError(t, n.Stop()) })
 
-	g := &entrances{dir: c.DataDir, admin: "http://" + n.AdminAddress()}
+	g := &entrances{dir: c.DataDir, admin: "http://" + n.AdminAddress(), gateway: "http://" + n.GatewayAddress()}
 	g.socket, _, err = (&remote{DataDir: g.dir}).client(t.Context())
 	require.NoError(t, err)
 

@@ -83,6 +83,7 @@ func (c *getCommand) parseQuery() (url.Values, error) {
 type createCommand struct {
 	remote
 	output
+	forceFlag
 	File  string   `short:"f" help:"YAML or JSON file with the fields, or - for standard input." placeholder:"FILE"`
 	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, domain, route, permission, pixel, collection, note, public-count, organization, organization-note, member, invitation, package-invitation, network, exclusion or erasure."`
 	Names []string `arg:"" optional:"" help:"Owner and fields of the object: OWNER[/NAME] FIELD=VALUE … Use FIELD:=JSON for values that are not text."`
@@ -92,7 +93,7 @@ type createCommand struct {
 }
 
 func (c *createCommand) Run(ctx context.Context, env *environment) error {
-	c.changing = true
+	c.changing, c.insists = true, c.insistence(env)
 	words, fields, err := readFields(c.Names, c.File, env.stdin)
 	if err != nil {
 		return err
@@ -150,6 +151,7 @@ func (c *createCommand) Run(ctx context.Context, env *environment) error {
 type updateCommand struct {
 	remote
 	output
+	forceFlag
 	File  string   `short:"f" help:"YAML or JSON file with the fields to change, or - for standard input." placeholder:"FILE"`
 	Kind  string   `arg:"" predictor:"kind" help:"Kind of object: package, route, pixel, collection, note, organization, organization-note, member or network."`
 	Names []string `arg:"" help:"Object and new values of its fields: OWNER/NAME FIELD=VALUE … Use FIELD:=JSON for values that are not text."`
@@ -158,7 +160,7 @@ type updateCommand struct {
 // Run updates only the given fields. It never overwrites changes that others make to the
 // remaining fields at the same time.
 func (c *updateCommand) Run(ctx context.Context, env *environment) error {
-	c.changing = true
+	c.changing, c.insists = true, c.insistence(env)
 	words, fields, err := readFields(c.Names, c.File, env.stdin)
 	if err != nil {
 		return err

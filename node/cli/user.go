@@ -16,6 +16,7 @@ import (
 
 type userCreateCommand struct {
 	remote
+	forceFlag
 	Name          string `arg:"" help:"Name of the user. It must be valid as part of a host name, because users can own packages."`
 	Email         string `env:"-" help:"E-mail address of the user at the identity provider (--oidc-issuer of the nodes)." placeholder:"ADDRESS"`
 	Operator      bool   `env:"-" help:"Make the user an operator, who manages the cluster."`
@@ -23,6 +24,7 @@ type userCreateCommand struct {
 }
 
 func (c *userCreateCommand) Run(ctx context.Context, env *environment) error {
+	c.insists = c.insistence(env)
 	in := wire.NewUser{Name: c.Name, Email: c.Email, Operator: c.Operator}
 	var err error
 	if c.PasswordStdin {

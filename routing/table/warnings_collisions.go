@@ -16,6 +16,14 @@ type Collision struct {
 	Hidden     bool // the route serves the path
 }
 
+// Loser returns the package that doesn't serve the path.
+func (c Collision) Loser() *catalog.Package {
+	if c.Hidden {
+		return c.Package
+	}
+	return c.Rule.Package
+}
+
 // String returns a warning. If c.Hidden is false, it warns that a change takes the path away from the route; see [Table.NewCollisions].
 func (c Collision) String() string {
 	address := c.Host + c.Path

@@ -6,11 +6,14 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// EndedAddress is an address that is served before a change, but not after it.
+// EndedAddress is an address that serves an object before a change, but not after it.
 type EndedAddress struct {
 	Address string // host with a path, pattern or image name; or npm:NAME
 	Object  string // what it served, such as "package acme/rocket"
 	Remedy  string // how to keep it, with the keys of the catalog file; empty if the object is deleted
+
+	Served  any  // the package, collection or pixel, before the change
+	IsTaken bool // a new route of another package takes the address, and Address has that route's path
 }
 
 // String returns a warning that reads the same before and after the change is made.
@@ -26,7 +29,7 @@ func (e EndedAddress) String() string {
 // view are from before the command. t may be nil.
 //
 // It compares the tables before and after the command. So an address doesn't end if its domain was never verified, or if a wider
-// route, another package or a collection continues to serve it.
+// route of its package continues to serve it, or if another package or a collection leads to the same content.
 func (t *Table) EndedAddresses(view *catalog.View, cmd *catalog.Command) (ended []EndedAddress) {
 	if t == nil || !t.mayEndAddresses(view, cmd.Ops) {
 		return nil
@@ -41,7 +44,12 @@ func (t *Table) EndedAddresses(view *catalog.View, cmd *catalog.Command) (ended 
 	for _, ch := range changes {
 		for _, a := range t.droppedAddresses(ch.Before, ch.After) {
 			if a.ends(t, after) {
-				ended = append(ended, EndedAddress{a.host + a.path, objectName(ch.Before), t.remedy(a, ch.Before, ch.After)})
+				ended = append(ended, a.ended(ch.Before, t.remedy(a, ch.Before, ch.After)))
+			}
+		}
+		for _, c := range t.claimsOf(ch.Before, ch.After) {
+			if c.succeeds(after) {
+				ended = append(ended, c.ended())
 			}
 		}
 	}
@@ -68,7 +76,8 @@ func (t *Table) mayEndAddresses(view *catalog.View, ops []catalog.Op) bool {
 		}
 
 		ref, _ := op.Target()
-		return len(t.droppedAddresses(view.Object(ref.Kind, ref.ID), after)) > 0
+		before := view.Object(ref.Kind, ref.ID)
+		return len(t.droppedAddresses(before, after)) > 0 || len(t.claimsOf(before, after)) > 0
 	})
 }
 

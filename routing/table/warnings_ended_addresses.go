@@ -20,6 +20,12 @@ type address struct {
 type addressKey struct {
 	host, path string
 	syntax     catalog.RouteKind // of a route's path
+	redirects  bool              // a route has an outgoing URL
+}
+
+// ended returns the address as one that no longer serves an object.
+func (a address) ended(object any, remedy string) EndedAddress {
+	return EndedAddress{Address: a.host + a.path, Object: objectName(object), Remedy: remedy, Served: object}
 }
 
 // addressesOf returns the addresses of a package, collection or pixel, whether they are served or not.
@@ -123,24 +129,29 @@ func imageAddress(host string, p *catalog.Package) address {
 	name := p.Image.PublicName()
 	return fixedAddress(p.Owner, host, "/"+name, "set public_name to "+name, func(_ *Table, h *Host) bool {
 		r := h.Image(name)
-		if r != nil && r.Kind == CollectionRule { // it may lead to another image
+		switch {
+		case r == nil:
+			return false
+		case r.Kind == CollectionRule: // it may lead to another image
 			return r.Collection.Registry == p.Image.Registry && name == p.Image.Repository
 		}
-		return r != nil
+		return r.id() == p.ID || r.Package.Image.Registry == p.Image.Registry && r.Package.Image.Repository == p.Image.Repository
 	})
 }
 
 func pythonAddress(host string, p *catalog.Package) address {
 	project := p.Index.Project
 	return fixedAddress(p.Owner, host, "/simple/"+project+"/", "set project to "+project, func(_ *Table, h *Host) bool {
-		return h.Python(project) != nil
+		r := h.Python(project)
+		return r != nil && (r.id() == p.ID || r.Package.Index.RepositoryURL == p.Index.RepositoryURL)
 	})
 }
 
 // installerAddress returns the address of an install script. The address also counts as served if a route has exactly the same path.
 func installerAddress(host, path, remedy string, p *catalog.Package) address {
 	return fixedAddress(p.Owner, host, path, remedy, func(t *Table, h *Host) bool {
-		return h.HasRoute(path) || t.Installer(h, path, h.matchTarget(path).Rule) != nil
+		installed := t.Installer(h, path, h.matchTarget(path).Rule)
+		return h.HasRoute(path) || installed != nil && (installed.ID == p.ID || installed.Name == p.Name)
 	})
 }
 
@@ -174,13 +185,21 @@ func collectionAddress(host string, c *catalog.Collection) address {
 	}}
 }
 
-func routeAddress(host string, p *catalog.Package, route *catalog.Route) address {
-	key := addressKey{host, route.IncomingPath, cmp.Or(route.Kind, catalog.TemplateRoute)}
+func routeKeyAt(host string, route *catalog.Route) addressKey {
+	key := addressKey{host, route.IncomingPath, cmp.Or(route.Kind, catalog.TemplateRoute), route.OutgoingURL != nil}
 	if route.Kind == catalog.RegexpRoute {
 		key.path = "/" + strings.TrimLeft(key.path, "^/")
 	}
+	return key
+}
 
-	return address{key, "add a route with this path", func(before, after *Table) bool {
+func routeAddress(host string, p *catalog.Package, route *catalog.Route) address {
+	key, remedy := routeKeyAt(host, route), "add a route with this path"
+	if key.redirects {
+		remedy = "have a route with this path and an outgoing_url"
+	}
+
+	return address{key, remedy, func(before, after *Table) bool {
 		was, is := before.servedFor(host, p.Owner), after.Host(host)
 		rule, errs := compileRoute(p.Type, route)
 		if was == nil || errs != nil {
@@ -206,17 +225,18 @@ func (h *Host) matchTarget(target string) *Match {
 }
 
 // continues reports whether a match is an adequate replacement for old, the same request's match before a change. A download that
-// falls through to a website's /* still gets a redirect, but no longer gets its file.
+// falls through to a website's /* still gets a redirect, and one whose route loses its outgoing URL still gets a response. But
+// neither gets its file.
 func (m *Match) continues(old *Match) bool {
-	if m.Rule == nil {
+	if m.Rule == nil || m.Rule.Route.OutgoingURL == nil && old.Rule.Route.OutgoingURL != nil {
 		return false
 	}
 
 	location, _, _ := m.Location(0) // empty for routes that only count
 	oldLocation, _, _ := old.Location(0)
-	sameFile := location != "" && location == oldLocation
 	samePath := m.Rule.Route.IncomingPath == old.Rule.Route.IncomingPath
+	sameAnswer := location == oldLocation && (location != "" || samePath)
 	fallsThrough := m.Rule.Kind == CatchAllRule && m.Rule.prefix() < old.Rule.prefix()
 	staysInPackage := m.Rule.id() == old.Rule.id() && !fallsThrough
-	return sameFile || samePath || staysInPackage
+	return sameAnswer || staysInPackage
 }

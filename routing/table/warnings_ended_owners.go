@@ -51,7 +51,7 @@ func (t *Table) endedAtFormerName(view *catalog.View, after *Table, former strin
 		hosts := []string{former + strings.TrimPrefix(host, owner)}
 		for _, a := range addressesAt(hosts, object) {
 			if a.ends(t, after) {
-				ended = append(ended, EndedAddress{a.host + a.path, objectName(object), "leave the name " + former + " unused"})
+				ended = append(ended, a.ended(object, "leave the name "+former+" unused"))
 			}
 		}
 	}

@@ -62,6 +62,7 @@ type ApplyOptions struct {
 	Owner    string // default for entries
 	Prune    bool
 	DryRun   bool
+	Force    bool // apply the file even if it breaks downloads
 	Actor    catalog.Actor
 	Caller   access.Identity // warnings name only the packages and exclusions that this caller may see
 	Now      time.Time       // zero: now
@@ -82,7 +83,8 @@ type Applied struct {
 	Plan    *document.Plan
 	Version uint64 // of the catalog that contains the changes
 
-	Effects effects.List
+	Effects    effects.List
+	NeedsForce bool // only in a dry run: the file would be refused, because it breaks downloads
 }
 
 // Apply makes the catalog match a file. If the file has errors, nothing is applied, and the *api.Error lists the first ones. A
@@ -176,15 +178,20 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 
 	change := effects.Change{
 		Command: &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()},
-		Caller:  o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Trial: o.Trial,
+		Caller:  o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Trial: o.Trial, Refusable: !o.Force,
 	}
 	if o.Table != nil {
 		change.Table = o.Table()
 	}
-	applied := &Applied{Plan: plan, Version: view.Version(), Effects: shortened(effects.Of(ctx, change))}
-	if o.DryRun {
+	found := effects.Of(ctx, change)
+	applied := &Applied{Plan: plan, Version: view.Version(), Effects: shortened(found), NeedsForce: !o.Force && len(found.Breaking()) > 0}
+	switch {
+	case o.DryRun:
 		return applied, 0, nil
+	case applied.NeedsForce:
+		return nil, 0, api.BreakingChange(found)
 	}
+
 	done := 0
 	for i, cmd := range plan.Commands(maxApplyOps, catalog.NewID) {
 		if o.Progress != nil {
@@ -221,7 +228,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	}
 
 	flags := map[string]bool{}
-	for _, name := range []string{"prune", "color", "progress"} {
+	for _, name := range []string{"prune", api.ForceParam, "color", "progress"} {
 		if value := q.Get(name); value != "" {
 			on, err := strconv.ParseBool(value)
 			if err != nil {
@@ -264,7 +271,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, Lookups: a.opts.Lookups,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
-		Trial: trial,
+		Trial: trial, Force: flags[api.ForceParam],
 		Administers: func(p *catalog.Package) bool {
 			return c.Caller.PackageRole(a.opts.Catalog.View(), p).Includes(catalog.RoleAdmin)
 		},
@@ -287,6 +294,9 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	}
 	for _, text := range applied.Effects.Texts() {
 		fmt.Fprintln(w, "warning:", text)
+	}
+	if applied.NeedsForce {
+		fmt.Fprintln(w, "warning: this change would break downloads, so it is refused without --force (in the API: force=true)")
 	}
 	if !dryRun && a.opts.Routes.Table() != nil {
 		a.opts.Routes.WarnOfLoops(w, a.opts.Catalog.View(), owns, time.Now().Add(maxWarnTime))

@@ -1,0 +1,66 @@
+package effects
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// usePeriod is how long a request keeps the addresses of its package or pixel in use.
+const usePeriod = 7 * 24 * time.Hour
+
+// Breaking returns the effects for which a [Change.Refusable] change is refused: a new destination fails its trial, or a package or
+// pixel that is in use loses an address.
+func (l List) Breaking() List {
+	return slices.DeleteFunc(slices.Clone(l), func(e Effect) bool { return e.Kind != BrokenDownloads && !e.isUsed })
+}
+
+// markUsed marks the effects whose losers are in use. If the statistics don't answer in time, it returns an effect that says so,
+// because a change in an emergency must not depend on them.
+func (c Change) markUsed(ctx context.Context, lists ...List) List {
+	if !c.Refusable || c.Lookups == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, trialTime)
+	defer cancel()
+
+	since := time.Now().Add(-usePeriod)
+	requested := map[[2]string][]string{} // IDs of packages, by owner and pixel
+	lookUp := func(owner, pixelID string) (ids []string, err error) {
+		key := [2]string{owner, pixelID}
+		ids, isKnown := requested[key]
+		if !isKnown {
+			ids, err = c.Lookups.Packages(ctx, report.Selection{Owner: owner, PixelID: pixelID, From: since})
+			requested[key] = ids
+		}
+		return ids, err
+	}
+
+	for _, list := range lists {
+		for i := range list {
+			var err error
+			list[i].isUsed, err = isUsed(list[i].loser, lookUp)
+			if err != nil {
+				const text = "the statistics gave no answer in time, so it isn't known whether clients still use the addresses that this change ends"
+				return List{{Kind: UnknownUse, Text: text}}
+			}
+		}
+	}
+	return nil
+}
+
+// isUsed reports whether an object has had recent requests. A collection has none: an image becomes a package with its first pull.
+func isUsed(object any, lookUp func(owner, pixelID string) ([]string, error)) (bool, error) {
+	switch o := object.(type) {
+	case *catalog.Package:
+		ids, err := lookUp(o.Owner, "")
+		return slices.Contains(ids, o.ID), err
+	case *catalog.Pixel:
+		ids, err := lookUp(o.Owner, o.ID)
+		return len(ids) > 0, err
+	}
+	return false, nil
+}

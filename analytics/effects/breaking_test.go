@@ -1,0 +1,63 @@
+package effects
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// lookupFunc answers [report.Lookups.Packages].
+type lookupFunc struct {
+	report.Lookups
+	packages func(ctx context.Context, s report.Selection) ([]string, error)
+}
+
+func (l lookupFunc) Packages(ctx context.Context, s report.Selection) ([]string, error) {
+	return l.packages(ctx, s)
+}
+
+func lostAddresses() List {
+	return List{
+		{Text: "kite", loser: &catalog.Package{ID: "kite", Owner: "wind"}},
+		{Text: "sail", loser: &catalog.Package{ID: "sail", Owner: "wind"}},
+		{Text: "docs", loser: &catalog.Pixel{ID: "docs", Owner: "wind"}},
+		{Text: "blog", loser: &catalog.Pixel{ID: "blog", Owner: "wind"}},
+		{Text: "images", loser: &catalog.Collection{ID: "images", Owner: "wind"}},
+	}
+}
+
+func TestOnlyWhatHadRequestsInSevenDaysIsInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queries := 0
+		c := Change{Refusable: true, Lookups: lookupFunc{packages: func(_ context.Context, s report.Selection) ([]string, error) {
+			queries++
+			assert.Equal(t, time.Now().AddDate(0, 0, -7), s.From, "start of the period")
+			return map[string][]string{"": {"", "kite"}, "docs": {""}}[s.PixelID], nil
+		}}}
+
+		list := lostAddresses()
+		assert.Empty(t, c.markUsed(t.Context(), list), "further effects")
+		assert.Equal(t, []string{"kite", "docs"}, list.Breaking().Texts())
+		assert.Equal(t, 3, queries, "queries: one for the owner's packages, and one for each pixel")
+	})
+}
+
+func TestStatisticsThatHangRefuseNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Change{Refusable: true, Lookups: lookupFunc{packages: func(ctx context.Context, _ report.Selection) ([]string, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}}}
+
+		list, start := lostAddresses(), time.Now()
+		assert.Len(t, c.markUsed(t.Context(), list).Only(UnknownUse), 1, "effects that say so")
+		assert.Empty(t, list.Breaking(), "breaking effects")
+		assert.Equal(t, trialTime, time.Since(start), "simulated wait")
+	})
+}

@@ -1,0 +1,42 @@
+package api
+
+import (
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/tallygate/tallygate/analytics/effects"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+)
+
+// ForceParam is the query parameter with which a change is made although it breaks downloads.
+const ForceParam = "force"
+
+// CodeBreakingChange is the code of the error for a change that needs [ForceParam]. Its field errors name what would break.
+const CodeBreakingChange = "breaking-change"
+
+// maxBreaking is how many effects of each kind a refusal lists.
+const maxBreaking = 20
+
+// IsForced reports whether a query has [ForceParam]. An empty value, as scripts send it for an unset variable, means false.
+func IsForced(query url.Values) (bool, error) {
+	if query.Get(ForceParam) == "" {
+		return false, nil
+	}
+
+	force, err := strconv.ParseBool(query.Get(ForceParam))
+	if err != nil {
+		return false, invalidParameter(ForceParam, ForceParam+" must be true or false")
+	}
+	return force, nil
+}
+
+// BreakingChange returns the error for a change with [effects.List.Breaking] effects.
+func BreakingChange(list effects.List) *Error {
+	texts := list.Breaking().Limit(maxBreaking).Texts()
+	return &Error{
+		Status: http.StatusUnprocessableEntity, Code: CodeBreakingChange, Title: "the change would break downloads",
+		Message: texts[0] + ". Nothing was changed; to make the change anyway, send " + ForceParam + "=true",
+		Errors:  slicesx.Map(texts, func(text string) FieldError { return FieldError{Code: CodeBreakingChange, Message: text} }),
+	}
+}

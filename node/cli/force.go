@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/tallygate/tallygate/node/api"
+)
+
+// forceFlag is the flag of the commands whose changes a node refuses if they break downloads.
+type forceFlag struct {
+	Force bool `env:"-" help:"Make the change even if it breaks downloads. Without this flag, you are asked on a terminal, and the command fails elsewhere."`
+}
+
+// insistence is how a command with a [forceFlag] finds out whether its user wants a change that breaks downloads.
+type insistence struct {
+	force bool
+	ask   func(ctx context.Context, question string) bool // nil without a terminal
+}
+
+func (f forceFlag) insistence(env *environment) *insistence {
+	in := &insistence{force: f.Force}
+	if isTerminal(env.stdin) && isTerminal(env.stderr) {
+		in.ask = func(ctx context.Context, question string) bool { return agrees(ctx, env, question) }
+	}
+	return in
+}
+
+// send calls the function "send", with [api.ForceParam] in the query if the user insists. body must be nil or seekable.
+func (in *insistence) send(ctx context.Context, query url.Values, body io.Reader, send func(url.Values) (*http.Response, error)) (*http.Response, error) {
+	if !in.force {
+		resp, err := send(query)
+		refused, ok := errors.AsType[*api.Error](err)
+		if !ok || refused.Code != api.CodeBreakingChange {
+			return resp, err
+		}
+		if err := in.confirm(ctx, refused, body); err != nil {
+			return nil, err
+		}
+	}
+
+	forced := url.Values{api.ForceParam: {"true"}}
+	maps.Copy(forced, query)
+	return send(forced)
+}
+
+// confirm asks whether to make a refused change, and rewinds the body of its request.
+func (in *insistence) confirm(ctx context.Context, refused *api.Error, body io.Reader) error {
+	var facts strings.Builder
+	facts.WriteString("this change would break downloads:\n")
+	for _, e := range refused.Errors {
+		fmt.Fprintf(&facts, "  %s\n", e.Message)
+	}
+
+	if in.ask == nil {
+		return errors.New(facts.String() + "nothing was changed; to make the change anyway, add --force")
+	}
+	if !in.ask(ctx, facts.String()+"Make the change anyway?") {
+		return errors.New("nothing was changed")
+	}
+
+	if seeker, ok := body.(io.Seeker); ok {
+		_, err := seeker.Seek(0, io.SeekStart)
+		return err
+	}
+	return nil
+}
