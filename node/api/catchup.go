@@ -3,8 +3,6 @@ package api
 import (
 	"net/http"
 	"strings"
-
-	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // PreferCurrent is a value of the Prefer header (RFC 7240). With it, even a read-only request is answered from the leader's
@@ -37,7 +35,5 @@ func (c *Call) catchUp() error {
 // mayChangeCatalog reports whether the operation plans a change of the catalog, even as a dry run. Operations below /v1/cluster/
 // don't count: they either ask the leader themselves, or must work without a leader, like drain and backup.
 func (c *Call) mayChangeCatalog() bool {
-	reads := c.Method == http.MethodGet || c.Method == http.MethodHead
-	mayWrite := c.op.scope == catalog.ScopeWrite || c.op.scope == catalog.ScopeCluster
-	return !reads && mayWrite && !strings.HasPrefix(c.URL.Path, "/v1/cluster/")
+	return c.mayChange() && !strings.HasPrefix(c.URL.Path, "/v1/cluster/")
 }

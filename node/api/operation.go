@@ -65,6 +65,10 @@ type operation struct {
 	// deletedOwners lets operators name an owner that no longer exists.
 	deletedOwners bool
 
+	// dryRun means that the operation has a dry run, and reads the parameter itself. Other operations that change something
+	// refuse the parameter.
+	dryRun bool
+
 	// check returns an error for requests that these rules admit but that can't succeed. It may be nil.
 	check func(*Call) error
 
@@ -237,6 +241,15 @@ func (a *API) Handle(operators bool, scope catalog.Scope, serve func(http.Respon
 	if operators {
 		op.subject = ofOperator
 	}
+	return a.handler(op, serve)
+}
+
+// HandleWithDryRun is like [API.Handle] for an operation of all users that changes the catalog, and that has a dry run.
+func (a *API) HandleWithDryRun(serve func(http.ResponseWriter, *Call) error) http.HandlerFunc {
+	return a.handler(&operation{subject: nobody, scope: catalog.ScopeWrite, limitedTokens: true, dryRun: true}, serve)
+}
+
+func (a *API) handler(op *operation, serve func(http.ResponseWriter, *Call) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		Begin(w)
 		c, err := a.admit(w, r, op)
@@ -258,7 +271,7 @@ func Begin(w http.ResponseWriter) {
 }
 
 // admit returns the call, and an error unless the caller may use the operation. For objects that the caller
-// may not see, the error is always 404, never 403.
+// may not see, the error is always 404, never 403. It also refuses a dry run that the operation doesn't have.
 func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Call, error) {
 	id := a.opts.Identify(r)
 	c := &Call{Request: r, Caller: id, RequestID: w.Header().Get("X-Request-Id"), api: a, op: op, view: a.opts.Catalog.View(), site: a.site(r, id), response: w.Header()}
@@ -328,8 +341,16 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 		return c, &Error{Status: http.StatusForbidden, Title: "missing token scope", Code: "token-lacks-scope", Message: "this operation requires a token with the scope " + string(scope)}
 	case op.need != "" && !c.role.Includes(op.need) && !op.partial && !asPackageAdmin:
 		return c, &Error{Status: http.StatusForbidden, Code: string(catalog.CodeForbidden), Message: "this operation requires the role " + string(op.need) + "; yours is " + string(c.role)}
+	case c.mayChange() && !op.dryRun:
+		return c, RefuseDryRun(r)
 	}
 	return c, nil
+}
+
+// mayChange reports whether the operation may change the catalog or a node, or send a message.
+func (c *Call) mayChange() bool {
+	reads := c.Method == http.MethodGet || c.Method == http.MethodHead
+	return !reads && (c.op.scope == catalog.ScopeWrite || c.op.scope == catalog.ScopeCluster)
 }
 
 // admitsLimitedTokens reports whether a token of one package gets as far as the check of its role.

@@ -36,7 +36,7 @@ func (a *API) releases() {
 	register(a, operation{method: http.MethodGet, subject: ofPackage, path: path, id: "getReleases", summary: "List the releases of a package", tag: tag, ours: true}, listReleases)
 	register(a, operation{
 		method: http.MethodPost, subject: ofPackage, path: path + "/withdrawals", id: "withdrawVersion", tag: tag, ours: true,
-		summary: "Withdraw a version. Only a person can undo that, on the package's page or on a node", withoutLeader: notWithdrawn,
+		summary: "Withdraw a version. Only a person can undo that, on the package's page or on a node", withoutLeader: notWithdrawn, dryRun: true,
 	}, withdrawVersion)
 }
 

@@ -127,7 +127,7 @@ func New(opts Options) *API {
 	a.mux.HandleFunc("OPTIONS /healthz", a.healthz) // HAProxy's default method
 	a.mux.HandleFunc("OPTIONS /readyz", a.readyz)
 	a.mux.Handle("GET /metrics", a.metrics())
-	a.mux.HandleFunc("POST /v1/apply", a.public.Handle(false, catalog.ScopeWrite, a.apply))
+	a.mux.HandleFunc("POST /v1/apply", a.public.HandleWithDryRun(a.apply))
 	a.mux.HandleFunc("GET /v1/export", a.public.Handle(false, catalog.ScopeRead, a.export))
 	handle(a, "POST /v1/commands", catalog.ScopeWrite, a.command)
 	handle(a, "GET /v1/status", catalog.ScopeRead, func(*api.Call, *none) (wire.Status, error) { return a.opts.Status(), nil })

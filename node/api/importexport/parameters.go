@@ -48,10 +48,9 @@ func withCheckedParameters(serve operation) operation {
 		query, malformed := url.ParseQuery(r.URL.RawQuery)
 		documented := documentedParameters()[r.Pattern]
 
-		// The operation doesn't get malformed parameters, so it can't refuse one that asks for a dry run.
-		if isKnown && malformed != nil && slices.Contains(documented, wire.DryRunParam) {
-			if _, err := api.IsDryRun(r.URL.RawQuery); err != nil {
-				return invalidParameter(err.Error())
+		if isKnown {
+			if err := checkDryRun(r, documented); err != nil {
+				return err
 			}
 		}
 
@@ -85,14 +84,28 @@ func withCheckedParameters(serve operation) operation {
 	}
 }
 
-// removeUnknown removes the parameters that aren't documented, and returns their names.
-func removeUnknown(query url.Values, documented []string) (unknown []string) {
-	if slices.Contains(documented, wire.DryRunParam) {
-		documented = slices.Concat(documented, api.DryRunSpellings)
+// checkDryRun returns an error if a request asks for a dry run that its operation doesn't have, or that can't be read. The
+// operation itself can't tell, because it doesn't get unknown or malformed parameters.
+func checkDryRun(r *http.Request, documented []string) error {
+	switch {
+	case r.Method == http.MethodGet || r.Method == http.MethodHead:
+		return nil
+	case !slices.Contains(documented, wire.DryRunParam):
+		return api.RefuseDryRun(r)
 	}
 
+	if _, err := api.IsDryRun(r.URL.RawQuery); err != nil {
+		return invalidParameter(err.Error())
+	}
+	return nil
+}
+
+// removeUnknown removes the parameters that aren't documented, and returns their names.
+func removeUnknown(query url.Values, documented []string) (unknown []string) {
+	hasDryRun := slices.Contains(documented, wire.DryRunParam)
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		if !slices.Contains(documented, name) {
+		isKnown := slices.Contains(documented, name) || hasDryRun && api.IsDryRunName(name)
+		if !isKnown {
 			unknown = append(unknown, name)
 			query.Del(name)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imports"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/accesslog"
 	"github.com/tallygate/tallygate/routing/event"
@@ -25,6 +26,7 @@ import (
 // the compression.
 type upload struct {
 	from       io.Reader
+	isStream   bool   // the request doesn't declare its length
 	zipped     bool   // declared as gzip
 	charset    string // empty if not declared
 	boundary   string // of the parts, if it has several access logs
@@ -45,7 +47,7 @@ type upload struct {
 // newUpload returns the reader for a request body. It takes the compression, the character set and the multipart boundary from the
 // headers, and rejects unsupported encodings and media types. The format is detected later, from the content.
 func (h *Handler) newUpload(ctx context.Context, header http.Header, body io.Reader, owner string, to artifact) (*upload, error) {
-	u := &upload{from: body, lines: h.newLines(owner, to, h.newClosedDays(ctx))}
+	u := &upload{from: body, isStream: header.Get("Content-Length") == "", lines: h.newLines(owner, to, h.newClosedDays(ctx))}
 	switch strings.ToLower(strings.TrimSpace(header.Get("Content-Encoding"))) {
 	case "", "identity", "zstd":
 	case "gzip", "x-gzip":
@@ -97,8 +99,7 @@ func (u *upload) open() error {
 		return nil
 	}
 	if u.boundary != "" {
-		u.parts = multipart.NewReader(in, u.boundary)
-		return nil
+		return u.openForm(in)
 	}
 	if message := otherFormat(in); message != "" {
 		return unsupportedFormat(message)
@@ -115,6 +116,30 @@ func (u *upload) open() error {
 	}
 
 	u.chooseFormat(body)
+	return nil
+}
+
+// formPreview is how many bytes of a form are checked before the import begins, because a whole form may not fit into memory.
+const formPreview = 1 << 20
+
+// openForm prepares to read a body with several access logs. It refuses a field that asks for a dry run, which would otherwise be
+// read as a log.
+func (u *upload) openForm(in *bufio.Reader) error {
+	size := formPreview
+	if u.isStream {
+		size = in.Buffered() // waiting for more would delay the lines that have arrived
+	}
+	body := bufio.NewReaderSize(in, size)
+	head, _ := body.Peek(size) // an error will occur again when the logs are read
+
+	preview := multipart.NewReader(bytes.NewReader(head), u.boundary)
+	for part, err := preview.NextPart(); err == nil; part, err = preview.NextPart() {
+		if api.IsDryRunName(part.FormName()) {
+			return invalidParameter(wire.DryRunParam + " can't be a field of the form, so nothing was stored; put it into the query")
+		}
+	}
+
+	u.parts = multipart.NewReader(body, u.boundary)
 	return nil
 }
 
