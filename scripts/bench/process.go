@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -111,8 +112,11 @@ func (p *process) apply(text string) error {
 func (p *process) start(cores int, extra ...string) error {
 	args := append([]string{
 		"run", "--data-dir", p.dir, "--gateway-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
-		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0", "--log-level", "warn", "--no-public-counts", "--no-check-files",
+		"--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0", "--log-level", "warn", "--no-public-counts", "--no-check-files",
 	}, extra...)
+	if !slices.Contains(extra, "--gossip-listen") {
+		args = append(args, "--gossip-listen", "127.0.0.1:0")
+	}
 	p.cmd = p.execute(args...)
 	if cores == 1 {
 		p.cmd = pinned(0, p.cmd.Path, p.cmd.Args[1:]...)

@@ -23,7 +23,7 @@ import (
 // directory.
 type NodeOptions struct {
 	Dir  string   // data directory; default: a new one
-	Args []string // added to the default arguments
+	Args []string // added to the default arguments; a later flag overrides an earlier one
 	Env  []string // added to the test's environment
 	Host *Host    // default: the test's own namespaces
 
@@ -112,11 +112,12 @@ func (o NodeOptions) binary() string {
 }
 
 func (o NodeOptions) command() *exec.Cmd {
-	args := append([]string{
-		o.binary(), "run", "--data-dir", o.Dir, "--gateway-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
+	flags := append([]string{
+		"--data-dir", o.Dir, "--gateway-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
 		"--gossip-listen", "127.0.0.1:0", "--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0",
 		"--allow-private-origins",
 	}, o.Args...)
+	args := append([]string{o.binary(), "run"}, withoutOverridden(flags)...)
 	if o.Systemd != nil {
 		args = withListenPID(args)
 	}
