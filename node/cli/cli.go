@@ -163,6 +163,7 @@ func newParser(ctx context.Context, g *grammar, file *config.File, env *environm
 		kong.Configuration(file.Load),
 		kong.KindMapper(reflect.Slice, config.Lists()),
 		kong.KindMapper(reflect.String, config.Paths()),
+		kong.NamedMapper("paths", config.PathLists()),
 		kong.Vars{"version": version.Version, "data": dataDir()},
 		kong.Writers(env.stdout, env.stderr),
 		kong.Exit(exit),

@@ -61,10 +61,11 @@ func (explainCommand) Help() string {
 }
 
 func (applyCommand) Help() string {
-	return `If the file has errors, all are reported and nothing is applied. Applying the same file again changes nothing.
+	return `If the file has errors, all are reported and nothing is applied. Applying the same file again changes nothing. Several files are applied together, as one catalog. A folder stands for its .yaml, .yml and .json files, without subfolders.
 
   tallygate apply -f catalog.yaml --dry-run    # show the changes
   tallygate apply -f catalog.yaml
+  tallygate apply -f files.yaml -f images.yaml
   tallygate export > catalog.yaml              # save the current catalog`
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -68,6 +69,24 @@ func Paths() kong.Mapper {
 			return fmt.Errorf("%w; write the whole path instead of ~", err)
 		}
 		target.SetString(filepath.Join(home, rest))
+		return nil
+	})
+}
+
+// PathLists returns the mapper of flags that take one path each time they are given. Unlike [Lists], it keeps commas and spaces.
+// It refuses an empty path, which a script passes for a variable that isn't set.
+func PathLists() kong.Mapper {
+	one := Paths()
+	return kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
+		path := reflect.New(target.Type().Elem()).Elem()
+		if err := one.Decode(ctx, path); err != nil {
+			return err
+		}
+		if path.Len() == 0 {
+			return errors.New("the path is empty")
+		}
+
+		target.Set(reflect.Append(target, path))
 		return nil
 	})
 }

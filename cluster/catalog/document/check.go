@@ -92,7 +92,8 @@ func (p *planner) alreadyReported(pos *Position, field string) bool {
 	}
 
 	path, _, _ := pos.Find(field)
-	return slices.ContainsFunc(p.readErrors[pos.Path], func(other string) bool {
+	entry := entryKey{cmp.Or(pos.File, p.doc.Name), pos.Path}
+	return slices.ContainsFunc(p.readErrors[entry], func(other string) bool {
 		return within(path, other) || within(other, path)
 	})
 }

@@ -31,7 +31,7 @@ type Problem = syntax.Problem
 // Document is the desired state described by a file. Its objects only have the IDs and times in
 // the file; [Document.Plan] finds or creates the others.
 type Document struct {
-	Name string // of the file, for error messages
+	Name string // of the file, for error messages; empty if there are several
 
 	Organizations []Organization
 	Users         []User
@@ -118,6 +118,7 @@ type Network struct {
 
 // Position is the position of a desired object and its fields in the file.
 type Position struct {
+	File         string // default: [Document.Name]
 	Path         string // "packages[3]"
 	Line, Column int
 

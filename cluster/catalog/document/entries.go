@@ -30,7 +30,7 @@ type entry struct {
 }
 
 func (p *parser) begin(m *syntax.Mapping, pos *Position) entry {
-	*pos = Position{Path: m.Path, Line: m.Node.Line, Column: m.Node.Column}
+	*pos = Position{File: p.r.File, Path: m.Path, Line: m.Node.Line, Column: m.Node.Column}
 	return entry{Mapping: m, pos: pos, paths: p.paths, shown: "."}
 }
 

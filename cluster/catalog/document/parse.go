@@ -15,12 +15,8 @@ var sections = []string{"owner", "organizations", "users", "packages", "domains"
 // Parse reads a catalog file. The document is never nil, and contains all valid entries. The
 // returned errors are also in its Problems, ordered by position. name is only used in messages.
 func Parse(name string, data []byte) (*Document, []*Problem) {
-	p := &parser{doc: &Document{Name: name}, r: &syntax.Reader{File: name}, lines: map[string]int{}, paths: pathCache{}}
-	p.r.Read(data, p.readEntry)
-	p.endDocument()
-
-	p.doc.Problems = p.r.Finish()
-	return p.doc, p.doc.Problems
+	doc := ParseFiles(File{Name: name, Data: data})
+	return doc, doc.Problems
 }
 
 type parser struct {

@@ -18,9 +18,9 @@ type planner struct {
 	opts PlanOptions
 	r    syntax.Reader
 
-	trusted    bool                // the actor has the operator's rights
-	incomplete bool                // the file has syntax errors, so entries may be missing
-	readErrors map[string][]string // paths of errors found while reading, by entry
+	trusted    bool                  // the actor has the operator's rights
+	incomplete bool                  // the file has syntax errors, so entries may be missing
+	readErrors map[entryKey][]string // paths of errors found while reading, by entry
 
 	steps     []*step
 	unchanged int
@@ -59,6 +59,9 @@ type step struct {
 	domainIndexes []int // of a package's domains in the entry's list
 }
 
+// entryKey identifies an entry by its file and its path there.
+type entryKey struct{ file, path string }
+
 type claim struct{ owner, name string }
 
 type packageKey struct {
@@ -75,7 +78,7 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 		r:    syntax.Reader{File: d.Name, Problems: slices.Clone(d.Problems)},
 
 		trusted:    opts.Actor.Operator || opts.Actor.Kind == "local" || opts.Actor.Kind == "node",
-		readErrors: make(map[string][]string),
+		readErrors: make(map[entryKey][]string),
 
 		owners:         make(map[string]bool),
 		onlyPackagesOf: make(map[string]bool),
@@ -95,7 +98,8 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 
 	for _, problem := range d.Problems {
 		p.incomplete = p.incomplete || problem.Path == ""
-		entry, _, _ := strings.Cut(problem.Path, ".")
+		path, _, _ := strings.Cut(problem.Path, ".")
+		entry := entryKey{problem.File, path}
 		p.readErrors[entry] = append(p.readErrors[entry], problem.Path)
 	}
 	return p
@@ -118,7 +122,7 @@ func (p *planner) finish() []*Problem { return p.r.Finish() }
 // report adds an error in a field of the object at pos.
 func (p *planner) report(pos *Position, field, message, fix string) {
 	path, line, column := pos.Find(field)
-	p.r.Add(&Problem{Line: line, Column: column, Path: path, Message: message, Fix: fix})
+	p.r.Add(&Problem{File: pos.File, Line: line, Column: column, Path: path, Message: message, Fix: fix})
 }
 
 // register records the position of the entry for the object with the given key. If an earlier entry describes the same object,
@@ -126,7 +130,11 @@ func (p *planner) report(pos *Position, field, message, fix string) {
 func (p *planner) register(pos *Position, field, what string, key ...string) (unique bool) {
 	k := what + "\x00" + strings.Join(key, "\x00")
 	if first, ok := p.positions[k]; ok {
-		p.report(pos, field, fmt.Sprintf("this %s is already in line %d", what, first.Line), "combine them into one entry")
+		where := fmt.Sprintf("line %d", first.Line)
+		if first.File != pos.File {
+			where += " of " + first.File
+		}
+		p.report(pos, field, fmt.Sprintf("this %s is already in %s", what, where), "combine them into one entry")
 		return false
 	}
 

@@ -52,10 +52,10 @@ func (p *Problem) Error() string {
 	return b.String()
 }
 
-// SortProblems sorts errors by their position in the file.
+// SortProblems sorts errors by their file, and by their position in it.
 func SortProblems(problems []*Problem) {
 	slices.SortStableFunc(problems, func(a, b *Problem) int {
-		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
+		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
 }
 

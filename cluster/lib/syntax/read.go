@@ -6,6 +6,7 @@ package syntax
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"path"
 	"regexp"
@@ -153,9 +154,9 @@ func (r *Reader) At(n *Node, path, message, fix string) {
 	r.Add(&Problem{Line: n.Line, Column: n.Column, Path: path, Message: message, Fix: fix})
 }
 
-// Add adds an error.
+// Add adds an error. It is in the reader's file, unless it names another.
 func (r *Reader) Add(p *Problem) {
-	p.File = r.File
+	p.File = cmp.Or(p.File, r.File)
 	if r.Problems = append(r.Problems, p); len(r.Problems) >= 2*maxProblems {
 		r.keepFirst()
 	}

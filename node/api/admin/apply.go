@@ -58,8 +58,9 @@ type ApplyOptions struct {
 
 	Name     string // of the file, for messages
 	Data     []byte
-	Manifest bool   // the file is a gateway manifest instead of a catalog file
-	Owner    string // default for entries
+	Files    []document.File // of a catalog in several files, in place of Name and Data
+	Manifest bool            // the file is a gateway manifest instead of a catalog file
+	Owner    string          // default for entries
 	Prune    bool
 	DryRun   bool
 	Force    bool // apply the file even if it breaks downloads
@@ -100,9 +101,12 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 	// Parse errors are ignored here. The plan reports them together with the catalog's validation errors, in the
 	// order of the file.
 	var doc *document.Document
-	if o.Manifest {
+	switch {
+	case o.Manifest:
 		doc, _ = manifest.Parse(o.Name, o.Data, manifest.Options{Owner: o.Owner})
-	} else {
+	case len(o.Files) > 0:
+		doc = document.ParseFiles(o.Files...)
+	default:
 		doc, _ = document.Parse(o.Name, o.Data)
 	}
 
@@ -238,8 +242,8 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		}
 	}
 	format := q.Get("format")
-	if format != "" && format != "catalog" && format != "manifest" {
-		return &api.Error{Status: http.StatusBadRequest, Title: "unknown format " + strconv.Quote(format), Message: "use catalog or manifest"}
+	if !slices.Contains([]string{"", "catalog", wire.FilesFormat, "manifest"}, format) {
+		return &api.Error{Status: http.StatusBadRequest, Title: "unknown format " + strconv.Quote(format), Message: "use catalog or manifest, or " + wire.FilesFormat + " for several files"}
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTime)) // if it isn't supported, no deadline is needed
 	limit := int64(wire.MaxApplyBytes)
@@ -253,6 +257,13 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	data, err := wire.ReadFile(c.Body, c.ContentLength, limit)
 	if err != nil {
 		return err
+	}
+	var files []document.File
+	if format == wire.FilesFormat {
+		if files, err = wire.DecodeFiles(data, c.Header.Get("Content-Type")); err != nil {
+			return err
+		}
+		data = nil // the files are copies
 	}
 	select {
 	case a.applying <- struct{}{}:
@@ -269,7 +280,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 
 	applied, err := Apply(c.Context(), ApplyOptions{
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, Lookups: a.opts.Lookups,
-		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Manifest: format == "manifest", Owner: q.Get("owner"),
+		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Files: files, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Trial: trial, Force: flags[api.ForceParam],
 		Administers: func(p *catalog.Package) bool {
