@@ -209,12 +209,13 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		return exitUsage
 	}
 
-	args, unknown := takeUnknownFlags(parser.Model, args)
+	args, wrongFlags := takeUnknownFlags(parser.Model, args)
+	wrongFlags = append(wrongFlags, repeatedFlags(parser, args)...)
 	parsed, err := parser.Parse(args)
 	if exited >= 0 {
 		return exited // --help was printed
 	}
-	if problems := errors.Join(append(append(unknown, file.Mistakes()...), err)...); problems != nil {
+	if problems := errors.Join(append(append(wrongFlags, file.Mistakes()...), err)...); problems != nil {
 		// Report invalid settings of a node together with invalid flags.
 		if strings.HasPrefix(commandOf(parser.Model.Node, args), "run") && err == nil {
 			_, invalid := g.Run.Validate()
