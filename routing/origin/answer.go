@@ -23,6 +23,8 @@ type Answer struct {
 	// Temporary is true for an error that says nothing about the file: a timeout, a request to wait, or a challenge for robots.
 	// Unlike a limit, it may concern only the gateway, while clients get the file.
 	Temporary bool
+
+	RedirectErr error // why a redirect couldn't be followed, or nil
 }
 
 // AnswerOf judges a response. The response's body can still be read afterwards.

@@ -54,7 +54,7 @@ func requestFile(ctx context.Context, transport http.RoundTripper, method, url s
 		return true
 	})
 	if err != nil && redirected { // The origin itself responded; only following its redirect failed.
-		a.Silent = Unreachable(err)
+		a.Silent, a.RedirectErr = Unreachable(err), err
 		return a, nil
 	}
 	if err != nil {

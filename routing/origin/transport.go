@@ -2,6 +2,7 @@ package origin
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"net/url"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -28,6 +30,23 @@ func (timeoutError) Temporary() bool { return true }
 
 // ErrScheme is returned for a URL that is neither http nor https.
 var ErrScheme = errors.New("origin URL must start with http:// or https://")
+
+// HandshakeError is returned if the TLS handshake with an origin fails for another reason than a timeout.
+type HandshakeError struct{ Err error }
+
+func (e *HandshakeError) Error() string { return e.Err.Error() }
+func (e *HandshakeError) Unwrap() error { return e.Err }
+
+// RefusesConnection reports whether a request failed because nothing listens on the origin's port. A proxy's port doesn't count.
+func RefusesConnection(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) && !isProxyError(err)
+}
+
+// isProxyError reports whether a request failed while it connected to a proxy.
+func isProxyError(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "proxyconnect"
+}
 
 type ignoreFailuresKey struct{}
 
@@ -54,14 +73,20 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	start := time.Now()
 	ctx, cancel := context.WithCancelCause(req.Context())
 	timer := time.AfterFunc(p.opts.HeaderTimeout, func() { cancel(ErrTimeout) })
-	var connected atomic.Bool
+	var connected, handshakeFailed atomic.Bool
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+		GotConn:          func(httptrace.GotConnInfo) { connected.Store(true) },
+		TLSHandshakeDone: func(_ tls.ConnectionState, err error) { handshakeFailed.Store(err != nil) },
 	})
 	resp, err := p.send(req.WithContext(traced))
 	timer.Stop()
 	if err != nil {
 		err = timedOut(ctx, err)
+		wasCutShort := ctx.Err() != nil || errors.Is(err, ErrTimeout)
+		if handshakeFailed.Load() && !wasCutShort && !isProxyError(err) {
+			err = &HandshakeError{err}
+		}
+
 		late := errors.Is(context.Cause(ctx), ErrTimeout) // by HeaderTimeout, not by the limit for a single step
 		cancel(nil)
 		p.observe(0, err, time.Since(start))

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -299,4 +300,32 @@ func TestRepeatedFailuresTakeOriginDown(t *testing.T) {
 	request()
 	assert.True(t, pool.Up(server.URL), "the origin must be up after a success")
 	assert.Empty(t, down(pool), "hosts that are down after a success")
+}
+
+func TestTransportNamesWhyAConnectionFails(t *testing.T) {
+	untrusted := httptest.NewUnstartedServer(http.NotFoundHandler())
+	untrusted.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	untrusted.StartTLS()
+	defer untrusted.Close()
+	plain := httptest.NewServer(http.NotFoundHandler())
+	defer plain.Close()
+	closed := httptest.NewServer(http.NotFoundHandler())
+	closed.Close()
+
+	pool := New(Options{AllowPrivate: true})
+	defer pool.CloseIdle()
+
+	for name, tt := range map[string]struct {
+		server             *httptest.Server
+		refused, handshake bool
+	}{
+		"invalid certificate": {server: untrusted, handshake: true},
+		"no TLS":              {server: plain, handshake: true},
+		"closed port":         {server: closed, refused: true},
+	} {
+		_, err := RequestFile(t.Context(), pool.Transport(), "https://"+tt.server.Listener.Addr().String())
+
+		assert.Equal(t, tt.refused, RefusesConnection(err), "%s: whether %v is a refusal", name, err)
+		assert.Equal(t, tt.handshake, errors.As(err, new(*HandshakeError)), "%s: whether %v is a failed handshake", name, err)
+	}
 }

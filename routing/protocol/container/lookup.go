@@ -147,6 +147,7 @@ func lookupError(err error) error {
 	}
 
 	var certificate *tls.CertificateVerificationError
+	var handshake *origin.HandshakeError
 	var connection *net.OpError
 	e := refusalFor(err)
 	switch {
@@ -157,13 +158,24 @@ func lookupError(err error) error {
 	case isLimit(e.status):
 		return ErrLimited
 	case errors.As(err, &certificate):
-		return fmt.Errorf("%s: %w", e.message, certificate.Err)
+		return &causedError{e.message + ": " + certificate.Err.Error(), certificate}
+	case errors.As(err, &handshake):
+		return fmt.Errorf("%s: %w", e.message, handshake)
 	case errors.As(err, &connection) && !errors.Is(err, origin.ErrPrivateAddress):
 		return fmt.Errorf("%s: %w", e.message, connection)
 	default:
 		return errors.New(e.message)
 	}
 }
+
+// causedError has a cause whose text it doesn't repeat in full.
+type causedError struct {
+	text  string
+	cause error
+}
+
+func (e *causedError) Error() string { return e.text }
+func (e *causedError) Unwrap() error { return e.cause }
 
 // followStorage follows a redirect that clients would follow. Other servers get no credentials.
 func (h *Handler) followStorage(resp *http.Response) (*http.Response, error) {
