@@ -36,7 +36,8 @@ func (n *gatewayLayer) destinationTester() *filecheck.Tester {
 		return nil
 	}
 	return filecheck.NewTester(filecheck.TesterOptions{
-		Reports: n.analytics.Reports(), Registries: n.images, Transport: n.origins.Transport(), Latest: n.latest,
+		Reports: n.analytics.Reports(), Registries: n.images, Indexes: n.index, Releases: n.releases.lists,
+		Transport: n.origins.Transport(), Latest: n.latest,
 	})
 }
 

@@ -11,8 +11,8 @@
 // The package also finds origins that currently refuse to serve these files, for example because a quota is exceeded, so that
 // clients are sent to the next origin. And it finds the files that a mirror lacks.
 //
-// A [Tester] asks the new destination of a changed package for a few recent downloads. It is used before the change is saved, and
-// by the leader afterwards. Because the old destination serves these files, one failure is enough evidence.
+// A [Tester] asks the new destination of a changed package for a few recent downloads, or for files of the latest release. It is used
+// before the change is saved, and by the leader afterwards. Because the old destination serves these files, one failure is enough evidence.
 package filecheck
 
 import (

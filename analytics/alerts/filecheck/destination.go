@@ -2,6 +2,7 @@ package filecheck
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"html"
 	"io"
@@ -22,7 +23,7 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// Download is a file or a tag that several clients have downloaded.
+// Download is a file or a tag that several clients have downloaded, or that belongs to the latest release.
 type Download struct {
 	report.Redirect
 	Platform string // selects one of the route's URLs for platforms; empty for the general URL
@@ -34,20 +35,34 @@ type destination struct {
 	host    string
 	route   string // ID; empty for images and Python projects
 
-	// ask returns 200, [Lacks], [Denies], [NoDNSRecord] or [noAnswer].
+	// ask returns 200, or one of the statuses below.
 	ask func(ctx context.Context) int
 }
 
-// What a destination says about a download. Events store these as their status.
+// What a destination says about a download. Events store the failures as their status.
 const (
 	Lacks       = http.StatusNotFound
 	Denies      = http.StatusForbidden
 	NoDNSRecord = http.StatusBadGateway
 
-	noAnswer = 0 // a timeout, a limit or an error, none of which says anything about the file
+	// HTTP has no statuses for these. The numbers are those that CDNs use for such failures of an origin.
+	refusesConnection  = 521
+	redirectsToFailure = 523 // the connection to the target of its redirect fails
+	failsHandshake     = 525
+	invalidCertificate = 526
+
+	servesPage = http.StatusNonAuthoritativeInfo // a web page, which may be the download or the host's answer to any path
+	noAnswer   = 0                               // a timeout, a limit or an error, none of which says anything about the file
 )
 
-func isFailure(status int) bool { return status != noAnswer && status != http.StatusOK }
+func isSuccess(status int) bool { return status == http.StatusOK || status == servesPage }
+
+func isFailure(status int) bool { return status != noAnswer && !isSuccess(status) }
+
+// isConnectionFailure reports whether a destination fails before it can be asked for a file.
+func isConnectionFailure(status int) bool {
+	return slices.Contains([]int{refusesConnection, redirectsToFailure, failsHandshake, invalidCertificate}, status)
+}
 
 // destinationOf returns where a table sends a download. It returns false if the package doesn't serve the download, or if the path
 // doesn't determine the destination.
@@ -106,10 +121,13 @@ var binaryFile = regexp.MustCompile(`(?i)\.(t?gz|xz|bz2|zst|tar|zip|7z|deb|rpm|a
 
 func (t *Tester) askFile(ctx context.Context, location string) int {
 	answer, err := origin.RequestFile(ctx, t.opts.Transport, location)
-	if answer.Served() && answer.IsPage && binaryFile.MatchString(location) {
+	switch {
+	case !answer.Served() || !answer.IsPage:
+		return statusOf(answer, err)
+	case binaryFile.MatchString(location):
 		return Lacks // many web hosts send their front page in place of any missing file
 	}
-	return statusOf(answer, err)
+	return servesPage
 }
 
 func statusOf(answer origin.Answer, err error) int {
@@ -117,6 +135,8 @@ func statusOf(answer origin.Answer, err error) int {
 	switch {
 	case err != nil:
 		return statusOfError(err)
+	case isFailure(statusOfError(answer.RedirectErr)):
+		return redirectsToFailure
 	case answer.Served():
 		return http.StatusOK
 	case answer.Missing():
@@ -136,26 +156,37 @@ func statusOfError(err error) int {
 		return Denies
 	case isLookup && lookup.IsNotFound && !errors.Is(err, origin.ErrUnresolved): // a proxy may know names that this node doesn't
 		return NoDNSRecord
+	case origin.RefusesConnection(err):
+		return refusesConnection
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return invalidCertificate
+	case errors.As(err, new(*origin.HandshakeError)):
+		return failsHandshake
 	}
 	return noAnswer
 }
 
 func (t *Tester) imageDestination(p *catalog.Package, tag string) destination {
 	ask := func(ctx context.Context) int {
-		_, err := t.opts.Registries.AskDigest(ctx, p.Image, "", tag)
-
-		// Some registries hide a private image with 404.
-		mayBePrivate := errors.Is(err, container.ErrDenied) || errors.Is(err, container.ErrMissing)
-		if mayBePrivate && p.Image.ServeStored {
-			_, err = t.opts.Registries.AskDigest(ctx, p.Image, p.Owner, tag)
-		}
-
+		_, err := askRegistry(p, func(as string) (container.Head, error) { return t.opts.Registries.AskDigest(ctx, p.Image, as, tag) })
 		if err != nil {
 			return statusOfError(err)
 		}
 		return http.StatusOK
 	}
 	return destination{address: imageAddress(p.Image), host: p.Image.Registry, ask: ask}
+}
+
+// askRegistry sends a request for an image without credentials, and then with its owner's if the gateway serves it that way.
+func askRegistry[T any](p *catalog.Package, request func(as string) (T, error)) (T, error) {
+	result, err := request("")
+
+	// Some registries hide a private image with 404.
+	mayBePrivate := errors.Is(err, container.ErrDenied) || errors.Is(err, container.ErrMissing)
+	if mayBePrivate && p.Image.ServeStored {
+		return request(p.Owner)
+	}
+	return result, err
 }
 
 func imageAddress(image *catalog.Image) string {
@@ -174,8 +205,12 @@ func (t *Tester) pythonDestination(index *catalog.PythonProject, fileName string
 		return destination{host: "the package's list of files", ask: func(context.Context) int { return Lacks }}
 	}
 
-	page := index.RepositoryURL + index.Project + "/"
+	page := projectPage(index)
 	return destination{address: page, host: origin.HostOf(page), ask: func(ctx context.Context) int { return t.askIndex(ctx, page, fileName) }}
+}
+
+func projectPage(index *catalog.PythonProject) string {
+	return index.RepositoryURL + index.Project + "/"
 }
 
 // maxIndexPage limits the size of a project's page in a package index, in bytes.

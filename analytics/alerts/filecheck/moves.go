@@ -210,7 +210,7 @@ func (m *moves) update(b *brokenDownload, host string, status int, now time.Time
 	b.next = now.Add(min(max(now.Sub(b.since)/4, retryInterval), recheckInterval))
 
 	switch {
-	case status == http.StatusOK:
+	case isSuccess(status):
 		b.Status = 0
 		m.record(b, now)
 		delete(m.broken, brokenKey{b.PackageID, b.Path})

@@ -97,3 +97,27 @@ func TestNextLeaderEndsARecordedFailure(t *testing.T) {
 
 	assert.Equal(t, []string{"/a.tgz 0"}, l.after(time.Second))
 }
+
+func TestLeaderRecordsARefusedConnection(t *testing.T) {
+	l := newLeader(t)
+
+	l.moveTo("closed.test")
+	assert.Equal(t, []string{"/a.tgz 521"}, l.after(time.Second))
+
+	l.moveTo("old.test")
+	assert.Equal(t, []string{"/a.tgz 0"}, l.after(time.Second))
+}
+
+func TestLeaderTriesAQuietPackageWithItsLatestRelease(t *testing.T) {
+	l := newLeader(t)
+	l.downloads, l.released = nil, twoReleases()
+	l.moveTo("forge.test/acme/rocket/releases/download")
+	l.after(time.Second)
+
+	l.lacking = []string{"new.test/v1.2/rocket-linux.tgz"}
+	l.moveTo("new.test")
+	assert.Equal(t, []string{"/v1.2/rocket-linux.tgz 404"}, l.after(time.Second))
+
+	l.lacking = nil
+	assert.Equal(t, []string{"/v1.2/rocket-linux.tgz 0"}, l.after(retryInterval))
+}

@@ -1,6 +1,7 @@
 package filecheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,17 +17,19 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
 const (
 	trialPeriod = 7 * 24 * time.Hour // downloads within this period are tried
-	maxTried    = 5                  // downloads of one package that its new destinations are asked for
+	maxTried    = 5                  // recent downloads of one package that are compared, and as many files of its latest release
 
 	// Limits for finding downloads that the old destinations serve.
 	maxCandidates = 40
-	siftTime      = time.Second
+	searchTime    = 2 * time.Second
 
 	queriesAtOnce  = 4  // packages whose downloads are read at the same time
 	packagesAtOnce = 16 // packages whose destinations are asked at the same time
@@ -39,13 +42,21 @@ type TesterOptions struct {
 	}
 	Registries interface {
 		AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (container.Head, error)
+		AskTags(ctx context.Context, image *catalog.Image, as string) ([]string, error)
+	}
+	Indexes interface {
+		Files(ctx context.Context, p *catalog.Package) ([]python.File, error)
+	}
+	Releases interface {
+		Of(p *catalog.Package) []releases.Known
 	}
 	Transport http.RoundTripper // the gateway's transport, which follows no redirects
 	Latest    *latest.Versions  // resolves "latest" the same way as the gateway; may be nil
 }
 
 // Tester tries the new destinations of packages with files and tags that several clients have downloaded. A path that only one
-// source has requested may be personal, so it isn't tried. A Tester is safe for concurrent use.
+// source has requested may be personal, so it isn't tried. Where that leaves nothing to try, the latest release is tried.
+// A Tester is safe for concurrent use.
 type Tester struct {
 	opts    TesterOptions
 	clients *useragent.Recognizer
@@ -97,7 +108,7 @@ func (o Outcome) IsComplete() bool { return o.Silent == "" && !o.NoHistory }
 type Broken struct {
 	Download
 	Host   string // the new destination
-	Status int    // [Lacks], [Denies] or [NoDNSRecord]
+	Status int    // see [Cause]
 }
 
 // Cause returns the beginning of a sentence about a broken download, which the download's name completes.
@@ -107,6 +118,14 @@ func Cause(host string, status int) string {
 		return host + " denies access to"
 	case NoDNSRecord:
 		return host + " has no DNS record, so it can't serve"
+	case refusesConnection:
+		return host + " refuses connections, so it can't serve"
+	case redirectsToFailure:
+		return host + " redirects to a host that accepts no connection, so it can't serve"
+	case failsHandshake:
+		return host + " fails the TLS handshake, so it can't serve"
+	case invalidCertificate:
+		return host + " has an invalid certificate, so it can't serve"
 	}
 	return host + " lacks"
 }
@@ -135,17 +154,30 @@ func (t *Tester) Try(ctx context.Context, moves []Move) []Outcome {
 		group.Go(func() {
 			downloads, err := t.downloads(ctx, move)
 			<-querying
-			outcomes[i].NoHistory = err != nil && !errors.Is(err, report.ErrDisabled)
 
-			if moved := t.choose(move, downloads); len(moved) > 0 {
-				asking <- struct{}{}
-				outcomes[i] = compare(ctx, sift(ctx, moved))
-				<-asking
-			}
+			asking <- struct{}{}
+			outcomes[i] = t.try(ctx, move, downloads)
+			outcomes[i].NoHistory = err != nil && !errors.Is(err, report.ErrDisabled)
+			<-asking
 		})
 	}
 	group.Wait()
 	return outcomes
+}
+
+// try compares the destinations of a move: with its recent downloads, and then with the latest release for the routes that these
+// haven't tried.
+func (t *Tester) try(ctx context.Context, move Move, downloads []report.Redirect) Outcome {
+	c := comparison{triedRoutes: map[string]bool{}}
+	c.compare(ctx, t.choose(move, downloads))
+	if c.triedRoutes[""] { // an image or a Python project
+		return c.Outcome
+	}
+
+	released, silent := t.latestRelease(ctx, move)
+	c.Silent = cmp.Or(c.Silent, silent)
+	c.compare(ctx, slices.DeleteFunc(t.choose(move, released), func(d movedDownload) bool { return c.triedRoutes[d.to.route] }))
+	return c.Outcome
 }
 
 // downloads returns the recent downloads of a package, most downloaded first.
@@ -209,36 +241,6 @@ func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload 
 	return all[:min(len(all), maxCandidates)]
 }
 
-// sift returns the first [maxTried] downloads that their old destinations may serve. The most requested paths needn't exist: a
-// catch-all also redirects the guesses of scanners.
-func sift(ctx context.Context, candidates []movedDownload) (kept []movedDownload) {
-	if len(candidates) <= maxTried {
-		return candidates
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, siftTime)
-	defer cancel()
-
-	for batch := range slices.Chunk(candidates, maxTried) {
-		statuses := make([]int, len(batch))
-		var group sync.WaitGroup
-		for i, d := range batch {
-			group.Go(func() { statuses[i] = d.from.ask(ctx) })
-		}
-		group.Wait()
-
-		for i, d := range batch {
-			if !isFailure(statuses[i]) {
-				kept = append(kept, d)
-			}
-		}
-		if len(kept) >= maxTried {
-			return kept[:maxTried]
-		}
-	}
-	return kept
-}
-
 // platformsOf returns "" for the general URLs, followed by the platforms that have their own before or after a move.
 func platformsOf(move Move) []string {
 	platforms := map[string]bool{"": true}
@@ -252,9 +254,34 @@ func platformsOf(move Move) []string {
 	return slices.Sorted(maps.Keys(platforms))
 }
 
-// compare asks the new destinations, and the old ones for what the new ones don't serve.
-func compare(ctx context.Context, moved []movedDownload) (o Outcome) {
-	before, after := make([]int, len(moved)), make([]int, len(moved))
+// comparison collects what the old and new destinations of one move say.
+type comparison struct {
+	Outcome
+	triedRoutes map[string]bool // by ID; "" for an image or a Python project
+}
+
+// compare goes through the candidates until it has tried [maxTried] that may exist. The most requested paths needn't exist: a
+// catch-all also redirects the guesses of scanners.
+func (c *comparison) compare(ctx context.Context, candidates []movedDownload) {
+	start := time.Now()
+	for left := maxTried; left > 0 && len(candidates) > 0 && time.Since(start) < searchTime; {
+		batch := candidates[:min(left, len(candidates))]
+		candidates = candidates[len(batch):]
+
+		before, after := askBoth(ctx, batch)
+		for i, d := range batch {
+			if c.add(d, before[i], after[i]) {
+				c.triedRoutes[d.to.route] = true
+				left--
+			}
+		}
+	}
+}
+
+// askBoth asks the new destinations, and the old ones only for what the new ones fail to serve. So a move from a host that hangs to
+// one that works doesn't wait.
+func askBoth(ctx context.Context, moved []movedDownload) (before, after []int) {
+	before, after = make([]int, len(moved)), make([]int, len(moved))
 
 	var group sync.WaitGroup
 	for i, d := range moved {
@@ -266,17 +293,25 @@ func compare(ctx context.Context, moved []movedDownload) (o Outcome) {
 		})
 	}
 	group.Wait()
+	return before, after
+}
 
-	for i, d := range moved {
-		switch {
-		case after[i] == noAnswer:
-			o.Silent = d.to.host
-		case after[i] == http.StatusOK:
-		case before[i] == noAnswer:
-			o.Silent = d.from.host
-		case before[i] == http.StatusOK:
-			o.Broken = append(o.Broken, Broken{d.Download, d.to.host, after[i]})
-		}
+// add records the answers about a download. It returns false if they suggest that the download never existed.
+func (c *comparison) add(d movedDownload, before, after int) (mayExist bool) {
+	switch {
+	case isSuccess(after):
+		return after != servesPage
+	case after == noAnswer:
+		c.Silent = d.to.host
+	case isSuccess(before):
+		c.Broken = append(c.Broken, Broken{d.Download, d.to.host, after})
+	case before == noAnswer, isConnectionFailure(before):
+		c.Silent = d.from.host
+	case isConnectionFailure(after):
+		c.Silent = d.to.host
+		return false
+	default:
+		return false
 	}
-	return o
+	return true
 }

@@ -2,6 +2,7 @@ package filecheck
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,10 +21,13 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -34,6 +39,9 @@ type world struct {
 	tester    *Tester
 	downloads []report.Redirect
 	failures  []report.Failure
+	released  *releases.List // of every project; may be nil
+	tags      []string       // of every image
+	wheels    []python.File  // of every Python project
 	queryErr  error
 	events    []string
 
@@ -44,7 +52,7 @@ type world struct {
 
 func newWorld(t *testing.T, p *catalog.Package, paths ...string) *world {
 	w := &world{t: t, store: catalog.NewStore()}
-	w.tester = NewTester(TesterOptions{Reports: w, Registries: w, Transport: w})
+	w.tester = NewTester(TesterOptions{Reports: w, Registries: w, Indexes: w, Releases: w, Transport: w})
 	w.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: p})
 
 	for _, path := range paths {
@@ -95,14 +103,39 @@ func (w *world) lacks(address string) bool {
 	return slices.ContainsFunc(w.lacking, func(start string) bool { return strings.HasPrefix(address, start) })
 }
 
+// connect returns the error of a connection to a host.
+func connect(ctx context.Context, host string) error {
+	refused := &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	switch host {
+	case "silent.test":
+		<-ctx.Done()
+		return ctx.Err()
+	case "slow.test":
+		return loop.Sleep(ctx, time.Second)
+	case "closed.test", "closed2.test":
+		return refused
+	case "noproxy.test":
+		return &net.OpError{Op: "proxyconnect", Err: refused}
+	case "untrusted.test":
+		return &origin.HandshakeError{Err: &tls.CertificateVerificationError{Err: errors.New("expired")}}
+	case "plain.test":
+		return &origin.HandshakeError{Err: tls.RecordHeaderError{}}
+	}
+	return nil
+}
+
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
+	if err := connect(r.Context(), r.URL.Host); err != nil {
+		return nil, err
+	}
+
 	answer := httptest.NewRecorder()
 	switch lacks := w.lacks(r.URL.Host + r.URL.Path); {
 	case lacks:
 		answer.WriteHeader(http.StatusNotFound)
-	case r.URL.Host == "silent.test":
-		<-r.Context().Done()
-		return nil, r.Context().Err()
+	case r.URL.Host == "moved.test":
+		answer.Header().Set("Location", "https://untrusted.test/a.tgz")
+		answer.WriteHeader(http.StatusFound)
 	case r.URL.Host == "unknown.test":
 		return nil, &net.OpError{Op: "dial", Err: &net.DNSError{IsNotFound: true}}
 	case r.URL.Host == "proxied.test":
@@ -114,6 +147,9 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	case r.URL.Host == "website.test", strings.HasPrefix(r.URL.Path, "/simple/"):
 		answer.Header().Set("Content-Type", "text/html")
 		answer.WriteString("<a>rocket-1.0&#43;cpu.tar.gz</a>")
+		if r.URL.Host == "old.test" {
+			answer.WriteString("<a>rocket-1.2.tar.gz</a>")
+		}
 	}
 
 	resp := answer.Result()
@@ -121,7 +157,35 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-func (w *world) AskDigest(_ context.Context, image *catalog.Image, as, tag string) (container.Head, error) {
+func (w *world) Of(p *catalog.Package) (list []releases.Known) {
+	for _, product := range releases.Products(p) {
+		list = append(list, releases.Known{Package: p, Product: product, List: w.released})
+	}
+	return list
+}
+
+func (w *world) Files(ctx context.Context, p *catalog.Package) (files []python.File, err error) {
+	for _, f := range p.Index.Files {
+		files = append(files, python.File{Name: f.FileName, Version: f.Version})
+	}
+	if err := connect(ctx, origin.HostOf(p.Index.RepositoryURL)); err != nil || p.Index.RepositoryURL == "" {
+		return files, err
+	}
+	return append(files, w.wheels...), nil
+}
+
+func (w *world) AskTags(ctx context.Context, image *catalog.Image, as string) ([]string, error) {
+	if _, err := w.AskDigest(ctx, image, as, ""); err != nil {
+		return nil, err
+	}
+	return w.tags, nil
+}
+
+func (w *world) AskDigest(ctx context.Context, image *catalog.Image, as, tag string) (container.Head, error) {
+	if err := connect(ctx, image.Registry); err != nil {
+		return container.Head{}, err
+	}
+
 	switch {
 	case w.lacks(imageAddress(image) + ":" + tag):
 		return container.Head{}, container.ErrMissing
@@ -188,6 +252,14 @@ func TestTrialFindsWhatOnlyTheOldDestinationServes(t *testing.T) {
 		"new host limits":       {from: at("old.test"), to: at("limited.test"), path: file, want: "limited.test is silent"},
 		"old host hangs":        {from: at("silent.test"), to: at("private.test"), path: file, want: "silent.test is silent"},
 		"away from a dead host": {from: at("silent.test"), to: at("new.test"), path: file},
+		"connection refused":    {from: at("old.test"), to: at("closed.test"), path: file, want: "closed.test 521 " + file},
+		"no TLS":                {from: at("old.test"), to: at("plain.test"), path: file, want: "plain.test 525 " + file},
+		"invalid certificate":   {from: at("old.test"), to: at("untrusted.test"), path: file, want: "untrusted.test 526 " + file},
+		"redirect to a failure": {from: at("old.test"), to: at("moved.test"), path: file, want: "moved.test 523 " + file},
+		"proxy is down":         {from: at("old.test"), to: at("noproxy.test"), path: file, want: "noproxy.test is silent"},
+		"both hosts refuse":     {from: at("closed.test"), to: at("closed2.test"), path: file, want: "closed.test is silent"},
+		"old host refuses":      {from: at("closed.test"), to: at("private.test"), path: file, want: "closed.test is silent"},
+		"old host is emptied":   {from: at("old.test"), to: at("closed.test"), path: file, lacking: []string{"old.test"}, want: "closed.test is silent"},
 		"URL for one platform":  {from: at("old.test"), to: forWindows, path: file, want: "private.test 403 " + file + " windows"},
 		"catch-all":             {from: filesAt("/*", "old.test/*"), to: filesAt("/*", "private.test/*"), path: file, want: "private.test 403 " + file},
 		"more specific route":   {from: at("old.test"), to: filesAt("/dl/{file}", "old.test/{file}", file, "private.test/a"), path: file, want: "private.test 403 " + file},
@@ -195,9 +267,11 @@ func TestTrialFindsWhatOnlyTheOldDestinationServes(t *testing.T) {
 		"image is copied":     {from: imageAt("old.test", false), to: imageAt("new.test", false), path: tag},
 		"missing tag":         {from: imageAt("old.test", false), to: imageAt("new.test", false), path: tag, lacking: []string{"new.test"}, want: "new.test 404 " + tag},
 		"image turns private": {from: imageAt("old.test", false), to: imageAt("private.test", false), path: tag, want: "private.test 403 " + tag},
+		"registry refuses":    {from: imageAt("old.test", false), to: imageAt("closed.test", false), path: tag, want: "closed.test 521 " + tag},
 		"stored password":     {from: imageAt("private.test", true), to: imageAt("private2.test", true), path: tag},
 
 		"index lists the file": {from: projectAt("old.test"), to: projectAt("new.test"), path: wheel},
+		"untrusted index":      {from: projectAt("old.test"), to: projectAt("untrusted.test"), path: wheel, want: "untrusted.test 526 " + wheel},
 		"missing project":      {from: projectAt("old.test"), to: projectAt("new.test"), path: wheel, lacking: []string{"new.test"}, want: "new.test 404 " + wheel},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -235,4 +309,21 @@ func TestPathsThatNeverExistedDontUseUpTheTrial(t *testing.T) {
 	broken := w.try(filesAt("/*", "new.test/*")).Broken
 	require.Len(t, broken, 1)
 	assert.Equal(t, "/real.tgz", broken[0].Path)
+}
+
+func TestPagesForAnyPathDontUseUpTheTrial(t *testing.T) {
+	w := newWorld(t, filesAt("/*", "old.test/*"), "/x1", "/x2", "/x3", "/x4", "/x5", "/x6", "/real.tgz")
+	w.lacking = []string{"old.test/x"}
+
+	assert.Equal(t, "website.test 404 /real.tgz", describe(w.try(filesAt("/*", "website.test/*"))))
+}
+
+func TestMoveFromAHostThatHangsDoesNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, filesAt("/*", "silent.test/*"), "/1.tgz", "/2.tgz", "/3.tgz", "/4.tgz", "/5.tgz", "/6.tgz")
+		start := time.Now()
+
+		assert.Equal(t, Outcome{}, w.try(filesAt("/*", "new.test/*")))
+		assert.Zero(t, time.Since(start), "time of the trial")
+	})
 }
