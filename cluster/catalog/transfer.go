@@ -14,11 +14,14 @@ import (
 // fails.
 //
 // In the same way, objects that exchange names first get temporary ones. Packages also get
-// the exclusions of their events: see [withExclusions].
+// the exclusions of their events: see [withExclusions]. Renamed packages keep the name of their program: see
+// [Package.KeepProgramName].
 //
 // out contains the operations to propose, and from[i] the index in ops to which out[i] belongs.
 // errs lists domains and exclusions that can't be transferred, by the index in ops.
 func Transfers(v *View, ops []Op) (out []Op, from []int, errs []*Error) {
+	ops = withProgramNames(v, ops)
+
 	t := transfers{view: v, ops: ops, first: len(ops), detached: map[int]bool{}, moving: map[claimKey][]int{}}
 	for i := range ops {
 		if after, ok := ops[i].object(); ok && after != nil {

@@ -106,7 +106,7 @@ func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withd
 // Installer is the one-line installer of a file package.
 type Installer struct {
 	Enabled  *bool             `json:"enabled,omitempty" doc:"False removes the installer"`
-	Program  string            `json:"program,omitempty" doc:"Name of the installed file. Default: that of the package"`
+	Program  string            `json:"program,omitempty" doc:"Name of the installed file. Default: that of the package. Absent or empty: unchanged, even by a rename"`
 	Programs []string          `json:"programs,omitempty" doc:"Further programs of the archive to install"`
 	Main     *bool             `json:"main,omitempty" doc:"Whether it is also at /install.sh. Absent: unchanged"`
 	Files    map[string]string `json:"files,omitempty" doc:"Files for systems such as linux/amd64/musl, with {version}, or none"`
@@ -124,6 +124,10 @@ func describeReleases(p *catalog.Package, b *PackageBody) {
 	if in := b.Installer; in != nil && in.Enabled != nil && !*in.Enabled {
 		p.Installer = nil
 	} else if in != nil {
-		p.Installer = &catalog.Installer{Program: in.Program, Programs: in.Programs, Main: in.Main, Files: releases.NormalSystems(in.Files)}
+		program := in.Program
+		if program == "" && p.Installer != nil {
+			program = p.Installer.Program
+		}
+		p.Installer = &catalog.Installer{Program: program, Programs: in.Programs, Main: in.Main, Files: releases.NormalSystems(in.Files)}
 	}
 }

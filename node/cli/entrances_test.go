@@ -110,6 +110,37 @@ func TestChangesOfAPackageAtEveryEntrance(t *testing.T) {
 	})
 }
 
+func TestRenamedPackageKeepsItsProgramAtEveryEntrance(t *testing.T) {
+	const before = "type: file, incoming_path: '/dl/{file}', outgoing_url: 'https://files.invalid/{file}', installer: {main: true}"
+	rename := packageChange{before: before, keys: "name: glider", form: "name=glider"}
+
+	g := startEntrances(t)
+	byPut := func(t *testing.T, _ packageChange) string {
+		return g.request(t, "PUT", "/v2/packages/wind/"+g.id, map[string]any{"name": "glider", "installer": map[string]any{"main": true}})
+	}
+
+	entrances := map[string]func(*testing.T, packageChange) string{"command": g.byCommand, "API": g.byAPI, "PUT": byPut, "page": g.byPage, "file": g.byFile}
+	for entrance, change := range entrances {
+		t.Run(entrance, func(t *testing.T) {
+			g.run(t, "organizations: [{name: wind}]", "apply", "-f", "-", "--prune")
+			g.id = fmt.Sprint("p", g.count)
+			g.count++
+			g.byFile(t, packageChange{before: before})
+
+			change(t, rename)
+			expectText(t, g.run(t, "", "export"), "program: kite")
+
+			// A job sends its old settings again, which lack the program.
+			byPut(t, rename)
+			expectText(t, g.byFile(t, rename), "no changes")
+			expectText(t, g.run(t, "", "export"), "program: kite")
+
+			g.byFile(t, packageChange{before: before, keys: "name: glider, installer: {program: ''}"})
+			expectText(t, g.run(t, "", "export"), "program: glider")
+		})
+	}
+}
+
 var endedAddress = regexp.MustCompile(`([^\s">]+)(?:</code>)? no longer serves`)
 
 // entrances are the ways to change a package on a node.

@@ -73,6 +73,9 @@ func (e entry) installer(k *Package) {
 	in := entry{Mapping: inner, pos: e.pos, paths: e.paths, field: "installer.", shown: ".installer."}
 	k.Installer = new(catalog.Installer)
 	in.read(k.Installer, "program", "programs", "main")
+	if in.Has("program") {
+		k.Installer.Program = cmp.Or(k.Installer.Program, k.Name) // an empty name asks for the default
+	}
 	in.mark("files", "files")
 	k.Installer.Files, _ = in.Map("files")
 
@@ -84,6 +87,7 @@ func (e entry) installer(k *Package) {
 // the admin pages.
 func keepReleases(k *Package, current, desired *catalog.Package) {
 	desired.Installer = mergeInstaller(k, current.Installer)
+	desired.KeepProgramName(current) // here, so that the plan shows it
 	desired.Advisories = mergeAdvisories(k.Advisories, current.Advisories)
 	desired.Withdrawn = mergeWithdrawals(k.Withdrawn, current.Withdrawn)
 }
@@ -94,6 +98,7 @@ func mergeInstaller(k *Package, current *catalog.Installer) *catalog.Installer {
 	case k.Installer != nil && current != nil:
 		merged := *k.Installer
 		merged.Main = cmp.Or(merged.Main, current.Main)
+		merged.Program = cmp.Or(merged.Program, current.Program) // a rename may have set it, which the file doesn't know
 		return &merged
 	case k.Installer != nil, !k.Type.Allows("installer"):
 		return k.Installer
