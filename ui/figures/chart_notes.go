@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -117,6 +118,7 @@ type notePage struct {
 	Owners  []string         // organizations to choose from
 	Owner   string
 	ID      string // empty: new note
+	Version uint64 // of the package or organization that has the note
 	Note    catalog.Note
 	Next    string // URL to return to
 	No      *page.Refused
@@ -130,36 +132,68 @@ func (s *handler) mountNotes(mux *http.ServeMux) {
 
 func (s *handler) noteForm(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	data := notePage{Layout: s.Layout(r, user, "Note", "overview"), Owner: r.FormValue("owner"), ID: r.FormValue("id"), Next: page.LocalPath(r.FormValue("next")), No: no}
-	cat, notes := s.Catalog(), []catalog.Note(nil)
+	cat := s.Catalog()
 	if id := r.FormValue("in"); id != "" {
 		p, err := s.EditablePackage(user, id)
 		if err != nil {
 			return err
 		}
 		data.Layout = s.PackageLayout(r, user, data.Title, p, page.PartStatistics)
-		data.Package, notes = p, p.Notes
+		data.Package = p
 	} else {
 		for _, owner := range s.EditableOwners(user) {
 			if cat.Organization(owner) != nil {
 				data.Owners = append(data.Owners, owner)
 			}
 		}
-		if org := cat.Organization(data.Owner); org != nil && s.MayEdit(user, org.Name) {
-			notes = org.Notes
-		}
 		if len(data.Owners) == 0 {
 			return page.ErrNotFound
 		}
 	}
-	data.Note = catalog.Note{Date: r.FormValue("date"), Text: r.FormValue("text"), Shared: r.FormValue("shared") != ""}
+
+	saved, version := s.savedNote(r, user)
+	data.Note, data.Version = typedNote(r), page.FormVersion(no, version)
 	if data.ID != "" && no == nil {
-		i := slices.IndexFunc(notes, func(n catalog.Note) bool { return n.ID == data.ID })
-		if i < 0 {
+		if saved.ID == "" {
 			return page.ErrNotFound
 		}
-		data.Note = notes[i]
+		data.Note = saved
 	}
 	return s.Render(w, r, page.StatusOf(no), "note.gohtml", data)
+}
+
+// savedNote returns the note that a request names, and the version of its package or organization. The note is zero if it doesn't
+// exist, or if the user may not change it.
+func (s *handler) savedNote(r *http.Request, user *catalog.User) (note catalog.Note, version uint64) {
+	isNamed := func(n catalog.Note) bool { return n.ID == r.FormValue("id") }
+
+	if p, err := s.EditablePackage(user, r.FormValue("in")); err == nil {
+		return slicesx.Find(p.Notes, isNamed), p.Version
+	}
+	if org := s.Catalog().Organization(r.FormValue("owner")); org != nil && s.MayEdit(user, org.Name) {
+		return slicesx.Find(org.Notes, isNamed), org.Version
+	}
+	return catalog.Note{}, 0
+}
+
+func typedNote(r *http.Request) catalog.Note {
+	return catalog.Note{Date: r.FormValue("date"), Text: r.FormValue("text"), Shared: r.FormValue("shared") != ""}
+}
+
+// noteConflict returns an error if a form would replace or delete a note that someone else may have changed.
+func (s *handler) noteConflict(r *http.Request, user *catalog.User) error {
+	saved, version := s.savedNote(r, user)
+	if saved.ID == "" || !page.IsStale(r, version) {
+		return nil
+	}
+
+	typed, words := typedNote(r), map[bool]string{false: "no", true: "yes"}
+	fields := []page.Difference{
+		{Label: "Date", Now: saved.Date, Yours: typed.Date},
+		{Label: "Text", Now: saved.Text, Yours: typed.Text},
+		{Label: "Shown with shared links", Now: words[saved.Shared], Yours: words[typed.Shared]},
+	}
+	return page.Conflict(slices.DeleteFunc(fields, func(d page.Difference) bool { return d.Now == d.Yours }))
 }
 
 // notePath returns the API path of the note in a form, or of the list for a new one.
@@ -174,19 +208,23 @@ func (s *handler) notePath(r *http.Request) string {
 	return path
 }
 
-func (s *handler) saveNote(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+func (s *handler) saveNote(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	method := http.MethodPost
 	if r.PostFormValue("id") != "" {
 		method = http.MethodPut
 	}
-	return s.changeNote(r, method, map[string]any{"date": r.PostFormValue("date"), "text": r.PostFormValue("text"), "shared": r.PostFormValue("shared") != ""})
+	return s.changeNote(r, user, method, map[string]any{"date": r.PostFormValue("date"), "text": r.PostFormValue("text"), "shared": r.PostFormValue("shared") != ""})
 }
 
-func (s *handler) deleteNote(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-	return s.changeNote(r, http.MethodDelete, nil)
+func (s *handler) deleteNote(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	return s.changeNote(r, user, http.MethodDelete, nil)
 }
 
-func (s *handler) changeNote(r *http.Request, method string, in any) (string, error) {
+func (s *handler) changeNote(r *http.Request, user *catalog.User, method string, in any) (string, error) {
+	if err := s.noteConflict(r, user); err != nil {
+		return "", err
+	}
+
 	err := s.Ask(r, method, s.notePath(r), in, nil)
 	return page.LocalPath(r.PostFormValue("next")), page.RefusedAt(err, "note", "The note", map[string]string{"date": "The date", "text": "The text"})
 }

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -90,7 +89,7 @@ func (s *handler) telemetryForm(w http.ResponseWriter, r *http.Request, user *ca
 		Layout:    s.PackageLayout(r, user, "Telemetry of "+display.PackageName(p), p, page.PartTelemetry),
 		Telemetry: p.TelemetrySettings(),
 		Package:   p,
-		Version:   p.Version,
+		Version:   page.FormVersion(no, p.Version),
 		Stored:    s.telemetrySummary(p),
 		JustSaved: no == nil && r.URL.Query().Get("done") == "telemetry",
 		No:        no,
@@ -170,9 +169,8 @@ func (s *handler) saveTelemetry(_ http.ResponseWriter, r *http.Request, user *ca
 	}
 
 	changed := *p
-	changed.Version, _ = strconv.ParseUint(r.PostFormValue("version"), 10, 64) // not a number: 0, which no package has
 	changed.Telemetry = catalog.TelemetryChange{}.Apply(readTelemetry(r.PostForm))
 
-	err = manage.SavePackage(s.Site, s.opts.Editor, r, &changed, "Nothing was saved.")
+	err = manage.SaveForm(s.Site, s.opts.Editor, r, p, &changed)
 	return display.URL(telemetryPath, [][2]string{{"in", p.ID}, {"done", "telemetry"}}), err
 }

@@ -35,7 +35,7 @@ type collectionEditPage struct {
 	Owners   []string
 	Claimed  []string
 	Mistakes mistakes
-	Conflict []difference
+	Conflict []page.Difference
 	Question *page.Question // what the user has to confirm; may be nil
 
 	Taken   []string // matching images of the owner

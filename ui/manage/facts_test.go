@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/ui/page"
 )
 
 func TestDifferencesHaveTheKeysOfBothVersionsButNoHashes(t *testing.T) {
 	saved := &catalog.Package{Name: "pings", Events: &catalog.EventAccess{Restricted: true, TokenHashes: []string{"abc", "def"}}}
 	edited := &catalog.Package{Name: "pings", Routes: []catalog.Route{{IncomingPath: "/a", OutgoingURL: new("https://x.example"), RedirectStatus: 301}}}
 
-	want := []difference{{"Accepted tokens", "2", ""}, {"Routes", "", "[/a]: https://x.example\n[/a].redirect_status: 301"}}
+	want := []page.Difference{{Label: "Accepted tokens", Now: "2"}, {Label: "Routes", Yours: "[/a]: https://x.example\n[/a].redirect_status: 301"}}
 	if got := differences(factsOf(saved, edited)); !slices.Equal(got, want) {
 		t.Errorf("differences (label, saved value, edited value): got %q, want %q", got, want)
 	}

@@ -350,14 +350,11 @@ func (s *handler) readRefusal(err error) refusedForm {
 	return out
 }
 
-// difference is a field with different values in two versions of an object.
-type difference struct{ Label, Now, Yours string }
-
 // fact is a field of an object as text.
 type fact struct{ Label, Value string }
 
 // conflict returns the differences to a version that someone else saved. If none is visible, it adds a message instead.
-func (p *mistakes) conflict(now, yours []fact) []difference {
+func (p *mistakes) conflict(now, yours []fact) []page.Difference {
 	out := differences(now, yours)
 	if len(out) == 0 {
 		p.add("", "The form was sent twice, or someone else saved a change in the meantime. Your changes are still here: save again to keep them")
@@ -366,11 +363,11 @@ func (p *mistakes) conflict(now, yours []fact) []difference {
 }
 
 // differences returns the fields that differ. Both versions must have the same facts.
-func differences(now, yours []fact) []difference {
-	var out []difference
+func differences(now, yours []fact) []page.Difference {
+	var out []page.Difference
 	for i := range now {
 		if now[i].Value != yours[i].Value {
-			out = append(out, difference{now[i].Label, now[i].Value, yours[i].Value})
+			out = append(out, page.Difference{Label: now[i].Label, Now: now[i].Value, Yours: yours[i].Value})
 		}
 	}
 	return out

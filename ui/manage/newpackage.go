@@ -48,7 +48,7 @@ type packageEditPage struct {
 	Deletion    deletion
 
 	// Conflict has the differences if someone else saved the package in the meantime.
-	Conflict []difference
+	Conflict []page.Difference
 	Deleting string // name that was entered to confirm deletion
 }
 

@@ -11,7 +11,16 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// SavePackage stores a package that a form on another page has changed, unless someone else has changed it since p.Version.
+// SaveForm stores the package p with the changes of a form, unless someone else has changed it since the form was opened. The form
+// must have the field "version": see [page.FormVersion].
+func SaveForm(s *page.Site, editor Editor, r *http.Request, p, changed *catalog.Package) error {
+	if page.Outdated(r) == nil && page.IsStale(r, p.Version) {
+		return page.Conflict(differences(factsOf(p, changed)))
+	}
+	return SavePackage(s, editor, r, changed, "Nothing was saved.")
+}
+
+// SavePackage stores a package unless someone else has changed it since p.Version. Forms with settings use [SaveForm] instead.
 // failureText is the first sentence of the error message.
 func SavePackage(s *page.Site, editor Editor, r *http.Request, p *catalog.Package, failureText string) error {
 	if err := page.Outdated(r); err != nil {

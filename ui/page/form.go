@@ -40,6 +40,43 @@ type Refused struct {
 	Message string
 	Form    url.Values // submitted values
 	Status  int        // of the response; default: 422
+
+	Differences []Difference // if someone else has saved a change since the form was opened
+}
+
+// Difference is a field whose saved value isn't the one in a form.
+type Difference struct{ Label, Now, Yours string }
+
+// IsStale reports whether a submitted form was opened before its object got the given version. A form without the field "version"
+// isn't stale, because nodes of the previous release leave the field out of some forms.
+func IsStale(r *http.Request, version uint64) bool {
+	opened := r.PostFormValue("version")
+	return opened != "" && opened != strconv.FormatUint(version, 10)
+}
+
+// FormVersion returns the value for a form's field "version". A refused form keeps its version until the user has seen the
+// differences. Otherwise, correcting a typo would overwrite a change that someone else has saved meanwhile. no may be nil.
+func FormVersion(no *Refused, current uint64) uint64 {
+	if no == nil || len(no.Differences) > 0 {
+		return current
+	}
+
+	opened, err := strconv.ParseUint(no.Form.Get("version"), 10, 64)
+	if err != nil {
+		return current
+	}
+	return opened
+}
+
+// Conflict returns the error for a stale form, or nil if there are no differences, as after a double click.
+func Conflict(differences []Difference) error {
+	if len(differences) == 0 {
+		return nil
+	}
+	return &Refused{
+		Status: http.StatusConflict, Differences: differences,
+		Message: "Nothing was saved. Someone else saved a change while this page was open. Compare the versions, then try again.",
+	}
 }
 
 func (no *Refused) Error() string { return no.Message }

@@ -293,6 +293,7 @@ func TestPages(t *testing.T) {
 	conflict(openWith(t, nil, watched).as(fake.Operator))
 	moveImages(openWith(t, copied, watched).as(fake.Member))
 	openWith(t, withApt, watched).as(fake.Member).post(aptPath, switchOff)
+	openWith(t, nil, watched).as(fake.Member).post(aptPath, url.Values{"switch": {"on"}, "version": {"1"}})
 	openWith(t, fake.Released, watched).as(fake.Member).see("/releases/withdraw?package=p-agent&version=4.2.0")
 	openWith(t, withExclusions, watched).as(fake.Member).see("/")
 	openWith(t, withExclusions, watched).as(fake.Member).see(agentPage + "?saved=transferred")

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"regexp"
@@ -9,12 +10,14 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/install"
+	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
 type installerPage struct {
 	frame
 	Installer *catalog.Installer // as it is stored or was entered; nil: off
+	Version   uint64             // of the package that the settings were read from
 	Main      bool
 	JustSaved bool
 	Commands  []page.Command
@@ -38,6 +41,7 @@ func (s *Pages) installer(w http.ResponseWriter, r *http.Request, user *catalog.
 		return page.ErrNotFound
 	}
 	p, data := *f.Package, installerPage{frame: f, Installer: f.Package.Installer, JustSaved: r.URL.Query().Has("saved")}
+	data.Version = page.FormVersion(no, p.Version)
 	data.Commands, data.Taken = s.Gateway.Installer(&p)
 	if data.Installer != nil {
 		if no != nil && r.PostForm.Has("program") {
@@ -101,10 +105,10 @@ func (s *Pages) saveInstaller(_ http.ResponseWriter, r *http.Request, user *cata
 	switch {
 	case r.PostFormValue("switch") == "off":
 		changed.Installer = nil
+	case r.PostForm.Has("program"):
+		changed.Installer = readInstaller(r, cmp.Or(p.Installer, new(catalog.Installer)))
 	case p.Installer == nil:
 		changed.Installer = new(catalog.Installer)
-	case r.PostForm.Has("program"):
-		changed.Installer = readInstaller(r, p.Installer)
 	}
-	return link("installer", p, [2]string{"saved", "1"}), s.save(r, &changed, "Nothing was saved.")
+	return link("installer", p, [2]string{"saved", "1"}), manage.SaveForm(s.Site, s.Manage.Editor, r, p, &changed)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
+	"github.com/tallygate/tallygate/ui/manage"
 )
 
 // latest returns the versions that clients get if they don't ask for a specific one: one for each product. It returns none for
@@ -61,5 +62,5 @@ func (s *Pages) switchLatestRule(_ http.ResponseWriter, r *http.Request, user *c
 
 	changed := *p
 	changed.LatestOfHost = r.PostFormValue("switch") == "on"
-	return display.URL("/releases", [][2]string{{"package", p.ID}}), s.save(r, &changed, "Nothing was saved.")
+	return display.URL("/releases", [][2]string{{"package", p.ID}}), manage.SaveForm(s.Site, s.Manage.Editor, r, p, &changed)
 }

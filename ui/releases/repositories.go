@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/ui/manage"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -100,7 +101,7 @@ func (s repositoryForms) switchOnOrOff(_ http.ResponseWriter, r *http.Request, u
 	} else {
 		changed.Apt = on
 	}
-	return link(s.page, p), s.save(r, &changed, "Nothing was saved.")
+	return link(s.page, p), manage.SaveForm(s.Site, s.Manage.Editor, r, p, &changed)
 }
 
 // changeKeys makes or replaces the keys of a package's owner, and shows the spare key.

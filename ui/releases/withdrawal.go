@@ -21,11 +21,6 @@ import (
 	"github.com/tallygate/tallygate/ui/page"
 )
 
-// save stores a changed copy of a package. failureText is the first sentence of the error message.
-func (s *Pages) save(r *http.Request, p *catalog.Package, failureText string) error {
-	return manage.SavePackage(s.Site, s.Manage.Editor, r, p, failureText)
-}
-
 type withdrawPage struct {
 	frame
 	Plan    *withdraw.Plan // nil: the version is unknown
@@ -100,7 +95,7 @@ func (s *Pages) withdraw(_ http.ResponseWriter, r *http.Request, user *catalog.U
 
 	changed := *p
 	changed.Withdraw(plan.Withdrawal(r.PostFormValue("reason")))
-	return link("withdraw", p, [2]string{"version", plan.Version}), s.save(r, &changed, failureText)
+	return link("withdraw", p, [2]string{"version", plan.Version}), manage.SavePackage(s.Site, s.Manage.Editor, r, &changed, failureText)
 }
 
 type withdrawnPage struct {
