@@ -26,7 +26,7 @@ type Trial struct {
 // NewTrial returns a trial. It finds nothing if tester is nil.
 func NewTrial(tester *filecheck.Tester) *Trial { return &Trial{tester: tester} }
 
-// destinations returns an effect for each package whose new destination lacks recent downloads, or couldn't be tried.
+// destinations returns an effect for each package whose new destination fails its trial, or couldn't be tried.
 func (c Change) destinations(ctx context.Context, preview func() (*catalog.View, []catalog.Change)) List {
 	if c.Trial == nil || c.Table == nil {
 		return nil
@@ -122,7 +122,7 @@ func brokenText(p *catalog.Package, broken []filecheck.Broken) string {
 	for i, cause := range causes {
 		causes[i] = cause + " " + strings.Join(names[cause], ", ")
 	}
-	return fmt.Sprintf("%s/%s: recent downloads fail at the new destination, although the old one serves them: %s; "+
+	return fmt.Sprintf("%s/%s: downloads fail at the new destination, although the old one serves them: %s; "+
 		"correct the destination, or copy what is missing there", p.Owner, p.Name, strings.Join(causes, "; "))
 }
 
@@ -131,5 +131,5 @@ func untriedText(p *catalog.Package, outcome filecheck.Outcome) string {
 	if outcome.NoHistory {
 		reason = "the statistics gave no answer in time"
 	}
-	return fmt.Sprintf("%s/%s: the new destination couldn't be tried with recent downloads, because %s; try a download yourself", p.Owner, p.Name, reason)
+	return fmt.Sprintf("%s/%s: the new destination couldn't be tried, because %s; try a download yourself", p.Owner, p.Name, reason)
 }

@@ -223,7 +223,7 @@ func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload 
 		for _, platform := range platforms {
 			d := Download{r, platform}
 			from, wasServed := t.destinationOf(move.Before, d)
-			to, isServed := t.destinationOf(move.After, d)
+			to, isServed := t.destinationOf(move.After, withServingPackage(move.After, d))
 			if !wasServed || !isServed || from.address == to.address {
 				continue
 			}
@@ -239,6 +239,16 @@ func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload 
 
 	all := slices.Concat(rounds...)
 	return all[:min(len(all), maxCandidates)]
+}
+
+// withServingPackage returns a download with the package whose route serves its path, which may have taken it from another one.
+func withServingPackage(routes *table.Table, d Download) Download {
+	var m table.Match
+	p, h := routes.PackageByID(d.PackageID), routes.Host(d.Domain)
+	if p != nil && p.Type == catalog.File && h != nil && h.Match(d.Path, "", &m) && m.Rule.Package != nil {
+		d.PackageID = m.Rule.Package.ID
+	}
+	return d
 }
 
 // platformsOf returns "" for the general URLs, followed by the platforms that have their own before or after a move.
