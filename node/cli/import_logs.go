@@ -126,6 +126,10 @@ func examineLog(name string, info fs.FileInfo, format accesslog.Format) (log log
 		return logFile{}, false, nil
 	}
 
+	if !format.Given() && imports.FindTable(content) != nil {
+		return log, false, nil
+	}
+
 	d := imports.DetectLog(content, format)
 	log.start = d.Start
 	return log, d.IsLog, nil

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/routing/accesslog"
 )
 
 func lineOfDay(day string) string {
@@ -107,4 +109,14 @@ func TestImportsOfLogsThatFail(t *testing.T) {
 		assert.NotZero(t, code, "%s: exit code; output:\n%s", tt.args, output)
 		assert.Contains(t, output, tt.want, "%s", tt.args)
 	}
+}
+
+func TestTableThatEndsWithJSONIsNoAccessLog(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "events.tsv")
+	require.NoError(t, os.WriteFile(name, []byte("id\ttime\tpackage\tvariables\n1\t2026-12-01\trocket\t{\"a\":\"x\"}\n"), 0o600))
+
+	found, err := findImportFiles(new(environment), []string{name}, accesslog.Format{})
+
+	require.NoError(t, err)
+	assert.Equal(t, importFiles{others: []string{name}}, found)
 }

@@ -177,7 +177,7 @@ func (l *lines) exportedRow(line []byte) *rows {
 	}
 	header := slices.Sorted(maps.Keys(object))
 	if l.exported == nil || !slices.Equal(header, l.exported.table.Header) {
-		if !isHeader(header) {
+		if !imports.IsHeader(header) {
 			return nil
 		}
 		l.exported = newRows(l, &imports.Rows{Header: header})

@@ -52,48 +52,9 @@ type rows struct {
 // ignored counts the values of a column that weren't imported.
 type ignored struct{ count, line int64 }
 
-// columns maps the columns of an events export to other names for them. Names are compared
-// with [sameName].
-var columns = map[string][]string{
-	"id": {"event_id", "uuid"}, "type": {"event_type"}, "time": {"timestamp", "date_time", "date"},
-	"package": {"package_id"}, "pixel": {"pixel_id", "tracking_pixel"}, "version": nil, "platform": nil, "variables": nil,
-	"referer": {"referrer"}, "user_agent": nil, "origin_id": nil, "endpoint_id": nil,
-	"origin_country": {"country", "country_code"}, "origin_state": {"state"}, "origin_city": {"city"},
-	"origin_latitude": {"latitude", "lat"}, "origin_longitude": {"longitude", "lon", "lng"},
-	"origin_connection_type": {"connection_type", "network_type"}, "origin_company": {"company"}, "origin_domain": {"company_domain"}, "confidence": nil,
-	"dnt": {"do_not_track"}, "gpc": {"sec_gpc", "global_privacy_control"},
-	"mtc_quota_exceeded": nil, // false in all exports; ignored without a warning
-}
-
-// findColumns returns where each known column is.
-func findColumns(header []string) map[string]int {
-	at := map[string]int{}
-	for i, name := range slices.Backward(header) {
-		name, _ = columnZone(name)
-		at[text.Letters(name)] = i
-	}
-	found := map[string]int{}
-	for name, others := range columns {
-		for _, other := range append([]string{name}, others...) {
-			if i, ok := at[text.Letters(other)]; ok {
-				found[name] = i
-				break
-			}
-		}
-	}
-	return found
-}
-
-func isHeader(fields []string) bool {
-	found := findColumns(fields)
-	_, id := found["id"]
-	_, at := found["time"]
-	return id && at
-}
-
 func newRows(l *lines, table *imports.Rows) *rows {
-	r := &rows{lines: l, table: table, column: findColumns(table.Header), ignored: map[int]ignored{}}
-	_, r.zone = columnZone(table.Header[r.column["time"]])
+	r := &rows{lines: l, table: table, column: imports.FindColumns(table.Header), ignored: map[int]ignored{}}
+	_, r.zone = imports.ColumnZone(table.Header[r.column["time"]])
 	r.own = findOwnColumns(table.Header, r.column)
 	known := slicesx.Set(slices.Collect(maps.Values(r.column)))
 	for i := range table.Header {
@@ -110,20 +71,6 @@ func (r *rows) get(name string) string {
 		return strings.TrimSpace(r.fields[i])
 	}
 	return ""
-}
-
-// timeZone matches the header of a column with the time zone of its values, as in files from pages:
-// time (Europe/Berlin).
-var timeZone = regexp.MustCompile(`^(.+) \(([A-Za-z0-9_+/-]+)\)$`)
-
-// columnZone splits a column's header into its name and its time zone. The zone is nil if the header names none.
-func columnZone(header string) (string, *time.Location) {
-	if m := timeZone.FindStringSubmatch(header); m != nil && m[2] != "Local" {
-		if zone, err := time.LoadLocation(m[2]); err == nil {
-			return m[1], zone
-		}
-	}
-	return header, nil
 }
 
 // time returns the row's time. Without an offset, it is in the zone of the column, or in UTC.

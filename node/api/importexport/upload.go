@@ -150,12 +150,9 @@ func (u *upload) chooseFormat(body *bufio.Reader) {
 		return
 	}
 
-	isJSON := looksLikeJSON(body, 1)
-	if !isJSON {
-		if table := imports.NewRows(body, isHeader); table != nil {
-			u.Records, u.Decoder = table, newRows(u.lines, table)
-			return
-		}
+	if table := imports.FindTable(body); table != nil {
+		u.Records, u.Decoder = table, newRows(u.lines, table)
+		return
 	}
 
 	switch {
@@ -163,7 +160,7 @@ func (u *upload) chooseFormat(body *bufio.Reader) {
 		u.log = body
 	case isUnknownLog(body):
 		u.log, u.unknownLog = body, true
-	case isJSON, looksLikeJSON(body, body.Buffered()):
+	case looksLikeJSON(body):
 		u.Records, u.Decoder = imports.NewLines(body), u.lines
 	default:
 		u.Records, u.Decoder = imports.NewLines(body), rejectLines{}
@@ -178,7 +175,7 @@ func isUnknownLog(body *bufio.Reader) bool {
 	// An exported event has a path too, and may have a method among its variables.
 	var first map[string]json.RawMessage
 	err := json.NewDecoder(bytes.NewReader(bytes.TrimLeft(head, "[ \t\r\n"))).Decode(&first)
-	isExport := err == nil && isHeader(slices.Sorted(maps.Keys(first)))
+	isExport := err == nil && imports.IsHeader(slices.Sorted(maps.Keys(first)))
 
 	return !isExport && accesslog.LooksLikeLog(string(head[:min(len(head), enough)]))
 }
@@ -203,9 +200,9 @@ func (c *counter) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// looksLikeJSON reports whether a line in the next n bytes begins like an object or array.
-func looksLikeJSON(r *bufio.Reader, n int) bool {
-	head, _ := r.Peek(n) // an error will occur again when the first record is read
+// looksLikeJSON reports whether a buffered line begins like an object or array.
+func looksLikeJSON(r *bufio.Reader) bool {
+	head, _ := r.Peek(r.Buffered()) // never fails: it is in the buffer
 	for line := range bytes.Lines(head) {
 		if line = bytes.TrimSpace(line); len(line) > 0 && (line[0] == '{' || line[0] == '[') {
 			return true
