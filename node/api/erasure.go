@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Erasure permanently removes a variable from all events of a package or a pixel.
@@ -135,30 +136,34 @@ func (c *Call) formerPackages() []*catalog.Package {
 // erasablePackage returns the owner's package with an ID or a name. If no current package matches, it looks among
 // [Call.formerPackages].
 func erasablePackage(c *Call, named string) (*catalog.Package, error) {
-	id, err := packageID(c, "package", named)
-	hasName := func(t catalog.PackageType) bool { return c.view.PackageByName(c.owner, t, named) != nil }
-	if err == nil || slices.ContainsFunc(catalog.PackageTypes(), hasName) {
-		return c.view.Package(id), err
-	}
-
-	var found *catalog.Package
-	for _, p := range c.formerPackages() {
-		switch {
-		case p.ID != named && p.Name != named:
-		case found != nil && found.ID != p.ID:
-			return nil, invalidParameter("package", "is the name of several deleted packages; use the ID of one, such as "+found.ID+" or "+p.ID)
-		default:
-			found = p
-		}
+	found, err := c.filterReader().Packages.Find(named)
+	if found == nil && err == nil {
+		found, err = findFormerPackage(c.formerPackages(), named)
 	}
 
 	switch {
+	case err != nil:
+		return nil, invalidParameter("package", err.Error())
 	case found != nil:
 		return found, nil
 	case !c.view.HasOwner(c.owner):
 		return nil, notFound()
 	}
+
+	_, err = packageID(c, "package", named)
 	return nil, err
+}
+
+// findFormerPackage returns the package that a word names among packages that aren't in the catalog, or nil.
+func findFormerPackage(former []*catalog.Package, word string) (*catalog.Package, error) {
+	if p := slicesx.Find(former, func(p *catalog.Package) bool { return p.ID == word }); p != nil {
+		return p, nil
+	}
+
+	named := func(name string) []*catalog.Package {
+		return slices.DeleteFunc(slices.Clone(former), func(p *catalog.Package) bool { return p.Name != name })
+	}
+	return catalog.PackageLookup{ByName: named}.Find(word)
 }
 
 // newErasure returns the erasure that a request describes.

@@ -143,7 +143,7 @@ func (c *importCommand) path() string {
 	owner := url.PathEscape(c.Owner)
 	switch {
 	case c.Package != "":
-		return "/v2/packages/" + owner + "/" + url.PathEscape(c.Package) + "/import"
+		return packageImportPath(c.Owner, c.Package)
 	case c.Pixel != "":
 		return "/v2/tracking-pixels/" + owner + "/" + url.PathEscape(c.Pixel) + "/import"
 	}

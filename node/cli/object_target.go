@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // target is the object or list that the arguments after KIND name.
@@ -76,8 +78,8 @@ func parseNewTarget(kind string, words []string, fields map[string]any) (target,
 
 	owner, name := t.words[0], t.words[1]
 	named := map[string]string{cmp.Or(t.kind.name, "name"): name}
-	if packageType, rest, ok := cutPackageType(name); ok && t.kind.section == "packages" {
-		named = map[string]string{"type": packageType, "name": rest}
+	if packageType, rest, ok := catalog.CutPackageType(name); ok && t.kind.section == "packages" {
+		named = map[string]string{"type": string(packageType), "name": rest}
 	}
 
 	for _, field := range slices.Sorted(maps.Keys(named)) {

@@ -70,7 +70,7 @@ func (c *remote) tryWithOwner(ctx context.Context, words []string, ofPackage boo
 // comes first, so that a script keeps its meaning when someone shares a package of that name.
 func (c *remote) ownerOfBareName(ctx context.Context, name string) (string, error) {
 	if only, err := c.onlyOwner(ctx); err == nil {
-		if found, err := c.packagesMatching(ctx, only, name); err == nil && len(found) == 1 {
+		if p, _ := c.lookUpPackage(ctx, only, name); p != nil { // the search below reports errors
 			return only, nil
 		}
 	}

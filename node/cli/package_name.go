@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -17,24 +16,56 @@ import (
 // what a script means.
 const anyOwner = ""
 
-// resolvePackage returns the owner and ID of the package that word names: NAME, TYPE/NAME or an ID. All commands use it.
+// resolvePackage returns the owner and ID of the package that word names, by the rule of [catalog.PackageLookup]. All commands use it.
 //
-// A word that matches no name is returned as the ID, with the given owner, because an ID can be any text. If several
-// packages match, the usage error lists their full names.
+// A word that matches no name is returned as the ID, with the given owner, because an ID can be any text. For a word with
+// several meanings, the usage error says how to name each package.
 func (c *remote) resolvePackage(ctx context.Context, owner, word string) (api.PackageIdentifier, error) {
 	asID := api.PackageIdentifier{Owner: owner, ID: word}
 	if owner != anyOwner && uuid.MatchString(word) {
 		return asID, nil
 	}
 
-	found, err := c.packagesMatching(ctx, owner, word)
-	switch {
-	case err != nil || len(found) == 0:
+	p, err := c.lookUpPackage(ctx, owner, word)
+	if p == nil {
 		return asID, err
-	case len(found) > 1:
-		return asID, severalPackages(word, found)
 	}
-	return found[0], nil
+	return api.PackageIdentifier{Owner: p.Owner, ID: p.ID, Type: p.Type, Name: p.Name}, nil
+}
+
+// lookUpPackage returns the ID, owner, type and name of the package that word names, or nil.
+func (c *remote) lookUpPackage(ctx context.Context, owner, word string) (*catalog.Package, error) {
+	var failure error
+	var matchesName bool
+	lookup := catalog.PackageLookup{WithOwner: true}
+
+	lookup.ByName = func(name string) []*catalog.Package {
+		if failure != nil {
+			return nil
+		}
+
+		var found []api.PackageIdentifier
+		found, failure = c.packagesNamed(ctx, owner, name)
+		matchesName = matchesName || len(found) > 0
+		return slicesx.Map(found, func(p api.PackageIdentifier) *catalog.Package {
+			return &catalog.Package{ID: p.ID, Owner: p.Owner, Type: p.Type, Name: p.Name}
+		})
+	}
+	lookup.ByID = func(id string) *catalog.Package {
+		if owner == anyOwner || !matchesName { // a word that is no name needs no request: it can only be an ID
+			return nil
+		}
+		return c.packageWithID(ctx, owner, id)
+	}
+
+	p, err := lookup.Find(word)
+	if failure != nil {
+		return nil, failure
+	}
+	if ambiguous, ok := errors.AsType[*catalog.AmbiguousNameError](err); ok {
+		return nil, usage("several packages are named %s; %s", word, ambiguous.Remedy())
+	}
+	return p, err
 }
 
 // packageID returns the ID that [remote.resolvePackage] finds among an owner's packages.
@@ -66,11 +97,14 @@ func (c *remote) existingPackage(ctx context.Context, fullName string) (string, 
 	return id, err
 }
 
-// hasPackageWithID reports whether the caller can see a package of the owner with this ID.
-func (c *remote) hasPackageWithID(ctx context.Context, owner, id string) bool {
+// packageWithID returns the owner's package with an ID, or nil if the caller can't see it.
+func (c *remote) packageWithID(ctx context.Context, owner, id string) *catalog.Package {
 	var found any
 	err := c.ask(ctx, http.MethodGet, "/v2/packages/"+url.PathEscape(owner)+"/"+url.PathEscape(id), nil, nil, &found)
-	return err == nil && cell(found, "id") == id
+	if err != nil || cell(found, "id") != id {
+		return nil
+	}
+	return &catalog.Package{ID: id, Owner: owner, Type: catalog.PackageType(cell(found, "type")), Name: cell(found, "name")}
 }
 
 // isBareName reports whether a word is the name of packages that the caller can see, and not the ID of one of them.
@@ -84,38 +118,8 @@ func ownerMissing(name string) error {
 	return usage("--package %s: name the package with its owner, such as acme/rocket", name)
 }
 
-// severalPackages returns the error for a name that several packages have.
-func severalPackages(name string, found []api.PackageIdentifier) error {
-	return usage("several packages are named %s; use one of %s", name, strings.Join(fullNames(found), ", "))
-}
-
 // isUsageError reports whether err is about the command's arguments, rather than from the node.
 func isUsageError(err error) bool { return errors.As(err, new(*usageError)) }
-
-// fullNames returns the sorted OWNER/TYPE/NAME of packages.
-func fullNames(packages []api.PackageIdentifier) []string {
-	names := slicesx.Map(packages, func(p api.PackageIdentifier) string { return p.Owner + "/" + string(p.Type) + "/" + p.Name })
-	slices.Sort(names)
-	return names
-}
-
-// cutPackageType splits TYPE/NAME. ok is false if word doesn't begin with a type of package.
-func cutPackageType(word string) (kind, name string, ok bool) {
-	kind, name, ok = strings.Cut(word, "/")
-	return kind, name, ok && slices.Contains(catalog.PackageTypes(), catalog.PackageType(kind))
-}
-
-// packagesMatching returns the packages that word names as TYPE/NAME, or else as NAME.
-func (c *remote) packagesMatching(ctx context.Context, owner, word string) ([]api.PackageIdentifier, error) {
-	if kind, name, ok := cutPackageType(word); ok {
-		found, err := c.packagesNamed(ctx, owner, name)
-		found = slices.DeleteFunc(found, func(p api.PackageIdentifier) bool { return string(p.Type) != kind })
-		if err != nil || len(found) > 0 {
-			return found, err
-		}
-	}
-	return c.packagesNamed(ctx, owner, word) // a name such as docker/compose only looks like TYPE/NAME
-}
 
 // packagesNamed returns the packages with exactly this name that the caller can see.
 func (c *remote) packagesNamed(ctx context.Context, owner, name string) (found []api.PackageIdentifier, err error) {

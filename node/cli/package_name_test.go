@@ -32,15 +32,14 @@ func TestImportResolvesItsPackage(t *testing.T) {
 	run := runner(t, url)
 	run(exitDone, "create", "organization", "name=acme")
 	run(exitDone, "create", "package", "acme/npm/app")
-	run(exitDone, "create", "package", "acme/docker/acme/app", "image=ghcr.io/acme/app")
 	app := store.View().PackageByName("acme", "npm", "app").ID
 
 	for _, tt := range []struct{ owner, name, want string }{
 		{"", "acme/app", app},
 		{"", "acme/npm/app", app},
 		{"acme", "npm/app", app},
-		{"acme", "acme/npm/app", app},
-		{"acme", "acme/app", "acme/app"}, // the image
+		{"", " Acme/app", app},
+		{"acme", "App", "App"}, // the node ignores letter case
 	} {
 		c := importCommand{remote: remote{Addr: url, Token: "t"}, Owner: tt.owner, Package: tt.name}
 		require.NoError(t, c.resolveTarget(t.Context()))
@@ -48,6 +47,29 @@ func TestImportResolvesItsPackage(t *testing.T) {
 	}
 
 	assert.Contains(t, run(exitUsage, "import", "-", "--package", "app"), "with its owner")
+}
+
+func TestCommandsRefuseAWordWithTwoMeanings(t *testing.T) {
+	store, url := publicAPI(t)
+	run := runner(t, url)
+	run(exitDone, "create", "organization", "name=acme")
+	run(exitDone, "create", "package", "acme/docker/compose", "image=ghcr.io/acme/compose")
+	run(exitDone, "create", "package", "acme/docker/docker/compose", "image=ghcr.io/docker/compose")
+	run(exitDone, "create", "package", "acme/npm/site", "id=web")
+	run(exitDone, "create", "package", "acme/npm/web")
+
+	for word, want := range map[string]string{
+		"acme/docker/compose": `use one of acme/compose (the docker package "compose"), acme/docker/docker/compose`,
+		"acme/web":            "use one of acme/npm/site, acme/npm/web",
+	} {
+		assert.Contains(t, run(exitUsage, "get", "package", word), want)
+		assert.Contains(t, run(exitUsage, "delete", "package", word), want)
+		assert.Contains(t, run(exitUsage, "import", "-", "--package", word), want)
+	}
+
+	run(exitDone, "delete", "package", "acme/docker/docker/compose")
+	assert.Nil(t, store.View().PackageByName("acme", catalog.Docker, "docker/compose"), "the deleted package")
+	assert.NotNil(t, store.View().PackageByName("acme", catalog.Docker, "compose"), "the other package")
 }
 
 func TestImportKeepsItsTargetWhileTheNodeIsUnavailable(t *testing.T) {

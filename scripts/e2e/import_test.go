@@ -183,8 +183,34 @@ func TestImportWithATokenThatOnlyWrites(t *testing.T) {
 	assert.Contains(t, packageOf("1.0"), "file,rocket", "the name includes the owner")
 
 	n.Run("create", "package", "acme/docker/acme/rocket", "image=registry.example/acme/rocket")
+	n.Run("update", "package", "acme/file/rocket", "name=launcher")
 	importOne("2.0")
 	assert.Contains(t, packageOf("2.0"), "docker,acme/rocket", "an image has the whole name")
+}
+
+func TestImportRefusesAWordWithTwoMeaningsWithEveryToken(t *testing.T) {
+	t.Parallel()
+	n := harness.StartNode(t)
+	n.Apply(filesCatalog("https://origin.example"))
+	n.Run("create", "package", "acme/docker/acme/rocket", "image=registry.example/acme/rocket")
+	n.Run("create", "package", "acme/docker/compose", "image=registry.example/acme/compose")
+	n.Run("create", "package", "acme/docker/docker/compose", "image=registry.example/docker/compose")
+	file := writeTemp(t, "events", fmt.Sprintf(`{"$time":%d}`, time.Now().Add(-time.Hour).Unix()))
+
+	for _, scopes := range []string{"read,write", "write"} {
+		token := strings.TrimSpace(n.Run("token", "create", "ci", "--scopes", scopes))
+		try := func(flags ...string) error {
+			_, err := n.Try(append([]string{"import", file, "--addr", "http://" + n.Admin, "--token", token}, flags...)...)
+			return err
+		}
+
+		assert.ErrorContains(t, try("--package", "acme/docker/compose"), "docker/docker/compose", "with the scopes %s", scopes)
+		assert.ErrorContains(t, try("--owner", "acme", "--package", "acme/rocket"), "use one of acme/acme/rocket, acme/rocket", "with the scopes %s", scopes)
+		for _, word := range []string{"acme/compose", "acme/docker/docker/compose", "acme/acme/rocket", "acme/rocket", "Acme/Rocket"} {
+			assert.NoError(t, try("--package", word), "%s with the scopes %s", word, scopes)
+		}
+		assert.NoError(t, try("--owner", "acme", "--package", "acme/file/rocket"), "with the scopes %s", scopes)
+	}
 }
 
 func TestImportRefusesAnAmbiguousNameThatBeginsWithTheOwner(t *testing.T) {

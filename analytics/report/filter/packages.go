@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/google/uuid"
 
@@ -20,30 +19,25 @@ type Packages struct {
 	ids *catalog.IDs // read when first needed
 }
 
-// Matching returns the visible packages that the text can refer to: as an ID, or else as a name, or else as TYPE/NAME.
-func (ps *Packages) Matching(text string) []*catalog.Package {
+// Find returns the visible package that the text names, or nil, by the rule of [catalog.PackageLookup]. An ID always names its
+// package, because links and stored filters contain IDs.
+func (ps *Packages) Find(text string) (*catalog.Package, error) {
 	if p := ps.View.Package(text); ps.has(p) {
-		return []*catalog.Package{p}
+		return p, nil
 	}
-
-	found := ps.named(text, catalog.PackageTypes()...)
-	kind, name, hasType := strings.Cut(text, "/")
-	if hasType && len(found) == 0 {
-		found = ps.named(name, catalog.PackageType(kind))
-	}
-	return found
+	return catalog.PackageLookup{ByName: ps.named}.Find(text)
 }
 
-// ID returns the ID of the visible package that the text refers to. The text may be an ID, a unique name, or TYPE/NAME.
+// ID returns the ID of the package that [Packages.Find] finds, or an error if there is none.
 func (ps *Packages) ID(text string) (string, error) {
-	found := ps.Matching(text)
-	switch len(found) {
-	case 0:
+	p, err := ps.Find(text)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%.60q: %w", text, err)
+	case p == nil:
 		return "", fmt.Errorf("%s has no package with this ID or name: %.60q", cmp.Or(ps.Owner, "the gateway"), text)
-	case 1:
-		return found[0].ID, nil
 	}
-	return "", fmt.Errorf("%q is the name of several packages; use the ID of one, or TYPE/NAME if their types differ", text)
+	return p.ID, nil
 }
 
 // filterID is like [Packages.ID], but also accepts the ID of a deleted package. Filters may refer to such a package, because its
@@ -79,20 +73,14 @@ func (ps *Packages) has(p *catalog.Package) bool {
 	return isOfOwner && ps.Visible(p)
 }
 
-// named returns the visible packages that have the given name and one of the given types.
-func (ps *Packages) named(name string, types ...catalog.PackageType) (found []*catalog.Package) {
-	if ps.Owner == "" {
-		for p := range ps.View.Packages() {
-			if p.Name == name && slices.Contains(types, p.Type) && ps.has(p) {
-				found = append(found, p)
-			}
-		}
-		return found
+// named returns the visible packages that have a name.
+func (ps *Packages) named(name string) (found []*catalog.Package) {
+	if ps.Owner != "" {
+		return slices.DeleteFunc(ps.View.PackagesNamed(ps.Owner, name), func(p *catalog.Package) bool { return !ps.has(p) })
 	}
 
-	for _, t := range types {
-		p := ps.View.PackageByName(ps.Owner, t, name)
-		if ps.has(p) {
+	for p := range ps.View.Packages() {
+		if p.Name == name && ps.has(p) {
 			found = append(found, p)
 		}
 	}

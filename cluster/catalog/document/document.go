@@ -105,8 +105,7 @@ type Pixel struct {
 	catalog.Pixel
 	Position Position
 
-	// Package is the name of the pixel's package, or "TYPE/NAME" if several types have it. If it is
-	// empty, PackageID is used.
+	// Package names the pixel's package: see [catalog.PackageLookup]. If it is empty, PackageID is used.
 	Package string
 }
 

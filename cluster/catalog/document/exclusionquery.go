@@ -53,8 +53,8 @@ func (p *planner) existingExclusions() map[string][]*catalog.Exclusion {
 	}
 
 	receivers := map[string][]string{} // by the present owner
-	for id, to := range p.packageOwner {
-		k := p.view.Package(id)
+	for id, desired := range p.packagesByID {
+		k, to := p.view.Package(id), desired.Owner
 		if k != nil && k.Owner != to && !slices.Contains(receivers[k.Owner], to) {
 			receivers[k.Owner] = append(receivers[k.Owner], to)
 		}

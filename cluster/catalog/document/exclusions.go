@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -128,11 +129,7 @@ func (p *planner) currentExclusion(desired *catalog.Exclusion) *catalog.Exclusio
 
 // plannedOwner returns the owner that a package has after the plan, or "" if it is unknown.
 func (p *planner) plannedOwner(packageID string) string {
-	if owner, ok := p.packageOwner[packageID]; ok {
-		return owner
-	}
-
-	k := p.view.Package(packageID)
+	k := cmp.Or(p.packagesByID[packageID], p.view.Package(packageID))
 	if k == nil {
 		return ""
 	}

@@ -71,25 +71,31 @@ func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Packa
 	}
 	writeAll(e, "collections", collections)
 	for _, x := range pixels {
-		e.entry("pixels", withPackageName(keysOf(x), view.Package(x.PackageID), x.Owner))
+		e.entry("pixels", withPackageName(keysOf(x), view, x.Owner, x.PackageID))
 	}
 
 	if isWhole {
 		writeAll(e, "networks", slices.Collect(view.Networks()))
 	}
 	for _, x := range owned(owners, view.Exclusions, view.ExclusionsOf) {
-		e.entry("exclusions", withPackageName(keysOf(x), view.Package(x.PackageID), x.Owner))
+		e.entry("exclusions", withPackageName(keysOf(x), view, x.Owner, x.PackageID))
 	}
 
 	return e.w.Flush()
 }
 
-// withPackageName replaces the key package_id by the package's name, which people prefer, if the package k
-// belongs to owner. k may be nil.
-func withPackageName(ks keys, k *catalog.Package, owner string) keys {
-	if k != nil && k.Owner == owner {
+// withPackageName replaces the key package_id by TYPE/NAME, which people prefer, if that word names the package for the owner.
+func withPackageName(ks keys, view *catalog.View, owner, packageID string) keys {
+	k := view.Package(packageID)
+	if k == nil || k.Owner != owner {
+		return ks
+	}
+
+	word := string(k.Type) + "/" + k.Name
+	lookup := catalog.PackageLookup{ByID: view.Package, ByName: func(name string) []*catalog.Package { return view.PackagesNamed(owner, name) }}
+	if _, err := lookup.Find(word); err == nil {
 		i := slices.IndexFunc(ks, func(k key) bool { return k.name == "package_id" })
-		ks[i] = key{"package", string(k.Type) + "/" + k.Name}
+		ks[i] = key{"package", word}
 	}
 	return ks
 }

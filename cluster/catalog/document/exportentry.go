@@ -12,7 +12,7 @@ import (
 func ExportEntry(view *catalog.View, object any) map[string]any {
 	ks := keysOf(object)
 	if x, ok := object.(*catalog.Pixel); ok {
-		ks = withPackageName(ks, view.Package(x.PackageID), x.Owner)
+		ks = withPackageName(ks, view, x.Owner, x.PackageID)
 	}
 	return ks.asJSON()
 }

@@ -2,6 +2,7 @@ package document
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,8 +37,8 @@ type planner struct {
 	claimList []*desiredClaim           // in the order of the file
 	moved     map[claim]*catalog.Domain // current claims that are transferred with the objects that use them
 
-	packageID    map[packageKey]string // of the packages in the file; empty for one with errors
-	packageOwner map[string]string     // of the packages in the file, by ID
+	packagesByKey map[packageKey]*catalog.Package // the packages in the file; one with errors has no ID
+	packagesByID  map[string]*catalog.Package     // those without errors
 
 	patterns map[string]map[[2]string]*catalog.Collection // collections of the view by owner, then by domain and pattern
 	ids      func() *catalog.IDs                          // for packages and pixels that are created again
@@ -90,9 +91,9 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 		claims: make(map[claim]*desiredClaim),
 		moved:  make(map[claim]*catalog.Domain),
 
-		packageID:    make(map[packageKey]string, len(d.Packages)),
-		packageOwner: make(map[string]string, len(d.Packages)),
-		patterns:     make(map[string]map[[2]string]*catalog.Collection),
+		packagesByKey: make(map[packageKey]*catalog.Package, len(d.Packages)),
+		packagesByID:  make(map[string]*catalog.Package, len(d.Packages)),
+		patterns:      make(map[string]map[[2]string]*catalog.Collection),
 	}
 	p.ids = sync.OnceValue(p.idsWithOwners)
 
@@ -469,47 +470,44 @@ func (p *planner) freeID(kind catalog.Kind, id string) string {
 	return id
 }
 
-// resolvePackage returns the ID of an owner's package in the file or the view, by NAME or TYPE/NAME. If ok is false, an
+// resolvePackage returns the ID of the owner's package that a word names, in the file or the view. If ok is false, an
 // error was reported, at the field or at the package.
-func (p *planner) resolvePackage(owner, name string, pos *Position, field string) (id string, ok bool) {
-	prefix, rest, hasSlash := strings.Cut(name, "/")
-	if hasSlash && slices.Contains(packageTypes, prefix) {
-		if id, ok := p.findPackage(owner, prefix, rest); ok {
-			return id, id != ""
-		}
-	}
+func (p *planner) resolvePackage(owner, word string, pos *Position, field string) (id string, ok bool) {
+	k, err := catalog.PackageLookup{
+		ByID:   func(id string) *catalog.Package { return p.packageWithID(owner, id) },
+		ByName: func(name string) []*catalog.Package { return p.packagesNamed(owner, name) },
+	}.Find(word)
 
-	var found []string
-	for _, kind := range packageTypes {
-		if match, ok := p.findPackage(owner, kind, name); ok {
-			id = match
-			found = append(found, kind+"/"+name)
-		}
-	}
-
+	ambiguous, isAmbiguous := errors.AsType[*catalog.AmbiguousNameError](err)
 	switch {
-	case len(found) == 1:
-		return id, id != ""
-	case len(found) > 1:
-		p.report(pos, field, fmt.Sprintf("%s has several packages named %q", owner, name), "use one of "+strings.Join(found, ", "))
+	case isAmbiguous:
+		p.report(pos, field, fmt.Sprintf("%s has several packages named %q", owner, word), ambiguous.Remedy())
+	case k != nil:
+		return k.ID, k.ID != ""
 	case !p.incomplete:
-		p.report(pos, field, fmt.Sprintf("%s has no package named %q", owner, name), "add it to packages, or remove package here")
+		p.report(pos, field, fmt.Sprintf("%s has no package named %q", owner, word), "add it to packages, or remove package here")
 	}
 	return "", false
 }
 
-// findPackage returns the ID of a package in the file, or else in the view. The ID is empty if its entry has errors.
-func (p *planner) findPackage(owner, kind, name string) (id string, ok bool) {
-	key := packageKey{owner, catalog.PackageType(kind), name}
-	if id, ok := p.packageID[key]; ok {
-		return id, true
+// packageWithID returns an owner's package in the file, or else in the view, or nil.
+func (p *planner) packageWithID(owner, id string) *catalog.Package {
+	k := cmp.Or(p.packagesByID[id], p.view.Package(id))
+	if k == nil || k.Owner != owner {
+		return nil
 	}
+	return k
+}
 
-	k := p.view.PackageByName(key.owner, key.kind, key.name)
-	if k == nil {
-		return "", false
+// packagesNamed returns an owner's packages with a name, in the file or else in the view. A package whose entry has errors has no ID.
+func (p *planner) packagesNamed(owner, name string) (found []*catalog.Package) {
+	for _, t := range catalog.PackageTypes() {
+		k := cmp.Or(p.packagesByKey[packageKey{owner, t, name}], p.view.PackageByName(owner, t, name))
+		if k != nil {
+			found = append(found, k)
+		}
 	}
-	return k.ID, true
+	return found
 }
 
 // planNetworks plans the entries, which are identified by asn or cidr. If the file has networks, others

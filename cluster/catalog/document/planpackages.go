@@ -16,8 +16,8 @@ func (p *planner) planPackages() {
 			continue
 		}
 		if k.Type == "" || k.Name == "" { // already reported; the rest can't be checked
-			for _, kind := range packageTypes {
-				p.packageID[packageKey{owner, catalog.PackageType(kind), k.Name}] = ""
+			for _, t := range catalog.PackageTypes() {
+				p.packagesByKey[packageKey{owner, t, k.Name}] = &catalog.Package{Owner: owner, Type: t, Name: k.Name}
 			}
 			continue
 		}
@@ -44,7 +44,7 @@ func (p *planner) planPackage(k *Package, owner string) {
 		key:   packageKeyOf,
 	})
 	if !ok {
-		p.packageID[key] = ""
+		p.packagesByKey[key] = &catalog.Package{Owner: owner, Type: k.Type, Name: k.Name}
 		return
 	}
 
@@ -69,8 +69,8 @@ func (p *planner) planPackage(k *Package, owner string) {
 	p.setNewIDs(desired)
 	p.setUploadTimes(current, desired)
 
-	p.packageID[key] = desired.ID
-	p.packageOwner[desired.ID] = owner
+	p.packagesByKey[key] = desired
+	p.packagesByID[desired.ID] = desired
 
 	discardsNotes := current == nil && len(earlier.Notes) > 0 && len(desired.Notes) == 0
 	p.put(catalog.Op{Package: desired, DiscardNotes: discardsNotes}, packageName(desired), current, desired, desired.Version, s)

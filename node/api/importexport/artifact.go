@@ -13,7 +13,7 @@ type artifact struct {
 	pkg   *catalog.Package
 	pixel *catalog.Pixel
 
-	isAmbiguous bool // it is unknown, because packages of several types have the name
+	ambiguity error // why it is unknown, if its name has several meanings
 }
 
 func (a artifact) name() string {
@@ -29,37 +29,26 @@ func (a artifact) name() string {
 // known reports whether the artifact is known.
 func (a artifact) known() bool { return a.pkg != nil || a.pixel != nil }
 
-// packageOf returns a package of the owner by its ID, by its name if that is unique, or by TYPE/NAME. If packages of several types
-// have the name, it returns nil and true.
-func packageOf(view *catalog.View, owner, id string) (found *catalog.Package, isAmbiguous bool) {
-	return packageAmong(view, owner, id, func(*catalog.Package) bool { return true })
-}
-
-// callersPackage is like [packageOf], but knows only the packages that the caller may see. So a token for one package can use the
-// name that this package shares with another.
-func callersPackage(view *catalog.View, r *http.Request, owner, id string) (found *catalog.Package, isAmbiguous bool) {
+// visibleTo returns the test for the packages that the caller may see. Only those can make a name ambiguous, so a token for one
+// package can use the name that this package shares with another.
+func visibleTo(view *catalog.View, r *http.Request) func(*catalog.Package) bool {
 	caller := identityOf(r.Context())
-	return packageAmong(view, owner, id, func(p *catalog.Package) bool { return caller.PackageRole(view, p) != "" })
+	return func(p *catalog.Package) bool { return caller.PackageRole(view, p) != "" }
 }
 
-func packageAmong(view *catalog.View, owner, id string, isVisible func(*catalog.Package) bool) (found *catalog.Package, isAmbiguous bool) {
-	packages := filter.Packages{View: view, Owner: owner, Visible: isVisible}
-	matches := packages.Matching(id)
-	if len(matches) == 1 {
-		return matches[0], false
-	}
-	return nil, len(matches) > 1
+// callersPackage returns the owner's package that a word in an export names, or nil. It fails if the word has several meanings.
+func callersPackage(view *catalog.View, r *http.Request, owner, word string) (*catalog.Package, error) {
+	packages := filter.Packages{View: view, Owner: owner, Visible: visibleTo(view, r)}
+	return packages.Find(word)
 }
-
-const ambiguousName = "several packages have this name; give the package's ID, or TYPE/NAME as in file/rocket"
 
 // ambiguous returns the error for a name that several packages have.
 func ambiguous(message string) error { return refuse(http.StatusNotFound, "ambiguous-name", message) }
 
-// unknownInPath returns the error for a path that names no single package or pixel.
-func unknownInPath(isAmbiguous bool) error {
-	if isAmbiguous {
-		return ambiguous(ambiguousName + ", with %2F for the slash in a URL")
+// unknownInPath returns the error for a path that names no single package or pixel. ambiguity may be nil.
+func unknownInPath(ambiguity error) error {
+	if ambiguity != nil {
+		return ambiguous(ambiguity.Error() + "; in a URL, write %2F for a slash")
 	}
 	return notFound("the owner has no package or tracking pixel with this ID")
 }

@@ -44,6 +44,8 @@ func TestResponseNamesWhatIsMissing(t *testing.T) {
 	}
 }
 
+const ambiguousName = "several packages have this name; use one of file/rocket, npm/rocket"
+
 func TestNameOfSeveralPackagesIsNotCalledMissing(t *testing.T) {
 	env := newTestEnv(t)
 	env.apply(catalog.Op{Package: &catalog.Package{ID: "p-twin", Owner: "acme", Name: "rocket", Type: catalog.NPM}})

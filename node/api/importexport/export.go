@@ -45,16 +45,16 @@ func (h *Handler) exportRoutes() {
 	}))
 	h.handle("GET /v2/packages/{owner}/{id}/events", h.export("events", func(view *catalog.View, r *http.Request, q *exports.Query) error {
 		q.Kind = exports.Events
-		p, isAmbiguous := callersPackage(view, r, q.Owner, r.PathValue("id"))
+		p, ambiguity := callersPackage(view, r, q.Owner, r.PathValue("id"))
 		if p != nil {
 			q.PackageIDs = []string{p.ID}
 			return nil
 		}
-		if p := pixelOf(view, q.Owner, r.PathValue("id")); p != nil && !isAmbiguous { // as documented: "package or tracking pixel id"
+		if p := pixelOf(view, q.Owner, r.PathValue("id")); p != nil && ambiguity == nil { // as documented: "package or tracking pixel id"
 			q.PixelID = p.ID
 			return nil
 		}
-		return unknownInPath(isAmbiguous)
+		return unknownInPath(ambiguity)
 	}))
 	h.handle("GET /v2/tracking-pixels/{owner}/events", h.export("pixel-events", func(_ *catalog.View, _ *http.Request, q *exports.Query) error {
 		q.Kind, q.Scope = exports.Events, exports.Pixels

@@ -25,17 +25,22 @@ const maxKey = 255 // maximum length of the value of wire.KeyHeader, in bytes
 
 func (h *Handler) importRoutes() {
 	h.handle("POST /v2/packages/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
-		p, isAmbiguous := callersPackage(h.opts.View(), r, r.PathValue("owner"), r.PathValue("id"))
-		return h.importInto(w, r, artifact{pkg: p, isAmbiguous: isAmbiguous})
+		return h.importInto(w, r, h.callersTargets(r).findPackage(r.PathValue("id")))
 	})
 	h.handle("POST /v2/tracking-pixels/{owner}/{id}/import", func(w http.ResponseWriter, r *http.Request) error {
-		return h.importInto(w, r, artifact{pixel: pixelOf(h.opts.View(), r.PathValue("owner"), r.PathValue("id"))})
+		return h.importInto(w, r, h.callersTargets(r).findPixel(r.PathValue("id")))
 	})
 	h.handle("POST /v2/{owner}/import", func(w http.ResponseWriter, r *http.Request) error { return h.importInto(w, r, artifact{}) })
 	h.handle("GET /v2/imports/{owner}", h.listImports)
 	h.handle("GET /v2/imports/{owner}/{id}", h.getImport)
 	h.handle("GET /v2/imports/{owner}/{id}/log", h.importLog)
 	h.handle("POST /v2/imports/{owner}/{id}/abort", h.abortImport)
+}
+
+// callersTargets returns the targets that the caller may name for the owner in the request's path.
+func (h *Handler) callersTargets(r *http.Request) *targets {
+	view := h.opts.View()
+	return newTargets(view, r.PathValue("owner"), visibleTo(view, r))
 }
 
 type importPage struct {
@@ -56,7 +61,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 		return err
 	}
 	if r.PathValue("id") != "" && !to.known() {
-		return unknownInPath(to.isAmbiguous)
+		return unknownInPath(to.ambiguity)
 	}
 
 	h.catchUp(r.Context())

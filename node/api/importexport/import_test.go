@@ -75,7 +75,7 @@ func TestKeysAndListsOfImports(t *testing.T) {
 	}{
 		{method: "POST", path: path, key: longest + "k", body: line, status: 422, want: "longer than 255"},
 		{method: "POST", path: path, key: longest, body: strings.Replace(line, "08", "09", 1), status: 422, want: "--key"},
-		{method: "POST", path: "/v2/packages/acme/left-pad/import", body: line, status: 404, want: ambiguousName},
+		{method: "POST", path: "/v2/packages/acme/left-pad/import", body: line, status: 404, want: "use one of file/left-pad, npm/left-pad"},
 		{method: "GET", path: "/v2/imports/acme?per_page=1", status: 200, want: second.ID, not: first.ID},
 		{method: "GET", path: "/v2/imports/acme?status=done&after=" + second.ID, status: 200, want: first.ID, not: second.ID},
 		{method: "GET", path: "/v2/imports/acme?per_page=0", status: 422, want: "per_page"},

@@ -134,10 +134,10 @@ func selectArtifacts(view *catalog.View, r *http.Request, q *exports.Query) erro
 	}
 
 	visiblePackage := func(parameter, text string) (string, error) {
-		p, isAmbiguous := callersPackage(view, r, q.Owner, text)
+		p, err := callersPackage(view, r, q.Owner, text)
 		switch {
-		case isAmbiguous:
-			return "", ambiguous(parameter + "=" + text + ": " + ambiguousName)
+		case err != nil:
+			return "", ambiguous(parameter + "=" + text + ": " + err.Error())
 		case p == nil:
 			return "", unknownArtifact(parameter, text)
 		}

@@ -32,6 +32,7 @@ type lines struct {
 
 	view      *catalog.View
 	overrides map[string]string
+	targets   *targets
 	found     map[string]artifact // by the IDs and names in lines; at most maxFound
 	missing   wire.Missing
 	array     arrayDetector
@@ -221,6 +222,7 @@ func (l *lines) refresh() {
 		return
 	}
 	l.view, l.found, l.overrides = view, map[string]artifact{}, nil
+	l.targets = newTargets(view, l.owner, func(*catalog.Package) bool { return true }) // only the owner's admins may leave the target open
 	if org := view.Organization(l.owner); org != nil {
 		l.overrides = org.VariableOverrides
 	}
@@ -269,8 +271,8 @@ func (l *lines) refuse(problem *imports.Log, pkg, px string) *imports.Log {
 	if problem.Type != imports.ArtifactNotFound {
 		return problem
 	}
-	if px == "" && l.lookUp(pkg, "").isAmbiguous {
-		return undecodable(ambiguousName)
+	if err := l.lookUp(pkg, px).ambiguity; err != nil {
+		return undecodable(err.Error())
 	}
 
 	l.noteMissing(pkg, px)
@@ -305,10 +307,10 @@ func (l *lines) lookUp(pkg, px string) artifact {
 	if ok {
 		return to
 	}
-	if pkg != "" {
-		to.pkg, to.isAmbiguous = packageOf(l.view, l.owner, pkg)
+	if px != "" {
+		to = l.targets.findPixel(px)
 	} else {
-		to.pixel = pixelOf(l.view, l.owner, px)
+		to = l.targets.findPackage(pkg)
 	}
 	if len(l.found) < maxFound {
 		l.found[key] = to
