@@ -32,7 +32,7 @@ var typedKeys = []struct {
 	}},
 	{[]PackageType{File}, []string{"installer"}},
 	{[]PackageType{Python}, []string{"project", "repository_url", "failover_indexes", "files"}},
-	{[]PackageType{Event}, []string{"access_tokens", "token_hashes"}},
+	{[]PackageType{Event}, []string{"access_tokens", "token_hashes", "restricted"}},
 	{[]PackageType{File, Event}, []string{
 		"routes", "incoming_path", "outgoing_url", "failover_origins", "redirect_status", "kind", "counts", "platform_urls",
 		"installation_id", "variables", "all_variables", "public_page", "opt_out",

@@ -249,7 +249,7 @@ func (c *Call) removeDomain(p *catalog.Package) ([]catalog.Op, error) {
 		return nil, err
 	}
 	if len(p.DomainNames()) == 1 {
-		return nil, invalid("package-must-have-one-domain", "", "this is the package's only domain; add another one first, or apply a catalog file in which the package has no domains, to serve it at the owner's default host")
+		return nil, invalid("package-must-have-one-domain", "", "this is the package's only domain; add another one first, or apply a catalog file in which the package has domains: [], to serve it at the owner's default host")
 	}
 	if id == ownHost {
 		p.ListDefaultHost(false)

@@ -20,7 +20,7 @@ type Entry struct {
 
 // EntryBody is the request body to create or change an entry.
 type EntryBody struct {
-	Keys map[string]any `json:"keys" doc:"Keys of the entry in a catalog file. A change keeps the others, and the published name unless it has public_name or project; null leaves a key out"`
+	Keys map[string]any `json:"keys" doc:"Keys of the entry in a catalog file. A change keeps the others, and the published name unless it has public_name or project; null gives a key its default"`
 }
 
 // CodeUnknownKey is the code of the error for a key that entries of a kind don't have.
@@ -52,6 +52,11 @@ func entriesOf[O any](a *API, kind catalog.Kind, of subject, name, parameter str
 	create := op(http.MethodPost, "Create")
 	create.subject, create.path, create.status = ofOwner, all, http.StatusCreated
 	register(a, create, func(c *Call, in *struct{ Body EntryBody }) (*output[Entry], error) {
+		// Without its domain, the entry would describe an existing collection with the same pattern.
+		if keys := in.Body.Keys; kind == catalog.KindCollection && keys != nil && keys["public_domain"] == nil {
+			keys["public_domain"] = ""
+		}
+
 		var id string
 		err := c.change(nil, func() ([]catalog.Op, error) {
 			doc, err := c.parseEntry(section, in.Body.Keys)
@@ -148,7 +153,7 @@ func addressesAt(host string, p *catalog.Package) (addresses []string) {
 // planChangedEntry returns the operations that change some keys of an object.
 func (c *Call) planChangedEntry(section string, object any, changes map[string]any) ([]catalog.Op, error) {
 	keys := catalogfile.ExportEntry(c.view, object)
-	if err := changeKeys(keys, changes); err != nil {
+	if err := changeKeys(object, keys, changes); err != nil {
 		return nil, err
 	}
 
@@ -159,7 +164,6 @@ func (c *Call) planChangedEntry(section string, object any, changes map[string]a
 	if p, ok := object.(*catalog.Package); ok {
 		keepPublishedName(doc, p, changes)
 	}
-	keepUnverified(doc, c.view, object, changes)
 	return c.planEntry(section, doc)
 }
 

@@ -19,8 +19,8 @@ var replacedKeys = map[string][]string{
 	"package":       {"package_id"},
 }
 
-// changeKeys applies changes to the keys of an export.
-func changeKeys(keys, changes map[string]any) error {
+// changeKeys applies changes to the exported keys of an object. A key that is set to null gets its default.
+func changeKeys(object any, keys, changes map[string]any) error {
 	for name := range changes {
 		for _, replaced := range replacedKeys[name] {
 			delete(keys, replaced)
@@ -45,7 +45,28 @@ func changeKeys(keys, changes map[string]any) error {
 			delete(into, name)
 		}
 	}
+
+	resetKeys(object, keys, changes)
 	return nil
+}
+
+// resetKeys states the default of each key that the changes set to null, because some keys stay if an entry merely omits them.
+func resetKeys(object any, keys, changes map[string]any) {
+	setsTokens := changes["access_tokens"] != nil || changes["token_hashes"] != nil
+	if !setsTokens && fmt.Sprint(changes["restricted"]) == "false" {
+		delete(keys, "token_hashes")
+	}
+
+	for name, value := range changes {
+		isTokens := name == "access_tokens" || name == "token_hashes"
+		switch {
+		case value != nil, isTokens && setsTokens:
+		case isTokens:
+			catalogfile.ResetKey(object, keys, "token_hashes")
+		default:
+			catalogfile.ResetKey(object, keys, name)
+		}
+	}
 }
 
 // keepPublishedName preserves the name under which a package is published, unless the changes set public_name or project. By the
@@ -59,21 +80,5 @@ func keepPublishedName(doc *catalogfile.Document, was *catalog.Package, changes 
 
 	for _, p := range doc.Packages {
 		p.SetPublishedName(was.PublishedName())
-	}
-}
-
-// keepUnverified adds the unverified domains of an object to its changed entry, as an export does, unless the changes name
-// domains. Otherwise, an operator who changes any other key would cause these domains to be served without a DNS check.
-func keepUnverified(doc *catalogfile.Document, view *catalog.View, object any, changes map[string]any) {
-	if changes["domains"] != nil || changes["public_domain"] != nil {
-		return
-	}
-
-	owner, names := catalog.Served(object)
-	for _, name := range names {
-		if claim := view.Claim(owner, name); claim != nil && !claim.State.Serves() {
-			pending := catalog.Domain{Owner: owner, Name: name, State: catalog.Pending, HSTS: claim.HSTS}
-			doc.Domains = append(doc.Domains, &catalogfile.Domain{Domain: pending})
-		}
 	}
 }

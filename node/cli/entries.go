@@ -118,10 +118,15 @@ func asKeys(fields map[string]any) map[string]any {
 		}
 	}
 
-	// The catalog file has no key restricted, because the tokens imply it. If restricted is true without tokens, the key is kept
-	// so that the node refuses the request. Dropping it would silently let anyone send events.
-	if fmt.Sprint(keys["restricted"]) == "false" || keys["token_hashes"] != nil || keys["access_tokens"] != nil {
+	// Nodes of 0.9.0 don't know the key restricted, so say the same with the tokens. If restricted contradicts them, it stays, and
+	// the node refuses the request.
+	hasTokens := keys["token_hashes"] != nil || keys["access_tokens"] != nil
+	switch restricted := fmt.Sprint(keys["restricted"]); {
+	case restricted == "true" && hasTokens:
 		delete(keys, "restricted")
+	case restricted == "false" && !hasTokens:
+		delete(keys, "restricted")
+		keys["token_hashes"] = nil
 	}
 	return keys
 }

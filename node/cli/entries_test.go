@@ -149,6 +149,33 @@ func TestWhatWasReadCanBeSentBack(t *testing.T) {
 	assert.Len(t, p.Events.TokenHashes, 1, "tokens of the new package")
 }
 
+func TestUpdateOpensAPackageOnlyIfItSaysSo(t *testing.T) {
+	store := withAcme(t)
+	beat := func() *catalog.Package { return store.View().PackageByName("acme", catalog.Event, "beat") }
+	expect(t, "create package acme type=event name=beat incoming_path=/beat restricted=false domains=a.test", exitDone, "")
+
+	for _, opens := range []string{"restricted=false", "access_tokens:=null", "token_hashes:=null"} {
+		expect(t, `update package acme/beat access_tokens:=["hush"]`, exitDone, "")
+		expect(t, "update package acme/beat redirect_status=307", exitDone, "")
+		expect(t, `update package acme/beat restricted=false access_tokens:=["other"]`, exitRefused, "can't have tokens")
+		require.NotNil(t, beat().Events, "tokens before %s", opens)
+
+		expect(t, "update package acme/beat "+opens, exitDone, "")
+		assert.Nil(t, beat().Events, "tokens after %s", opens)
+	}
+
+	expect(t, "update package acme/beat domains:=null", exitDone, "")
+	assert.Empty(t, beat().Domains, "domains after null")
+}
+
+func TestNewCollectionLeavesOneWithItsPatternAlone(t *testing.T) {
+	store := withAcme(t)
+	expect(t, "create collection acme pattern=tools/* backend_domain=ghcr.io public_domain=a.test", exitDone, "")
+	expect(t, "create collection acme pattern=tools/* backend_domain=ghcr.io type=docker", exitDone, "")
+
+	assert.Equal(t, 2, store.View().Count(catalog.KindCollection), "collections")
+}
+
 func TestDefaultHostBesideADomain(t *testing.T) {
 	_, node := publicAPI(t)
 	t.Setenv("TALLYGATE_ADDR", node)

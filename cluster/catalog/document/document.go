@@ -57,6 +57,8 @@ type Organization struct {
 
 	// IfMissing creates the organization if no owner has its name, and changes nothing otherwise.
 	IfMissing bool
+
+	omitsFrontPage bool // the entry has no hide_front_page
 }
 
 // User is a desired user.
@@ -66,14 +68,16 @@ type User struct {
 }
 
 // Domain is a desired claim on a domain name. The desired state [catalog.Asserted] is satisfied by any established claim, and
-// [catalog.Pending] by any claim at all. If the state is empty, it depends on the permissions of the user who applies the
-// document.
+// [catalog.Pending] by any claim at all. If the state is empty, an existing claim keeps its state, and that of a new one
+// depends on the permissions of the user who applies the document.
 type Domain struct {
 	catalog.Domain
 	Position Position
+
+	omitsHSTS bool
 }
 
-// Package is a desired package. Its domains and routes have no IDs.
+// Package is a desired package. Its domains and routes have no IDs. If Events is nil, an existing package keeps its tokens.
 type Package struct {
 	catalog.Package
 	Position Position
@@ -87,6 +91,9 @@ type Package struct {
 	// givenFlags are the keys of [catalog.PackageFlags] that the entry sets.
 	givenFlags []string
 
+	omitsDomains  bool
+	omitsDomainAt []int // indexes of the routes or files without the key domain
+
 	// TelemetryChange holds the entry's telemetry keys. A setting whose key is missing stays unchanged.
 	TelemetryChange catalog.TelemetryChange
 }
@@ -98,6 +105,8 @@ type Collection struct {
 
 	// SoftID means that ID is used only for a new collection. A collection with the same owner, domain and pattern keeps its ID.
 	SoftID bool
+
+	omitsDomain bool
 }
 
 // Pixel is a desired pixel.
@@ -107,6 +116,8 @@ type Pixel struct {
 
 	// Package names the pixel's package: see [catalog.PackageLookup]. If it is empty, PackageID is used.
 	Package string
+
+	omitsDomains bool
 }
 
 // Network is a desired entry about a network. It has no owner.

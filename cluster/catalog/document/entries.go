@@ -149,6 +149,7 @@ func (p *parser) organization(m *syntax.Mapping) {
 
 	e.Required("name", "set it to a short name such as acme, which appears in host names")
 	e.read(&o.Organization, "name", "description", "website", "billing_email", "hide_front_page")
+	o.omitsFrontPage = e.omits("hide_front_page")
 
 	e.mark("variable_overrides", "variable_overrides")
 	overrides, positions := e.Map("variable_overrides")
@@ -188,13 +189,13 @@ func (p *parser) domain(m *syntax.Mapping) {
 		e.Report("state", fmt.Sprintf("%q can't be set as the state of a domain", d.State),
 			"use asserted to serve it without a DNS check, pending to verify it first, or remove it")
 	}
-	d.HSTS = e.hsts()
+	d.HSTS, d.omitsHSTS = e.hsts(), e.omits("hsts")
 
 	e.end(keyCorrections)
 	p.doc.Domains = append(p.doc.Domains, d)
 }
 
-// hsts reads the key hsts, in seconds. It is zero if the key is missing, and -1 for never.
+// hsts reads the key hsts, in seconds. It is zero if the key is missing or empty, and -1 for never.
 func (e entry) hsts() int64 {
 	e.mark("hsts", "hsts")
 	text := e.Text("hsts")
@@ -222,6 +223,7 @@ func (p *parser) pixel(m *syntax.Mapping) {
 	for i, name := range x.Domains {
 		x.Domains[i] = CanonicalDomain(name)
 	}
+	x.omitsDomains = e.omits("domains")
 	x.Package = e.packageName(x.PackageID)
 
 	e.end(keyCorrections)
@@ -246,7 +248,7 @@ func (p *parser) collection(m *syntax.Mapping) {
 	e.Required("backend_domain", "set it to the registry that hosts the images, such as ghcr.io")
 	e.read(&c.Collection, "owner", "id", "pattern", "public_domain=domain", "backend_domain=registry",
 		"always_proxy", "plain_http", "allow_private_pulls", "token_host", "serve_with_stored_credentials")
-	c.Domain = CanonicalDomain(c.Domain)
+	c.Domain, c.omitsDomain = CanonicalDomain(c.Domain), e.omits("public_domain")
 
 	kind := e.Text("type")
 	if kind != "" && kind != "docker" {
@@ -299,6 +301,7 @@ func (p *parser) pkg(m *syntax.Mapping) {
 	for _, name := range e.texts("domains", "domains") {
 		k.Domains = append(k.Domains, catalog.PackageDomain{Name: CanonicalDomain(name)})
 	}
+	k.omitsDomains = e.omits("domains")
 	k.Notes = e.notes()
 	e.releases(k)
 	k.PublicCounts = e.publicCounts("public_counts")
@@ -324,7 +327,7 @@ func (e entry) keysOfType(k *Package) {
 		k.Image = e.image()
 	}
 	if k.Type.Allows("project") {
-		k.Index = e.python(k.Name)
+		k.Index = e.python(k)
 	}
 	if k.Type.Allows("routes") {
 		k.Routes = e.routes(k)
@@ -424,19 +427,24 @@ func (e entry) imageReference() (registry, repository string) {
 	return image.Registry, image.Repository
 }
 
-func (e entry) python(name string) *catalog.PythonProject {
+func (e entry) python(k *Package) *catalog.PythonProject {
 	e.field = "index."
 	index := new(catalog.PythonProject)
 	e.read(index, "project", "repository_url", "failover_indexes", "plain_http")
 	index.Mirrors = e.mirrors()
 
 	if index.Project == "" {
-		index.Project = name
+		index.Project = k.Name
 		e.mark("name", "project")
 	}
 	index.Project = catalog.NormalizePythonProject(index.Project)
 
-	e.each("files", func(e entry) { index.Files = append(index.Files, e.pythonFile()) })
+	e.each("files", func(e entry) {
+		if e.Mapping != nil && e.omits("domain") {
+			k.omitsDomainAt = append(k.omitsDomainAt, len(index.Files))
+		}
+		index.Files = append(index.Files, e.pythonFile())
+	})
 	if index.RepositoryURL == "" && len(index.Files) == 0 {
 		index.RepositoryURL = catalog.PyPI
 	}
@@ -478,6 +486,7 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 			e.Report("incoming_path", "the package also has routes", "move it to one of the routes")
 		}
 		e.field = "routes[0]."
+		k.omitsDomainAt = []int{0}
 		return []catalog.Route{e.route()}
 	}
 
@@ -494,6 +503,9 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 			r = e.route()
 			e.read(&r, "domain")
 			r.Domain = CanonicalDomain(r.Domain)
+			if e.omits("domain") {
+				k.omitsDomainAt = append(k.omitsDomainAt, len(routes))
+			}
 			e.telemetryOfRoute(k, r)
 		}
 		routes = append(routes, r)
@@ -564,7 +576,7 @@ func (e entry) mirror() (m catalog.Mirror) {
 // notes reads the notes of a package or an organization. It returns nil if the key is missing. The existing notes then stay,
 // because people also add notes on the admin pages.
 func (e entry) notes() (notes []catalog.Note) {
-	if e.Has("notes") {
+	if !e.omits("notes") {
 		notes = []catalog.Note{}
 	}
 
@@ -582,7 +594,7 @@ func (e entry) notes() (notes []catalog.Note) {
 
 // publicCounts reads the services that have public download counts. Like notes, they are nil if the key is missing.
 func (e entry) publicCounts(key string) []string {
-	if e.Get(key) == nil {
+	if e.omits(key) {
 		return nil
 	}
 
@@ -605,12 +617,23 @@ func (e entry) publicCounts(key string) []string {
 	return services
 }
 
-// eventAccess reads who may post events: anyone if both keys are missing, no one if the list is
-// empty.
+// eventAccess reads who may post events: anyone with restricted: false, and no one if the list of tokens is empty. It returns nil
+// if the entry doesn't say.
 func (e entry) eventAccess() *catalog.EventAccess {
-	tokens, hashes := e.Get("access_tokens"), e.Get("token_hashes")
-	if !hasValue(tokens) && !hasValue(hashes) {
+	omitsTokens, omitsHashes := e.omits("access_tokens"), e.omits("token_hashes")
+	hasList := !omitsTokens || !omitsHashes
+	restricted := e.Bool("restricted")
+
+	switch {
+	case restricted == nil && !hasList:
 		return nil
+	case restricted == nil, *restricted && hasList:
+	case *restricted:
+		e.Report("restricted", "a restricted package needs a list of tokens", "add access_tokens, or access_tokens: [] to accept no events")
+	case hasList:
+		e.Report("restricted", "restricted: false lets anyone post events, so the package can't have tokens", "remove restricted, or the tokens")
+	default:
+		return new(catalog.EventAccess)
 	}
 
 	access := &catalog.EventAccess{Restricted: true}

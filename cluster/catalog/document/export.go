@@ -13,7 +13,8 @@ import (
 
 // Export writes the view as a catalog file in YAML, in a fixed order. Applying it to the same
 // catalog changes nothing; applying it to an empty one creates the same objects, with the same IDs
-// of packages, collections and pixels. The file contains no tokens, sessions or sign-in links; the
+// of packages, collections and pixels. Applying it after later changes gives its objects the exported
+// keys again, because it states the defaults of the keys that would stay otherwise. The file contains no tokens, sessions or sign-in links; the
 // tokens of event packages are written as hashes.
 //
 // If owners are given, only their objects are written.
@@ -28,7 +29,7 @@ func ExportPackage(w io.Writer, p *catalog.Package, routesOf func(*catalog.Packa
 
 	ordered := *p
 	ordered.Routes = routesOf(p)
-	e.entry("packages", keysOf(&ordered))
+	e.entry("packages", exportedKeys(&ordered))
 	return e.w.Flush()
 }
 
@@ -50,35 +51,26 @@ func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Packa
 	for _, name := range owners {
 		o := view.Organization(name)
 		if o != nil {
-			e.entry("organizations", keysOf(o))
+			e.entry("organizations", exportedKeys(o))
 		}
 	}
 
-	packages := owned(owners, view.Packages, view.PackagesOf)
-	collections := owned(owners, view.Collections, view.CollectionsOf)
-	pixels := owned(owners, view.Pixels, view.PixelsOf)
-
-	implied := make(map[claim]bool)
-	addClaims(implied, packages)
-	addClaims(implied, collections)
-	addClaims(implied, pixels)
-	e.domains(owned(owners, view.Domains, view.DomainsOf), implied)
-
-	for _, p := range packages {
+	e.domains(owned(owners, view.Domains, view.DomainsOf), isWhole)
+	for _, p := range owned(owners, view.Packages, view.PackagesOf) {
 		ordered := *p
 		ordered.Routes = routesOf(p)
-		e.entry("packages", keysOf(&ordered))
+		e.entry("packages", exportedKeys(&ordered))
 	}
-	writeAll(e, "collections", collections)
-	for _, x := range pixels {
-		e.entry("pixels", withPackageName(keysOf(x), view, x.Owner, x.PackageID))
+	writeAll(e, "collections", owned(owners, view.Collections, view.CollectionsOf))
+	for _, x := range owned(owners, view.Pixels, view.PixelsOf) {
+		e.entry("pixels", withPackageName(exportedKeys(x), view, x.Owner, x.PackageID))
 	}
 
 	if isWhole {
 		writeAll(e, "networks", slices.Collect(view.Networks()))
 	}
 	for _, x := range owned(owners, view.Exclusions, view.ExclusionsOf) {
-		e.entry("exclusions", withPackageName(keysOf(x), view, x.Owner, x.PackageID))
+		e.entry("exclusions", withPackageName(exportedKeys(x), view, x.Owner, x.PackageID))
 	}
 
 	return e.w.Flush()
@@ -111,19 +103,9 @@ func owned[T any](owners []string, all func() iter.Seq[*T], of func(owner string
 	return objects
 }
 
-// addClaims adds the claims on the domains of objects to a set.
-func addClaims[T any](claims map[claim]bool, objects []*T) {
-	for _, object := range objects {
-		owner, domains := catalog.Served(object)
-		for _, name := range domains {
-			claims[claim{owner, name}] = true
-		}
-	}
-}
-
 func writeAll[T any](e *exporter, section string, objects []*T) {
 	for _, object := range objects {
-		e.entry(section, keysOf(object))
+		e.entry(section, exportedKeys(object))
 	}
 }
 
@@ -133,20 +115,18 @@ type exporter struct {
 	section string // of the last entry
 }
 
-// domains writes the claims on domains. A file records only whether a claim is pending or established. An established claim
-// without an HSTS setting is omitted if another entry implies it by using the domain.
-func (e *exporter) domains(domains []*catalog.Domain, implied map[claim]bool) {
+// domains writes the claims on domains. A file records only whether a claim is pending or established. Only operators may apply
+// the state asserted, so other users' files leave it out.
+func (e *exporter) domains(domains []*catalog.Domain, forOperator bool) {
 	for _, d := range domains {
-		needsNoEntry := d.State.Established() && d.HSTS == 0 && implied[claim{d.Owner, d.Name}]
-		if needsNoEntry {
-			continue
-		}
-
 		written := catalog.Domain{Owner: d.Owner, Name: d.Name, HSTS: d.HSTS}
-		if !d.State.Established() {
+		switch {
+		case !d.State.Established():
 			written.State = catalog.Pending
+		case forOperator:
+			written.State = catalog.Asserted
 		}
-		e.entry("domains", keysOf(&written))
+		e.entry("domains", exportedKeys(&written))
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// ExportEntry returns the keys that [Export] writes for a package, pixel or collection, for encoding as JSON. Mappings
+// ExportEntry returns the keys of a package, pixel or collection that differ from their defaults, for encoding as JSON. Mappings
 // are of type map[string]any, and lists of type []any. The caller may change them.
 func ExportEntry(view *catalog.View, object any) map[string]any {
 	ks := keysOf(object)

@@ -30,3 +30,14 @@ func ExportAfter(t *testing.T, file string) string {
 	require.NoError(t, Export(w.store.View(), &exported))
 	return exported.String()
 }
+
+// StayingKeys returns the names of the keys that stay in a kind of entry.
+func StayingKeys(kind string) (names []string) {
+	for _, k := range map[string][]stayingKey{
+		"organization": stayingOfOrganizations, "domain": stayingOfDomains, "pixel": stayingOfPixels,
+		"collection": stayingOfCollections, "package": stayingOfPackages,
+	}[kind] {
+		names = append(names, k.name)
+	}
+	return names
+}

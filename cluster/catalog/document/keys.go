@@ -21,7 +21,7 @@ type key struct {
 	value any
 }
 
-// word is a value that isn't text, and is never quoted: true, 302, null or [].
+// word is a value that isn't text, and is never quoted: true, 302, null, "" or [].
 type word string
 
 // ranking is a list of origins that are tried in order.
@@ -99,11 +99,7 @@ func (ks *keys) pkg(k *catalog.Package) {
 	ks.text("long_description", k.LongDescription)
 	ks.text("website", k.Website)
 
-	_, domains := catalog.Served(k)
-	if k.ListsDefaultHost {
-		domains = append(domains, catalog.DefaultHostWord)
-	}
-	ks.texts("domains", domains)
+	ks.texts("domains", domainsKey(k))
 	list(ks, "notes", k.Notes, (*keys).note)
 	ks.texts("public_counts", k.PublicCounts)
 	ks.texts("hidden_public_counts", k.HiddenPublicCounts)
@@ -128,6 +124,15 @@ func (ks *keys) pkg(k *catalog.Package) {
 			ks.set("token_hashes", word("[]"))
 		}
 	}
+}
+
+// domainsKey returns the value of a package's key domains.
+func domainsKey(k *catalog.Package) []string {
+	_, domains := catalog.Served(k)
+	if k.ListsDefaultHost {
+		domains = append(domains, catalog.DefaultHostWord)
+	}
+	return domains
 }
 
 func (ks *keys) image(img *catalog.Image) {

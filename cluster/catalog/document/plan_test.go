@@ -153,7 +153,7 @@ func TestDiffShowsHSTS(t *testing.T) {
 		t.Errorf("a package on the domain changed HSTS to %d", hsts)
 	}
 	checkProblems(t, w, map[string]string{
-		`{owner: beta, packages: [{name: a, id: a, type: npm, domains: [get.acme.org]}], domains: [{name: get.acme.org}]}`: "can't change while",
+		`{owner: beta, packages: [{name: a, id: a, type: npm, domains: [get.acme.org]}], domains: [{name: get.acme.org, hsts: ""}]}`: "can't change while",
 	})
 }
 
@@ -212,8 +212,8 @@ pixels: [{owner: acme, name: p, package: c}]
 	diff := w.apply(`
 organizations: [{name: acme}, {name: beep}]
 packages:
-  - {owner: acme, name: a, type: docker, backend_registry: r.example, public_name: y}
-  - {owner: acme, name: b, type: docker, backend_registry: r.example, public_name: z}
+  - {owner: acme, name: a, type: docker, backend_registry: r.example, public_name: y, domains: []}
+  - {owner: acme, name: b, type: docker, backend_registry: r.example, public_name: z, domains: []}
   - {owner: beep, name: a, type: docker, backend_registry: r.example, public_name: x, domains: [a.example]}
 pixels: [{owner: acme, name: p, package: a}, {owner: beep, name: p, package: a}, {owner: beep, name: q, domains: [a.example]}]
 `)
@@ -350,10 +350,11 @@ func TestNewDomainsOfUsersArePending(t *testing.T) {
 	for _, actor := range []catalog.Actor{{Kind: "user", ID: "wile", Operator: true}, {Kind: "local"}, {Kind: "node"}} {
 		t.Run(actor.Kind, func(t *testing.T) {
 			w.opts.Actor = actor
-			plan, problems := w.plan(`{domains: [{owner: acme, name: b.example}]}`)
+			plan, problems := w.plan(`{domains: [{owner: acme, name: b.example, state: asserted}, {owner: acme, name: c.example}]}`)
 			require.NotNil(t, plan, "plan of an operator; problems: %q", problems)
-			require.False(t, plan.Empty(), "an operator's plan for the pending domain is empty")
+			require.Len(t, plan.Ops, 2, "operations of an operator")
 			assert.Equal(t, catalog.Asserted, plan.Ops[0].Domain.State, "planned state of the pending domain")
+			assert.Equal(t, catalog.Asserted, plan.Ops[1].Domain.State, "planned state of the new domain")
 			assert.Equal(t, actor, plan.Commands(0, w.newID)[0].Actor, "actor of the command")
 		})
 	}
@@ -453,7 +454,7 @@ func TestNotesAreKeptIfTheFileHasNone(t *testing.T) {
 	assert.Contains(t, diff, "-   notes: 2026-11-30 b (shared)", "diff for a note that is no longer shared")
 
 	w.apply("organizations: [{name: acme, notes: []}]\npackages: [{owner: acme, name: rocket, type: npm, notes: []}]\n")
-	if file := w.export(); strings.Contains(file, "notes") {
+	if file := w.export(); strings.Count(file, "notes: []") != 2 {
 		t.Errorf("the notes were not deleted:\n%s", file)
 	}
 }

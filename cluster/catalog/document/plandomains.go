@@ -11,7 +11,7 @@ import (
 // desiredClaim is a claim that the document needs.
 type desiredClaim struct {
 	claim
-	state catalog.DomainState // if empty, the actor's permissions decide
+	state catalog.DomainState // if empty, it stays; for a new claim, the actor's permissions decide
 	hsts  *int64              // nil if unchanged
 	pos   *Position
 	field string
@@ -62,7 +62,9 @@ func (p *planner) planDomains() {
 
 		w := p.ensureClaim(claim{owner, d.Name})
 		w.state = d.State
-		w.hsts = &d.HSTS
+		if !d.omitsHSTS {
+			w.hsts = &d.HSTS
+		}
 		w.pos, w.field = &d.Position, ""
 	}
 
@@ -94,28 +96,24 @@ func (p *planner) planClaim(w *desiredClaim) {
 
 // desiredDomain returns a claim in the state that the plan gives it. current may be nil.
 func (p *planner) desiredDomain(w *desiredClaim, current *catalog.Domain) catalog.Domain {
-	defaultState := catalog.Pending
-	if p.trusted {
-		defaultState = catalog.Asserted
-	}
-	state := cmp.Or(w.state, defaultState)
-
-	if current == nil {
-		desired := catalog.Domain{ID: p.opts.NewID(), Name: w.name, Owner: w.owner, State: state}
-		if state == catalog.Pending {
-			desired.Code = p.opts.NewID()
+	if current != nil {
+		// Only state: asserted skips the DNS check of an existing claim. Otherwise, any file that an operator applies would serve
+		// the domain, and a certificate would be ordered before the DNS name points to the gateway.
+		desired := *current
+		if w.state == catalog.Asserted && !current.State.Established() {
+			desired.State = catalog.Asserted
 		}
 		return desired
 	}
 
-	// A ready domain is already served, so it changes state only if the file asks for that explicitly. Otherwise, any file that an
-	// operator applies would assert the domain, and a certificate would be ordered before the DNS name points to the gateway.
-	staysReady := current.State == catalog.Ready && w.state == ""
-	suffices := current.State.Established() || staysReady
+	defaultState := catalog.Pending
+	if p.trusted {
+		defaultState = catalog.Asserted
+	}
 
-	desired := *current
-	if !suffices && state != catalog.Pending {
-		desired.State = state
+	desired := catalog.Domain{ID: p.opts.NewID(), Name: w.name, Owner: w.owner, State: cmp.Or(w.state, defaultState)}
+	if desired.State == catalog.Pending {
+		desired.Code = p.opts.NewID()
 	}
 	return desired
 }
@@ -140,15 +138,8 @@ func (p *planner) prune() {
 // prunePackages deletes an owner's packages that are not in the document. It keeps packages that one of the document's
 // collections may have created, and their claims.
 func (p *planner) prunePackages(owner string) {
-	var collections []*catalog.Collection
-	for _, c := range p.doc.Collections {
-		if cmp.Or(c.Owner, p.opts.Owner) == owner {
-			collections = append(collections, &c.Collection)
-		}
-	}
-
 	for k := range p.view.PackagesOf(owner) {
-		isOfCollection := slices.ContainsFunc(collections, func(c *catalog.Collection) bool { return p.mayHaveCreated(c, k) })
+		isOfCollection := slices.ContainsFunc(p.collections[owner], func(c *catalog.Collection) bool { return p.mayHaveCreated(c, k) })
 		if !isOfCollection {
 			p.drop(catalog.KindPackage, k.ID, packageName(k), k, k.Version)
 			continue

@@ -40,6 +40,8 @@ type planner struct {
 	packagesByKey map[packageKey]*catalog.Package // the packages in the file; one with errors has no ID
 	packagesByID  map[string]*catalog.Package     // those without errors
 
+	collections map[string][]*catalog.Collection // of the file, by owner
+
 	patterns map[string]map[[2]string]*catalog.Collection // collections of the view by owner, then by domain and pattern
 	ids      func() *catalog.IDs                          // for packages and pixels that are created again
 }
@@ -93,6 +95,7 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 
 		packagesByKey: make(map[packageKey]*catalog.Package, len(d.Packages)),
 		packagesByID:  make(map[string]*catalog.Package, len(d.Packages)),
+		collections:   make(map[string][]*catalog.Collection),
 		patterns:      make(map[string]map[[2]string]*catalog.Collection),
 	}
 	p.ids = sync.OnceValue(p.idsWithOwners)
@@ -225,6 +228,9 @@ func (p *planner) planOrganization(o *Organization) {
 	if current != nil {
 		desired.ID, desired.Meta = current.ID, current.Meta
 		desired.Notes = p.notesWithIDs(desired.Notes, current.Notes)
+		if o.omitsFrontPage {
+			desired.HideFrontPage = current.HideFrontPage
+		}
 	} else {
 		desired.ID = p.opts.NewID()
 		desired.Notes = p.notesWithIDs(desired.Notes, nil)
@@ -355,20 +361,27 @@ func (p *planner) planCollections() {
 			continue
 		}
 
-		unique := p.register(&c.Position, "pattern", "collection", owner, c.Domain, c.Pattern)
+		domain, ok := p.domainOfCollection(c, owner)
+		if !ok {
+			continue
+		}
+
+		desired := c.Collection
+		desired.Owner, desired.Domain = owner, domain
+		p.collections[owner] = append(p.collections[owner], &desired)
+
+		unique := p.register(&c.Position, "pattern", "collection", owner, domain, c.Pattern)
 		if unique && c.ID != "" && !c.SoftID {
 			unique = p.register(&c.Position, "id", "collection id", c.ID)
 		}
 		if unique {
-			p.planCollection(c, owner)
+			p.planCollection(c, desired)
 		}
 	}
 }
 
-func (p *planner) planCollection(c *Collection, owner string) {
-	desired := c.Collection
-	desired.Owner = owner
-
+func (p *planner) planCollection(c *Collection, desired catalog.Collection) {
+	owner := desired.Owner
 	current, ok := identify(p, &c.Position, &desired.ID, c.SoftID, matches[catalog.Collection]{
 		kind:  catalog.KindCollection,
 		byID:  p.view.Collection(desired.ID),
@@ -439,6 +452,9 @@ func (p *planner) planPixel(x *Pixel, owner string) {
 	}
 	if current != nil {
 		p.keep(catalog.KindPixel, current.ID)
+		if x.omitsDomains {
+			desired.Domains = slices.Clone(current.Domains)
+		}
 	}
 
 	s := step{pos: &x.Position, owner: owner}

@@ -49,11 +49,12 @@ func (p *planner) planPackage(k *Package, owner string) {
 	}
 
 	s := step{pos: &k.Position, owner: owner}
-	p.planHosts(&s, k, desired)
+	p.planHosts(&s, listedDomains(k, current), desired)
 
 	earlier := current
 	if current != nil {
 		p.keep(catalog.KindPackage, current.ID)
+		p.keepDomainLimits(k, current, desired)
 		inherit(current, desired)
 	} else {
 		if desired.ID == "" {
@@ -64,6 +65,7 @@ func (p *planner) planPackage(k *Package, owner string) {
 
 	keepFlags(k, earlier, desired)
 	keepReleases(k, earlier, desired)
+	desired.Events = eventAccessAfter(k, earlier)
 	desired.Telemetry = k.TelemetryChange.Apply(earlier.TelemetrySettings())
 	desired.Notes = p.notesWithIDs(desired.Notes, earlier.Notes)
 	p.setNewIDs(desired)
@@ -77,18 +79,18 @@ func (p *planner) planPackage(k *Package, owner string) {
 }
 
 // planHosts divides the names that an entry lists into the package's domains, which need claims, and its default host.
-func (p *planner) planHosts(s *step, k *Package, desired *catalog.Package) {
+func (p *planner) planHosts(s *step, names []string, desired *catalog.Package) {
 	desired.Domains = nil
-	for i, d := range k.Domains {
-		if p.view.MeansDefaultHost(desired, d.Name, p.opts.BaseDomain) {
+	for i, name := range names {
+		if p.view.MeansDefaultHost(desired, name, p.opts.BaseDomain) {
 			continue
 		}
 
-		p.requireClaim(s, d.Name, indexed("domains", i))
-		desired.Domains = append(desired.Domains, d)
+		p.requireClaim(s, name, indexed("domains", i))
+		desired.Domains = append(desired.Domains, catalog.PackageDomain{Name: name})
 		s.domainIndexes = append(s.domainIndexes, i)
 	}
-	desired.ListDefaultHost(len(desired.Domains) < len(k.Domains))
+	desired.ListDefaultHost(len(desired.Domains) < len(names))
 }
 
 // fieldOfEntry translates a field of the catalog's object to the field of the file's entry. The indexes of domains may differ,
@@ -114,11 +116,15 @@ func (p *planner) keptFor(desired *catalog.Package) *catalog.Package {
 }
 
 // copyFor returns a copy of an entry's package, with the owner and any missing image repository filled in. The caller may modify
-// the copy's routes.
+// the copy's routes and files.
 func copyFor(k *Package, owner string) *catalog.Package {
 	desired := k.Package
 	desired.Owner = owner
 	desired.Routes = slices.Clone(k.Routes)
+	if k.Index != nil {
+		desired.Index = new(*k.Index)
+		desired.Index.Files = slices.Clone(k.Index.Files)
+	}
 
 	if desired.Image != nil && desired.Image.Repository == "" {
 		image := *desired.Image

@@ -13,7 +13,7 @@ import (
 func (e entry) releases(k *Package) {
 	e.each("withdrawn", func(e entry) { k.Withdrawn = append(k.Withdrawn, e.withdrawal()) })
 
-	if e.Has("advisories") {
+	if !e.omits("advisories") {
 		k.Advisories = []catalog.Advisory{}
 	}
 	e.each("advisories", func(e entry) { k.Advisories = append(k.Advisories, e.advisory()) })
@@ -60,7 +60,7 @@ func (e entry) advisory() (a catalog.Advisory) {
 func (e entry) installer(k *Package) {
 	e.mark("installer", "installer")
 	n := e.Get("installer")
-	if n == nil || n.Value != "" {
+	if !hasValue(n) || n.Value != "" {
 		k.Installs = e.Bool("installer")
 		return
 	}

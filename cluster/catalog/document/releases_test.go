@@ -32,8 +32,8 @@ func TestInstallerAndAdvisoriesAreKeptIfTheFileHasNone(t *testing.T) {
 
 	w.apply(rocketWith("installer: false, advisories: []"))
 	file := w.export()
-	assert.NotContains(t, file, "installer", "export after removing the installer")
-	assert.NotContains(t, file, "advisories", "export after removing the advisories")
+	assert.Contains(t, file, "installer: false", "export after removing the installer")
+	assert.Contains(t, file, "advisories: []", "export after removing the advisories")
 
 	for keys, want := range map[string]string{
 		"installer: yes please": "expected true or false", "installer: [a]": "installer", "installer: {programm: x}": `did you mean "program"`,

@@ -8,7 +8,7 @@ import (
 // Setting is a key of an object, with its value as lines of text for people.
 type Setting struct{ Key, Text string }
 
-// Settings returns the keys that [Export] writes for an object, in the same order. Token hashes are replaced by their count.
+// Settings returns the keys of an object that differ from their defaults, in the order of [Export]. Token hashes are replaced by their count.
 func Settings(object any) []Setting {
 	var settings []Setting
 	for _, k := range keysOf(object) {

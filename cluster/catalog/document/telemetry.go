@@ -14,7 +14,7 @@ func (e entry) telemetry(k *Package) {
 
 	e.mark("public_page", "public_page")
 	change.PublicPage = e.Bool("public_page")
-	if e.Get("opt_out") != nil {
+	if !e.omits("opt_out") {
 		e.mark("opt_out", "opt_out")
 		change.OptOut = new(e.Text("opt_out"))
 	}
@@ -48,7 +48,7 @@ func (e entry) recordedVariables(change *catalog.TelemetryChange) {
 		e.Report(key, "an update check of this package has another value for "+key, "set it only once, for the package")
 	}
 
-	if e.Get("installation_id") != nil {
+	if !e.omits("installation_id") {
 		e.mark("installation_id", "installation_id")
 		name := e.Text("installation_id")
 		if change.InstallationID != nil && *change.InstallationID != name {

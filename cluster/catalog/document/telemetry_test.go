@@ -25,7 +25,8 @@ func TestTelemetrySettingsStayUnlessAFileNamesThem(t *testing.T) {
 		{"", &catalog.Telemetry{InstallationID: "instance", Declared: true, Variables: []string{"nodes"}}},
 		{"variables: [], public_page: true, opt_out: Ask us", &catalog.Telemetry{InstallationID: "instance", Declared: true, PublicPage: true, OptOut: "Ask us"}},
 		{"all_variables: true, public_page: false, opt_out: ''", &catalog.Telemetry{InstallationID: "instance"}},
-		{"installation_id: null", nil},
+		{"installation_id: null", &catalog.Telemetry{InstallationID: "instance"}},
+		{"installation_id: ''", nil},
 	} {
 		w.apply(packageWith("type: event, incoming_path: /beat, " + step.keys))
 		w.applyUnchanged(w.export())

@@ -251,11 +251,11 @@ func (b *builder) telemetryV1(u *rule) {
 	// A package has one set of tokens. Rules with other tokens get a separate package, so that they grant no
 	// access to this package.
 	split := "open"
-	if access != nil {
+	if access != nil && access.Restricted {
 		split = strings.Join(access.TokenHashes, " ")
 	}
 	g := b.ensureGroup(u, id, catalog.Event, split)
-	g.pkg.Events = access
+	g.pkg.Events = cmp.Or(access, g.pkg.Events)
 	u.mark(&g.pkg.Position, "events", "access-tokens")
 
 	g.setName(name, domain+literalPrefix(path))
@@ -263,12 +263,16 @@ func (b *builder) telemetryV1(u *rule) {
 	g.addRoute(u, domain, catalog.Route{IncomingPath: path})
 }
 
-// eventAccess reads the access tokens. It returns nil if anyone may post events.
+// eventAccess reads the access tokens. null lets anyone post events. It returns nil if the key is missing, so that an existing
+// package keeps its tokens.
 func (u *rule) eventAccess() *catalog.EventAccess {
 	u.declare("access-tokens")
 	n := u.m.Get("access-tokens")
-	if n == nil || syntax.IsNull(n) {
+	switch {
+	case n == nil:
 		return nil
+	case syntax.IsNull(n):
+		return new(catalog.EventAccess)
 	}
 
 	access := &catalog.EventAccess{Restricted: true}

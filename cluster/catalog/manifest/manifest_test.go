@@ -85,126 +85,22 @@ func TestImportAllTypesOfRules(t *testing.T) {
 	var exported bytes.Buffer
 	require.NoError(t, document.Export(v, &exported))
 	_, got, _ := strings.Cut(exported.String(), "\n\n")
-	assert.Equal(t, allRulesExported, got)
+	want, err := os.ReadFile("testdata/all-rules.yaml")
+	require.NoError(t, err)
+	assert.Equal(t, string(want), got)
 }
 
-const allRulesExported = `organizations:
-  - name: acme
-  - name: default
-
-packages:
-  - owner: acme
-    name: skates
-    type: docker
-    id: p-docker
-    domains:
-      - get.acme.org
-      - cr.acme.org
-    backend_registry: registry.hub.docker.com
-    repository_name: acme/rocket-skates
-    always_proxy: true
-  - owner: acme
-    name: t.acme.org/closed
-    type: event
-    id: p-closed
-    domains:
-      - t.acme.org
-    routes:
-      - incoming_path: /closed
-        outgoing_url: null
-    token_hashes: []
-  - owner: acme
-    name: t.acme.org/events
-    type: event
-    id: p-open
-    domains:
-      - t.acme.org
-    routes:
-      - incoming_path: /events/{channel}
-        outgoing_url: null
-  - owner: acme
-    name: t.acme.org/some
-    type: event
-    id: p-some
-    domains:
-      - t.acme.org
-    routes:
-      - incoming_path: /some
-        outgoing_url: null
-    token_hashes:
-      - 2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b
-  - owner: acme
-    name: dl.acme.org
-    type: file
-    id: p-regexp
-    domains:
-      - dl.acme.org
-    routes:
-      - incoming_path: ^/r/(?<version>[^/]+)/(?<platform>linux|mac)$
-        outgoing_url: https://origin.example/{version}/{platform}
-        kind: regexp
-  - owner: acme
-    name: dl.acme.org/files
-    type: file
-    id: p-file
-    domains:
-      - dl.acme.org
-      - get.acme.org
-    routes:
-      - incoming_path: /files/{version}/rocket-{platform}.tgz?build={build}
-        outgoing_url: https://origin.example/{version}/{platform}?b={build}
-        domain: dl.acme.org
-      - incoming_path: /seen
-        outgoing_url: null
-  - owner: acme
-    name: old.acme.org
-    type: file
-    id: p-all
-    domains:
-      - old.acme.org
-    routes:
-      - incoming_path: /*
-        outgoing_url: https://new.acme.org/*
-        kind: catch-all
-  - owner: acme
-    name: Acme_Rocket
-    type: python
-    id: p-py
-    domains:
-      - py.acme.org
-    repository_url: https://pypi.org/simple/
-    files:
-      - file_name: acme_rocket-1.0-py3-none-any.whl
-        version: "1.0"
-        url: https://files.example/acme_rocket-1.0-py3-none-any.whl
-        hash_type: sha256
-        hash: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
-        gpg_sig: false
-        requires_python: '>=3.9'
-        upload_time: "2026-11-24T12:00:00Z"
-      - file_name: acme_rocket-1.0.tar.gz
-        version: "1.0"
-        url: https://files.example/acme_rocket-1.0.tar.gz
-        upload_time: "2026-11-24T12:00:00Z"
-  - owner: default
-    name: seen.acme.org
-    type: file
-    id: p-seen
-    domains:
-      - seen.acme.org
-    routes:
-      - incoming_path: /*
-        outgoing_url: null
-        kind: catch-all
-
-collections:
-  - owner: acme
-    pattern: tools/*
-    id: c-1
-    public_domain: cr.acme.org
-    backend_domain: ghcr.io
-    always_proxy: true
-`
+func TestRuleWithoutTokensKeepsThem(t *testing.T) {
+	store := catalog.NewStore()
+	for _, step := range []struct {
+		tokens       string
+		isRestricted bool
+	}{{"", false}, {`, "access-tokens": ["a"]`, true}, {"", true}, {`, "access-tokens": null`, false}} {
+		_, problems := apply(t, store, `{"rules": [{"type": "telemetry-v1", "domain": "a.example", "incoming-path": "/e", "package-id": "p"`+step.tokens+`}]}`, Options{})
+		require.Empty(t, problems, "problems with %q", step.tokens)
+		assert.Equal(t, step.isRestricted, store.View().Package("p").Events != nil, "restricted after %q", step.tokens)
+	}
+}
 
 func TestRulesOfOnePackageStayTogether(t *testing.T) {
 	v := mustImport(t, `{"rules": [

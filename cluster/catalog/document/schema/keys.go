@@ -32,7 +32,7 @@ var organizationKeys = []key{
 	optional("description", text, "What the organization does."),
 	optional("website", text, "The URL of its website."),
 	optional("billing_email", text, "Its e-mail address for bills."),
-	optional("hide_front_page", boolean, "Turn off the page at the root of its hosts. Default: false."),
+	optional("hide_front_page", boolean, "Turn off the page at the root of its hosts. If you leave the key out, it stays."),
 	optional("variable_overrides", mappingOf(choice("page", "platform", "version")),
 		"Count your own variables as page, platform or version, as in {build: version}."),
 	notesKey,
@@ -53,8 +53,8 @@ var domainKeys = []key{
 	ownerKey,
 	required("name", nonEmptyText, "The domain name, such as get.acme.org."),
 	optional("state", optionalChoice(catalog.Pending, catalog.Asserted),
-		"pending verifies DNS first. asserted serves the domain immediately; it is only for operators, and their default."),
-	optional("hsts", text, "How long browsers insist on HTTPS, such as 4320h, or never. Default: the nodes' --hsts."),
+		"pending verifies DNS first. asserted serves the domain immediately; it is only for operators, and their default for a new domain. If you leave the key out, the state stays."),
+	optional("hsts", text, `How long browsers insist on HTTPS, such as 4320h, or never. "" uses the nodes' --hsts. If you leave the key out, it stays.`),
 }
 
 var pixelKeys = []key{
@@ -63,7 +63,7 @@ var pixelKeys = []key{
 	optional("id", text, "The x-pxid in its URL. Default: generated."),
 	optional("package", text, "The package that it belongs to, as NAME or TYPE/NAME."),
 	optional("package_id", text, "The ID of the package that it belongs to, instead of package."),
-	optional("domains", texts, "Domains that serve it, in addition to static.BASE."),
+	optional("domains", texts, "Domains that serve it, in addition to static.BASE. [] removes them. If you leave the key out, they stay."),
 }
 
 var collectionKeys = []key{
@@ -71,7 +71,7 @@ var collectionKeys = []key{
 	idKey,
 	required("pattern", nonEmptyText, "The images to serve, such as acme/*. * matches within a segment, ** any segments, and {a, b} either."),
 	required("backend_domain", nonEmptyText, "The registry that hosts the images, such as ghcr.io."),
-	optional("public_domain", text, "The domain that serves the images. Default: OWNER.docker.BASE."),
+	optional("public_domain", text, `The domain that serves the images, or "" for OWNER.docker.BASE. If you leave the key out, it stays.`),
 	optional("type", optionalChoice(catalog.Docker), "The type of its packages, which is always docker."),
 	proxyImagesKey, plainHTTPKey, privatePullsKey, tokenHostKey, serveStoredKey,
 }

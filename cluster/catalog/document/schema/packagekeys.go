@@ -11,7 +11,8 @@ var packageKeys = []key{
 	optional("short_description", text, "One line for its page."),
 	optional("long_description", text, "A longer text for its page."),
 	optional("website", text, "The URL of its website."),
-	optional("domains", texts, "The domains that serve it. Default: the owner's host. To keep that host beside a domain, list default_host too."),
+	optional("domains", texts,
+		"The domains that serve it, or [] for the owner's host. To keep that host beside a domain, list default_host too. If you leave the key out, they stay."),
 	notesKey,
 	optional("public_counts", channels, "More channels for public counts, such as github.com/acme/rocket or npm:rocket."),
 	optional("hidden_public_counts", channels, "Channels to hide, because they were derived from the package's URLs but aren't yours."),
@@ -52,8 +53,9 @@ var typedKeys = []key{
 	optional("opt_out", text, "How to opt out, for the public page. Default: set DO_NOT_TRACK=1."),
 
 	// Events
-	optional("access_tokens", texts, "The tokens that may post events. Default: anyone may post. With [], no one may."),
+	optional("access_tokens", texts, "The tokens that may post events. With [], no one may. If you leave the key out, the tokens stay."),
 	optional("token_hashes", texts, "The SHA-256 hashes of such tokens, in hex."),
+	optional("restricted", boolean, "false removes the tokens, so that anyone may post events, as for a new package without tokens."),
 }
 
 // recordedVariableKeys can be set in a package, or in the route of an update check.
@@ -110,7 +112,7 @@ var routeKeys = []key{
 // listedRouteKeys are the keys that a route only has in the list of routes.
 var listedRouteKeys = []key{domainKey}
 
-var domainKey = optional("domain", text, "Serve it only on this domain. Default: all domains of the package.")
+var domainKey = optional("domain", text, `Serve it only on this domain, or with "" on all domains of the package. If you leave the key out, it stays.`)
 
 // redirectStatus also accepts a status in quotes, and zero for the default.
 var redirectStatus = value{AnyOf: []value{

@@ -1,0 +1,239 @@
+package document
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// A key that an entry leaves out usually gets its default. But people also change objects on the admin pages, and a CI job then
+// applies a file that knows nothing about it. So a key stays as it is if its default would open or publish something, or would
+// discard what people add on the pages. null is the same as leaving the key out.
+
+// stayingKey is a key whose value stays if an entry leaves it out.
+type stayingKey struct {
+	name  string
+	reset key // what an entry says to get the default
+}
+
+func stays(name string, empty word) stayingKey { return stayingKey{name, key{name, empty}} }
+
+const noText, noList, off word = `""`, "[]", "false"
+
+var (
+	stayingOfOrganizations = []stayingKey{stays("hide_front_page", off), stays("notes", noList)}
+	stayingOfDomains       = []stayingKey{stays("hsts", noText)}
+	stayingOfPixels        = []stayingKey{stays("domains", noList)}
+	stayingOfCollections   = []stayingKey{stays("public_domain", noText)}
+
+	stayingOfPackages = slices.Concat([]stayingKey{
+		stays("domains", noList), stays("notes", noList), stays("public_counts", noList), stays("hidden_public_counts", noList),
+		stays("advisories", noList), stays("installer", off),
+	}, stayingFlags(), []stayingKey{
+		stays("installation_id", noText),
+		{"variables", key{"all_variables", word("true")}},
+		stays("public_page", off), stays("opt_out", noText),
+		{"token_hashes", key{"restricted", off}},
+	})
+)
+
+func stayingFlags() (staying []stayingKey) {
+	for _, flag := range catalog.PackageFlags {
+		if flag.Stays {
+			staying = append(staying, stays(flag.Key, off))
+		}
+	}
+	return staying
+}
+
+// stayingKeysOf returns the keys of an object that stay, except those inside its lists.
+func stayingKeysOf(object any) []stayingKey {
+	switch o := object.(type) {
+	case *catalog.Organization:
+		return stayingOfOrganizations
+	case *catalog.Domain:
+		return stayingOfDomains
+	case *catalog.Pixel:
+		return stayingOfPixels
+	case *catalog.Collection:
+		return stayingOfCollections
+	case *catalog.Package:
+		return slices.DeleteFunc(slices.Clone(stayingOfPackages), func(k stayingKey) bool { return !o.Type.Allows(k.name) })
+	}
+	return nil
+}
+
+// exportedKeys returns [keysOf] an object, followed by the defaults that a file must state. Without them, applying an export
+// wouldn't undo a later change of these keys.
+func exportedKeys(object any) keys {
+	ks := keysOf(object)
+	for _, k := range stayingKeysOf(object) {
+		if !ks.has(k.name) {
+			ks = append(ks, k.reset)
+		}
+	}
+
+	if p, ok := object.(*catalog.Package); ok && len(p.DomainNames()) > 1 {
+		ks.stateAllDomains()
+	}
+	return ks
+}
+
+// stateAllDomains adds an empty domain to the routes and files of a package that have none.
+func (ks keys) stateAllDomains() {
+	for _, k := range ks {
+		elements, isList := k.value.([]keys)
+		if !isList || k.name != "routes" && k.name != "files" {
+			continue
+		}
+
+		for i := range elements {
+			if !elements[i].has("domain") {
+				elements[i].set("domain", noText)
+			}
+		}
+	}
+}
+
+func (ks keys) has(name string) bool {
+	return slices.ContainsFunc(ks, func(k key) bool { return k.name == name })
+}
+
+// ResetKey changes an entry in the form of [ExportEntry], so that applying it to object gives a key its default. It doesn't
+// overwrite other keys of the entry.
+func ResetKey(object any, entry map[string]any, name string) {
+	delete(entry, name)
+	for _, k := range stayingKeysOf(object) {
+		if _, isSet := entry[k.reset.name]; k.name == name && !isSet {
+			entry[k.reset.name] = jsonValue(k.reset.value)
+		}
+	}
+}
+
+// omits reports whether the entry leaves a key out, or sets it to null.
+func (e entry) omits(key string) bool { return !hasValue(e.Get(key)) }
+
+// listedDomains returns the domains that an entry gives a package: its own list, or else the current one. current may be nil.
+func listedDomains(k *Package, current *catalog.Package) []string {
+	listing := &k.Package
+	if k.omitsDomains && current != nil {
+		listing = current
+	}
+	return domainsKey(listing)
+}
+
+// eventAccessAfter returns who may post events to a package after the plan, or nil for anyone.
+func eventAccessAfter(k *Package, current *catalog.Package) *catalog.EventAccess {
+	access := cmp.Or(k.Events, current.Events)
+	if !k.Type.Allows("token_hashes") || access == nil || !access.Restricted {
+		return nil
+	}
+	return access
+}
+
+// limited is a route or a file, which may be limited to one domain of its package.
+type limited struct {
+	name   string // the incoming path, or the name of the file
+	domain *string
+}
+
+func limitedRoutes(k *catalog.Package) (routes []limited) {
+	for i := range k.Routes {
+		routes = append(routes, limited{k.Routes[i].IncomingPath, &k.Routes[i].Domain})
+	}
+	return routes
+}
+
+func limitedFiles(k *catalog.Package) (files []limited) {
+	if k.Index == nil {
+		return nil
+	}
+
+	for i := range k.Index.Files {
+		files = append(files, limited{k.Index.Files[i].FileName, &k.Index.Files[i].Domain})
+	}
+	return files
+}
+
+// keepDomainLimits gives the routes or files that omit the key domain their current domain. Otherwise, they would be published on
+// the package's other hosts.
+func (p *planner) keepDomainLimits(k *Package, current, desired *catalog.Package) {
+	hosts := desired.DomainNames()
+	if len(hosts) == 1 {
+		return
+	}
+
+	list, elementsOf := "routes", limitedRoutes
+	if desired.Index != nil {
+		list, elementsOf = "index.files", limitedFiles
+	}
+	elements, before := elementsOf(desired), domainsByName(elementsOf(current))
+	stated := domainsByName(elements)
+
+	for _, i := range k.omitsDomainAt {
+		element := elements[i]
+		was := before[element.name]
+		isEverywhere := slices.Contains(was, "") || !slices.ContainsFunc(hosts, func(host string) bool { return !slices.Contains(was, host) })
+		if isEverywhere {
+			continue
+		}
+
+		// A domain that another element states is that element's. So the file adds this one, for the remaining hosts.
+		limits := slices.DeleteFunc(slices.Clone(was), func(domain string) bool {
+			return slices.Contains(stated[element.name], domain) || !slices.Contains(hosts, domain)
+		})
+		switch {
+		case len(limits) == 1:
+			*element.domain = limits[0]
+		case len(limits) > 1:
+			p.report(&k.Position, indexed(list, i), fmt.Sprintf("%s is served only on %s", element.name, strings.Join(limits, " and ")),
+				`list it once for each domain, or set domain: "" to serve it on all domains of the package`)
+		}
+	}
+}
+
+func domainsByName(elements []limited) map[string][]string {
+	domains := make(map[string][]string, len(elements))
+	for _, e := range elements {
+		domains[e.name] = append(domains[e.name], *e.domain)
+	}
+	return domains
+}
+
+// domainOfCollection returns the domain that an entry gives a collection. An entry without public_domain keeps the domain of the
+// collection with its ID, or else with its pattern. If ok is false, an error was reported.
+func (p *planner) domainOfCollection(c *Collection, owner string) (domain string, ok bool) {
+	if !c.omitsDomain {
+		return c.Domain, true
+	}
+	if current := cmp.Or(p.view.Collection(c.ID), p.currentCollection(owner, "", c.Pattern)); current != nil {
+		return current.Domain, true
+	}
+	if c.ID != "" { // a new collection
+		return "", true
+	}
+
+	for current := range p.view.CollectionsOf(owner) {
+		if current.Pattern != c.Pattern || p.describesCollection(current) {
+			continue
+		}
+		if domain != "" {
+			p.report(&c.Position, "pattern", fmt.Sprintf("collections with this pattern are on %s and %s", domain, current.Domain),
+				`set public_domain to one of them, or to "" for the default host`)
+			return "", false
+		}
+		domain = current.Domain
+	}
+	return domain, true
+}
+
+// describesCollection reports whether an entry names a collection by its ID, or by its domain and pattern.
+func (p *planner) describesCollection(current *catalog.Collection) bool {
+	return slices.ContainsFunc(p.doc.Collections, func(c *Collection) bool {
+		hasItsKey := cmp.Or(c.Owner, p.opts.Owner) == current.Owner && c.Domain == current.Domain && c.Pattern == current.Pattern
+		return hasItsKey || c.ID == current.ID
+	})
+}
