@@ -168,7 +168,7 @@ func TestALimitedTokenAppliesItsPackage(t *testing.T) {
 		{"with the organization's settings", "", exported + "organizations: [{name: acme, website: acme.test}]", 422, "only single packages"},
 		{"pruning", "prune=true", exported, 422, "leave out --prune"},
 		{"another package's ID", "", strings.Replace(exported, "p-own", "p-other", 1), 422, "the token works only for"},
-		{"another package's address", "", strings.Replace(exported, "type: file", "type: file\n    domains: [zeppelin.test]", 1), 422, "its name, domains or paths"},
+		{"another package's address", "", strings.Replace(exported, "domains: []", "domains: [zeppelin.test]", 1), 422, "its name, domains or paths"},
 		{"a new package", "", `packages: [{owner: acme, name: new, type: npm}]`, 422, "the token works only for"},
 		{"a new destination", "", strings.Replace(exported, "origin.example", "new.example", 1), 200, "new.example"},
 	} {

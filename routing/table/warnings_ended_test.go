@@ -84,7 +84,7 @@ func TestEndedAddresses(t *testing.T) {
 		{name: "a pixel gets a domain", before: "pixels: [{name: docs}]", after: "pixels: [{name: docs, domains: [w.test]}]"},
 		{
 			name: "a pixel loses its domain", before: "pixels: [{name: docs, domains: [w.test]}]",
-			after: "pixels: [{name: docs}]", want: "w.test",
+			after: "pixels: [{name: docs, domains: []}]", want: "w.test",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
