@@ -2,6 +2,7 @@ package effects
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,9 +14,36 @@ import (
 const usePeriod = 7 * 24 * time.Hour
 
 // Breaking returns the effects for which a [Change.Refusable] change is refused: a new destination fails its trial, or a package or
-// pixel that is in use loses an address.
+// pixel that is in use loses an address or is deleted.
 func (l List) Breaking() List {
 	return slices.DeleteFunc(slices.Clone(l), func(e Effect) bool { return e.Kind != BrokenDownloads && !e.isUsed })
+}
+
+// deletedPackages returns an effect for each deleted package. It matters even if another package takes all its addresses, as after
+// a change of the name in a file: withdrawn versions would be served again, and anyone could post events.
+func (c Change) deletedPackages() (list List) {
+	for i := range c.Command.Ops {
+		ref := c.Command.Ops[i].Delete
+		if ref == nil || ref.Kind != catalog.KindPackage {
+			continue
+		}
+
+		const text = "this change deletes the package %s/%s, which is in use; a package that takes its addresses lacks its figures and settings; " +
+			"to rename it instead, add id: %s to its entry"
+		if p := c.Before.Package(ref.ID); p != nil {
+			list = append(list, Effect{Kind: DeletedInUse, Text: fmt.Sprintf(text, p.Owner, p.Name, p.ID), loser: p})
+		}
+	}
+	return list
+}
+
+// withOtherLosers returns the effects whose losers aren't those of the reported effects.
+func withOtherLosers(list, reported List) List {
+	isReported := map[any]bool{}
+	for _, e := range reported {
+		isReported[e.loser] = true
+	}
+	return slices.DeleteFunc(list, func(e Effect) bool { return isReported[e.loser] })
 }
 
 // markUsed marks the effects whose losers are in use. If the statistics don't answer in time, it returns an effect that says so,

@@ -48,15 +48,18 @@ func Of(ctx context.Context, c Change) List {
 
 	ended, collided := Preview(c), collisions(c.Before, c.Table, c.Caller, c.Table.NewCollisions(c.Before, cmd))
 
+	deleted := c.deletedPackages()
+
 	// Both wait for others, and share the promised time.
 	var unknownUse List
 	var lookup sync.WaitGroup
-	lookup.Go(func() { unknownUse = c.markUsed(ctx, ended, collided) })
+	lookup.Go(func() { unknownUse = c.markUsed(ctx, ended, collided, deleted) })
 	tried := c.destinations(ctx, preview)
 	lookup.Wait()
 
 	return slices.Concat(
 		ended,
+		withOtherLosers(deleted.Breaking(), ended),
 		tried,
 		collided,
 		unknownUse,

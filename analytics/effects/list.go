@@ -15,6 +15,7 @@ type Kind int
 const (
 	EndedAddress          Kind = iota // an address is no longer served
 	EndedWithdrawals                  // a package is deleted, and only gets its withdrawals back if it is created again
+	DeletedInUse                      // a package in use is deleted, although others serve its addresses
 	Collision                         // a route hides an installer or a repository, or loses a path to one
 	RestoredCounts                    // a new package or pixel inherits restored statistics, or only might match them
 	TransferredExclusions             // other exclusions apply after a transfer
@@ -34,6 +35,8 @@ func (k Kind) total(n int) string {
 	switch k {
 	case EndedAddress:
 		return fmt.Sprintf("this change ends %d addresses", n)
+	case DeletedInUse:
+		return fmt.Sprintf("this change deletes %d packages that are in use", n)
 	case Collision:
 		return fmt.Sprintf("this change causes %d collisions of routes with installers or repositories", n)
 	case BrokenDownloads:

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -36,7 +37,7 @@ func (c *applyCommand) upload(ctx context.Context, env *environment) (upload, er
 		return upload{}, usage("a manifest is one file, but -f names %d; put all rules into one file", len(paths))
 	}
 
-	files, err := readCatalogFiles(paths, env.stdin)
+	files, err := readCatalogFiles(paths, env.stdin, c.Prune)
 	refused, _ := errors.AsType[*api.Error](err)
 	isTooLarge := refused != nil && refused.Status == http.StatusRequestEntityTooLarge
 	if isTooLarge && c.nonOperator(ctx) != nil {
@@ -113,8 +114,11 @@ func (s *pathSet) contains(path string) bool {
 	return slices.ContainsFunc(s.infos, func(other fs.FileInfo) bool { return os.SameFile(info, other) })
 }
 
+// lineWithContent matches a line of YAML that is neither blank, nor a comment, nor the start of a document.
+var lineWithContent = regexp.MustCompile(`(?m)^(---)?[ \t]*([^\s#-]|-[^-])`)
+
 // readCatalogFiles returns the files, unless one is empty or they are too large for any node. A single file is named without its folder.
-func readCatalogFiles(paths []string, stdin io.Reader) ([]document.File, error) {
+func readCatalogFiles(paths []string, stdin io.Reader, prune bool) ([]document.File, error) {
 	var files []document.File
 	total := 0
 	for _, path := range paths {
@@ -130,8 +134,11 @@ func readCatalogFiles(paths []string, stdin io.Reader) ([]document.File, error) 
 		if err != nil {
 			return nil, err
 		}
-		if len(bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\uFEFF")))) == 0 {
+		switch content := bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\uFEFF"))); {
+		case len(content) == 0:
 			return nil, fmt.Errorf("%s is empty, so nothing was applied; check the command or editor that wrote it", name)
+		case prune && !lineWithContent.Match(content): // a generator may have failed after its header
+			return nil, fmt.Errorf("%s has only comments, so nothing was applied; to delete its entries with --prune, remove the file", name)
 		}
 
 		total += len(data)

@@ -29,10 +29,14 @@ func TestFilesThatApplySends(t *testing.T) {
 		"hidden/a.yaml": onePixel, "hidden/.b.yaml": onePixel,
 		"misnamed/a.yaml": onePixel, "misnamed/b.yam": onePixel,
 		"empty/a.yaml": onePixel, "empty/b.yaml": "\n",
+		"header/a.yaml": onePixel, "header/b.yaml": "# generated\r\n--- # pixels\r\n",
+		"linked/a.yaml": onePixel, "linked/#a.yaml#": onePixel, "linked/eu/README.md": "",
 	} {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 	}
+
+	require.NoError(t, os.Symlink("../../flat", "linked/eu/all"))
 
 	// The node answers with the names of the files.
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -63,6 +67,9 @@ func TestFilesThatApplySends(t *testing.T) {
 		{name: "a hidden file with prune", args: "-f|hidden|--prune", code: exitRefused, says: "hidden/.b.yaml"},
 		{name: "a wrong extension with prune", args: "-f|misnamed|--prune", code: exitRefused, says: "misnamed/b.yam"},
 		{name: "an empty file", args: "-f|empty", code: exitRefused, says: "empty/b.yaml is empty"},
+		{name: "only comments", args: "-f|header", sent: "header/a.yaml;header/b.yaml;"},
+		{name: "only comments with prune", args: "-f|header|--prune", code: exitRefused, says: "header/b.yaml has only comments"},
+		{name: "a link in a subfolder with prune", args: "-f|linked|--prune", code: exitRefused, says: "would delete the entries of linked/eu/all/a.yaml and 2 more;"},
 		{name: "a folder without files", args: "-f|a.yaml|-f|flat/docs", code: exitRefused, says: "flat/docs has no catalog files"},
 		{name: "a missing file", args: "-f|gone.yaml|-f|a.yaml", code: exitRefused, says: "gone.yaml"},
 		{name: "a variable that isn't set", args: "-f||-f|a.yaml", code: exitUsage, says: "the path is empty"},

@@ -3,7 +3,6 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,7 +29,7 @@ func listCatalogFolder(folder string) (files, skipped []string, err error) {
 		switch {
 		case isFolder(path) && isHidden(path): // such as .git
 		case isFolder(path):
-			below, err := catalogFilesBelow(path)
+			below, err := catalogFilesBelow(path, map[string]bool{})
 			if err != nil {
 				return nil, nil, err
 			}
@@ -46,8 +45,9 @@ func listCatalogFolder(folder string) (files, skipped []string, err error) {
 	}
 
 	for _, path := range others {
-		// Editors and merges leave copies such as a.yaml~ and a.yaml.orig.
-		isCopy := slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(path, file) })
+		// Editors and merges leave copies such as a.yaml~, #a.yaml# and a.yaml.orig.
+		name := strings.TrimPrefix(filepath.Base(path), "#")
+		isCopy := slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(name, filepath.Base(file)) })
 		if !isCopy && hasEntries(path) {
 			skipped = append(skipped, path)
 		}
@@ -55,21 +55,33 @@ func listCatalogFolder(folder string) (files, skipped []string, err error) {
 	return files, skipped, nil
 }
 
-// catalogFilesBelow returns the catalog files of a folder and of its subfolders that aren't hidden.
-func catalogFilesBelow(folder string) (files []string, err error) {
-	// With the separator, WalkDir follows a link to the folder.
-	err = filepath.WalkDir(folder+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && isHidden(path):
-			return fs.SkipDir
-		case !entry.IsDir() && isCatalogFile(path):
+// catalogFilesBelow returns the catalog files of a folder and of its subfolders that aren't hidden. It follows links, but reads
+// no folder twice.
+func catalogFilesBelow(folder string, seen map[string]bool) (files []string, err error) {
+	target, err := filepath.EvalSymlinks(folder)
+	if err != nil || seen[target] {
+		return nil, err
+	}
+	seen[target] = true
+
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		switch path := filepath.Join(folder, entry.Name()); {
+		case isHidden(path):
+		case isFolder(path):
+			below, err := catalogFilesBelow(path, seen)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, below...)
+		case isCatalogFile(path):
 			files = append(files, path)
 		}
-		return nil
-	})
-	return files, err
+	}
+	return files, nil
 }
 
 func isFolder(path string) bool {

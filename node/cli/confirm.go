@@ -18,13 +18,18 @@ func agrees(ctx context.Context, env *environment, question string) bool {
 	answer := make(chan string, 1)
 	go func() { // reading can't be interrupted
 		line, _ := bufio.NewReader(env.stdin).ReadString('\n')
-		answer <- strings.ToLower(strings.TrimSpace(line))
+		answer <- line
 	}()
 
+	var line string
 	select {
-	case line := <-answer:
-		return line == "y" || line == "yes"
+	case line = <-answer:
 	case <-ctx.Done():
-		return false
 	}
+	if !strings.HasSuffix(line, "\n") { // after Ctrl-C or Ctrl-D
+		fmt.Fprintln(env.stderr)
+	}
+
+	line = strings.ToLower(strings.TrimSpace(line))
+	return line == "y" || line == "yes"
 }

@@ -184,7 +184,14 @@ func TestOnlyPruningAPackageInUseNeedsForce(t *testing.T) {
 	code, _, stderr := runWithInput(t, empty, "apply", "-f", "-", "--prune", "--data-dir", k.dir)
 	require.NotEqual(t, exitDone, code, "exit code of --prune")
 	assert.Contains(t, stderr, "get.wind.test/dl/{version}/{file}")
-	assert.NotContains(t, stderr, "/sail", "nobody has requested it")
+	assert.NotContains(t, stderr, "get.wind.test/sail", "nobody has requested it")
+	assert.Contains(t, stderr, "package wind/file/sail", "--force would delete it too")
+
+	renamed := strings.Replace(k.file("/dl/{version}/{file}", k.leadingTo("old")), "id: kite, name: kite", "name: glider", 1)
+	testwait.Until(t, "the warning about the package that another one replaces", func() bool {
+		said := k.run(t, renamed, "apply", "-f", "-", "--prune", "--dry-run")
+		return strings.Contains(said, "add id: kite") && strings.Contains(said, "refused without --force")
+	})
 
 	k.run(t, "", "update", "package", "wind/sail", "incoming_path=/mast")
 	k.run(t, "", "delete", "package", "wind/kite")
@@ -211,27 +218,37 @@ func TestWithoutStatisticsAnAddressEndsAndThatIsSaid(t *testing.T) {
 	assert.Contains(t, said, "it isn't known whether clients still use the addresses")
 }
 
-func TestARefusedChangeIsSentAgainOnlyIfTheUserAgrees(t *testing.T) {
-	for answer, want := range map[bool][]string{true: {"", "true"}, false: {""}} {
-		var forced []string
+func TestARefusedChangeIsForcedOnlyIfTheUserAgreesToAllOfIt(t *testing.T) {
+	for name, tt := range map[string]struct {
+		refusals []string // of the requests without force
+		answers  []bool
+		isForced bool
+	}{
+		"no":                      {[]string{"a"}, []bool{false}, false},
+		"yes":                     {[]string{"a", "a"}, []bool{true}, true},
+		"more breaks meanwhile":   {[]string{"a", "a and b"}, []bool{true, false}, false},
+		"the user agrees to that": {[]string{"a", "a and b", "a and b"}, []bool{true, true}, true},
+	} {
+		var refusal string
 		body := strings.NewReader("catalog")
 		send := func(query url.Values) (*http.Response, error) {
-			assert.Equal(t, len("catalog"), body.Len(), "unread bytes of the body")
+			assert.Equal(t, len("catalog"), body.Len(), "%s: unread bytes of the body", name)
 			_, _ = body.Read(make([]byte, 16))
-
-			forced = append(forced, query.Get(api.ForceParam))
 			if query.Has(api.ForceParam) {
 				return nil, nil
 			}
-			return nil, &api.Error{Code: api.CodeBreakingChange, Errors: []api.FieldError{{Message: "get.wind.test/dl ends"}}}
+
+			refusal, tt.refusals = tt.refusals[0], tt.refusals[1:]
+			return nil, &api.Error{Code: api.CodeBreakingChange, Errors: []api.FieldError{{Message: refusal}}}
 		}
-		in := insistence{ask: func(_ context.Context, question string) bool {
-			assert.Contains(t, question, "get.wind.test/dl ends")
+		in := insistence{ask: func(_ context.Context, question string) (answer bool) {
+			assert.Contains(t, question, "  "+refusal+"\n", name)
+			answer, tt.answers = tt.answers[0], tt.answers[1:]
 			return answer
 		}}
 
 		_, err := in.send(t.Context(), nil, body, send) //nolint:bodyclose // there is no response
-		assert.Equal(t, answer, err == nil, "the command succeeds; error: %v", err)
-		assert.Equal(t, want, forced, "force in each request")
+		assert.Equal(t, tt.isForced, err == nil, "%s: the change is forced; error: %v", name, err)
+		assert.Empty(t, tt.answers, "%s: unused answers", name)
 	}
 }

@@ -27,17 +27,9 @@ func readFields(words []string, file string, stdin io.Reader) (rest []string, fi
 		if err != nil {
 			return nil, nil, err
 		}
-		r := syntax.Reader{File: file}
-		r.Read(data, func(e syntax.Entry) {
-			value := valueOf(&r, e.Value, e.Path, 0)
-			if e.Index >= 0 {
-				list, _ := fields[e.Key.Value].([]any)
-				value = append(list, value)
-			}
-			fields[e.Key.Value] = value
-		})
-		if problems := r.Finish(); len(problems) > 0 {
-			return nil, nil, problems[0]
+		var problem *syntax.Problem
+		if fields, problem = parseFields(file, data); problem != nil {
+			return nil, nil, problem
 		}
 	}
 	given := map[string]bool{}
@@ -60,12 +52,43 @@ func readFields(words []string, file string, stdin io.Reader) (rest []string, fi
 			if err := json.Unmarshal([]byte(value), &v); err != nil {
 				return nil, nil, usage("%s: %q is not valid JSON", raw, value)
 			}
+			if _, problem := parseFields("", fmt.Appendf(nil, `{"value": %s}`, value)); problem != nil { // Unmarshal drops repeated keys
+				return nil, nil, usage("%s: %s", raw, problem.Message)
+			}
 			fields[raw] = v
 			continue
 		}
 		fields[name] = value
 	}
 	return rest, fields, nil
+}
+
+// parseFields returns the fields in a text of YAML or JSON, or its first error.
+func parseFields(file string, data []byte) (map[string]any, *syntax.Problem) {
+	fields := map[string]any{}
+	r := syntax.Reader{File: file}
+	r.Read(data, func(e syntax.Entry) {
+		value := valueOf(&r, e.Value, e.Path, 0)
+		if e.Index <= 0 {
+			refuseRepeated(&r, fields, e.Key, e.Key.Value)
+		}
+		if e.Index >= 0 {
+			list, _ := fields[e.Key.Value].([]any)
+			value = append(list, value)
+		}
+		fields[e.Key.Value] = value
+	})
+
+	if problems := r.Finish(); len(problems) > 0 {
+		return nil, problems[0]
+	}
+	return fields, nil
+}
+
+func refuseRepeated(r *syntax.Reader, earlier map[string]any, key *syntax.Node, path string) {
+	if _, isRepeated := earlier[key.Value]; isRepeated {
+		r.At(key, path, fmt.Sprintf("the key %s is given twice", key.Value), "remove one of them")
+	}
 }
 
 // maxNesting limits the depth of values, and is more than any field needs. It stops the recursion for a YAML alias that contains
@@ -86,6 +109,7 @@ func valueOf(r *syntax.Reader, n *syntax.Node, path string, depth int) any {
 	case n.Kind == yaml.MappingNode && depth < maxNesting:
 		keys := map[string]any{}
 		for pair := range slices.Chunk(n.Content, 2) {
+			refuseRepeated(r, keys, pair[0], path)
 			keys[pair[0].Value] = valueOf(r, pair[1], path+"."+pair[0].Value, depth+1)
 		}
 		return keys

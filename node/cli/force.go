@@ -33,16 +33,27 @@ func (f forceFlag) insistence(env *environment) *insistence {
 }
 
 // send calls the function "send", with [api.ForceParam] in the query if the user insists. body must be nil or seekable.
+//
+// Others may change the catalog while a question waits. So after a yes, the change is only forced if its refusal is still the same.
 func (in *insistence) send(ctx context.Context, query url.Values, body io.Reader, send func(url.Values) (*http.Response, error)) (*http.Response, error) {
-	if !in.force {
+	for agreed := ""; !in.force; {
 		resp, err := send(query)
 		refused, ok := errors.AsType[*api.Error](err)
 		if !ok || refused.Code != api.CodeBreakingChange {
 			return resp, err
 		}
-		if err := in.confirm(ctx, refused, body); err != nil {
+		if err := rewind(body); err != nil {
 			return nil, err
 		}
+
+		facts := factsOf(refused)
+		if facts == agreed {
+			break
+		}
+		if err := in.confirm(ctx, facts); err != nil {
+			return nil, err
+		}
+		agreed = facts
 	}
 
 	forced := url.Values{api.ForceParam: {"true"}}
@@ -50,24 +61,29 @@ func (in *insistence) send(ctx context.Context, query url.Values, body io.Reader
 	return send(forced)
 }
 
-// confirm asks whether to make a refused change, and rewinds the body of its request.
-func (in *insistence) confirm(ctx context.Context, refused *api.Error, body io.Reader) error {
+func factsOf(refused *api.Error) string {
 	var facts strings.Builder
 	facts.WriteString("this change would break downloads:\n")
 	for _, e := range refused.Errors {
 		fmt.Fprintf(&facts, "  %s\n", e.Message)
 	}
+	return facts.String()
+}
 
-	if in.ask == nil {
-		return errors.New(facts.String() + "nothing was changed; to make the change anyway, add --force")
-	}
-	if !in.ask(ctx, facts.String()+"Make the change anyway?") {
+// confirm returns an error unless the user agrees to a refused change.
+func (in *insistence) confirm(ctx context.Context, facts string) error {
+	switch {
+	case in.ask == nil:
+		return errors.New(facts + "nothing was changed; to make the change anyway, add --force")
+	case !in.ask(ctx, facts+"Make the change anyway?"):
 		return errors.New("nothing was changed")
 	}
-
-	if seeker, ok := body.(io.Seeker); ok {
-		_, err := seeker.Seek(0, io.SeekStart)
-		return err
-	}
 	return nil
+}
+
+func rewind(body io.Reader) (err error) {
+	if seeker, ok := body.(io.Seeker); ok {
+		_, err = seeker.Seek(0, io.SeekStart)
+	}
+	return err
 }

@@ -173,9 +173,24 @@ func (p *planner) keepDomainLimits(k *Package, current, desired *catalog.Package
 	elements, before := elementsOf(desired), domainsByName(elementsOf(current))
 	stated := domainsByName(elements)
 
+	// Elements have no identity but their names, so an edited name looks like a new element.
+	var dropped *limited
+	for _, e := range elementsOf(current) {
+		if stated[e.name] == nil && slices.Contains(hosts, *e.domain) {
+			dropped = &e
+			break
+		}
+	}
+
 	for _, i := range k.omitsDomainAt {
 		element := elements[i]
 		was := before[element.name]
+		if was == nil && dropped != nil {
+			p.report(&k.Position, indexed(list, i), fmt.Sprintf("%s may replace %s, which is served only on %s", element.name, dropped.name, *dropped.domain),
+				fmt.Sprintf(`set domain: %s, or domain: "" to serve it on all domains of the package`, *dropped.domain))
+			continue
+		}
+
 		isEverywhere := slices.Contains(was, "") || !slices.ContainsFunc(hosts, func(host string) bool { return !slices.Contains(was, host) })
 		if isEverywhere {
 			continue

@@ -167,6 +167,7 @@ collections:
 
 	for entry, want := range map[string]string{
 		"packages: [{name: p, type: file, incoming_path: /x}]":                        "/x is served only on a.example and b.example",
+		"packages: [{name: p, type: file, incoming_path: /y}]":                        "/y may replace /x, which is served only on a.example",
 		"collections: [{pattern: acme/*, backend_domain: r.example}]":                 "set public_domain to one of them",
 		"packages: [{name: e, type: event, restricted: true}]":                        "needs a list of tokens",
 		"packages: [{name: e, type: event, restricted: false, access_tokens: [abc]}]": "can't have tokens",

@@ -210,7 +210,7 @@ func syntaxFix(message string, line []byte) string {
 	case strings.Contains(message, "mapping values are not allowed"):
 		return "quote values that contain \": \", and indent all keys of an entry equally"
 	case strings.Contains(message, "unknown anchor"):
-		return "quote values that start with \"*\""
+		return "define it earlier in this file, or quote values that start with \"*\""
 	case strings.Contains(message, "flow"), bytes.ContainsAny(line, "{["):
 		return "inside { } or [ ], quote values that contain braces, brackets, commas or colons"
 	case strings.Contains(message, "cannot start any token"):

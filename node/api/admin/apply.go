@@ -193,7 +193,7 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 	case o.DryRun:
 		return applied, 0, nil
 	case applied.NeedsForce:
-		return nil, 0, api.BreakingChange(found)
+		return nil, 0, withDeletions(api.BreakingChange(found), plan)
 	}
 
 	done := 0
@@ -218,6 +218,24 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 		applied.Version = result.Version
 	}
 	return applied, 0, nil
+}
+
+// withDeletions adds what a plan deletes to its refusal, because whoever insists agrees to that too.
+func withDeletions(refusal *api.Error, plan *document.Plan) *api.Error {
+	var names []string
+	for _, c := range plan.Changes {
+		if c.Action == document.Delete {
+			names = append(names, string(c.Kind)+" "+c.Name)
+		}
+	}
+
+	if len(names) > maxEnded {
+		names = append(names[:maxEnded], fmt.Sprintf("and %d more", len(names)-maxEnded))
+	}
+	if len(names) > 0 {
+		refusal.Errors = append(refusal.Errors, api.FieldError{Code: api.CodeBreakingChange, Message: "it deletes: " + strings.Join(names, ", ")})
+	}
+	return refusal
 }
 
 func onlyMismatches(errs []*catalog.Error) bool {
@@ -320,7 +338,7 @@ const maxWarnTime = time.Second
 
 // shortened limits the ended addresses and the collisions in a list of effects, for the body of a response.
 func shortened(list effects.List) effects.List {
-	return list.Limit(maxEnded, effects.EndedAddress, effects.Collision, effects.BrokenDownloads, effects.UntriedDestination)
+	return list.Limit(maxEnded, effects.EndedAddress, effects.DeletedInUse, effects.Collision, effects.BrokenDownloads, effects.UntriedDestination)
 }
 
 // mistakes returns an error with the first errors of a file, and the number of the others.

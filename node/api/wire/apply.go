@@ -28,16 +28,18 @@ const ProgressHeader = "X-Progress"
 // ReadFile reads a file to apply. size is negative if it is unknown. If size already exceeds the limit, the file is refused
 // without being read. Errors are of type *api.Error.
 func ReadFile(r io.Reader, size, limit int64) ([]byte, error) {
+	const partSize = 1 << 20
 	var parts [][]byte // a growing buffer would need twice the limit to refuse a file
 	for read := int64(0); max(size, read) <= limit; {
-		part, err := io.ReadAll(io.LimitReader(r, 1<<20))
+		part, err := io.ReadAll(io.LimitReader(r, partSize))
 		if err != nil {
 			return nil, &api.Error{Status: http.StatusBadRequest, Title: "cannot read the file", Message: err.Error()}
 		}
-		if len(part) == 0 {
+
+		parts, read = append(parts, part), read+int64(len(part))
+		if len(part) < partSize && read <= limit { // a terminal reports the end only once
 			return bytes.Join(parts, nil), nil
 		}
-		parts, read = append(parts, part), read+int64(len(part))
 	}
 	return nil, FileTooLarge(limit)
 }
