@@ -89,6 +89,12 @@ func isUsed(object any, lookUp func(owner, pixelID string) ([]string, error)) (b
 	case *catalog.Pixel:
 		ids, err := lookUp(o.Owner, o.ID)
 		return len(ids) > 0, err
+	case *hiddenObjects:
+		for _, hidden := range o.objects {
+			if used, err := isUsed(hidden, lookUp); used || err != nil {
+				return used, err
+			}
+		}
 	}
 	return false, nil
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -76,14 +75,30 @@ func Preview(c Change) List {
 	return slices.Concat(c.endedAddresses(), c.deletedDecisions())
 }
 
-func (c Change) endedAddresses() List {
-	return slicesx.Map(c.Table.EndedAddresses(c.Before, c.Command), func(a table.EndedAddress) Effect {
-		if a.IsTaken && !maySee(c.Before, c.Caller, a.Served.(*catalog.Package)) {
+func (c Change) endedAddresses() (list List) {
+	hidden := map[string]*hiddenObjects{} // by host
+	for _, a := range c.Table.EndedAddresses(c.Before, c.Command) {
+		loser := a.Served
+		owner, _ := catalog.Served(a.Served)
+
+		switch host := a.FormerHost; {
+		case a.IsTaken && !maySee(c.Before, c.Caller, a.Served.(*catalog.Package)):
 			a.Object = "package that has it"
+		case host == "" || c.Caller.Role(c.Before, owner) != "":
+		case hidden[host] != nil:
+			hidden[host].objects = append(hidden[host].objects, a.Served)
+			continue
+		default:
+			hidden[host] = &hiddenObjects{[]any{a.Served}}
+			loser, a = hidden[host], table.EndedAddress{Address: host, Object: "packages of the former owner", Remedy: a.Remedy}
 		}
-		return Effect{Kind: EndedAddress, Text: a.String(), Ended: &a, needsConfirmation: true, loser: a.Served}
-	})
+		list = append(list, Effect{Kind: EndedAddress, Text: a.String(), Ended: &a, needsConfirmation: true, loser: loser})
+	}
+	return list
 }
+
+// hiddenObjects are another owner's packages and collections at a host. They have one effect, which names none of them.
+type hiddenObjects struct{ objects []any }
 
 // unservedDomains returns an effect for each unserved domain that the change adds to a package, pixel or collection.
 func (c Change) unservedDomains(after func() *catalog.View) (list List) {

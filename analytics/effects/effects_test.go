@@ -68,3 +68,29 @@ func TestLimitCountsEachKind(t *testing.T) {
 		}
 	}
 }
+
+func TestTakingAFormerNameRevealsNoPackageOfItsOwner(t *testing.T) {
+	organization := func(id, name string) catalog.Op {
+		return catalog.Op{Organization: &catalog.Organization{ID: id, Name: name}}
+	}
+	files := func(name string) catalog.Op {
+		routes := []catalog.Route{{ID: name, IncomingPath: "/" + name}}
+		return catalog.Op{Package: &catalog.Package{ID: name, Owner: "apex", Name: name, Type: catalog.File, Routes: routes}}
+	}
+
+	store := catalog.NewStore()
+	for _, op := range []catalog.Op{organization("o", "wind"), organization("o", "apex"), files("kite"), files("sail")} {
+		result, _ := store.Apply(catalog.NewCommand(time.Now(), access.Local.Actor(""), op))
+		require.NoError(t, result.Err())
+	}
+	routes, err := table.Build(store.View(), table.Options{BaseDomain: "base.test"})
+	require.NoError(t, err)
+
+	change := Change{Command: catalog.NewCommand(time.Now(), access.Local.Actor(""), organization("new", "wind")), Before: store.View(), Table: routes}
+	change.Caller = access.Local
+	require.Len(t, Preview(change), 2, "effects for an operator")
+
+	change.Caller = access.Identity{User: &catalog.User{ID: "guest"}}
+	require.Equal(t, []string{"with this change, wind.gateway.base.test no longer serves the packages of the former owner; to keep it, leave the name wind unused"},
+		Preview(change).Texts())
+}

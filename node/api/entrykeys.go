@@ -39,6 +39,9 @@ func changeKeys(object any, keys, changes map[string]any) error {
 				return invalid(catalog.CodeFieldNotForType, name, fmt.Sprintf("belongs to a route, and the package has %d; create or update a route, or set routes", len(routes)))
 			}
 			into, _ = routes[0].(map[string]any)
+			if name == "always_proxy" && value == nil { // it stays if a route omits it
+				value = false
+			}
 		}
 
 		if into[name] = value; value == nil {

@@ -214,7 +214,8 @@ func TestRedirectThatMayNotBeFollowedIsNoRefusal(t *testing.T) {
 			return &http.Response{StatusCode: http.StatusFound, Header: http.Header{"Location": {"https://cdn.example/"}}, Body: http.NoBody, Request: r}, nil
 		}), "https://a.example/")
 		require.NoError(t, err, "%v", cause)
-		assert.Equal(t, Answer{Host: "cdn.example", Silent: want}, a, "%v: answer", cause)
+		assert.ErrorIs(t, a.RedirectErr, cause)
+		assert.Equal(t, Answer{Host: "cdn.example", Silent: want, RedirectErr: a.RedirectErr}, a, "%v: answer", cause)
 		assert.Equal(t, want, a.Refused(), "%v: whether the origin refuses", cause)
 	}
 }

@@ -14,6 +14,8 @@ type EndedAddress struct {
 
 	Served  any  // the package, collection or pixel, before the change
 	IsTaken bool // a new route of another package takes the address, and Address has that route's path
+
+	FormerHost string // set if the address ends because someone takes a former name of the object's owner
 }
 
 // String returns a warning that reads the same before and after the change is made.

@@ -51,7 +51,9 @@ func (t *Table) endedAtFormerName(view *catalog.View, after *Table, former strin
 		hosts := []string{former + strings.TrimPrefix(host, owner)}
 		for _, a := range addressesAt(hosts, object) {
 			if a.ends(t, after) {
-				ended = append(ended, a.ended(object, "leave the name "+former+" unused"))
+				e := a.ended(object, "leave the name "+former+" unused")
+				e.FormerHost = a.host
+				ended = append(ended, e)
 			}
 		}
 	}

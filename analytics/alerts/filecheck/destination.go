@@ -37,6 +37,9 @@ type destination struct {
 
 	// ask returns 200, or one of the statuses below.
 	ask func(ctx context.Context) int
+
+	onlyCounts bool // the route has no outgoing URL
+	failovers  []destination
 }
 
 // What a destination says about a download. Events store the failures as their status.
@@ -44,6 +47,8 @@ const (
 	Lacks       = http.StatusNotFound
 	Denies      = http.StatusForbidden
 	NoDNSRecord = http.StatusBadGateway
+
+	noOutgoingURL = http.StatusNotImplemented
 
 	// HTTP has no statuses for these. The numbers are those that CDNs use for such failures of an origin.
 	refusesConnection  = 521
@@ -80,11 +85,12 @@ func (t *Tester) destinationOf(routes *table.Table, d Download) (destination, bo
 		name, err := url.PathUnescape(path.Base(d.Path))
 		return t.pythonDestination(p.Index, name), err == nil
 	default:
-		return t.routeDestination(routes, d)
+		return t.routeDestination(routes, d, 0)
 	}
 }
 
-func (t *Tester) routeDestination(routes *table.Table, d Download) (destination, bool) {
+// routeDestination returns a route's outgoing URL with the index i, and those that follow it as its failovers.
+func (t *Tester) routeDestination(routes *table.Table, d Download, i int) (destination, bool) {
 	// A query may have affected these downloads. That causes no false alarm, because the old destination is asked in the same way.
 	d.Variables = nil
 
@@ -94,14 +100,19 @@ func (t *Tester) routeDestination(routes *table.Table, d Download) (destination,
 	}
 	m.ChoosePlatform(d.Platform)
 
-	unresolved, host, err := m.Location(0)
+	if m.Origins() == 0 {
+		ask := func(context.Context) int { return noOutgoingURL }
+		return destination{host: d.Domain, route: m.Rule.Route.ID, ask: ask, onlyCounts: true}, true
+	}
+
+	unresolved, host, err := m.Location(i)
 	if err != nil {
 		return destination{}, false
 	}
 
 	ask := func(ctx context.Context) int {
 		_, lookupErr := t.opts.Latest.Resolve(ctx, m)
-		location, _, err := m.Location(0)
+		location, _, err := m.Location(i)
 		if err != nil {
 			return noAnswer
 		}
@@ -113,7 +124,12 @@ func (t *Tester) routeDestination(routes *table.Table, d Download) (destination,
 		}
 		return status
 	}
-	return destination{unresolved, host, m.Rule.Route.ID, ask}, true
+
+	found := destination{address: unresolved, host: host, route: m.Rule.Route.ID, ask: ask}
+	if next, ok := t.routeDestination(routes, d, i+1); ok {
+		found.failovers = append([]destination{next}, next.failovers...)
+	}
+	return found, true
 }
 
 // binaryFile matches the names of files that are never web pages.
@@ -174,7 +190,15 @@ func (t *Tester) imageDestination(p *catalog.Package, tag string) destination {
 		}
 		return http.StatusOK
 	}
-	return destination{address: imageAddress(p.Image), host: p.Image.Registry, ask: ask}
+
+	found := destination{address: imageAddress(p.Image), host: p.Image.Registry, ask: ask}
+	for _, registry := range p.Image.FailoverRegistries {
+		failover := *p
+		failover.Image = new(*p.Image)
+		failover.Image.Registry, failover.Image.FailoverRegistries = registry, nil
+		found.failovers = append(found.failovers, t.imageDestination(&failover, tag))
+	}
+	return found
 }
 
 // askRegistry sends a request for an image without credentials, and then with its owner's if the gateway serves it that way.
@@ -206,7 +230,12 @@ func (t *Tester) pythonDestination(index *catalog.PythonProject, fileName string
 	}
 
 	page := projectPage(index)
-	return destination{address: page, host: origin.HostOf(page), ask: func(ctx context.Context) int { return t.askIndex(ctx, page, fileName) }}
+	found := destination{address: page, host: origin.HostOf(page), ask: func(ctx context.Context) int { return t.askIndex(ctx, page, fileName) }}
+	for _, repository := range index.FailoverIndexes {
+		failover := &catalog.PythonProject{RepositoryURL: repository, Project: index.Project}
+		found.failovers = append(found.failovers, t.pythonDestination(failover, fileName))
+	}
+	return found
 }
 
 func projectPage(index *catalog.PythonProject) string {

@@ -191,7 +191,7 @@ func (m *moves) recheck(ctx context.Context, now time.Time) {
 	hosts, statuses := make([]string, len(due)), make([]int, len(due))
 	var group sync.WaitGroup
 	for i, b := range due {
-		to, isServed := m.opts.Tester.destinationOf(m.routes, b.Download)
+		to, isServed := m.opts.Tester.destinationOf(m.routes, withServingPackage(m.routes, b.Download))
 		hosts[i], statuses[i] = to.host, http.StatusOK
 		if isServed && now.Sub(b.since) < trialPeriod {
 			group.Go(func() { statuses[i] = to.ask(ctx) })

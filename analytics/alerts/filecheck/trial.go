@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/releases"
@@ -32,7 +33,7 @@ const (
 	searchTime    = 2 * time.Second
 
 	queriesAtOnce  = 4  // packages whose downloads are read at the same time
-	packagesAtOnce = 16 // packages whose destinations are asked at the same time
+	packagesAtOnce = 16 // packages that move to one host, and are tried at the same time
 )
 
 // TesterOptions configure a [Tester].
@@ -76,17 +77,19 @@ func Destinations(p *catalog.Package) string {
 	var b strings.Builder
 	switch {
 	case p.Image != nil:
-		b.WriteString(imageAddress(p.Image))
+		fmt.Fprintln(&b, imageAddress(p.Image), p.Image.FailoverRegistries)
 	case p.Index != nil:
-		fmt.Fprintln(&b, p.Index.RepositoryURL, p.Index.Project)
+		fmt.Fprintln(&b, p.Index.RepositoryURL, p.Index.Project, p.Index.FailoverIndexes)
 		for _, f := range p.Index.Files {
 			fmt.Fprintln(&b, f.FileName, f.URL)
 		}
 	case p.Type == catalog.File:
 		fmt.Fprintln(&b, p.FirstMatch)
 		for i := range p.Routes {
-			if r := &p.Routes[i]; r.OutgoingURL != nil {
-				fmt.Fprintln(&b, r.Domain, r.IncomingPath, r.Version, *r.OutgoingURL, r.PlatformURLs)
+			r := &p.Routes[i]
+			fmt.Fprintln(&b, r.Domain, r.IncomingPath, r.Version, r.PlatformURLs)
+			if r.OutgoingURL != nil {
+				fmt.Fprintln(&b, *r.OutgoingURL, r.FailoverOrigins)
 			}
 		}
 	}
@@ -118,6 +121,8 @@ func Cause(host string, status int) string {
 		return host + " denies access to"
 	case NoDNSRecord:
 		return host + " has no DNS record, so it can't serve"
+	case noOutgoingURL:
+		return "a route without an outgoing URL answers at " + host + " in place of"
 	case refusesConnection:
 		return host + " refuses connections, so it can't serve"
 	case redirectsToFailure:
@@ -146,10 +151,17 @@ func NameOf(p *catalog.Package, downloadPath, platform string) string {
 // Try returns an outcome for each move. Whatever hasn't answered when ctx ends counts as silent.
 func (t *Tester) Try(ctx context.Context, moves []Move) []Outcome {
 	outcomes := make([]Outcome, len(moves))
-	querying, asking := make(chan struct{}, queriesAtOnce), make(chan struct{}, packagesAtOnce)
+	querying := make(chan struct{}, queriesAtOnce)
+	askingByHost := map[string]chan struct{}{} // so that a host that hangs holds up only its own packages
 
 	var group sync.WaitGroup
 	for i, move := range moves {
+		host := firstHost(move.After.PackageByID(move.PackageID))
+		if askingByHost[host] == nil {
+			askingByHost[host] = make(chan struct{}, packagesAtOnce)
+		}
+		asking := askingByHost[host]
+
 		querying <- struct{}{}
 		group.Go(func() {
 			downloads, err := t.downloads(ctx, move)
@@ -163,6 +175,25 @@ func (t *Tester) Try(ctx context.Context, moves []Move) []Outcome {
 	}
 	group.Wait()
 	return outcomes
+}
+
+// firstHost returns the host of a package's first destination, or "". p may be nil.
+func firstHost(p *catalog.Package) string {
+	switch {
+	case p == nil:
+		return ""
+	case p.Image != nil:
+		return p.Image.Registry
+	case p.Index != nil:
+		return origin.HostOf(p.Index.RepositoryURL)
+	}
+
+	for _, r := range p.Routes {
+		if r.OutgoingURL != nil {
+			return origin.HostOf(*r.OutgoingURL)
+		}
+	}
+	return ""
 }
 
 // try compares the destinations of a move: with its recent downloads, and then with the latest release for the routes that these
@@ -224,13 +255,17 @@ func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload 
 			d := Download{r, platform}
 			from, wasServed := t.destinationOf(move.Before, d)
 			to, isServed := t.destinationOf(move.After, withServingPackage(move.After, d))
-			if !wasServed || !isServed || from.address == to.address {
+			if !wasServed || !isServed {
+				continue
+			}
+			moved, isMoved := movedBetween(d, from, to)
+			if !isMoved {
 				continue
 			}
 
 			file, outgoing := to.address+" "+path.Base(r.Path), [2]string{to.route, platform}
 			if round := taken[outgoing]; round < maxCandidates && !seen[file] {
-				rounds[round] = append(rounds[round], movedDownload{d, from, to})
+				rounds[round] = append(rounds[round], moved)
 				taken[outgoing]++
 			}
 			seen[file] = true

@@ -56,9 +56,9 @@ var omissions = map[string]map[omission]string{
 	},
 	"route": {
 		identifies: "incoming_path",
-		staysByOwn: "domain installation_id variables",
+		staysByOwn: "domain always_proxy installation_id variables",
 		describes:  "counts latest_version",
-		directs:    "outgoing_url kind failover_origins mirrors platform_urls version always_proxy redirect_status",
+		directs:    "outgoing_url kind failover_origins mirrors platform_urls version redirect_status",
 	},
 	"python-file":            {identifies: "file_name version url", staysByOwn: "domain upload_time", describes: "hash_type hash requires_python gpg_sig"},
 	"file-package installer": {staysByOwn: "main", describes: "program programs files"},

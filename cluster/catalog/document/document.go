@@ -93,6 +93,7 @@ type Package struct {
 
 	omitsDomains  bool
 	omitsDomainAt []int // indexes of the routes or files without the key domain
+	omitsProxyAt  []int // indexes of the routes without the key always_proxy
 
 	// TelemetryChange holds the entry's telemetry keys. A setting whose key is missing stays unchanged.
 	TelemetryChange catalog.TelemetryChange

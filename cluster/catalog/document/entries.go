@@ -487,6 +487,9 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 		}
 		e.field = "routes[0]."
 		k.omitsDomainAt = []int{0}
+		if e.omits("always_proxy") {
+			k.omitsProxyAt = []int{0}
+		}
 		return []catalog.Route{e.route()}
 	}
 
@@ -505,6 +508,9 @@ func (e entry) routes(k *Package) (routes []catalog.Route) {
 			r.Domain = CanonicalDomain(r.Domain)
 			if e.omits("domain") {
 				k.omitsDomainAt = append(k.omitsDomainAt, len(routes))
+			}
+			if e.omits("always_proxy") {
+				k.omitsProxyAt = append(k.omitsProxyAt, len(routes))
 			}
 			e.telemetryOfRoute(k, r)
 		}

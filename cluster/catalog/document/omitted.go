@@ -210,6 +210,32 @@ func (p *planner) keepDomainLimits(k *Package, current, desired *catalog.Package
 	}
 }
 
+// keepProxying lets the routes that omit the key always_proxy keep it. A redirect would publish the outgoing URL, which may contain
+// a secret. A route whose path is new is recognized by that URL.
+func keepProxying(k *Package, current, desired *catalog.Package) {
+	if !slices.ContainsFunc(current.Routes, func(r catalog.Route) bool { return r.AlwaysProxy }) {
+		return
+	}
+
+	for _, i := range k.omitsProxyAt {
+		r := &desired.Routes[i]
+		if r.OutgoingURL == nil {
+			continue
+		}
+
+		hasPath := func(was catalog.Route) bool { return was.IncomingPath == r.IncomingPath }
+		isSame := func(was catalog.Route) bool { return hasPath(was) && was.Domain == r.Domain }
+		switch {
+		case slices.ContainsFunc(current.Routes, isSame):
+		case slices.ContainsFunc(current.Routes, hasPath):
+			isSame = hasPath
+		default:
+			isSame = func(was catalog.Route) bool { return was.OutgoingURL != nil && *was.OutgoingURL == *r.OutgoingURL }
+		}
+		r.AlwaysProxy = slices.ContainsFunc(current.Routes, func(was catalog.Route) bool { return was.AlwaysProxy && isSame(was) })
+	}
+}
+
 func domainsByName(elements []limited) map[string][]string {
 	domains := make(map[string][]string, len(elements))
 	for _, e := range elements {

@@ -2,6 +2,7 @@ package document
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -194,4 +195,20 @@ func TestExportWithAnotherOwnerTransfersDomains(t *testing.T) {
 
 	assert.EqualValues(t, -1, w.store.View().Claim("beta", "b.example").HSTS, "HSTS of the transferred domain")
 	w.applyUnchanged(file)
+}
+
+func TestARouteKeepsHidingItsOutgoingURL(t *testing.T) {
+	const file = "{organizations: [{name: acme}], packages: [{owner: acme, id: p, name: p, type: file, %s}]}"
+	for route, want := range map[string]bool{
+		`incoming_path: /a, outgoing_url: "https://o.example/b?key=secret"`:                      true,
+		`routes: [{incoming_path: /b, outgoing_url: "https://o.example/a?key=secret"}]`:          true,
+		`incoming_path: /a, outgoing_url: "https://o.example/a?key=secret", always_proxy: false`: false,
+		`incoming_path: /b, outgoing_url: "https://o.example/b"`:                                 false,
+		`incoming_path: /a`: false,
+	} {
+		w := newTestCatalog(t)
+		w.apply(fmt.Sprintf(file, `incoming_path: /a, outgoing_url: "https://o.example/a?key=secret", always_proxy: true`))
+		w.apply(fmt.Sprintf(file, route))
+		assert.Equal(t, want, w.store.View().Package("p").Routes[0].AlwaysProxy, route)
+	}
 }

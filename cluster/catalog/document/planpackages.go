@@ -55,6 +55,7 @@ func (p *planner) planPackage(k *Package, owner string) {
 	if current != nil {
 		p.keep(catalog.KindPackage, current.ID)
 		p.keepDomainLimits(k, current, desired)
+		keepProxying(k, current, desired)
 		inherit(current, desired)
 	} else {
 		if desired.ID == "" {

@@ -103,7 +103,7 @@ var routeKeys = []key{
 	mirrorsKey,
 	optional("platform_urls", platformURLs(), "Other outgoing URLs for the clients of some operating systems."),
 	optional("version", text, `Fills in {version} if the path has none: latest, a series such as "1.4", or a variable such as "{series}".`),
-	optional("always_proxy", boolean, "Send a small file itself instead of a redirect. Default: false."),
+	optional("always_proxy", boolean, "Send a small file itself instead of a redirect. If you leave the key out, it stays."),
 	optional("redirect_status", redirectStatus, "The status of the redirect. Default: 302, or 307 for methods other than GET and HEAD."),
 	optional("counts", boolean, "true counts every file as a download, and false none. By default, files such as checksums don't count."),
 	optional("latest_version", text, "The version that update checks announce. Default: the newest version of the package's files."),

@@ -1,0 +1,56 @@
+package filecheck
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+)
+
+// movedBetween returns how to compare two destinations of a download, or false if the change can't break it.
+//
+// A failover may be what serves the download today, so the old failovers count. A new first origin must work by itself.
+func movedBetween(d Download, from, to destination) (movedDownload, bool) {
+	switch {
+	case from.onlyCounts, to.onlyCounts && to.route == from.route: // a route that loses its URL is reported as an ended address
+		return movedDownload{}, false
+	case from.address != to.address:
+		return movedDownload{d, from.withFailovers(), to}, true
+	}
+
+	kept := slicesx.Map(to.failovers, func(f destination) string { return f.address })
+	dropsFailover := slices.ContainsFunc(from.failovers, func(f destination) bool { return !slices.Contains(kept, f.address) })
+	return movedDownload{d, from.withFailovers(), to.withFailovers()}, dropsFailover
+}
+
+// withFailovers returns a destination that answers like the first of its origins that is up. It asks them at the same time, because
+// one that hangs would leave no time for the next.
+func (d destination) withFailovers() destination {
+	origins := append([]destination{d}, d.failovers...)
+	d.ask = func(ctx context.Context) int {
+		ctx, cancel := context.WithCancel(ctx)
+		var group sync.WaitGroup
+		defer group.Wait()
+		defer cancel()
+
+		answers := slicesx.Map(origins, func(o destination) chan int {
+			answer := make(chan int, 1)
+			group.Go(func() { answer <- o.ask(ctx) })
+			return answer
+		})
+
+		status := <-answers[0]
+		for i := 1; i < len(answers) && isDown(status); i++ {
+			if next := <-answers[i]; !isDown(next) {
+				status = next
+			}
+		}
+		return status
+	}
+	return d
+}
+
+func isDown(status int) bool {
+	return status == noAnswer || status == NoDNSRecord || isConnectionFailure(status)
+}
