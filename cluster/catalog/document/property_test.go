@@ -94,7 +94,7 @@ func drawCatalog(t *rapid.T) *catalog.Store {
 			}
 			if flag.Draw(t, "file") {
 				signed := flag.Draw(t, "signed")
-				k.Index.Files = []catalog.PythonFile{{FileName: "x.whl", Version: name.Draw(t, "version"), URL: "https://o.example/x.whl", GPGSig: &signed, RequiresPython: words.Draw(t, "python"), Domain: limit()}}
+				k.Index.Files = []catalog.PythonFile{{FileName: "x.whl", Version: name.Draw(t, "version"), URL: "https://o.example/x.whl", UploadTime: "2026-11-01T00:00:00Z", GPGSig: &signed, RequiresPython: words.Draw(t, "python"), Domain: limit()}}
 			}
 		case catalog.Event, catalog.File:
 			for i := range rapid.IntRange(0, 3).Draw(t, "routes") {
