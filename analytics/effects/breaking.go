@@ -29,7 +29,7 @@ func (c Change) deletedPackages() (list List) {
 		}
 
 		const text = "this change deletes the package %s/%s, which is in use; a package that takes its addresses lacks its figures and settings; " +
-			"to rename it instead, add id: %s to its entry"
+			"to rename it instead, give its entry the ID %s"
 		if p := c.Before.Package(ref.ID); p != nil {
 			list = append(list, Effect{Kind: DeletedInUse, Text: fmt.Sprintf(text, p.Owner, p.Name, p.ID), loser: p})
 		}
@@ -61,6 +61,7 @@ func (c Change) markUsed(ctx context.Context, lists ...List) List {
 		key := [2]string{owner, pixelID}
 		ids, isKnown := requested[key]
 		if !isKnown {
+			c.Trial.unlock()
 			ids, err = c.Lookups.Packages(ctx, report.Selection{Owner: owner, PixelID: pixelID, From: since})
 			requested[key] = ids
 		}

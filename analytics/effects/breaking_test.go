@@ -50,7 +50,10 @@ func TestOnlyWhatHadRequestsInSevenDaysIsInUse(t *testing.T) {
 
 func TestStatisticsThatHangRefuseNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := Change{Refusable: true, Lookups: lookupFunc{packages: func(ctx context.Context, _ report.Selection) ([]string, error) {
+		isLocked := true
+		trial := &Trial{Unlock: func() func() { isLocked = false; return nil }}
+		c := Change{Refusable: true, Trial: trial, Lookups: lookupFunc{packages: func(ctx context.Context, _ report.Selection) ([]string, error) {
+			assert.False(t, isLocked, "other changes wait too")
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}}}

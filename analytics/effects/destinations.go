@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/filecheck"
@@ -18,9 +19,33 @@ type Trial struct {
 	tester *filecheck.Tester // nil if the trial has run, or if files aren't checked
 	found  List
 
-	// Unlock, if set, is called before the trial waits for other hosts, and the function that it returns afterwards. A caller that
-	// holds a lock can thus keep one slow host from delaying the changes of others.
+	// Unlock, if set, is called before [Of] waits for other hosts or for the statistics, and the function that it returns afterwards.
+	// A caller that holds a lock can thus keep one slow host from delaying the changes of others.
 	Unlock func() (lock func())
+
+	mu   sync.Mutex // guards lock
+	lock func()     // set while the caller's lock is released
+}
+
+// unlock releases the caller's lock, unless it is released. t may be nil.
+func (t *Trial) unlock() {
+	if t == nil || t.Unlock == nil {
+		return
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.lock == nil {
+		t.lock = t.Unlock()
+	}
+}
+
+// relock takes the caller's lock again, if it was released. All calls of unlock must have returned.
+func (t *Trial) relock() {
+	if t != nil && t.lock != nil {
+		t.lock()
+		t.lock = nil
+	}
 }
 
 // NewTrial returns a trial. It finds nothing if tester is nil.
@@ -52,8 +77,9 @@ func (c Change) destinations(ctx context.Context, preview func() (*catalog.View,
 		}
 	}
 
+	c.Trial.unlock()
 	var broken, untried List
-	for i, outcome := range c.Trial.try(ctx, moves) {
+	for i, outcome := range c.Trial.tester.Try(ctx, moves) {
 		p := view.Package(moves[i].PackageID)
 		switch {
 		case len(outcome.Broken) > 0:
@@ -67,14 +93,6 @@ func (c Change) destinations(ctx context.Context, preview func() (*catalog.View,
 
 	c.Trial.tester, c.Trial.found = nil, append(broken, untried...)
 	return c.Trial.found
-}
-
-func (t *Trial) try(ctx context.Context, moves []filecheck.Move) []filecheck.Outcome {
-	if t.Unlock != nil {
-		lock := t.Unlock()
-		defer lock()
-	}
-	return t.tester.Try(ctx, moves)
 }
 
 // movedPackages returns the IDs of the existing packages whose downloads the change may send elsewhere: by a new destination, or by

@@ -55,6 +55,7 @@ func Of(ctx context.Context, c Change) List {
 	lookup.Go(func() { unknownUse = c.markUsed(ctx, ended, collided, deleted) })
 	tried := c.destinations(ctx, preview)
 	lookup.Wait()
+	c.Trial.relock()
 
 	return slices.Concat(
 		ended,

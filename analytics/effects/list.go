@@ -1,6 +1,8 @@
 package effects
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 
@@ -61,6 +63,11 @@ type Effect struct {
 
 	loser  any  // the package, collection or pixel that loses an address; may be nil
 	isUsed bool // loser has had recent requests
+}
+
+// Digest identifies an effect across attempts of a change. It reveals no secret.
+func (e Effect) Digest() string {
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(cmp.Or(e.gist, e.Text))))
 }
 
 // List holds the effects of a change.

@@ -33,10 +33,12 @@ func IsForced(query url.Values) (bool, error) {
 
 // BreakingChange returns the error for a change with [effects.List.Breaking] effects.
 func BreakingChange(list effects.List) *Error {
-	texts := list.Breaking().Limit(maxBreaking).Texts()
+	breaking := list.Breaking().Limit(maxBreaking)
 	return &Error{
 		Status: http.StatusUnprocessableEntity, Code: CodeBreakingChange, Title: "the change would break downloads",
-		Message: texts[0] + ". Nothing was changed; to make the change anyway, send " + ForceParam + "=true",
-		Errors:  slicesx.Map(texts, func(text string) FieldError { return FieldError{Code: CodeBreakingChange, Message: text} }),
+		Message: breaking[0].Text + ". Nothing was changed; to make the change anyway, send " + ForceParam + "=true",
+		Errors: slicesx.Map(breaking, func(e effects.Effect) FieldError {
+			return FieldError{Code: CodeBreakingChange, Message: e.Text, Digest: e.Digest()}
+		}),
 	}
 }

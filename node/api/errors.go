@@ -51,6 +51,8 @@ type FieldError struct {
 	Field   string `json:"field,omitempty"` // such as packages[2].routes[0].incoming_path
 	Message string `json:"message"`
 	Fix     string `json:"fix,omitempty"` // what to write instead
+
+	Digest string `json:"digest,omitempty" doc:"With breaking-change: stays the same while the cause does, even if the message names other files"`
 }
 
 // problemDetails is the form of an [Error] outside of /v2/.

@@ -190,7 +190,7 @@ func TestOnlyPruningAPackageInUseNeedsForce(t *testing.T) {
 	renamed := strings.Replace(k.file("/dl/{version}/{file}", k.leadingTo("old")), "id: kite, name: kite", "name: glider", 1)
 	testwait.Until(t, "the warning about the package that another one replaces", func() bool {
 		said := k.run(t, renamed, "apply", "-f", "-", "--prune", "--dry-run")
-		return strings.Contains(said, "add id: kite") && strings.Contains(said, "refused without --force")
+		return strings.Contains(said, "the ID kite") && strings.Contains(said, "refused without --force")
 	})
 
 	k.run(t, "", "update", "package", "wind/sail", "incoming_path=/mast")
@@ -226,6 +226,7 @@ func TestARefusedChangeIsForcedOnlyIfTheUserAgreesToAllOfIt(t *testing.T) {
 	}{
 		"no":                      {[]string{"a"}, []bool{false}, false},
 		"yes":                     {[]string{"a", "a"}, []bool{true}, true},
+		"other files are named":   {[]string{"a: x", "a: y"}, []bool{true}, true},
 		"more breaks meanwhile":   {[]string{"a", "a and b"}, []bool{true, false}, false},
 		"the user agrees to that": {[]string{"a", "a and b", "a and b"}, []bool{true, true}, true},
 	} {
@@ -239,7 +240,8 @@ func TestARefusedChangeIsForcedOnlyIfTheUserAgreesToAllOfIt(t *testing.T) {
 			}
 
 			refusal, tt.refusals = tt.refusals[0], tt.refusals[1:]
-			return nil, &api.Error{Code: api.CodeBreakingChange, Errors: []api.FieldError{{Message: refusal}}}
+			cause, _, _ := strings.Cut(refusal, ":")
+			return nil, &api.Error{Code: api.CodeBreakingChange, Errors: []api.FieldError{{Message: refusal, Digest: cause}}}
 		}
 		in := insistence{ask: func(_ context.Context, question string) (answer bool) {
 			assert.Contains(t, question, "  "+refusal+"\n", name)

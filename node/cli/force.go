@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,10 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 )
 
@@ -36,7 +39,8 @@ func (f forceFlag) insistence(env *environment) *insistence {
 //
 // Others may change the catalog while a question waits. So after a yes, the change is only forced if its refusal is still the same.
 func (in *insistence) send(ctx context.Context, query url.Values, body io.Reader, send func(url.Values) (*http.Response, error)) (*http.Response, error) {
-	for agreed := ""; !in.force; {
+	var agreed []string
+	for !in.force {
 		resp, err := send(query)
 		refused, ok := errors.AsType[*api.Error](err)
 		if !ok || refused.Code != api.CodeBreakingChange {
@@ -46,14 +50,14 @@ func (in *insistence) send(ctx context.Context, query url.Values, body io.Reader
 			return nil, err
 		}
 
-		facts := factsOf(refused)
-		if facts == agreed {
+		causes := slicesx.Map(refused.Errors, func(e api.FieldError) string { return cmp.Or(e.Digest, e.Message) })
+		if agreed != nil && slices.Equal(causes, agreed) {
 			break
 		}
-		if err := in.confirm(ctx, facts); err != nil {
+		if err := in.confirm(ctx, factsOf(refused)); err != nil {
 			return nil, err
 		}
-		agreed = facts
+		agreed = causes
 	}
 
 	forced := url.Values{api.ForceParam: {"true"}}

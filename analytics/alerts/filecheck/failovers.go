@@ -24,8 +24,8 @@ func movedBetween(d Download, from, to destination) (movedDownload, bool) {
 	return movedDownload{d, from.withFailovers(), to.withFailovers()}, dropsFailover
 }
 
-// withFailovers returns a destination that answers like the first of its origins that is up. It asks them at the same time, because
-// one that hangs would leave no time for the next.
+// withFailovers returns a destination that also succeeds if it is down and its first failover that is up serves the download. It
+// asks all at the same time, because one that hangs would leave no time for the next.
 func (d destination) withFailovers() destination {
 	origins := append([]destination{d}, d.failovers...)
 	d.ask = func(ctx context.Context) int {
@@ -40,13 +40,15 @@ func (d destination) withFailovers() destination {
 			return answer
 		})
 
-		status := <-answers[0]
+		first := <-answers[0]
+		status := first
 		for i := 1; i < len(answers) && isDown(status); i++ {
-			if next := <-answers[i]; !isDown(next) {
-				status = next
-			}
+			status = <-answers[i]
 		}
-		return status
+		if isSuccess(status) {
+			return status
+		}
+		return first // errors name this host
 	}
 	return d
 }

@@ -37,6 +37,7 @@ func TestADownloadThatAFailoverServesIsGuarded(t *testing.T) {
 			"the failover of a living host goes": {[]string{"old.test", "new.test"}, []string{"old.test"}, nil},
 			"a dead host gets a failover":        {[]string{"closed.test"}, []string{"closed.test", "new.test"}, nil},
 			"a dead host gets another failover":  {[]string{"closed.test", "old.test"}, []string{"closed.test", "new.test"}, nil},
+			"a dead host's failover is mistyped": {[]string{"closed.test", "old.test"}, []string{"closed.test", "private.test"}, []int{refusesConnection}},
 			"a move from a host that hangs":      {[]string{"silent.test", "old.test"}, []string{"private.test"}, []int{Denies}},
 			"a mistyped host beside a failover":  {[]string{"old.test"}, []string{"closed.test", "old.test"}, []int{refusesConnection}},
 		} {

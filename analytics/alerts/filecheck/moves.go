@@ -194,7 +194,7 @@ func (m *moves) recheck(ctx context.Context, now time.Time) {
 		to, isServed := m.opts.Tester.destinationOf(m.routes, withServingPackage(m.routes, b.Download))
 		hosts[i], statuses[i] = to.host, http.StatusOK
 		if isServed && now.Sub(b.since) < trialPeriod {
-			group.Go(func() { statuses[i] = to.ask(ctx) })
+			group.Go(func() { statuses[i] = to.withFailovers().ask(ctx) })
 		}
 	}
 	group.Wait()
