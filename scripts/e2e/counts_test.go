@@ -232,7 +232,7 @@ networks: [{cidr: 0.0.0.0/0, network_type: business, company: Widgets, company_d
 	h.owner = "apex"
 	change("organization renamed", "PATCH", "/v2/organizations/acme", `{"name":"apex"}`)
 	h.owner = "orbit"
-	change("transferred", "POST", "/v2/packages/apex/"+h.id+"/transfer", `{"owner":"orbit"}`)
+	change("transferred", "POST", "/v2/packages/apex/"+h.id+"/transfer?force=true", `{"owner":"orbit"}`)
 	if got := h.request("GET", "/v1/reports/apex/totals", ""); !strings.Contains(got, `"downloads":0`) {
 		t.Errorf("the previous owner still has %s", got)
 	}

@@ -52,7 +52,7 @@ func TestCorrectionsFollowThePackage(t *testing.T) {
 	n.awaitRows(5, "owner = 'meadow' and uncounted = 'excluded'")
 
 	t.Log("a variable is erased after its package and owner were deleted, and their exclusions still apply")
-	n.applies("organizations: [{name: meadow}]", "2 to delete", "--prune")
+	n.applies("organizations: [{name: meadow}]", "2 to delete", "--prune", "--force")
 	n.prints("delete organization meadow")
 	n.prints("create erasure meadow package=rocket variable=build --yes")
 	n.awaitRows(1, "path = '/nightly/{build}/rocket.tgz' and variables['build'] is null")

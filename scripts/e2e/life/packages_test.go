@@ -118,7 +118,7 @@ func (w *world) recreateOwner() bool {
 	packages := filter(w.model.present(), func(p pkg) bool { return p.owner == owner })
 
 	empty := w.write("empty.yaml", []byte("organizations: [{name: "+owner+"}]\n"))
-	w.run(w.anyNode(), "apply", "--prune", "--file", empty)
+	w.run(w.anyNode(), "apply", "--prune", "--force", "--file", empty)
 	w.run(w.anyNode(), "delete", "organization", owner)
 
 	w.run(w.anyNode(), "create", "organization", "name="+owner)
