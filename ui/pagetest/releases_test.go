@@ -99,7 +99,11 @@ func TestProblemsOfReleasesAreOnlyForPeopleWithAccess(t *testing.T) {
 		}
 	}
 	s.readOnly()
-	for _, path := range []string{withdrawn, undoPath, confirmPath, installerPath, aptPath, aptKeysPath} {
+	for _, path := range []string{withdrawn, undoPath, confirmPath, aptKeysPath} {
+		s.submit(path, form, http.StatusForbidden)
+	}
+	form.Set("version", fmt.Sprint(before.Version)) // in these forms, that of the package
+	for _, path := range []string{installerPath, aptPath} {
 		s.submit(path, form, http.StatusForbidden)
 	}
 	if s.agent() != before {
