@@ -52,7 +52,7 @@ func TestAMistypedDestinationIsNamedAndBecomesAProblem(t *testing.T) {
 	awaitText(t, "lacks /linux.tgz", dryRun)
 	awaitText(t, "lacks the tag 1.2", dryRun)
 
-	n.apply(catalogAt(host, "typo"))
+	n.must("POST", "/v1/apply?force=true", catalogAt(host, "typo"))
 	awaitText(t, "has broken downloads of 2 packages", n.shows("/v1/health"))
 
 	n.apply(catalogAt(host, "old"))
