@@ -15,13 +15,13 @@ import (
 
 func TestResponseNamesWhatIsMissing(t *testing.T) {
 	const at = "2026-11-02T09:30:00Z"
-	want := wire.Missing{Packages: []string{"Rocket", "skates"}, Pixels: []string{"blog"}}
+	want := wire.Missing{Packages: []string{"Glider", "skates"}, Pixels: []string{"blog"}}
 	for name, body := range map[string]string{
-		"table": "id,time,package,pixel\n1,AT,rocket,\n2,AT,Rocket,\n3,AT,skates,\n4,AT,skates,\n5,AT,rocket,blog\n6,AT,,\n",
+		"table": "id,time,package,pixel\n1,AT,rocket,\n2,AT,Glider,\n3,AT,skates,\n4,AT,skates,\n5,AT,rocket,blog\n6,AT,,\n",
 		"export with IDs and names": "id,time,package,package_name,pixel,pixel_name,counted\n" +
-			"1,AT,p1,rocket,,,true\n2,AT,p2,Rocket,,,true\n3,AT,p3,skates,,,true\n4,AT,,,x1,blog,true\n",
+			"1,AT,p1,rocket,,,true\n2,AT,p2,Glider,,,true\n3,AT,p3,skates,,,true\n4,AT,,,x1,blog,true\n",
 		"lines of JSON": `{"$time":"AT","$package":"rocket"}
-{"$time":"AT","$package":"Rocket"}
+{"$time":"AT","$package":"Glider"}
 {"$time":"AT","$package":"skates"}
 {"$time":"AT","$tracking_pixel":"blog"}
 {"$time":"AT"}
