@@ -21,6 +21,7 @@ import (
 type setupCommand struct {
 	remote
 	output
+	forceFlag
 	Name        string        `arg:"" optional:"" help:"Domain at which people reach the gateway, such as get.example.org. The admin pages are then public at /admin. Without it, the command asks, or checks the one that is set."`
 	IP          string        `name:"ip" env:"-" help:"Public IP address for the DNS record, if the node doesn't know it." placeholder:"ADDR"`
 	LetsEncrypt *bool         `name:"lets-encrypt" env:"-" negatable:"" help:"Get certificates from Let's Encrypt, and accept its terms. Default: the command asks."`
@@ -35,6 +36,7 @@ var errChecksPending = errors.New("the address is stored, but not all checks pas
 
 func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 	if c.Local {
+		c.insists = c.insistence(env)
 		return c.removeAddress(ctx, env.stdout)
 	}
 

@@ -58,6 +58,7 @@ func (t *Table) EndedAddresses(view *catalog.View, cmd *catalog.Command) (ended 
 
 	for i := range cmd.Ops {
 		ended = append(ended, t.endedAtFormerName(view, after, takenName(view, &cmd.Ops[i]))...)
+		ended = append(ended, t.endedWithHosts(view, after, &cmd.Ops[i])...)
 	}
 	return ended
 }
@@ -74,7 +75,7 @@ func (t *Table) mayEndAddresses(view *catalog.View, ops []catalog.Op) bool {
 		case op.Pixel != nil:
 			after = op.Pixel
 		case op.Delete == nil:
-			return takenName(view, &op) != ""
+			return takenName(view, &op) != "" || endsHosts(view, &op)
 		}
 
 		ref, _ := op.Target()

@@ -110,3 +110,15 @@ func commandFor(t *testing.T, view *catalog.View, file string) *catalog.Command 
 	require.Empty(t, problems, "problems of the catalog file")
 	return plan.Commands(0, catalog.NewID)[0]
 }
+
+func TestADomainThatStopsBeingServedEndsItsAddresses(t *testing.T) {
+	store := catalog.NewStore()
+	routes := applyFile(t, store, "packages: [{name: kite, type: file, domains: [w.test], incoming_path: /a}, {name: sail, type: file, incoming_path: /b}]")
+
+	domain := *store.View().ServingDomain("w.test")
+	domain.State, domain.Code = catalog.Pending, catalog.NewID()
+	cmd := catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, catalog.Op{Domain: &domain})
+
+	ended := routes.EndedAddresses(store.View(), cmd)
+	require.Equal(t, []string{"w.test/a"}, slicesx.Map(ended, func(e table.EndedAddress) string { return e.Address }))
+}
