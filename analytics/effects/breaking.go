@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // usePeriod is how long a request keeps the addresses of its package or pixel in use.
@@ -19,22 +20,25 @@ func (l List) Breaking() List {
 	return slices.DeleteFunc(slices.Clone(l), func(e Effect) bool { return e.Kind != BrokenDownloads && !e.isUsed })
 }
 
-// deletedPackages returns an effect for each deleted package. It matters even if another package takes all its addresses, as after
+// deletedInUse returns an effect for each deleted package. It matters even if another package takes all its addresses, as after
 // a change of the name in a file: withdrawn versions would be served again, and anyone could post events.
-func (c Change) deletedPackages() (list List) {
+func (c Change) deletedInUse() List {
+	const text = "this change deletes the package %s/%s, which is in use; a package that takes its addresses lacks its figures and settings; " +
+		"to rename it instead, give its entry the ID %s"
+	return slicesx.Map(c.deletedPackages(), func(p *catalog.Package) Effect {
+		return Effect{Kind: DeletedInUse, Text: fmt.Sprintf(text, p.Owner, p.Name, p.ID), loser: p}
+	})
+}
+
+// deletedPackages returns the packages that the change deletes.
+func (c Change) deletedPackages() (packages []*catalog.Package) {
 	for i := range c.Command.Ops {
 		ref := c.Command.Ops[i].Delete
-		if ref == nil || ref.Kind != catalog.KindPackage {
-			continue
-		}
-
-		const text = "this change deletes the package %s/%s, which is in use; a package that takes its addresses lacks its figures and settings; " +
-			"to rename it instead, give its entry the ID %s"
-		if p := c.Before.Package(ref.ID); p != nil {
-			list = append(list, Effect{Kind: DeletedInUse, Text: fmt.Sprintf(text, p.Owner, p.Name, p.ID), loser: p})
+		if ref != nil && ref.Kind == catalog.KindPackage && c.Before.Package(ref.ID) != nil {
+			packages = append(packages, c.Before.Package(ref.ID))
 		}
 	}
-	return list
+	return packages
 }
 
 // withOtherLosers returns the effects whose losers aren't those of the reported effects.

@@ -1,7 +1,6 @@
 package effects
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -31,9 +30,9 @@ func (c Confirmation) Check(list List) error {
 		return nil
 	}
 
-	texts := slicesx.Map(serious, func(e Effect) string { return cmp.Or(e.gist, e.Text) })
-	slices.Sort(texts)
-	digest := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", texts)))
+	digests := slicesx.Map(serious, Effect.Digest)
+	slices.Sort(digests)
+	digest := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", digests)))
 	if digest == c.Digest {
 		return nil
 	}

@@ -47,7 +47,7 @@ func Of(ctx context.Context, c Change) List {
 
 	ended, collided := Preview(c), collisions(c.Before, c.Table, c.Caller, c.Table.NewCollisions(c.Before, cmd))
 
-	deleted := c.deletedPackages()
+	deleted := c.deletedInUse()
 
 	// Both wait for others, and share the promised time.
 	var unknownUse List

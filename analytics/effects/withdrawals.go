@@ -13,13 +13,8 @@ const maxVersions = 3
 
 // deletedDecisions returns the withdrawals that end with deleted packages.
 func (c Change) deletedDecisions() (list List) {
-	for i := range c.Command.Ops {
-		ref := c.Command.Ops[i].Delete
-		if ref == nil || ref.Kind != catalog.KindPackage {
-			continue
-		}
-		p := c.Before.Package(ref.ID)
-		if p != nil && p.HasWithdrawals() && !c.createsAgain(p) {
+	for _, p := range c.deletedPackages() {
+		if p.HasWithdrawals() && !c.createsAgain(p) {
 			list = append(list, endedWithdrawals(p))
 		}
 	}
