@@ -19,6 +19,7 @@ type applyCommand struct {
 	remote
 	forceFlag
 	Files  []string `name:"file" short:"f" type:"paths" sep:"none" required:"" env:"-" predictor:"file" help:"Catalog file, a folder of them, or - for standard input. Can be repeated." placeholder:"FILE"`
+	More   []string `arg:"" optional:"" type:"paths" name:"more" env:"-" predictor:"file" help:"Further files, as the shell makes them of -f catalog/*.yaml."`
 	Format string   `env:"-" default:"catalog" enum:"catalog,manifest" help:"Format of the file: catalog, or manifest for a gateway manifest."`
 	Owner  string   `env:"-" help:"Owner of entries that don't specify one. Default for manifests: default." placeholder:"OWNER"`
 	Prune  bool     `env:"-" help:"For owners in the file, also delete objects that are not in it."`

@@ -58,7 +58,7 @@ func (c *applyCommand) upload(ctx context.Context, env *environment) (upload, er
 func (c *applyCommand) paths(warnings io.Writer) ([]string, error) {
 	var files pathSet
 	var skipped []string
-	for _, path := range c.Files {
+	for _, path := range slices.Concat(c.Files, c.More) {
 		if path == "-" || !isFolder(path) {
 			files.add(path)
 			continue
