@@ -168,10 +168,21 @@ type Redirect struct {
 	Path      string `json:"path"`
 	Version   string `json:"version,omitempty"` // of the last download
 
+	Values []string `json:"values,omitempty"` // of [Query.WithValuesOf], in its order; "" if the downloads lack one
+
 	// The fields below are from the download with the fewest variables.
 	Domain    string   `json:"domain"`
 	Variables []string `json:"variables"` // names
 	UserAgent string   `json:"user_agent"`
+}
+
+// textsOf returns the values of a VARCHAR[] column, or nil if it is empty.
+func textsOf(column []any) (texts []string) {
+	for _, value := range column {
+		text, _ := value.(string)
+		texts = append(texts, text)
+	}
+	return texts
 }
 
 // Redirects returns the files of the query to which several clients were redirected, most downloads first. It leaves out paths
@@ -185,22 +196,24 @@ func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redi
 	q.names = r.names(ctx)
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {
 		var s Statement
-		s.Add(`SELECT package_id, path, coalesce(version, ''),
+		s.Add(`SELECT package_id, path, coalesce(version, ''), selected,
 			coalesce(example.domain, ''), coalesce(example.names, []), coalesce(example.agent, '') FROM (
 			SELECT package_id, path, count(*) AS downloads, arg_max(version, time) AS version,
-				arg_min({'domain': domain, 'names': map_keys(variables), 'agent': user_agent}, coalesce(cardinality(variables), 0)) AS example`)
+				arg_min({'domain': domain, 'names': map_keys(variables), 'agent': user_agent}, coalesce(cardinality(variables), 0)) AS example,
+				[]::VARCHAR[]`)
+		for _, name := range q.WithValuesOf {
+			s.Add(` || [coalesce(variables[?], '')]`, name)
+		}
+		s.Add(` AS selected`)
 		s.from(p, q)
-		s.Add(downloads+` AND path IS NOT NULL GROUP BY package_id, path HAVING min(origin_id) <> max(origin_id))
+		s.Add(downloads+` AND path IS NOT NULL GROUP BY package_id, path, selected HAVING min(origin_id) <> max(origin_id))
 			ORDER BY downloads DESC, package_id, path LIMIT ?`, rowLimit(limit))
 
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var f Redirect
-			var names []any
-			err := rows.Scan(&f.PackageID, &f.Path, &f.Version, &f.Domain, &names, &f.UserAgent)
-			for _, name := range names {
-				text, _ := name.(string)
-				f.Variables = append(f.Variables, text)
-			}
+			var values, names []any
+			err := rows.Scan(&f.PackageID, &f.Path, &f.Version, &values, &f.Domain, &names, &f.UserAgent)
+			f.Values, f.Variables = textsOf(values), textsOf(names)
 			list = append(list, f)
 			return err
 		})

@@ -139,6 +139,10 @@ func TestRedirectsExcludeFilesOfASingleClient(t *testing.T) {
 
 	got, err = r.Redirects(t.Context(), report.Query{From: noon}, 1)
 	compareResults(t, "the first", got, want[:1], err)
+
+	got, err = r.Redirects(t.Context(), report.Query{From: noon, WithValuesOf: []string{"version", "os"}}, 1)
+	want[0].Values = []string{"x", ""}
+	compareResults(t, "with values", got, want[:1], err)
 }
 
 func TestAFileFailsUntilItsOwnPathWorks(t *testing.T) {

@@ -47,6 +47,9 @@ type Query struct {
 	// WithTags makes [Reader.Redirects] list the tags of images instead of files.
 	WithTags bool `json:",omitempty"`
 
+	// WithValuesOf makes [Reader.Redirects] tell downloads apart by the values of these variables, and return the values.
+	WithValuesOf []string `json:",omitempty"`
+
 	// WithTotal makes [Reader.Top] set each row's Total to the count of the whole query, without reading anything twice. It stays
 	// zero where [Changes.Total] does, and for [ByVariable].
 	WithTotal bool `json:",omitempty"`

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/config"
@@ -71,8 +72,10 @@ func yamlOrNull(text string) string {
 }
 
 // serves reports whether a client gets the file.
-func (k *busyKite) serves(t *testing.T, client string) bool {
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, k.gateway+kiteFile, nil)
+func (k *busyKite) serves(t *testing.T, client string) bool { return k.servesAt(t, client, kiteFile) }
+
+func (k *busyKite) servesAt(t *testing.T, client, target string) bool {
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, k.gateway+target, nil)
 	require.NoError(t, err)
 	request.Host = "get.wind.test"
 	request.Header.Set("X-Forwarded-For", client)
@@ -253,4 +256,31 @@ func TestARefusedChangeIsForcedOnlyIfTheUserAgreesToAllOfIt(t *testing.T) {
 		assert.Equal(t, tt.isForced, err == nil, "%s: the change is forced; error: %v", name, err)
 		assert.Empty(t, tt.answers, "%s: unused answers", name)
 	}
+}
+
+func TestARouteWithAQueryIsTriedWithItsDownloads(t *testing.T) {
+	k := startBusyKite(t)
+	const path = "/get?v={version}&name={file}"
+	k.run(t, k.file(path, k.leadingTo("old")), "apply", "-f", "-", "--force")
+	for _, client := range []string{"192.0.2.1", "198.51.100.1"} {
+		require.True(t, k.servesAt(t, client, "/get?name=kite.tgz&v=1.2"))
+	}
+
+	testwait.Until(t, "the dry run's warning", func() bool {
+		return strings.Contains(k.run(t, k.file(path, k.leadingTo("typo")), "apply", "-f", "-", "--dry-run"), "lacks /get?v=1.2&name=kite.tgz")
+	})
+	k.run(t, k.file(path, k.leadingTo("new")), "apply", "-f", "-")
+}
+
+func TestRemovingTheGatewaysAddressIsRefusedWhileItsHostsAreInUse(t *testing.T) {
+	k := startBusyKite(t, func(c *config.Config) { c.BaseDomain = catalog.LocalBase })
+	k.run(t, "", "update", "package", "wind/kite", `domains:=["get.wind.test", "default_host"]`)
+	response, text := exchange(t, k.socket, "PUT", "http://node/v1/address", "application/json", `{"name": "gate.wind.test"}`)
+	require.Less(t, response.StatusCode, http.StatusBadRequest, text)
+	k.awaitDownloads(t)
+
+	code, _, stderr := runWithInput(t, "", "setup", "--local", "--data-dir", k.dir)
+	require.NotEqual(t, exitDone, code, "exit code of setup --local")
+	assert.Contains(t, stderr, "wind.gateway.gate.wind.test/dl/{version}/{file}")
+	k.run(t, "", "setup", "--local", "--force")
 }

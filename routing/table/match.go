@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -195,6 +196,16 @@ func (m *Match) HasMirrors() bool { return m.Rule.mirrors > 0 }
 // general URLs.
 func (m *Match) Prefer(client catalog.Place) {
 	m.mirrors = catalog.MirrorsFor(m.mirrors[:0], m.Rule.Route.Mirrors, client)
+}
+
+// PreferListed is like [Match.Prefer], for the mirrors that have an entry in their [catalog.Mirror.For].
+func (m *Match) PreferListed(clients string) {
+	m.mirrors = m.mirrors[:0]
+	for i := range m.Rule.mirrors {
+		if slices.Contains(m.Rule.Route.Mirrors[i].For, clients) {
+			m.mirrors = append(m.mirrors, i)
+		}
+	}
 }
 
 // Origins returns the number of outgoing URLs, including failovers. It is zero for a route that

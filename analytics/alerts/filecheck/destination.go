@@ -26,7 +26,13 @@ import (
 // Download is a file or a tag that several clients have downloaded, or that belongs to the latest release.
 type Download struct {
 	report.Redirect
-	Platform string // selects one of the route's URLs for platforms; empty for the general URL
+	audience
+}
+
+// audience is a group of clients for which a route may have its own URL. The zero value selects the general URL.
+type audience struct {
+	Platform string
+	Place    string // an entry of [catalog.Mirror.For]
 }
 
 // destination is where the gateway sends the clients of a download.
@@ -39,6 +45,7 @@ type destination struct {
 	ask func(ctx context.Context) int
 
 	onlyCounts bool // the route has no outgoing URL
+	isMirror   bool
 	failovers  []destination
 }
 
@@ -99,6 +106,7 @@ func (t *Tester) routeDestination(routes *table.Table, d Download, i int) (desti
 		return destination{}, false
 	}
 	m.ChoosePlatform(d.Platform)
+	m.PreferListed(d.Place)
 
 	if m.Origins() == 0 {
 		ask := func(context.Context) int { return noOutgoingURL }
@@ -125,7 +133,7 @@ func (t *Tester) routeDestination(routes *table.Table, d Download, i int) (desti
 		return status
 	}
 
-	found := destination{address: unresolved, host: host, route: m.Rule.Route.ID, ask: ask}
+	found := destination{address: unresolved, host: host, route: m.Rule.Route.ID, ask: ask, isMirror: i < m.Mirrors()}
 	if next, ok := t.routeDestination(routes, d, i+1); ok {
 		found.failovers = append([]destination{next}, next.failovers...)
 	}

@@ -10,11 +10,14 @@ import (
 
 // movedBetween returns how to compare two destinations of a download, or false if the change can't break it.
 //
-// A failover may be what serves the download today, so the old failovers count. A new first origin must work by itself.
+// A failover may be what serves the download today, so the old failovers count. A new first origin must work by itself. A mirror
+// may be down, because its clients then get the general origin.
 func movedBetween(d Download, from, to destination) (movedDownload, bool) {
 	switch {
 	case from.onlyCounts, to.onlyCounts && to.route == from.route: // a route that loses its URL is reported as an ended address
 		return movedDownload{}, false
+	case from.address != to.address && to.isMirror:
+		return movedDownload{d, from.withFailovers(), to.withFailovers()}, true
 	case from.address != to.address:
 		return movedDownload{d, from.withFailovers(), to}, true
 	}

@@ -23,7 +23,8 @@ func matchRoute(routes *table.Table, clients *useragent.Recognizer, f report.Red
 	if h == nil || mayBeTruncated || isChart {
 		return false
 	}
-	if !h.Match(f.Path, "", m) {
+	path, query, _ := strings.Cut(f.Path, "?") // only a trial adds a query
+	if !h.Match(path, query, m) {
 		return false
 	}
 

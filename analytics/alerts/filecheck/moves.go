@@ -250,7 +250,7 @@ func (m *moves) adoptRecorded(ctx context.Context, now time.Time) {
 	for _, f := range failures {
 		key := brokenKey{f.PackageID, f.Path}
 		if f.Moved && m.broken[key] == nil {
-			download := Download{report.Redirect{PackageID: f.PackageID, Path: f.Path, Domain: f.Domain, Version: f.Version}, f.Platform}
+			download := Download{report.Redirect{PackageID: f.PackageID, Path: f.Path, Domain: f.Domain, Version: f.Version}, audience{Platform: f.Platform}}
 			m.broken[key] = &brokenDownload{Broken: Broken{download, f.Origin, f.Status}, since: f.Since, recorded: f.Last}
 		}
 	}

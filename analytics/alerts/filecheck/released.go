@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -66,13 +65,13 @@ func programsFirst(names []string) []string {
 	return append(slices.DeleteFunc(names, releases.IsCompanion), companions...)
 }
 
-// pathTo returns a path without a query at which a route leads to one of the URLs of a file, or "".
+// pathTo returns a path and query at which a route leads to one of the URLs of a file, or "".
 func pathTo(route catalog.Route, locations []string) string {
 	// A short link's path is worth trying even if it leads to another version, or to another file on some platforms.
 	route.Version, route.PlatformURLs = "", nil
 
 	for _, location := range locations {
-		if path := releases.PathOf(&route, location); path != "" && !strings.Contains(path, "?") {
+		if path := releases.PathOf(&route, location); path != "" {
 			return path
 		}
 	}

@@ -31,6 +31,9 @@ func TestQuietPackageIsTriedWithItsLatestRelease(t *testing.T) {
 	at := func(folder string) *catalog.Package {
 		return filesAt("/dl/{version}/{file}", folder+"v{version}/{file}")
 	}
+	byQuery := func(folder string) *catalog.Package {
+		return filesAt("/dl?v={version}&f={file}", folder+"v{version}/{file}")
+	}
 	withdrawn := func(p *catalog.Package) *catalog.Package {
 		p.Withdrawn = []catalog.Withdrawal{{Version: "1.2", Reason: "broken"}}
 		return p
@@ -62,6 +65,9 @@ func TestQuietPackageIsTriedWithItsLatestRelease(t *testing.T) {
 		"downloads take its place": {from: at(forge), to: at("new.test/"), downloaded: []string{"/dl/1.1/rocket-linux.tgz"}, lacking: []string{"new.test/v1.2"}},
 		"only guesses of scanners": {
 			from: at(forge), to: at("private.test/"), downloaded: []string{"/dl/x/.env"}, lacking: []string{forge + "vx"}, want: "private.test 403 " + file,
+		},
+		"the query selects the file": {
+			from: byQuery(forge), to: byQuery("private.test/"), want: "private.test 403 /dl?v=1.2&f=rocket-linux.tgz",
 		},
 		"quiet route of a busy package": {
 			from: twoRoutes(forge), to: twoRoutes("new.test/"), downloaded: []string{"/busy/a.tgz"}, lacking: []string{"new.test/v"}, want: "new.test 404 " + file,

@@ -87,7 +87,7 @@ func Destinations(p *catalog.Package) string {
 		fmt.Fprintln(&b, p.FirstMatch)
 		for i := range p.Routes {
 			r := &p.Routes[i]
-			fmt.Fprintln(&b, r.Domain, r.IncomingPath, r.Version, r.PlatformURLs)
+			fmt.Fprintln(&b, r.Domain, r.IncomingPath, r.Version, r.PlatformURLs, r.Mirrors)
 			if r.OutgoingURL != nil {
 				fmt.Fprintln(&b, *r.OutgoingURL, r.FailoverOrigins)
 			}
@@ -222,7 +222,13 @@ func (t *Tester) downloads(ctx context.Context, move Move) ([]report.Redirect, e
 	}
 
 	q := report.Query{Owner: p.Owner, PackageID: p.ID, From: time.Now().Add(-trialPeriod), WithTags: p.Image != nil}
-	return t.opts.Reports.Redirects(ctx, q, maxFiles)
+	downloads, err := t.opts.Reports.Redirects(ctx, q, maxFiles)
+	if err != nil {
+		return nil, err
+	}
+
+	withQueries, err := t.downloadsWithQueries(ctx, p, q)
+	return append(downloads, withQueries...), err
 }
 
 // Popular returns the path of a package's most frequent recent download, or "" if there is none.
@@ -245,14 +251,18 @@ type movedDownload struct {
 // choose returns up to [maxCandidates] downloads whose destination changes. It takes them from all outgoing URLs in turn, so that a busy
 // route doesn't hide a mistake in a quiet one.
 func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload {
-	platforms := platformsOf(move)
+	audiences := audiencesOf(move)
 	rounds := make([][]movedDownload, maxCandidates)
-	taken := map[[2]string]int{} // by route and platform
-	seen := map[string]bool{}    // several paths may lead to one file
+	type outgoingURL struct {
+		route string
+		audience
+	}
+	taken := map[outgoingURL]int{}
+	seen := map[string]bool{} // several paths may lead to one file
 
 	for _, r := range downloads {
-		for _, platform := range platforms {
-			d := Download{r, platform}
+		for _, clients := range audiences {
+			d := Download{r, clients}
 			from, wasServed := t.destinationOf(move.Before, d)
 			to, isServed := t.destinationOf(move.After, withServingPackage(move.After, d))
 			if !wasServed || !isServed {
@@ -263,7 +273,7 @@ func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload 
 				continue
 			}
 
-			file, outgoing := to.address+" "+path.Base(r.Path), [2]string{to.route, platform}
+			file, outgoing := to.address+" "+path.Base(r.Path), outgoingURL{to.route, clients}
 			if round := taken[outgoing]; round < maxCandidates && !seen[file] {
 				rounds[round] = append(rounds[round], moved)
 				taken[outgoing]++
@@ -279,24 +289,31 @@ func (t *Tester) choose(move Move, downloads []report.Redirect) []movedDownload 
 // withServingPackage returns a download with the package whose route serves its path, which may have taken it from another one.
 func withServingPackage(routes *table.Table, d Download) Download {
 	var m table.Match
+	requested, query, _ := strings.Cut(d.Path, "?")
 	p, h := routes.PackageByID(d.PackageID), routes.Host(d.Domain)
-	if p != nil && p.Type == catalog.File && h != nil && h.Match(d.Path, "", &m) && m.Rule.Package != nil {
+	if p != nil && p.Type == catalog.File && h != nil && h.Match(requested, query, &m) && m.Rule.Package != nil {
 		d.PackageID = m.Rule.Package.ID
 	}
 	return d
 }
 
-// platformsOf returns "" for the general URLs, followed by the platforms that have their own before or after a move.
-func platformsOf(move Move) []string {
-	platforms := map[string]bool{"": true}
+// audiencesOf returns the general audience, followed by those that have their own URLs before or after a move. One place stands for
+// all clients of a mirror.
+func audiencesOf(move Move) []audience {
+	audiences := map[audience]bool{{}: true}
 	for _, p := range []*catalog.Package{move.Before.PackageByID(move.PackageID), move.After.PackageByID(move.PackageID)} {
 		for i := 0; p != nil && i < len(p.Routes); i++ {
 			for platform := range p.Routes[i].PlatformURLs {
-				platforms[platform] = true
+				audiences[audience{Platform: platform}] = true
+			}
+			for _, mirror := range p.Routes[i].Mirrors {
+				audiences[audience{Place: mirror.For[0]}] = true
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(platforms))
+	return slices.SortedFunc(maps.Keys(audiences), func(a, b audience) int {
+		return cmp.Or(cmp.Compare(a.Place, b.Place), cmp.Compare(a.Platform, b.Platform))
+	})
 }
 
 // comparison collects what the old and new destinations of one move say.

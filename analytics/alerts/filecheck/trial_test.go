@@ -232,6 +232,11 @@ func TestTrialFindsWhatOnlyTheOldDestinationServes(t *testing.T) {
 	at := func(host string) *catalog.Package { return filesAt("/dl/{file}", host+"/{file}") }
 	forWindows := at("old.test")
 	forWindows.Routes[0].PlatformURLs = map[string]string{"windows": "https://private.test/{file}"}
+	mirrored := func(host string) *catalog.Package {
+		p := at("old.test")
+		p.Routes[0].Mirrors = []catalog.Mirror{{For: []string{"CN"}, Origin: "https://" + host + "/{file}"}}
+		return p
+	}
 
 	const file, tag, wheel = "/dl/a.tgz", "/v2/acme/rocket/manifests/1.2", "/simple/rocket/rocket-1.0%2Bcpu.tar.gz"
 	for name, tt := range map[string]struct {
@@ -252,6 +257,10 @@ func TestTrialFindsWhatOnlyTheOldDestinationServes(t *testing.T) {
 		"new host limits":       {from: at("old.test"), to: at("limited.test"), path: file, want: "limited.test is silent"},
 		"old host hangs":        {from: at("silent.test"), to: at("private.test"), path: file, want: "silent.test is silent"},
 		"away from a dead host": {from: at("silent.test"), to: at("new.test"), path: file},
+		"complete mirror":       {from: at("old.test"), to: mirrored("new.test"), path: file},
+		"mirror lacks the file": {from: at("old.test"), to: mirrored("new.test"), path: file, lacking: []string{"new.test"}, want: "new.test 404 " + file},
+		"mirror is down":        {from: at("old.test"), to: mirrored("closed.test"), path: file},
+		"bad mirror is removed": {from: mirrored("private.test"), to: at("old.test"), path: file},
 		"connection refused":    {from: at("old.test"), to: at("closed.test"), path: file, want: "closed.test 521 " + file},
 		"no TLS":                {from: at("old.test"), to: at("plain.test"), path: file, want: "plain.test 525 " + file},
 		"invalid certificate":   {from: at("old.test"), to: at("untrusted.test"), path: file, want: "untrusted.test 526 " + file},
