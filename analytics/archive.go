@@ -129,19 +129,19 @@ var (
 )
 
 // ProbeArchive tests whether this node can write an archive with the given setting; see [archive.Probe].
-func (a *Analytics) ProbeArchive(ctx context.Context, setting ArchiveSetting) (isPublic bool, err error) {
+func (a *Analytics) ProbeArchive(ctx context.Context, setting ArchiveSetting) (err error) {
 	switch {
 	case a.store == nil:
-		return false, errNothingToArchive
+		return errNothingToArchive
 	case a.store.HoldsRows():
-		return false, errHoldsRows
+		return errHoldsRows
 	}
 
 	options := a.archiver.options
 	options.Passphrase = setting.Passphrase
 	options.Destination, err = setting.Bucket.Open(a.archiver.transport)
 	if err != nil {
-		return false, err
+		return err
 	}
 	return archive.Probe(ctx, options)
 }

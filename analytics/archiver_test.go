@@ -94,7 +94,7 @@ func TestTheArchiveFollowsItsSetting(t *testing.T) {
 	testwait.Until(t, "it is forgotten with the setting", func() bool { return savedFailure() == "" })
 
 	require.NoError(t, n.store.HoldRows(true))
-	if _, err := n.ProbeArchive(t.Context(), *at("good")); !errors.Is(err, errHoldsRows) {
+	if err := n.ProbeArchive(t.Context(), *at("good")); !errors.Is(err, errHoldsRows) {
 		t.Errorf("error of probing the archive while the store holds its rows: got %v, want %v", err, errHoldsRows)
 	}
 }

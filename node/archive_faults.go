@@ -16,6 +16,8 @@ import (
 
 const onSafeguards = "on the Safeguards page, or with `tallygate safeguards`"
 
+const needsNoKeys = "’s bucket has answered a request without keys"
+
 // archiveFaults returns the faults of the archive that this node writes, of the archive setting in the catalog, and
 // of former archives.
 func (n *clusterLayer) archiveFaults() faultList {
@@ -33,7 +35,10 @@ func (n *clusterLayer) archiveFaults() faultList {
 		merge = n.mergeRemedy(stored.Value.URL)
 	}
 
-	if state.Error != "" {
+	switch {
+	case state.IsPublic:
+		faults = append(faults, problems.Fault{Kind: problems.BucketPublic, Detail: "the archive" + needsNoKeys, OfSafeguard: fromCatalog})
+	case state.Error != "":
 		faults = append(faults, problems.Fault{Kind: problems.ArchiveFails, Detail: state.Error, Remedy: repair, At: state.FailingSince, OfSafeguard: fromCatalog})
 	}
 	if state.TableError != "" {

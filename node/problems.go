@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
+	"github.com/tallygate/tallygate/analytics/archive"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/retention"
@@ -128,7 +129,9 @@ func (n *clusterLayer) serviceFaults() (faults faultList) {
 	faults.addErr(problems.RecordingStopped, n.analytics.Ready(), "")
 	faults.addErr(problems.StoreFails, n.analytics.StoreErr(), n.storeRemedy())
 
-	if err := n.exportErr.Load(); err != nil {
+	if err := n.exportErr.Load(); err != nil && errors.Is(*err, archive.ErrPublic) {
+		faults.add(problems.BucketPublic, "the export"+needsNoKeys, "")
+	} else if err != nil {
 		faults.addErr(problems.ExportFails, *err, "")
 	}
 	faults.add(problems.SafeguardsPaused, n.pausedSafeguards(), "")

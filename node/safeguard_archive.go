@@ -91,22 +91,19 @@ func (s archiveSafeguard) Test(ctx context.Context, value safeguard.Archive, _ s
 	case result.Failure != "":
 		return fmt.Errorf("on node %s: %s", s.nameOf(value.Node), result.Failure)
 	case result.IsPublic:
-		return safeguard.ErrPublic
+		return archive.ErrPublic
 	}
 	return nil
 }
 
 // probeResult is the error of [clusterLayer.probeArchive] as it travels between nodes.
 type probeResult struct {
-	Failure  string `json:"failure,omitempty"` // why the node can't write to the bucket
-	IsPublic bool   `json:"is_public,omitempty"`
+	Failure  string `json:"failure,omitempty"`   // why the node can't write to the bucket
+	IsPublic bool   `json:"is_public,omitempty"` // set by 0.9.0, in place of Failure
 }
 
 func probeResultOf(err error) probeResult {
-	switch {
-	case errors.Is(err, safeguard.ErrPublic):
-		return probeResult{IsPublic: true}
-	case err != nil:
+	if err != nil {
 		return probeResult{Failure: err.Error()}
 	}
 	return probeResult{}
@@ -214,7 +211,7 @@ func (n *clusterLayer) handleArchiveCalls() {
 	}))
 }
 
-// probeArchive returns why this node can't write its archive to a bucket, or [safeguard.ErrPublic], or nil.
+// probeArchive returns why this node can't write its archive to a bucket, or nil.
 func (n *clusterLayer) probeArchive(ctx context.Context, value safeguard.Archive) error {
 	if n.settings.ArchiveURL != "" {
 		return errors.New("the node has --archive-url, which replaces this setting; start it without the flag, or choose another node")
@@ -222,12 +219,10 @@ func (n *clusterLayer) probeArchive(ctx context.Context, value safeguard.Archive
 
 	ctx, cancel := context.WithTimeout(ctx, archiveProbeTimeout)
 	defer cancel()
-	isPublic, err := n.analytics.ProbeArchive(ctx, archiveSettingOf(value))
+	err := n.analytics.ProbeArchive(ctx, archiveSettingOf(value))
 
 	var claimed *archive.ClaimError
 	switch {
-	case err == nil && isPublic:
-		return safeguard.ErrPublic
 	case err == nil:
 		return nil
 	case errors.As(err, &claimed):

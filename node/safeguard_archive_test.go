@@ -29,6 +29,7 @@ func startArchiveBucket(t *testing.T) (at func(prefix, node string) safeguard.Ar
 	t.Helper()
 	dir = t.TempDir()
 	objects := s3test.New(filepath.Dir(dir))
+	objects.Public.Store(true)
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		signature := r.Header.Get("Authorization")
 		lacksKeys := signature == "" && !strings.Contains(r.URL.Path, "/public/") && !strings.Contains(r.URL.String(), "export")
@@ -213,7 +214,7 @@ func TestOnlyTheNamedNodeWritesTheCatalogsArchive(t *testing.T) {
 
 	first.useArchive(at("a", "n1"))
 	first.refusesArchive(at("a", "n2"), "belongs to node n1 of this cluster")
-	first.refusesArchive(at("public", "n2"), safeguard.ErrPublic.Error())
+	first.refusesArchive(at("public", "n2"), "the bucket is public")
 	first.useArchive(at("b", "n2"))
 	testwait.For(t, "the end of the first archive", func() error {
 		if first.analytics.ArchiveStatus() != nil {

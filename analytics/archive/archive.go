@@ -130,6 +130,9 @@ func NewArchive(o Options) *Archive {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	if o.Salts == nil {
+		o.Salts = func() map[string][]byte { return nil }
+	}
 	o.Database = cmp.Or(o.Database, firstDatabase)
 	a := &Archive{opts: o, log: o.Logger.With("component", "ship"), known: map[string]bool{}, secrets: map[string]string{}}
 	a.started = time.Now()
@@ -268,7 +271,7 @@ func (a *Archive) runRound(ctx context.Context) (*round, error) {
 	next.Files, next.Pending = r.copied, r.pending
 	switch {
 	case err == nil:
-		next.Updated, next.Error = time.Now(), r.loss()
+		next.Updated, next.Error, next.IsPublic = time.Now(), r.loss(), false
 		next.TableError, next.Unmerged = r.tableProblem(), r.unmergedMonths()
 		next.NewerCatalog = r.newerCatalog()
 		a.noteLeftover(next)
@@ -276,7 +279,7 @@ func (a *Archive) runRound(ctx context.Context) (*round, error) {
 			next.Retention = new(r.retention())
 		}
 	case isFailure(err) && ctx.Err() == nil:
-		next.Error = err.Error()
+		next.Error, next.IsPublic = err.Error(), errors.Is(err, ErrPublic)
 		a.metrics.failures.Inc()
 	}
 	switch {

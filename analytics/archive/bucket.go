@@ -2,6 +2,7 @@ package archive
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"path"
@@ -38,10 +39,11 @@ func (b Bucket) location() (location, error) {
 	}
 
 	others, err := url.ParseQuery(u.RawQuery)
-	others.Del("region")
-	others.Del("lookup")
+	for _, name := range bucketParams {
+		others.Del(name)
+	}
 	if err != nil || len(others) > 0 {
-		return location{}, errors.New("takes only the parameters region and lookup; for a service other than Amazon S3, use https://HOST/BUCKET/PREFIX")
+		return location{}, fmt.Errorf("takes only the parameters %s; for a service other than Amazon S3, use https://HOST/BUCKET/PREFIX", strings.Join(bucketParams, ", "))
 	}
 
 	l, err := parseLocation(b.URL, func(string) string { return "" })

@@ -98,7 +98,7 @@ func (c *credentialChain) search(cc *credentials.CredContext) error {
 			tried = append(tried, source.name)
 		}
 	}
-	return fmt.Errorf("found no bucket credentials in %s; give the machine or pod a role, or %s; for a public bucket, use https://HOST/BUCKET",
+	return fmt.Errorf("found no bucket credentials in %s; give the machine or pod a role, or %s; for a bucket without keys, use https://HOST/BUCKET",
 		strings.Join(tried, ", "), keysRemedy)
 }
 

@@ -47,6 +47,9 @@ func init() {
 	}
 }
 
+// trusted spares a test the requests that check whether its bucket is private.
+const trusted = privateNetworkParam + "=true"
+
 // cloud stands in for S3 with the bucket "logs", STS, and the metadata of containers and instances. Each source
 // hands out an access key ID with its own name.
 type cloud struct {
@@ -67,6 +70,7 @@ func newCloud(t *testing.T) *cloud {
 	require.NoError(t, os.Mkdir(filepath.Join(c.home, "logs"), 0o700))
 
 	objects := s3test.New(c.home)
+	objects.Public.Store(true) // rejects decides
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -200,7 +204,7 @@ func TestS3URLsUseTheFirstSourceOfCredentials(t *testing.T) {
 				}
 			}
 
-			b, err := Open("s3://logs/a/b/", explicit)
+			b, err := Open("s3://logs/a/b/?"+trusted, explicit)
 			require.NoError(t, err)
 			if signers, asked := c.requests(); len(signers)+len(asked) > 0 {
 				t.Errorf("Open has connected: %q %q", signers, asked)
@@ -264,7 +268,7 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 	}
 
 	c.write(t, "keys", profileWith("default", "old"))
-	b, err := Open("s3://logs", file)
+	b, err := Open("s3://logs?"+trusted, file)
 	require.NoError(t, err)
 	require.NoError(t, writeDay(t, b))
 	c.write(t, "keys", profileWith("default", "new"))
@@ -282,7 +286,7 @@ func TestExpiredKeysAreRenewed(t *testing.T) {
 	c := newCloud(t)
 	c.set(t, webVariables)
 	c.change(func() { c.validity = -time.Hour })
-	b, err := Open("s3://logs", "")
+	b, err := Open("s3://logs?"+trusted, "")
 	require.NoError(t, err)
 
 	require.NoError(t, writeDay(t, b))
@@ -367,7 +371,7 @@ func TestOtherURLsUseTheVariablesOrNoKeys(t *testing.T) {
 			c := newCloud(t)
 			c.set(t, tt.variables)
 			c.change(func() { c.rejects = tt.rejects })
-			b, err := Open(c.url+"/logs?region=eu-1", "")
+			b, err := Open(c.url+"/logs?region=eu-1&"+trusted, "")
 			require.NoError(t, err)
 
 			err = errors.Join(writeDay(t, b), writeDay(t, b))
@@ -391,7 +395,7 @@ func TestEveryOperationFallsBackToNoKeys(t *testing.T) {
 		c.rejects = func(key string) int { return map[string]int{"variable": http.StatusForbidden}[key] }
 	})
 	open := func() Destination {
-		b, err := Open(c.url+"/logs?region=eu-1", "")
+		b, err := Open(c.url+"/logs?region=eu-1&"+trusted, "")
 		require.NoError(t, err)
 		return b
 	}

@@ -138,6 +138,9 @@ func (e *Export) Once(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list exported days: %w", err)
 	}
+	if err := checkPrivate(ctx, e.opts.Destination, recentInterval); err != nil {
+		return err
+	}
 	exported := func(date string) bool { _, ok := lists[listDir+date+".json"]; return ok }
 	before := e.owned
 	if e.opts.Ownership != nil {

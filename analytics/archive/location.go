@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -14,12 +15,16 @@ import (
 
 const amazonHost = "s3.amazonaws.com"
 
+// bucketParams are the parameters of a bucket's URL.
+var bucketParams = []string{"region", "lookup", privateNetworkParam}
+
 // location is what a URL says about a bucket.
 type location struct {
 	endpoint             url.URL // only scheme and host
 	name, prefix, region string
 	lookup               minio.BucketLookupType
 	isS3                 bool // the URL begins with s3://
+	isInPrivateNetwork   bool // see privateNetworkParam
 }
 
 // parseLocation returns the location of a bucket's URL.
@@ -41,6 +46,7 @@ func parseLocation(address string, getenv func(string) string) (location, error)
 	if err != nil {
 		return location{}, err
 	}
+	l.isInPrivateNetwork = u.Query().Get(privateNetworkParam) == "true"
 	l.endpoint.Host = strings.ToLower(l.endpoint.Host) // the client recognizes providers and regions by the host
 	if u.Query().Get("lookup") == "host" || s3utils.IsAliyunOSSEndpoint(l.endpoint) {
 		l.lookup = minio.BucketLookupDNS
@@ -72,8 +78,8 @@ func parseS3(u *url.URL, getenv func(string) string) (location, error) {
 		return location{}, fmt.Errorf("invalid parameters in the s3:// URL: %w", err)
 	}
 	for name := range query {
-		if name != "region" && name != "lookup" {
-			return location{}, fmt.Errorf("unknown parameter %q: an s3:// URL takes region and lookup; %s", name, endpointRemedy)
+		if !slices.Contains(bucketParams, name) {
+			return location{}, fmt.Errorf("unknown parameter %q: an s3:// URL takes %s; %s", name, strings.Join(bucketParams, ", "), endpointRemedy)
 		}
 	}
 

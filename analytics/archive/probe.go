@@ -2,14 +2,11 @@ package archive
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"net/http"
 	"strings"
 	"time"
 
@@ -33,16 +30,14 @@ const (
 	probeDir = "_test/"
 	// cleanupTimeout limits the removal of the test file, which is tried even after the caller has given up.
 	cleanupTimeout = 10 * time.Second
-	// keylessTimeout limits the attempt to read the test file without keys.
-	keylessTimeout = 5 * time.Second
 )
 
 // Probe checks that the node can write an archive with the options o. It refuses an archive that keeps events longer than the
-// node. It writes, reads, lists and deletes a test file, but doesn't claim the prefix. Errors include *[ClaimError] and
-// [ErrExportPlace]. isPublic is true if the test file could be read without keys.
-func Probe(ctx context.Context, o Options) (isPublic bool, err error) {
+// node. It writes, reads, lists and deletes a test file, but doesn't claim the prefix. Errors include *[ClaimError],
+// [ErrExportPlace] and [ErrPublic].
+func Probe(ctx context.Context, o Options) error {
 	if err := probeContents(ctx, o); err != nil {
-		return false, err
+		return err
 	}
 	return probeFile(ctx, o.Destination)
 }
@@ -143,25 +138,25 @@ func probeRetention(ctx context.Context, o Options, list *fileList) error {
 	return nil
 }
 
-// probeFile writes a file, reads it back with and without keys, and deletes it.
-func probeFile(ctx context.Context, to Destination) (isPublic bool, err error) {
+// probeFile writes a file, reads it back, and deletes it.
+func probeFile(ctx context.Context, to Destination) error {
 	content := rand.Text()
 	name := probeDir + content
-	if err := to.Add(ctx, name, strings.NewReader(content), int64(len(content))); err != nil {
-		return false, fmt.Errorf("write a test file: %w", err)
+	switch err := to.Add(ctx, name, strings.NewReader(content), int64(len(content))); {
+	case errors.Is(err, ErrPublic):
+		return err
+	case err != nil:
+		return fmt.Errorf("write a test file: %w", err)
 	}
 
 	readErr := readProbe(ctx, to, name, content)
-	if bucket, ok := to.(*s3); ok && readErr == nil {
-		isPublic = bucket.servesWithoutKeys(ctx, name, content)
-	}
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if err := to.Remove(ctx, name); err != nil {
-		return false, errors.Join(readErr, fmt.Errorf("delete the test file %s: %w", name, err))
+		return errors.Join(readErr, fmt.Errorf("delete the test file %s: %w", name, err))
 	}
-	return isPublic, readErr
+	return readErr
 }
 
 // readProbe checks that the test file appears in a listing, and reads back with the expected content.
@@ -179,30 +174,4 @@ func readProbe(ctx context.Context, from Destination, name, content string) erro
 		return errOtherBytes
 	}
 	return nil
-}
-
-// servesWithoutKeys reports whether a plain request for a file returns its content. A failed request counts as a refusal.
-func (b *s3) servesWithoutKeys(ctx context.Context, name, content string) bool {
-	ctx, cancel := context.WithTimeout(ctx, keylessTimeout)
-	defer cancel()
-
-	// Let the signing client build the URL. The host may depend on the region, which a client without keys can't look up.
-	address, err := b.client.PresignedGetObject(ctx, b.name, b.prefix+name, time.Minute, nil)
-	if err != nil {
-		return false
-	}
-	address.RawQuery = "" // remove the signature
-
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
-	if err != nil {
-		return false
-	}
-	response, err := cmp.Or(b.transport, http.DefaultTransport).RoundTrip(request)
-	if err != nil {
-		return false
-	}
-	defer response.Body.Close()
-
-	got, err := io.ReadAll(io.LimitReader(response.Body, int64(len(content))+1))
-	return err == nil && string(got) == content
 }

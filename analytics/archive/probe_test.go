@@ -45,7 +45,7 @@ func TestAProbeJudgesAPrefixAndLeavesItAsItWas(t *testing.T) {
 			}
 			before := listFiles(t, dir)
 
-			if _, err := Probe(t.Context(), a.opts); !errors.Is(err, c.want) {
+			if err := Probe(t.Context(), a.opts); !errors.Is(err, c.want) {
 				t.Errorf("error of the probe: got %v, want %v", err, c.want)
 			}
 			claimed, _ := readClaim(t.Context(), to)
@@ -76,41 +76,8 @@ func TestAProbeNamesTheRightThatTheKeysLack(t *testing.T) {
 		to, err := Bucket{service.URL + "/exports?region=r", "key", "secret"}.Open(nil)
 		require.NoError(t, err)
 
-		_, err = Probe(t.Context(), newArchive(t, to, "n1", &fakeStore{}, 0).opts)
+		err = Probe(t.Context(), newArchive(t, to, "n1", &fakeStore{}, 0).opts)
 		require.Error(t, err, "probe without %s", denied)
 		assert.Regexp(t, "^"+regexp.QuoteMeta(want), err.Error(), "error of a probe without %s", denied)
-	}
-}
-
-func TestAProbeCallsABucketPublicOnlyIfItGetsItsFileWithoutKeys(t *testing.T) {
-	_, dir := newBucket(t)
-	objects := s3test.New(filepath.Dir(dir))
-
-	for name, withoutKeys := range map[string]http.HandlerFunc{
-		"public": objects.ServeHTTP,
-		"private": func(w http.ResponseWriter, _ *http.Request) {
-			s3test.WriteError(w, http.StatusForbidden, "AccessDenied")
-		},
-		"sign-in page": func(w http.ResponseWriter, r *http.Request) { s3test.WriteError(w, http.StatusOK, r.URL.Path) },
-		"hangs up":     func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
-	} {
-		service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Header.Get("Authorization") == "" && r.URL.RawQuery == "" {
-				withoutKeys(w, r)
-				return
-			}
-			objects.ServeHTTP(w, r)
-		}))
-		t.Cleanup(service.Close)
-		to, err := Bucket{service.URL + "/exports/gate?region=r", "key", "secret"}.Open(nil)
-		require.NoError(t, err)
-
-		options := newArchive(t, to, "n1", &fakeStore{}, 0).opts
-		options.Destination = to // without the watchdog of rounds
-		isPublic, err := Probe(t.Context(), options)
-		require.NoError(t, err)
-		if isPublic != (name == "public") {
-			t.Errorf("%s: public is %v", name, isPublic)
-		}
 	}
 }

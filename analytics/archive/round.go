@@ -59,7 +59,14 @@ func (r *round) run(ctx context.Context) error {
 	r.watchdog.start()
 	defer r.watchdog.stop()
 
-	if err := r.begin(ctx); err != nil {
+	err := r.begin(ctx)
+	if err == nil {
+		err = checkPrivate(ctx, r.opts.Destination, privacyLifetime)
+	}
+	if errors.Is(err, ErrPublic) {
+		return errors.Join(ErrPublic, r.removeExpired(ctx))
+	}
+	if err != nil {
 		return err
 	}
 

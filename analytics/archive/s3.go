@@ -45,6 +45,8 @@ type s3 struct {
 	// another service. See [s3.do].
 	anonymous       *minio.Client
 	preferAnonymous atomic.Bool
+
+	privacy privacy
 }
 
 // openBucket returns the bucket of a URL; see [Open]. Requests put the bucket's name in the host name if the URL contains
@@ -97,6 +99,7 @@ func (l location) open(creds *credentials.Credentials, transport http.RoundTripp
 	}
 
 	b := &s3{client: client, name: l.name, region: l.region, signed: creds != nil, transport: transport}
+	b.privacy.isTrusted = l.isInPrivateNetwork
 	if l.prefix != "" {
 		b.prefix = l.prefix + "/"
 	}
@@ -263,8 +266,16 @@ func (b *s3) Add(ctx context.Context, name string, from io.ReaderAt, size int64)
 	return err
 }
 
-// put uploads an object with an MD5 sum, which the service verifies.
+// put uploads an object, unless the bucket is public.
 func (b *s3) put(ctx context.Context, name string, from io.ReaderAt, size int64, o minio.PutObjectOptions) error {
+	if err := b.checkPrivate(ctx, privacyLifetime); err != nil {
+		return err
+	}
+	return b.upload(ctx, name, from, size, o)
+}
+
+// upload sends an object with an MD5 sum, which the service verifies.
+func (b *s3) upload(ctx context.Context, name string, from io.ReaderAt, size int64, o minio.PutObjectOptions) error {
 	key := b.prefix + name
 	o.ContentType, o.SendContentMd5, o.DisableMultipart = mediaTypes[path.Ext(name)], true, true
 	return b.do(func(client *minio.Client) error {

@@ -59,7 +59,7 @@ func TestFilesAreAddedToServicesWithoutConditions(t *testing.T) {
 			plain.ServeHTTP(w, r)
 		}))
 		t.Cleanup(s.Close)
-		b, err := openBucket(s.URL+"/logs?region=eu-1", credentials)
+		b, err := openBucket(s.URL+"/logs?region=eu-1&"+trusted, credentials)
 		require.NoError(t, err)
 		err = b.Add(t.Context(), "day.csv", strings.NewReader("id"), 2)
 		require.NoError(t, err, "Add to a service that answers conditions with %d", status)

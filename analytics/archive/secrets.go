@@ -48,18 +48,8 @@ func parseSaltName(name string) (month, cluster string, ok bool) {
 // copySecrets brings the catalog and the salts up to date. They are written again after each start, because the
 // passphrase may have changed.
 func (r *round) copySecrets(ctx context.Context) error {
-	var salts map[string][]byte
-	if r.opts.Salts != nil {
-		salts = r.opts.Salts()
-	}
-
 	// Delete expired salts even without a passphrase, because the node may have had a passphrase before.
-	var errs []error
-	for name := range r.present {
-		if month, _, ok := parseSaltName(name); ok && salts[month] == nil {
-			errs = append(errs, fileError("delete", name, r.opts.Destination.Remove(ctx, name)))
-		}
-	}
+	errs := []error{r.removeExpiredSalts(ctx)}
 	if r.opts.Passphrase == "" {
 		return errors.Join(errs...)
 	}
@@ -69,10 +59,22 @@ func (r *round) copySecrets(ctx context.Context) error {
 		return errors.Join(append(errs, fmt.Errorf("copy the catalog: %w", err))...)
 	}
 	errs = append(errs, r.copyCatalog(ctx, state))
-	for month, salt := range salts {
+	for month, salt := range r.opts.Salts() {
 		errs = append(errs, r.copySalt(ctx, saltName(month, state.Cluster), salt))
 	}
 	return errors.Join(errs...)
+}
+
+// removeExpiredSalts deletes the salts of the months that have ended.
+func (r *round) removeExpiredSalts(ctx context.Context) error {
+	salts := r.opts.Salts()
+	var expired []string
+	for name := range r.present {
+		if month, _, ok := parseSaltName(name); ok && salts[month] == nil {
+			expired = append(expired, name)
+		}
+	}
+	return r.remove(ctx, expired)
 }
 
 // hasSecret reports whether the named file exists, and this Archive last wrote it from content with the given digest.

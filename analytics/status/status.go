@@ -104,6 +104,7 @@ type Archive struct {
 	Error   string    `json:"error,omitempty"`  // why the last attempt failed
 
 	FailingSince time.Time `json:"failing_since,omitzero"` // start of the current series of failed attempts
+	IsPublic     bool      `json:"is_public,omitempty"`    // the attempt failed because anybody can read the bucket
 
 	Retention *time.Duration `json:"retention,omitempty"` // set if it is longer than the node's; zero: forever
 

@@ -46,8 +46,7 @@ func (m *Manager) Set(ctx context.Context, propose Propose, typed Value, recipie
 	}
 
 	if canTest(typed, recipient) {
-		warnings, err = m.test(ctx, propose, c, recipient)
-		if err != nil {
+		if err := m.test(ctx, propose, c, recipient); err != nil {
 			return nil, err
 		}
 	}
@@ -62,13 +61,13 @@ func (m *Manager) Set(ctx context.Context, propose Propose, typed Value, recipie
 
 // Test tries out a value that an operator entered, without storing it. An empty value stands for the stored value. Test returns
 // the same errors as [Manager.Set].
-func (m *Manager) Test(ctx context.Context, propose Propose, typed Value, recipient string) ([]Warning, error) {
+func (m *Manager) Test(ctx context.Context, propose Propose, typed Value, recipient string) error {
 	c, err := m.check(m.View(), typed)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if !canTest(typed, recipient) {
-		return nil, &FieldError{Field: "recipient", Message: "is missing; add --to ADDRESS, or ?to=ADDRESS in the API"}
+		return &FieldError{Field: "recipient", Message: "is missing; add --to ADDRESS, or ?to=ADDRESS in the API"}
 	}
 	return m.test(ctx, propose, c, recipient)
 }
@@ -86,11 +85,11 @@ func (m *Manager) Remove(propose Propose, kind Kind) error {
 
 // Resume puts all paused settings to use, or none, and returns their kinds. This node becomes the writer of a paused archive,
 // which must pass its test. A *[FieldError] or *[TestError] is about the archive.
-func (m *Manager) Resume(ctx context.Context, propose Propose) (resumed []Kind, warnings []Warning, err error) {
+func (m *Manager) Resume(ctx context.Context, propose Propose) (resumed []Kind, err error) {
 	view := m.View()
 	values := pausedValues(view, m.Sealer)
 	if len(values) == 0 {
-		return []Kind{}, nil, nil
+		return []Kind{}, nil
 	}
 
 	for i, value := range values {
@@ -100,15 +99,14 @@ func (m *Manager) Resume(ctx context.Context, propose Propose) (resumed []Kind, 
 
 		c, err := m.check(view, Archive{})
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		warnings, err = m.test(ctx, propose, c, "")
-		if err != nil {
-			return nil, nil, err
+		if err := m.test(ctx, propose, c, ""); err != nil {
+			return nil, err
 		}
 		values[i] = c.value
 	}
-	return kindsOf(values), warnings, m.store(view, propose, values...)
+	return kindsOf(values), m.store(view, propose, values...)
 }
 
 // checked is a value in the form that is stored.
@@ -151,24 +149,20 @@ func checkWith[V completable[V]](service Service[V], view *catalog.View, sealer 
 }
 
 // test tries out a checked value. It records the attempt in the audit log first, because even a failed test has used the secrets.
-func (m *Manager) test(ctx context.Context, propose Propose, c checked, recipient string) ([]Warning, error) {
+func (m *Manager) test(ctx context.Context, propose Propose, c checked, recipient string) error {
 	setup := m.View().Setup()
 	tested := map[string]time.Time{}
 	maps.Copy(tested, setup.Tested)
 	tested[string(c.value.Kind())] = m.Now().UTC()
 	setup.Tested = tested
 	if err := propose(setup.Op()); err != nil {
-		return nil, err
+		return err
 	}
 
-	err := c.test(ctx, recipient)
-	switch {
-	case errors.Is(err, ErrPublic):
-		return []Warning{PublicBucket}, nil
-	case err != nil:
-		return nil, &TestError{err}
+	if err := c.test(ctx, recipient); err != nil {
+		return &TestError{err}
 	}
-	return nil, nil
+	return nil
 }
 
 // store saves values in one command. It fails if any of these settings has changed since the view was taken.

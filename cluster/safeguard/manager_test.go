@@ -73,12 +73,12 @@ func TestNothingIsResumedUntilTheArchiveWorksOnThisNode(t *testing.T) {
 	failure := errors.New("access denied")
 	m, propose := newManager(t, "lost", func() error { return failure })
 
-	_, _, err := m.Resume(t.Context(), propose)
+	_, err := m.Resume(t.Context(), propose)
 	require.ErrorIs(t, err, failure)
 	require.Equal(t, Kinds, Paused(m.View(), m.Sealer), "paused settings while the archive fails")
 
 	failure = nil
-	resumed, _, err := m.Resume(t.Context(), propose)
+	resumed, err := m.Resume(t.Context(), propose)
 	require.NoError(t, err)
 	require.Equal(t, Kinds, resumed, "resumed settings")
 	require.Empty(t, Paused(m.View(), m.Sealer), "paused settings once the archive works")

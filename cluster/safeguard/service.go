@@ -11,7 +11,7 @@ type Service[V Value] interface {
 	// mistake is a *[FieldError].
 	Check(value V) (V, error)
 
-	// Test tries a checked value against the real service, without storing it. recipient is used only for mail. See also [ErrPublic].
+	// Test tries a checked value against the real service, without storing it. recipient is used only for mail.
 	Test(ctx context.Context, value V, recipient string) error
 
 	// Status reports whether the stored setting is working.

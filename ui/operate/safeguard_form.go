@@ -65,16 +65,16 @@ type safeguardPage struct {
 }
 
 func (f safeguardForm) show(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
-	return f.render(w, r, user, no, warningsInURL(r))
+	return f.render(w, r, user, no)
 }
 
-func (f safeguardForm) render(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused, warnings []string) error {
+func (f safeguardForm) render(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	row, err := f.row(r)
 	if err != nil {
 		return err
 	}
 
-	data := safeguardPage{Presence: f.Presence(r), Setting: row, Refused: no, Warnings: warnings, Tested: r.Method == http.MethodPost && no == nil}
+	data := safeguardPage{Presence: f.Presence(r), Setting: row, Refused: no, Warnings: warningsInURL(r), Tested: r.Method == http.MethodPost && no == nil}
 	data.Values = shownValues(r, row.Summary, data.Presence.Email)
 	data.Host = cmp.Or(hostOf(trimmed(r, "url")), hostOf(trimmed(r, "target")), row.Host())
 	data.LacksPassword = r.Method == http.MethodPost && !r.PostForm.Has("current")
@@ -162,11 +162,11 @@ func (f safeguardForm) submit(w http.ResponseWriter, r *http.Request, user *cata
 		return f.finish(w, r, resultURL(f.path(), "saved", warnings), err)
 	}
 
-	warnings, err := f.AskForWarnings(r, http.MethodPost, f.apiPath()+"/test"+query, f.typed(r))
+	err := f.Ask(r, http.MethodPost, f.apiPath()+"/test"+query, f.typed(r), nil)
 	if err != nil {
 		return "", safeguardRefused(err, nothingChanged)
 	}
-	return "", f.render(w, r, user, nil, warnings)
+	return "", f.render(w, r, user, nil)
 }
 
 // update requests an update of the archive by saving its setting unchanged.

@@ -142,8 +142,7 @@ func (s *handler) safeguardsPage(w http.ResponseWriter, r *http.Request, user *c
 		Safeguards safeguardList
 		Presence   page.Presence
 		Refused    *page.Refused
-		Warnings   []string
-	}{s.Layout(r, user, "Safeguards", "safeguards"), list, s.Presence(r), no, warningsInURL(r)}
+	}{s.Layout(r, user, "Safeguards", "safeguards"), list, s.Presence(r), no}
 	return s.Render(w, r, page.StatusOf(no), "safeguards.gohtml", data)
 }
 
@@ -153,6 +152,6 @@ func (s *handler) resumeSafeguards(w http.ResponseWriter, r *http.Request, _ *ca
 		return "", err
 	}
 
-	warnings, err := s.AskForWarnings(r, http.MethodPost, safeguardsAPI+"/resume", nil)
-	return resultURL(safeguardsPath, "resumed", warnings), safeguardRefused(err, failureText)
+	err := s.Ask(r, http.MethodPost, safeguardsAPI+"/resume", nil, nil)
+	return resultURL(safeguardsPath, "resumed", nil), safeguardRefused(err, failureText)
 }

@@ -91,17 +91,6 @@ func TestUpdateNowSavesTheUnchangedArchiveUnlessItIsPaused(t *testing.T) {
 	restored.submit("/safeguards/archive", form, http.StatusUnprocessableEntity).want("resume it first")
 }
 
-func TestAPublicArchiveIsAcceptedWithAWarning(t *testing.T) {
-	const warning = "The bucket is public"
-	s, form := open(t, fake.Restored).as(fake.Operator), archiveForm()
-	s.opts.Archive.Failure = safeguard.ErrPublic
-
-	s.submit("/safeguards", form, http.StatusSeeOther).want(warning)
-	s.submit("/safeguards/archive", form, http.StatusSeeOther).want("Saved.", warning)
-	form.Set("do", "test")
-	s.submit("/safeguards/archive", form, http.StatusOK).want(warning)
-}
-
 func TestAPassphraseForAnExistingArchiveWarnsOfEarlierCatalogs(t *testing.T) {
 	s := open(t, fake.Unguarded).as(fake.Operator)
 	s.submit("/safeguards/archive", archiveForm(), http.StatusSeeOther).lacks("_restore/")

@@ -41,6 +41,7 @@ const (
 	NetworkDatabase      = "network-database"
 	ClockDoubted         = "clock-doubted"
 	ArchiveFails         = "archive-fails"
+	BucketPublic         = "bucket-public"
 	SafeguardsPaused     = "safeguards-paused"
 	TableFails           = "table-fails"
 	ArchiveUnmerged      = "archive-unmerged"
@@ -124,6 +125,11 @@ var faultTexts = map[string]faultText{
 	NetworkDatabase: {check: Statistics, title: "A network database on NODES must be replaced", remedy: "Run `tallygate geo update`. If the node has settings for its databases, pass them as flags."},
 	ClockDoubted:    {check: Clocks, title: "Old data isn’t being deleted on NODES", remedy: "Check the machine’s clock."},
 	ArchiveFails:    {check: Backups, title: "The archive of NODES can’t be updated", effect: "Downloads continue, but a restore would be missing the latest events.", remedy: "Check the directory or bucket set in --archive-url."},
+	BucketPublic: {
+		check: Backups, critical: true, title: "A bucket of NODES is public",
+		effect: "Downloads continue. Nothing more is written to the bucket, but anybody can read the events that are there.",
+		remedy: "Make the bucket private, or choose another one. If only a private network can reach it, add the parameter private-network=true to its URL.",
+	},
 	MonthFilesDamaged: {
 		check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.",
 		remedy: "The node gets them back from its archive or another analytics node, if one has them. Otherwise, put intact copies in their place. " +

@@ -41,7 +41,7 @@ type Severity string
 
 // The severities.
 const (
-	Critical Severity = "critical" // downloads fail, or will within 14 days
+	Critical Severity = "critical" // downloads fail or will within 14 days, or data is in danger
 	Warning  Severity = "warning"
 )
 
@@ -99,8 +99,11 @@ func (p Problem) Key() string {
 	return p.Kind
 }
 
-// Critical reports whether downloads fail, or will within 14 days.
+// Critical reports whether the problem has the severity [Critical].
 func (p Problem) Critical() bool { return p.Severity == Critical }
+
+// endangersDownloads reports whether downloads fail, or will within 14 days.
+func (p Problem) endangersDownloads() bool { return p.Critical() && p.Check != Backups }
 
 // Detail returns cause, effect and action as one text.
 func (p Problem) Detail() string {

@@ -140,7 +140,7 @@ func (l List) Effect() string {
 	switch {
 	case len(others) > 0:
 		return "Downloads continue, except for " + some(others) + "."
-	case l.Critical():
+	case slices.ContainsFunc(l, Problem.endangersDownloads):
 		return "Downloads continue, but some will fail within 14 days."
 	}
 	return continues

@@ -16,12 +16,15 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Server is a small S3 server that stores objects in a directory. It supports the requests that
-// package archive makes, including conditional writes, and ignores signatures.
+// package archive makes, including conditional writes. It requires a signature, but doesn't verify it.
 type Server struct {
+	Public atomic.Bool // requests need no signature
+
 	root string
 
 	mu      sync.Mutex // held while a request is handled
@@ -42,6 +45,10 @@ func (s *Server) Uploads() int {
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Authorization") == "" && !s.Public.Load() {
+		WriteError(w, http.StatusForbidden, "AccessDenied")
+		return
+	}
 	body, err := content(r)
 	if err != nil {
 		WriteError(w, http.StatusBadRequest, "IncompleteBody")

@@ -59,8 +59,7 @@ func (a *API) testSafeguard(c *api.Call, _ *none) (none, error) {
 		return none{}, err
 	}
 
-	warnings, err := a.opts.Safeguards.Test(c.Context(), a.proposer(c), value, c.URL.Query().Get("to"))
-	warnOf(c, warnings)
+	err = a.opts.Safeguards.Test(c.Context(), a.proposer(c), value, c.URL.Query().Get("to"))
 	return none{}, safeguardError("check the "+string(value.Kind())+" setting", err)
 }
 
@@ -74,7 +73,7 @@ func (a *API) removeSafeguard(c *api.Call, _ *none) (none, error) {
 
 func (a *API) resumeSafeguards(c *api.Call, _ *none) (wire.Resumed, error) {
 	const nothing = "nothing was resumed"
-	kinds, warnings, err := a.opts.Safeguards.Resume(c.Context(), a.proposer(c))
+	kinds, err := a.opts.Safeguards.Resume(c.Context(), a.proposer(c))
 
 	archiveFails := errors.As(err, new(*safeguard.FieldError)) || errors.As(err, new(*safeguard.TestError))
 	if archiveFails {
@@ -82,7 +81,6 @@ func (a *API) resumeSafeguards(c *api.Call, _ *none) (wire.Resumed, error) {
 		return wire.Resumed{}, &api.Error{Status: http.StatusUnprocessableEntity, Title: nothing, Message: message}
 	}
 
-	warnOf(c, warnings)
 	return wire.Resumed{Resumed: kinds}, safeguardError(nothing, err)
 }
 
