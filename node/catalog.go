@@ -77,7 +77,7 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 		return fmt.Errorf("import %s: %w", path, err)
 	}
 
-	for _, warning := range applied.Effects.Only(effects.EndedAddress, effects.EndedWithdrawals, effects.Collision).Texts() {
+	for _, warning := range applied.Effects.Only(effects.EndedAddress, effects.EndedWithdrawals, effects.Collision, effects.MisdirectedPasswords).Texts() {
 		n.logger.Warn("check the imported manifest", "warning", warning)
 	}
 	n.logger.Info("manifest imported", "changes", len(applied.Plan.Changes), "unchanged", applied.Plan.Unchanged)

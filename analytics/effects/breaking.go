@@ -14,10 +14,12 @@ import (
 // usePeriod is how long a request keeps the addresses of its package or pixel in use.
 const usePeriod = 7 * 24 * time.Hour
 
-// Breaking returns the effects for which a [Change.Refusable] change is refused: a new destination fails its trial, or a package or
-// pixel that is in use loses an address or is deleted.
+// Breaking returns the effects for which a [Change.Refusable] change is refused: a new destination fails its trial, passwords would
+// go to another registry, or a package or pixel that is in use loses an address or is deleted.
 func (l List) Breaking() List {
-	return slices.DeleteFunc(slices.Clone(l), func(e Effect) bool { return e.Kind != BrokenDownloads && !e.isUsed })
+	return slices.DeleteFunc(slices.Clone(l), func(e Effect) bool {
+		return e.Kind != BrokenDownloads && e.Kind != MisdirectedPasswords && !e.isUsed
+	})
 }
 
 // deletedInUse returns an effect for each deleted package. It matters even if another package takes all its addresses, as after

@@ -1,8 +1,9 @@
 // Package effects finds the consequences of a catalog change that its author may not expect.
 //
 // The API, `tallygate apply` and the admin pages all use [Of] to find the effects. Pages first ask for a [Confirmation] if an address
-// would no longer be served, if downloads would fail at a new destination, or if a transfer would change figures. The other entrances
-// refuse a change that has [List.Breaking] effects, unless it is forced. They show all other effects as warnings.
+// would no longer be served, if downloads would fail at a new destination, if passwords would go to another registry, or if a transfer
+// would change figures. The other entrances refuse a change that has [List.Breaking] effects, unless it is forced.
+// They show all other effects as warnings.
 package effects
 
 import (
@@ -60,6 +61,7 @@ func Of(ctx context.Context, c Change) List {
 	return slices.Concat(
 		ended,
 		withOtherLosers(deleted.Breaking(), ended),
+		c.misdirectedPasswords(),
 		tried,
 		collided,
 		unknownUse,

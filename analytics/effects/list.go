@@ -29,6 +29,7 @@ const (
 	SharedLimit                       // all users of an image share a registry's limit
 	BrokenDownloads                   // a new destination doesn't serve what clients have recently downloaded
 	UntriedDestination                // a new destination, the old one or the statistics didn't answer
+	MisdirectedPasswords              // clients would send their password for one registry to another
 	UnknownUse                        // the statistics didn't say whether a lost address is in use
 )
 

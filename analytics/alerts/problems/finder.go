@@ -75,6 +75,7 @@ type Finder struct {
 	releases cachedCheck[releaseFacts]
 	filters  cachedCheck[[]wrongFilter]
 	links    cachedCheck[linkFacts]
+	logins   cachedCheck[[]sharedLogin]
 }
 
 // New returns a finder. It reads nothing until it is asked.
@@ -90,6 +91,7 @@ func New(opts Options) *Finder {
 	f.releases = cachedCheck[releaseFacts]{f: f, read: f.readReleases, ofCatalog: true}
 	f.filters = cachedCheck[[]wrongFilter]{f: f, read: f.readFilters, ofCatalog: true}
 	f.links = cachedCheck[linkFacts]{f: f, read: f.readLinks, ofCatalog: true}
+	f.logins = cachedCheck[[]sharedLogin]{f: f, read: f.readLogins, ofCatalog: true}
 	return f
 }
 
@@ -114,6 +116,7 @@ type Findings struct {
 	releases releaseFacts
 	filters  []wrongFilter
 	links    linkFacts
+	logins   []sharedLogin
 }
 
 // Find returns observations that are at most maxAge old. When ctx ends, it returns the last known ones,
@@ -126,15 +129,17 @@ func (f *Finder) Find(ctx context.Context, maxAge time.Duration) *Findings {
 	f.releases.start(q)
 	f.filters.start(q)
 	f.links.start(q)
+	f.logins.start(q)
 
 	s := &Findings{f: f}
-	var ok [6]bool
+	var ok [7]bool
 	s.nodes, ok[0] = f.nodes.get(ctx, q)
 	s.failures, ok[1] = f.failures.get(ctx, q)
 	s.hosts, ok[2] = f.hosts.get(ctx, q)
 	s.releases, ok[3] = f.releases.get(ctx, q)
 	s.filters, ok[4] = f.filters.get(ctx, q)
 	s.links, ok[5] = f.links.get(ctx, q)
+	s.logins, ok[6] = f.logins.get(ctx, q)
 	s.Complete, s.At = !slices.Contains(ok[:], false), s.nodes.at
 	return s
 }
@@ -212,12 +217,13 @@ func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {
 	}
 	list := append(List{}, v.nodeProblems(&s.nodes)...)
 	if scope.PackageID != "" { // keep only the problems that affect the package's downloads or statistics
-		list = slices.DeleteFunc(list, func(p Problem) bool { return !p.Critical() && faultTexts[p.Kind].public == "" })
+		list = slices.DeleteFunc(list, func(p Problem) bool { return !p.endangersDownloads() && faultTexts[p.Kind].public == "" })
 	}
 	list = append(list, v.originProblems(failures, &s.nodes)...)
 	list = append(list, v.hostProblems(s.hosts)...)
 	list = append(list, v.releaseProblems(s.releases)...)
 	list = append(list, v.linkProblems(s.links)...)
+	list = append(list, v.loginProblems(s.logins)...)
 	list = append(list, v.filterProblems(s.filters)...)
 	list = append(list, v.relayProblems(s.nodes.Nodes)...)
 	list = append(list, v.unchecked(list, s.failures.err, s.releases.err)...)

@@ -33,9 +33,12 @@ func (r Checker) isGatewayPort(port string) bool {
 	return r.Port != nil && r.Port(port)
 }
 
-// Check returns errors for the routes of a command. view is the catalog before the command is applied.
+// Check returns errors for the routes and images of a command. view is the catalog before the command is applied.
 func (r Checker) Check(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
-	return slices.Concat(Unroutable(view, cmd), repeated(view, cmd), mistyped(view, cmd), r.loops(view, cmd), r.reserved(view, cmd), releases.Check(cmd))
+	return slices.Concat(
+		Unroutable(view, cmd), repeated(view, cmd), mistyped(view, cmd), r.loops(view, cmd), r.reserved(view, cmd),
+		secondRegistries(view, cmd), releases.Check(cmd),
+	)
 }
 
 // routeKey identifies a route of a package.
