@@ -190,7 +190,7 @@ func (b *Builder) addClientDetails(e *event.Event, p *catalog.Package, header ht
 // text from the client afterwards, because it would be stored unfiltered. p is the event's package, and may be nil.
 func (b *Builder) Protect(e *event.Event, p *catalog.Package, client privacy.Client) {
 	settings := telemetry.Settings(e, p)
-	client.Installation = telemetry.Installation(e, settings)
+	client.Package, client.Installation = p, telemetry.Installation(e, settings)
 
 	for _, hop := range clientaddress.Claimed(client.Header, client.Addr) {
 		if hop.String() != e.Version { // a version such as 1.2.3.4 at the end of a log line can be mistaken for X-Forwarded-For

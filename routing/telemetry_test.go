@@ -64,7 +64,7 @@ func TestOnlyDeclaredVariablesAreRecorded(t *testing.T) {
 		{
 			name:   "without settings, all are",
 			target: "/beat/7/1.2?email=ann@example.org",
-			want:   "/beat/7/1.2 1.2  [{email ann@example.org} {instance 7} {version 1.2}]",
+			want:   "/beat/7/1.2 1.2  [{email {email}} {instance 7} {version 1.2}]",
 		},
 		{
 			name: "the ID leaves the path", settings: named,

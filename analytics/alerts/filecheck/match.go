@@ -20,7 +20,8 @@ func matchRoute(routes *table.Table, clients *useragent.Recognizer, f report.Red
 	h := routes.Host(f.Domain)
 	mayBeTruncated := len(f.Path) > maxPath
 	isChart := strings.Contains(f.Path, "/"+helm.File+"/") // a chart's URL is in the index
-	if h == nil || mayBeTruncated || isChart {
+	hasPlaceholder := strings.Contains(f.Path, "{")        // such as {email}, in place of what isn't stored
+	if h == nil || mayBeTruncated || isChart || hasPlaceholder {
 		return false
 	}
 	path, query, _ := strings.Cut(f.Path, "?") // only a trial adds a query

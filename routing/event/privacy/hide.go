@@ -29,12 +29,14 @@ type secret struct {
 	digits string
 }
 
-// hideIn replaces the secret in all texts of an event, except the fields that [keepOurTexts] restores. So a newly added column is
+func (s secret) hideIn(e *event.Event) { replaceTexts(e, s.replaceIn) }
+
+// replaceTexts hides something in all texts of an event, except the fields that [keepOurTexts] restores. So a newly added column is
 // covered by default.
-func (s secret) hideIn(e *event.Event) {
+func replaceTexts(e *event.Event, hide func(text string) string) {
 	before := *e
 	e.Variables = slices.Clone(e.Variables)
-	e.ReplaceTexts(s.replaceIn)
+	e.ReplaceTexts(hide)
 	keepOurTexts(e, &before)
 
 	if e.UniqueID != before.UniqueID { // events that differ only by the secret must stay apart

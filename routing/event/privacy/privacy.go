@@ -25,12 +25,15 @@ type Client struct {
 	// Others are further addresses that may belong to the client, such as an unverified address from a forwarding header.
 	Others []netip.Addr
 
+	// Package receives the event. It may be nil.
+	Package *catalog.Package
+
 	// Vetted is true for a row of our own exports. Its variables were already checked for the client's address when it was recorded.
 	Vetted bool
 }
 
-// Apply removes private parameters of URLs, addresses, the installation's ID, undeclared variables and the IDs of clicks and visitors. t is nil unless
-// the event is telemetry.
+// Apply removes private parameters of URLs, IP and e-mail addresses, passwords, the installation's ID, undeclared variables and the IDs
+// of clicks and visitors. t is nil unless the event is telemetry.
 func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 	CleanURLs(e)
 
@@ -47,6 +50,7 @@ func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 		hideInstallation(e, t.InstallationID, c.Installation)
 	}
 
+	hidePersonal(e, c.Package)
 	dropVariablesWithAddresses(e, t, c)
 	hideAddress(e, c.Addr)
 	for _, addr := range c.Others {
@@ -76,12 +80,7 @@ func CleanURLs(e *event.Event) {
 		if !slices.Contains(pages, address) {
 			return address
 		}
-
-		address = variables.SentPage(address)
-		if e.Type == event.PixelFetch { // a website's script may send its whole URL, such as the link in a newsletter
-			address = variables.WithoutMailAddresses(address)
-		}
-		return address
+		return variables.SentPage(address)
 	})
 }
 
@@ -127,8 +126,8 @@ func DropParametersWith(e *event.Event, value string) {
 	}
 }
 
-// Comparable returns a copy of e without the credentials and parameters that only 0.5.0 and older stored. To compare an imported
-// line with a stored row, apply it to both. The parameter "line" is the imported event. Variables that occur in that event are
+// Comparable returns a copy of e without what only older releases stored: credentials and parameters up to 0.5.0, and e-mail
+// addresses and passwords up to 0.9.0. To compare an imported line with a stored row, apply it to both. The parameter "line" is the imported event. Variables that occur in that event are
 // kept, even if they are named like credentials.
 func Comparable(e, line *event.Event) *event.Event {
 	var set variables.Set
@@ -143,6 +142,7 @@ func Comparable(e, line *event.Event) *event.Event {
 	c := *e
 	CleanURLs(&c)
 	c.Variables = set.List()
+	hidePersonal(&c, nil)
 	return &c
 }
 

@@ -163,7 +163,7 @@ func TestAPixelsPageLosesMailAddresses(t *testing.T) {
 		"?q=rocket@1.2.0&scope=@acme/sdk&code=7":  "?q=rocket@1.2.0&scope=@acme/sdk&code=7",
 	} {
 		e := event.Event{Type: event.PixelFetch, Page: site + sent, Variables: []event.Variable{{Name: "page", Value: site + sent}}}
-		CleanURLs(&e)
+		Apply(&e, nil, Client{})
 
 		if e.Page != site+want {
 			t.Errorf("%s: the page is %s, want %s", sent, e.Page, site+want)

@@ -44,5 +44,5 @@ func isClickID(name string) bool {
 
 // WithoutClickIDs removes the identifiers of clicks from a URL, and leaves the rest as it was written.
 func WithoutClickIDs(address string) string {
-	return withoutParameters(address, func(name, _ string) bool { return isClickID(name) })
+	return WithoutParameters(address, func(name, _ string) bool { return isClickID(name) })
 }

@@ -25,7 +25,7 @@ type parameterFilter func(name, value string) bool
 // WithoutParameterNamed removes all parameters with the given name from a URL.
 func WithoutParameterNamed(address, name string) string {
 	name = withSpaces(unescaped(name))
-	return withoutParameters(address, func(other, _ string) bool { return withSpaces(other) == name })
+	return WithoutParameters(address, func(other, _ string) bool { return withSpaces(other) == name })
 }
 
 // ParameterPattern returns a regular expression (RE2) for the URLs that [WithoutParameterNamed] changes.
@@ -64,13 +64,14 @@ func WithoutParameter(address, value string) string {
 	}
 
 	value = withSpaces(unescaped(value))
-	return withoutParameters(address, func(_, other string) bool { return withSpaces(other) == value })
+	return WithoutParameters(address, func(_, other string) bool { return withSpaces(other) == value })
 }
 
 var anySeparator = regexp.MustCompile(anySpelling(separators))
 
-// withoutParameters removes parameters from a URL, and leaves the rest as it was written.
-func withoutParameters(address string, unwanted parameterFilter) string {
+// WithoutParameters removes the parameters that a function selects by their unescaped name and value from a URL, and leaves the rest as
+// it was written.
+func WithoutParameters(address string, unwanted func(name, value string) bool) string {
 	if !mayHaveParameter(address) {
 		return address
 	}
@@ -85,7 +86,7 @@ func withoutParameters(address string, unwanted parameterFilter) string {
 
 		isFirst := separator == ""
 		switch {
-		case !unwanted.matchesPart(part, isFirst):
+		case !parameterFilter(unwanted).matchesPart(part, isFirst):
 			kept = append(append(kept, separator...), part...)
 		case isFirst: // the path contains an escaped URL
 			kept = append(kept, anySeparator.Split(part, 2)[0]...)

@@ -22,7 +22,7 @@ func Referer(address string) string {
 
 	page, _, _ := strings.Cut(address, "?")
 	query := address[len(page):]
-	page = withoutParameters(page, func(name, value string) bool { return !isHarmless(name, value) })
+	page = WithoutParameters(page, func(name, value string) bool { return !isHarmless(name, value) })
 
 	// Rebuild the query from the harmless parameters. This also drops text that isn't a parameter, such as a token without a name.
 	separator := "?"
@@ -81,19 +81,10 @@ var harmless = map[string]func(value string) bool{
 
 // SentPage returns a page that a client has named, in the form in which it is recorded.
 func SentPage(address string) string {
-	return header(withoutParameters(withoutUser(address), isPrivate), maxURL)
+	return header(WithoutParameters(withoutUser(address), isPrivate), maxURL)
 }
 
 func isPrivate(name, value string) bool { return isClickID(name) || isURLCredential(name, value) }
-
-// mailAddress matches kim@example.org, but not rocket@1.2.0 or a path such as /@kim. It errs on the side of matching, so it also
-// matches logo@2x.png.
-var mailAddress = regexp.MustCompile(`^[^@/?=]+@(?:[\pL\pN-]+\.)+\pL{2}`)
-
-// WithoutMailAddresses removes the parameters of a URL whose value is an e-mail address.
-func WithoutMailAddresses(address string) string {
-	return withoutParameters(address, func(_, value string) bool { return mailAddress.MatchString(value) })
-}
 
 // credentials are the names of parameters that are secret wherever they occur, in lower case and without separators. Names such
 // as "key" and "code" are left out, because programs also report harmless values under them.
@@ -138,7 +129,7 @@ func isListed(name string, list map[string]bool) bool {
 
 // WithoutCredentials removes credentials from a value that may be a URL, and leaves the rest as it was written.
 func WithoutCredentials(value string) string {
-	return withoutParameters(withoutUser(value), isURLCredential)
+	return WithoutParameters(withoutUser(value), isURLCredential)
 }
 
 // userInfo matches the user name and password in a URL. The user name may be an e-mail address. The pattern also matches an image
