@@ -54,8 +54,6 @@ func (x *export) events(ctx context.Context) error {
 					cells[i] = nil
 				case x.q.Format == NDJSON && columns[i].json:
 					cells[i] = json.RawMessage(v.String)
-				case x.q.Format == CSV && len(x.q.Columns) > 0: // a person chose the columns on a page, so expect a spreadsheet
-					cells[i] = x.text(report.Cell(v.String))
 				default:
 					cells[i] = x.text(v.String)
 				}

@@ -602,7 +602,7 @@ func TestColumnsAndFilters(t *testing.T) {
 }
 
 // Clients choose some of the values, and a spreadsheet would run those that look like formulas.
-func TestCSVForSpreadsheetsContainsNoFormulas(t *testing.T) {
+func TestCSVContainsNoFormulas(t *testing.T) {
 	e := download(day, "acme", "p1")
 	e.UserAgent, e.Version, e.Page = `=HYPERLINK("https://evil.example","1")`, "@SUM(1)", "-12.5"
 	e.Variables = []event.Variable{{Name: "a", Value: "b"}}
@@ -612,8 +612,8 @@ func TestCSVForSpreadsheetsContainsNoFormulas(t *testing.T) {
 		t.Errorf("CSV export of values that look like formulas: got %q, want %q", got, want)
 	}
 	q.Columns = nil // the format for programs
-	if got := write(t, x, q); strings.Contains(got, "'") {
-		t.Errorf("values in the export for programs are escaped: %s", got)
+	if got := write(t, x, q); !strings.Contains(got, ",'@SUM(1),") {
+		t.Errorf("a formula in the export for programs isn't escaped: %s", got)
 	}
 	q.Format, q.Columns = NDJSON, []string{"version", "variables"}
 	if got, want := write(t, x, q), `{"version":"@SUM(1)","variables":{"a":"b"}}`+"\n"; got != want {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/sheet"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -131,7 +132,7 @@ func TestGroupWithAnotherRecordedDomainHasNoEstimates(t *testing.T) {
 
 func TestSizesArePlainInSpreadsheets(t *testing.T) {
 	for _, size := range []string{"1-999", "1000-9999", "10000+"} {
-		if got := report.SheetText(size); got != size {
+		if got := string(sheet.Text(size)); got != size {
 			t.Errorf("company size as spreadsheet text: got %s, want %s", got, size)
 		}
 	}

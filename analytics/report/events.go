@@ -4,9 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -147,56 +145,3 @@ func Where(filters []Filter, types PackageTypes) (condition string, args []any, 
 	}
 	return s.Text, s.Args, check(filters)
 }
-
-// Cell makes text safe for tables that are opened in a spreadsheet, which would run text that
-// looks like a formula (CWE-1236). Clients control some of the text. Numbers are unchanged.
-func Cell(s string) string {
-	if s == "" {
-		return s
-	}
-
-	switch s[0] {
-	case '=', '+', '-', '@', '\t', '\r':
-		if _, err := strconv.ParseFloat(s, 64); err != nil {
-			return "'" + s
-		}
-	}
-	return s
-}
-
-// SheetText is like [Cell], and keeps spreadsheets from changing a text that looks like a number or a date. They would show
-// version 1.10 as 1.1, and 1-2 as a day in January. Imports undo the escaping of both functions.
-func SheetText(s string) string {
-	changesAsNumber := likeNumber.MatchString(s) && !integer.MatchString(s) && !companySize.MatchString(s)
-	if changesAsNumber || likeDate.MatchString(s) {
-		return `="` + s + `"`
-	}
-	return Cell(s)
-}
-
-// FromSheet returns the text that [SheetText] or [Cell] was given.
-func FromSheet(s string) string {
-	isTextFormula := len(s) > 2 && strings.HasPrefix(s, `="`) && strings.HasSuffix(s, `"`)
-	if isTextFormula {
-		return s[2 : len(s)-1]
-	}
-
-	if text, ok := strings.CutPrefix(s, "'"); ok && Cell(text) == s {
-		return text
-	}
-	return s
-}
-
-// Texts that spreadsheets convert, in any language: numbers, dates, times and fractions, and dates with the name of a month.
-// Spreadsheets show short integers as they are.
-var (
-	integer    = regexp.MustCompile(`^-?(0|[1-9]\d{0,14})$`)
-	likeNumber = regexp.MustCompile(`^[-+]?[.,]?\d[-+\d.,:/'% ]*([eE][-+]?\d+)?( ?[aApP][mM]?)?$`)
-	likeDate   = regexp.MustCompile(`(?i)^(\d{1,4}[-/. ]*` + monthNames + `([-/., ]*\d{1,4})?|` + monthNames + `[-/. ]*\d{1,4}([-/., ]+\d{1,4})?)$`)
-)
-
-// companySize matches the values of [Estimates.Size], which are neither numbers nor dates.
-var companySize = regexp.MustCompile(`^(1-999|1000-9999|10000\+)$`)
-
-// monthNames matches the names of months in English, German, French, Spanish, Italian, Portuguese and Dutch.
-const monthNames = `(jan|ene|gen|f[eé][bv]|m[aä]r|mrt|mrz|a[pbv]r|ma[iygj]|mei|ju[nil]|giu|lug|aug|ao[uû]|ago|sep|set|o[ckt]t|out|nov|d[eéi][cz])\p{L}{0,7}`

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/tallygate/tallygate/cluster/lib/sheet"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
@@ -26,7 +27,7 @@ const (
 	Table   Format = "table"   // aligned text for people
 	JSON    Format = "json"    // one array of objects
 	NDJSON  Format = "ndjson"  // one object a line
-	CSV     Format = "csv"     // RFC 4180 with a header; NULL is empty, "" is quoted
+	CSV     Format = "csv"     // with a header, and without formulas; NULL is empty, "" is quoted
 	Parquet Format = "parquet" // one file
 )
 
@@ -134,40 +135,28 @@ func (e *jsonEncoder) End() error {
 	return e.out.Flush()
 }
 
-// csvEncoder writes RFC 4180 with \n, as most programs do.
 type csvEncoder struct {
 	out     *bufio.Writer
 	columns []Column
+	row     []sheet.Field
 }
 
 func (e *csvEncoder) Begin(columns []Column) error {
 	e.columns = columns
-	for i, c := range columns {
-		e.field(i, c.Name, false)
+	for _, c := range columns {
+		e.row = append(e.row, sheet.Value(c.Name))
 	}
-	return e.out.WriteByte('\n')
+	return sheet.WriteRow(e.out, e.row)
 }
 
 func (e *csvEncoder) Row(values []any) error {
 	for i, v := range values {
-		e.field(i, cell(v, e.columns[i].Type), v == nil)
+		e.row[i] = sheet.Value(cell(v, e.columns[i].Type))
+		if e.row[i] == "" && v != nil {
+			e.row[i] = sheet.Empty
+		}
 	}
-	return e.out.WriteByte('\n')
-}
-
-// field writes one field; the writer keeps its first error for Flush.
-func (e *csvEncoder) field(i int, s string, null bool) {
-	if i > 0 {
-		_ = e.out.WriteByte(',')
-	}
-	if null {
-		return
-	}
-	if s != "" && !strings.ContainsAny(s, "\",\r\n") && s[0] != ' ' && s[len(s)-1] != ' ' {
-		_, _ = e.out.WriteString(s)
-		return
-	}
-	_, _ = e.out.WriteString(`"` + strings.ReplaceAll(s, `"`, `""`) + `"`)
+	return sheet.WriteRow(e.out, e.row)
 }
 
 func (e *csvEncoder) End() error { return e.out.Flush() }

@@ -468,7 +468,7 @@ func TestFormats(t *testing.T) {
 	for format, want := range tests {
 		assert.Equal(t, want, f.text(t, query, format), "%s: text", format)
 	}
-	if got := f.text(t, `SELECT ' a' AS a, 'b ' AS b, 'c' || chr(10) AS c, 'inf'::DOUBLE AS d, 'NaN'::DOUBLE AS e, 'f,' AS f, chr(13) AS g`, sql.CSV); got != "a,b,c,d,e,f,g\n\" a\",\"b \",\"c\n\",+Inf,NaN,\"f,\",\"\r\"\n" {
+	if got := f.text(t, `SELECT ' a' AS a, 'b ' AS b, 'c' || chr(10) AS c, 'inf'::DOUBLE AS d, 'NaN'::DOUBLE AS e, 'f,' AS f, 'g' || chr(13) AS g`, sql.CSV); got != "a,b,c,d,e,f,g\n\" a\",\"b \",\"c\n\",+Inf,NaN,\"f,\",\"g\r\"\n" {
 		t.Errorf("values that need quotes: %q", got)
 	}
 

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"encoding/csv"
+	"bufio"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -10,8 +10,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/sheet"
 )
 
 // Change is an entry of the audit log: a change of one object.
@@ -136,19 +136,19 @@ func (c *Call) exportAudit(w huma.Context, q catalog.AuditQuery, format string, 
 	if mark {
 		_, _ = io.WriteString(w.BodyWriter(), "\uFEFF") // the next write fails, too
 	}
-	out := csv.NewWriter(w.BodyWriter())
-	defer out.Flush()
-	if out.Write([]string{"number", "time", "by", "by_kind", "operator", "action", "kind", "id", "name", "owner", "before", "after", "request_id"}) != nil {
-		return
-	}
-	cell := report.Cell
+	out := bufio.NewWriter(w.BodyWriter())
+	defer func() { _ = out.Flush() }() // fails only if the client has disconnected
+	_ = sheet.WriteRow(out, []sheet.Field{"number", "time", "by", "by_kind", "operator", "action", "kind", "id", "name", "owner", "before", "after", "request_id"})
+
+	value, name := sheet.Value, sheet.Value
 	if mark {
-		cell = report.SheetText
+		name = sheet.Text
 	}
 	for e := range c.view.Audit(q) {
-		err := out.Write([]string{
-			strconv.FormatUint(e.Number, 10), e.Time.UTC().Format(time.RFC3339Nano), e.Actor.Name, e.Actor.Kind, strconv.FormatBool(e.Actor.Operator),
-			e.Action(), string(e.Kind), cell(e.ID), cell(e.Label), e.Owner, e.Before, e.After, e.Actor.RequestID,
+		err := sheet.WriteRow(out, []sheet.Field{
+			value(strconv.FormatUint(e.Number, 10)), value(e.Time.UTC().Format(time.RFC3339Nano)),
+			name(e.Actor.Name), value(e.Actor.Kind), value(strconv.FormatBool(e.Actor.Operator)),
+			value(e.Action()), value(string(e.Kind)), name(e.ID), name(e.Label), name(e.Owner), value(e.Before), value(e.After), value(e.Actor.RequestID),
 		})
 		if err != nil {
 			return // the client has disconnected

@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/csv"
@@ -17,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/lib/sheet"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
@@ -113,43 +115,51 @@ func forSheets(w io.Writer, zone *time.Location, write func(io.Writer) error) er
 	defer func() { _ = r.Close() }() // unblocks the callback if writing to w fails
 	writer.Go(func() { pipe.CloseWithError(write(pipe)) })
 
-	in, out := csv.NewReader(r), csv.NewWriter(w)
+	in, out := csv.NewReader(r), bufio.NewWriter(w)
 	names, err := in.Read()
 	if err != nil {
 		return err
 	}
-	codes, row := display.CodeColumns(names), slices.Clone(names)
+	codes, row := display.CodeColumns(names), slicesx.Map(names, sheet.Text)
 	for i, name := range names {
 		if name == "time" {
-			row[i] = withZone(name, zone)
+			row[i] = sheet.Text(withZone(name, zone))
 		}
 	}
 	for _, i := range codes {
-		row = append(row, names[i]+"_name")
+		row = append(row, sheet.Text(names[i]+"_name"))
 	}
-	for err == nil {
-		if err = out.Write(row); err != nil {
+
+	for {
+		if err := sheet.WriteRow(out, row); err != nil {
 			return err
 		}
-		if row, err = in.Read(); err == nil {
-			for _, i := range codes {
-				row = append(row, display.Name(names[i], row[i]))
-			}
-			for i, name := range names {
-				switch {
-				case name == "time":
-					row[i] = localTime(row[i], zone)
-				case !slices.Contains(numbers, name):
-					row[i] = report.SheetText(report.FromSheet(row[i])) // first undo the export's own escaping of formulas
-				}
-			}
+		cells, err := in.Read()
+		if errors.Is(err, io.EOF) {
+			return out.Flush()
+		}
+		if err != nil {
+			return err
+		}
+
+		for i, name := range names {
+			cells[i] = sheet.Read(cells[i])
+			row[i] = eventField(name, cells[i], zone)
+		}
+		for n, i := range codes {
+			row[len(names)+n] = sheet.Text(display.Name(names[i], cells[i]))
 		}
 	}
-	if !errors.Is(err, io.EOF) {
-		return err
+}
+
+func eventField(column, text string, zone *time.Location) sheet.Field {
+	switch {
+	case column == "time":
+		return sheet.Value(localTime(text, zone))
+	case slices.Contains(numbers, column):
+		return sheet.Value(text)
 	}
-	out.Flush()
-	return out.Error()
+	return sheet.Text(text)
 }
 
 // sendTable sends a table. In CSV, which is for spreadsheets, times are in the zone.
@@ -164,27 +174,30 @@ func (s *handler) sendTable(w http.ResponseWriter, r *http.Request, t *table, zo
 		})
 	}
 	return s.SendFile(w, r, t.name+".csv", func(w io.Writer) error {
-		out := csv.NewWriter(w)
-		names := make([]string, len(t.columns))
+		out := bufio.NewWriter(w)
+		fields := make([]sheet.Field, len(t.columns))
 		for i, c := range t.columns {
-			if names[i] = c.Name; c.Type == "TIMESTAMP" {
-				names[i] = withZone(c.Name, zone)
+			fields[i] = sheet.Text(c.Name)
+			if c.Type == "TIMESTAMP" {
+				fields[i] = sheet.Text(withZone(c.Name, zone))
 			}
 		}
-		_ = out.Write(names) // out.Error returns the error
+		_ = sheet.WriteRow(out, fields) // Flush returns the error
+
 		for _, row := range t.rows {
 			for i, text := range row {
 				switch t.columns[i].Type {
 				case "VARCHAR":
-					row[i] = report.SheetText(text)
+					fields[i] = sheet.Text(text)
 				case "TIMESTAMP":
-					row[i] = localTime(text, zone)
+					fields[i] = sheet.Value(localTime(text, zone))
+				default:
+					fields[i] = sheet.Value(text)
 				}
 			}
-			_ = out.Write(row)
+			_ = sheet.WriteRow(out, fields)
 		}
-		out.Flush()
-		return out.Error()
+		return out.Flush()
 	})
 }
 

@@ -19,8 +19,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/analytics/imports"
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/sheet"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/routing"
@@ -108,7 +108,7 @@ func (r *rows) Decode([]byte) (*event.Event, *imports.Log) {
 		if !r.table.Quoted(i) && text.QuotesAround(s) {
 			return nil, undecodable(text.Quotes + "; " + text.StraightQuotes)
 		}
-		r.fields[i] = report.FromSheet(s)
+		r.fields[i] = sheet.Read(s)
 		if !r.table.Quoted(i) && (s == "NULL" || s == `\N`) {
 			r.fields[i] = "" // as MySQL and PostgreSQL write it
 		}
