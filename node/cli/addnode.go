@@ -54,7 +54,7 @@ func (c *addNodeCommand) Run(ctx context.Context, parsed *kong.Context, env *env
 		return err
 	}
 
-	if err := makePrivate(env.stdout); err != nil {
+	if err := makePrivate(raw(env.stdout)); err != nil {
 		return fmt.Errorf("the script contains the cluster key, and others could read its file: %w", err)
 	}
 	fmt.Fprint(env.stderr, plan.Advice(&node, attachedNetworks()))

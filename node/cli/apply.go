@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
@@ -41,9 +42,6 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 	if isTerminal(env.stderr) {
 		query.Set("progress", "true")
 	}
-	if isTerminal(env.stdout) && os.Getenv("NO_COLOR") == "" { // https://no-color.org
-		query.Set("color", "true")
-	}
 	header := up.header
 	if len(up.body) > 1<<20 {
 		// Only the node knows this user's size limit, so let it refuse the file before the upload begins. A refusal during the
@@ -57,7 +55,8 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 		return withOutcome(err)
 	}
 	defer answer.Body.Close()
-	if _, err := io.Copy(env.stdout, answer.Body); err != nil {
+	inColor := isTerminal(env.stdout) && os.Getenv("NO_COLOR") == "" // https://no-color.org
+	if err := printPlan(env.stdout, answer.Body, inColor); err != nil {
 		return err
 	}
 
@@ -79,4 +78,22 @@ func withOutcome(err error) error {
 		return errors.Join(err, errors.New("apply the file again to continue"))
 	}
 	return errors.Join(err, errors.New("nothing was applied"))
+}
+
+// planColors are the colors of a plan's lines, by their first character.
+var planColors = map[byte]string{'+': "\x1b[32m", '-': "\x1b[31m", '~': "\x1b[33m"}
+
+func printPlan(w io.Writer, plan io.Reader, inColor bool) error {
+	if !inColor {
+		_, err := io.Copy(w, plan)
+		return err
+	}
+
+	text, err := io.ReadAll(plan)
+	for line := range strings.Lines(string(text)) {
+		fmt.Fprint(raw(w), planColors[line[0]])
+		fmt.Fprint(w, line)
+		fmt.Fprint(raw(w), "\x1b[0m")
+	}
+	return err
 }

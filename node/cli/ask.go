@@ -55,7 +55,12 @@ func (c *sqlCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 	defer answer.Body.Close()
-	if _, err := io.Copy(env.stdout, answer.Body); err != nil {
+
+	out := env.stdout
+	if c.Format == "parquet" {
+		out = raw(out)
+	}
+	if _, err := io.Copy(out, answer.Body); err != nil {
 		return fmt.Errorf("the response was incomplete: %w", err)
 	}
 	if rows := answer.Trailer.Get(wire.TruncatedTrailer); rows != "" {

@@ -178,6 +178,7 @@ func newParser(ctx context.Context, g *grammar, file *config.File, env *environm
 
 // Main runs one command and returns the process's exit code.
 func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	stdout, stderr = &textStream{to: stdout}, &textStream{to: stderr}
 	env := &environment{stdin: stdin, stdout: stdout, stderr: stderr}
 	config.TidyEnvironment()
 	var g grammar
@@ -377,6 +378,10 @@ func (versionCommand) Run(env *environment) error {
 
 // isTerminal reports whether an input or output stream is a terminal.
 func isTerminal(stream any) bool {
+	if w, ok := stream.(io.Writer); ok {
+		stream = raw(w)
+	}
+
 	f, ok := stream.(*os.File)
 	return ok && f != nil && term.IsTerminal(int(f.Fd()))
 }

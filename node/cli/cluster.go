@@ -116,7 +116,7 @@ func (c *keyShowCommand) Run(env *environment) error {
 	if err != nil {
 		return fmt.Errorf("read the cluster key: %w; select the data directory of a node with --data-dir", err)
 	}
-	_, err = env.stdout.Write(key)
+	_, err = raw(env.stdout).Write(key)
 	return err
 }
 

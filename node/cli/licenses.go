@@ -21,7 +21,7 @@ func printLongText(env *environment, text string) error {
 	signal.Notify(pipes, syscall.SIGPIPE)
 	defer signal.Stop(pipes)
 
-	_, err := io.WriteString(env.stdout, text)
+	_, err := io.WriteString(raw(env.stdout), text)
 	if errors.Is(err, syscall.EPIPE) {
 		return nil
 	}

@@ -45,7 +45,7 @@ func createOutput(env *environment, name string, how int) (*outputFile, error) {
 		if isTerminal(env.stdout) {
 			return nil, usage("standard output is a terminal, which would damage the file; redirect it, and run docker exec, kubectl exec or ssh without -t")
 		}
-		return &outputFile{Writer: env.stdout, name: "standard output", messages: env.stderr}, nil
+		return &outputFile{Writer: raw(env.stdout), name: "standard output", messages: env.stderr}, nil
 	}
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|how, 0o600)
 	return &outputFile{Writer: f, name: name, messages: env.stdout, file: f}, err
@@ -83,12 +83,13 @@ func list[T any](o output, w io.Writer, items []T, titles string, cells func(T) 
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, strings.ReplaceAll(titles, ",", "\t"))
 	for _, item := range items {
-		fmt.Fprintln(t, slicesx.Join(cells(item), "\t", func(cell any) string { return fmt.Sprint(cell) }))
+		fmt.Fprintln(t, slicesx.Join(cells(item), "\t", func(cell any) string { return oneLine(fmt.Sprint(cell)) }))
 	}
 	return t.Flush()
 }
 
-// oneLine replaces control characters, so that untrusted text can't send escape sequences to the terminal.
+// oneLine replaces the line feeds and tabs that a [textStream] lets pass, with all other control characters. Untrusted text could add
+// lines or columns with them.
 func oneLine(s string) string { return text.ReplaceFunc(s, unicode.IsControl, ' ') }
 
 // encode writes a value as JSON or YAML, with the same names and order of fields.
@@ -139,7 +140,7 @@ const barDelay = 700 * time.Millisecond
 func newBar(env *environment, total int64, what string, asBytes bool) *progressbar.ProgressBar {
 	return progressbar.NewOptions64(
 		total,
-		progressbar.OptionSetWriter(env.stderr),
+		progressbar.OptionSetWriter(raw(env.stderr)),
 		progressbar.OptionSetVisibility(isTerminal(env.stderr)),
 		progressbar.OptionSetDescription(what),
 		progressbar.OptionShowBytes(asBytes),

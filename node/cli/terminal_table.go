@@ -29,7 +29,7 @@ const (
 
 // terminalWidth returns the number of columns of w, or 0 if it isn't a terminal.
 func terminalWidth(w io.Writer) int {
-	f, ok := w.(*os.File)
+	f, ok := raw(w).(*os.File)
 	if !ok || !isTerminal(f) {
 		return 0
 	}

@@ -51,10 +51,9 @@ func collectionName(c *catalog.Collection) string {
 func domainName(d *catalog.Domain) string { return d.Owner + "/" + d.Name }
 
 // WriteDiff writes the plan like a diff: "+" for created, "-" for deleted and "~" for changed
-// objects, with a line for each changed field, and a summary at the end. color enables terminal
-// colors.
-func (p *Plan) WriteDiff(w io.Writer, color bool) error {
-	d := &diffWriter{w: bufio.NewWriter(w), color: color}
+// objects, with a line for each changed field, and a summary at the end.
+func (p *Plan) WriteDiff(w io.Writer) error {
+	d := &diffWriter{bufio.NewWriter(w)}
 
 	count := make(map[Action]int)
 	for _, c := range p.Changes {
@@ -218,10 +217,7 @@ func diffKeys(was, is keys) (lines []Line) {
 }
 
 // diffWriter writes the lines of a diff. The buffer keeps errors until it is flushed.
-type diffWriter struct {
-	w     *bufio.Writer
-	color bool
-}
+type diffWriter struct{ w *bufio.Writer }
 
 // change writes the title of an object, and the fields that are new or differ.
 func (d *diffWriter) change(c Change) {
@@ -260,14 +256,4 @@ func (d *diffWriter) fields(lines []Line) {
 	}
 }
 
-var diffColors = map[byte]string{'+': "\x1b[32m", '-': "\x1b[31m", '~': "\x1b[33m"}
-
-func (d *diffWriter) line(sign byte, text string) {
-	text = string(sign) + " " + text
-	if d.color {
-		text = diffColors[sign] + text + "\x1b[0m"
-	}
-
-	d.w.WriteString(text) //nolint:errcheck // kept until the flush
-	d.w.WriteByte('\n')   //nolint:errcheck // the same
-}
+func (d *diffWriter) line(sign byte, text string) { fmt.Fprintf(d.w, "%c %s\n", sign, text) }

@@ -72,7 +72,7 @@ func (w *testCatalog) apply(file string) string {
 		}
 	}
 	var diff bytes.Buffer
-	if err := plan.WriteDiff(&diff, false); err != nil {
+	if err := plan.WriteDiff(&diff); err != nil {
 		w.t.Fatalf("diff: %v", err)
 	}
 	return diff.String()

@@ -166,12 +166,12 @@ func TestDiffShowsAChangedOrderAndIsSafeForTerminals(t *testing.T) {
 	w.apply(file("/a", "/b", ""))
 	plan, _ := w.plan(file("/b", "/a", "a\n"+strings.Repeat("é", 200)))
 	var diff strings.Builder
-	require.NoError(t, plan.WriteDiff(&diff, true))
+	require.NoError(t, plan.WriteDiff(&diff))
 	checkLines(t, strings.Split(diff.String(), "\n"),
-		"\x1b[33m~ organization acme\x1b[0m",
-		"\x1b[32m+   description: \"a\\n"+strings.Repeat("é", 156)+"…\x1b[0m",
-		"\x1b[33m~ package acme/event/a\x1b[0m",
-		"\x1b[31m-   order of routes, domains or files: previous order\x1b[0m",
-		"\x1b[32m+   order of routes, domains or files: order in the file\x1b[0m",
+		"~ organization acme",
+		"+   description: \"a\\n"+strings.Repeat("é", 156)+"…",
+		"~ package acme/event/a",
+		"-   order of routes, domains or files: previous order",
+		"+   order of routes, domains or files: order in the file",
 		"0 to create, 2 to update, 0 to delete, 0 unchanged", "")
 }

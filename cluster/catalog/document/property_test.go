@@ -186,7 +186,7 @@ func TestAnyCatalogCanBeAppliedToAnother(t *testing.T) {
 		require.Empty(t, problems, "problems of the second plan")
 		if !again.Empty() {
 			var diff bytes.Buffer
-			again.WriteDiff(&diff, false)
+			again.WriteDiff(&diff)
 			t.Fatalf("the second plan has changes:\n%s", &diff)
 		}
 	})

@@ -37,7 +37,7 @@ func apply(t *testing.T, store *catalog.Store, manifest string, opts Options) (d
 		}
 	}
 	var b bytes.Buffer
-	require.NoError(t, plan.WriteDiff(&b, false))
+	require.NoError(t, plan.WriteDiff(&b))
 	return b.String(), nil
 }
 

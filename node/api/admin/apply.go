@@ -250,7 +250,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	}
 
 	flags := map[string]bool{}
-	for _, name := range []string{"prune", api.ForceParam, "color", "progress"} {
+	for _, name := range []string{"prune", api.ForceParam, "progress"} {
 		if value := q.Get(name); value != "" {
 			on, err := strconv.ParseBool(value)
 			if err != nil {
@@ -318,7 +318,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	// Clients can use this to check whether another node already has the change.
 	w.Header().Set("X-Catalog-Version", strconv.FormatUint(applied.Version, 10))
-	if err := applied.Plan.WriteDiff(w, flags["color"]); err != nil {
+	if err := applied.Plan.WriteDiff(w); err != nil {
 		return err
 	}
 	for _, text := range applied.Effects.Texts() {

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"unicode"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/protocol/container"
@@ -100,7 +102,7 @@ func writeExplanation(w io.Writer, e *explanation) {
 		}
 		fmt.Fprintf(w, "\n    %s\n", c.Why)
 		for _, v := range c.Variables {
-			fmt.Fprintf(w, "    %s = %s\n", v.Name, v.Value)
+			fmt.Fprintf(w, "    %s = %s\n", v.Name, text.ReplaceFunc(v.Value, unicode.IsControl, unicode.ReplacementChar)) // the value is decoded
 		}
 	}
 }
