@@ -53,7 +53,7 @@ func enterRepository(t *testing.T) {
 		"ui/package-lock.json": `{"packages": {"": {}, "node_modules/plot": {}, "node_modules/simple-icons": {}, "node_modules/unwanted": {"dev": true}}}`,
 
 		"ui/node_modules/simple-icons/LICENSE":                "shared terms",
-		"ui/node_modules/simple-icons/data/simple-icons.json": `[{"title": "unwanted"}, {"title": "Rocket", "license": {"type": "CC-BY-4.0"}}]`,
+		"ui/node_modules/simple-icons/data/simple-icons.json": `[{"title": "unwanted"}, {"title": "unwanted", "license": {"type": "CC-BY-NC-4.0"}}, {"title": "Rocket", "license": {"type": "CC-BY-4.0"}}]`,
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -50,6 +51,9 @@ func npmParts() ([]part, error) {
 	return parts, nil
 }
 
+// forbidsOurUse matches the licenses of the logos that ui/badge/logos.mjs leaves out: they forbid commercial use or changes.
+var forbidsOurUse = regexp.MustCompile(`(?i)\b(nc|nd)\b`)
+
 // logoLicenses credits the logos that the license of Simple Icons doesn't cover.
 func logoLicenses(file string) (notice, error) {
 	var logos []struct {
@@ -63,7 +67,7 @@ func logoLicenses(file string) (notice, error) {
 	var text strings.Builder
 	text.WriteString("Simple Icons has redrawn these logos in one color. Each has its own license.\n")
 	for _, logo := range logos {
-		if logo.License.Type != "" {
+		if logo.License.Type != "" && !forbidsOurUse.MatchString(logo.License.Type+" "+logo.License.URL) {
 			license := cmp.Or(logo.License.URL, "https://spdx.org/licenses/"+logo.License.Type)
 			fmt.Fprintf(&text, "\n%s\n  License: %s\n  Source: %s", logo.Title, license, logo.Source)
 		}

@@ -11,12 +11,18 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { deflateRaw } from "pako";
 import * as icons from "simple-icons";
+import data from "simple-icons/icons.json" with { type: "json" };
 
 // Not node:zlib, whose bytes depend on the zlib that Node.js was built with.
 const deflate = (text) => deflateRaw(Buffer.from(text), { level: 9 });
 
+// Companies run the gateway, and a badge changes a logo's color. scripts/licenses has the same rule.
+const forbidsOurUse = /\b(nc|nd)\b/i;
+
 export async function buildLogos() {
-  const all = Object.values(icons).sort((a, b) => (a.slug < b.slug ? -1 : 1));
+  const restricted = new Set(data.filter(({ license }) => forbidsOurUse.test(`${license?.type} ${license?.url}`)).map(({ slug }) => slug));
+  const all = Object.values(icons).filter(({ slug }) => !restricted.has(slug));
+  all.sort((a, b) => (a.slug < b.slug ? -1 : 1));
   const slugs = new Set(all.map(({ slug }) => slug));
   const aliases = new Map();
   for (const { title } of all) {

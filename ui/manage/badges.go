@@ -112,7 +112,7 @@ func (p *badgePage) checkColors() {
 
 	if p.Logo != "" {
 		if _, ok := badge.FindLogo(p.Logo); !ok {
-			p.Unknown = append(p.Unknown, "There is no logo “"+p.Logo+"”. Use a name from simpleicons.org.")
+			p.Unknown = append(p.Unknown, "There is no logo “"+p.Logo+"”. Use a name from simpleicons.org whose license allows commercial use and changes.")
 		}
 	}
 }
