@@ -48,6 +48,9 @@ type Package struct {
 	// FirstMatch tries the package's routes in their order, instead of the most specific one first. Since format 8.
 	FirstMatch bool `json:"first_match,omitempty"`
 
+	// Listed shows a file package on the front page, which publishes its paths. An installer does that too. Since format 13.
+	Listed bool `json:"listed,omitempty"`
+
 	Notes []Note `json:"notes,omitempty"` // since format 2
 
 	// PublicCounts are sources of public download counts, in addition to those that follow from the other

@@ -18,6 +18,7 @@ var PackageFlags = []PackageFlag{
 	{Key: "apt", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.Apt }, Stays: true},
 	{Key: "rpm", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.RPM }, Stays: true},
 	{Key: "latest_of_host", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.LatestOfHost }, Stays: true},
+	{Key: "listed", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.Listed }, Stays: true},
 	{Key: "first_match", Types: []PackageType{File, Event}, Of: func(p *Package) *bool { return &p.FirstMatch }},
 }
 

@@ -39,6 +39,7 @@ type Package struct {
 	Restricted *bool  `json:"restricted,omitempty" doc:"Event packages: whether sending events requires a token"`
 
 	LatestOfHost bool `json:"latest_of_host,omitempty"`
+	Listed       bool `json:"listed,omitempty" doc:"File packages: whether the front page shows the package without an installer"`
 	FirstMatch   bool `json:"first_match,omitempty" doc:"File and event packages: whether routes are tried in their order"`
 
 	Installer  *Installer         `json:"installer,omitempty"`
@@ -77,6 +78,7 @@ type PackageBody struct {
 	Mirrors []Mirror `json:"mirrors,omitempty" nullable:"true" doc:"Docker and Python packages: registries or indexes that certain clients use before the others. Absent or null: unchanged"`
 
 	LatestOfHost *bool `json:"latest_of_host,omitempty" doc:"File packages: latest follows the host even to a patch release of an older series. Absent: unchanged"`
+	Listed       *bool `json:"listed,omitempty" doc:"File packages: show the package and its download command on the front page. Absent: unchanged"`
 	FirstMatch   *bool `json:"first_match,omitempty" doc:"File and event packages: try the routes in their order, instead of the most specific one first. Absent: unchanged"`
 
 	Installer  *Installer         `json:"installer,omitempty" doc:"File packages: the one-line installer. Absent: unchanged"`
@@ -203,7 +205,7 @@ func showPackage(c *Call, p *catalog.Package) Package {
 		out.RepositoryURL, out.Project = &p.Index.RepositoryURL, p.Index.Project
 		out.Mirrors = showMirrors(p.Index.Mirrors)
 	}
-	out.LatestOfHost, out.Advisories, out.FirstMatch = p.LatestOfHost, p.Advisories, p.FirstMatch
+	out.LatestOfHost, out.Advisories, out.FirstMatch, out.Listed = p.LatestOfHost, p.Advisories, p.FirstMatch, p.Listed
 	if p.Installer != nil {
 		out.Installer = &Installer{new(true), p.Installer.Program, p.Installer.Programs, p.Installer.Main, p.Installer.Files}
 	}
@@ -257,9 +259,7 @@ func newPackage(c *Call, id string, b *NewPackage) (*catalog.Package, []catalog.
 func describe(p *catalog.Package, b *PackageBody) {
 	p.Name = value(b.Name)
 	p.ShortDescription, p.LongDescription, p.Website = value(b.ShortDescription), value(b.LongDescription), value(b.Website)
-	if b.FirstMatch != nil {
-		p.FirstMatch = *b.FirstMatch
-	}
+	p.FirstMatch, p.Listed = *cmp.Or(b.FirstMatch, &p.FirstMatch), *cmp.Or(b.Listed, &p.Listed)
 	describeReleases(p, b)
 	p.Telemetry = catalog.TelemetryChange(b.TelemetryBody).Apply(p.TelemetrySettings())
 }

@@ -55,7 +55,7 @@ func (f *facts) add(p *catalog.Package) {
 	f.npm = f.npm || p.Type == catalog.NPM
 	f.installers = f.installers || p.Installer != nil
 	f.events = f.events || p.Type == catalog.Event
-	if f.org == nil || !installable(p) {
+	if f.org == nil || !isPublic(p) {
 		return
 	}
 	if p.Image != nil && !p.Image.AlwaysProxy && !p.Image.PlainHTTP {

@@ -46,7 +46,8 @@ var keyLabels = map[string]string{
 	"short_description": "Description", "long_description": "About", "first_match": "Routes are tried in their order",
 	"backend_registry": "Registry", "backend_domain": "Registry", "repository_name": "Repository", "public_domain": "Domain",
 	"always_proxy": "Always proxied", "plain_http": "Plain HTTP", "repository_url": "Package index", "token_hashes": "Accepted tokens",
-	"apt": "apt repository", "rpm": "rpm repository", "latest_of_host": "Always follow the host", "installation_id": "Installation ID",
+	"listed": "Shown on the front page",
+	"apt":    "apt repository", "rpm": "rpm repository", "latest_of_host": "Always follow the host", "installation_id": "Installation ID",
 }
 
 // isCreatedFrom reports whether a saved package equals the new package that a form sent, apart from the fields that saving fills in.

@@ -65,6 +65,7 @@ func (s *handler) readProject(ctx context.Context, found *paste.Found) (*paste.F
 	f.Program = project.Command(listed)
 
 	proposal := project.Propose(listed)
+	proposal.Package.Listed = err == nil // the host shows the repository to anyone
 	f.Files = f.latestFiles(*proposal.Package, listed)
 	return proposal, f
 }

@@ -31,6 +31,7 @@ type packageForm struct {
 	DefaultHost bool        // the default host serves the package in addition to its domains
 	Routes      []routeForm // of file and event packages
 	FirstMatch  bool
+	Listed      bool // for file packages
 
 	PulledAs string // published name of an image or Python project; empty: the saved one, or else the package's name
 
@@ -74,7 +75,7 @@ type routeForm struct {
 func formOf(p *catalog.Package) packageForm {
 	f := packageForm{
 		ID: p.ID, Version: p.Version, Owner: p.Owner, Type: p.Type, Name: p.Name,
-		Description: p.ShortDescription, About: p.LongDescription, Website: p.Website, FirstMatch: p.FirstMatch,
+		Description: p.ShortDescription, About: p.LongDescription, Website: p.Website, FirstMatch: p.FirstMatch, Listed: p.Listed,
 
 		// The default host is off for a new package: it has no published URLs to preserve there, and would compete with other
 		// packages for paths such as /install.sh.
@@ -186,6 +187,7 @@ func readPackageForm(v url.Values) packageForm {
 		Registry: text("registry"), Repository: text("repository"), PulledAs: text("pulled_as"), Registries: text("registries"), Mirrors: text("mirrors"),
 		Proxied: v.Has("proxied"), Plain: v.Has("plain"), OffersPlain: v.Has("plain_to_tell"), Index: text("index"), Indexes: text("indexes"),
 		Restricted: v.Has("restricted"), Tokens: v.Get("tokens"), Forget: v.Has("forget"), Sample: text("sample"), FirstMatch: v.Has("first_match"),
+		Listed: v.Has("listed"),
 	}
 	f.Project, f.InstallationID = readProjectForm(v), text("installation_id")
 	f.Version, _ = strconv.ParseUint(v.Get("version"), 10, 64) // not a number: 0, which no object has
@@ -234,7 +236,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 	p.Routes = nil
 	switch p.Type {
 	case catalog.File, catalog.Event:
-		p.Routes, p.FirstMatch = f.routes(), f.FirstMatch
+		p.Routes, p.FirstMatch, p.Listed = f.routes(), f.FirstMatch, f.Listed
 	case catalog.Docker:
 		image := *cmp.Or(p.Image, &catalog.Image{})
 		image.Registry = f.Registry

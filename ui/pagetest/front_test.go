@@ -44,9 +44,10 @@ func published(t *testing.T) *fake.Store {
 	url, elsewhere := "https://github.com/orbit/{version}", "https://elsewhere.example/x"
 	for _, p := range []*catalog.Package{
 		{
-			ID: "cli", Name: "cli", Type: catalog.File, ShortDescription: "Steers <satellites>", Domains: append(here, catalog.PackageDomain{ID: "d2", Name: "dl.orbit.example"}),
+			ID: "cli", Name: "cli", Type: catalog.File, Listed: true, ShortDescription: "Steers <satellites>", Domains: append(here, catalog.PackageDomain{ID: "d2", Name: "dl.orbit.example"}),
 			Routes: []catalog.Route{{ID: "r0", IncomingPath: "/ping"}, {ID: "r1", IncomingPath: "/other", OutgoingURL: &elsewhere, Domain: "dl.orbit.example"}, {ID: "r2", IncomingPath: "/cli/{version}", OutgoingURL: &url}},
 		},
+		{ID: "unreleased", Name: "unreleased", Type: catalog.File, Domains: here, Routes: []catalog.Route{{ID: "r4", IncomingPath: "/k7Qm2x", OutgoingURL: &elsewhere}}},
 		{ID: "image", Name: "image", Type: catalog.Docker, Domains: here, Image: &catalog.Image{Registry: "ghcr.io", Repository: "orbit/image"}},
 		{ID: "internal", Name: "internal", Type: catalog.Docker, Domains: here, Image: &catalog.Image{Registry: "secret.example", Repository: "orbit/internal", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}},
 		{ID: "sealed", Name: "sealed", Type: catalog.Docker, Domains: here, Image: &catalog.Image{Registry: "secret.example", Repository: "orbit/sealed", PrivatePulls: catalog.PrivatePulls{ServeStored: true}}},
@@ -89,7 +90,7 @@ func TestFrontPageShowsPublicPackages(t *testing.T) {
 				t.Errorf("the %s lacks %q", name, want)
 			}
 		}
-		for _, private := range []string{"internal", "sealed", "secret.example", "usage", "worker", "elsewhere", "kim", "12k of image", "country"} {
+		for _, private := range []string{"unreleased", "k7Qm2x", "internal", "sealed", "secret.example", "usage", "worker", "elsewhere", "kim", "12k of image", "country"} {
 			if says(private) {
 				t.Errorf("the %s contains %q", name, private)
 			}
@@ -212,7 +213,8 @@ func TestFrontPageDependsOnThePackagesOfItsHost(t *testing.T) {
 	}{
 		"a proxied image":          {catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "a.example", Repository: "a", AlwaysProxy: true}}, noOrigin, ""},
 		"an image over plain HTTP": {catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "a.example", Repository: "a", PlainHTTP: true}}, noOrigin, ""},
-		"many origins":             {catalog.Package{Type: catalog.File, Routes: to("a.example", "a.example", "b.example", "c.example", "d.example", "e.example", "f.example")}, "a.example, b.example, c.example, d.example or e.example.", ""},
+		"many origins":             {catalog.Package{Type: catalog.File, Listed: true, Routes: to("a.example", "a.example", "b.example", "c.example", "d.example", "e.example", "f.example")}, "a.example, b.example, c.example, d.example or e.example.", ""},
+		"an unlisted file":         {catalog.Package{Type: catalog.File, Routes: to("a.example")}, noOrigin, "curl -f"},
 		"a Python project":         {catalog.Package{Type: catalog.Python, Index: &catalog.PythonProject{Project: "a", RepositoryURL: "https://pypi.org/simple/"}}, "pip install", "report installs"},
 		"update checks":            {catalog.Package{Type: catalog.File, Routes: check("a.comet.example")}, "check this host for updates", "feed"},
 		"checks at another host":   {catalog.Package{Type: catalog.File, Routes: check("b.comet.example")}, noOrigin, "for updates"},

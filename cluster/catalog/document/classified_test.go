@@ -45,7 +45,7 @@ var omissions = map[string]map[omission]string{
 	"exclusion": {identifies: "owner query import cidr package package_id from to", describes: "reason"},
 	"package": {
 		identifies: "owner id name type image backend_registry incoming_path",
-		stays: "domains notes public_counts hidden_public_counts advisories installer apt rpm latest_of_host " +
+		stays: "domains notes public_counts hidden_public_counts advisories installer apt rpm latest_of_host listed " +
 			"installation_id variables public_page opt_out token_hashes",
 		staysByOwn: "withdrawn",
 		resets:     "access_tokens restricted all_variables",

@@ -37,7 +37,7 @@ packages:
      access_tokens: [secret], installation_id: instance, variables: [nodes], public_page: true, opt_out: Ask us}
   - {name: cli, id: cli, type: file, routes: [{incoming_path: /check, kind: check, latest_version: 1, domain: b.example}], domains: [a.example, b.example],
      notes: [{date: 2026-11-01, text: Talk}], public_counts: ["npm:cli"], hidden_public_counts: ["pypi:cli"], variables: [],
-     advisories: [{id: A-1, affected: "< 1"}], installer: {main: false}, apt: true, rpm: true, latest_of_host: true}
+     advisories: [{id: A-1, affected: "< 1"}], installer: {main: false}, apt: true, rpm: true, latest_of_host: true, listed: true}
   - {name: py, id: py, type: python, domains: [a.example, b.example],
      files: [{file_name: py-1.whl, version: 1, url: "https://o.example/py-1.whl", domain: a.example}]}
 pixels: [{name: home, id: home, domains: [a.example]}]

@@ -108,6 +108,7 @@ var sample = fakeCatalog{
 	{ID: "p1", Owner: "acme", Name: "tool", Type: catalog.Docker},
 	{ID: "p2", Owner: "acme", Name: "tool", Type: catalog.Python},
 	{ID: "p3", Owner: "acme", Name: "lib/with/slashes", Type: catalog.File},
+	{ID: "p4", Owner: "acme", Name: "secret", Type: catalog.Docker, Image: &catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}},
 	{ID: "any id/at all", Owner: "acme", Name: "äöü", Type: catalog.NPM},
 }
 
@@ -190,6 +191,8 @@ func TestBadgeURLs(t *testing.T) {
 		{"a name beyond ASCII", "/installs-badge/acme/%C3%A4%C3%B6%C3%BC?package-type=npm", 200, "downloads: 1,234"},
 		{"a name without a type", "/installs-badge/acme/tool", 200, "downloads: 1,234"},
 		{"the parameter in the spelling of shields.io", "/installs-badge/acme/tool?packageType=python", 200, "downloads: 1,234"},
+		{"a private image by id", "/package/installs-badge/p4", 200, "downloads: 1,234"},
+		{"a private image by name", "/installs-badge/acme/secret", 404, "404: package not found"},
 		{"an unknown id", "/package/installs-badge/nope", 404, "404: package not found"},
 		{"an unknown owner", "/company-badge/nobody/tool?package-type=docker", 404, "404: package not found"},
 		{"a name of another type", "/company-badge/acme/tool?package-type=file", 404, "404: package not found"},

@@ -33,13 +33,15 @@ type image struct {
 	tag string // ETag
 }
 
-// byID and byName return the requested package, or nil.
+// byID returns the requested package, or nil.
 func byID(c Catalog, r *http.Request) *catalog.Package { return c.Package(r.PathValue("id")) }
 
+// byName passes over private images, because a name can be guessed.
 func byName(c Catalog, r *http.Request) *catalog.Package {
 	owner, name := r.PathValue("owner"), r.PathValue("name")
 	for _, typ := range packageTypes(r.URL.Query()) {
-		if p := c.PackageByName(owner, typ, name); p != nil {
+		p := c.PackageByName(owner, typ, name)
+		if p != nil && (p.Image == nil || !p.Image.MayNeedCredentials()) {
 			return p
 		}
 	}

@@ -163,7 +163,7 @@ func samplePackages() []*catalog.Package {
 		},
 		{ID: "p-sdk", Owner: "acme", Type: catalog.NPM, Name: "@acme/sdk", ShortDescription: "SDK for Node and browsers"},
 		{
-			ID: "p-site", Owner: "orbit", Type: catalog.File, Name: "site",
+			ID: "p-site", Owner: "orbit", Type: catalog.File, Name: "site", Listed: true,
 			Domains: []catalog.PackageDomain{{ID: "d-get", Name: "get.orbit.example"}},
 			Routes:  []catalog.Route{{ID: "r6", Kind: catalog.CatchAllRoute, IncomingPath: "/*", OutgoingURL: ref("https://orbit.example/*"), Domain: "get.orbit.example"}},
 		},

@@ -41,6 +41,7 @@ var typedKeys = []key{
 
 	// Files
 	optional("installer", installer(), "The one-line installer: true, false to remove it, or its settings."),
+	optional("listed", boolean, "Show the package and its download command on the front page. With an installer, it is always shown."),
 	optional("latest_of_host", boolean, "Let latest follow the host even to a patch release of an older series."),
 	optional("apt", boolean, "List the .deb files of releases in the domain's apt repository."),
 	optional("rpm", boolean, "List the .rpm files of releases in the domain's rpm repository."),

@@ -124,6 +124,7 @@ packages:
     apt: false
     rpm: false
     latest_of_host: false
+    listed: false
     installation_id: ""
     all_variables: true
     public_page: false
@@ -150,6 +151,7 @@ packages:
     apt: false
     rpm: false
     latest_of_host: false
+    listed: false
     installation_id: ""
     all_variables: true
     public_page: false
@@ -172,6 +174,7 @@ packages:
     apt: false
     rpm: false
     latest_of_host: false
+    listed: false
     installation_id: ""
     all_variables: true
     public_page: false
@@ -218,6 +221,7 @@ packages:
     apt: false
     rpm: false
     latest_of_host: false
+    listed: false
     installation_id: ""
     all_variables: true
     public_page: false
