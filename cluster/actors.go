@@ -49,6 +49,7 @@ func (c *Cluster) openDuties() error {
 	c.duties = append([]Duty{
 		manager.Duty(),
 		{Name: "catalog-format", Run: c.raiseOldFormat},
+		{Name: "lapsed-rights", Run: c.endEarlierRights},
 		{Name: "data-keys", Run: c.maintainDataKeys},
 		{Name: "key-rotation", Run: c.driveRotation},
 	}, c.opts.Duties...)

@@ -66,6 +66,14 @@ func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 		defer cancel()
 	}
 
+	if catalog.ChangesRoles(cmd.Ops) {
+		return c.proposeRoles(ctx, cmd)
+	}
+	return c.propose(ctx, cmd)
+}
+
+// propose is [Cluster.Propose] with the caller's deadline.
+func (c *Cluster) propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	// A leader of the previous release couldn't decode the command.
 	view := c.View()
 	if cmd.Format > view.Format() && len(c.unableToRead(view, cmd.Format)) > 0 {

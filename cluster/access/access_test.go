@@ -214,3 +214,21 @@ func TestSignInsAreCountedByResult(t *testing.T) {
 		}
 	}
 }
+
+func TestANewSignInLinkEndsTheEarlierOnes(t *testing.T) {
+	tc := newTestCluster(t)
+	c := tc.node()
+	link := func(user string) string {
+		secret, _, err := c.NewSignInLink(t.Context(), nodeActor, user)
+		require.NoError(t, err)
+		return secret
+	}
+	tc.user(c, "kim")
+	tc.user(c, "lee")
+	earlier, ofOther, later := link("kim"), link("lee"), link("kim")
+
+	for secret, want := range map[string]error{earlier: ErrUnknownSecret, ofOther: nil, later: nil} {
+		_, _, err := c.Redeem(t.Context(), secret, "")
+		assert.ErrorIs(t, err, want)
+	}
+}

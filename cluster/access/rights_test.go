@@ -114,7 +114,7 @@ func TestOtherOperatorsCountIfTheyCanSignIn(t *testing.T) {
 		if tt.life > 0 {
 			token.ExpiresAt = tc.clock.at.Add(tt.life)
 		}
-		tc.put(c, catalog.Op{User: &catalog.User{ID: "lou", Name: "lou", Operator: true}}, catalog.Op{Login: &tt.login}, catalog.Op{Token: token})
+		tc.put(c, catalog.Op{User: &catalog.User{ID: "lou", Name: "lou", Operator: true}}, catalog.Op{Token: token}, catalog.Op{Login: &tt.login})
 		if LocksOut(tc.store.View(), kim.Actor(""), remove(catalog.KindUser, kim.User.ID)) == tt.counts {
 			t.Errorf("%s: counts: want %t", name, tt.counts)
 		}

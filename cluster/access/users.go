@@ -261,12 +261,7 @@ func endSessions(view *catalog.View, userID, exceptID string) (ops []catalog.Op)
 			ops = append(ops, remove(catalog.KindSession, s.ID))
 		}
 	}
-	for l := range view.SignInLinksOf(userID) {
-		if l.ID != exceptID {
-			ops = append(ops, remove(catalog.KindSignInLink, l.ID))
-		}
-	}
-	return ops
+	return append(ops, endLinks(view, userID, exceptID)...)
 }
 
 func remove(kind catalog.Kind, id string) catalog.Op {
@@ -331,27 +326,17 @@ type Invited struct {
 // invitation returns the invitation with a secret, or nil if it isn't valid.
 func (c *Control) invitation(secret string) (*catalog.View, *catalog.Invitation, Invited) {
 	view, i := lookup(c, secret, (*catalog.View).InvitationByHash)
-	if i == nil || c.expired(i.ExpiresAt) {
+	if i == nil || c.expired(i.ExpiresAt) || !view.MayStillInvite(i) {
 		return view, nil, Invited{}
 	}
 
-	p := view.Package(i.PackageID)
-	if p != nil && view.MayStillInvite(i, p) {
+	if p := view.Package(i.PackageID); p != nil {
 		return view, i, Invited{Organization: p.Owner, Package: p, Role: i.Role, Email: i.Email}
 	}
-
-	// Check the inviter's role again. The catalog revokes invitations when the inviter's membership changes, but operators can
-	// invite without being members.
-	org := view.OrganizationByID(i.OrganizationID)
-	inviter := Identity{User: c.enabled(view, i.InvitedBy)}
-	if org == nil {
-		return view, nil, Invited{}
+	if org := view.OrganizationByID(i.OrganizationID); org != nil {
+		return view, i, Invited{Organization: org.Name, Role: i.Role, Email: i.Email}
 	}
-	mayStillInvite := i.InvitedBy == "" || catalog.MayAppoint(inviter.Role(view, org.Name), false, "", i.Role)
-	if !mayStillInvite {
-		return view, nil, Invited{}
-	}
-	return view, i, Invited{Organization: org.Name, Role: i.Role, Email: i.Email}
+	return view, nil, Invited{}
 }
 
 // Invitation returns the invitation with a secret. Error: [ErrUnknownSecret].

@@ -138,6 +138,22 @@ func (t *Token) check(c *checker, before object) {
 
 	c.madeBy(t.MadeBy, t.UserID)
 	t.checkLimit(c, was)
+	t.checkUser(c, was)
+}
+
+// checkUser refuses rights that would begin to work later, when nobody remembers the token. was is the stored token, or nil.
+func (t *Token) checkUser(c *checker, was *Token) {
+	user := c.tx.User(t.UserID)
+	if user == nil {
+		return
+	}
+
+	if was == nil && c.tx.IsDisabled(user.ID) {
+		c.failFrom(tokenUsersFormat, "user_id", CodeOperationInvalid, "the user is disabled; first run `tallygate user enable %s`", user.Name)
+	}
+	if t.PackageID == "" && !user.Operator && slices.Contains(t.Scopes, ScopeCluster) {
+		c.failFrom(tokenUsersFormat, "scopes", CodeScopeInvalid, "only an operator's token can have the scope cluster, and %s is no operator; leave it out", quoted(user.Name))
+	}
 }
 
 // madeBy checks that the token which creates a token or a session belongs to the same user. tokenID may be empty.

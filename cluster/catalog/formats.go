@@ -31,9 +31,12 @@ const (
 	ListsFormat              = 12 // 0.9.0: a variable stands for the items of its list, and segments filter by path
 )
 
-// listMembersFormat is the format of the catalog from which a list can't be dropped or erased while an exclusion filters by a member
-// of its items. A new rule asks for the catalog's format, as this one does, because a command's format only says who can read it.
-const listMembersFormat = 13
+// Formats of the catalog from which Apply follows a rule. A new rule asks for the catalog's format, as these do, because a command's
+// format only says who can read it.
+const (
+	listMembersFormat = 13 // a list can't be dropped or erased while an exclusion filters by a member of its items
+	tokenUsersFormat  = 13 // a disabled user gets no token, and only an operator gets the scope cluster
+)
 
 // failFrom is [checker.fail] for a rule that Apply follows once the catalog has a format. Previews always follow it.
 func (c *checker) failFrom(format int, field string, code Code, message string, args ...any) {
@@ -64,7 +67,9 @@ type feature struct {
 }
 
 // features lists what needs [Format]. It is emptied at each release. To add one, add a line here and an example to formats_test.go.
-var features = []feature{}
+var features = []feature{
+	{"listing a package", func(op *Op) bool { return op.Package != nil && op.Package.Listed }},
+}
 
 // FormatOf returns the format of a command with the operations.
 func FormatOf(ops []Op) int {

@@ -83,7 +83,7 @@ func (p *Permission) accept(c *checker, pkg *Package) {
 	inv := c.tx.Invitation(p.InvitationID)
 	p.InvitationID = ""
 
-	valid := inv != nil && inv.PackageID == p.PackageID && inv.grants(p.Level, c.tx.now) && c.tx.MayStillInvite(inv, pkg)
+	valid := inv != nil && inv.PackageID == p.PackageID && inv.grants(p.Level, c.tx.now) && c.tx.MayStillInvite(inv)
 	if !valid {
 		c.fail("invitation_id", CodeInvitationInvalid, "the invitation was revoked or already used; ask for a new one")
 		return
@@ -124,20 +124,6 @@ func (v *View) GrantingRole(userID string, p *Package) Role {
 		return RoleOwner
 	}
 	return v.PackageRole(userID, p)
-}
-
-// MayStillInvite reports whether the creator of an invitation to a package could create it now. Otherwise, someone who lost
-// access could return with an invitation.
-func (v *View) MayStillInvite(i *Invitation, p *Package) bool {
-	if i.InvitedBy == "" {
-		return true
-	}
-
-	u := v.User(i.InvitedBy)
-	if u == nil || v.IsDisabled(u.ID) {
-		return false
-	}
-	return u.Operator || MayAppoint(v.GrantingRole(u.ID, p), false, "", i.Role)
 }
 
 // InvitationsTo returns the invitations to a package, ordered by ID.

@@ -285,7 +285,7 @@ func TestInvitationToAPackageGivesWhatItOffers(t *testing.T) {
 
 	mustApply(t, s, Op{User: &User{ID: "root", Name: "root", Operator: true}}, Op{Login: &Login{ID: "user-robot", Disabled: true}})
 	for by, want := range map[string]bool{"": true, "user-ann": true, "root": true, "user-robot": false, "user-new": false, "deleted": false} {
-		if v := s.View(); v.MayStillInvite(&Invitation{InvitedBy: by, Role: RoleMember}, v.Package(rocket)) != want {
+		if v := s.View(); v.MayStillInvite(&Invitation{PackageID: rocket, InvitedBy: by, Role: RoleMember}) != want {
 			t.Errorf("an invitation by %q: want valid=%t", by, want)
 		}
 	}

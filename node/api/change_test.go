@@ -235,8 +235,9 @@ func TestTransferDomainsOfAPackage(t *testing.T) {
 
 func TestConvertUser(t *testing.T) {
 	env := newTestEnv(t)
-	env.as("joe", "POST", "/v2/users/joe/convert", `{"new_username":"Joe Smith"}`).expect(t, 422, `"new_username"`)
-	env.as("joe", "POST", "/v2/users/joe/convert", `{"new_username":"joe-smith"}`).expect(t, 200)
+	env.as("joe", "POST", "/v2/users/joe/convert", `{"new_username":"joe-smith"}`).expect(t, 403, "can't change an account")
+	env.as("root", "POST", "/v2/users/joe/convert", `{"new_username":"Joe Smith"}`).expect(t, 422, `"new_username"`)
+	env.as("root", "POST", "/v2/users/joe/convert", `{"new_username":"joe-smith"}`).expect(t, 200)
 	env.as("joe", "GET", "/v2/packages/joe/joes", "").expect(t, 200)
 	env.as("cid", "GET", "/v2/packages/joe/joes", "").expect(t, 404) // the permission has ended
 }
@@ -478,7 +479,7 @@ func TestTimesOfTokens(t *testing.T) {
 	// A token that is created in a session has no parent token whose deletion would revoke it.
 	ann := env.signIn("ann")
 	env.api.opts.Identify = func(*http.Request) access.Identity { return ann }
-	id := env.as("", "POST", "/v1/users/ann/tokens", `{"name":"ci","scopes":["sql"]}`).expect(t, 201, `"name":"ci","scopes":["sql"]`, "!expires_at", "!last_used_at").field(t, "id")
+	id := env.as("", "POST", "/v1/users/ann/tokens", `{"name":"ci","scopes":["sql"]}`).expect(t, 201, `"name":"ci","user":"ann","scopes":["sql"]`, "!expires_at", "!last_used_at").field(t, "id")
 	token, _ := env.catalog.View().Object(catalog.KindToken, id).(*catalog.Token)
 	require.NotNil(t, token, "stored token")
 	assert.Empty(t, token.MadeBy, "parent of a token that a person created")

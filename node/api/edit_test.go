@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -201,7 +202,10 @@ func TestOrganizationsPerUserAreLimited(t *testing.T) {
 			assert.Contains(t, got.Body.String(), "you own 3 organizations", got.request)
 		}
 	}
-	env.as("gil", "POST", "/v2/users/gil/convert", `{"new_username":"gil-2"}`).expect(t, 422)
+	gil, byToken := env.signIn("gil"), env.api.opts.Identify
+	env.api.opts.Identify = func(*http.Request) access.Identity { return gil }
+	env.as("", "POST", "/v2/users/gil/convert", `{"new_username":"gil-2"}`).expect(t, 422)
+	env.api.opts.Identify = byToken
 	for i := range 3 {
 		env.as("root", "POST", "/v2/organizations", fmt.Sprintf(`{"name":"roots-%d"}`, i)).expect(t, 201)
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +57,7 @@ const base = "base.test"
 
 var allScopes = []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite, catalog.ScopeExport, catalog.ScopeSQL, catalog.ScopeCluster}
 
-// tokenOf returns the secret of a user's token with one scope, or with all if none is given.
+// tokenOf returns the secret of a user's token with one scope, or with all if none is given. Only root has the scope cluster.
 func tokenOf(user string, scopes ...catalog.Scope) string {
 	for _, s := range scopes {
 		user += "-" + string(s)
@@ -92,6 +93,9 @@ func fill(tb testing.TB, in access.Catalog) {
 			t := &catalog.Token{ID: secret, UserID: id, Name: secret, Hash: access.Hash(secret), Scopes: scopes}
 			if len(scopes) == 0 {
 				t.Scopes = allScopes
+			}
+			if name != "root" {
+				t.Scopes = slices.DeleteFunc(slices.Clone(t.Scopes), func(s catalog.Scope) bool { return s == catalog.ScopeCluster })
 			}
 			ops = append(ops, catalog.Op{Token: t})
 		}
@@ -141,6 +145,7 @@ func fill(tb testing.TB, in access.Catalog) {
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "exclusion", Owner: "acme", Query: "version=spam"}},
 		catalog.Op{Share: &catalog.Share{ID: "share", Owner: "acme", PackageID: "file", Hash: access.Hash("share")}},
 		catalog.Op{Collection: &catalog.Collection{ID: "collection2", Owner: "acme", Pattern: "tools/{a,b}", Registry: "ghcr.io"}},
+		catalog.Op{Token: &catalog.Token{ID: "nightly", UserID: "user-lee", Name: "nightly", Hash: access.Hash("tgt_nightly"), Scopes: allScopes[:1], PackageID: "file"}},
 		catalog.Op{Network: &catalog.Network{ID: "network", Number: 64500, Type: catalog.ISP}},
 		permission("ann", catalog.RoleOwner), permission("bob", catalog.RoleAdmin), permission("cid", catalog.RoleMember), permission("mia", catalog.RoleMember),
 		catalog.Op{Invitation: &catalog.Invitation{ID: "guest", PackageID: "file", Role: catalog.RoleMember, Hash: access.Hash("tgi_y"), ExpiresAt: time.Now().Add(time.Hour)}},

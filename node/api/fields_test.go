@@ -26,7 +26,7 @@ func TestUnknownFieldsAreIgnoredWithAWarning(t *testing.T) {
 		env := newTestEnv(t)
 		before := env.catalog.View().Version()
 		caller := "ann"
-		if right.who == operators {
+		if right.who == operators || right.who == inPerson {
 			caller = "root"
 		}
 		body := strings.Replace(right.body, "{", `{"surprise":1,`, 1)

@@ -79,3 +79,14 @@ func TestTokensOfALimitedTokenHaveItsLimit(t *testing.T) {
 	env.do(token, "GET", path, "").expect(t, http.StatusOK, `"next"`, "!tgt_root")
 	env.do(token, "DELETE", path+"/tgt_root", "").expect(t, http.StatusNotFound)
 }
+
+func TestAdminsControlOnlyTheTokensOfTheirPackages(t *testing.T) {
+	env := newTestEnv(t)
+
+	env.as("bob", "GET", "/v1/owners/acme/tokens", "").expect(t, http.StatusOK, `"nightly"`, `"user":"lee"`, "!tgt_lee")
+	env.as("bob", "DELETE", "/v1/owners/acme/tokens/tgt_lee", "").expect(t, http.StatusNotFound)
+	env.as("gil", "DELETE", "/v1/owners/globex/tokens/nightly", "").expect(t, http.StatusNotFound)
+
+	env.as("bob", "DELETE", "/v1/owners/acme/tokens/nightly", "").expect(t, http.StatusNoContent)
+	env.do("tgt_nightly", "GET", "/v1/whoami", "").expect(t, http.StatusUnauthorized)
+}

@@ -21,7 +21,8 @@ const (
 	admins    = "admin"
 	owners    = "owner"
 	operators = "operator"
-	people    = "person" // admins without a token, which none of the callers is
+	inPerson  = "self without a token" // or operators with the scope cluster
+	people    = "person"               // admins without a token, which none of the callers is
 )
 
 // rights lists the documented permissions of each operation: the roles that may use it, the scope
@@ -95,7 +96,7 @@ var rights = map[string]struct {
 
 	"getUserInformation":   {everyone, catalog.ScopeRead, "/v2/users/ann", ""},
 	"getUserOrganizations": {themself, catalog.ScopeRead, "/v2/users/ann/organizations", ""},
-	"convertUser":          {themself, catalog.ScopeWrite, "/v2/users/ann/convert", `{"new_username":"ann-smith"}`},
+	"convertUser":          {inPerson, catalog.ScopeWrite, "/v2/users/ann/convert", `{"new_username":"ann-smith"}`},
 	"search":               {everyone, catalog.ScopeRead, "/v2/search", `{"query":"rocket"}`},
 
 	"getTrackingPixels":   {members, catalog.ScopeRead, "/v2/tracking-pixels/acme", ""},
@@ -112,6 +113,9 @@ var rights = map[string]struct {
 	"getTokens":   {themself, catalog.ScopeRead, "/v1/users/ann/tokens", ""},
 	"createToken": {themself, catalog.ScopeWrite, "/v1/users/ann/tokens", `{"name":"ci","scopes":["write"]}`},
 	"deleteToken": {themself, catalog.ScopeWrite, "/v1/users/ann/tokens/tgt_ann-sql", ""},
+
+	"getPackageTokens":   {admins, catalog.ScopeRead, "/v1/owners/acme/tokens", ""},
+	"deletePackageToken": {admins, catalog.ScopeWrite, "/v1/owners/acme/tokens/nightly", ""},
 
 	"getNotifications":   {themself, catalog.ScopeRead, "/v1/users/ann/notifications", ""},
 	"createNotification": {themself, catalog.ScopeWrite, "/v1/users/ann/notifications", `{"package_id":"file","channel":"slack","address":"https://chat.example/s3cret"}`},
@@ -221,7 +225,7 @@ func TestPermissions(t *testing.T) {
 			t.Run(fmt.Sprintf("%s with scope %s", op.id, scope), func(t *testing.T) {
 				env := prepared(t)
 				want := http.StatusForbidden
-				if scope == right.scope && right.who != people {
+				if scope == right.scope && right.who != people && right.who != inPerson {
 					want = op.status
 				}
 				holder := "ann"
@@ -245,6 +249,10 @@ func TestPermissions(t *testing.T) {
 // expected returns the status for a caller with these rights.
 func expected(op *operation, who, user string, has []string) int {
 	sees := slices.Contains(has, members) && who != themself || who == everyone || who == operators
+	if who == inPerson {
+		sees, who = slices.Contains(has, themself), operators
+	}
+
 	switch {
 	case user == "":
 		return http.StatusUnauthorized

@@ -13,6 +13,7 @@ import (
 type Token struct {
 	ID        string          `json:"id"`
 	Name      string          `json:"name"`
+	User      string          `json:"user"`
 	Scopes    []catalog.Scope `json:"scopes" nullable:"false"`
 	Secret    string          `json:"secret,omitempty" doc:"The token itself. Returned only when it is created"`
 	CreatedAt Time            `json:"created_at"`
@@ -24,6 +25,9 @@ type Token struct {
 
 func showToken(c *Call, t *catalog.Token) Token {
 	out := Token{ID: t.ID, Name: t.Name, Scopes: t.Scopes, CreatedAt: Time(t.CreatedAt), PackageID: t.PackageID}
+	if user := c.view.User(t.UserID); user != nil {
+		out.User = user.Name
+	}
 	if p := c.view.Package(t.PackageID); p != nil && c.Caller.PackageRole(c.view, p) != "" {
 		out.Package = p.Owner + "/" + p.Name
 	}
@@ -61,6 +65,8 @@ func (a *API) tokens() {
 	createSecret(a, tokens, op(path, "createToken", "Create a token. If the request uses a token, the new one can't have more scopes, a later expiry or other packages"),
 		"tgt_", newToken, func(t *Token, secret string) { t.Secret = secret })
 	remove(a, tokens, op(path+"/{token_id}", "deleteToken", "Revoke a token"))
+
+	a.packageTokens(tag)
 }
 
 // seesToken reports whether the caller may know of one of the user's tokens. A token of one package only sees others of that package.

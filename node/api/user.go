@@ -55,6 +55,12 @@ func (a *API) users() {
 	register(a, operation{
 		method: http.MethodPost, subject: ofUser, path: path + "/convert", id: "convertUser", tag: tag, ours: true, conditional: true,
 		summary: "Convert a user to an organization. It gets the user's name and everything the user owns. The user gets a new name and becomes its owner",
+		check: func(c *Call) error {
+			if !c.Caller.May(catalog.ScopeCluster) {
+				return forbidden("a token without the scope cluster can't change an account; sign in, and use the People page")
+			}
+			return nil
+		},
 	}, func(c *Call, in *struct {
 		Body struct {
 			NewName string `json:"new_username,omitempty" doc:"New name of the user"`

@@ -2,9 +2,10 @@ package cli
 
 import (
 	"context"
-	"net/http"
+	"slices"
 
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 )
@@ -12,13 +13,30 @@ import (
 // nonOperator returns the caller, for the defaults of commands. It returns nil for an operator, and if the node
 // doesn't say who calls, as for a token without the scope read. The command's own request then reports any problem.
 func (c *remote) nonOperator(ctx context.Context) *api.Caller {
+	caller := c.namedCaller(ctx)
+	if caller == nil || caller.Operator {
+		return nil
+	}
+	return caller
+}
+
+// withoutClusterScope is like [remote.nonOperator], but also returns an operator whose token lacks the scope cluster.
+func (c *remote) withoutClusterScope(ctx context.Context) *api.Caller {
+	caller := c.namedCaller(ctx)
+	if caller == nil || caller.Operator && (caller.Token == nil || slices.Contains(caller.Token.Scopes, catalog.ScopeCluster)) {
+		return nil
+	}
+	return caller
+}
+
+// namedCaller returns the caller, or nil on a node's socket and if the node doesn't say who calls.
+func (c *remote) namedCaller(ctx context.Context) *api.Caller {
 	if c.Addr == "" {
-		return nil // the socket has the operator's rights
+		return nil
 	}
 
-	var caller api.Caller
-	err := c.ask(ctx, http.MethodGet, "/v1/whoami", nil, nil, &caller)
-	if err != nil || caller.Operator || caller.User == "" {
+	caller, err := c.caller(ctx)
+	if err != nil || caller.User == "" {
 		return nil
 	}
 	return &caller

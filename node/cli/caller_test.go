@@ -15,7 +15,7 @@ func TestDefaultsFollowTheCaller(t *testing.T) {
 		root = `{"user":"root","operator":true,"organizations":[{"organization_name":"acme"}]}`
 	)
 	for _, tt := range []struct{ caller, args, want string }{
-		{kim, "token list", "GET /v1/users/kim/tokens"},
+		{kim, "token list", "GET /v1/owners/kim/tokens"},
 		{kim, "token delete t1", "DELETE /v1/users/kim/tokens/t1"},
 		{kim, "token create ci", `POST /v1/users/kim/tokens {"expires_at":"2100-01-01T00:00:00Z","name":"ci","scopes":["read","write"]}`},
 		{kim, "token create ci --user kim --scopes read", `POST /v1/users/kim/tokens {"expires_at":"2100-01-01T00:00:00Z","name":"ci","scopes":["read"]}`},

@@ -76,8 +76,10 @@ func (c *remote) tokenRejected() error {
 
 // otherVersion returns the error for a node that can't do what this program asks for. cause says how that showed.
 func otherVersion(cause string) error {
-	return fmt.Errorf("%s; the node may run another version, so use the same version of tallygate as the node", cause)
+	return fmt.Errorf("%s; %w", cause, errOtherVersion)
 }
+
+var errOtherVersion = errors.New("the node may run another version, so use the same version of tallygate as the node")
 
 // isUnknownRequest reports whether the node doesn't know an operation, a field or a parameter that this program has sent.
 func isUnknownRequest(refused *api.Error) bool {

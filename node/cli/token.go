@@ -3,10 +3,8 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,77 +16,12 @@ import (
 	"github.com/tallygate/tallygate/node/api/wire"
 )
 
-type tokenListCommand struct {
-	remote
-	output
-}
-
-func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
-	tokens, err := c.tokens(ctx)
-	if err != nil {
-		return err
-	}
-
-	when := func(t time.Time) timeCell {
-		if t.IsZero() {
-			return timeCell{text: "never"}
-		}
-		return timeCell{t, t.Local().Format(time.DateTime)}
-	}
-	return list(c.output, env.stdout, tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES,PACKAGE", func(t wire.KnownToken) []any {
-		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt), cmp.Or(t.Package, t.PackageID, "all")}
-	})
-}
-
-// tokens returns the tokens of all users to an operator, and their own to others.
-func (c *tokenListCommand) tokens(ctx context.Context) ([]wire.KnownToken, error) {
-	caller := c.nonOperator(ctx)
-	if caller == nil {
-		var answer struct{ Tokens []wire.KnownToken }
-		err := c.ask(ctx, "GET", tokensPath(nil), nil, nil, &answer)
-		return answer.Tokens, err
-	}
-
-	all, err := c.list(ctx, tokensPath(caller), nil)
-	if err != nil {
-		return nil, err
-	}
-	encoded, err := json.Marshal(all)
-	if err != nil {
-		return nil, err
-	}
-
-	var tokens []wire.KnownToken
-	err = json.Unmarshal(encoded, &tokens)
-	for i := range tokens {
-		tokens[i].User = caller.User
-	}
-	return tokens, err
-}
-
-// tokensPath returns the path of a caller's own tokens. For nil, it returns the path of all tokens.
-func tokensPath(caller *api.Caller) string {
-	if caller == nil {
-		return "/v1/tokens"
-	}
-	return "/v1/users/" + url.PathEscape(caller.User) + "/tokens"
-}
-
-type tokenDeleteCommand struct {
-	remote
-	ID string `arg:"" help:"ID of the token, as shown by token list."`
-}
-
-func (c *tokenDeleteCommand) Run(ctx context.Context, _ *environment) error {
-	return c.ask(ctx, "DELETE", tokensPath(c.nonOperator(ctx))+"/"+url.PathEscape(c.ID), nil, nil, nil)
-}
-
 type tokenCreateCommand struct {
 	remote
 	Name    string          `arg:"" help:"Name of the token, such as the program that uses it."`
-	User    string          `env:"-" help:"User whose permissions the token has. Default: you; for operators, the user operator." placeholder:"USER"`
-	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Commands that change objects need both read and write. Default: all that you have." placeholder:"SCOPE"`
-	Expires string          `env:"-" help:"Time until the token expires, such as 90d or 12h. Default: never; unless you are an operator, when your own token expires." placeholder:"DURATION"`
+	User    string          `env:"-" help:"User whose permissions the token has. Default: you; with the scope cluster or on a node, the user operator." placeholder:"USER"`
+	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Commands that change objects need both read and write. Default: all that you have, except cluster." placeholder:"SCOPE"`
+	Expires string          `env:"-" help:"Time until the token expires, such as 90d or 12h. Default: when your own token expires; with the scope cluster or on a node, never." placeholder:"DURATION"`
 	Package *string         `env:"-" help:"Limit the token to one package, such as acme/rocket. It then can't grant access, delete the package or change its addresses." placeholder:"OWNER/NAME"`
 }
 
@@ -110,10 +43,10 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	var body any = in
-	caller := c.nonOperator(ctx)
+	caller := c.withoutClusterScope(ctx)
 	if caller != nil {
 		if c.User != "" && c.User != caller.User {
-			return errors.New("only operators can create tokens for other users; leave out --user")
+			return errors.New("only an operator's token with the scope cluster can create tokens for other users; leave out --user")
 		}
 		body = ownTokenBody(in, cmp.Or(caller.Token, new(api.Token)))
 	}
@@ -129,7 +62,7 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 
 	limit := c.Package
 	if caller != nil {
-		made.User = caller.User // the response for an own token doesn't name the user
+		made.User = caller.User // 0.9.0 doesn't send it
 		if limit == nil && caller.Token != nil && caller.Token.Package != "" {
 			limit = &caller.Token.Package // a limited token passes its limit on
 		}
@@ -164,7 +97,7 @@ func describeToken(made wire.Token, packageName *string) string {
 func ownTokenBody(wanted wire.Token, current *api.Token) map[string]any {
 	body := map[string]any{"name": wanted.Name, "scopes": wanted.Scopes}
 	if len(wanted.Scopes) == 0 {
-		body["scopes"] = current.Scopes
+		body["scopes"] = slices.DeleteFunc(slices.Clone(current.Scopes), func(s catalog.Scope) bool { return s == catalog.ScopeCluster })
 	}
 	if wanted.PackageID != "" {
 		body["package_id"] = wanted.PackageID

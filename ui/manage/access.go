@@ -90,7 +90,7 @@ func (s *handler) packageAccess(w http.ResponseWriter, r *http.Request, user *ca
 	}
 
 	for i := range view.InvitationsTo(p.ID) {
-		if s.Now().Before(i.ExpiresAt) && view.MayStillInvite(i, p) {
+		if s.Now().Before(i.ExpiresAt) && view.MayStillInvite(i) {
 			data.Invitations = append(data.Invitations, i)
 		}
 	}

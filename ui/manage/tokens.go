@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,15 +31,17 @@ type tokenPanel struct {
 	*page.Refused // never nil
 	Own           page.Presence
 
-	Package *catalog.Package // to which the panel and its tokens are limited; may be nil
-	Action  string           // path of the form
-	Tokens  []tokenRow
-	Scopes  []catalog.Scope // that a new token may have
-	Lives   []page.Choice   // choices for its expiration
+	Package  *catalog.Package // to which the panel and its tokens are limited; may be nil
+	Action   string           // path of the form
+	Tokens   []tokenRow
+	ListsAll bool            // Tokens has those of all users for Package
+	Scopes   []catalog.Scope // that a new token may have
+	Lives    []page.Choice   // choices for its expiration
 }
 
 type tokenRow struct {
 	*catalog.Token
+	User    string
 	Rights  string
 	Expired bool
 }
@@ -56,12 +59,18 @@ func (s *handler) tokenPanel(user *catalog.User, a access.Account, p *catalog.Pa
 		panel.Scopes = slices.DeleteFunc(slices.Clone(a.Scopes), func(s catalog.Scope) bool { return s == catalog.ScopeCluster })
 	}
 
-	for _, t := range a.Tokens {
-		if p != nil && t.PackageID != p.ID {
-			continue
-		}
+	view := s.Catalog()
+	tokens := slices.DeleteFunc(slices.Clone(a.Tokens), func(t *catalog.Token) bool { return p != nil && t.PackageID != p.ID })
+	if p != nil && s.MayEdit(user, p.Owner) {
+		panel.ListsAll = true
+		tokens = slices.SortedFunc(view.TokensOfPackage(p.ID), func(x, y *catalog.Token) int { return y.CreatedAt.Compare(x.CreatedAt) })
+	}
 
+	for _, t := range tokens {
 		row := tokenRow{Token: t, Rights: strings.Join(slicesx.Strings(t.Scopes), ", ")}
+		if holder := view.User(t.UserID); holder != nil {
+			row.User = holder.Name
+		}
 		row.Expired = !t.ExpiresAt.IsZero() && !s.Now().Before(t.ExpiresAt)
 		if p == nil && t.PackageID != "" {
 			row.Rights += "; only for " + s.limitOf(user, t)
@@ -177,7 +186,13 @@ func (s *handler) endPackageToken(w http.ResponseWriter, r *http.Request, user *
 	if err != nil {
 		return "", err
 	}
-	return tokensPath(p) + "&done=tokens", s.endToken(w, r)
+
+	next := tokensPath(p) + "&done=tokens"
+	if !s.MayEdit(user, p.Owner) {
+		return next, s.endToken(w, r)
+	}
+	err = s.Ask(r, http.MethodDelete, "/v1/owners/"+url.PathEscape(p.Owner)+"/tokens/"+url.PathEscape(r.PostFormValue("id")), nil, nil)
+	return next, page.RefusedAt(err, "tokens", "The token")
 }
 
 func (s *handler) endToken(w http.ResponseWriter, r *http.Request) error {

@@ -124,6 +124,10 @@ func (s *Site) Form(change func(http.ResponseWriter, *http.Request, *catalog.Use
 		}
 
 		r.Body = http.MaxBytesReader(w, r.Body, MaxForm)
+		if s.wasShown(r) {
+			return errShownBefore
+		}
+
 		then, err := change(w, r, user)
 		no, refused := errors.AsType[*Refused](err)
 		switch {
@@ -173,37 +177,6 @@ func WithOutdated(r *http.Request, err error) *http.Request {
 func Outdated(r *http.Request) error {
 	err, _ := r.Context().Value(outdatedKey{}).(error)
 	return err
-}
-
-// SecretPage shows a new secret, such as a token or link. See [Site.ShowSecret].
-type SecretPage struct {
-	Layout
-	Title2   string
-	Lead     string
-	Token    string
-	Recovery []string
-	Call     *Command // tries an API token; may be nil
-
-	What  string // name of what Token holds; empty: "token"
-	Embed string // HTML that shows the page of the link in a website; may be empty
-	Back  string // URL of the next page; empty: the account page
-
-	InSetup bool // the page has no menus
-}
-
-// ShowSecret shows a new secret, which can't be shown again.
-func (s *Site) ShowSecret(w http.ResponseWriter, r *http.Request, page SecretPage) {
-	user, _ := s.Access.Authenticate(s.Session(r))
-	if page.InSetup {
-		user = nil
-	}
-
-	page.Back = cmp.Or(page.Back, "/account")
-	page.Layout = s.Layout(r, user, page.Title2, "account")
-	page.Path = page.Back
-	if err := s.RenderSecret(w, r, http.StatusOK, "once.gohtml", page); err != nil {
-		s.writeError(w, r, err)
-	}
 }
 
 // StatusOf returns the HTTP status of a page with an optional error message.

@@ -71,7 +71,8 @@ type Layout struct {
 	Unlisted bool // hidden from search engines
 	IsEmpty  bool // the catalog has never had a package, which may be because the node lost its data
 
-	Terms Terms // zero on public pages
+	Terms          Terms  // zero on public pages
+	CatalogVersion uint64 // for forms that create a secret: see [Site.ShowSecret]
 
 	Version string
 	Credits []geo.Credit
@@ -102,7 +103,7 @@ func (s *Site) Layout(r *http.Request, user *catalog.User, title, here string) L
 	}
 	if s.Catalog != nil { // public pages have none
 		view := s.Catalog()
-		c.Terms = TermsOf(view)
+		c.Terms, c.CatalogVersion = TermsOf(view), view.Version()
 		c.IsEmpty = view.Count(catalog.KindPackage)+view.Count(catalog.KindDeletion) == 0
 	}
 	c.ProblemCount, c.Critical = s.countProblems(r, user)

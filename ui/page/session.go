@@ -23,6 +23,7 @@ const (
 	ProviderCookie = "tallygate-provider-" // prefix; state of one sign-in at the identity provider
 	NewcomerCookie = "tallygate-newcomer"  // see [access.Control.BeginJoin]
 	VersionCookie  = "tallygate-version"   // of the catalog after the browser's last change
+	ShownCookie    = "tallygate-shown"     // the latest forms whose secrets were shown
 	ZoneCookie     = "tallygate-zone"      // time zone of the statistics
 )
 

@@ -168,7 +168,7 @@ func TestSignInLinksWorkOnce(t *testing.T) {
 }
 
 func TestSignInWithoutALeader(t *testing.T) {
-	s := open(t, nil).as(fake.Operator)
+	s := open(t, nil).as(fake.Member) // signing in as the operator would end fake.Link
 	s.opts.Store.Fail = errors.New("no leader")
 	for path, form := range map[string]url.Values{
 		"/sign-in":      {"token": {fake.OperatorToken}},

@@ -55,7 +55,9 @@ func TestRefusedFormsKeepTheInput(t *testing.T) {
 		d := s.submit(c.path, c.form, http.StatusUnprocessableEntity)
 		c.form.Del("add") // a button
 		again := slices.IndexFunc(d.all("form"), func(form *html.Node) bool {
-			return attr(form, "action") == c.path && fieldsOf(form).Encode() == c.form.Encode()
+			fields := fieldsOf(form)
+			fields.Del("opened")
+			return attr(form, "action") == c.path && fields.Encode() == c.form.Encode()
 		})
 		if again < 0 {
 			t.Errorf("%s: no form contains the input %v", c.path, c.form)

@@ -37,7 +37,7 @@ func TestNewTokenHasNoMoreRightsThanItsCreator(t *testing.T) {
 	made := f.as(first, "POST", "/v1/tokens", `{"name":"x"}`)
 	var second wire.Token
 	require.NoError(t, json.Unmarshal(made.Body.Bytes(), &second), "response: %d %s", made.Code, made.Body)
-	require.Len(t, second.Scopes, 2, "scopes of the new token; response: %d %s", made.Code, made.Body)
+	require.Equal(t, []catalog.Scope{catalog.ScopeRead}, second.Scopes, "scopes of the new token; response: %d %s", made.Code, made.Body)
 
 	id, _ := f.access.Token(first)
 	f.expect("DELETE", "/v1/tokens/"+id.Token.ID, "", http.StatusNoContent)

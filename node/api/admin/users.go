@@ -200,9 +200,10 @@ func (a *API) newToken(c *api.Call, in *wire.Token) (*wire.Token, error) {
 		wrong("user", "no user is named "+in.User)
 	}
 	if len(in.Scopes) == 0 {
-		in.Scopes = slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool {
-			return !c.Caller.May(s) || s == catalog.ScopeCluster && in.PackageID != ""
-		})
+		in.Scopes = slices.DeleteFunc(slices.Clone(AllScopes), func(s catalog.Scope) bool { return !c.Caller.May(s) || s == catalog.ScopeCluster })
+	}
+	if len(in.Scopes) == 0 {
+		wrong("scopes", "must be named, because your own token has only the scope cluster")
 	}
 	for _, s := range in.Scopes {
 		switch {

@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
+)
+
+type tokenListCommand struct {
+	remote
+	output
+}
+
+func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
+	tokens, err := c.tokensFor(ctx, c.nonOperator(ctx))
+	if err != nil {
+		return err
+	}
+
+	when := func(t time.Time) timeCell {
+		if t.IsZero() {
+			return timeCell{text: "never"}
+		}
+		return timeCell{t, t.Local().Format(time.DateTime)}
+	}
+	return list(c.output, env.stdout, tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES,PACKAGE", func(t wire.KnownToken) []any {
+		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt), cmp.Or(t.Package, t.PackageID, "all")}
+	})
+}
+
+// tokensFor returns a caller's own tokens, and those of others for the packages that the caller's owners have. For nil, it returns
+// the tokens of all users.
+func (c *remote) tokensFor(ctx context.Context, caller *api.Caller) ([]wire.KnownToken, error) {
+	if caller == nil {
+		var answer struct{ Tokens []wire.KnownToken }
+		err := c.ask(ctx, "GET", tokensPath(nil), nil, nil, &answer)
+		return answer.Tokens, err
+	}
+
+	tokens, err := c.listTokens(ctx, tokensPath(caller))
+	if err != nil {
+		return nil, err
+	}
+	for i := range tokens {
+		tokens[i].User = caller.User // 0.9.0 doesn't send it
+	}
+
+	for _, owner := range administeredOwners(caller) {
+		limited, err := c.listTokens(ctx, packageTokensPath(owner))
+		if err != nil && !errors.Is(err, errOtherVersion) { // 0.9.0 lacks the operation
+			return nil, err
+		}
+		tokens = append(tokens, slices.DeleteFunc(limited, func(t wire.KnownToken) bool { return t.User == caller.User })...)
+	}
+	return tokens, nil
+}
+
+// administeredOwners returns the caller and the organizations in which it is at least an admin. A token of one package has none.
+func administeredOwners(caller *api.Caller) (owners []string) {
+	if caller.Token != nil && caller.Token.PackageID != "" {
+		return nil
+	}
+
+	for _, m := range caller.Organizations {
+		if m.Role.Includes(catalog.RoleAdmin) {
+			owners = append(owners, m.OrganizationName)
+		}
+	}
+	return append(owners, caller.User)
+}
+
+func (c *remote) listTokens(ctx context.Context, path string) (tokens []wire.KnownToken, _ error) {
+	all, err := c.list(ctx, path, nil)
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(all)
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(encoded, &tokens)
+	return tokens, err
+}
+
+// tokensPath returns the path of a caller's own tokens. For nil, it returns the path of all tokens.
+func tokensPath(caller *api.Caller) string {
+	if caller == nil {
+		return "/v1/tokens"
+	}
+	return "/v1/users/" + url.PathEscape(caller.User) + "/tokens"
+}
+
+func packageTokensPath(owner string) string { return "/v1/owners/" + url.PathEscape(owner) + "/tokens" }
+
+type tokenDeleteCommand struct {
+	remote
+	ID string `arg:"" help:"ID of the token, as shown by token list."`
+}
+
+func (c *tokenDeleteCommand) Run(ctx context.Context, _ *environment) error {
+	caller := c.withoutClusterScope(ctx)
+	path := tokensPath(caller)
+	if caller != nil {
+		tokens, err := c.tokensFor(ctx, c.nonOperator(ctx))
+		if err != nil {
+			return err
+		}
+
+		token := slicesx.Find(tokens, func(t wire.KnownToken) bool { return t.ID == c.ID })
+		if owner, _, isLimited := strings.Cut(token.Package, "/"); isLimited && token.User != caller.User {
+			path = packageTokensPath(owner)
+		} else if token.User != "" {
+			path = tokensPath(&api.Caller{User: token.User})
+		}
+	}
+	return c.ask(ctx, "DELETE", path+"/"+url.PathEscape(c.ID), nil, nil, nil)
+}
