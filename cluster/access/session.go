@@ -150,9 +150,10 @@ func (c *Control) Redeem(ctx context.Context, secret, userAgent string) (session
 
 	version := link.Version
 	opened, session := c.begin(user, Visit{UserAgent: userAgent}, catalog.SignInByLink)
-	err = c.commit(ctx, view, actorOf(user), user.ID,
+	ops := append(endLinks(view, user.ID, link.ID), // 0.9.0 kept a user's earlier links
 		catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSignInLink, ID: link.ID}, IfVersion: &version},
 		catalog.Op{Session: session})
+	err = c.commit(ctx, view, actorOf(user), user.ID, ops...)
 	var refusal catalog.Refusal
 	if errors.As(err, &refusal) {
 		return "", time.Time{}, ErrUnknownSecret

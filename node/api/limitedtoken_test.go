@@ -90,3 +90,9 @@ func TestAdminsControlOnlyTheTokensOfTheirPackages(t *testing.T) {
 	env.as("bob", "DELETE", "/v1/owners/acme/tokens/nightly", "").expect(t, http.StatusNoContent)
 	env.do("tgt_nightly", "GET", "/v1/whoami", "").expect(t, http.StatusUnauthorized)
 }
+
+func TestAJobsTokenCannotRevokeAnOperatorsToken(t *testing.T) {
+	env := newTestEnv(t)
+	env.do(tokenOf("root", catalog.ScopeWrite), "DELETE", "/v1/users/root/tokens/tgt_root", "").expect(t, http.StatusForbidden, "scope cluster")
+	env.as("root", "DELETE", "/v1/users/root/tokens/tgt_root-cluster", "").expect(t, http.StatusNoContent)
+}

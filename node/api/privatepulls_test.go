@@ -55,3 +55,27 @@ func TestPasswordsReachOnlyTheirRegistry(t *testing.T) {
 		})
 	}
 }
+
+func TestPrivatePullsRememberTheirRegistry(t *testing.T) {
+	public := func(registry string) catalog.Op {
+		op := privateImage("kite", registry)
+		op.Package.Image.AllowPrivatePulls = false
+		return op
+	}
+
+	for name, between := range map[string][]catalog.Op{
+		"turned off with the move":   {public("quay.io")},
+		"turned off before the move": {public("ghcr.io"), public("quay.io")},
+		"deleted":                    {{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "kite"}}},
+	} {
+		env := newTestEnv(t)
+		for _, op := range append([]catalog.Op{privateImage("kite", "ghcr.io")}, between...) {
+			env.apply(op)
+		}
+
+		for registry, want := range map[string]int{"ghcr.io": 0, "quay.io": 1} {
+			change := effects.Change{Command: &catalog.Command{Ops: []catalog.Op{privateImage("kite", registry)}}, Before: env.catalog.View()}
+			assert.Len(t, effects.Of(t.Context(), change).Breaking(), want, "%s, then %s", name, registry)
+		}
+	}
+}

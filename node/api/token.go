@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/access"
@@ -64,7 +65,15 @@ func (a *API) tokens() {
 	list(a, tokens, op(path, "getTokens", "List the caller's tokens, without their secrets"), (*Call).visibleTokens)
 	createSecret(a, tokens, op(path, "createToken", "Create a token. If the request uses a token, the new one can't have more scopes, a later expiry or other packages"),
 		"tgt_", newToken, func(t *Token, secret string) { t.Secret = secret })
-	remove(a, tokens, op(path+"/{token_id}", "deleteToken", "Revoke a token"))
+
+	revoke := op(path+"/{token_id}", "deleteToken", "Revoke a token")
+	revoke.check = func(c *Call) error {
+		if t := tokens.find(c); t != nil && slices.Contains(t.Scopes, catalog.ScopeCluster) && !c.Caller.May(catalog.ScopeCluster) {
+			return forbidden("a token with the scope cluster can be revoked only by another such token, on the pages, or on a node")
+		}
+		return nil
+	}
+	remove(a, tokens, revoke)
 
 	a.packageTokens(tag)
 }

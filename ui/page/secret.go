@@ -49,8 +49,18 @@ var errShownBefore = &Error{
 		"To create another one, open the form’s page again.",
 }
 
-// maxShown is how many forms [ShownCookie] lists.
-const maxShown = 16
+// How many forms [ShownCookie] and a node remember.
+const maxShown, maxShownOnNode = 16, 1000
+
+// shownForm is a form of a session, by their digests.
+type shownForm struct {
+	session [sha256.Size]byte
+	form    string
+}
+
+func (s *Site) shownFormOf(r *http.Request) shownForm {
+	return shownForm{sha256.Sum256([]byte(s.Session(r))), formDigest(r)}
+}
 
 // formDigest identifies a submitted form with the template "once". It is empty for other forms.
 func formDigest(r *http.Request) string {
@@ -67,17 +77,23 @@ func (s *Site) shownForms(r *http.Request) []string {
 	return strings.FieldsFunc(CookieValue(r, s.CookieName(r, ShownCookie)), func(c rune) bool { return c == '.' })
 }
 
-// rememberShown notes in the browser that a form has created its secret, so that all nodes know it.
+// rememberShown notes in the browser that a form has created its secret, so that all nodes know it. This node notes it too,
+// because the response may get lost.
 func (s *Site) rememberShown(w http.ResponseWriter, r *http.Request) {
 	digest := formDigest(r)
 	if digest == "" {
 		return
 	}
 
+	s.shown.Add(s.shownFormOf(r), struct{}{})
 	shown := append([]string{digest}, s.shownForms(r)...)
 	s.SetCookie(w, r, ShownCookie, strings.Join(shown[:min(len(shown), maxShown)], "."), s.Now().AddDate(0, 1, 0))
 	s.RememberVersion(w, r) // the next form must be opened with a newer version
 }
 
 // wasShown reports whether the browser has submitted this very form before, and got a secret.
-func (s *Site) wasShown(r *http.Request) bool { return slices.Contains(s.shownForms(r), formDigest(r)) }
+func (s *Site) wasShown(r *http.Request) bool {
+	form := s.shownFormOf(r)
+	_, isKnownHere := s.shown.Get(form)
+	return isKnownHere || slices.Contains(s.shownForms(r), form.form)
+}

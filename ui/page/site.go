@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/lru"
 	"github.com/tallygate/tallygate/routing/address"
 )
 
@@ -103,12 +104,14 @@ type Site struct {
 	header    func(*catalog.View, *http.Request, *catalog.User) Header
 	templates *template.Template
 	zippers   sync.Pool // of *gzip.Writer
+
+	shown lru.Cache[shownForm, struct{}] // see [Site.rememberShown]
 }
 
 // New returns a site with the templates of its pages. See [ParseTemplates]. header returns
 // the menus of a signed-in user.
 func New(opts Options, header func(*catalog.View, *http.Request, *catalog.User) Header, templates *template.Template) *Site {
-	s := &Site{Options: opts, header: header, templates: templates}
+	s := &Site{Options: opts, header: header, templates: templates, shown: lru.New[shownForm, struct{}](maxShownOnNode)}
 	s.Logger = cmp.Or(s.Logger, slog.Default())
 	s.Logger = s.Logger.With("component", "ui")
 	if s.Now == nil {

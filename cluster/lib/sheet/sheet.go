@@ -7,7 +7,6 @@ package sheet
 import (
 	"bufio"
 	"regexp"
-	"strconv"
 	"strings"
 )
 
@@ -67,8 +66,7 @@ func isFormula(s string) bool {
 		switch r {
 		case ' ', '\'':
 		case '+', '-':
-			_, err := strconv.ParseFloat(s, 64)
-			return err != nil
+			return !number.MatchString(s)
 		default:
 			return strings.ContainsRune("=@\t\r\n＝＠＋－", r)
 		}
@@ -76,13 +74,18 @@ func isFormula(s string) bool {
 	return false
 }
 
-// quoted also puts semicolons and tabs in quotes, because a spreadsheet may begin a new cell after them.
+// quoted also puts semicolons and tabs in quotes, because a spreadsheet may begin a new cell after them. Without quotes, an import
+// would take NULL and \N for no value.
 func quoted(s string) Field {
-	if !strings.ContainsAny(s, "\",;\t\r\n") && !strings.HasPrefix(s, " ") && !strings.HasSuffix(s, " ") {
+	hasOuterSpace := strings.HasPrefix(s, " ") || strings.HasSuffix(s, " ")
+	if !strings.ContainsAny(s, "\",;\t\r\n") && !hasOuterSpace && s != "NULL" && s != `\N` {
 		return Field(s)
 	}
 	return Field(`"` + strings.ReplaceAll(s, `"`, `""`) + `"`)
 }
+
+// number matches the signed numbers that programs write.
+var number = regexp.MustCompile(`^[-+](\d+\.?\d*|\.\d+)([eE][-+]?\d+)?$|^[-+]Inf$`)
 
 // scopedName matches the name of an npm package. Without parentheses, it can call nothing.
 var scopedName = regexp.MustCompile(`^@[\w.~-]+/[\w.~-]+$`)

@@ -42,7 +42,7 @@ func TestValueChangesOnlyFormulas(t *testing.T) {
 	for text, want := range map[string]Field{
 		"1.10": "1.10", "-1": "-1", "-2.5e-3": "-2.5e-3", "@wind/kite": "@wind/kite", "a=b": "a=b", "'tis": "'tis", "": "",
 		"=1+1": "'=1+1", "-1+2": "'-1+2", "@SUM(1)": "'@SUM(1)", "@a/b(1)": "'@a/b(1)", " =1": "' =1", "＝1": "'＝1", "'=1": "''=1",
-		"a;=1": `"a;=1"`, "a\t=1": "\"a\t=1\"", `say "a"`: `"say ""a"""`,
+		"NULL": `"NULL"`, "a;=1": `"a;=1"`, "a\t=1": "\"a\t=1\"", `say "a"`: `"say ""a"""`,
 	} {
 		assert.Equal(t, want, Value(text))
 	}

@@ -2,6 +2,7 @@ package privacy
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -74,7 +75,7 @@ func mailDomainLength(text string) int {
 		}
 		domain, rest = append(domain, c), rest[size:]
 	}
-	if beginsLikeVersion(domain) {
+	if beginsLikeVersion(domain) || bytes.IndexByte(domain, '.') < 0 || beginsLikeBuild.MatchString(text) {
 		return 0
 	}
 
@@ -96,6 +97,9 @@ func beginsLikeVersion(domain []byte) bool {
 	rest := bytes.TrimLeft(number, "0123456789")
 	return len(rest) < len(number) && len(rest) > 1 && rest[0] == '.' && isDigit(rest[1])
 }
+
+// beginsLikeBuild matches the rest of install@stable.sh and icon@2x.ai, whose extensions are top-level domains too.
+var beginsLikeBuild = regexp.MustCompile(`^(?i:latest|stable|beta|alpha|nightly|canary|main|master|head|v[0-9]+|[0-9]x)[.-]`)
 
 // privateDomains are the top-level domains of tests and of companies' networks. xn begins those that are written in Punycode.
 var privateDomains = []string{"test", "example", "invalid", "local", "localdomain", "internal", "intranet", "corp", "lan", "home", "xn"}

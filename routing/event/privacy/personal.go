@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/items"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
@@ -18,7 +17,8 @@ func hidePersonal(e *event.Event, p *catalog.Package) {
 	}
 
 	declared := slices.DeleteFunc(slices.Clone(e.Variables), func(v event.Variable) bool { return !isDeclared(p, v.Name) })
-	dropVariables(e, func(v event.Variable) bool { return isPassword(v.Name, v.Value) || isDeclared(p, v.Name) })
+	dropVariables(e, func(v event.Variable) bool { return hasPassword(v) || isDeclared(p, v.Name) })
+	e.Path = variables.WithoutParameters(e.Path, isPassword)
 	RewriteURLs(e, withoutPersonalParameters)
 	replaceTexts(e, withoutMailAddresses)
 
@@ -37,10 +37,9 @@ func hasPersonal(e *event.Event) (found bool) {
 		return text
 	})
 
-	hasPassword := func(v event.Variable) bool {
-		return isPassword(v.Name, v.Value) || withoutPersonalParameters(v.Value) != v.Value
-	}
-	return found || slices.ContainsFunc(e.Variables, hasPassword) || e.Page != e.Referer && withoutPersonalParameters(e.Page) != e.Page
+	isPersonal := func(v event.Variable) bool { return hasPassword(v) || withoutPersonalParameters(v.Value) != v.Value }
+	return found || slices.ContainsFunc(e.Variables, isPersonal) || variables.WithoutParameters(e.Path, isPassword) != e.Path ||
+		e.Page != e.Referer && withoutPersonalParameters(e.Page) != e.Page
 }
 
 // isDeclared reports whether an owner has asked for a variable. A route's variable counts only if its name shows that the owner
@@ -57,35 +56,4 @@ func isDeclared(p *catalog.Package, name string) bool {
 
 func withoutPersonalParameters(address string) string {
 	return variables.WithoutParameters(address, func(name, value string) bool { return isPassword(name, value) || hasMailAddress(value) })
-}
-
-// isPassword reports whether a variable or a parameter is a password. Values such as has_password=true and pass=12 aren't.
-func isPassword(name, value string) bool {
-	return isPasswordName(name) && value != "" && !commonValue.MatchString(value)
-}
-
-// isPasswordName matches names such as pwd, db.pass, user[password], adminPassword and password_confirmation.
-func isPasswordName(name string) bool {
-	name = strings.TrimRight(items.List(name), "[]0123456789_-")
-	for _, repetition := range [...]string{"confirmation", "confirm", "repeat"} {
-		name, _ = cutSuffixFold(name, repetition)
-	}
-	name = strings.TrimRight(name, "_-")
-
-	for _, ending := range [...]string{"password", "passwd", "passphrase", "passwort", "pwd"} {
-		if _, found := cutSuffixFold(name, ending); found {
-			return true
-		}
-	}
-
-	// These also end other words, such as bypass.
-	lastWord := name[strings.LastIndexAny(name, "._-[;")+1:]
-	return strings.EqualFold(lastWord, "pass") || strings.EqualFold(lastWord, "pw")
-}
-
-func cutSuffixFold(text, suffix string) (before string, found bool) {
-	if start := len(text) - len(suffix); start >= 0 && strings.EqualFold(text[start:], suffix) {
-		return text[:start], true
-	}
-	return text, false
 }

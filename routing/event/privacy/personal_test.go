@@ -23,6 +23,7 @@ func TestMailAddressesAreKnownByTheirForm(t *testing.T) {
 
 	for _, text := range []string{
 		"kite@1.2.3", "kite@v1.2.3.zip", "kite@1.0.0.dev", "kite@latest.tar.gz", "kite@main.zip", "/@wind/kite.sh", "/%40wind%2Fkite.io",
+		"install@stable.sh", "icon@2x.ai", "kite@nightly.app.tar.gz", "kite@latest-linux.run",
 		"logo@2x.png", "python@3.12.rb", "kite@sha256:00ff", "/wind.org/kite/@v/v1.2.3.info", "git@github.com:wind/kite", "getty@tty1.service", "@", "a@.",
 	} {
 		assert.Equal(t, text, withoutMailAddresses(text))
@@ -34,7 +35,12 @@ func TestPasswordsAreKnownByTheirNames(t *testing.T) {
 	for _, name := range []string{"pwd", "PW", "pass", "db.password", "user[passwd]", "adminPassword", "DB_PASS", "password2", "password_confirmation", "users.0.pwd"} {
 		assert.True(t, isPassword(name, "s3cret"), name)
 	}
-	for name, value := range map[string]string{"bypass": "cache", "password_policy": "strict", "has_password": "true", "pass": "12", "passed": "all"} {
+	for name, value := range map[string]string{
+		"password.old": "s3cret", "passwords.0": "s3cret", "userPass": "1234", "args.1": "--db-password=s3cret", "config": `{"password": "s3cret"}`,
+	} {
+		assert.True(t, hasPassword(event.Variable{Name: name, Value: value}), name)
+	}
+	for name, value := range map[string]string{"bypass": "cache", "password_policy": "strict", "has_password": "true", "tests.pass": "412", "require_password": "no", "passed": "all"} {
 		assert.False(t, isPassword(name, value), name)
 	}
 }
@@ -69,4 +75,10 @@ func TestOnlyDeclaredVariablesKeepAddressesAndPasswords(t *testing.T) {
 		},
 	}, e)
 	assert.Equal(t, Comparable(&e, &e), Comparable(&sent, &e), "a line and the row that 0.9.0 stored for it")
+}
+
+func TestAPathLosesItsPassword(t *testing.T) {
+	e := event.Event{Path: "/dl/kite.tgz;user=ana;pwd=s3cret"}
+	Apply(&e, nil, Client{})
+	assert.Equal(t, "/dl/kite.tgz;user=ana", e.Path)
 }
