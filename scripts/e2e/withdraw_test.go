@@ -16,7 +16,7 @@ import (
 
 func TestClientsLearnWhyAVersionWasWithdrawn(t *testing.T) {
 	t.Parallel()
-	const reason = `Has a "stolen" $token {x}`
+	const reason = `Has a "stolen" $token {x}; don't run <b> in C:\ or {$HOME}, {path}, \"`
 	forge := startGitea(t)
 	forge.release("1.1")
 	forge.release("1.2")
@@ -101,7 +101,7 @@ packages:
 			address, _ := startWebServer(t, format, n.Run("export", "--format", format))
 			host := "http://" + address
 			for _, path := range []string{file, "/simple/rocket/rocket-1.2.0.tar.gz", "/v2/acme/rocket/manifests/1.2", "/v2/acme/rocket/manifests/distroless-1.2"} {
-				shows(t, run(t, "curl", "-si", host+path), "410 Gone", "was withdrawn: Has a &#34;stolen&#34; &#36;token &#123;x&#125;")
+				shows(t, run(t, "curl", "-si", host+path), "410 Gone", "Content-Type: text/plain", "was withdrawn: "+reason)
 			}
 			shows(t, run(t, "curl", "-si", host+"/1.1/linux-amd64.tgz"), "302")
 		})

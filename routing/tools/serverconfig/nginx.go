@@ -29,9 +29,11 @@ type nginxSite struct {
 	Name        string
 	Answer      string // the variable with the status and the text of the response
 	Responses   []nginxResponse
-	Codes       []string // the status codes that Answer can contain
+	Codes       []string // the status codes that Answer can contain, except 410
 	Images      []nginxImage
 	NeedsTokens bool
+
+	HasWithdrawn bool // Answer can also contain 410
 }
 
 type nginxResponse struct {
@@ -65,8 +67,11 @@ func (s *site) forNginx(answer string) nginxSite {
 		}
 
 		codes := []string{r.code}
-		if r.code == found {
+		switch r.code {
+		case found:
 			line.Code, codes = "${tallygate_found}", []string{"302", "307"}
+		case gone:
+			line.Text, codes, out.HasWithdrawn = nginxLiteral(r.text), nil, true
 		}
 		out.Responses = append(out.Responses, line)
 		out.Codes = append(out.Codes, codes...)
@@ -80,11 +85,14 @@ func (s *site) forNginx(answer string) nginxSite {
 func (img image) forNginx() nginxImage {
 	scheme, host, _ := strings.Cut(img.registry, "://")
 	return nginxImage{
-		Heading: oneLine(img.about), Expr: img.expr, Gone: img.gone,
+		Heading: oneLine(img.about), Expr: img.expr, Gone: nginxLiteral(img.gone),
 		Scheme: scheme, Host: host, Repository: strings.ReplaceAll(img.repository, "$1", "$name"),
 		NeedsToken: img.token,
 	}
 }
+
+// nginxLiteral keeps nginx from reading variables in a text. It has no escape for the dollar sign.
+func nginxLiteral(s string) string { return strings.ReplaceAll(s, "$", "${tallygate_dollar}") }
 
 var nginxEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 

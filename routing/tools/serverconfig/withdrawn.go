@@ -1,7 +1,6 @@
 package serverconfig
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,18 +14,13 @@ import (
 
 const gone = "410"
 
-var (
-	// unsafeText matches all characters that may mean something to Caddy, nginx or a browser.
-	unsafeText = regexp.MustCompile(`[^A-Za-z0-9 .,:-]`)
+// exprTokens matches the tokens of a regular expression that may contain a parenthesis: escapes, character classes, and the
+// opening and closing parentheses of groups.
+var exprTokens = regexp.MustCompile(`\\.|\[\^?\]?(?:\\.|[^\]])*\]|\(\??|\)`)
 
-	// exprTokens matches the tokens of a regular expression that may contain a parenthesis: escapes, character classes, and the
-	// opening and closing parentheses of groups.
-	exprTokens = regexp.MustCompile(`\\.|\[\^?\]?(?:\\.|[^\]])*\]|\(\??|\)`)
-)
-
-// goneText returns the body of a response for a withdrawn version, as HTML. To a shell, it is a comment.
+// goneText returns the body of a response for a withdrawn version, as plain text. To a shell, it is a comment.
 func goneText(p *catalog.Package, w *catalog.Withdrawal) string {
-	return "# " + unsafeText.ReplaceAllStringFunc(releases.Withdrawn(p, w), func(c string) string { return fmt.Sprintf("&#%d;", []rune(c)[0]) })
+	return "# " + releases.Withdrawn(p, w)
 }
 
 // withdrawals returns the withdrawals in force of a rule's package.
@@ -43,7 +37,7 @@ func withdrawals(r *table.Rule) (list []*catalog.Withdrawal) {
 	return list
 }
 
-var versionInURL = strings.NewReplacer(".", "[.]", "+", "(?:[+_]|%2B)", "!", "(?:!|%21)")
+var versionInURL = strings.NewReplacer(".", "[.]", "+", "(?:[+_]|%2B)", "!", "(?:!|%21)", ":", "(?::|%3A)", "@", "(?:@|%40)", "/", "(?:/|%2F)")
 
 // versionExpr returns a regular expression for a version in a URL, with or without "v".
 func versionExpr(version string) string {

@@ -26,8 +26,8 @@ func TestWithdrawnVersionsAreGone(t *testing.T) {
 `)
 	c := caddyOf(t, rules)
 	for _, r := range c.responses {
-		if r.code == gone && strings.ContainsAny(r.text, `"${}\<>`) {
-			t.Errorf("unsafe text %s", r.text)
+		if !strings.HasSuffix(r.text, `was withdrawn: a "b" $c {d} \ <e>`) {
+			t.Errorf("got the text %s, want the plain reason", r.text)
 		}
 	}
 	for uri, want := range map[string]bool{
