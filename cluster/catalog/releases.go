@@ -293,9 +293,19 @@ func (c *checker) version(field, version string) {
 		return
 	}
 
-	if version == "latest" || !isPlainWord(version, ".-_+~!") {
+	if !IsVersionName(version) || c.tx.format < versionNamesFormat && hasRareSigns(version) {
 		c.fail(field, CodeTextInvalid, "%s is not a version; use one such as 1.4.2", quoted(version))
 	}
+}
+
+// rareSigns are those of versions such as 1:2.0, cli@1.2 and release/7. They need [versionNamesFormat].
+const rareSigns = ":@/"
+
+func hasRareSigns(version string) bool { return strings.ContainsAny(version, rareSigns) }
+
+// IsVersionName reports whether a withdrawal or a confirmation can name a text as its version.
+func IsVersionName(text string) bool {
+	return text != "latest" && isPlainWord(text, ".-_+~!"+rareSigns)
 }
 
 // isPlainWord reports whether s starts with an ASCII letter or digit, and has only these and the characters in others.

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -45,27 +46,28 @@ const backportWindow = 365 * 24 * time.Hour
 // pre-release is used only if no stable release exists, or with followHost.
 func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	marked := slices.IndexFunc(offers, func(o Offer) bool { return o.Marked })
-	limit := ""
+	compare := comparisonOf(offers, marked)
+	limit := marked
 	if marked >= 0 {
-		limit, rule = offers[marked].Version, HostsChoice
+		rule = HostsChoice
 	}
 
 	mayOverrideMark := marked >= 0 && !followHost
 	for i, o := range offers {
 		isHeldBack := o.Stopped || o.Unmarked
 		mayStay := mayOverrideMark && o.isStable() && !isHeldBack
-		if mayStay && versioning.Compare(o.Version, limit) > 0 && cameShortlyBefore(offers, i, marked) {
-			limit, rule = o.Version, NotGoingBack
+		if mayStay && compare(i, limit) > 0 && cameShortlyBefore(offers, i, marked) {
+			limit, rule = i, NotGoingBack
 		}
 	}
 
 	for i, o := range offers {
-		withinLimit := marked < 0 || o.Marked || versioning.Compare(o.Version, limit) <= 0
+		withinLimit := marked < 0 || o.Marked || compare(i, limit) <= 0
 		if withinLimit && !o.Stopped && (o.isStable() || o.Marked) {
 			order = append(order, i)
 		}
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return versioning.Compare(offers[b].Version, offers[a].Version) })
+	slices.SortStableFunc(order, func(a, b int) int { return compare(b, a) })
 
 	if mayOverrideMark && versioning.IsPreRelease(offers[marked].Version) {
 		stable := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return i == marked || offers[i].Unmarked })
@@ -74,6 +76,19 @@ func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 		}
 	}
 	return order, rule
+}
+
+// comparisonOf returns a function that compares offers by their indexes. It goes by their dates if their names have no order.
+func comparisonOf(offers []Offer, marked int) func(a, b int) int {
+	telling := offers
+	if marked >= 0 {
+		telling = offers[marked : marked+1]
+	}
+
+	if slices.ContainsFunc(telling, func(o Offer) bool { return versioning.HasOrder(o.Version) }) {
+		return func(a, b int) int { return versioning.Compare(offers[a].Version, offers[b].Version) }
+	}
+	return func(a, b int) int { return cmp.Or(offers[a].Published.Compare(offers[b].Published), b-a) }
 }
 
 func (o *Offer) isStable() bool { return !o.Pre && !versioning.IsPreRelease(o.Version) }

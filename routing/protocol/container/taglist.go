@@ -50,7 +50,12 @@ func (h *Handler) Tags(ctx context.Context, pkg *catalog.Package) ([]string, err
 
 // readTags is [Handler.Tags]. It calls the function "continues" after each page that isn't the last.
 func (h *Handler) readTags(ctx context.Context, pkg *catalog.Package, continues func()) ([]string, error) {
-	list := &tagList{pull: h.ownPull(pkg, http.MethodGet, target{kind: tags}), bytesLeft: maxTagBytes}
+	return h.ownPull(pkg, http.MethodGet, target{kind: tags}).readTags(ctx, continues)
+}
+
+// readTags is [Handler.readTags] with a pull of the list.
+func (p *pull) readTags(ctx context.Context, continues func()) ([]string, error) {
+	list := &tagList{pull: p, bytesLeft: maxTagBytes}
 	requested := map[string]bool{}
 
 	for query := firstPageQuery; query != ""; {

@@ -77,6 +77,10 @@ func (p *pull) findWithdrawn(pkg *catalog.Package, served servedTag) (*withdrawn
 			undecided = cmp.Or(undecided, errs[i])
 		}
 	}
+
+	if found := p.findLaterBuild(pkg, candidates, served); found != nil {
+		return found, nil
+	}
 	return nil, undecided
 }
 

@@ -3,6 +3,7 @@ package container
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -40,6 +41,27 @@ func TestRebuiltImageStaysWithdrawn(t *testing.T) {
 		s.push("fixed", "1.4.3", "latest")
 		time.Sleep(tagTTL)
 		s.expect("GET manifests/latest", "200 fixed")
+	})
+}
+
+func TestRebuildUnderANewTagStaysWithdrawn(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.withdrawAtRegistry()
+		s.push("good slim", "1.4.1-slim")
+		s.push("rebuilt", "1.4.2-r1", "latest", "weekly")
+		s.push("rebuilt slim", "1.4.2-slim-20270105", "slim")
+		s.push("fixed", "1.4.3", "stable")
+		s.answers["/tags/list"] = `200 {"tags": ["1.4.1", "1.4.2", "1.4.2-r1", "1.4.2-slim-20270105", "1.4.3"]}`
+
+		s.expect("GET manifests/latest", "200 good")
+		s.expect("GET manifests/slim", "200 good slim")
+		s.expect("GET manifests/weekly", "403")
+		s.expect("GET manifests/stable", "200 fixed")
+
+		s.answers["/tags/list"] = "500"
+		time.Sleep(2 * withdrawnTTL)
+		s.expect("GET manifests/latest", "200 good")
+		synctest.Wait()
 	})
 }
 

@@ -19,6 +19,16 @@ var (
 // IsComparable reports whether a version begins with numbers that [Compare] can order, unlike the commit 4f2a9c1.
 func IsComparable(version string) bool { return numbered.MatchString(version) }
 
+// commitWord matches the hash of a commit at the end of a name. Hashes of only digits pass for numbers.
+var commitWord = regexp.MustCompile(`(?:^|[-_.])g?[0-9a-f]{7,}$`)
+
+// HasOrder reports whether [Compare] can tell which of two versions of this form is the later one. It can for 1.2, r25 and
+// RELEASE.2026-01-02, but not for a code name or a commit.
+func HasOrder(version string) bool {
+	isCommit := strings.ContainsAny(commitWord.FindString(version), "abcdef")
+	return IsComparable(version) || strings.ContainsAny(version, digits) && !isCommit
+}
+
 // Compare compares two versions like [strings.Compare]. Pre-releases come before their release.
 func Compare(a, b string) int {
 	if c := CompareNumbers(a, b); c != 0 {

@@ -92,7 +92,12 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version, previous
 	}
 
 	listed := found.sorted(p)
-	known := maps.Clone(found).withOthers(p, week, year).sorted(p)
+	if p.Type == catalog.Docker && namesBuild(plan.Version) {
+		listed = found.namedBuilds().sorted(p)
+	}
+	all := found.namedBuilds()
+	maps.Copy(all, found)
+	known := all.withOthers(p, week, year).sorted(p)
 	if unknown := plan.checkKnown(p, known, version); unknown != nil {
 		lacksList := p.Type == catalog.Docker && err != nil
 		if !lacksList || !s.HasTag(ctx, p, plan.Version) {
@@ -134,10 +139,18 @@ func (s *Finder) Plan(ctx context.Context, p *catalog.Package, version, previous
 		plan.Previous, isGuess = catalog.BareVersion(previous), false
 	case isGuess && before != nil && before.Previous != "": // keep the stored previous version instead of guessing
 		plan.Previous, isGuess = before.Previous, false
+	case !versioning.HasOrder(plan.Version):
+		plan.Previous = plan.previousByDate(p, listed)
+	case isNamed(p, plan.Version):
+		plan.Previous = plan.previousOfName(p, listed)
 	case p.Type == catalog.Docker:
 		plan.Previous = s.previousImage(ctx, p, plan, found, listed)
 	default:
 		plan.Previous = plan.previousAmong(p, listed)
+	}
+	if plan.Previous == "" && !versioning.HasOrder(plan.Version) {
+		plan.Warnings = append(plan.Warnings, "Neither the order nor the dates of versions such as "+plan.Version+
+			" are known, so latest can't go back to an earlier one. If you know it, name it with --previous.")
 	}
 	if isGuess && plan.Previous != "" {
 		plan.Unanswered = append(plan.Unanswered, "The previous version, "+plan.Previous+", is taken from the recorded downloads. Check that it is the right one.")
@@ -224,10 +237,10 @@ func (v versions) withOthers(p *catalog.Package, downloads ...map[string]int64) 
 		others = append(others, w.Version)
 	}
 	for _, version := range others {
-		if p.Type == catalog.Docker {
+		if p.Type == catalog.Docker && !namesBuild(version) {
 			version = versioning.OfTag(version)
 		}
-		if versioning.IsVersion(version) {
+		if catalog.IsVersionName(version) {
 			v.add(version, time.Time{})
 		}
 	}

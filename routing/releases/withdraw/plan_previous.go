@@ -12,7 +12,8 @@ import (
 func (p *Plan) previousAmong(pkg *catalog.Package, releases []Release) string {
 	withdrawal := p.Withdrawal("")
 	return Latest(pkg, releases, func(version string) bool {
-		return versioning.Compare(version, p.Version) >= 0 || versioning.Delivered(pkg, &withdrawal, version)
+		isOfOtherKind := isNamed(pkg, version) != isNamed(pkg, p.Version) || !versioning.HasOrder(version)
+		return isOfOtherKind || versioning.Compare(version, p.Version) >= 0 || versioning.Delivered(pkg, &withdrawal, version)
 	})
 }
 

@@ -67,7 +67,7 @@ func Latest(p *catalog.Package, list []Release, skip func(version string) bool) 
 	isCommitOrDate := commitsAndDatesAmong(p, list)
 	offers := slicesx.Map(list, func(r Release) releases.Offer {
 		stopped := r.Yanked || versioning.Withdrawal(p, r.Version) != nil || skip != nil && skip(r.Version)
-		return releases.Offer{Version: r.Version, Pre: r.Pre, Stopped: stopped || isCommitOrDate(r.Version)}
+		return releases.Offer{Version: r.Version, Published: r.Published, Pre: r.Pre, Stopped: stopped || isCommitOrDate(r.Version)}
 	})
 	if order, _ := releases.Rank(offers, false); len(order) > 0 {
 		return list[order[0]].Version
