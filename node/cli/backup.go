@@ -84,16 +84,14 @@ type backupCommand struct {
 	passphrase
 	File              string `arg:"" help:"File to create, which must not exist, or - for standard output."`
 	CatalogOnly       bool   `env:"-" help:"Leave out the statistics."`
-	RequireStatistics bool   `env:"-" help:"Fail if the statistics can't be copied, are incomplete, or lack events of the previous backup in the folder. Use it in scripts that delete older backups."`
+	RequireStatistics bool   `env:"-" default:"true" negatable:"" help:"Fail if the statistics can't be copied, are incomplete, or lack events of the previous backup in the folder. What could be saved is then in FILE.incomplete."`
 	CopiedElsewhere   bool   `env:"-" help:"Count the file as a backup although it is on the node's disk, because another program copies it off the server."`
 	NoSalt            bool   `env:"-" help:"Leave out the key of this month's pseudonyms, so that the file can be kept for long. After a restore, this month's visitors are counted again."`
 	NoPassphrase      bool   `env:"-" help:"Don't encrypt the backup. To restore its secrets, you need the current cluster.key."`
 }
 
 func (c *backupCommand) Run(ctx context.Context, env *environment) error {
-	if c.RequireStatistics && c.CatalogOnly {
-		return usage("--require-statistics can't be used with --catalog-only")
-	}
+	c.RequireStatistics = c.RequireStatistics && !c.CatalogOnly
 	secret, _, err := c.read(config.Passphrase)
 	if err != nil {
 		return err
@@ -109,7 +107,7 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	var earlier *status.EarlierBackup
-	if !c.CatalogOnly && c.File != "-" { // compare even without --require-statistics, because the next backup trusts this backup
+	if !c.CatalogOnly && c.File != "-" { // compare even with --no-require-statistics, because the next backup trusts this backup
 		earlier = lastCompleteBackup(c.File, secret)
 	}
 	var notComparable error
@@ -126,7 +124,7 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 		return errors.Join(err, f.discard())
 	}
 
-	complete := copied != nil && copied.Lacks == ""
+	complete := isComplete(copied)
 	c.confirm(ctx, env, complete)
 
 	fmt.Fprintf(f.messages, "%s: %s\n", f.name, bytesText(size))
@@ -135,9 +133,20 @@ func (c *backupCommand) Run(ctx context.Context, env *environment) error {
 		fmt.Fprintln(f.messages, "the last complete backup is", earlier.Name)
 	}
 	if c.RequireStatistics && !complete {
-		return errors.New("the backup was saved, but its statistics are incomplete; keep your older backups, and run `tallygate health` for the remedy")
+		return incompleteBackup(copied)
 	}
 	return notComparable
+}
+
+// isComplete reports whether a backup has all statistics. The latest events of a node that is down don't count.
+func isComplete(copied *status.CopyInfo) bool { return copied != nil && copied.Lacks == "" }
+
+func incompleteBackup(copied *status.CopyInfo) error {
+	if copied == nil {
+		return errors.New("the backup failed, because the statistics can't be copied; keep your older backups, and fix the cause above. " +
+			"To save only the catalog on purpose, add --catalog-only")
+	}
+	return errors.New("the backup failed, because its statistics are incomplete; keep your older backups, and run `tallygate health` for the remedy")
 }
 
 // confirm tells the node that the backup is saved, and on which disk. It warns if that disk also holds a node's data.
@@ -178,9 +187,6 @@ func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFil
 	defer answer.Body.Close()
 
 	copied = statisticsOf(answer.Header)
-	if copied == nil && c.RequireStatistics {
-		return 0, nil, errors.New("no backup was saved, because the statistics can't be copied; fix the cause above, or save the rest with --catalog-only")
-	}
 	if copied != nil && answer.Header.Get("Warning") == "" { // an incomplete backup must not pass unnoticed if the header is missing
 		warnOfLack(env.stderr, copied.Shortfall)
 	}
@@ -189,7 +195,10 @@ func (c *backupCommand) save(ctx context.Context, env *environment, f *outputFil
 	if err != nil {
 		return 0, nil, fmt.Errorf("the backup failed: %w", err)
 	}
-	return size, copied, c.keep(f)
+	if c.RequireStatistics && !isComplete(copied) {
+		return size, copied, c.keepIncomplete(f)
+	}
+	return size, copied, c.keep(f, c.File)
 }
 
 // partialSuffix is appended to a backup's file name until the backup is complete, so that a killed command leaves no file that
@@ -216,19 +225,37 @@ func (c *backupCommand) checkName() error {
 	return fmt.Errorf("%s already exists, and backups are never overwritten; choose another name, such as tallygate-$(date -I).backup, or - for standard output", c.File)
 }
 
-// keep closes a complete backup, and gives it its name.
-func (c *backupCommand) keep(f *outputFile) error {
+// incompleteSuffix ends the name of a backup that has failed for its statistics, so that no script takes it for a good one.
+const incompleteSuffix = ".incomplete"
+
+// keepIncomplete keeps such a backup in place of the earlier ones of its series, which would otherwise fill the disk.
+func (c *backupCommand) keepIncomplete(f *outputFile) error {
+	name := c.File + incompleteSuffix
+	if err := c.keep(f, name); err != nil || c.File == "-" {
+		return err
+	}
+
+	for _, earlier := range seriesOf(name) {
+		if earlier.Name() != filepath.Base(name) {
+			_ = os.Remove(filepath.Join(filepath.Dir(name), earlier.Name())) // a failure must not discard the new file
+		}
+	}
+	return nil
+}
+
+// keep closes a backup that was received whole, and gives it a name.
+func (c *backupCommand) keep(f *outputFile, name string) error {
 	if err := f.Close(); err != nil || c.File == "-" {
 		return err
 	}
 	if err := c.checkName(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.name, c.File); err != nil {
+	if err := os.Rename(f.name, name); err != nil {
 		return err
 	}
 
-	f.name = c.File
+	f.name = name
 	_ = durable.SyncDir(filepath.Dir(c.File)) // some network file systems can't sync a directory
 	return nil
 }

@@ -292,14 +292,16 @@ func TestNodeWithoutAnalyticsRelaysTheStatistics(t *testing.T) {
 		require.NoError(t, err)
 		return out
 	}
-	if got := describe(); !strings.Contains(got, "statistics: none") {
+	if got := describe("--no-require-statistics"); !strings.Contains(got, "statistics: none") {
 		t.Errorf("without an analytics node:\n%s", got)
 	}
 	dir := t.TempDir()
-	_, err := edge.Try("backup", filepath.Join(dir, "half"), passphrase, "--require-statistics")
-	left, _ := os.ReadDir(dir)
-	assert.Error(t, err, "with --require-statistics")
-	assert.Empty(t, left, "files left by a failed backup with --require-statistics")
+	for _, name := range []string{"night-1", "night-2"} {
+		_, err := edge.Try("backup", filepath.Join(dir, name), passphrase)
+		assert.ErrorContains(t, err, "the statistics can't be copied")
+	}
+	left, _ := filepath.Glob(filepath.Join(dir, "*"))
+	assert.Equal(t, []string{filepath.Join(dir, "night-2.incomplete")}, left, "files left by failed backups")
 
 	store := harness.StartNode(t, append(clusterListeners(t), "--name", "store", "--join", listeners[1], "--cluster-key-file", filepath.Join(edge.Dir, "cluster.key"))...)
 	edge.Get("GET", "get.acme.test", "/dl/1.0/linux.tgz")

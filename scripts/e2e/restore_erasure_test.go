@@ -19,7 +19,7 @@ func TestErasuresAndRetentionSurviveARestore(t *testing.T) {
 	n.download("/dl/2.0?phone=555-0142", client, 3)
 
 	file := filepath.Join(t.TempDir(), "before.backup")
-	n.Run("backup", file, "--no-passphrase", "--require-statistics")
+	n.Run("backup", file, "--no-passphrase")
 	n.Run("create", "erasure", "acme", "package=rocket", "variable=phone", "--yes")
 
 	// The node doesn't run between the last two restores.

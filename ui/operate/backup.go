@@ -39,9 +39,9 @@ const dailyBackup = `mkdir -p /etc/tallygate
 cat >/etc/cron.daily/tallygate-backup <<'END'
 #!/bin/sh -e
 %s backup "/mnt/backup/tallygate-$(date +%%F-%%H%%M%%S).backup" \
-  --data-dir %s --passphrase-file /etc/tallygate/passphrase --require-statistics
+  --data-dir %s --passphrase-file /etc/tallygate/passphrase
 [ ! -f /etc/tallygate/config.yaml ] || cp /etc/tallygate/config.yaml /mnt/backup/
-find /mnt/backup -maxdepth 1 -name 'tallygate-*.backup' -mtime +7 -delete
+find /mnt/backup -maxdepth 1 -name 'tallygate-*.backup*' -mtime +7 -delete
 END
 chmod +x /etc/cron.daily/tallygate-backup
 /etc/cron.daily/tallygate-backup; cat /etc/tallygate/passphrase`

@@ -50,7 +50,7 @@ func (v viewer) halfBackup(c *Cluster, state BackupState) List {
 		Title:  "The last backup is missing statistics",
 		Cause:  text.Sentence(half.Cause),
 		Effect: "Downloads continue, but that backup can’t restore all statistics.",
-		Action: Action{Text: "Keep your older backups. Fix the cause, and run `tallygate backup FILE --require-statistics`."},
+		Action: Action{Text: "Keep your older backups. Fix the cause, and run `tallygate backup FILE`."},
 		Nodes:  []string{last.Name},
 	}}
 }

@@ -43,6 +43,17 @@ document.addEventListener("htmx:load", () => {
 // A form whose answer can take long says what it is waiting for.
 document.addEventListener("submit", (event) => event.target.querySelector("[data-while-sending]")?.removeAttribute("hidden"));
 
+// A second click would abandon the page with the new secret, which can't be shown again.
+document.addEventListener("submit", (event) => {
+  const form = event.target;
+  if (!form.elements.opened || event.defaultPrevented) return;
+  if (event.timeStamp - form.dataset.sent < 3000) return event.preventDefault();
+  form.dataset.sent = event.timeStamp;
+});
+
+// A download leaves the page as it is, with the refusal of the last attempt. Another refusal brings a new page.
+document.addEventListener("submit", (event) => event.target.matches("[data-download]") && document.getElementById("refused")?.remove());
+
 // Polling would close the details of a failure while somebody reads them.
 document.addEventListener("htmx:beforeSwap", ({ detail }) => {
   const isRead = detail.target.matches("[hx-trigger^=every][hx-select]:has(.failure-details[open])");
