@@ -43,7 +43,9 @@ type ExportOptions struct {
 	// Ownership maps the ID of each package and pixel to its owner, and the ID of each owner to its name. A change in this map
 	// moves events from one file to another. If Ownership is nil, owners are assumed not to change.
 	Ownership func() map[string]string
-	Format    exports.Format
+	// Cluster returns the ID of the exporting cluster and when it was created. If it is nil, no other cluster has exported here.
+	Cluster func() (id string, created time.Time)
+	Format  exports.Format
 	// Complete returns a replacement for Exports that contains all past events. It returns an error while some events are
 	// unavailable, for example while a store catches up, and nothing is exported then. The exception is [ErrAway], which comes
 	// with a usable replacement. If Complete is nil, all events are always available.
@@ -139,6 +141,9 @@ func (e *Export) Once(ctx context.Context) error {
 		return fmt.Errorf("list exported days: %w", err)
 	}
 	if err := checkPrivate(ctx, e.opts.Destination, recentInterval); err != nil {
+		return err
+	}
+	if err := e.takeOver(ctx, lists); err != nil {
 		return err
 	}
 	exported := func(date string) bool { _, ok := lists[listDir+date+".json"]; return ok }

@@ -324,3 +324,41 @@ func TestExportsContinueWhatOtherLeadersWrite(t *testing.T) {
 		t.Error("a new or deleted package delays the export")
 	}
 }
+
+func TestAnotherClustersRecentFilesAreSetAside(t *testing.T) {
+	const recent = "owner=acme/date=2026-11-24/events.csv"
+	longAgo, later := time.Time{}, time.Now().Add(time.Hour)
+	for name, c := range map[string]struct {
+		first, second string // IDs of the clusters; 0.9.0 wrote none
+		created       time.Time
+		isSetAside    bool
+	}{
+		"the same cluster":       {"one", "one", later, false},
+		"a restored cluster":     {"one", "two", longAgo, true},
+		"an upgraded cluster":    {"", "one", longAgo, false},
+		"the successor of 0.9.0": {"", "two", later, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			to, dir := newDirectory(t)
+			export := func(id string, rows int64, now time.Time) {
+				e := newExport(t, &fakeExports{rows: map[string]int64{"acme": rows}}, to, fixedClock(now))
+				if id != "" {
+					e.opts.Cluster = func() (string, time.Time) { return id, c.created }
+				}
+				require.NoError(t, e.Once(t.Context()))
+			}
+			export(c.first, 3, noon)
+			export(c.second, 1, noon)
+			export(c.second, 2, noon.Add(time.Hour))
+
+			aside, err := filepath.Glob(filepath.Join(dir, asideDir, "*", recent))
+			require.NoError(t, err)
+			require.Equal(t, c.isSetAside, len(aside) == 1, "files set aside: %q", aside)
+			for _, file := range aside {
+				content, err := os.ReadFile(file)
+				require.NoError(t, err)
+				assert.Equal(t, "head\nacme\nacme\nacme\n", string(content))
+			}
+		})
+	}
+}
