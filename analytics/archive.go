@@ -23,6 +23,8 @@ type Archive struct {
 	Setting   func() (ArchiveSetting, error)
 	Transport http.RoundTripper
 
+	IsPaused func() bool // see [archive.Options.IsPaused]
+
 	Catalog archive.Catalog
 	OnRound func(status.Shortfall)
 }
@@ -48,6 +50,7 @@ func (a *Analytics) openArchive(o *Options, storeDir, database string) error {
 		Clock:      a.clock.Time,
 		Passphrase: o.Archive.Passphrase,
 		Catalog:    o.Archive.Catalog,
+		IsPaused:   o.Archive.IsPaused,
 		Salts:      a.salts.Backup,
 		Await:      a.awaitArchived,
 		Gaps:       a.unproven,

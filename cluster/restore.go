@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -115,6 +116,14 @@ func CheckRestore(dir string, replace bool) error {
 // After an interrupted restore, it returns the catalog that was moved aside, because the statistics may still belong to
 // that catalog.
 func StoredCatalog(dir string) (*catalog.View, error) {
+	for view, err := range StoredCatalogs(dir) {
+		return view, err
+	}
+	return catalog.NewStore().View(), nil
+}
+
+// StoredCatalogs yields the [StoredCatalog], and then the catalogs that earlier restores have replaced, the latest first.
+func StoredCatalogs(dir string) iter.Seq2[*catalog.View, error] {
 	var places []string
 	aside, err := os.ReadFile(filepath.Join(dir, restoringFileName))
 	leftOver := err == nil && len(aside) == 0
@@ -129,13 +138,14 @@ func StoredCatalog(dir string) (*catalog.View, error) {
 		}
 	}
 
-	for _, place := range places {
-		view, err := catalogIn(place)
-		if err != nil || view.Version() > 0 {
-			return view, err
+	return func(yield func(*catalog.View, error) bool) {
+		for _, place := range places {
+			view, err := catalogIn(place)
+			if (err != nil || view.Version() > 0) && !yield(view, err) {
+				return
+			}
 		}
 	}
-	return catalog.NewStore().View(), nil
 }
 
 // catalogIn reads the catalogFiles in a directory. A restored node has no replica until it runs.

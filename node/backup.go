@@ -118,6 +118,7 @@ func (n *process) archiveOptions() analytics.Archive {
 		Credentials: s.ArchiveCredentials,
 		Passphrase:  s.ArchivePassphrase,
 		Catalog:     archivedCatalog{n},
+		IsPaused:    n.isCopy,
 		OnRound: func(shortfall status.Shortfall) {
 			local := filepath.IsAbs(s.ArchiveURL) && datadir.SameDisk(s.DataDir, s.ArchiveURL)
 			n.noteCopy(datadir.Copied{Catalog: s.ArchivePassphrase != "", Statistics: !local && shortfall.Lacks == "", Local: local})

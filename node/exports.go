@@ -35,6 +35,7 @@ func (n *storageLayer) newExport(events *analytics.Analytics) (*archive.Export, 
 		Clock:     events.DayTime,
 		Owners:    n.owners,
 		Ownership: n.ownership,
+		Cluster:   n.exportingCluster,
 		OnResult:  func(err error) { n.exportErr.Store(&err) },
 
 		Dir:        filepath.Join(n.settings.DataDir, "export"),
@@ -47,7 +48,17 @@ func (n *storageLayer) newExport(events *analytics.Analytics) (*archive.Export, 
 // runExport is a duty of the leader.
 func (n *storageLayer) runExport(ctx context.Context, _ uint64) error {
 	defer n.exportErr.Store(nil) // the next leader reports its own export errors
+	if err := n.awaitResumed(ctx); err != nil {
+		return err
+	}
 	return n.export.Run(ctx)
+}
+
+func (n *process) exportingCluster() (id string, created time.Time) {
+	if c := n.joined.get().View().Cluster(); c != nil {
+		return c.ClusterID, c.CreatedAt
+	}
+	return "", time.Time{}
 }
 
 // owners returns the owner names whose events are exported: all organizations and users, and recent former owners,

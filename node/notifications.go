@@ -29,7 +29,7 @@ func (n *gatewayLayer) newNotifications(finder *problems.Finder) *notify.Service
 		AllowPrivate: n.settings.AllowPrivate,
 		Transport:    n.newGuardedTransport("webhooks"),
 		BaseURL:      n.publicURL,
-		Paused:       n.heartbeatIsPaused,
+		Paused:       n.isCopy,
 
 		Reports:  n.analytics.Reports(),
 		Complete: n.hasAllEvents,

@@ -34,12 +34,6 @@ func (n *clusterLayer) heartbeatSetting() (*safeguard.Setting[safeguard.Heartbea
 	return safeguard.Load[safeguard.Heartbeat](n.cluster.View(), n.cluster.Sealer())
 }
 
-// heartbeatIsPaused reports whether a restore has paused the heartbeat.
-func (n *clusterLayer) heartbeatIsPaused() bool {
-	setting, err := n.heartbeatSetting()
-	return err == nil && setting != nil && setting.Paused
-}
-
 // findAlarm returns the problem that stops the heartbeat, or "".
 func (n *adminLayer) findAlarm(ctx context.Context) (string, error) {
 	archive, loadErr := safeguard.Load[safeguard.Archive](n.cluster.View(), n.cluster.Sealer())

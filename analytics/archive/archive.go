@@ -19,6 +19,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/retention"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/analytics/store"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/metric"
 )
 
@@ -91,6 +92,9 @@ type Options struct {
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil: no metrics
+
+	// IsPaused reports whether the archive must be left alone, because the node may be a copy of its writer. It may be nil.
+	IsPaused func() bool
 }
 
 // Archive is the continuous backup of a node. It copies all events of the store, with all columns: the Parquet files of old
@@ -130,6 +134,9 @@ func NewArchive(o Options) *Archive {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	if o.IsPaused == nil {
+		o.IsPaused = func() bool { return false }
+	}
 	if o.Salts == nil {
 		o.Salts = func() map[string][]byte { return nil }
 	}
@@ -155,6 +162,13 @@ func NewArchive(o Options) *Archive {
 // Serve updates the archive in rounds until ctx ends.
 func (a *Archive) Serve(ctx context.Context) error {
 	defer a.logStop()
+
+	for a.opts.IsPaused() {
+		a.idle.Store(true)
+		if err := loop.Sleep(ctx, pausePoll); err != nil {
+			return err
+		}
+	}
 
 	rounds := schedule{Triggers: a.opts.Triggers}
 	failedBefore := false
@@ -195,6 +209,11 @@ func (a *Archive) logStop() {
 
 // IsUpdating reports whether [Archive.Serve] is running a round, or is about to run one because of [Triggers.Saved].
 func (a *Archive) IsUpdating() bool { return len(a.opts.Triggers.Saved) > 0 || !a.idle.Load() }
+
+// pausePoll is how often a paused archive looks whether it may begin.
+const pausePoll = 200 * time.Millisecond
+
+var errPaused = errors.New("the archive is paused after a restore; if this server replaces the original, run `tallygate safeguards resume`")
 
 // errClosed is returned for a round after [Archive.Close].
 var errClosed = errors.New("the setting of the archive has changed; try again")
@@ -262,6 +281,9 @@ func (a *Archive) Sync(ctx context.Context) error {
 func (a *Archive) runRound(ctx context.Context) (*round, error) {
 	if a.closed {
 		return nil, errClosed
+	}
+	if a.opts.IsPaused() {
+		return nil, errPaused
 	}
 
 	r := &round{Archive: a, began: time.Now(), dayRows: map[string]int64{}, pending: len(a.opts.Store.MonthFiles())}

@@ -29,6 +29,7 @@ const (
 	KeptFormat               = 10 // 0.7.0: [Kept]
 	OwnersFormat             = 11 // 0.8.0: only the admins of its owner change a credential
 	ListsFormat              = 12 // 0.9.0: a variable stands for the items of its list, and segments filter by path
+	versionNamesFormat       = 13 // a version may have [rareSigns]
 )
 
 // Formats of the catalog from which Apply follows a rule. A new rule asks for the catalog's format, as these do, because a command's
@@ -69,6 +70,15 @@ type feature struct {
 // features lists what needs [Format]. It is emptied at each release. To add one, add a line here and an example to formats_test.go.
 var features = []feature{
 	{"listing a package", func(op *Op) bool { return op.Package != nil && op.Package.Listed }},
+	{"the state of a restored copy", func(op *Op) bool { return op.Setup != nil && op.Setup.Paused }},
+	{"a version with \":\", \"@\" or \"/\"", namesRareVersion},
+}
+
+func namesRareVersion(op *Op) bool {
+	if op.Package != nil {
+		return slices.ContainsFunc(op.Package.Withdrawn, func(w Withdrawal) bool { return hasRareSigns(w.Version + w.Previous) })
+	}
+	return op.Approve != nil && hasRareSigns(op.Approve.Version)
 }
 
 // FormatOf returns the format of a command with the operations.

@@ -9,7 +9,13 @@ import (
 
 // featureExamples has operations for each of [features], by its name.
 var featureExamples = map[string][]Op{
-	"listing a package": {{Package: &Package{Listed: true}}},
+	"listing a package":            {{Package: &Package{Listed: true}}},
+	"the state of a restored copy": {{Setup: &Setup{Paused: true}}},
+	`a version with ":", "@" or "/"`: {
+		{Package: &Package{Withdrawn: []Withdrawal{{Version: "1:2.0"}}}},
+		{Package: &Package{Withdrawn: []Withdrawal{{Version: "2.0", Previous: "cli@1.9"}}}},
+		{Approve: &Approval{Version: "release/7"}},
+	},
 }
 
 func TestOnlyFeaturesNeedTheNewestFormat(t *testing.T) {

@@ -24,6 +24,10 @@ type Setup struct {
 	// FreeDatabases lets all nodes download the free network databases, and keep them up to date.
 	FreeDatabases bool `json:"free_databases,omitempty"`
 
+	// Paused is set by a restore. The cluster counts as a copy of another one until an operator resumes it, and sends nothing
+	// that the original sends too. Since format 13.
+	Paused bool `json:"paused,omitempty"`
+
 	// DismissedSteps are the names of the steps that the overview doesn't list.
 	DismissedSteps []string `json:"dismissed_steps,omitempty"`
 

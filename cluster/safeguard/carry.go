@@ -21,6 +21,18 @@ func appendInUse[V Value](values []Value, view *catalog.View, sealer Sealer) []V
 	return append(values, stored.Value)
 }
 
+// Resumed returns a restored catalog in which no setting is paused. The node with the ID writer writes the archive.
+func Resumed(restored *catalog.View, sealer Sealer, cluster, writer string) (*catalog.View, error) {
+	values := pausedValues(restored, sealer)
+	for i, value := range values {
+		if archive, ok := value.(Archive); ok {
+			archive.Node = writer
+			values[i] = archive
+		}
+	}
+	return Carry(restored, sealer, cluster, values)
+}
+
 // Carry returns the restored catalog with its settings replaced by values. They are saved under the new cluster's ID, so that
 // they aren't paused. Use it for a cluster that takes the original's place, and hasn't started yet.
 func Carry(restored *catalog.View, sealer Sealer, cluster string, values []Value) (*catalog.View, error) {

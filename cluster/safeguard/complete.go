@@ -19,7 +19,7 @@ type completable[V Value] interface {
 func (a Archive) completed(stored Setting[Archive]) (Archive, error) {
 	was := stored.Value
 	a.URL = cmp.Or(a.URL, was.URL)
-	if !stored.Paused { // the writer of a paused archive belongs to another cluster
+	if !stored.isForeign { // otherwise, the writer belongs to another cluster
 		a.Node = cmp.Or(a.Node, was.Node)
 	}
 

@@ -56,7 +56,15 @@ func (m *Manager) Set(ctx context.Context, propose Propose, typed Value, recipie
 	if archive.Passphrase != "" && KindArchive.Secret(view) != nil {
 		warnings = append(warnings, EarlierCatalogs)
 	}
-	return warnings, m.store(view, propose, c.value)
+	if view.Setup().Paused {
+		warnings = append(warnings, StillPaused)
+	}
+
+	ops, err := m.saveAll(view, c.value)
+	if err != nil {
+		return nil, err
+	}
+	return warnings, propose(ops...)
 }
 
 // Test tries out a value that an operator entered, without storing it. An empty value stands for the stored value. Test returns
@@ -83,15 +91,11 @@ func (m *Manager) Remove(propose Propose, kind Kind) error {
 	return propose(catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}})
 }
 
-// Resume puts all paused settings to use, or none, and returns their kinds. This node becomes the writer of a paused archive,
+// Resume ends the pause after a restore, for all settings or none, and returns their kinds. This node becomes the writer of a paused archive,
 // which must pass its test. A *[FieldError] or *[TestError] is about the archive.
 func (m *Manager) Resume(ctx context.Context, propose Propose) (resumed []Kind, err error) {
 	view := m.View()
 	values := pausedValues(view, m.Sealer)
-	if len(values) == 0 {
-		return []Kind{}, nil
-	}
-
 	for i, value := range values {
 		if value.Kind() != KindArchive {
 			continue
@@ -106,7 +110,16 @@ func (m *Manager) Resume(ctx context.Context, propose Propose) (resumed []Kind, 
 		}
 		values[i] = c.value
 	}
-	return kindsOf(values), m.store(view, propose, values...)
+
+	ops, err := m.saveAll(view, values...)
+	if setup := m.View().Setup(); setup.Paused { // the test has changed it
+		setup.Paused = false
+		ops = append(ops, setup.Op())
+	}
+	if err != nil || len(ops) == 0 {
+		return []Kind{}, err
+	}
+	return append([]Kind{}, kindsOf(values)...), propose(ops...)
 }
 
 // checked is a value in the form that is stored.
@@ -165,15 +178,14 @@ func (m *Manager) test(ctx context.Context, propose Propose, c checked, recipien
 	return nil
 }
 
-// store saves values in one command. It fails if any of these settings has changed since the view was taken.
-func (m *Manager) store(view *catalog.View, propose Propose, values ...Value) error {
-	var ops []catalog.Op
+// saveAll returns the operations that save values. They fail if any of these settings has changed since the view was taken.
+func (m *Manager) saveAll(view *catalog.View, values ...Value) (ops []catalog.Op, _ error) {
 	for _, value := range values {
 		op, err := Save(view, m.Sealer, value)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		ops = append(ops, op)
 	}
-	return propose(ops...)
+	return ops, nil
 }

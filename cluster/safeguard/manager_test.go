@@ -44,7 +44,9 @@ func newManager(t *testing.T, savedIn string, test func() error) (*Manager, Prop
 		return result.Err()
 	}
 
-	require.NoError(t, m.store(newCatalog(t, savedIn).View(), propose, bucket, mailbox, Heartbeat{URL: "https://monitor.test/x"}))
+	ops, err := m.saveAll(newCatalog(t, savedIn).View(), bucket, mailbox, Heartbeat{URL: "https://monitor.test/x"})
+	require.NoError(t, err)
+	require.NoError(t, propose(ops...))
 	return m, propose
 }
 
@@ -110,4 +112,22 @@ func TestOnlyTheDepartureOfTheWriterNeedsANextStep(t *testing.T) {
 		got := m.AfterDeparture(c.node)
 		assert.Equal(t, c.want, len(got) > 0, "%s: a next step is needed; got %q", c.name, got)
 	}
+}
+
+func TestOnlyResumingEndsTheStateOfACopy(t *testing.T) {
+	m, propose := newManager(t, "here", func() error { return nil })
+	setup := m.View().Setup()
+	setup.Paused = true
+	require.NoError(t, propose(setup.Op()))
+
+	warnings, err := m.Set(t.Context(), propose, mailbox, "")
+	require.NoError(t, err)
+	assert.Equal(t, []Warning{StillPaused}, warnings)
+	assert.Empty(t, InUse(m.View(), m.Sealer))
+
+	resumed, err := m.Resume(t.Context(), propose)
+	require.NoError(t, err)
+	assert.Equal(t, Kinds, resumed)
+	assert.False(t, IsCopy(m.View(), m.Sealer))
+	assert.Len(t, InUse(m.View(), m.Sealer), len(Kinds))
 }

@@ -16,7 +16,9 @@ type Sealer interface {
 // Setting is a stored value.
 type Setting[V Value] struct {
 	Value  V
-	Paused bool // it was saved in another cluster, and must not be used
+	Paused bool // it must not be used
+
+	isForeign bool // it was saved in another cluster
 }
 
 // InUse reports whether there is a setting, and it isn't paused. s may be nil.
@@ -44,11 +46,13 @@ func Load[V Value](view *catalog.View, sealer Sealer) (*Setting[V], error) {
 	if err := json.Unmarshal(plain, &stored); err != nil {
 		return nil, fmt.Errorf("decode the %s setting: %w", kind, err)
 	}
-	return &Setting[V]{Value: stored.Value, Paused: stored.Cluster != clusterID(view)}, nil
+
+	isForeign := stored.Cluster != clusterID(view)
+	return &Setting[V]{Value: stored.Value, Paused: isForeign || view.Setup().Paused, isForeign: isForeign}, nil
 }
 
-// Save returns the operation that stores a value for the catalog's cluster, which also resumes a paused setting. The operation
-// fails if the setting has changed since the view was taken.
+// Save returns the operation that stores a value for the catalog's cluster. The operation fails if the setting has changed
+// since the view was taken.
 func Save(view *catalog.View, sealer Sealer, value Value) (catalog.Op, error) {
 	sealed, err := seal(view, sealer, clusterID(view), value)
 	if err != nil {

@@ -78,6 +78,11 @@ func (m *Manager) AfterDeparture(node string) []Warning {
 	return []Warning{writerGone}
 }
 
+// IsCopy reports whether a catalog was restored and hasn't been resumed. In one that 0.9.0 restored, only the heartbeat tells.
+func IsCopy(view *catalog.View, sealer Sealer) bool {
+	return view.Setup().Paused || len(ifPaused[Heartbeat](view, sealer)) > 0
+}
+
 // Paused returns the kinds of a catalog's paused settings.
 func Paused(view *catalog.View, sealer Sealer) []Kind { return kindsOf(pausedValues(view, sealer)) }
 

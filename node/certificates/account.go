@@ -16,7 +16,7 @@ import (
 
 // accountSecret is the content of the secret accountName. After a rotation of the cluster's key, the account gets a new key too,
 // because anyone with the old cluster key could read the old account key. The same applies to a restored cluster, which has a key
-// of its own.
+// of its own, once it is resumed.
 type accountSecret struct {
 	Cluster string `json:"cluster,omitempty"` // ID of the cluster that made the newest key; empty in 0.2.0 and older
 
@@ -142,6 +142,10 @@ func (t *term) cluster() (id string, generation int) {
 // stored before the next, so that another leader can continue. Orders in progress may fail, and
 // are retried.
 func (t *term) moveAccount() error {
+	if t.i.store.opts.View().Setup().Paused {
+		return nil // the original cluster may still use the key
+	}
+
 	a, err := t.i.account()
 	id, generation := t.cluster()
 	if a == nil || err != nil || generation == 0 {

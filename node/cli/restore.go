@@ -62,7 +62,9 @@ func (c *restoreCommand) Run(ctx context.Context, env *environment) error {
 		return nil
 	}
 
-	result, err := restore.Run(ctx, source, restore.Target{Dir: c.DataDir, Replace: c.Replace, Memory: memory})
+	result, err := restore.Run(ctx, source, restore.Target{
+		Dir: c.DataDir, Replace: c.Replace, Memory: memory, DiscardDecisions: c.DiscardDecisions, Resume: c.Resume,
+	})
 	steps.clear()
 	if err != nil {
 		return explainRestore(ctx, err, secret)
@@ -193,15 +195,20 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 		note("the backup has no salt for this month, so this month's visitors will be counted again. "+
 			"To prevent that, copy salts from the old data directory to %s before you start the node", c.DataDir)
 	}
-	note("changes after %s are undone: withdraw versions, revoke tokens and disable users again if you did so since then",
-		r.CatalogTime.Local().Format(time.DateTime+" MST"))
-	note("if the original cluster still runs, start this one with --acme-directory off and without --archive-url, " +
-		"or it takes over the account at the certificate issuer and the archive")
-	if paused := pausedSettings(r.Catalog.View()); paused != "" {
-		note("these settings are paused: %s. If this node replaces the original, start it, and run `tallygate safeguards resume`", paused)
+
+	made := r.CatalogTime.Local().Format(time.DateTime + " MST")
+	switch {
+	case len(r.Decisions) > 0:
+		note("changes after %s are undone, except these. To undo them too, as after a theft, restore again with --discard-decisions\n  %s",
+			made, strings.Join(r.Decisions, "\n  "))
+	case r.KnowsLater:
+		note("changes after %s are undone", made)
+	default:
+		note("changes after %s are undone: withdraw versions, revoke tokens and disable users again if you did so since then", made)
 	}
-	if safeguard.KindHeartbeat.Secret(r.Catalog.View()) != nil {
-		note("while the heartbeat is paused, all messages except tests wait")
+	if !c.Resume {
+		note("the node is a paused copy: it sends no messages, and writes no archive and no export. " +
+			"If it replaces the original, start it, and run `tallygate safeguards resume`")
 	}
 	if r.ArchiveToMerge != "" {
 		note("the archive may have later events. Add them before you start the node, or it reports archive-unmerged once you resume. "+
@@ -209,17 +216,6 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 			safeguard.MergeCommand(r.ArchiveToMerge, absolutePath(c.DataDir)))
 	}
 	fmt.Fprintf(env.stdout, "restored the backup; start the new cluster with: %s\n", c.startCommand(r))
-}
-
-// pausedSettings lists the safeguards of a restored catalog, which are all paused.
-func pausedSettings(view *catalog.View) string {
-	var names []string
-	for _, kind := range safeguard.Kinds {
-		if kind.Secret(view) != nil {
-			names = append(names, string(kind))
-		}
-	}
-	return strings.Join(names, ", ")
 }
 
 func (c *restoreCommand) describeStatisticsAlone(w io.Writer, r *restore.Result) {

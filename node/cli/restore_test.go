@@ -6,12 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
-
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/datadir/restore"
 )
 
@@ -26,18 +21,4 @@ func TestARestoreSaysWhichEventsItGivesUp(t *testing.T) {
 	if !strings.Contains(stderr.String(), want) {
 		t.Errorf("stderr of a restore that gives up events: got %q, want it to contain %q", stderr.String(), want)
 	}
-}
-
-func TestARestoreNamesOnlyThePausedSettingsThatExist(t *testing.T) {
-	store := catalog.NewStore()
-	ops := []catalog.Op{{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "lost", Authorities: [][]byte{{1}}, Format: catalog.Format}}}
-	for _, kind := range []string{"heartbeat", "archive"} {
-		ops = append(ops, catalog.Op{Secret: &catalog.Secret{ID: kind, Name: catalog.Safeguards + kind, Sealed: []byte{1}}})
-	}
-	for _, op := range ops {
-		result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, op))
-		require.NoError(t, result.Err())
-	}
-
-	assert.Equal(t, "archive, heartbeat", pausedSettings(store.View()), "paused settings")
 }

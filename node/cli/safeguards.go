@@ -23,7 +23,7 @@ type safeguardsCommand struct {
 	Heartbeat safeguardsHeartbeatCommand `cmd:"" help:"Test the URL of an outside monitor, and request it every five minutes."`
 	Test      safeguardsTestCommand      `cmd:"" help:"Test a stored setting."`
 	Remove    safeguardsRemoveCommand    `cmd:"" help:"Remove a setting. An archive's files are kept."`
-	Resume    safeguardsResumeCommand    `cmd:"" help:"Resume the settings that a restore has paused. The node that you ask then writes the archive."`
+	Resume    safeguardsResumeCommand    `cmd:"" help:"Resume the messages, the archive and the export after a restore. The node that you ask then writes the archive."`
 }
 
 func (*safeguardsCommand) Help() string {
@@ -47,6 +47,9 @@ func (c *safeguardsListCommand) Run(ctx context.Context, env *environment) error
 		return err
 	}
 
+	if answer.Paused {
+		fmt.Fprintln(env.stderr, "warning: this restored copy sends no messages, and writes no archive and no export, until you run `tallygate safeguards resume`")
+	}
 	return list(c.output, env.stdout, answer.Safeguards, "KIND,TARGET,NODE,STATE", func(s safeguard.Summary) []any {
 		state := safeguardState(s)
 		if len(s.ReplacedOn) > 0 {
@@ -233,9 +236,14 @@ func (c *safeguardsResumeCommand) Run(ctx context.Context, env *environment) err
 		return err
 	}
 
+	resumed := slicesx.Strings(answer.Resumed)
+	if answer.Copy {
+		resumed = append(resumed, "messages", "and all else that the restore had paused")
+	}
+
 	result := "Nothing is paused."
-	if len(answer.Resumed) > 0 {
-		result = "Resumed: " + slicesx.Join(answer.Resumed, ", ", func(kind safeguard.Kind) string { return string(kind) }) + "."
+	if len(resumed) > 0 {
+		result = "Resumed: " + strings.Join(resumed, ", ") + "."
 	}
 	_, err := fmt.Fprintln(env.stdout, result)
 	return err

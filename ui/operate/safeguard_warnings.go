@@ -10,7 +10,7 @@ import (
 
 // safeguardWarnings gives the API's warnings short names for the URL that follows a change. If the URL carried the texts, a
 // crafted link could make the page show any message.
-var safeguardWarnings = map[string]safeguard.Warning{"passphrase": safeguard.EarlierCatalogs}
+var safeguardWarnings = map[string]safeguard.Warning{"passphrase": safeguard.EarlierCatalogs, "paused": safeguard.StillPaused}
 
 // resultURL returns the URL of a page that confirms a change and shows its warnings.
 func resultURL(path, done string, warnings []string) string {

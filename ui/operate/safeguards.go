@@ -87,6 +87,7 @@ var safeguardTexts = map[safeguard.Kind]struct{ title, purpose string }{
 
 func (s *handler) listSafeguards(r *http.Request, user *catalog.User, inSetup bool) (safeguardList, error) {
 	list := safeguardList{Path: r.URL.Path, InSetup: inSetup, Recipients: s.problemRecipients(user), Subscribe: "/notifications"}
+	list.Paused = s.Catalog().Setup().Paused
 	for p := range s.Catalog().Packages() {
 		list.Subscribe = display.URL("/notifications", [][2]string{{"owner", p.Owner}})
 		break
@@ -116,7 +117,7 @@ func (s *handler) problemRecipients(user *catalog.User) (rows []recipientRow) {
 		row := recipientRow{Recipient: sub.Recipient()}
 		switch {
 		case s.opts.Notify.IsPaused():
-			row.Obstacle = "messages wait until the heartbeat is resumed"
+			row.Obstacle = "messages wait until this copy is resumed"
 		case sub.Channel == notify.Email && !s.opts.Notify.SendsMail():
 			row.Obstacle = "no mail server is in use"
 		case sub.Channel == notify.Email && !sub.Confirmed:

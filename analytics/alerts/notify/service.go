@@ -38,7 +38,7 @@ type Options struct {
 	Transport http.RoundTripper // for webhooks; refuses private addresses unless the operator allows them
 	BaseURL   func() string     // of the admin pages, without a trailing slash
 
-	// Paused reports whether a restore has paused the heartbeat. All messages except tests then wait, because this node may be a
+	// Paused reports whether a restore has paused the cluster. All messages except tests then wait, because this node may be a
 	// copy of a server that is still running. If the original is gone, the missing heartbeat makes the monitor raise its alarm. A
 	// nil function means never paused.
 	Paused func() bool
@@ -137,7 +137,7 @@ func New(opts Options) *Service {
 	return s
 }
 
-// IsPaused reports whether messages wait because a restore has paused the heartbeat.
+// IsPaused reports whether messages wait because a restore has paused the cluster.
 func (s *Service) IsPaused() bool { return s.opts.Paused() }
 
 // LinkProblem returns why the links in messages don't work everywhere, with the remedy, or "".

@@ -151,7 +151,7 @@ var faultTexts = map[string]faultText{
 		remedy: "Stop the node, run `tallygate restore URL --statistics-only` with the archive’s URL, and start it again. Events that it has already count once.",
 	},
 	SafeguardsPaused: {
-		check: Backups, title: "Safeguards are paused after a restore", effect: "Downloads continue, but without these safeguards.",
+		check: Backups, critical: true, title: "Safeguards are paused after a restore", effect: "Downloads continue, but without these safeguards.",
 		remedy: "If this server replaces the original, resume them on the Safeguards page, or run `tallygate safeguards resume`.",
 	},
 	NotificationsUnusable: {

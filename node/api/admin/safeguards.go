@@ -24,6 +24,7 @@ func (a *API) mountSafeguards() {
 }
 
 func (a *API) safeguards(c *api.Call, _ *none) (out wire.Safeguards, err error) {
+	out.Paused = a.opts.Catalog.View().Setup().Paused
 	for _, kind := range safeguard.Kinds {
 		out.Safeguards = append(out.Safeguards, a.opts.Safeguards.Summary(c.Context(), kind))
 	}
@@ -73,6 +74,7 @@ func (a *API) removeSafeguard(c *api.Call, _ *none) (none, error) {
 
 func (a *API) resumeSafeguards(c *api.Call, _ *none) (wire.Resumed, error) {
 	const nothing = "nothing was resumed"
+	wasPaused := a.opts.Catalog.View().Setup().Paused
 	kinds, err := a.opts.Safeguards.Resume(c.Context(), a.proposer(c))
 
 	archiveFails := errors.As(err, new(*safeguard.FieldError)) || errors.As(err, new(*safeguard.TestError))
@@ -81,7 +83,7 @@ func (a *API) resumeSafeguards(c *api.Call, _ *none) (wire.Resumed, error) {
 		return wire.Resumed{}, &api.Error{Status: http.StatusUnprocessableEntity, Title: nothing, Message: message}
 	}
 
-	return wire.Resumed{Resumed: kinds}, safeguardError(nothing, err)
+	return wire.Resumed{Resumed: kinds, Copy: wasPaused}, safeguardError(nothing, err)
 }
 
 func warnOf(c *api.Call, warnings []safeguard.Warning) {

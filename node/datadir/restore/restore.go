@@ -27,7 +27,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
-	"github.com/tallygate/tallygate/cluster/safeguard"
 	"github.com/tallygate/tallygate/node/datadir"
 )
 
@@ -36,6 +35,9 @@ type Target struct {
 	Dir     string
 	Replace bool  // replace an existing catalog; see [cluster.RestoreOptions]
 	Memory  int64 // memory limit for restoring the statistics, in bytes; zero: the store's default
+
+	DiscardDecisions bool // also undo what was withdrawn, revoked, disabled or removed after the backup
+	Resume           bool // don't pause the restored cluster; see [catalog.Setup.Paused]
 }
 
 // Result describes a finished restore.
@@ -45,6 +47,8 @@ type Result struct {
 	Lost        []string // secrets that can't be decrypted, with the consequence and the remedy
 	Corrections []string // notes for the operator on what became of the directory's erasures and exclusions
 	Histories   []string // notes for the operator on which package histories were joined, and which stay apart
+	Decisions   []string // notes for the operator on the later decisions that were kept
+	KnowsLater  bool     // the directory had a later state of the backup's catalog, and its decisions were kept
 	HasSalt     bool     // this month's visitors will be recognized
 	HasStore    bool     // the directory has statistics, from the backup or from before
 	Merged      bool     // the directory's earlier statistics were merged in
@@ -147,6 +151,7 @@ type run struct {
 	adapt     func(*catalog.View, *keys.Sealer) (*catalog.View, error)
 
 	former        *catalog.View    // the data directory's catalog before the restore
+	later         *catalog.View    // the catalog whose decisions are kept; may be nil
 	pairs         []pair           // packages whose histories are joined
 	spoolIsStaged bool             // the staged store contains all events of the spool
 	gaps          []ingest.Gap     // gaps found while reading the spool
@@ -181,6 +186,9 @@ func (r *run) restore(ctx context.Context) (err error) {
 	if withCatalog {
 		r.findPairs()
 		r.noteEndedExclusions()
+	}
+	if withCatalog && !r.DiscardDecisions {
+		r.later = r.laterCatalog()
 	}
 	erasing, err := r.findErasures()
 	if err != nil {
@@ -330,7 +338,9 @@ func (r *run) installAll() error {
 		Replace:    r.Replace,
 		Former:     r.former,
 		LostVoter:  r.lostVoter,
-		Adapt:      r.onCatalog,
+		Adapt: func(view *catalog.View, sealer *keys.Sealer) (*catalog.View, error) {
+			return r.onCatalog(view, sealer, id)
+		},
 		Attachments: func(map[string][]byte) (err error) {
 			// Forget the spool's readers, or the spool would keep events for the nodes of the old cluster.
 			if err := os.RemoveAll(filepath.Join(r.Dir, spoolFolder, "readers.json")); err != nil {
@@ -348,19 +358,6 @@ func (r *run) installAll() error {
 
 	r.result.Lost = made.Lost
 	return nil
-}
-
-// onCatalog implements [cluster.RestoreOptions.Adapt], the only step in which the restored secrets can be read.
-func (r *run) onCatalog(view *catalog.View, sealer *keys.Sealer) (*catalog.View, error) {
-	if r.adapt != nil {
-		return r.adapt(view, sealer)
-	}
-
-	stored, _ := safeguard.Load[safeguard.Archive](view, sealer) // the node itself reports a setting that can't be decrypted
-	if stored != nil && r.backup.archive == nil {
-		r.result.ArchiveToMerge = stored.Value.URL
-	}
-	return view, nil
 }
 
 // installStatistics puts the staged store in place, if there is one, and lets the node continue the archive.

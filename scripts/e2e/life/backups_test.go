@@ -1,6 +1,7 @@
 package life
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -158,11 +159,46 @@ func (w *world) restoreReplace(from []backup) bool {
 		return false
 	}
 
-	n := w.anyAnalyticsNode()
+	w.restoreReplaceOn(w.anyAnalyticsNode(), b)
+	return true
+}
+
+func (w *world) restoreReplaceOn(n *node, b backup) {
 	w.compareOwnStores() // the others are lost, so a node that has just joined must have copied their events
 	w.stop(n)
 	w.crashAll()
 	w.replaceCatalog(n, b)
+}
+
+// restoreAfterDecisions withdraws a version and revokes a token, and then returns to a backup from before. Both stay stopped.
+func (w *world) restoreAfterDecisions() bool {
+	p, ok := pick(w, w.model.present(filePackage))
+	if !ok {
+		return false
+	}
+
+	n, name := w.anyAnalyticsNode(), fmt.Sprint("stolen", w.number())
+	w.run(n, "token", "create", name)
+	w.awaitCatalog()
+	b := w.saveBackup(w.anyNode(), w.oneIn(2))
+
+	type token struct{ ID, Name string }
+	findToken := func() string {
+		var tokens []token
+		w.runJSON(n, &tokens, "token", "list")
+		for _, t := range tokens {
+			if t.Name == name {
+				return t.ID
+			}
+		}
+		return ""
+	}
+	w.run(n, "token", "delete", findToken())
+	w.run(n, "update", "package", p.owner, p.id, `withdrawn=[{"version": "`+name+`", "reason": "It has a token"}]`)
+
+	w.restoreReplaceOn(n, b)
+	require.Empty(w.t, findToken(), "the revoked token")
+	require.Contains(w.t, w.run(n, "export"), name, "the withdrawn version")
 	return true
 }
 
@@ -200,6 +236,11 @@ func (w *world) mergeBackup(n *node, b backup) {
 }
 
 func (w *world) restoreOn(n *node, b backup, flags ...string) {
+	isCopy := !slices.Contains(flags, "--statistics-only")
+	if isCopy && w.oneIn(2) {
+		flags, isCopy = append(flags, "--resume"), false
+	}
+
 	w.run(n, slices.Concat([]string{"restore", b.path}, b.unlock, flags)...)
 	if n.archive != nil && !b.catalogOnly {
 		n.archive.hasEarlierFiles = b.path != n.archive.dir
@@ -210,6 +251,9 @@ func (w *world) restoreOn(n *node, b backup, flags ...string) {
 		w.giveUpArchive(n)
 	}
 	w.start(n)
+	if isCopy {
+		w.run(n, "safeguards", "resume")
+	}
 }
 
 func (w *world) crashAll() {

@@ -81,6 +81,7 @@ var kinds = []kind{
 	{"apply-then-restore", 2, (*world).applyThenRestore},
 	{"restore", 3, func(w *world) bool { return w.restore(w.backups) }},
 	{"restore-replace", 3, func(w *world) bool { return w.restoreReplace(w.backups) }},
+	{"restore-after-decisions", 2, (*world).restoreAfterDecisions},
 	{"restore-statistics", 2, func(w *world) bool { return w.restoreStatistics(w.backups) }},
 	{"restore-archive", 4, func(w *world) bool { return w.restore(w.archives) }},
 	{"restore-archive-replace", 3, func(w *world) bool { return w.restoreReplace(w.archives) }},

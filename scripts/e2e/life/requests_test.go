@@ -20,7 +20,7 @@ const (
 	repository   = "team/app"
 	buildServers = "2001:db8:b::/48"
 	emailDomain  = "post.test"
-	emailAddress = "kim@" + emailDomain
+	emailAddress = "kim.at." + emailDomain // nodes store no real address
 )
 
 var versions = []string{"1.0", "2.0", "6.6"}
