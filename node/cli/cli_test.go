@@ -299,7 +299,7 @@ func TestOutputFilesCanBeStandardOutput(t *testing.T) {
 	defer node.Close()
 	t.Chdir(t.TempDir())
 	for want, args := range map[string][]string{
-		"/v1/cluster/backup": {"backup", "-", "--no-passphrase"},
+		"/v1/cluster/backup": {"backup", "-", "--no-passphrase", "--catalog-only"},
 		"/debug/pprof/heap":  {"profile", "heap", "--file", "-"},
 	} {
 		code, stdout, stderr := runCLI(t, append(args, "--addr", node.URL, "--token", "t")...)
@@ -339,7 +339,7 @@ func TestBackupFiles(t *testing.T) {
 	assert.Contains(t, run(exitRefused, "backup", file, "--no-passphrase"), "the backup failed: disk", "incomplete backup")
 
 	// The incomplete file is gone, but a complete one is never replaced.
-	run(exitDone, "backup", file, "--passphrase-file", tempFile(t, "passphrase", "hush\r\nmore"))
+	run(exitDone, "backup", file, "--catalog-only", "--passphrase-file", tempFile(t, "passphrase", "hush\r\nmore"))
 	run(exitRefused, "backup", file, "--no-passphrase")
 	info, err := os.Stat(file)
 	require.NoError(t, err)

@@ -58,7 +58,8 @@ packages: [{owner: wind, name: kite, type: file, domains: [get.wind.test], incom
 	postsBefore := posts.Load()
 
 	restored := &harness.Node{Dir: t.TempDir()}
-	restored.Run("restore", backup, "--old-key-file", filepath.Join(original.Dir, "cluster.key"))
+	_, err = restored.Try("restore", backup, "--old-key-file", filepath.Join(original.Dir, "cluster.key"))
+	require.NoError(t, err)
 	restored = harness.StartNodeWith(t, harness.NodeOptions{Dir: restored.Dir, Args: flags})
 	restored.Get("GET", "get.wind.test", "/dl/2.0")
 	restored.AwaitEvents()
