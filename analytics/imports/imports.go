@@ -22,7 +22,7 @@
 //
 // # A repeated import
 //
-// keys.go derives an import's ID from the client's key, resume.go finds the earlier import of the same body, and skip.go applies the
+// keys.go derives an import's ID from its key, content.go finds the key of a body that has none, resume.go finds the earlier import of the same body, and skip.go applies the
 // rule to its lines. stored.go handles lines that another import has already stored. analytics/DESIGN.md describes the whole design.
 package imports
 
@@ -94,7 +94,8 @@ type Import struct {
 	// It is empty if the events carry no import ID.
 	RecordedAs string `json:"recorded_as,omitempty"`
 
-	// KeyID identifies the import's key, independently of the owner. It is empty without a key, and in states of 0.4.0 and older.
+	// KeyID identifies the import's key, independently of the owner. A request without a key has one only when it has finished, and
+	// not in states of 0.9.0 and older. It is always empty in states of 0.4.0 and older.
 	KeyID string `json:"key_id,omitempty"`
 
 	// Parts holds the counts for each package and pixel in the import, by [event.Event.Subject].
@@ -251,6 +252,10 @@ type Request struct {
 
 	// Size returns how many bytes of the body were read, decompressed; nil: unknown.
 	Size func() int64 `json:"-"`
+
+	// ContentKey returns the [ContentKey] of a body without a key, when all of it was read. If it is nil, the body
+	// gets no key, and isn't compared with finished imports.
+	ContentKey func() string `json:"-"`
 
 	// Interrupt ends a blocked read of the body. It may be nil.
 	Interrupt func() `json:"-"`

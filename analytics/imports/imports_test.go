@@ -118,7 +118,7 @@ func TestRunningImportsShowTheirProgress(t *testing.T) {
 			assert.EqualValues(t, 4, list[0].Imported, "events imported so far")
 		}
 
-		n.expectLog(u.finish(), "3 info: 3 events imported, 0 failed", "0 warning: "+repeatable, "4 info: 4 events imported, 0 failed")
+		n.expectLog(u.finish(), "3 info: 3 events imported, 0 failed", "4 info: 4 events imported, 0 failed")
 	})
 }
 

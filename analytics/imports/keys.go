@@ -91,3 +91,6 @@ func (i *Import) keyed() bool {
 	id, err := uuid.Parse(i.ID)
 	return err == nil && id.Version() != 7
 }
+
+// hasKey reports whether a later request can name the import by a key. A body without one gets its [ContentKey] when it has ended.
+func (i *Import) hasKey() bool { return i.keyed() || i.KeyID != "" }

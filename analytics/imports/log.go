@@ -33,7 +33,6 @@ const (
 	Ignored          = "ignored"      // columns or values that were ignored in several lines
 	DamagedFile      = "damaged-file" // one of the body's files is damaged
 	Retention        = "beyond-retention"
-	Repeatable       = "counts-twice-if-repeated"
 
 	Info    = "info"
 	Warning = "warning"
@@ -51,7 +50,7 @@ func (r *run) sample(l Log) {
 	switch {
 	case l.Class == Failure && len(r.state.Errors) < maxSamples, l.Type == DamagedFile && len(r.state.Errors) < 2*maxSamples:
 		r.state.Errors = append(slices.Clip(r.state.Errors), l)
-	case l.Class == Warning && (l.Type == Ignored || l.Type == Retention || l.Type == Repeatable):
+	case l.Class == Warning && (l.Type == Ignored || l.Type == Retention):
 		r.state.Warnings = append([]Log{l}, r.state.Warnings...)
 	case l.Class == Warning && len(r.state.Warnings) < maxSamples:
 		r.state.Warnings = append(slices.Clip(r.state.Warnings), l)

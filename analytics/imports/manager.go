@@ -153,6 +153,9 @@ func (m *Manager) Run(ctx context.Context, q Request, body Records, decode Decod
 	if err == nil && q.Size != nil {
 		r.state.Size = q.Size()
 	}
+	if err == nil && q.ContentKey != nil {
+		r.state.KeyID = KeyID(q.ContentKey())
+	}
 	return m.finish(r, err), err
 }
 

@@ -37,7 +37,7 @@ func (m *Manager) matching(q *Request, first []byte) []Match {
 
 // matching filters a list of states by the rules of [Manager.Matching].
 func (r *Request) matching(states []Match, first []byte) (list []Match) {
-	matches := func(i *Match) bool { return i.From == 0 && i.Tag == tagOf(i.Key, first) }
+	matches := func(i *Match) bool { return (i.From == 0 || i.Status == Done) && i.Tag == tagOf(i.Key, first) }
 	if r.Key != "" {
 		matches = r.keyFilter(states)
 	}

@@ -74,7 +74,7 @@ func (r *run) isOfThisFile(i *Match, hasKey bool) (bool, error) {
 		return true, nil
 	}
 
-	// Otherwise, the first lines decide. But a request with a new key or no key asks to import all lines. It is compared only
+	// Otherwise, the first lines decide. But a request with a key that no import has used is of another file. It is compared only
 	// with undone imports, and with interrupted imports that it would continue if it could follow them.
 	continuesByLines := i.Status == Aborted && r.q.matchesByLines() && !r.mayFollow(i)
 	if !hasKey && !continuesByLines && !r.q.undoes(&i.Import) {

@@ -52,6 +52,9 @@ func (r *run) resume() (repeated *Import, err error) {
 		return nil, away
 	}
 
+	if err := r.checkNeedsKey(all); err != nil {
+		return nil, err
+	}
 	if err := r.findRelated(all); err != nil {
 		return nil, err
 	}
@@ -217,7 +220,7 @@ func (r *run) extend(all knownImports) (knownImports, error) {
 			return nil, err
 		}
 		all, err = r.lookUp()
-		if err != nil {
+		if err := cmp.Or(err, r.checkNeedsKey(all)); err != nil {
 			return nil, err
 		}
 	}

@@ -38,10 +38,9 @@ type run struct {
 	saved    time.Time
 	reported time.Time
 
-	tally    *tally
-	earlier  *Summary // summary of the import that a stream appends to; may be nil
-	lacksIDs bool     // an event had no unique ID of its own
-	hasIDs   bool     // an event had its own unique ID
+	tally   *tally
+	earlier *Summary // summary of the import that a stream appends to; may be nil
+	hasIDs  bool     // an event had its own unique ID
 
 	retaken   int64           // lines that a [recheck] has stored again
 	corrected map[uint64]bool // the events that replaced a row with different content, by [hashOf]
@@ -60,17 +59,11 @@ func (r *run) importRest() error {
 	}
 
 	r.warnOfEvents()
-	if r.lacksIDs && r.q.Key == "" {
-		r.addLog(Log{Type: Repeatable, Class: Warning, Message: repeatable})
-	}
 	if d, ok := r.body.decoder.(Summarizer); ok {
 		r.addLogs(d.Summary())
 	}
 	return nil
 }
-
-const repeatable = "these events count twice if they are sent again, because they have no $unique_id and the import has no key; " +
-	"give `tallygate import` the files instead of a pipe, or add $unique_id"
 
 // importLines stores the events of the next lines, up to the given last line or the end of the body. Records in the "stored" set
 // aren't stored again: they are counted and passed to the [recheck], which may be nil.
@@ -138,7 +131,6 @@ func (r *run) add(series string, next record, stored bool) {
 		ownID := next.event.UniqueID != ""
 		if !ownID {
 			next.event.UniqueID = event.LineID(series, next.line)
-			r.lacksIDs = true
 		}
 		r.addEntry(entry{Event: next.event, ownID: ownID})
 		r.pending.Imported++
@@ -331,11 +323,6 @@ func (m *Manager) finish(r *run, err error) Import {
 	m.metrics.imports.WithLabelValues(string(r.state.Status)).Inc()
 
 	i := r.snapshot()
-	// No body can continue a finished import without a key. Keep only the head and the series, which identify its lines if the
-	// body is sent again after an undo.
-	if i.Status == Done && r.q.Key == "" {
-		i.OtherSeries, i.Spans = i.allSeries()[1:], headSpans(i.Spans)
-	}
 	if err := r.save(i, true); err != nil {
 		// The events are stored. After a restart, the import will appear to have been interrupted in its last batch.
 		m.log.Error("cannot save the state of an import", "err", err)

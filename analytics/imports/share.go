@@ -119,7 +119,7 @@ func (m *Manager) recordOf(i Import) *lookup.Record {
 		Subjects:  i.Subjects(),
 		Updated:   i.UpdatedAt,
 		Finished:  i.Status == Done,
-		Resumable: i.keyed() || i.Reimported,
+		Resumable: i.hasKey() || i.Reimported,
 		State:     state,
 	}
 }

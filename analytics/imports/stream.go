@@ -31,6 +31,9 @@ type Line struct {
 	LeftOut string
 	Problem *Log
 
+	// IsHeader is true for a line that belongs to the format, and has none of these results.
+	IsHeader bool
+
 	// Response is what the server has sent for the event.
 	Response Response
 
@@ -211,6 +214,9 @@ func (r *run) importStream(body Stream) error {
 // addLine counts a line, and puts its events into the batch.
 func (r *run) addLine(line Line, ids *eventIDs) {
 	r.body.line = line.Number
+	if line.IsHeader {
+		return
+	}
 	r.pending.Records++
 
 	for _, e := range line.Retracted {

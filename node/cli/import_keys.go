@@ -3,20 +3,17 @@ package cli
 import (
 	"bufio"
 	"cmp"
-	"compress/gzip"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/imports"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 )
@@ -28,30 +25,33 @@ func (c *importCommand) keys(ctx context.Context, f io.ReadSeeker) (key string, 
 	if err != nil {
 		return "", nil, err
 	}
-	var sizes []int64
-	for _, i := range known {
-		if i.Size > 0 {
-			sizes = append(sizes, i.Size)
-		}
-	}
-	slices.Sort(sizes)
-	sizes = slices.Compact(sizes)
-	key, earlier, err = keysOf(f, sizes)
+	sizes := slicesx.Map(known, func(i wire.Import) int64 { return i.Size })
+	key, earlier, err = imports.ContentKeys(f, sizes)
 	if err != nil {
 		return "", nil, err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return "", nil, err
 	}
-	if z, err := gzip.NewReader(f); err == nil {
+	in := bufio.NewReader(f)
+	if head, _ := in.Peek(4); imports.IsCompressed(head) { // an error will occur again when the file is sent
 		// If decompression fails, keep the key of the compressed bytes, and let the node report the damage. Otherwise, add that
-		// key to the earlier keys, because 0.1.0 identified compressed files by their compressed bytes.
-		if text, grown, err := keysOf(z, sizes); err == nil {
+		// key to the earlier keys, because stored imports may have it: of gzip from 0.1.0, and of zstd up to 0.9.0.
+		if text, grown, err := keysOfCompressed(in, sizes); err == nil {
 			key, earlier = text, append(append(grown, earlier...), key)
 		}
 	}
 	_, err = f.Seek(0, io.SeekStart)
 	return key, likeliestKeys(earlier, known), err
+}
+
+// keysOfCompressed is [imports.ContentKeys] for the content of a compressed file.
+func keysOfCompressed(compressed io.Reader, sizes []int64) (key string, beginnings []string, err error) {
+	text, err := imports.Decompress(compressed, false)
+	if err != nil {
+		return "", nil, err
+	}
+	return imports.ContentKeys(text, sizes)
 }
 
 // maxContinues is the number of keys that fit into a header of most proxies.
@@ -84,31 +84,6 @@ func likeliestKeys(keys []string, known []wire.Import) []string {
 	}
 	all := append(others, has...)
 	return all[len(all)-maxContinues:]
-}
-
-// keysOf returns the key of a whole text, and the keys of its prefixes of the given sizes. The sizes must be in ascending order.
-func keysOf(r io.Reader, sizes []int64) (key string, beginnings []string, err error) {
-	h, in, at := sha256.New(), bufio.NewReaderSize(r, 64<<10), int64(0)
-	sum := func() string { return imports.ContentKey + hex.EncodeToString(h.Sum(nil)) }
-	for _, size := range sizes {
-		if _, err := io.CopyN(h, in, size-at-1); err != nil {
-			break
-		}
-		edge, _ := in.Peek(2) // the last byte, and the one that follows
-		if len(edge) < 2 {
-			break
-		}
-		h.Write(edge[:1])
-		_, _ = in.Discard(1)
-		at = size
-		cut := ""
-		if edge[0] != '\n' && edge[1] != '\n' && edge[1] != '\r' {
-			cut = imports.CutLine
-		}
-		beginnings = append(beginnings, sum()+cut)
-	}
-	_, err = io.Copy(h, in)
-	return sum(), beginnings, err
 }
 
 // importsPage is the largest page of imports. A node that ignores [wire.AllParam], as 0.4.0 does, accepts the upload all the same.

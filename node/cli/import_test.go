@@ -177,7 +177,7 @@ func TestLogsThatChangeDuringAnImport(t *testing.T) {
 	write("{}\n")
 	later <- "{}\n{}\n"
 	code := Main(t.Context(), []string{"import", path, "--owner", "acme", "--addr", server.URL, "--token", "t"}, nil, io.Discard, io.Discard)
-	want, _, _ := keysOf(strings.NewReader("{}\n"), nil)
+	want, _, _ := imports.ContentKeys(strings.NewReader("{}\n"), nil)
 	assert.Equal(t, exitDone, code, "grown log: exit code")
 	assert.Equal(t, "{}\n", body, "grown log: only the first line must be sent")
 	assert.Equal(t, want, key, "grown log: key of the first line")

@@ -6,6 +6,7 @@ package accesslog
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"regexp"
@@ -72,6 +73,12 @@ func (r *Request) UserAgent() string {
 // or a connection on which the client didn't speak HTTP.
 var ErrNoRequest = errors.New("the line has no request")
 
+// ErrHeader is the [ErrNoRequest] for a line of the header with which IIS and CloudFront begin a log.
+var ErrHeader = fmt.Errorf("%w: it belongs to the header", ErrNoRequest)
+
+// headerLine matches the lines of a header in the W3C's extended format.
+var headerLine = regexp.MustCompile(`^#(?:Software|Version|Date|Start-Date|End-Date|Remark|Fields):`)
+
 // The other errors of [Parser.Parse]. None quotes the line, because the line contains a client's address.
 var (
 	errUnknown    = errors.New("unknown format of an access log; describe it with --log-format")
@@ -131,6 +138,9 @@ func (p *Parser) split(line string) error {
 	switch {
 	case strings.HasPrefix(line, "#"):
 		p.table.readComment(line)
+		if headerLine.MatchString(line) {
+			return ErrHeader
+		}
 		return ErrNoRequest
 	case p.format.template != nil:
 		return p.format.template.split(line, v)

@@ -10,7 +10,10 @@ import (
 )
 
 // forwarded returns the client or the list of hops that a proxy has named, or "".
-func (v *values) forwarded() string { return cmp.Or(v.text[cloudflareClient], v.text[forwardedFor]) }
+func (v *values) forwarded() string { return hopSpaces.Replace(v.loggedHops()) }
+
+// loggedHops is [values.forwarded] as the line spells it. The IDs of stored lines depend on its result.
+func (v *values) loggedHops() string { return cmp.Or(v.text[cloudflareClient], v.text[forwardedFor]) }
 
 // convertClient fills in the fields of p.request that describe the client.
 func (p *Parser) convertClient() {
@@ -35,7 +38,7 @@ func (p *Parser) convertClient() {
 	case viaCloudflare:
 		named = behindCloudflare(v)
 	case p.format.trustsForwarded:
-		named = clientAddress(v.text[forwardedFor], "")
+		named = clientAddress(hopSpaces.Replace(v.text[forwardedFor]), "")
 	}
 
 	r.Addr, r.ClientName = logged, ""
@@ -73,8 +76,8 @@ func behindCloudflare(v *values) (client netip.Addr) {
 	return client
 }
 
-// hopSpaces removes the spaces of a list as IIS and CloudFront encode them.
-var hopSpaces = strings.NewReplacer("+", "", "%20", "", `\x20`, "")
+// hopSpaces removes the spaces of a list as IIS and CloudFront encode them, and the backslash that IIS may put before it.
+var hopSpaces = strings.NewReplacer("+", "", "%20", "", `\x20`, "", `\`, "")
 
 // clientAddress returns the client's address. logged is the address of the connection, or a list of addresses that begins with the
 // client. forwarded is the value of a header such as X-Forwarded-For.

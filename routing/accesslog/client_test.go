@@ -32,6 +32,18 @@ func TestClientsBehindCloudflare(t *testing.T) {
 	}
 }
 
+func TestTheForwardedListOfIISIsReadWhole(t *testing.T) {
+	parser := NewParser(Format{})
+	_, err := parser.Parse("#Fields: date time cs-method cs-uri-stem c-ip sc-status X-Forwarded-For", false)
+	require.ErrorIs(t, err, ErrHeader)
+
+	for _, hops := range []string{"192.168.4.20,+198.51.100.4:50412", "203.0.113.5,+198.51.100.4,+10.0.0.3", `\198.51.100.4`} {
+		r, err := parser.Parse("2026-11-02 09:30:00 GET /a 10.0.0.5 200 "+hops, false)
+		require.NoError(t, err, hops)
+		require.Equal(t, "198.51.100.4", r.Addr.String(), hops)
+	}
+}
+
 func TestSharedAddressesYieldToPublicOnes(t *testing.T) {
 	for _, tt := range []struct{ name, logged, forwarded, want string }{
 		{"a proxy", "100.64.0.5", "198.51.100.4", "198.51.100.4"},

@@ -49,7 +49,7 @@ func (p *Parser) convert() (err error) {
 	}
 
 	r.ID = v.text[requestID]
-	logged := findAddress(v.text[address], v.forwarded(), isPublicOrShared)
+	logged := findAddress(v.text[address], v.loggedHops(), isPublicOrShared)
 	r.identity = identityOf(r, v.text[userAgent], logged)
 
 	// The line's ID is fixed at this point. Changing the code above would change the IDs of lines that are already stored.
@@ -112,7 +112,7 @@ func (p *Parser) convertHeaders() {
 	}
 
 	if hops := v.forwarded(); hops != "" { // kept so that these addresses can be removed from other fields
-		r.Header["X-Forwarded-For"] = []string{hopSpaces.Replace(hops)}
+		r.Header["X-Forwarded-For"] = []string{hops}
 	}
 }
 

@@ -67,7 +67,8 @@ func Document(doc *huma.OpenAPI) {
 		queryParam("start_date", "First day, such as 2026-11-24 (UTC)", nil), queryParam("end_date", "Last day (inclusive)", nil),
 	}
 	counting := []*huma.Param{
-		queryParam("counted", "true: only events that reports count", nil), queryParam("bots", "false: exclude bots", nil),
+		queryParam("counted", "true: only events that reports count; false: all requests. Default: true for CSV, otherwise false", nil),
+		queryParam("bots", "Whether to include bots. Default: false for CSV without counted=false, otherwise true", nil),
 	}
 	packages := queryParam("query", "Return only packages that match one of these: an ID, a name with * as a wildcard, or type:TYPE", nil)
 	releases := queryParam("resolved_version", "Return only events of one or more versions. For images, that includes the pulls by a moving tag or a digest that delivered them", nil)

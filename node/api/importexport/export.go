@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -91,17 +92,26 @@ func (h *Handler) export(name string, selection func(view *catalog.View, r *http
 		}
 
 		query := r.URL.Query()
-		q := exports.Query{Owner: owner, CountedOnly: query.Get("counted") == "true", NoBots: query.Get("bots") == "false"}
-		q.SeesOwner = id.Role(view, owner) != ""
+		q := exports.Query{Owner: owner, SeesOwner: id.Role(view, owner) != ""}
 		if err := cmp.Or(format(r, &q), selection(view, r, &q), period(r, &q), onlyReleases(r, &q)); err != nil {
 			return err
 		}
+		selectCounted(query, &q)
 
 		if asked := query.Get("format"); asked != "" && asked != string(q.Format) {
 			api.AddWarning(w.Header(), "ignored format, because this export is always "+string(q.Format))
 		}
 		h.warnOfExpiredDays(r.Context(), w.Header(), q)
 		return h.sendExport(w, r, name, q)
+	}
+}
+
+// selectCounted reads the parameters counted and bots. A CSV file of events has no column that marks what counts, so by default it
+// has only the rows that reports count. With counted=false, it has all rows.
+func selectCounted(query url.Values, q *exports.Query) {
+	q.CountedOnly, q.NoBots = query.Get("counted") == "true", query.Get("bots") == "false"
+	if q.Kind == exports.Events && q.Format == exports.CSV && query.Get("counted") != "false" {
+		q.CountedOnly, q.NoBots = true, query.Get("bots") != "true"
 	}
 }
 

@@ -315,8 +315,8 @@ func TestOnlyChangedRowsMoveToALaterImport(t *testing.T) {
 func TestTheLastLineWithAUniqueIDStaysIfAFileIsRepeated(t *testing.T) {
 	env, line := newTestEnv(t), growingFiles["JSON with IDs"](1)
 	var i wire.Import
-	for range 2 {
-		i = env.importBody(rocketPath, line+strings.Replace(line, "1.0", "2.0", 1), nil)
+	for _, key := range []string{"first", "second"} {
+		i = env.importBody(rocketPath, line+strings.Replace(line, "1.0", "2.0", 1), map[string]string{wire.KeyHeader: key})
 		env.expectDownloads("2.0")
 		assert.EqualValues(t, 1, i.Summary.Downloads, "downloads in the summary")
 		assert.EqualValues(t, 1, i.Summary.LeftOut[imports.Repeated], "repeated lines in the summary")

@@ -86,7 +86,10 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 		q.Warn = func(message string) { sendWarning(w, message) }
 	}
 
-	state, err := h.run(r.Context(), &q, in, view, to)
+	state, err := h.run(r.Context(), q, in, view, to)
+	if need, needsKey := errors.AsType[*imports.NeedsKeyError](err); needsKey && !in.keyless.tooLong {
+		state, err = h.runAsFile(r.Context(), q, in, need, view, to)
+	}
 	answer := importOf(state)
 	answer.Missing = in.lines.missing
 	answer.Reported = err == nil && showsProgress && !q.DryRun && h.awaitReports(w, r)
@@ -135,27 +138,31 @@ func (h *Handler) requestOf(r *http.Request, view *catalog.View, to artifact) (i
 }
 
 // run imports an upload in the way that fits its format.
-func (h *Handler) run(ctx context.Context, q *imports.Request, in *upload, view *catalog.View, to artifact) (imports.Import, error) {
+func (h *Handler) run(ctx context.Context, q imports.Request, in *upload, view *catalog.View, to artifact) (imports.Import, error) {
+	if q.Key == "" {
+		in.keyless = &keyless{hash: imports.NewContentHash()}
+		q.ContentKey = in.keyless.hash.Key
+	}
 	if err := in.open(); err != nil {
 		return imports.Import{}, err
 	}
 
 	q.AccessLog = in.hasLogs()
-	if err := h.addHistory(ctx, q, view); err != nil {
+	if err := h.addHistory(ctx, &q, view); err != nil {
 		return imports.Import{}, err
 	}
 
 	switch {
 	case q.AccessLog:
-		logs, err := h.openLogs(in, view, q, to)
+		logs, err := h.openLogs(in, view, &q, to)
 		if err != nil {
 			return imports.Import{}, err
 		}
-		return h.opts.Imports.RunStream(ctx, *q, logs)
+		return h.opts.Imports.RunStream(ctx, q, logs)
 	case q.DryRun:
-		return h.opts.Imports.RunStream(ctx, *q, imports.Decoded(in, in))
+		return h.opts.Imports.RunStream(ctx, q, imports.Decoded(in, in))
 	}
-	return h.opts.Imports.Run(ctx, *q, in, in)
+	return h.opts.Imports.Run(ctx, q, in, in)
 }
 
 // sendWarning sends a warning while the body is still being read.

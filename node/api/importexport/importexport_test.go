@@ -241,7 +241,7 @@ func TestImportOfSeveralArtifacts(t *testing.T) {
 	status, header, log := env.ask("GET", "/v2/imports/acme/"+i.ID+"/log", "bob", nil, nil)
 	assert.Equal(t, 200, status, "status of the log")
 	assert.Equal(t, "application/x-ndjson", header.Get("Content-Type"), "Content-Type of the log")
-	assert.Equal(t, 13, strings.Count(log, "\n"), "lines of the log:\n%s", log)
+	assert.Equal(t, 12, strings.Count(log, "\n"), "lines of the log:\n%s", log)
 
 	assert.NotContains(t, log, "203.0", "the log must have no IPv4 address")
 	assert.NotContains(t, log, "20010db8", "the log must have no IPv6 address")
@@ -309,7 +309,7 @@ func TestEventsOlderThanRetentionFail(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, days, "deleted days")
 
-	i := env.importBody(path, old+`{"$time":"2020-03-01T10:00:00Z"}`+"\n", nil)
+	i := env.importBody(path, old+`{"$time":"2020-03-01T10:00:00Z"}`+"\n", map[string]string{wire.KeyHeader: "all lines again"})
 	assert.EqualValues(t, 1, i.Imported, "JSON: imported lines")
 	assert.EqualValues(t, 1, i.Failed, "JSON: failed lines")
 	require.Len(t, i.Errors, 1, "JSON: errors")
@@ -737,6 +737,8 @@ func TestExportsSelectWhatWasAskedFor(t *testing.T) {
 		},
 		{user: "bob", path: "packages/acme/docs/events?", want: exports.Query{PixelID: "11111111-1111-4111-8111-111111111111"}},
 		{user: "bob", path: "tracking-pixels/acme/events?", want: exports.Query{Scope: exports.Pixels}},
+		{user: "bob", path: "tracking-pixels/acme/events?counted=false&", want: exports.Query{Scope: exports.Pixels}},
+		{user: "bob", path: "tracking-pixels/acme/events?counted=true&bots=true&", want: exports.Query{Scope: exports.Pixels, CountedOnly: true}},
 		{user: "bob", path: "companies/acme/widgets.com/events?", want: exports.Query{Company: "widgets.com"}},
 		{user: "eve", path: "packages/acme/aggregates?breakdown=by-total&", accept: "", want: exports.Query{
 			Kind: exports.Aggregates, Scope: exports.Packages, Format: exports.NDJSON, Packages: true, PackageIDs: []string{"p-npm"},
@@ -746,6 +748,9 @@ func TestExportsSelectWhatWasAskedFor(t *testing.T) {
 		tt.want.SeesOwner = tt.user != "eve" // she is a guest
 		want := tt.want
 		want.Owner, want.Kind, want.Format = "acme", cmp.Or(want.Kind, exports.Events), cmp.Or(want.Format, exports.CSV)
+		if want.Kind == exports.Events && want.Format == exports.CSV && !strings.Contains(tt.path, "counted=") {
+			want.CountedOnly, want.NoBots = true, true
+		}
 		want.From, want.To = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), time.Date(2026, 11, 3, 0, 0, 0, 0, time.UTC)
 		status, _, _ := env.ask("GET", "/v2/"+tt.path+dates, tt.user, map[string]string{"Accept": tt.accept}, nil)
 		assert.Equal(t, http.StatusOK, status, "%s by %s: status", tt.path, tt.user)

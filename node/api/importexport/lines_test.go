@@ -242,7 +242,7 @@ func TestDoNotTrackIsRespected(t *testing.T) {
 	text.WriteString(`{"$time":"2026-11-02T09:30:00Z","$headers":{"Sec-GPC":"1"}}`)
 	i := env.importBody("/v2/packages/acme/rocket/import", text.String(), nil)
 	assert.EqualValues(t, 3, i.Imported, "imported lines")
-	assert.Len(t, i.Warnings, 6, "warnings: five about skipped lines, and one about repeated imports")
+	assert.Len(t, i.Warnings, 5, "warnings about skipped lines")
 	assert.Len(t, i.Errors, 1, "errors")
 }
 

@@ -219,6 +219,9 @@ func (l *logs) decode(text string) imports.Line {
 		return l.unreadable("each line must be one request, but this file is a JSON array; " + splitArray)
 	case l.unknown && errors.Is(err, accesslog.ErrNoRequest) && accesslog.LooksLikeRequest(text):
 		return l.unreadable("unknown format of an access log; describe it with --log-format, or JSON with --fields")
+	case errors.Is(err, accesslog.ErrHeader):
+		l.hints.hasOtherLine = true
+		return imports.Line{IsHeader: true}
 	case text == "", errors.Is(err, accesslog.ErrNoRequest):
 		l.hints.hasOtherLine = true
 		return imports.Line{LeftOut: wire.NoRequest}

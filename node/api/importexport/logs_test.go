@@ -173,7 +173,7 @@ func TestMissingNetworkDatabasesAreNamedBeforeLinesAreStored(t *testing.T) {
 	in, err := env.handler.newUpload(t.Context(), http.Header{}, strings.NewReader(logLine(0, "1", 200)+logLine(1, "2", 200)), "acme", artifact{})
 	require.NoError(t, err)
 
-	state, err := env.handler.run(t.Context(), &q, in, env.catalog.View(), artifact{})
+	state, err := env.handler.run(t.Context(), q, in, env.catalog.View(), artifact{})
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, state.Imported, "imported lines")
 	assert.Equal(t, 1, warnings, "warnings")
@@ -392,7 +392,6 @@ func TestHeadersOfEventsDecideWhatCounts(t *testing.T) {
 
 	i := env.importBody("/v2/packages/acme/rocket/import", body, nil)
 	env.expectDownloads("1 3 4")
-	require.Len(t, i.Warnings, 1, "warnings")
-	assert.Equal(t, imports.Repeatable, i.Warnings[0].Type, "type of the warning")
+	assert.Empty(t, i.Warnings, "warnings")
 	assert.EqualValues(t, 3, i.Summary.Downloads, "downloads")
 }

@@ -32,7 +32,8 @@ type upload struct {
 	boundary   string // of the parts, if it has several access logs
 	logOptions logOptions
 	lines      *lines
-	size       int64 // bytes read, decompressed
+	size       int64    // bytes read, decompressed
+	keyless    *keyless // nil if the request has a key
 
 	// [upload.open] sets one of these three.
 	parts *multipart.Reader
@@ -106,7 +107,11 @@ func (u *upload) open() error {
 	}
 
 	imports.SkipHole(in)
-	decoded, err := text.NewReader(&counter{in, &u.size}, u.charset)
+	content := io.Reader(in)
+	if u.keyless != nil {
+		u.keyless.from, content = in, u.keyless
+	}
+	decoded, err := text.NewReader(&counter{content, &u.size}, u.charset)
 	if err != nil {
 		return unsupportedFormat(err.Error())
 	}
