@@ -48,6 +48,7 @@ var (
 		{"traits", "isp"},
 		{"isp"},
 	}
+	providerPaths = [][]any{{"traits", "isp"}, {"isp"}}
 	domainPaths   = [][]any{{"domain"}} // IPinfo; MaxMind's "traits.domain" describes the host, not the network's owner
 	userTypePaths = [][]any{{"traits", "user_type"}, {"user_type"}, {"type"}}
 
@@ -69,6 +70,7 @@ func decode(from maxminddb.Result) (Result, error) {
 		ASN:          d.asn(),
 		Organization: cmp.Or(user, holder),
 		Customer:     user != "" && holder != "" && !strings.EqualFold(user, holder),
+		IsProvider:   user != "" && strings.EqualFold(user, d.text(providerPaths)),
 		Domain:       strings.ToLower(d.text(domainPaths)),
 		UserType:     strings.ToLower(d.text(userTypePaths)),
 	}

@@ -41,6 +41,7 @@ type Result struct {
 	Organization string // the organization that uses the network, or else the one that announces it
 	Customer     bool   // Organization uses the network, but doesn't announce it
 	Domain       string // the organization's domain
+	IsProvider   bool   // the database also names Organization as the internet provider
 	UserType     string // as the database writes it: "hosting", "residential", …
 }
 
@@ -60,6 +61,7 @@ func (r *Result) add(o *Result) {
 
 func (r *Result) takeNetwork(o *Result) {
 	r.ASN, r.Organization, r.Customer, r.Domain, r.UserType = o.ASN, o.Organization, o.Customer, o.Domain, o.UserType
+	r.IsProvider = o.IsProvider
 }
 
 // Options name the files. Either may be empty, and both may be the same. A missing file is read once

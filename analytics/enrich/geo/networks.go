@@ -54,10 +54,12 @@ func (r *Result) Network() (kind, company, domain, confidence string) {
 		return kind, "", "", ""
 	}
 
-	// A database may label an academic backbone as "education", but the backbone's operator isn't the one who downloads. So for a
-	// network listed as Other, only a customer that the database names, such as a university, counts as a company.
-	if !r.Customer && Listed(r.ASN) == Other {
-		return Other, "", "", ""
+	// A database may label a provider's line as "business", or an academic backbone as "education", but the network's operator
+	// isn't the one who downloads. So on such a network, only a customer that the database names counts as a company.
+	listed := Listed(r.ASN)
+	sellsAccess := listed == ISP || listed == Hosting
+	if sellsAccess && r.IsProvider || (sellsAccess || listed == Other) && !r.Customer {
+		return listed, "", "", ""
 	}
 	return kind, r.Organization, r.Domain, confidence
 }

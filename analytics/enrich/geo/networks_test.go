@@ -49,16 +49,21 @@ func TestNetwork(t *testing.T) {
 		"a university within it":               {in: Result{ASN: 680, Organization: "TU", Customer: true, UserType: "college"}, kind: Education, company: "TU", confidence: "high"},
 		"a web gateway":                        {in: Result{ASN: 22616, Organization: "Zscaler", UserType: "business"}, kind: Other},
 		"a business in the database": {
-			in:         Result{ASN: 1, Organization: "Acme", Domain: "acme.example", UserType: "business"},
+			in:         Result{ASN: 1, Organization: "Acme", Customer: true, Domain: "acme.example", UserType: "business"},
 			kind:       Business,
 			company:    "Acme",
 			domain:     "acme.example",
 			confidence: "high",
 		},
-		"a home connection":                 {in: Result{ASN: 1, Organization: "Acme", UserType: "residential"}, kind: ISP},
-		"the database contradicts the list": {in: Result{ASN: 16509, Organization: "Acme", UserType: "business"}, kind: Business, company: "Acme", confidence: "high"},
-		"an authority in the database":      {in: Result{Organization: "Navy", UserType: "military"}, kind: Government, company: "Navy", confidence: "high"},
-		"a type without a meaning":          {in: Result{ASN: 16509, UserType: "traveler"}},
+		"a home connection":                           {in: Result{ASN: 1, Organization: "Acme", UserType: "residential"}, kind: ISP},
+		"the database contradicts the list":           {in: Result{ASN: 16509, Organization: "Acme", Customer: true, UserType: "business"}, kind: Business, company: "Acme", confidence: "high"},
+		"a provider's business line":                  {in: Result{ASN: 7922, Organization: "Cable", UserType: "business"}, kind: ISP},
+		"the same under another name of the provider": {in: Result{ASN: 7922, Organization: "Cable Business", Customer: true, IsProvider: true, UserType: "business"}, kind: ISP},
+		"a university that is its own provider": {
+			in: Result{ASN: 680, Organization: "TU", Customer: true, IsProvider: true, UserType: "college"}, kind: Education, company: "TU", confidence: "high",
+		},
+		"an authority in the database": {in: Result{Organization: "Navy", UserType: "military"}, kind: Government, company: "Navy", confidence: "high"},
+		"a type without a meaning":     {in: Result{ASN: 16509, UserType: "traveler"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
