@@ -24,12 +24,12 @@ const (
 )
 
 // SummaryQuery selects what a summary is about. Like the pages, and unlike other reports, it ends with the
-// last whole day.
+// last whole day, unless counting has just begun.
 type SummaryQuery struct {
 	Period  string         `query:"period" doc:"A period of the pages, instead of days, from and to: 7d, 28d, this-month, last-month, 90d, this-quarter, last-quarter, 1y, this-year, last-year or all"`
 	Days    int            `query:"days" minimum:"1" maximum:"3650" default:"28" doc:"Length of the period, unless from is set"`
 	From    string         `query:"from" doc:"First day, such as 2026-11-01"`
-	To      string         `query:"to" doc:"Last day (inclusive). Default: yesterday, or today if from is today"`
+	To      string         `query:"to" doc:"Last day (inclusive). Default: yesterday; today if from is today, or if nothing was counted before yesterday"`
 	Zone    string         `query:"tz" doc:"Time zone of days, such as Europe/Berlin. Default: UTC. A report that expired days can't answer in this zone has the same dates in UTC, and a Warning header"`
 	Package string         `query:"package" doc:"Count only this package: its ID, or its name if it is unique"`
 	Filters []string       `query:"filter,explode" doc:"DIMENSION=VALUE to include, DIMENSION!=VALUE to exclude"`
@@ -77,12 +77,27 @@ func (in *SummaryQuery) dates(now time.Time) (first, last string) {
 	return cmp.Or(in.From, end.AddDate(0, 0, 1-in.Days).Format(time.DateOnly)), last
 }
 
-// start returns where the period begins. For all time, only the statistics know that.
-func (in *SummaryQuery) start(ctx context.Context, reports Reports, q report.Query) (time.Time, error) {
-	if in.Period != trend.AllTime {
-		return q.From, nil
+// shownPeriod returns q with the period that the pages show, as far as the statistics decide that: all time begins with the first
+// download, and a period includes today until there are two whole days of events.
+func (in *SummaryQuery) shownPeriod(ctx context.Context, reports Reports, q report.Query, now time.Time) (_ report.Query, err error) {
+	if in.Period == trend.AllTime {
+		q.From, err = trend.StartOfAllTime(ctx, reports, q)
+		return q, err
 	}
-	return trend.StartOfAllTime(ctx, reports, q)
+
+	now = now.In(q.Zone)
+	isOngoing := in.To == "" && (in.Period == "" || trend.PresetOf(in.Period).IsOngoing())
+	if !isOngoing || q.To.After(now) {
+		return q, nil
+	}
+
+	sinceYesterday := q
+	sinceYesterday.From, sinceYesterday.Filters = report.DaysAfter(now, -1), nil
+	counted, err := trend.CountedBefore(ctx, reports, sinceYesterday)
+	if !counted {
+		q.To = report.DaysAfter(now, 1)
+	}
+	return q, err
 }
 
 // SummaryReport holds the figures that the page of an owner or a package shows first.
@@ -123,7 +138,7 @@ func (s *SummaryReport) Count() int64 { return s.Of(s.Measure) }
 
 func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (out SummaryReport, err error) {
 	reports := a.opts.Reports
-	if q.From, err = in.start(ctx, reports, q); err != nil {
+	if q, err = in.shownPeriod(ctx, reports, q, a.opts.Now()); err != nil {
 		return out, err
 	}
 

@@ -29,7 +29,7 @@ type statsCommand struct {
 	Period  string   `env:"-" xor:"start,end" help:"Period of the pages: 7d, 28d, this-month, last-month, 90d, this-quarter, last-quarter, 1y, this-year, last-year or all." placeholder:"NAME"`
 	Days    *int     `env:"-" xor:"start" help:"Length of the period in days. Default: 28." placeholder:"N"`
 	From    string   `env:"-" xor:"start" help:"First day, such as 2026-11-01." placeholder:"DAY"`
-	To      string   `env:"-" xor:"end" help:"Last day. Default: yesterday." placeholder:"DAY"`
+	To      string   `env:"-" xor:"end" help:"Last day. Default: yesterday, or today if nothing was counted before yesterday." placeholder:"DAY"`
 	Zone    string   `name:"tz" env:"-" help:"Time zone of days, such as Europe/Berlin. Default: UTC." placeholder:"ZONE"`
 	Filter  []string `env:"-" sep:"none" help:"Count only this, such as country=DE or client!=curl. Can be repeated." placeholder:"NAME=VALUE"`
 	Measure string   `env:"-" help:"What to count: downloads, views or events. Default: events for an event package, otherwise downloads." placeholder:"NAME"`

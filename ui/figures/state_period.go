@@ -129,7 +129,7 @@ func (p period) in(step report.Bucket) period {
 // Its start stays, so that "28 days" begins on the same day on every page.
 func (p period) untilNow(now time.Time) period {
 	of := presetOf(p.Key)
-	if p.current(now) || of.Days == 0 && (of.Months == 0 || of.Last) {
+	if p.current(now) || !of.IsOngoing() {
 		return p
 	}
 	if of.Days > 0 {

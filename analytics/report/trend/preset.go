@@ -88,6 +88,9 @@ func (p Preset) Span(now time.Time) report.Span {
 	return report.Span{From: start, To: tomorrow}
 }
 
+// IsOngoing reports whether the preset ends before today only to have whole days.
+func (p Preset) IsOngoing() bool { return p.Days > 0 || p.Months > 0 && !p.Last }
+
 // Rule returns the rule for comparing the preset's days. For the zero preset, those are any dates.
 func (p Preset) Rule(days report.Span) Rule {
 	switch {
