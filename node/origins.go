@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
+	"github.com/tallygate/tallygate/routing/missing"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -39,6 +40,17 @@ func (n *gatewayLayer) destinationTester() *filecheck.Tester {
 		Reports: n.analytics.Reports(), Registries: n.images, Indexes: n.index, Releases: n.releases.lists,
 		Transport: n.origins.Transport(), Latest: n.latest,
 	})
+}
+
+// newMissingFiles returns what asks hosts about requested files that no release lists, or nil if files aren't checked.
+func (n *gatewayLayer) newMissingFiles() *missing.Files {
+	if !n.settings.CheckFiles {
+		return nil
+	}
+
+	files := missing.New(n.origins.Transport())
+	n.stack.Push("downloads of doubtful files", files.Close)
+	return files
 }
 
 // checkFiles is a duty of the leader.

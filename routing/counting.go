@@ -15,7 +15,7 @@ import (
 // reasonOfFile returns why the served file doesn't count as a download for this client, or "". The result is an input of
 // [event.Event.SetCountable], which also checks the requested name and the request itself. If the route sets counts, SetCountable
 // ignores the result.
-func (rq *request) reasonOfFile(e *event.Event, file table.File) string {
+func (rq *request) reasonOfFile(e *event.Event, file table.File, location string) string {
 	reason := ""
 	if file.Path != rq.path {
 		reason = event.FileReason(file.Path, e.Client)
@@ -33,10 +33,27 @@ func (rq *request) reasonOfFile(e *event.Event, file table.File) string {
 		return reason
 	case file.Chosen && !rq.asksForArtifact(e, file), !file.Chosen && rq.match.Rule.IsPolled():
 		return event.Index
-	case isScriptAtRoot && isBrowserOrUnknown(e):
+	case isScriptAtRoot && isBrowserOrUnknown(e), rq.visitsPage(e, location):
 		return event.Visit
 	}
 	return ""
+}
+
+// visitsPage reports whether a browser opens a web page of a package that serves builds.
+func (rq *request) visitsPage(e *event.Event, location string) bool {
+	rule := rq.match.Rule
+	return navigates(e, rq.r.Header) && location != "" && rule.MayLeadToPage(rq.path, rq.query, location) && rule.LeavesOutVisits()
+}
+
+// navigates reports whether a browser opens an address. Browsers send Sec-Fetch-Dest only over HTTPS.
+func navigates(e *event.Event, h http.Header) bool {
+	switch first(h["Sec-Fetch-Dest"]) {
+	case "document", "frame", "iframe":
+		return true
+	case "":
+		return e.ClientClass == string(useragent.Browser) && strings.HasPrefix(first(h["Accept"]), "text/html")
+	}
+	return false
 }
 
 // asksForArtifact reports whether a path that the client chose leads to a download, rather than to a page or to metadata.

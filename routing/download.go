@@ -6,6 +6,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
+	"github.com/tallygate/tallygate/routing/repeat"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -36,7 +37,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 	// Whether the file counts depends on the version that the request itself names. So decide that first, and only then fill in
 	// the release that a "latest" link resolves to.
-	pathReason := rq.reasonOfPath(e, file, host)
+	pathReason := rq.reasonOfPath(e, file, location, host)
 	rq.setReleaseOfLatestLink(e, file, location)
 	rq.noteStaleCopy(location)
 	rq.enrich(e, m.Rule, nil, pathReason)
@@ -49,20 +50,68 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 	rq.unmaskFalseBrowser(e) // must follow FoldInstallation, which looks for download managers that pose as browsers
 
+	d := download{file: file.Path}
+	if e.Countable {
+		isScript := isOwnInstallScript(file)
+		d.yieldsToBuild = isScript && routeCounts(m.Rule, false) == nil
+		d.isBuild = !isScript && rq.isBuild(e, file)
+	}
+
+	if e.Countable && rq.mayBeMissing(location) {
+		g.holdDownload(repeat.CloneEvent(e), d, location)
+		return
+	}
+	g.finishDownload(e, d)
+}
+
+// download is what relates a download to others of the same client.
+type download struct {
+	file          string // escaped path
+	yieldsToBuild bool   // it is the project's install script, which counts until its build follows
+	isBuild       bool
+}
+
+// mayBeMissing reports whether the client was redirected to a file that the list of releases lacks. A mirror or failover origin
+// has the files of the release that the outgoing URL names.
+func (rq *request) mayBeMissing(location string) bool {
+	opts := &rq.gateway.opts
+	if opts.Missing == nil || rq.sentFile {
+		return false
+	}
+	if opts.Releases.Lacks(location) {
+		return true
+	}
+
+	if rq.match.Origins() < 2 {
+		return false
+	}
+	original, _, _ := rq.match.Expand(0) // if it fails, the empty URL names no release
+	return opts.Releases.Lacks(original)
+}
+
+// holdDownload records a download when its host has said whether it has the file, or has failed to.
+func (g *Gateway) holdDownload(e *event.Event, d download, location string) {
+	g.opts.Missing.Check(escape(location, &locationBytes), func(isMissing bool) {
+		if isMissing {
+			e.Countable, e.Uncounted = false, event.Missing
+		}
+		g.finishDownload(e, d)
+	})
+}
+
+// finishDownload records a download, and takes back the earlier events for which it stands.
+func (g *Gateway) finishDownload(e *event.Event, d download) {
 	// Several files may be one update.
-	replaced := g.repeats.FoldUpdate(e, file.Path)
-	if replaced != nil {
+	if replaced := g.repeats.FoldUpdate(e, d.file); replaced != nil {
 		g.opts.Recorder.Record(replaced)
 	}
 
 	// An install script and its build are one installation.
 	switch {
 	case !e.Countable:
-	case isOwnInstallScript(file):
-		if routeCounts(m.Rule, false) == nil {
-			g.repeats.AddScript(e)
-		}
-	case rq.isBuild(e, file):
+	case d.yieldsToBuild:
+		g.repeats.AddScript(e)
+	case d.isBuild:
 		g.retractScripts(e)
 	}
 
@@ -110,12 +159,12 @@ func (rq *request) setFile(e *event.Event, file table.File) {
 }
 
 // reasonOfPath returns why a download doesn't count because of where its path leads, or "". e has been filled by
-// [request.setFile], and host is the origin's host.
-func (rq *request) reasonOfPath(e *event.Event, file table.File, host string) string {
+// [request.setFile]. location is the file's URL at the origin, and host is the origin's host.
+func (rq *request) reasonOfPath(e *event.Event, file table.File, location, host string) string {
 	if !rq.sentFile && rq.leadsBack(host) {
 		return event.Route
 	}
-	return rq.reasonOfFile(e, file)
+	return rq.reasonOfFile(e, file, location)
 }
 
 // leadsBack reports whether a redirect to host leads back to this cluster. The route that receives the redirected request counts

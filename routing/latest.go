@@ -18,14 +18,14 @@ func isLatest(rq *request) bool {
 }
 
 // serveLatest redirects the client to the newest version of a file. If no version is found, "latest" is passed on to the origin.
-// In two cases, the client gets an error instead: if the route is a short link, or if the lookup failed and the origin is a
-// release host such as GitHub.
+// The client gets an error instead if the route is a short link, if no release of the project has the file, or if the lookup failed
+// and the origin is a release host such as GitHub.
 func (g *Gateway) serveLatest(rq *request) {
 	version, err := g.opts.Latest.Resolve(rq.r.Context(), &rq.match) // Resolve logs its errors
 	rq.steps.noteLatest(version, err)
 
-	if err != nil && rq.match.Rule.Route.Version != "" {
-		rq.refuseShortLink(err)
+	if err != nil && rq.match.Rule.Route.Version != "" || errors.Is(err, latest.ErrNoFile) {
+		rq.refuseLatest(err)
 		return
 	}
 
@@ -40,9 +40,8 @@ func (g *Gateway) serveLatest(rq *request) {
 	g.redirect(rq)
 }
 
-// refuseShortLink responds with an error if the version of a short link can't be determined. The client didn't ask for "latest",
-// so that word isn't passed on to the origin.
-func (rq *request) refuseShortLink(err error) {
+// refuseLatest responds with the reason why no version was found.
+func (rq *request) refuseLatest(err error) {
 	switch {
 	case rq.handleCORS():
 	case errors.Is(err, latest.ErrNoSeries):

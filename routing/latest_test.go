@@ -22,6 +22,7 @@ func TestLatestRedirectsToNewestVersion(t *testing.T) {
 				w.WriteHeader(http.StatusTooManyRequests)
 			case path == "/acme/rocket/releases/latest":
 				http.Redirect(w, r, "/acme/rocket/releases/tag/v1.3.0%2B7", http.StatusFound)
+			case path == "/acme/rocket/releases/download/vlatest/nightly.tgz":
 			case path != "/acme/rocket/releases/download/v1.3.0+7/linux.tgz":
 				http.NotFound(w, r)
 			}
@@ -32,14 +33,16 @@ func TestLatestRedirectsToNewestVersion(t *testing.T) {
 			catalog.Route{IncomingPath: "/by/{name}", OutgoingURL: new("https://git.test/by/{name}")},
 			catalog.Route{IncomingPath: "/down/{version}", OutgoingURL: new("https://down.test/a/r/releases/download/{version}/x")},
 			catalog.Route{IncomingPath: "/plain/{version}", OutgoingURL: new("https://down.test/{version}/x")},
+			catalog.Route{IncomingPath: "/hidden/{version}", OutgoingURL: new("https://git.test/acme/hidden/releases/download/{version}/x")},
 			catalog.Route{IncomingPath: "/second/{version}", OutgoingURL: new("https://files.test/{version}"), FailoverOrigins: []string{download + "v{version}/linux.tgz"}},
 		))
 
 		// The order matters: the gateway remembers the version that the first request finds.
 		for _, tt := range []struct{ name, path, location, version string }{
 			{"latest becomes the newest version", "/dl/latest/linux.tgz?a=b", download + "v1.3.0%2B7/linux.tgz?a=b", "1.3.0+7"},
+			{"a real file at latest is served", "/dl/latest/nightly.tgz", download + "vlatest/nightly.tgz", "latest"},
+			{"latest stays if the gateway sees no releases", "/hidden/latest", "https://git.test/acme/hidden/releases/download/latest/x", "latest"},
 			{"a version stays", "/dl/1.2/linux.tgz", download + "v1.2/linux.tgz", "1.2"},
-			{"latest stays for a file that the release lacks", "/dl/latest/missing.tgz", download + "vlatest/missing.tgz", "latest"},
 			{"a regular expression may name the version otherwise", "/rx/latest/linux.tgz", download + "v1.3.0%2B7/linux.tgz", "1.3.0+7"},
 			{"the version of other files is used if the host refuses", "/dl/latest/refused.tgz", download + "v1.3.0%2B7/refused.tgz", "1.3.0+7"},
 			{"a route for latest itself wins", "/dl/latest/README", "https://git.test/readme", ""},
@@ -56,6 +59,8 @@ func TestLatestRedirectsToNewestVersion(t *testing.T) {
 			require.Len(t, events, 1, "%s: events: %s", tt.name, describeAll(events))
 			assert.Equal(t, tt.version, events[0].Version, "%s: version of the event", tt.name)
 		}
+
+		g.expect(t, []exchange{{target: "/dl/latest/missing.tgz", want: "404 No release has this file", noEvents: true}})
 
 		// While the host is down and no version is known, clients are asked to retry.
 		g.expect(t, []exchange{{target: "/down/latest", want: "503 The latest version is unknown", noEvents: true}})
@@ -86,7 +91,6 @@ func TestLatestInANameIsTheVersionWithoutThePrefixOfItsTag(t *testing.T) {
 			{"/tags/latest/rocket_latest_amd64.deb", file, "rocket-v1.3"},
 			{"/short/rocket_latest_amd64.deb", file, "1.3"},
 			{"/dl/1.3/rocket_latest_amd64.deb", download + "rocket-v1.3/rocket_latest_amd64.deb", "1.3"},
-			{"/dl/latest/missing_latest.tgz", download + "rocket-vlatest/missing_latest.tgz", "latest"},
 		} {
 			if got, want := g.get(t, tt.path), "302 "+tt.location; got != want {
 				t.Errorf("GET %s: got %q, want %q", tt.path, got, want)

@@ -59,7 +59,7 @@ func TestVersionOfADownloadThroughAHostsLatestLink(t *testing.T) {
 const testProject = "https://git.test/acme/rocket"
 
 // gatewayWithReleases returns a gateway that serves a package, and has read the list of [testProject].
-func gatewayWithReleases(t *testing.T, p catalog.Package, list *releases.List) *testGateway {
+func gatewayWithReleases(t *testing.T, p catalog.Package, list *releases.List, changes ...func(*routing.Options)) *testGateway {
 	t.Helper()
 	store := storeWith(p)
 	require.NoError(t, store.Save(t.Context(), 1, catalog.ReleaseLists+testProject, list))
@@ -68,10 +68,10 @@ func gatewayWithReleases(t *testing.T, p catalog.Package, list *releases.List) *
 	t.Cleanup(func() { lists.Close(context.Background()) })
 
 	rules, _ := table.Build(store.View(), table.Options{BaseDomain: base})
-	return newTestGateway(t, func(o *routing.Options) {
+	return newTestGateway(t, append(changes, func(o *routing.Options) {
 		o.Table = func() *table.Table { return rules }
 		o.Releases = lists
-	})
+	})...)
 }
 
 // storeWith returns a store for lists of releases, on a catalog that has one package.

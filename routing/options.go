@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/routing/clientaddress"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
+	"github.com/tallygate/tallygate/routing/missing"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
@@ -94,6 +95,9 @@ type Options struct {
 
 	Node   string // the node's name, for events
 	Region string // the node's region, for events
+
+	// Missing asks hosts about files that a list of releases lacks. If it is nil, requests for such files count.
+	Missing *missing.Files
 
 	// RateLimiter limits the events of clients without a token. If nil, they are not limited.
 	RateLimiter *collect.RateLimiter

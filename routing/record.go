@@ -1,7 +1,10 @@
 package routing
 
 import (
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/stacktrace"
@@ -10,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event/useragent"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/telemetry"
+	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/repeat"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -69,7 +73,11 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 	set := variables.In(e.Variables)
 	if n := len(m.Vars) + len(m.Extra); n > 0 {
 		set.Grow(n)
-		set.AddAll(m.Vars)
+		for _, v := range m.Vars {
+			if !isRestOfWord(m.Rule, v) {
+				set.Add(v.Name, v.Value)
+			}
+		}
 		addQuery(&set, m.Extra, m.Rule.Package, m.Rule.Overrides)
 	}
 
@@ -99,6 +107,19 @@ func (rq *clientRequest) setCaptures(e *event.Event, m *table.Match, file table.
 		fill = variables.FillReported
 	}
 	rq.setVariables(e, &set, m.Rule.Overrides, fill)
+}
+
+// isRestOfWord reports whether a route's version is merely the rest of a word that begins with v, as if /v{version} matches /vendor.
+func isRestOfWord(rule *table.Rule, v table.Var) bool {
+	isVersion := v.Name == variables.Version || rule.Overrides[v.Name] == variables.Version
+	if !isVersion || v.Value == latest.Name || strings.IndexAny(strings.TrimPrefix(v.Value, "v"), "0123456789") == 0 {
+		return false
+	}
+
+	// The variable is one of a template, or a group of a regular expression.
+	return slices.ContainsFunc([]string{"{%s}", "{+%s}", "(?P<%s>", "(?<%s>"}, func(form string) bool {
+		return strings.Contains(rule.Route.IncomingPath, "/v"+fmt.Sprintf(form, v.Name))
+	})
 }
 
 // addQuery adds the query parameters that the route doesn't name. A parameter that is named like a credential is added only if

@@ -105,7 +105,7 @@ func (p *plan) events(ctx context.Context, q Query, expressions []string, before
 	found.Add("(SELECT *")
 	found.from(p, q)
 	if q.OnlyFailed {
-		found.Add(" AND uncounted IN (?, ?)", event.Failed, event.Withdrawn)
+		found.Add(" AND uncounted IN (?, ?, ?)", event.Failed, event.Missing, event.Withdrawn)
 	}
 	if !before.Time.IsZero() {
 		found.Add(" AND (time < make_timestamp(?::BIGINT) OR coalesce(id::VARCHAR, '') < ?)", before.Time.UnixMicro(), before.ID)

@@ -151,12 +151,14 @@ func missingFiles(s *Statement, p *plan, q Query) {
 		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path, m.moved`)
 }
 
-// redirected selects counted downloads that the gateway answered with a redirect.
-const redirected = " AND type = '" + event.BinaryDownload + "' AND package_id IS NOT NULL AND status BETWEEN 300 AND 399 AND " + Counted
+// wanted selects the requests that count as downloads, or would if their file existed.
+const wanted = " AND type = '" + event.BinaryDownload + "' AND package_id IS NOT NULL AND (" + Counted + " OR uncounted = '" + event.Missing + "')"
+
+// redirected selects the wanted downloads that the gateway answered with a redirect.
+const redirected = wanted + " AND status BETWEEN 300 AND 399"
 
 // fromOrigin is like redirected, but includes the small files that the gateway has fetched and sent itself.
-const fromOrigin = " AND type = '" + event.BinaryDownload + "' AND package_id IS NOT NULL AND " + Counted +
-	" AND (status BETWEEN 300 AND 399 OR status = 200 AND origin_host IS NOT NULL)"
+const fromOrigin = wanted + " AND (status BETWEEN 300 AND 399 OR status = 200 AND origin_host IS NOT NULL)"
 
 // byTag selects the requests for an image's tag that have succeeded. Most of them aren't counted, because clients send HEAD for the
 // tag and then pull its digest.

@@ -20,12 +20,13 @@ const (
 	Bot       = "bot"       // a crawler, scanner or link preview
 
 	Failed      = "failed"       // the origin is down or denies access, so nothing was downloaded
+	Missing     = "missing"      // redirected to a file for which the origin answers 404 or 410
 	Withdrawn   = "withdrawn"    // refused, because the version is withdrawn
 	Conditional = "conditional"  // asked whether the client's copy is current, and got 304, or a redirect that may end in 304
 	Route       = "route"        // the catalog excludes the route from counts
 	Check       = "check"        // a [FileCheck]
 	Update      = "update-check" // an [UpdateCheck], which counts as an active installation
-	Visit       = "visit"        // a browser opened the address of an [UpdateCheck], or the install script at a domain's root
+	Visit       = "visit"        // a browser opened a page, the address of an [UpdateCheck], or the install script at a domain's root
 	Inspection  = "inspection"   // a signature verifier or an update watcher read a manifest
 
 	// SamePull is set by the store if an earlier request of the same pull counts.

@@ -6,14 +6,14 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/lru"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
 // File packages also serve as link shorteners, so a route to a fixed file counts as a download, whatever the file is. But if
-// another route serves the project's builds, visits to pages and feeds would inflate the download count. Only the owner knows
-// whether that is wanted, so these routes get a warning. Routes to files with a name such as latest-version get a warning too, for
-// the opposite reason: in a package with builds, they don't count.
+// another route serves the project's builds, visits to pages and requests for a name such as latest-version don't count. A feed
+// or an image may be a download or not, and only the owner knows which, so such a route gets a warning.
 
 // routeFile describes the file that a route serves, judging by the route alone.
 type routeFile struct {
@@ -21,6 +21,7 @@ type routeFile struct {
 	kind     variables.FileKind
 	audience variables.Audience
 	isIndex  bool // its name keeps it from counting in any package
+	isPage   bool // neither the path nor the outgoing URL names a file other than HTML
 }
 
 // isDownloadRoute reports whether a route leads to files.
@@ -81,9 +82,35 @@ func (r *Rule) fileAt(escapedPath, location string) routeFile {
 	// /latest?os=linux doesn't name a build, but selects one.
 	selectsBuild := len(r.Route.PlatformURLs) > 0 || variables.NamesBuild(query)
 	if selectsBuild && !isIndex && !variables.HasExtension(f.Target) {
-		return routeFile{kind: variables.Program, audience: variables.Everyone}
+		kind, audience = variables.Program, variables.Everyone
 	}
-	return routeFile{kind: kind, audience: audience, isIndex: isIndex}
+	return routeFile{kind: kind, audience: audience, isIndex: isIndex, isPage: r.MayLeadToPage(escapedPath, "", location)}
+}
+
+// MayLeadToPage reports whether neither the path and query of a request nor its location name a file other than HTML.
+func (r *Rule) MayLeadToPage(escapedPath, query, location string) bool {
+	if variables.NamesFile(escapedPath, r.Package.Name) {
+		return false
+	}
+
+	location, _, _ = strings.Cut(location, "#")
+	address, queryAtOrigin, _ := strings.Cut(location, "?")
+	return !variables.NamesFile("/"+afterSlashes(address, 3), r.Package.Name) &&
+		!variables.QueryNamesFile(query) && !variables.QueryNamesFile(queryAtOrigin)
+}
+
+// withBuilds caches [Rule.LeavesOutVisits] by package. A changed package has a new pointer.
+var withBuilds = lru.New[*catalog.Package, bool](1024)
+
+// LeavesOutVisits reports whether the rule's package serves builds, so that a browser's visit of a page isn't a download. It is
+// computed when it is first needed, because classifying all routes would be too slow for a large catalog.
+func (r *Rule) LeavesOutVisits() bool {
+	serves, known := withBuilds.Get(r.Package)
+	if !known {
+		serves = servesBuilds(compilePackage(r.Package, nil))
+		withBuilds.Add(r.Package, serves)
+	}
+	return serves
 }
 
 // servesBuilds reports whether any of a package's rules leads to programs, or to files that clients choose.
@@ -93,7 +120,7 @@ func servesBuilds(rules []*Rule) bool {
 			return false
 		}
 		f := r.file()
-		return f.chosen || f.kind == variables.Program
+		return f.chosen || f.kind == variables.Program && (!f.isPage || len(r.Route.PlatformURLs) > 0)
 	})
 }
 
@@ -137,6 +164,8 @@ func (r *Rule) Counting() string {
 	return r.countingOf(r.file())
 }
 
+const countingOfPage = "not for browsers (" + string(variables.PageOrPart) + ")"
+
 // countingOf is [Rule.Counting] for a file of a download route that doesn't set counts.
 func (r *Rule) countingOf(f routeFile) string {
 	switch {
@@ -146,6 +175,8 @@ func (r *Rule) countingOf(f routeFile) string {
 		return "no (" + string(f.kind) + ")"
 	case r.isScriptAtRoot():
 		return "not for browsers and unknown clients (" + string(f.kind) + ")"
+	case f.isPage && r.LeavesOutVisits():
+		return countingOfPage
 	}
 	return "yes (" + string(f.kind) + ")"
 }
@@ -173,6 +204,9 @@ func (m *Match) CountingOfFile(escapedPath, location string) string {
 		}
 	}
 	kind, audience := variables.Classify(f)
+	if audience == variables.Everyone && m.Rule.MayLeadToPage(escapedPath, "", location) {
+		return countingOfPage
+	}
 	return audiences[audience] + " (" + string(kind) + ")"
 }
 
@@ -196,7 +230,7 @@ func CountingOfRoutes(p *catalog.Package) map[string]string {
 
 // doubts holds the warning for each kind of file that may inflate the download count.
 var doubts = map[variables.FileKind]string{
-	variables.PageOrPart: "seems to lead to a page, and each visit counts as a download",
+	variables.PageOrPart: "may lead to a page or to a part of one, and each request counts as a download",
 	variables.Polled:     "leads to a file that programs may poll, and each request counts as a download",
 }
 
@@ -219,6 +253,9 @@ func doubtfulCounts(p *catalog.Package) map[*catalog.Route]string {
 
 		f := r.file()
 		doubt := doubts[f.kind]
+		if f.isPage {
+			doubt = ""
+		}
 		if r.IsPolled() {
 			doubt = "doesn't count, because the name of its file suggests that programs poll it"
 		}

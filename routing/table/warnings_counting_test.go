@@ -29,12 +29,13 @@ func TestWhatRoutesCountAndWhenTheOwnerIsAsked(t *testing.T) {
 		{"/ /get.sh", "not for browsers and unknown clients (install script)", false},
 
 		{"/newest /api/releases/latest", "no (polled file)", true},
-		{"/manual /en/stable/", "yes (page)", true},
-		{"/go/{campaign} /pricing?utm_campaign={campaign}", "yes (page)", true},
+		{"/manual /en/stable/", "not for browsers (page)", false},
+		{"/go/{campaign} /pricing?utm_campaign={campaign}", "not for browsers (page)", false},
 		{"/newest/{channel} /{channel}/latest", "no (polled file)", true},
-		{"/docs /manual", "yes (page)", true},
-		{"/notes /acme/rocket/releases/tag/v1.2", "yes (page)", true},
-		{"/guide /1.2/guide.html", "yes (page)", true},
+		{"/docs /manual", "not for browsers (page)", false},
+		{"/notes /acme/rocket/releases/tag/v1.2", "not for browsers (page)", false},
+		{"/guide /1.2/guide.html", "not for browsers (page)", false},
+		{"/about /about.php", "yes (page)", true},
 		{"/registry.json /registry.json", "yes (polled file)", true},
 	} {
 		t.Run(tt.route, func(t *testing.T) {

@@ -114,6 +114,8 @@ func (s *handler) newFailedDownload(st state, e report.Event) failedDownload {
 	switch value["uncounted"] {
 	case event.Withdrawn:
 		row.Reason = "Refused: " + cmp.Or(value["version"], "the version") + " is withdrawn"
+	case event.Missing:
+		row.Reason = "No such file at " + cmp.Or(value["origin_host"], "its origin")
 	case event.Failed:
 		row.Reason = "Failed with " + value["status"] + " at " + cmp.Or(value["origin_host"], "its origin")
 	}

@@ -35,7 +35,7 @@ var vocabulary = map[string]map[string]string{
 	"uncounted": {
 		"head": "only checked that the file exists", "method": "not a download", "blob": "layer of an image", "index": "package index",
 		"companion": "signature or metadata", "range": "part of a download", "prefetch": "prefetched by a browser", "bot": "bot",
-		"inspection": "image inspected, not pulled", "withdrawn": "refused, withdrawn",
+		"inspection": "image inspected, not pulled", "withdrawn": "refused, withdrawn", "missing": "no such file",
 		"conditional": "checked for a newer file", "route": "excluded by the route", "same-pull": "part of a counted pull",
 		"excluded": "excluded by an admin", "check": "check by the gateway", "update-check": "active installation", "visit": "opened in a browser",
 	},

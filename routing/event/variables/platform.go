@@ -41,6 +41,9 @@ var arches = event.ArchNames(map[string]string{
 // macs maps the words that can follow a name of macOS, as in mac-intel, to architectures.
 var macs = map[string]string{"intel": "amd64", "apple": "arm64", "silicon": "arm64", "applesilicon": "arm64", "m1": "arm64"}
 
+// windowsBuilds maps short names of builds for Windows to their architectures. "woa" is Windows on ARM.
+var windowsBuilds = map[string]string{"w32": "386", "w64": "amd64", "w64a": "arm64", "win64a": "arm64", "woa64": "arm64"}
+
 // archOf returns Go's name for the architecture with the given lower-case name, or "".
 func archOf(name string) string {
 	if a := arches[name]; a != "" {
@@ -119,23 +122,45 @@ func parts(name string) (platform, arch string, ok bool) {
 	return platform, arch, ok && (platform != "" || arch != "")
 }
 
-// readWords returns the system and the architecture that the words of a lower-case text name. If it names several, the last wins,
-// because earlier words are parts of triples such as aarch64-apple-ios, or of names such as android-studio-linux. The result
-// "all" reports whether every word is a system, an architecture, an ABI or a number.
+// readWords returns the system and the architecture that the words of a lower-case text name. The result "all" reports whether
+// every word is a system, an architecture, an ABI or a number.
 func readWords(text string) (system, arch string, all bool) {
-	all = true
+	w := wordsOf(text)
+	return w.system, w.arch(), !w.hasOthers
+}
+
+// platformWords is what the words of a text say about a platform.
+type platformWords struct {
+	system    string
+	processor string // spelled out, as in x64 or arm64
+	byBits    string // the architecture that a word such as win32 or 64bit suggests
+	hasOthers bool   // a word is no system, architecture, ABI or number
+}
+
+// arch returns the architecture. Bits only decide if no processor is named: many projects call every Windows win32.
+func (w platformWords) arch() string {
+	if w.processor == "arm" && w.byBits == "amd64" {
+		return "arm64"
+	}
+	return cmp.Or(w.processor, w.byBits)
+}
+
+// wordsOf reads a lower-case text. If it names several systems or processors, the last wins, because earlier words are parts of
+// triples such as aarch64-apple-ios, or of names such as android-studio-linux.
+func wordsOf(text string) (w platformWords) {
 	before, hint := "", ""
 	for word := range strings.FieldsFuncSeq(text, isSeparator) {
 		if before != "" && (word == "64" || word == "32" || word == "bit") { // x86_64, linux-64, 64-bit
 			if _, a, ok := systemAndArch(before + word); ok && a != "" {
-				arch, before = a, ""
+				w.setArch(before+word, a)
+				before = ""
 				continue
 			}
 		}
 		before = word
 		switch s, a, known := systemAndArch(word); {
-		case system == "macos" && macs[word] != "":
-			arch = macs[word]
+		case w.system == "macos" && macs[word] != "":
+			w.processor = macs[word]
 		case abis[word]:
 			// An ABI can imply the system, as in "x86_64-gnu". This hint is used only if no other word names the system.
 			switch word {
@@ -146,14 +171,30 @@ func readWords(text string) (system, arch string, all bool) {
 			}
 		case isNumber(word): // a release: manylinux_2_28, macosx_11_0
 		case !known:
-			all = false
-		case s == "all" && system != "":
-			arch = "all"
+			w.hasOthers = true
+		case s == "all" && w.system != "":
+			w.processor = "all"
 		default:
-			system, arch = cmp.Or(s, system), cmp.Or(a, arch)
+			w.system = cmp.Or(s, w.system)
+			w.setArch(word, a)
 		}
 	}
-	return cmp.Or(system, hint), arch, all
+	w.system = cmp.Or(w.system, hint)
+	return w
+}
+
+// setArch notes the architecture of a word, which may be empty.
+func (w *platformWords) setArch(word, arch string) {
+	rest, hasBits := strings.CutSuffix(word, "32")
+	if !hasBits {
+		rest, hasBits = strings.CutSuffix(word, "64")
+	}
+
+	if strings.HasSuffix(word, "bit") || hasBits && (systems[rest] != "" || rest == "w") {
+		w.byBits = cmp.Or(arch, w.byBits)
+	} else {
+		w.processor = cmp.Or(arch, w.processor)
+	}
 }
 
 // namesPlatform reports whether any word of a text, in upper or lower case, is a system or an architecture.
@@ -182,6 +223,9 @@ func systemAndArch(word string) (system, arch string, known bool) {
 	}
 	if s, ok := systems[word]; ok {
 		return s, "", true
+	}
+	if a := windowsBuilds[word]; a != "" {
+		return "windows", a, true
 	}
 	if word == "" || !isDigit(word[len(word)-1]) && !strings.HasSuffix(word, "arm") {
 		return "", "", false

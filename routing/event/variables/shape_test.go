@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -249,5 +251,33 @@ func TestReadFileNames(t *testing.T) {
 	}
 	if platform, _ := NormalizePlatform("MINGW64_NT-10.0"); platform != "windows" {
 		t.Errorf("Git Bash reports %q, want windows", platform)
+	}
+}
+
+func TestASpelledOutProcessorDecidesAndIsNoPartOfTheVersion(t *testing.T) {
+	for path, want := range map[string]string{
+		"/Rocket.Cli.win-x64.1.2.3.zip":         "1.2.3 amd64",
+		"/Rocket.Cli.win-x86.1.2.3.zip":         "1.2.3 386",
+		"/Rocket.Cli.linux-arm64.1.2.3.zip":     "1.2.3 arm64",
+		"/rocket.x86_64.1.2.3.tar.gz":           "1.2.3 amd64",
+		"/Rocket.ARM64.20260614.7z":             "20260614 arm64",
+		"/rocket-1.2.3-386.tar.gz":              "1.2.3 386",
+		"/rocket-1.2.3-386.tgz":                 "1.2.3 386",
+		"/rocket-1.2.386.tar.gz":                "1.2.386 ",
+		"/rocket-1.2.3-x64-win32.zip":           "1.2.3 amd64",
+		"/rocket-1.2.3-arm64-win64.exe":         "1.2.3 arm64",
+		"/rocket-1.2.3-i686-w64-mingw32.zip":    "1.2.3 386",
+		"/rocket_1.2.3_Windows_arm64_64bit.zip": "1.2.3 arm64",
+		"/rocket-1.2.3-linux-arm-64bit.zip":     "1.2.3 arm64",
+		"/arm64/rocket-1.2.3-win32.zip":         "1.2.3 arm64",
+		"/rocket-1.2.3-win32.zip":               "1.2.3 386",
+		"/rocket-1.2.3-w64.zip":                 "1.2.3 amd64",
+	} {
+		var set Set
+		var e event.Event
+		if set.ReadFileName(&e, path); e.Version == "" {
+			set.ReadShape(&e, path)
+		}
+		assert.Equal(t, want, e.Version+" "+e.Arch, path)
 	}
 }
