@@ -157,6 +157,9 @@ func wordsOf(text string) (w platformWords) {
 				continue
 			}
 		}
+		if before == "x86" && word == "64bit" {
+			word = "x64"
+		}
 		before = word
 		switch s, a, known := systemAndArch(word); {
 		case w.system == "macos" && macs[word] != "":

@@ -271,6 +271,7 @@ func TestASpelledOutProcessorDecidesAndIsNoPartOfTheVersion(t *testing.T) {
 		"/rocket-1.2.3-linux-arm-64bit.zip":     "1.2.3 arm64",
 		"/arm64/rocket-1.2.3-win32.zip":         "1.2.3 arm64",
 		"/rocket-1.2.3-win32.zip":               "1.2.3 386",
+		"/rocket-1.2.3-windows-x86-64bit.msi":   "1.2.3 amd64",
 		"/rocket-1.2.3-w64.zip":                 "1.2.3 amd64",
 	} {
 		var set Set
