@@ -110,6 +110,7 @@ type Analytics struct {
 	// store is nil if the node has none. Then reports, sql and exports ask another node, or return
 	// errors.
 	store    *store.Store
+	database string // the store's [archive.DatabaseID]
 	archiver archiver
 	triggers *archiveTriggers // nil without a store
 	reports  peers.Reports
@@ -199,6 +200,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	if err != nil {
 		return nil, err
 	}
+	a.database = database
 	a.retention = a.openRetention(&o, storeDir)
 	managed.Retention = a.retention
 	var storeFault func(step string) error
@@ -298,6 +300,9 @@ func (a *Analytics) SQL() peers.Statements { return a.sql }
 // Exports writes exports from the store that answers [Analytics.Reports]. Without a store or a cluster, they fail with
 // exports.ErrDisabled.
 func (a *Analytics) Exports() peers.Exports { return a.exports }
+
+// DatabaseID returns the [archive.DatabaseID] of the node's store, or "" if it has none.
+func (a *Analytics) DatabaseID() string { return a.database }
 
 // Subscribe returns events as they are stored, about a second after their requests. A reader that
 // doesn't keep up misses events. The channel is closed by cancel, which may be called more than

@@ -40,6 +40,14 @@ func (c *Cluster) endCreation() error {
 	return durable.Remove(c.creatingPath())
 }
 
+// pausedFileName marks a data directory for [CreatePaused].
+const pausedFileName = "create-paused"
+
+// CreatePaused makes a cluster that is created in a data directory begin with [catalog.Setup.Paused].
+func CreatePaused(dir string) error {
+	return durable.WriteFile(filepath.Join(dir, pausedFileName), nil)
+}
+
 // aloneTimeout limits how long a single-node cluster may take to update its catalog at startup.
 const aloneTimeout = 30 * time.Second
 
@@ -89,6 +97,11 @@ func (c *Cluster) clusterRecordOps(view *catalog.View) []catalog.Op {
 
 	if view.Count(catalog.KindDataKey) == 0 { // in a running cluster, maintainDataKeys creates a missing data key
 		ops = append(ops, catalog.Op{DataKey: c.sealer.NewDataKey(), IfVersion: new(uint64)})
+	}
+	if exists(filepath.Join(c.opts.Dir, pausedFileName)) {
+		setup := view.Setup()
+		setup.Paused = true
+		ops = append(ops, setup.Op())
 	}
 	return ops
 }

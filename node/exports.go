@@ -36,6 +36,7 @@ func (n *storageLayer) newExport(events *analytics.Analytics) (*archive.Export, 
 		Owners:    n.owners,
 		Ownership: n.ownership,
 		Cluster:   n.exportingCluster,
+		Database:  events.DatabaseID(),
 		OnResult:  func(err error) { n.exportErr.Store(&err) },
 
 		Dir:        filepath.Join(n.settings.DataDir, "export"),

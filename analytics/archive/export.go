@@ -45,7 +45,9 @@ type ExportOptions struct {
 	Ownership func() map[string]string
 	// Cluster returns the ID of the exporting cluster and when it was created. If it is nil, no other cluster has exported here.
 	Cluster func() (id string, created time.Time)
-	Format  exports.Format
+	// Database is the [DatabaseID] of this node's store, or "" if it has none.
+	Database string
+	Format   exports.Format
 	// Complete returns a replacement for Exports that contains all past events. It returns an error while some events are
 	// unavailable, for example while a store catches up, and nothing is exported then. The exception is [ErrAway], which comes
 	// with a usable replacement. If Complete is nil, all events are always available.

@@ -30,6 +30,7 @@ type KeptWithdrawal struct {
 // A package that only the later catalog has gets a [Deletion], so its withdrawals return when a file or a collection creates it again.
 func (v *View) WithWithdrawalsOf(later *View) (_ *View, kept []KeptWithdrawal) {
 	records := later.withdrawalRecords()
+	v.addToNamesakes(records)
 	merge := func(id string, stored []Withdrawal) []Withdrawal {
 		record := records[id]
 		if record == nil {
@@ -75,6 +76,24 @@ func (v *View) WithWithdrawalsOf(later *View) (_ *View, kept []KeptWithdrawal) {
 		return obj
 	})
 	return next, kept
+}
+
+// addToNamesakes moves the records of packages that v has never had to its packages of the same name, which serve their URLs.
+func (v *View) addToNamesakes(records map[string]*Deletion) {
+	for _, id := range slices.Sorted(maps.Keys(records)) {
+		record := *records[id]
+		namesake := v.PackageByName(record.Owner, record.Type, record.Name)
+		if namesake == nil || v.Package(id) != nil || get[Deletion](v, byID, id) != nil {
+			continue
+		}
+
+		if own := records[namesake.ID]; own != nil {
+			merged, _ := mergeWithdrawals(own.Kept.Withdrawn, record.Kept.Withdrawn)
+			record.Kept = &Kept{Withdrawn: merged}
+		}
+		records[namesake.ID] = &record
+		delete(records, id)
+	}
 }
 
 // withdrawalRecords returns the packages with withdrawals in force by ID, each as if it were deleted.

@@ -201,6 +201,9 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 	case len(r.Decisions) > 0:
 		note("changes after %s are undone, except these. To undo them too, as after a theft, restore again with --discard-decisions\n  %s",
 			made, strings.Join(r.Decisions, "\n  "))
+		if !r.KnowsLater {
+			note("what was stopped after the last restore is undone: withdraw versions, revoke tokens and disable users again if you did so since then")
+		}
 	case r.KnowsLater:
 		note("changes after %s are undone", made)
 	default:
@@ -224,6 +227,9 @@ func (c *restoreCommand) describeStatisticsAlone(w io.Writer, r *restore.Result)
 		return
 	}
 	fmt.Fprintf(w, "restored only the statistics. Reports need the catalog that has their packages, so restore a backup file, too: tallygate restore FILE --data-dir %s\n", c.DataDir)
+	if !c.Resume && !c.StatisticsOnly {
+		fmt.Fprintln(w, "if you start the node without one, it is a paused copy until you run `tallygate safeguards resume`")
+	}
 }
 
 // startCommand returns the command that starts the restored node.

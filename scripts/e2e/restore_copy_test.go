@@ -82,3 +82,33 @@ packages: [{owner: wind, name: kite, type: file, domains: [get.wind.test], incom
 		return nil
 	})
 }
+
+func TestTheExportKeepsTheRowsOfALostDatabase(t *testing.T) {
+	t.Parallel()
+	export := t.TempDir()
+	awaitFile := func(pattern ...string) {
+		harness.WaitFor(t, filepath.Join(pattern...), func() error {
+			if names, _ := filepath.Glob(filepath.Join(export, filepath.Join(pattern...), "owner=wind", "*", "events.parquet")); len(names) == 0 {
+				return errors.New("no such file")
+			}
+			return nil
+		})
+	}
+
+	n := harness.StartNode(t)
+	n.Apply(`
+organizations: [{name: wind}]
+packages: [{owner: wind, name: kite, type: file, domains: [get.wind.test], incoming_path: "/dl/{version}", outgoing_url: "https://origin.example/{version}"}]
+`)
+	n.Get("GET", "get.wind.test", "/dl/1.0")
+	n.AwaitEvents()
+	n.Stop()
+	options := harness.NodeOptions{Dir: n.Dir, Args: []string{"--export-to", export}}
+	n = harness.StartNodeWith(t, options)
+	awaitFile("_recent")
+	n.Stop()
+
+	require.NoError(t, errors.Join(os.RemoveAll(filepath.Join(n.Dir, "analytics")), os.RemoveAll(filepath.Join(n.Dir, "spool"))))
+	harness.StartNodeWith(t, options)
+	awaitFile("_set-aside", "*")
+}

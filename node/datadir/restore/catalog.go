@@ -3,6 +3,7 @@ package restore
 import (
 	"time"
 
+	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/safeguard"
@@ -23,7 +24,6 @@ func (r *run) onCatalog(view *catalog.View, sealer *keys.Sealer, nodeID string) 
 	}
 
 	if r.later != nil {
-		r.result.KnowsLater = true
 		view, r.result.Decisions = keepDecisions(view, r.later, time.Now())
 	}
 	if r.Resume {
@@ -33,6 +33,14 @@ func (r *run) onCatalog(view *catalog.View, sealer *keys.Sealer, nodeID string) 
 		}
 	}
 	return withPause(view, !r.Resume)
+}
+
+// pauseNewCluster pauses the cluster that a node will create after the restore of an archive that has no catalog.
+func (r *run) pauseNewCluster() error {
+	if r.backup.StatisticsOnly || r.Resume || r.former.Version() > 0 {
+		return nil
+	}
+	return cluster.CreatePaused(r.Dir)
 }
 
 // withPause returns a catalog with a value for [catalog.Setup.Paused].

@@ -3,6 +3,7 @@ package restore
 import (
 	"fmt"
 	"iter"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -15,14 +16,16 @@ import (
 // a revoked token, a user's access. The data directory's catalog still has these decisions.
 
 // laterCatalog returns the latest readable catalog in the data directory that descends from the backup's, or nil. After a restore
-// of an older backup, that is one which the restore has replaced.
-func (r *run) laterCatalog() *catalog.View {
+// of an older backup, that is one which the restore has replaced. It lacks what was decided since, so isCurrent is false.
+func (r *run) laterCatalog() (_ *catalog.View, isCurrent bool) {
+	isCurrent = true
 	for view, err := range cluster.StoredCatalogs(r.Dir) {
 		if err == nil && view.DescendsFrom(r.restoredCatalog()) {
-			return view
+			return view, isCurrent
 		}
+		isCurrent = false
 	}
-	return nil
+	return nil, false
 }
 
 // decisions adds the decisions of a later catalog to a restored one.
@@ -91,6 +94,10 @@ func (d *decisions) keepAccount(user *catalog.User) {
 		changed.Password = laterLogin.Password
 		d.keep(catalog.Op{Login: changed}, "the earlier password of "+user.Name+" stays invalid")
 	}
+	if changed := login(); laterLogin != nil && changed.Identity != nil && !reflect.DeepEqual(changed.Identity, laterLogin.Identity) {
+		changed.Identity = laterLogin.Identity
+		d.keep(catalog.Op{Login: changed}, "the earlier single sign-on account of "+user.Name+" stays unlinked")
+	}
 	if later != nil && user.Operator && !later.Operator {
 		demoted := *user
 		demoted.Operator = false
@@ -147,7 +154,13 @@ func (d *decisions) keepShares(owner string) {
 
 func (d *decisions) keepEventTokens(p *catalog.Package) {
 	later := d.later.Package(p.ID)
-	if p.Events == nil || later == nil || later.Events == nil || !later.Events.Restricted {
+	if p.Events == nil || len(p.Events.TokenHashes) == 0 {
+		return
+	}
+	if later == nil && d.changedEvents(p) {
+		d.notes = append(d.notes, "not kept, so repeat it if you can: a change to the tokens for the events of "+nameOf(p)+" (it was deleted with them)")
+	}
+	if later == nil || later.Events == nil || !later.Events.Restricted {
 		return
 	}
 
@@ -157,6 +170,16 @@ func (d *decisions) keepEventTokens(p *catalog.Package) {
 		changed.Events = later.Events // with the tokens that have replaced them
 		d.keep(catalog.Op{Package: &changed}, "the earlier tokens for the events of "+nameOf(p)+" stay revoked")
 	}
+}
+
+// changedEvents reports whether the later catalog has changed the settings for the events of a restored package.
+func (d *decisions) changedEvents(p *catalog.Package) bool {
+	for e := range d.later.AuditAfter(0) {
+		if e.ID == p.ID && e.Version > p.Version && strings.Contains(e.After, `"events":`) {
+			return true
+		}
+	}
+	return false
 }
 
 // keepEnded deletes an object that the later catalog lacks, unless it went with one of the parents. Their IDs may be empty.
@@ -207,14 +230,15 @@ func (d *decisions) keep(op catalog.Op, note string) {
 	d.notes = append(d.notes, note)
 }
 
-// leftWithout says what a change leaves without an operator or an owner who can sign in, or returns "". An organization that has
-// no such owner in the later catalog either doesn't count.
+// leftWithout says what a change leaves without an operator or an owner who can sign in, or returns "". An organization that
+// exists in the later catalog without such an owner doesn't count.
 func (d *decisions) leftWithout(before, after *catalog.View) string {
 	if hasOperator(before) && !hasOperator(after) {
 		return "no operator would be left"
 	}
 	for org := range after.Organizations() {
-		if hasOwner(before, org.ID) && !hasOwner(after, org.ID) && hasOwner(d.later, org.ID) {
+		lacksOwnerLater := d.later.OrganizationByID(org.ID) != nil && !hasOwner(d.later, org.ID)
+		if hasOwner(before, org.ID) && !hasOwner(after, org.ID) && !lacksOwnerLater {
 			return org.Name + " would have no owner"
 		}
 	}

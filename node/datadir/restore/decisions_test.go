@@ -85,25 +85,31 @@ func stoppedIn(view *catalog.View) (stopped []string) {
 
 func TestARestoreKeepsWhatWasStopped(t *testing.T) {
 	mistake, token, link := deletion(catalog.KindPackage, "kite"), deletion(catalog.KindToken, "job"), deletion(catalog.KindShare, "link")
+	renamed, namesake := image("kite"), image("kite", "1.0")
+	renamed.Package.Name, namesake.Package.ID = "old", "new-kite"
 	for name, c := range map[string]struct {
 		later         []catalog.Op
 		want, notKept string
 	}{
-		"nothing":                   {},
-		"a withdrawal":              {later: []catalog.Op{image("kite", "1.0")}, want: "1.0"},
-		"one of a new package":      {later: []catalog.Op{image("sail", "2.0")}, want: "sail"},
-		"a token and a link":        {later: []catalog.Op{token, link}, want: "link token"},
-		"a disabled user":           {later: []catalog.Op{disabled("bo")}, want: "account"},
-		"a removed member":          {later: []catalog.Op{deletion(catalog.KindMembership, "wind-bo")}, want: "admin"},
-		"a lower role":              {later: []catalog.Op{member("bo", catalog.RoleMember)}, want: "admin"},
-		"a deleted user":            {later: []catalog.Op{deletion(catalog.KindUser, "bo")}, want: "account admin token"},
-		"a deleted package":         {later: []catalog.Op{mistake}},
-		"a deleted organization":    {later: []catalog.Op{mistake, deletion(catalog.KindOrganization, "wind")}},
-		"decisions before a delete": {later: []catalog.Op{image("kite", "1.0"), token, mistake}, want: "1.0 token"},
+		"nothing":                    {},
+		"a withdrawal":               {later: []catalog.Op{image("kite", "1.0")}, want: "1.0"},
+		"one of a new package":       {later: []catalog.Op{image("sail", "2.0")}, want: "sail"},
+		"a token and a link":         {later: []catalog.Op{token, link}, want: "link token"},
+		"a disabled user":            {later: []catalog.Op{disabled("bo")}, want: "account"},
+		"a removed member":           {later: []catalog.Op{deletion(catalog.KindMembership, "wind-bo")}, want: "admin"},
+		"a lower role":               {later: []catalog.Op{member("bo", catalog.RoleMember)}, want: "admin"},
+		"a deleted user":             {later: []catalog.Op{deletion(catalog.KindUser, "bo")}, want: "account admin token"},
+		"a deleted package":          {later: []catalog.Op{mistake}},
+		"a deleted organization":     {later: []catalog.Op{mistake, deletion(catalog.KindOrganization, "wind")}},
+		"decisions before a delete":  {later: []catalog.Op{image("kite", "1.0"), token, mistake}, want: "1.0 token"},
+		"a withdrawal of a namesake": {later: []catalog.Op{renamed, mistake, namesake}, want: "1.0"},
 
 		"the only operator": {later: []catalog.Op{user("next", true), disabled("root")}, notKept: "no operator"},
 		"the only owner":    {later: []catalog.Op{member("bo", catalog.RoleOwner), deletion(catalog.KindMembership, "wind-ana")}, notKept: "owner"},
-		"a disabled owner":  {later: []catalog.Op{member("bo", catalog.RoleOwner), disabled("ana")}, notKept: "wind would have no owner"},
+		"the owner of a deleted organization": {
+			later: []catalog.Op{member("bo", catalog.RoleOwner), disabled("ana"), mistake, deletion(catalog.KindOrganization, "wind")}, notKept: "no owner",
+		},
+		"a disabled owner": {later: []catalog.Op{member("bo", catalog.RoleOwner), disabled("ana")}, notKept: "wind would have no owner"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			backup := lastNight(t)

@@ -48,7 +48,7 @@ type Result struct {
 	Corrections []string // notes for the operator on what became of the directory's erasures and exclusions
 	Histories   []string // notes for the operator on which package histories were joined, and which stay apart
 	Decisions   []string // notes for the operator on the later decisions that were kept
-	KnowsLater  bool     // the directory had a later state of the backup's catalog, and its decisions were kept
+	KnowsLater  bool     // the directory's current catalog was a later state of the backup's, and its decisions were kept
 	HasSalt     bool     // this month's visitors will be recognized
 	HasStore    bool     // the directory has statistics, from the backup or from before
 	Merged      bool     // the directory's earlier statistics were merged in
@@ -188,7 +188,7 @@ func (r *run) restore(ctx context.Context) (err error) {
 		r.noteEndedExclusions()
 	}
 	if withCatalog && !r.DiscardDecisions {
-		r.later = r.laterCatalog()
+		r.later, r.result.KnowsLater = r.laterCatalog()
 	}
 	erasing, err := r.findErasures()
 	if err != nil {
@@ -217,7 +217,7 @@ func (r *run) restore(ctx context.Context) (err error) {
 		return fmt.Errorf("save the retention: %w", err)
 	}
 	if !withCatalog {
-		return r.installStatistics()
+		return errors.Join(r.pauseNewCluster(), r.installStatistics())
 	}
 	if err := r.installAll(); err != nil {
 		return err

@@ -18,11 +18,11 @@ import (
 
 const (
 	maxBuildLists = 1000 // images whose later builds are cached
-	maxBuilds     = 32   // tags of one image whose digests are requested
+	maxBuilds     = 64   // tags of one image whose digests are requested
 
 	// A job pushes the tags of a build within minutes, in any order. So the list is read each minute while a tag's image is new.
 	pushTime        = 15 * time.Minute
-	settledBuildTTL = 6 * time.Hour
+	settledBuildTTL = 10 * time.Minute
 )
 
 // buildsKey identifies an image's registry and its withdrawals.

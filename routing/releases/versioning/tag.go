@@ -131,7 +131,8 @@ func CutTag(tag, version string) (before, after string, ok bool) {
 		}
 
 		after = rest[len(version):]
-		endsWord := after == "" || isSeparator(rune(after[0]))
+		isVariantOfName := len(after) > 1 && after[0] == '.' && !isDigit(after[1]) && version != "" && !isDigit(version[0]) // RELEASE.2026-01-02.fips
+		endsWord := after == "" || isSeparator(rune(after[0])) || isVariantOfName
 		followsOtherVersion := i > 0 && BeginsWithVersion(tag)
 		continues := len(extract(rest, beforeVariant)) > len(version)
 		if endsWord && !followsOtherVersion && !continues {

@@ -49,9 +49,14 @@ type UnknownError struct {
 	Version    string
 	Nearest    []string
 	Unanswered []string // see [Plan.Unanswered]
+	MayMove    bool     // it is an image's tag that names no build, such as stable
 }
 
 func (e *UnknownError) Error() string {
+	if e.MayMove {
+		return fmt.Sprintf("A tag such as %.80q moves from image to image, so it can't be withdrawn. Withdraw the version that it has.", e.Version)
+	}
+
 	known := "No version of this package is known."
 	if len(e.Nearest) > 0 {
 		known = "The nearest are " + strings.Join(e.Nearest, ", ") + "."
@@ -171,6 +176,7 @@ func (p *Plan) checkKnown(pkg *catalog.Package, known []Release, version string)
 	}
 
 	e := &UnknownError{Version: version, Unanswered: p.Unanswered}
+	e.MayMove = pkg.Type == catalog.Docker && catalog.IsVersionName(bare) && !strings.ContainsAny(bare, digits)
 	i, _ := slices.BinarySearchFunc(known, Release{Version: bare}, orderOf(pkg, known))
 	for _, r := range known[max(0, i-2):min(len(known), i+2)] {
 		e.Nearest = append(e.Nearest, r.Version)
@@ -238,7 +244,7 @@ func (v versions) withOthers(p *catalog.Package, downloads ...map[string]int64) 
 	}
 	for _, version := range others {
 		if p.Type == catalog.Docker && !namesBuild(version) {
-			version = versioning.OfTag(version)
+			version = versioning.OfTag(catalog.BareVersion(version))
 		}
 		if catalog.IsVersionName(version) {
 			v.add(version, time.Time{})

@@ -95,7 +95,7 @@ func (w *writer) withdrawn(r *table.Rule, m match, whole *catalog.Withdrawal) (l
 
 // withBuilds returns an expression for a variable that has a version or one of its builds.
 func withBuilds(version string) string {
-	if !strings.Contains(version, ".") {
+	if isYear := len(version) == len("2026") && strings.Trim(version, "0123456789") == ""; isYear {
 		return versionExpr(version) // 2026-12-30 isn't a build of 2026
 	}
 	return versionExpr(version) + "(?:" + escapedSuffix + "[^?/&]*)?"
