@@ -83,9 +83,11 @@ func TestAVisitOfAPageIsNoDownload(t *testing.T) {
 		"/manual": event.Visit, "/guide": event.Visit, "/get": event.Visit, "/manual?utm_source=acme.sh": event.Visit,
 		"/docs/v1.2.0/getting-started": event.Visit, "/blog/rocket-1.2-is-out": event.Visit, "/docs/1.2.x": event.Visit,
 		"/help/running-on-windows": event.Visit, "/help/running-on-linux-arm64": event.Visit, "/install/linux-arm64": event.Visit,
+		"/manual?ref=bun.sh&q=arm": event.Visit, "/blog/rocket-1.2.0.beta1": event.Visit, "/profile/rocket.dev": event.Visit,
 
 		"/store": "", "/mac": "", "/for/linux": "", "/get?file=rocket.zip": "", "/get?os=windows": "",
 		"/1.2.0/tool-linux-amd64": "", "/1.2.0/rocket-macos": "", "/1.2.0/linux/amd64/rocket": "", "/rocket-1.2.7z": "", "/1.2/manual.pdf": "",
+		"/1.2/rocket.dmg/download": "", "/get?file=model.onnx": "", "/rocket-1.2.7z.001": "", "/1.2/rocketctl-linux": "", "/1.2/linux/amd64/rocketd": "",
 	} {
 		assert.Equal(t, want, g.eventOf(t, path, navigation...).Uncounted, path)
 	}

@@ -30,7 +30,7 @@ const (
 	maxKnown   = 4096
 
 	presentFor = 10 * time.Minute
-	missingFor = time.Minute // how long an answer stands in for a new one while the host's limit is nearly used up
+	missingFor = 2 * time.Second // how long an answer stands in for a new one while the host's limit is nearly used up
 )
 
 // Files finds out whether files are missing. It is safe for concurrent use.

@@ -62,6 +62,26 @@ func TestAFileCountsAsSoonAsItIsUploaded(t *testing.T) {
 	assert.False(t, isMissing(files, "/rocket.tgz"))
 }
 
+func TestAnOldAnswerDiscardsNoDownloadsWhileTheLimitIsUsedUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var isUploaded atomic.Bool
+		files := missing.New(routingtest.Transport(func(w http.ResponseWriter, r *http.Request) {
+			if !isUploaded.Load() {
+				http.NotFound(w, r)
+			}
+		}))
+		for i := range 100 {
+			isMissing(files, "/"+strconv.Itoa(i))
+		}
+
+		isUploaded.Store(true)
+		time.Sleep(2 * time.Second)
+		for i := range 100 {
+			assert.False(t, isMissing(files, "/"+strconv.Itoa(i)), i)
+		}
+	})
+}
+
 func TestRequestsToAHostAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h host

@@ -74,6 +74,7 @@ func decode(from maxminddb.Result) (Result, error) {
 		Domain:       strings.ToLower(d.text(domainPaths)),
 		UserType:     strings.ToLower(d.text(userTypePaths)),
 	}
+	r.IsProvider = r.IsProvider || r.Domain != "" && strings.EqualFold(r.Domain, d.text(holderDomainPaths))
 	if !r.Customer {
 		r.Domain = cmp.Or(r.Domain, strings.ToLower(d.text(holderDomainPaths)))
 		r.UserType = cmp.Or(r.UserType, strings.ToLower(d.text(holderTypePaths)))

@@ -41,7 +41,7 @@ type Result struct {
 	Organization string // the organization that uses the network, or else the one that announces it
 	Customer     bool   // Organization uses the network, but doesn't announce it
 	Domain       string // the organization's domain
-	IsProvider   bool   // the database also names Organization as the internet provider
+	IsProvider   bool   // the database names Organization as the internet provider too, or gives it the network's domain
 	UserType     string // as the database writes it: "hosting", "residential", …
 }
 

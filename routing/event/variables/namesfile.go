@@ -2,6 +2,8 @@ package variables
 
 import (
 	"net/url"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/routing/event"
@@ -16,9 +18,10 @@ func NamesFile(escapedPath, packageName string) bool {
 		return false
 	}
 
+	escapedPath = strings.TrimSuffix(escapedPath, "/download") // as at SourceForge
 	n := readName(escapedPath)
 	switch {
-	case isOfRelease(escapedPath), event.IsPackage(n.whole):
+	case isOfRelease(escapedPath), event.IsPackage(strings.TrimRight(n.whole, ".0123456789")): // also a part, such as .7z.001
 		return true
 	case n.hasFormat():
 		return !n.isHTML()
@@ -26,41 +29,48 @@ func NamesFile(escapedPath, packageName string) bool {
 	return namesProgram(strings.ToLower(escapedPath), n.whole, strings.ToLower(packageName))
 }
 
-// hasFormat reports whether the text after the last dot is a real extension, unlike that of rocket-1.2-is-out or 1.2.x.
+// hasFormat reports whether the text after the last dot is a real extension, unlike that of rocket-1.2-is-out, 1.2.x or rocket.dev.
 func (n fileName) hasFormat() bool {
-	continuesVersion := n.stem != "" && isDigit(n.stem[len(n.stem)-1]) && (n.extension == "x" || startsWithNumber(n.extension))
-	return n.extension != "" && !continuesVersion && !strings.ContainsAny(n.extension, "-_%+")
+	isPartOfVersion := n.extension == "x" || startsWithNumber(n.extension) || slices.Contains(PreReleaseWords, strings.TrimRight(n.extension, "0123456789"))
+	continuesVersion := n.stem != "" && isDigit(n.stem[len(n.stem)-1]) && isPartOfVersion
+	return n.extension != "" && !continuesVersion && !domainEndings[n.extension] && !strings.ContainsAny(n.extension, "-_%+")
 }
 
-// namesProgram reports whether a lower-case path without an extension is that of a program: /rocket-linux-amd64, or for the package
-// rocket, /rocket-linux and /linux/amd64/rocket.
+var (
+	domainEndings = setOf("com org net dev io social")
+
+	// fileParameters and platformParameters are the names of parameters by which download pages select a file.
+	fileParameters     = setOf("file filename file_name f path obj object asset artifact download")
+	platformParameters = setOf("os platform system arch architecture target")
+)
+
+// namesProgram reports whether a lower-case path without an extension is that of a program: /tool-linux-amd64, or for the package
+// rocket, /rocketctl-linux and /linux/amd64/rocketd.
 func namesProgram(escapedPath, name, packageName string) bool {
+	if strings.Contains(name, "-on-") { // running-on-linux-arm64
+		return false
+	}
+
 	system, arch, onlyPlatform := readWords(name)
 	if system != "" && arch != "" {
-		return !onlyPlatform && !strings.Contains(name, "-on-") // running-on-linux-arm64
+		return !onlyPlatform
 	}
 
 	firstWord, _, _ := strings.Cut(packageName, "-")
-	rest, isOwn := strings.CutPrefix(name, packageName)
-	if !isOwn {
-		rest, isOwn = strings.CutPrefix(name, firstWord)
-	}
-	_, _, onlyPlatformFollows := readWords(rest)
-	return isOwn && onlyPlatformFollows && hasPlatform(escapedPath)
+	endsInPlatform := hasPlatform(name[strings.LastIndexFunc(name, isSeparator)+1:])
+	folderSystem, folderArch, _ := readWords(path.Dir(escapedPath))
+	isInFolderOfBuild := folderSystem != "" && (folderArch != "" || name == packageName)
+	return strings.HasPrefix(name, firstWord) && (endsInPlatform || isInFolderOfBuild)
 }
 
-// QueryNamesFile reports whether a parameter of a query is a file's name, or selects a build by its platform. Other values with
-// a dot are often domains, so only known extensions count.
+// QueryNamesFile reports whether a parameter of a query is a file's name, or selects a build by its platform. Visitors bring
+// parameters such as ref=bun.sh, so a value alone decides only if it is a package or an archive.
 func QueryNamesFile(query string) bool {
 	values, _ := url.ParseQuery(query) // it returns the parameters that are valid
 	for name, list := range values {
-		value := lower(list[0])
-		n := readName(list[0])
-
-		_, _, isPlatform := readPlatform(value)
-		selectsBuild := isPlatform && hasPlatform(value)
-		isFile := event.IsPackage(n.whole) || programs[n.extension] || scripts[n.extension] || dataSets[n.extension] || n.extension == "pdf"
-		if (selectsBuild || isFile) && !strings.HasPrefix(name, "utm_") {
+		name, n := lower(name), readName(list[0])
+		isFile := event.IsPackage(n.whole) || fileParameters[name] && n.hasFormat() && !n.isHTML()
+		if isFile || platformParameters[name] && list[0] != "" {
 			return true
 		}
 	}

@@ -134,16 +134,12 @@ type platformWords struct {
 	system    string
 	processor string // spelled out, as in x64 or arm64
 	byBits    string // the architecture that a word such as win32 or 64bit suggests
+	isBareARM bool   // processor comes from the word "arm" alone
 	hasOthers bool   // a word is no system, architecture, ABI or number
 }
 
 // arch returns the architecture. Bits only decide if no processor is named: many projects call every Windows win32.
-func (w platformWords) arch() string {
-	if w.processor == "arm" && w.byBits == "amd64" {
-		return "arm64"
-	}
-	return cmp.Or(w.processor, w.byBits)
-}
+func (w platformWords) arch() string { return cmp.Or(w.processor, w.byBits) }
 
 // wordsOf reads a lower-case text. If it names several systems or processors, the last wins, because earlier words are parts of
 // triples such as aarch64-apple-ios, or of names such as android-studio-linux.
@@ -152,16 +148,15 @@ func wordsOf(text string) (w platformWords) {
 	for word := range strings.FieldsFuncSeq(text, isSeparator) {
 		if before != "" && (word == "64" || word == "32" || word == "bit") { // x86_64, linux-64, 64-bit
 			if _, a, ok := systemAndArch(before + word); ok && a != "" {
-				w.setArch(before+word, a)
+				w.setArch("", before+word, a)
 				before = ""
 				continue
 			}
 		}
-		if before == "x86" && word == "64bit" {
-			word = "x64"
-		}
+		previous := before
 		before = word
 		switch s, a, known := systemAndArch(word); {
+		case previous == "mingw" && word == "w64": // the name of a compiler
 		case w.system == "macos" && macs[word] != "":
 			w.processor = macs[word]
 		case abis[word]:
@@ -179,25 +174,38 @@ func wordsOf(text string) (w platformWords) {
 			w.processor = "all"
 		default:
 			w.system = cmp.Or(s, w.system)
-			w.setArch(word, a)
+			w.setArch(previous, word, a)
 		}
 	}
 	w.system = cmp.Or(w.system, hint)
 	return w
 }
 
-// setArch notes the architecture of a word, which may be empty.
-func (w *platformWords) setArch(word, arch string) {
+// setArch notes the architecture of a word, which may be empty. previous is the word before it.
+func (w *platformWords) setArch(previous, word, arch string) {
+	switch {
+	case word == "arm" && statesBits(previous) && w.byBits == "amd64":
+		w.processor = "arm64"
+	case !statesBits(word):
+		w.processor, w.isBareARM = cmp.Or(arch, w.processor), word == "arm" || arch == "" && w.isBareARM
+	case previous == "arm" && arch == "amd64":
+		w.processor = "arm64"
+	case previous == "x86" && word == "64bit":
+		w.processor = "amd64"
+	case previous != "arm" && w.isBareARM: // gcc-arm-none-eabi-win32 is a tool for ARM that runs on another processor
+		w.processor, w.byBits, w.isBareARM = "", arch, false
+	default:
+		w.byBits = cmp.Or(arch, w.byBits)
+	}
+}
+
+// statesBits reports whether a word has a number of bits in place of a processor, as win32, w64 and 64bit do.
+func statesBits(word string) bool {
 	rest, hasBits := strings.CutSuffix(word, "32")
 	if !hasBits {
 		rest, hasBits = strings.CutSuffix(word, "64")
 	}
-
-	if strings.HasSuffix(word, "bit") || hasBits && (systems[rest] != "" || rest == "w") {
-		w.byBits = cmp.Or(arch, w.byBits)
-	} else {
-		w.processor = cmp.Or(arch, w.processor)
-	}
+	return strings.HasSuffix(word, "bit") || hasBits && (systems[rest] != "" || rest == "w")
 }
 
 // namesPlatform reports whether any word of a text, in upper or lower case, is a system or an architecture.

@@ -272,6 +272,11 @@ func TestASpelledOutProcessorDecidesAndIsNoPartOfTheVersion(t *testing.T) {
 		"/arm64/rocket-1.2.3-win32.zip":         "1.2.3 arm64",
 		"/rocket-1.2.3-win32.zip":               "1.2.3 386",
 		"/rocket-1.2.3-windows-x86-64bit.msi":   "1.2.3 amd64",
+		"/rocket-1.2.3-arm-win32.zip":           "1.2.3 arm",
+		"/gcc-arm-none-eabi-10.3-win32.zip":     "10.3 386",
+		"/gcc-arm-11.2-linux64.tar.xz":          "11.2 amd64",
+		"/x86/rocket-1.2-win64.zip":             "1.2 amd64",
+		"/mingw-w64-v11.0.1.tar.bz2":            "11.0.1 ",
 		"/rocket-1.2.3-w64.zip":                 "1.2.3 amd64",
 	} {
 		var set Set
