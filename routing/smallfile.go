@@ -80,7 +80,7 @@ type fileSource struct {
 const maxFileWait = 25 * time.Second
 
 // findSmallFile tries a route's origins in order and returns the first file it gets. It ignores a refusal unless that comes from
-// the primary origin. If no origin answers, it falls back to a cached copy.
+// the primary origin, and doesn't ask an origin that is down while another is up. If no origin answers, it falls back to a cached copy.
 func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.File, fileSource, error) {
 	ctx, cancel := context.WithTimeout(rq.r.Context(), maxFileWait)
 	defer cancel()
@@ -92,8 +92,13 @@ func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.F
 	}
 	var failed []answer
 
-	for _, from := range g.sourcesOf(rq, preferred) {
-		file, err := g.opts.SmallFiles.Get(ctx, g.requestFor(rq, from))
+	sources := g.sourcesOf(rq, preferred)
+	isUp := func(s fileSource) bool { return g.isUp(&rq.match, s.location, s.host) }
+	for _, from := range sources {
+		q := g.requestFor(rq, from)
+		q.OnlyCached = len(sources) > 1 && !isUp(from) && slices.ContainsFunc(sources, isUp)
+
+		file, err := g.opts.SmallFiles.Get(ctx, q)
 		switch {
 		case err != nil:
 			failed = append(failed, answer{file, from, err})

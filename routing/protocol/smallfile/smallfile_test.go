@@ -94,7 +94,7 @@ func TestAnOriginThatHangsOnlyDelaysTheChosenFilesOfItsOwner(t *testing.T) {
 		for _, q := range []Request{numbered("bolt", 0), {Owner: "acme", URL: "https://other.test/install.sh"}} {
 			_, err := files.Get(t.Context(), q)
 			require.NoError(t, err, q.URL)
-			assert.EqualValues(t, maxShareFetches, hanging.Load(), "%s: fetches that hang", q.URL)
+			assert.EqualValues(t, maxShareAtHost, hanging.Load(), "%s: fetches that hang", q.URL)
 		}
 		clients.Wait()
 		time.Sleep(fetchTimeout)
@@ -253,5 +253,35 @@ func TestAnOriginGetsNoRequestBeforeItsRetryAfter(t *testing.T) {
 		if _, err := files.Get(t.Context(), numbered("orbit", 1)); requests.Load() != 3 {
 			t.Errorf("the pause has stopped another owner: %v", err)
 		}
+	})
+}
+
+func TestAHostThatHangsLeavesPlacesForOthersAndIsTheOnlyOneBlamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files := filesOf(func(_ http.ResponseWriter, r *http.Request) {
+			if r.URL.Host != "healthy.test" {
+				<-r.Context().Done()
+			}
+		})
+		get := func(host string, i int) error {
+			_, err := files.Get(t.Context(), Request{Owner: "acme", URL: fmt.Sprintf("https://%s/%d", host, i), Chosen: true})
+			return err
+		}
+		var clients sync.WaitGroup
+		flood := func(host string) {
+			for i := range 20 {
+				clients.Go(func() { assert.ErrorIs(t, get(host, i), origin.ErrSlow, host) })
+			}
+			synctest.Wait()
+		}
+
+		flood("hangs.test")
+		require.NoError(t, get("healthy.test", 1))
+
+		flood("hangs-too.test")
+		require.ErrorIs(t, get("healthy.test", 2), ErrBusy)
+
+		clients.Wait()
+		time.Sleep(fetchTimeout) // the fetches outlast their clients
 	})
 }
