@@ -21,6 +21,7 @@ type Notification struct {
 	Recipient string         `json:"recipient" doc:"E-mail address, or host of the webhook. The URL of a webhook is a secret and never returned"`
 	Confirmed bool           `json:"confirmed" doc:"False until the recipient has opened the link that an e-mail address gets first, and after a webhook has returned 410 Gone, until a test message arrives there"`
 	Problem   string         `json:"problem,omitempty" doc:"Why the last message was not delivered"`
+	Dropped   string         `json:"dropped,omitempty" doc:"Which message the recipient has refused in the last week, although it accepted a later one"`
 	CreatedAt Time           `json:"created_at"`
 
 	SigningKey string `json:"signing_key,omitempty" doc:"Only in the response to its creation: key to check the signatures of a webhook (Standard Webhooks)"`
@@ -45,6 +46,7 @@ func (a *API) notifications() {
 		return Notification{
 			ID: sub.ID, About: a.opts.Notifications.About(sub), PackageID: sub.PackageID, SegmentID: sub.SegmentID, Kinds: sub.Kinds,
 			Channel: sub.Channel, Recipient: sub.Recipient(), Confirmed: sub.Confirmed, Problem: sub.Problem, CreatedAt: Time(sub.CreatedAt),
+			Dropped: a.opts.Notifications.Dropped(sub),
 		}
 	}
 	register(a, operation{method: http.MethodGet, subject: ofUser, path: path, id: "getNotifications", summary: "List the caller's notifications", tag: tag, ours: true},

@@ -44,7 +44,7 @@ func (c *notificationsListCommand) Run(ctx context.Context, env *environment) er
 		return err
 	}
 	return list(c.output, env.stdout, page.Results, "ID,ABOUT,CHANNEL,RECIPIENT,KINDS,PROBLEM", func(n api.Notification) []any {
-		problem := cmp.Or(n.Problem, "-")
+		problem := cmp.Or(n.Problem, n.Dropped, "-")
 		if !n.Confirmed && n.Problem == "" {
 			problem = "not confirmed by the recipient"
 		}

@@ -68,6 +68,7 @@ type subscriptionRow struct {
 	About string
 	To    string // name of the channel
 	What  string // kinds of messages
+	Lost  string // see [notify.Service.Dropped]
 }
 
 var channelNames = map[notify.Channel]string{
@@ -166,7 +167,7 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 	}
 
 	for _, sub := range s.opts.Notify.Of(user.ID) {
-		row := subscriptionRow{Subscription: sub, About: s.opts.Notify.About(sub), To: channelNames[sub.Channel]}
+		row := subscriptionRow{Subscription: sub, About: s.opts.Notify.About(sub), To: channelNames[sub.Channel], Lost: s.opts.Notify.Dropped(sub)}
 		row.What = slicesx.Join(sub.Kinds, ", ", func(kind notify.Kind) string { return kindNames[kind] })
 		data.Rows = append(data.Rows, row)
 	}

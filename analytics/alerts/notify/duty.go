@@ -47,6 +47,8 @@ type progress struct {
 	isWaiting   bool    // the log already says that messages are held until the heartbeat is resumed
 	isSending   bool    // the outbox has an attempt whose result isn't recorded yet
 
+	pausesForContent bool // the last attempt was refused for its content, so other messages needn't wait
+
 	workingSince map[string]time.Time // when each failure ended, by its key in Subscription.Failing
 	firstSeen    map[string]time.Time // when each cluster problem was first seen, by Failure.Key
 }
@@ -69,7 +71,7 @@ func (p *progress) backOff(err error, now time.Time) {
 	if rejected, ok := errors.AsType[*statusError](err); ok {
 		wait = min(max(p.pause, rejected.wait), maxAge)
 	}
-	p.nextAttempt = now.Add(wait)
+	p.nextAttempt, p.pausesForContent = now.Add(wait), refusesContent(err)
 }
 
 // Run is the leader's duty. It sends all messages that are due until ctx ends.

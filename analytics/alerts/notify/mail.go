@@ -107,6 +107,9 @@ func (c *mailer) send(ctx context.Context, sub *Subscription, m Message, details
 		retry := login.takeRetry()
 		if !retry || ctx.Err() != nil {
 			c.method.Store(login.method)
+			if errors.Is(err, errTextRefused) {
+				return textRefusal{c.explain(err)}
+			}
 			return c.explain(err)
 		}
 	}
@@ -275,7 +278,12 @@ func (c *mailer) transmit(client *smtp.Client, msg *gomail.Msg, to string) error
 	if _, err := msg.WriteTo(data); err != nil {
 		return err
 	}
-	return data.Close()
+
+	err = data.Close()
+	if answer, ok := errors.AsType[*textproto.Error](err); ok && answer.Code >= 500 {
+		return textRefusal{err}
+	}
+	return err
 }
 
 // verify checks the server's certificate as crypto/tls does, but skips the name check if the certificate itself is in CAs. Relays

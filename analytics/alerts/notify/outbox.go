@@ -43,10 +43,18 @@ func (s *Service) newOutbox(term uint64) *outbox {
 	return &outbox{service: s, term: term, userSlots: map[string]slots{}, mailSlots: make(slots, mailSenders), finished: make(chan attempt)}
 }
 
-// sendNext starts to send the first pending message of a subscription, if that is due. A subscription has one attempt at a time,
+// sendNext starts to send the next pending message of a subscription, if that is due. A subscription has one attempt at a time,
 // so its messages arrive in order.
 func (o *outbox) sendNext(ctx context.Context, sub *Subscription, p *progress) {
-	if len(sub.Pending) == 0 || p.isSending || !o.service.mayAttempt(sub, p) {
+	if len(sub.Pending) == 0 || p.isSending {
+		return
+	}
+
+	message, wasRefused := sub.next()
+	if p.pausesForContent && !wasRefused {
+		p.nextAttempt = time.Time{}
+	}
+	if !o.service.mayAttempt(sub, p) {
 		return
 	}
 	p.isSending = true
@@ -59,7 +67,7 @@ func (o *outbox) sendNext(ctx context.Context, sub *Subscription, p *progress) {
 		needed = append(needed, o.mailSlots)
 	}
 
-	a := attempt{sub: sub, progress: p, message: sub.Pending[0]}
+	a := attempt{sub: sub, progress: p, message: message}
 	o.senders.Go(func() {
 		a.err = o.send(ctx, a, needed)
 		select {
@@ -134,6 +142,7 @@ func (o *outbox) record(ctx context.Context, a attempt) {
 		s.setUnusable(false) // even if the next message fails
 	}
 
+	sub.dropRefusedBefore(a.message.ID, s.opts.Now())
 	sub.removePending(a.message.ID)
 	sub.Problem = ""
 	stored := s.store(ctx, o.term, sub)
@@ -158,6 +167,8 @@ func (o *outbox) recordUndelivered(ctx context.Context, sub *Subscription, a att
 		problem += "; no more messages are sent until a test message arrives"
 	case now.Sub(a.message.CreatedAt) > maxAge:
 		sub.removePending(a.message.ID)
+	case refusesContent(a.err):
+		sub.moveBehind(a.message.ID)
 	case sub.Problem == problem:
 		return // it is already stored
 	}

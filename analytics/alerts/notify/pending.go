@@ -56,6 +56,7 @@ func (sub *Subscription) trimPending() error {
 // removePending removes a message from the pending ones, if it is still among them.
 func (sub *Subscription) removePending(id string) {
 	sub.Pending = slices.DeleteFunc(sub.Pending, func(m Message) bool { return m.ID == id })
+	sub.Refused = slices.DeleteFunc(sub.Refused, func(refused string) bool { return refused == id })
 }
 
 // storeAnnounced stores the record of what was announced, and the recipients with their new messages. It uses one command, so

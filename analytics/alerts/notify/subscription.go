@@ -83,6 +83,11 @@ type Subscription struct {
 	// so that the next leader sends them with the same ID.
 	Pending []Message `json:"pending,omitempty"`
 
+	// Refused are the IDs of the pending messages whose content the recipient has refused, the latest refusal last. Dropped is the
+	// last one that was given up.
+	Refused []string        `json:"refused,omitempty"`
+	Dropped *DroppedMessage `json:"dropped,omitempty"`
+
 	// Problem explains why the last delivery failed. It is empty if it succeeded.
 	Problem string `json:"problem,omitempty"`
 

@@ -133,6 +133,11 @@ func (s *Service) newRequest(ctx context.Context, sub *Subscription, m Message) 
 	if err != nil {
 		return nil, errors.New("the URL is invalid")
 	}
+	if sub.Channel == Discord { // without wait, Discord reports no error for a message that it doesn't save
+		query := req.URL.Query()
+		query.Set("wait", "true")
+		req.URL.RawQuery = query.Encode()
+	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "tallygate")
 	req.Header.Set("Webhook-Id", m.ID)
