@@ -59,6 +59,7 @@ func (b *Builder) Build(e *event.Event, o *collect.Object, in Entrance) (dropped
 	dropped = b.Describe(e, o, in)
 
 	src := in.sourceOf(o)
+	src.Unrecorded = o.Unneeded
 	b.Protect(e, in.Package, privacy.Client{Source: src, Others: in.addressesBesides(src.Addr, o)})
 	b.foldParts(e, o.Headers, in.Counts)
 	e.Sender = useragent.Sender(e)
@@ -66,16 +67,20 @@ func (b *Builder) Build(e *event.Event, o *collect.Object, in Entrance) (dropped
 }
 
 // Describe is the first half of [Builder.Build]. It is separate so that the import of a table can then set columns that an object
-// can't express. The caller must call [Builder.Protect] afterwards.
+// can't express. The caller must call [Builder.Protect] afterwards, with o.Unneeded as [event.Source.Unrecorded].
 func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (dropped int) {
 	setProperties(e, o)
 	b.setClient(e)
 
+	stated, unneeded := splitNeeded(e, append(o.Variables, o.Unneeded...), in.Package, in.Overrides)
+	query, unneededInQuery := splitNeeded(e, in.QueryVariables, in.Package, in.Overrides)
+	o.Unneeded = slices.Concat(unneeded, unneededInQuery)
+
 	var set variables.Set
-	set.Grow(len(in.PathVariables) + len(o.Variables) + len(in.QueryVariables))
+	set.Grow(len(in.PathVariables) + len(stated) + len(query))
 	set.AddAll(in.PathVariables)
-	addStated(&set, o.Variables, in.Package)
-	addQuery(&set, in.QueryVariables, in.Package, in.Overrides)
+	addStated(&set, stated, in.Package)
+	addQuery(&set, query, in.Package, in.Overrides)
 	dropped = o.Dropped + set.Dropped()
 
 	e.Variables = set.List()
@@ -94,6 +99,24 @@ func (b *Builder) Describe(e *event.Event, o *collect.Object, in Entrance) (drop
 	e.SetCountable(&http.Request{Method: http.MethodGet, Header: o.Headers}, in.Counts, "")
 	e.Status = receipt
 	return dropped
+}
+
+// splitNeeded separates the variables that e may record from those that its package doesn't declare, which must not take their
+// room. p may be nil.
+func splitNeeded(e *event.Event, list []event.Variable, p *catalog.Package, overrides map[string]string) (needed, unneeded []event.Variable) {
+	needs := telemetry.Needs(p, overrides)
+	if needs == nil || !telemetry.Concerns(e) {
+		return list, nil
+	}
+
+	for _, v := range list {
+		if needs(v.Name) {
+			needed = append(needed, v)
+		} else {
+			unneeded = append(unneeded, v)
+		}
+	}
+	return needed, unneeded
 }
 
 // addStated adds the variables of an object to set. The sender chose them on purpose, so names such as "token" are kept.

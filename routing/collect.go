@@ -146,8 +146,9 @@ func (c *collector) addBody() *collect.Fault {
 // addRequest creates an event from the request itself.
 func (c *collector) addRequest() {
 	e := c.newEvent()
-	c.rq.setCaptures(e, c.match, c.match.File(c.rq.path, ""))
 	src := c.requestSource()
+	c.match.Extra, src.Unrecorded = splitNeeded(e, c.match.Extra, c.match.Rule.Package, c.match.Rule.Overrides)
+	c.rq.setCaptures(e, c.match, c.match.File(c.rq.path, ""))
 	c.rq.enrich(e, c.match.Rule, &src, "")
 	c.events = append(c.events, e)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
 )
 
@@ -261,5 +262,23 @@ func TestAProgramIsNoBotInItsOwnPackage(t *testing.T) {
 	g.report(t, "/dl/1.2/linux.tgz", "", "User-Agent: Uptime-Kuma/1.23")
 	if e := g.recorder.take()[0]; !e.Bot {
 		t.Error("a monitor that requests its own file should stay a bot")
+	}
+}
+
+func TestUndeclaredVariablesTakeNoRoomFromDeclaredOnes(t *testing.T) {
+	var settings, plugins, query []string
+	for i := range 100 {
+		settings, plugins = append(settings, fmt.Sprintf(`"setting_%d":true`, i)), append(plugins, fmt.Sprintf(`"p%d"`, i))
+		query = append(query, fmt.Sprintf("setting_%d=1&plugins=p%d", i, i))
+	}
+	g := telemetryGateway(t, catalog.Event, "beat", &catalog.Telemetry{Declared: true, Variables: []string{"plugins"}})
+
+	for target, body := range map[string]string{
+		"/beat/7/1.2": "{" + strings.Join(settings, ",") + `,"plugins":[` + strings.Join(plugins, ",") + "]}",
+		"/beat/7/1.2?" + strings.Join(query, "&"): "",
+	} {
+		g.report(t, target, body)
+		kept := slices.DeleteFunc(g.recorder.take()[0].Variables, func(v event.Variable) bool { return !strings.HasPrefix(v.Name, "plugins") })
+		assert.Len(t, kept, 100, "with a body: %t", body != "")
 	}
 }

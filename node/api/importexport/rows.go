@@ -150,7 +150,7 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	}
 
 	r.decoded = true
-	e := r.row(to, id, when)
+	e, unrecorded := r.row(to, id, when)
 	if r.own {
 		r.keepOwnColumns(e, to)
 	}
@@ -159,6 +159,7 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 	}
 
 	client := privacy.Client{Others: r.addresses(), Vetted: r.own && r.get("origin_id") != ""}
+	client.Unrecorded = unrecorded
 	r.lines.builder.Protect(e, r.lines.entrance(e).Package, client)
 	return e, nil
 }
@@ -251,8 +252,8 @@ func (a artifact) asksFor(name string) bool {
 	return isOfRoute || a.pkg.Telemetry.Lists(name)
 }
 
-// row returns a new event for a row.
-func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
+// row returns a new event for a row, and the row's variables that its package doesn't declare.
+func (r *rows) row(to artifact, id string, when time.Time) (_ *event.Event, unrecorded []event.Variable) {
 	e := r.lines.event(to, r.lines.h.opts.Now())
 	if u, err := uuid.Parse(id); err == nil && u != uuid.Nil {
 		e.ID = u // events exported from Tallygate keep their IDs
@@ -296,7 +297,7 @@ func (r *rows) row(to artifact, id string, when time.Time) *event.Event {
 		e.Company, e.CompanyDomain = e.NetworkOwner, event.Cut(r.get("origin_domain"), routing.MaxDomain)
 		e.Confidence = event.Cut(decimalPoint(r.get("confidence")), 32)
 	}
-	return e
+	return e, o.Unneeded
 }
 
 // isoCountry maps common nonstandard country codes to their ISO 3166-1 codes.

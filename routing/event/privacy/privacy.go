@@ -39,7 +39,7 @@ func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 
 	sent := e.Variables
 	if t.Restricts() {
-		dropUndeclared(e, t)
+		dropUndeclared(e, t, c.Unrecorded)
 	}
 	for _, v := range sent {
 		if t.IsID(v.Name) && v.Name != t.InstallationID && v.Value != "" {
@@ -148,9 +148,10 @@ func Comparable(e, line *event.Event) *event.Event {
 
 // dropUndeclared removes the installation ID and undeclared variables. Their values may also occur elsewhere, so it removes URL
 // parameters with these values, clears a path that contains one, and hashes a unique ID that contains one.
-func dropUndeclared(e *event.Event, t *catalog.Telemetry) {
+// unrecorded are variables of the request that e doesn't have.
+func dropUndeclared(e *event.Event, t *catalog.Telemetry, unrecorded []event.Variable) {
 	path := normalized(e.Path)
-	sent := e.Variables
+	sent := slices.Concat(e.Variables, unrecorded)
 	dropVariables(e, func(v event.Variable) bool { return !t.Keeps(v.Name) })
 
 	for _, v := range sent {

@@ -57,9 +57,7 @@ type parser struct {
 	read    int    // number of objects, including invalid ones
 	invalid *Fault // of the first invalid object
 
-	// The object that is being read, and the size of its names and values so far.
-	object Object
-	bytes  int
+	object Object // that is being read
 
 	// The number and the size of the object's values that aren't items of lists. Only these can make it too large.
 	plainCount, plainBytes int
@@ -179,7 +177,7 @@ func (p *parser) topLevelObject() *Fault {
 		return p.tooLarge(p.pos, "more than %d objects in one body", p.limits.Objects)
 	}
 	start := p.pos
-	p.object, p.bytes, p.plainCount, p.plainBytes = Object{}, 0, 0, 0
+	p.object, p.plainCount, p.plainBytes = Object{}, 0, 0
 	if f := p.members("", 1); f != nil {
 		var object json.RawMessage
 		rest := json.NewDecoder(bytes.NewReader(p.text[start:]))
@@ -279,10 +277,14 @@ func (p *parser) elements(name string, depth int) *Fault {
 // add adds a value.
 func (p *parser) add(start int, name, value string) *Fault {
 	value = event.Cut(value, variables.MaxValue)
-	halfFull := len(p.object.Variables) >= p.limits.Keys/2 || p.bytes+len(name)+len(value) > variables.MaxBytes/2
 
 	switch {
-	case name == "", halfFull && p.limits.Needs != nil && !p.limits.Needs(name):
+	case name == "":
+		return nil
+	case p.limits.Needs != nil && !p.limits.Needs(name):
+		if len(p.object.Unneeded) < variables.MaxCount {
+			p.object.Unneeded = append(p.object.Unneeded, event.Variable{Name: name, Value: value})
+		}
 		return nil
 	case len(name) > variables.MaxName:
 		return p.tooLarge(start, "a name is longer than %d bytes, including the names of its parent objects", variables.MaxName)
@@ -303,7 +305,6 @@ func (p *parser) add(start int, name, value string) *Fault {
 		return p.tooLarge(start, "more than %d bytes of names and values in one object", variables.MaxBytes)
 	}
 
-	p.bytes += size
 	p.object.Variables = append(p.object.Variables, event.Variable{Name: name, Value: value})
 	if len(p.object.Variables) > variables.MaxUntrimmed {
 		p.trimLists()
