@@ -90,6 +90,10 @@ func (c *Cluster) Leaderless() error {
 		return nil
 	}
 
+	if err := c.blockingDiskFault(); err != nil {
+		return remedy.Add(member.ErrNoLeader, "Free some space on the disk of "+c.opts.Name+", or repair it: "+err.Error())
+	}
+
 	away := c.unresponsive(isVoter)
 	if len(away) == 1 && voterOfPair(c.View(), c.opts.NodeID) != nil {
 		return remedy.Add(member.ErrNoLeader, fmt.Sprintf("Start %[1]s again, which is the only voter. If it runs at a new address, restart %[2]s with that in --join. "+
@@ -153,4 +157,14 @@ func (c *Cluster) CommitErr() error {
 		return group.Stuck()
 	}
 	return nil
+}
+
+// blockingDiskFault returns why this node can't write its raft state, if no leader can be elected without it. Otherwise it
+// returns nil.
+func (c *Cluster) blockingDiskFault() error {
+	group := c.raft.group()
+	if group == nil || group.DiskFault() == nil || c.Leader() != "" || c.othersHaveQuorum() {
+		return nil
+	}
+	return group.DiskFault()
 }

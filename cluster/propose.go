@@ -56,8 +56,12 @@ type decision struct {
 // When ctx ends first, the command may still take effect; it is safe to propose it again under
 // the same ID. Without a deadline, ctx gets one of 15 s, and more for a large command, but 3 s
 // while too few voters respond to elect a leader. Errors: [member.ErrNoLeader], [member.ErrLate], [member.ErrNotServed],
-// [member.ErrClosed], [member.ErrNotJoined], [consensus.ErrTooLarge], ctx's error.
+// [member.ErrDiskFails], [member.ErrClosed], [member.ErrNotJoined], [consensus.ErrTooLarge], ctx's error.
 func (c *Cluster) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
+	if err := c.blockingDiskFault(); err != nil {
+		return catalog.Result{}, fmt.Errorf("%w: %w", member.ErrDiskFails, err)
+	}
+
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, proposeTimeout+time.Duration(len(cmd.Ops))*proposeEach)
@@ -87,6 +91,9 @@ func (c *Cluster) propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 	refusedByOldLeader := err == nil && needsNewerFormat(result) && view.Format() < catalog.OldestFormat
 	if refusedByOldLeader {
 		result, err = c.decideAfterRaise(ctx, cmd)
+	}
+	if errors.Is(err, member.ErrNoLeader) {
+		return result, fmt.Errorf("%w. The change may still take effect; `tallygate get audit` shows whether it has", err)
 	}
 	if err != nil {
 		return result, err

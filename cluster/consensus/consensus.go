@@ -139,6 +139,8 @@ type Consensus struct {
 	lead    leadership
 	commits commitWatch
 
+	diskFault atomic.Pointer[error]
+
 	removing  sync.Mutex    // held while a member is removed
 	appliedIn atomic.Uint64 // the last term in which AwaitApplied has succeeded
 
@@ -303,7 +305,7 @@ func (c *Consensus) start(opts Options) (err error) {
 		return fmt.Errorf("list raft snapshots in %s: %w", f.snapshots.dir, err)
 	}
 
-	disk := diskWaiter{log: c.log, closing: c.closing}
+	disk := diskWaiter{log: c.log, closing: c.closing, fault: &c.diskFault}
 	log := &logStore{
 		LogStore:     f.store,
 		snapshots:    f.snapshots.SnapshotStore,

@@ -27,11 +27,23 @@ const retryEvery = 500 * time.Millisecond
 type diskWaiter struct {
 	log     *slog.Logger
 	closing <-chan struct{}
+	fault   *atomic.Pointer[error] // see [Consensus.DiskFault]
+}
+
+// DiskFault returns the error of the write that raft is waiting for, or nil. Until it succeeds, this node neither votes nor leads.
+func (c *Consensus) DiskFault() error {
+	if err := c.diskFault.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // retry repeats a write that has failed with err. It returns the last error if the Consensus is closed first.
 func (d diskWaiter) retry(err error, write func() error) error {
 	d.log.Error("cannot write the raft state; this node can't vote or lead until the disk recovers", "err", err)
+	d.fault.Store(new(err))
+	defer d.fault.Store(nil)
+
 	for err != nil {
 		select {
 		case <-time.After(retryEvery):

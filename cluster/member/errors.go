@@ -9,6 +9,8 @@ var (
 	ErrNoLeader = errors.New("the cluster has no leader; downloads continue")
 	// ErrLate is returned by Propose if the leader didn't respond before the context ended. The command may still take effect.
 	ErrLate = errors.New("the leader did not confirm the change in time. It may still be applied, so check before you repeat it")
+	// ErrDiskFails is returned by Propose if there can be no leader because this node can't write. The command wasn't proposed.
+	ErrDiskFails = errors.New("this node can't write to its disk; free some space, or repair it (downloads continue)")
 	// ErrNotServed is returned by Propose if the leader has applied the command, and the context ended
 	// before this node served the change.
 	ErrNotServed = errors.New("the change was applied, but this node does not serve it yet")

@@ -69,6 +69,8 @@ func listReleases(c *Call, _ *none) (*output[[]PackageRelease], error) {
 const (
 	meanwhile    = " Until then, delete the version at its host."
 	notWithdrawn = "Nothing was stopped, because the cluster has no leader that this node can reach. Repeat this when it has one." + meanwhile
+	unconfirmed  = "The withdrawal isn't confirmed, because the cluster has no leader that this node can reach. It may still take effect: when there is a leader, " +
+		"see `tallygate releases`, and repeat this if needed." + meanwhile
 )
 
 func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withdraw.Plan], error) {
@@ -96,7 +98,7 @@ func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withd
 	}
 	switch refused, _ := errors.AsType[*Error](err); {
 	case errors.Is(err, member.ErrNoLeader) && !errors.Is(err, member.ErrNotServed):
-		err = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: notWithdrawn}
+		err = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: unconfirmed}
 	case refused != nil && refused.Code == string(catalog.CodeCommandFormat):
 		refused.Message = "Nothing was stopped, because some nodes run an older version. Upgrade or remove them, and repeat this; `tallygate members` lists them." + meanwhile
 	}

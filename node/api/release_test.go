@@ -66,16 +66,16 @@ func (r refusing) Propose(context.Context, *catalog.Command) (catalog.Result, er
 	return r.result, r.err
 }
 
-func TestFailedWithdrawalSaysThatNothingWasStopped(t *testing.T) {
+func TestFailedWithdrawalSaysWhetherItMayTakeEffect(t *testing.T) {
 	env := newTestEnv(t)
 	for want, c := range map[string]refusing{
-		"the cluster has no leader":       {err: member.ErrNoLeader},
-		"some nodes run an older version": {result: catalog.Result{Errors: []*catalog.Error{env.catalog.View().CheckFormat(catalog.Format + 1)}}},
+		"It may still take effect":                                     {err: member.ErrNoLeader},
+		"Nothing was stopped, because some nodes run an older version": {result: catalog.Result{Errors: []*catalog.Error{env.catalog.View().CheckFormat(catalog.Format + 1)}}},
 	} {
 		c.local = env.catalog.(local)
 		env.api.opts.Catalog = c
 		got := env.as("bob", "POST", withdrawals, `{"version":"1.2","reason":"x"}`)
-		assert.Contains(t, got.Body.String(), "Nothing was stopped, because "+want, "body")
+		assert.Contains(t, got.Body.String(), want, "body")
 	}
 }
 

@@ -332,7 +332,7 @@ func (s *handler) readRefusal(err error) refusedForm {
 	if !errors.As(err, &refusal) {
 		s.Logger.Warn("cannot save a change", "err", err)
 		out.Status = http.StatusServiceUnavailable
-		out.Mistakes.add("", "The cluster can’t be changed right now, so nothing was saved. Your input is still here: try again in a moment")
+		out.Mistakes.add("", page.WhyUnavailable(err)+" Your input is still here")
 		return out
 	}
 

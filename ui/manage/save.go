@@ -67,7 +67,10 @@ func ChangeRefused(s *page.Site, err error, failureText string) *page.Refused {
 	refusal, ok := errors.AsType[catalog.Refusal](err)
 	if !ok {
 		s.Logger.Warn("cannot save a change", "err", err)
-		return &page.Refused{Status: http.StatusServiceUnavailable, Message: failureText + " The cluster has no leader that this node can reach. Try again in a moment. " + page.IfLeaderless}
+		if page.MayTakeEffect(err) {
+			failureText = ""
+		}
+		return &page.Refused{Status: http.StatusServiceUnavailable, Message: strings.TrimSpace(failureText + " " + page.WhyUnavailable(err))}
 	}
 
 	e := refusal[0]

@@ -63,5 +63,9 @@ func (s *handler) saveUndo(r *http.Request, p *catalog.Package, key string) erro
 
 // undoRefused shows why a change wasn't undone.
 func undoRefused(_ http.ResponseWriter, _ *http.Request, _ *catalog.User, no *page.Refused) error {
-	return &page.Error{Status: cmp.Or(no.Status, http.StatusUnprocessableEntity), Title: "The change wasn’t undone", Detail: no.Message}
+	title := "The change wasn’t undone"
+	if no.Status == http.StatusServiceUnavailable {
+		title = "The cluster hasn’t confirmed the undo"
+	}
+	return &page.Error{Status: cmp.Or(no.Status, http.StatusUnprocessableEntity), Title: title, Detail: no.Message}
 }

@@ -10,10 +10,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // MaxForm is the size limit of most forms in bytes.
@@ -160,9 +162,26 @@ func Unavailable(err error) error {
 	return &Error{
 		Status: http.StatusServiceUnavailable,
 		Title:  "The cluster can’t be changed right now",
-		Detail: "It has no leader that this node can reach. Downloads continue. Try again in a moment. " + IfLeaderless,
+		Detail: WhyUnavailable(err),
 		Err:    err,
 	}
+}
+
+// MayTakeEffect reports whether a change that ended with an error of the cluster may be made nevertheless, because it was proposed.
+func MayTakeEffect(err error) bool {
+	return !errors.Is(err, member.ErrOutdated) && !errors.Is(err, member.ErrNotJoined) && !errors.Is(err, member.ErrDiskFails)
+}
+
+// WhyUnavailable says why the cluster hasn't confirmed a change, and what to do.
+func WhyUnavailable(err error) string {
+	switch {
+	case errors.Is(err, member.ErrDiskFails), errors.Is(err, syscall.ENOSPC):
+		return "The disk of this server is full or broken. Downloads continue. An operator has to free some space, or repair it."
+	case MayTakeEffect(err):
+		return "The cluster has no leader that this node can reach, so the change wasn’t confirmed. It may still take effect: open the page again in a moment to see " +
+			"whether it has. Downloads continue. " + IfLeaderless
+	}
+	return "The cluster has no leader that this node can reach. Downloads continue. Try again in a moment. " + IfLeaderless
 }
 
 type outdatedKey struct{}

@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
@@ -118,7 +119,7 @@ func TestWithdrawingShowsThePlanFirst(t *testing.T) {
 	s.submit("/releases/withdraw?package=p-agent&version=4.2.7", url.Values{"reason": {"Broken"}}, http.StatusUnprocessableEntity).want("is unknown")
 	s.submit(path, url.Values{"reason": {" "}}, http.StatusUnprocessableEntity).want("Nothing was stopped. The reason")
 	s.opts.Store.Fail = errors.New("no leader")
-	s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusServiceUnavailable).want("Nothing was stopped.")
+	s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusServiceUnavailable).want("It may still take effect").lacks("Nothing was stopped")
 	s.opts.Store.Fail = nil
 	d := s.submit(path, url.Values{"reason": {"Broken"}}, http.StatusSeeOther)
 	d.want("4.2.1 is withdrawn", "Germany", "CERN", "People and automation", "Most recent days with downloads", "We withdrew agent 4.2.1")
@@ -337,7 +338,7 @@ func TestNoWithdrawalIsConfirmedByAnOutdatedCatalog(t *testing.T) {
 	s := open(t, with(fake.Released, func(w *fake.World) { w.CatchUp = func(context.Context) error { return outdated } })).as(fake.Member)
 	path, form := s.see(agentReleases).link("Withdraw 4.2.1…"), url.Values{"reason": {"Broken"}}
 
-	outdated = errors.New("no leader")
+	outdated = member.ErrOutdated
 	s.submit(path, form, http.StatusServiceUnavailable).want("Nothing was stopped.")
 	outdated = nil
 	s.submit(path, form, http.StatusSeeOther)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
@@ -113,6 +114,9 @@ func TestUndoWithoutALeaderSaysSo(t *testing.T) {
 	s := open(t, redirectingTo(mistypedURL)).as(fake.Organizer)
 	form := s.newestUndo()
 
-	s.opts.Store.Fail = errDisk
-	s.submit(undoChangePath, form, http.StatusServiceUnavailable).want("Nothing was changed.")
+	s.opts.Store.Fail = member.ErrNoLeader
+	s.submit(undoChangePath, form, http.StatusServiceUnavailable).want("It may still take effect").lacks("Nothing was changed", "wasn’t undone")
+
+	s.opts.Store.Fail = member.ErrDiskFails
+	s.submit(undoChangePath, form, http.StatusServiceUnavailable).want("Nothing was changed. The disk")
 }
