@@ -27,6 +27,8 @@ type Failure struct {
 	Domain string `json:"domain,omitempty"`
 	Path   string `json:"path,omitempty"`
 
+	Location string `json:"location,omitempty"` // the URL of such a file at the origin, without its query; may be empty
+
 	// Moved is true if the file or tag worked until a change of the package sent it to Origin. If only the outgoing URL for a
 	// platform is affected, Platform names it.
 	Moved    bool   `json:"moved,omitempty"`
@@ -54,7 +56,7 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 	scan := func(rows *sql.Rows) error {
 		var f Failure
 		var since, last int64
-		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer, &f.Moved, &f.Platform, &f.Version)
+		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer, &f.Moved, &f.Platform, &f.Version, &f.Location)
 		f.Since, f.Last = time.UnixMicro(since).UTC(), time.UnixMicro(last).UTC()
 		list = append(list, f)
 		return err
@@ -115,7 +117,7 @@ func failedPackages(s *Statement, p *plan, q Query) {
 	s.Add(download+` AND uncounted IS DISTINCT FROM '`+event.Failed+`' AND package_id IN (SELECT package_id FROM failures) GROUP BY ALL),
 		any_worked AS (SELECT package_id, is_layer, max(last) AS last FROM worked GROUP BY package_id, is_layer)
 		SELECT f.package_id, coalesce(arg_max(f.origin_host, f.time), ''), '', '', arg_max(f.status, f.time), count(*),
-			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time), false, '', ''
+			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time), false, '', '', ''
 		FROM failures f LEFT JOIN (SELECT package_id, subject, max(last) AS last FROM worked GROUP BY ALL) w
 				ON w.package_id = f.package_id AND w.subject IS NOT DISTINCT FROM f.subject
 			LEFT JOIN any_worked a ON a.package_id = f.package_id AND a.is_layer = f.is_layer
@@ -127,6 +129,9 @@ func failedPackages(s *Statement, p *plan, q Query) {
 // began, in UTC and in the format [time.DateTime].
 const Since = "since"
 
+// Location is the name of the variable of an [event.FileCheck] that has [Failure.Location].
+const Location = "location"
+
 // Moved is the name of a variable that marks an [event.FileCheck] as the trial of a changed destination. These checks and the
 // regular ones fail and recover independently of each other.
 const Moved = "moved"
@@ -137,6 +142,7 @@ func missingFiles(s *Statement, p *plan, q Query) {
 	s.Add(`WITH missing AS MATERIALIZED (SELECT package_id, path, variables['` + Moved + `'] IS NOT NULL AS moved,
 		arg_max(domain, time) AS domain, arg_max(origin_host, time) AS origin_host,
 		arg_max(coalesce(platform, ''), time) AS platform, arg_max(coalesce(version, ''), time) AS version,
+		arg_max(coalesce(variables['` + Location + `'], ''), time) AS location,
 		arg_max(coalesce(status, 0), time) AS status, arg_max(try_cast(variables['` + Since + `'] AS TIMESTAMP), time) AS since, max(time) AS last`)
 	s.from(p, q)
 	s.Add(" AND type = '" + event.FileCheck + "' GROUP BY package_id, path, moved HAVING arg_max(coalesce(status, 0), time) >= 400),")
@@ -145,7 +151,7 @@ func missingFiles(s *Statement, p *plan, q Query) {
 	s.Add(redirected + ` AND path IN (SELECT path FROM missing))
 		SELECT m.package_id, coalesce(m.origin_host, ''), coalesce(m.domain, ''), m.path, m.status,
 			count(*) FILTER (r.time >= coalesce(m.since, m.last)) AS requests, epoch_us(coalesce(m.since, m.last)), epoch_us(m.last),
-			0, false, m.moved, m.platform, m.version
+			0, false, m.moved, m.platform, m.version, m.location
 		FROM missing m LEFT JOIN redirected r ON r.package_id = m.package_id AND r.path = m.path
 		WHERE m.moved OR r.path IS NOT NULL
 		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path, m.moved`)

@@ -19,6 +19,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -397,17 +398,24 @@ func (c *Checker) record(f *file, status int, since, now time.Time) {
 		return
 	}
 	f.status, f.recorded = status, now
-	c.opts.Recorder.Record(checkEvent(p, f.Redirect, f.host, status, since, now))
+	c.opts.Recorder.Record(checkEvent(p, f.Redirect, f.host, f.location, status, since, now))
 }
 
-// checkEvent returns the event for a file's failure at a host, or for its recovery if status is 0.
-func checkEvent(p *catalog.Package, f report.Redirect, host string, status int, since, now time.Time) *event.Event {
+// checkEvent returns the event for a file's failure at a host, or for its recovery if status is 0. location is the URL that
+// was asked for, and may be empty.
+func checkEvent(p *catalog.Package, f report.Redirect, host, location string, status int, since, now time.Time) *event.Event {
 	e := &event.Event{
 		Type: event.FileCheck, Uncounted: event.Check, Time: now.UTC(), Status: status, OriginHost: host, UserAgent: origin.CheckAgent,
 		Owner: p.Owner, PackageID: p.ID, Package: p.Name, PackageType: string(p.Type), Domain: f.Domain, Path: f.Path,
 	}
-	if status != 0 {
-		e.Variables = []event.Variable{{Name: report.Since, Value: since.UTC().Format(time.DateTime)}}
+	if status == 0 {
+		return e
 	}
+
+	if u, err := url.Parse(location); err == nil && u.Host != "" {
+		shown := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath} // the rest may have secrets
+		e.Variables = []event.Variable{{Name: report.Location, Value: event.Cut(shown.String(), maxPath)}}
+	}
+	e.Variables = append(e.Variables, event.Variable{Name: report.Since, Value: since.UTC().Format(time.DateTime)})
 	return e
 }

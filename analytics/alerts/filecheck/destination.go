@@ -4,15 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"html"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -248,35 +245,4 @@ func (t *Tester) pythonDestination(index *catalog.PythonProject, fileName string
 
 func projectPage(index *catalog.PythonProject) string {
 	return index.RepositoryURL + index.Project + "/"
-}
-
-// maxIndexPage limits the size of a project's page in a package index, in bytes.
-const maxIndexPage = 16 << 20
-
-// askIndex checks whether a project's page in a package index lists a file.
-func (t *Tester) askIndex(ctx context.Context, page, fileName string) int {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
-	if err != nil {
-		return noAnswer
-	}
-	req.Header = http.Header{"User-Agent": {origin.CheckAgent}, "Dnt": {"1"}, "Accept": {"text/html, */*;q=0.1"}}
-
-	resp, err := origin.Follow(t.opts.Transport, req, func(*http.Request) bool { return true })
-	if err != nil {
-		return statusOfError(err)
-	}
-	defer resp.Body.Close()
-
-	if answer := origin.AnswerOf(resp); !answer.Served() {
-		return statusOf(answer, nil)
-	}
-
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxIndexPage))
-	switch {
-	case strings.Contains(html.UnescapeString(string(body)), fileName):
-		return http.StatusOK
-	case err != nil || len(body) == maxIndexPage:
-		return noAnswer
-	}
-	return Lacks
 }

@@ -20,6 +20,7 @@ const (
 	watchInterval = time.Second      // between looks at the catalog
 	roundTime     = 15 * time.Second // for the requests of one round
 	maxRound      = 100              // packages or downloads in one round
+	maxAdopted    = 10_000           // recorded failures that are read at once
 
 	retryInterval = 20 * time.Second // between trials without an answer, and the shortest pause between checks of a broken download
 	retryTime     = 10 * time.Minute // how long after a change such trials are repeated
@@ -124,7 +125,24 @@ func (m *moves) due(now time.Time) (due []Move) {
 	}
 
 	slices.SortFunc(due, func(a, b Move) int { return m.pending[a.PackageID].next.Compare(m.pending[b.PackageID].next) })
-	return due[:min(len(due), maxRound)]
+	return roundOf(due, func(move Move) string { return firstHost(m.routes.PackageByID(move.PackageID)) })
+}
+
+// roundOf returns at most maxRound elements of a list. The hosts take turns, so that one of them can't fill the round.
+func roundOf[T any](list []T, hostOf func(T) string) []T {
+	var turns [][]T
+	taken := map[string]int{}
+	for _, element := range list {
+		host := hostOf(element)
+		if taken[host] == len(turns) {
+			turns = append(turns, nil)
+		}
+		turns[taken[host]] = append(turns[taken[host]], element)
+		taken[host]++
+	}
+
+	all := slices.Concat(turns...)
+	return all[:min(len(all), maxRound)]
 }
 
 // tableBefore returns a table that has a package as it was before a move, or nil. If this leader never had such a table, it rebuilds
@@ -180,19 +198,20 @@ func (m *moves) recheck(ctx context.Context, now time.Time) {
 	maps.DeleteFunc(m.broken, func(key brokenKey, _ *brokenDownload) bool { return m.routes.PackageByID(key.packageID) == nil })
 	for key, b := range m.broken {
 		hasChanged := m.routes.PackageByID(key.packageID).Version != b.version
-		if (hasChanged || !b.next.After(now)) && len(due) < maxRound {
+		if hasChanged || !b.next.After(now) {
 			due = append(due, b)
 		}
 	}
+	due = roundOf(due, func(b *brokenDownload) string { return firstHost(m.routes.PackageByID(b.PackageID)) })
 
-	ctx, cancel := context.WithTimeout(ctx, roundTime)
+	ctx, cancel := context.WithTimeout(forTrial(ctx), roundTime)
 	defer cancel()
 
-	hosts, statuses := make([]string, len(due)), make([]int, len(due))
+	asked, statuses := make([]destination, len(due)), make([]int, len(due))
 	var group sync.WaitGroup
 	for i, b := range due {
 		to, isServed := m.opts.Tester.destinationOf(m.routes, withServingPackage(m.routes, b.Download))
-		hosts[i], statuses[i] = to.host, http.StatusOK
+		asked[i], statuses[i] = to, http.StatusOK
 		if isServed && now.Sub(b.since) < trialPeriod {
 			group.Go(func() { statuses[i] = to.withFailovers().ask(ctx) })
 		}
@@ -200,12 +219,12 @@ func (m *moves) recheck(ctx context.Context, now time.Time) {
 	group.Wait()
 
 	for i, b := range due {
-		m.update(b, hosts[i], statuses[i], now)
+		m.update(b, asked[i], statuses[i], now)
 	}
 }
 
 // update records what a host has said about a broken download.
-func (m *moves) update(b *brokenDownload, host string, status int, now time.Time) {
+func (m *moves) update(b *brokenDownload, to destination, status int, now time.Time) {
 	b.version = m.routes.PackageByID(b.PackageID).Version
 	b.next = now.Add(min(max(now.Sub(b.since)/4, retryInterval), recheckInterval))
 
@@ -214,8 +233,8 @@ func (m *moves) update(b *brokenDownload, host string, status int, now time.Time
 		b.Status = 0
 		m.record(b, now)
 		delete(m.broken, brokenKey{b.PackageID, b.Path})
-	case isFailure(status) && (status != b.Status || host != b.Host):
-		b.Host, b.Status = host, status
+	case isFailure(status) && (status != b.Status || to.host != b.Host || to.address != b.address):
+		b.Host, b.Status, b.address = to.host, status, to.address
 		m.record(b, now)
 	case now.Sub(b.recorded) >= recordInterval:
 		m.record(b, now)
@@ -225,7 +244,7 @@ func (m *moves) update(b *brokenDownload, host string, status int, now time.Time
 func (m *moves) record(b *brokenDownload, now time.Time) {
 	b.recorded = now
 
-	e := checkEvent(m.routes.PackageByID(b.PackageID), b.Redirect, b.Host, b.Status, b.since, now)
+	e := checkEvent(m.routes.PackageByID(b.PackageID), b.Redirect, b.Host, b.address, b.Status, b.since, now)
 	e.Platform, e.Version = b.Platform, b.Version
 	e.Variables = append(e.Variables, event.Variable{Name: report.Moved, Value: "true"})
 	m.opts.Recorder.Record(e)
@@ -241,9 +260,9 @@ func (m *moves) adoptRecorded(ctx context.Context, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, roundTime)
 	defer cancel()
 
-	failures, err := m.opts.Reports.Failures(ctx, report.Query{From: now.Add(-period)}, maxFiles)
+	failures, err := m.opts.Reports.Failures(ctx, report.Query{From: now.Add(-period)}, maxAdopted)
 	m.adopt = now.Add(recheckInterval)
-	if err != nil {
+	if err != nil || len(failures) >= maxAdopted {
 		m.adopt = now.Add(retryInterval)
 	}
 
@@ -251,7 +270,7 @@ func (m *moves) adoptRecorded(ctx context.Context, now time.Time) {
 		key := brokenKey{f.PackageID, f.Path}
 		if f.Moved && m.broken[key] == nil {
 			download := Download{report.Redirect{PackageID: f.PackageID, Path: f.Path, Domain: f.Domain, Version: f.Version}, audience{Platform: f.Platform}}
-			m.broken[key] = &brokenDownload{Broken: Broken{download, f.Origin, f.Status}, since: f.Since, recorded: f.Last}
+			m.broken[key] = &brokenDownload{Broken: Broken{download, f.Origin, f.Status, f.Location}, since: f.Since, recorded: f.Last}
 		}
 	}
 }

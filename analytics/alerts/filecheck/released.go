@@ -3,7 +3,6 @@ package filecheck
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"net/url"
 	"slices"
 	"sync"
@@ -138,7 +137,7 @@ func (t *Tester) releasedDistributions(ctx context.Context, was, p *catalog.Pack
 
 	ctx, stop := shortenIf(ctx, func(ctx context.Context) bool {
 		changesIndex := was.Index.RepositoryURL != "" && p.Index.RepositoryURL != ""
-		return changesIndex && t.askIndex(ctx, projectPage(p.Index), "") == http.StatusOK
+		return changesIndex && t.readIndex(ctx, projectPage(p.Index)).files != nil
 	})
 	defer stop()
 

@@ -112,6 +112,8 @@ type Broken struct {
 	Download
 	Host   string // the new destination
 	Status int    // see [Cause]
+
+	address string // see [destination]
 }
 
 // Cause returns the beginning of a sentence about a broken download, which the download's name completes.
@@ -199,6 +201,7 @@ func firstHost(p *catalog.Package) string {
 // try compares the destinations of a move: with its recent downloads, and then with the latest release for the routes that these
 // haven't tried.
 func (t *Tester) try(ctx context.Context, move Move, downloads []report.Redirect) Outcome {
+	ctx = forTrial(ctx)
 	c := comparison{triedRoutes: map[string]bool{}}
 	c.compare(ctx, t.choose(move, downloads))
 	if c.triedRoutes[""] { // an image or a Python project
@@ -366,7 +369,7 @@ func (c *comparison) add(d movedDownload, before, after int) (mayExist bool) {
 	case after == noAnswer:
 		c.Silent = d.to.host
 	case isSuccess(before):
-		c.Broken = append(c.Broken, Broken{d.Download, d.to.host, after})
+		c.Broken = append(c.Broken, Broken{d.Download, d.to.host, after, d.to.address})
 	case before == noAnswer, isConnectionFailure(before):
 		c.Silent = d.from.host
 	case isConnectionFailure(after):

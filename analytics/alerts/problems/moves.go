@@ -38,7 +38,7 @@ func (v viewer) moveProblem(broken failures) Problem {
 	})
 
 	p.Title = "A change at " + v.moment(p.Since) + " has broken downloads of " + v.what(p.Packages)
-	p.Cause = filecheck.Cause(first.Origin, first.Status) + " " + some(names) + ", which the previous destination served."
+	p.Cause = filecheck.Cause(first.Origin, first.Status) + " " + some(names) + ", which the previous destination served." + askedFor(first)
 	p.Effect = "These downloads fail, and others may fail too."
 	if n := broken.requests(); n > 0 {
 		p.Effect = display.Plural(n, "download", "downloads") + " failed in the last 24 hours, and others may have failed too."

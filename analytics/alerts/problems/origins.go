@@ -172,9 +172,10 @@ func about(kind, host string, failed failures) Problem {
 // originProblems returns one problem for each cause. Failed downloads are first attributed to changed destinations, and to the
 // registry faults and outages that nodes report, which explain them best. The remaining failures become problems of their own.
 func (v viewer) originProblems(facts failureFacts, c *nodeFacts) (list List) {
+	v.seesPart = facts.more
 	var failed failures
 	for _, f := range facts.list {
-		if v.sees(f.PackageID) && !v.hasNewPassword(f) {
+		if v.sees(f.PackageID) && !v.hasNewPassword(f) && !v.hasLeftOrigin(f, c) {
 			failed = append(failed, f)
 		}
 	}
@@ -215,6 +216,12 @@ func (v viewer) hasNewPassword(f report.Failure) bool {
 	return p.Image != nil && cr != nil && cr.UpdatedAt.After(f.Last)
 }
 
+// hasLeftOrigin reports whether a package was changed after the gateway last failed to fetch it, and no longer uses that origin.
+func (v viewer) hasLeftOrigin(f report.Failure, c *nodeFacts) bool {
+	ids, _ := v.users(c.uses[hostOf(f.Origin)], "")
+	return f.Path == "" && v.view.Package(f.PackageID).UpdatedAt.After(f.Last) && !slices.Contains(ids, f.PackageID)
+}
+
 // users returns the IDs of the packages in the scope that use an origin, and the number of such collections. If owner isn't empty,
 // only that owner's packages and collections count.
 func (v viewer) users(use *Use, owner string) (ids []string, collections int) {
@@ -243,7 +250,23 @@ func (v viewer) what(ids []string) string {
 	case len(ids) == 1 && v.view.Package(ids[0]) != nil:
 		return display.PackageName(v.view.Package(ids[0]))
 	}
-	return count(len(ids), "package", "packages")
+	return v.counted(len(ids), "package", "packages")
+}
+
+// counted returns a count of things that are taken from the list of failures.
+func (v viewer) counted(n int, one, many string) string {
+	if v.seesPart {
+		return "at least " + count(n, one, many)
+	}
+	return count(n, one, many)
+}
+
+// askedFor returns a sentence with a failed file's URL at its origin, after a space, or "". It shows a typo in the outgoing URL.
+func askedFor(f report.Failure) string {
+	if f.Location == "" {
+		return ""
+	}
+	return " The gateway asked for " + f.Location + "."
 }
 
 // edit returns an action that leads to the form of the first package that the user may change.
@@ -412,9 +435,10 @@ func (v viewer) failureProblem(failed failures) Problem {
 		p.Kind, p.Title, p.Cause = "missing-files", f.Path+" has been missing at "+f.Origin+" since "+since, "The origin answers with status "+status+"."
 		label, remedy = "Correct the route", "Upload the file again, or change the outgoing URL of its route."
 		if len(paths) > 1 {
-			p.Title, p.Cause = count(len(paths), "file", "files")+" have been missing at "+f.Origin+" since "+since, "The origin answers with status "+status+": "+some(paths)+"."
+			p.Title, p.Cause = display.Capital(v.counted(len(paths), "file", "files"))+" have been missing at "+f.Origin+" since "+since, "The origin answers with status "+status+": "+some(paths)+"."
 			remedy = "Upload the files again, or change the outgoing URLs of their routes."
 		}
+		p.Cause += askedFor(f)
 		if p.Effect = "Downloads of " + what + " fail."; failed.requests() > 0 {
 			p.Effect = display.Plural(failed.requests(), "download", "downloads") + " of " + what + " failed in the last 24 hours."
 		}

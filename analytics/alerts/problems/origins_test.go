@@ -1,10 +1,13 @@
 package problems
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -16,4 +19,24 @@ func TestClientsReachTheOriginOfAPlatformWithoutTheGateway(t *testing.T) {
 	outages := []outage{{host: "windows.test", down: true}}
 
 	assert.False(t, stranded(p, "windows.test", outages), "the package can't be served")
+}
+
+func TestAFailureEndsWhenItsPackageLeavesTheOrigin(t *testing.T) {
+	w := newWorld(t)
+	var id string
+	for p := range w.store.View().Packages() {
+		id = p.ID
+	}
+	changed := w.store.View().Package(id).UpdatedAt
+
+	for last, isListed := range map[time.Time]bool{changed.Add(-time.Second): false, changed.Add(time.Second): true} {
+		w.failures = []report.Failure{{PackageID: id, Origin: "typo.test", Status: 502, Requests: 1, Since: last, Last: last}}
+		assert.Equal(t, isListed, strings.Contains(w.list(Scope{}), "typo.test"))
+	}
+}
+
+func TestCountsFromACutListAreLowerBounds(t *testing.T) {
+	ids := []string{"a", "b"}
+	assert.Equal(t, "2 packages", viewer{}.what(ids))
+	assert.Equal(t, "at least 2 packages", viewer{seesPart: true}.what(ids))
 }

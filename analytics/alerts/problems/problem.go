@@ -157,6 +157,8 @@ type viewer struct {
 	Scope
 	view *catalog.View
 	now  time.Time
+
+	seesPart bool // the list of failures was cut, so its counts are lower bounds
 }
 
 // mayAll reports whether no permission limits the scope.

@@ -83,6 +83,9 @@ func (w *world) apply(ago time.Duration, ops ...catalog.Op) {
 }
 
 func (w *world) Failures(_ context.Context, q report.Query, limit int) ([]report.Failure, error) {
+	for i := range w.failures {
+		w.failures[i].Last = cmp.Or(w.failures[i].Last, now)
+	}
 	list := slices.DeleteFunc(slices.Clone(w.failures), func(f report.Failure) bool {
 		return q.Owner != "" && w.store.View().Package(f.PackageID).Owner != q.Owner
 	})
@@ -644,7 +647,7 @@ func TestCollectionsCountOnlyForTheirOwner(t *testing.T) {
 		{Scope{PackageID: "server"}, "", 0},
 		{Scope{NoOwners: true}, "", 0},
 	} {
-		if _, got := (viewer{c.scope, view, now}).users(use, c.owner); got != c.want {
+		if _, got := (viewer{Scope: c.scope, view: view, now: now}).users(use, c.owner); got != c.want {
 			t.Errorf("%+v, owner %q: got %d collections, want %d", c.scope, c.owner, got, c.want)
 		}
 	}
@@ -883,7 +886,7 @@ func TestReplacedFilesAreProblemsUntilAPersonDecides(t *testing.T) {
 	facts := releaseFacts{packages: []packageFacts{{p: &p, replaced: Unconfirmed(&p, []releases.Known{known, known})}}}
 	for user, want := range map[string]string{"ann": "Confirm…", "kim": "Details"} {
 		t.Run(user, func(t *testing.T) {
-			got := viewer{Scope{User: w.store.View().User(user)}, w.store.View(), now}.releaseProblems(facts)
+			got := viewer{Scope: Scope{User: w.store.View().User(user)}, view: w.store.View(), now: now}.releaseProblems(facts)
 			require.Len(t, got, 1, "problems")
 			assert.True(t, got.Critical(), "the problem must be critical")
 			assert.Equal(t, "a.tgz of 1.2 was replaced after its release", got[0].Title, "title")
