@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -153,7 +154,7 @@ type listPage struct {
 	Count            int64 // releases
 	Open             int   // the row whose files are shown
 	Columns          int
-	All              string // URL of the page with all releases
+	All              string // URL of the next page in the list of all releases
 	Rows             []row
 	Older            int64  // releases that aren't among the rows
 	Missing          string // why there is no list, or only a part
@@ -177,6 +178,9 @@ type row struct {
 	Day, Share           string
 	Around, Who, Exclude string // URLs; may be empty
 }
+
+// releasesPerPage is the length of a page in the list of all releases.
+const releasesPerPage = 500
 
 func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	f, err := s.open(r, user, "Releases", page.PartReleases, no)
@@ -220,7 +224,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		return err
 	})
 	data.Attention = s.Attention(ctx, user, "", p)
-	data.HasCounts, data.Count, data.All = reports.Wait() == nil, int64(len(all)), data.At("all", "1")
+	data.HasCounts, data.Count = reports.Wait() == nil, int64(len(all))
 	for _, d := range downloads {
 		data.Total += d.Count
 	}
@@ -230,6 +234,16 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 	latest := s.latest(p, all)
 	data.LatestRule = s.latestRule(p)
 	data.Cut = s.Finder.Lists.Of(p)[0].List.Full()
+
+	number, _ := strconv.Atoi(r.URL.Query().Get("all")) // of the page in the whole list; zero for the selection
+	number = min(max(number, 0), len(all))
+	data.All = data.At("all", strconv.Itoa(number+1))
+	if number > 0 {
+		all = all[min((number-1)*releasesPerPage, len(all)):]
+		data.Older = int64(max(len(all)-releasesPerPage, 0))
+		all = all[:min(len(all), releasesPerPage)]
+	}
+
 	for i, release := range all {
 		row := s.row(&data, release, downloads)
 		if row.Latest = slices.Contains(latest, release.Version); row.Latest && data.Open == 0 {
@@ -237,7 +251,7 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		}
 		isRare := row.Downloads*100 <= data.Total && data.Shares.Count(data.counting, release.Version)*100 <= data.Shares.Total
 		isAlwaysListed := i < newest || row.Withdrawal != nil || row.Latest
-		if isRare && !isAlwaysListed && !r.URL.Query().Has("all") {
+		if isRare && !isAlwaysListed && number == 0 {
 			data.Older++
 			continue
 		}
