@@ -130,6 +130,7 @@ func (x *explainer) describeChoice() {
 	}
 	if s.Rule != nil {
 		x.Collection, x.Counting = s.Rule.Collection, s.Rule.Counting()
+		x.OnlyCounts = s.Rule.Route != nil && s.Rule.Route.OutgoingURL == nil
 	}
 
 	switch {

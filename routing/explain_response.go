@@ -80,6 +80,7 @@ func (x *explainer) serve(h *handler, w *response) {
 
 	if rq.r.Context().Err() != nil {
 		x.Summary += " The origin didn’t answer within 10 seconds, so the response is unknown."
+		x.Unanswered = true
 		return
 	}
 

@@ -98,7 +98,7 @@ func (c *Call) Explain(q routing.Question) (table.Explanation, *DownloadVerdict,
 	}
 
 	q.Method = cmp.Or(strings.ToUpper(q.Method), http.MethodGet)
-	e := draft.ExplainPasted(c.Context(), opts.Previewer, t, q)
+	e := draft.ExplainPasted(c.Context(), opts.Previewer, c.view, t, q)
 	if q.Method != http.MethodGet {
 		return e, nil, nil
 	}

@@ -34,6 +34,10 @@ type Explanation struct {
 	Locations []string `json:"-"` // the file's URL at each of the route's origins
 	Hidden    bool     `json:"-"` // the person may not see what serves the request, so nothing else is set
 
+	Unanswered bool   `json:"-"` // an origin didn't answer in time, so the response is unknown
+	OnlyCounts bool   `json:"-"` // the route has no outgoing URL, and answers with a receipt
+	Pinned     string `json:"-"` // the version that a command for a Python project asks for
+
 	// What serves the request, if it belongs to a package or a collection.
 	Package    *catalog.Package    `json:"-"`
 	Collection *catalog.Collection `json:"-"`

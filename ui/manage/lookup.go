@@ -60,7 +60,7 @@ func (s *handler) explainPasted(ctx context.Context, q routing.Question) (table.
 	if routes == nil {
 		return table.Explanation{}, errNoTable
 	}
-	return draft.ExplainPasted(ctx, s.opts.Gateway, routes, q), nil
+	return draft.ExplainPasted(ctx, s.opts.Gateway, s.Catalog(), routes, q), nil
 }
 
 // viewer returns what a user may see in explanations.

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -23,6 +24,8 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/python"
+	"github.com/tallygate/tallygate/routing/releases/versioning"
 	"github.com/tallygate/tallygate/routing/table"
 )
 
@@ -31,11 +34,18 @@ type Server interface {
 	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
 }
 
+// Index is the handler of package indexes.
+type Index interface {
+	Server
+	Files(ctx context.Context, p *catalog.Package) ([]python.File, error)
+}
+
 // Origins checks the origins of packages.
 type Origins struct {
-	Images, Python Server
-	Gateway        *routing.Previewer
-	Transport      http.RoundTripper // the gateway's transport, which follows no redirects
+	Images    Server
+	Python    Index
+	Gateway   *routing.Previewer
+	Transport http.RoundTripper // the gateway's transport, which follows no redirects
 }
 
 // Finding is the result of checking one origin.
@@ -45,7 +55,13 @@ type Finding struct {
 	Found  bool
 	Unsure bool   // it wasn't found, but clients may get it: from their network, or with their credentials
 	Text   string // a sentence
+
+	// IsPassedOn is true if the gateway answers with success although it wasn't found, and clients get nothing that they can use.
+	IsPassedOn bool
 }
+
+// pinMark begins a sample that is the version of a Python project. The version may be empty.
+const pinMark = "=="
 
 // Check checks whether the origins of a package have its content. sample is the tag or digest of an image or the
 // path of a file. If it is empty, any tag is sufficient, and only files whose routes have no variables are
@@ -53,6 +69,11 @@ type Finding struct {
 func (o *Origins) Check(ctx context.Context, p *catalog.Package, sample string) ([]Finding, error) {
 	servesNoFiles := p.Type == catalog.NPM || p.Type == catalog.Hackage || p.Type == catalog.Event
 	listsOwnFiles := p.Index != nil && p.Index.RepositoryURL == ""
+	if listsOwnFiles {
+		if f := o.withFiles(ctx, Finding{Origin: p.Name, Asked: p.Index.Project}, p, sample); !f.Found && len(sample) > len(pinMark) {
+			return []Finding{f}, nil
+		}
+	}
 	if servesNoFiles || listsOwnFiles {
 		return nil, nil
 	}
@@ -60,14 +81,14 @@ func (o *Origins) Check(ctx context.Context, p *catalog.Package, sample string) 
 	if err != nil || host == nil {
 		return nil, err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := bounded(origin.IgnoreFailures(ctx)) // the package may never be saved
 	defer cancel()
 	var list []Finding
 	switch p.Type {
 	case catalog.Docker:
 		list = append(list, o.image(ctx, host, p, sample))
 	case catalog.Python:
-		list = append(list, o.project(ctx, host, p))
+		list = append(list, o.project(ctx, host, p, sample))
 	default:
 		return o.files(ctx, routes, host, p, sample), nil
 	}
@@ -152,7 +173,7 @@ func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Packag
 	}
 	a := ask(ctx, o.Images, host, method, path, http.Header{"Accept": {container.AnyManifest()}, "User-Agent": {agent}})
 	if a.status >= 300 && a.status < 400 {
-		return o.follow(ctx, f, a.header.Get("Location"))
+		return o.follow(ctx, f, a.header.Get("Location"), false)
 	}
 	if a.status >= http.StatusInternalServerError && method == http.MethodHead {
 		// Responses to HEAD have no body with the reason.
@@ -161,6 +182,8 @@ func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Packag
 
 	mayBePrivate := p.Image.MayNeedCredentials()
 	switch {
+	case a.status == http.StatusOK && strings.HasPrefix(a.header.Get("Content-Type"), "text/html"):
+		f.IsPassedOn, f.Text = true, webPage
 	case a.status == http.StatusOK:
 		f.Found = true
 		f.Text = "Image found."
@@ -199,19 +222,38 @@ func sentence(s, otherwise string) string {
 	return cmp.Or(text.Sentence(s), otherwise)
 }
 
-func (o *Origins) project(ctx context.Context, host *table.Host, p *catalog.Package) Finding {
+func (o *Origins) project(ctx context.Context, host *table.Host, p *catalog.Package, sample string) Finding {
 	f := Finding{Origin: origin.HostOf(p.Index.RepositoryURL), Asked: p.Index.Project}
 	a := ask(ctx, o.Python, host, http.MethodGet, "/simple/"+p.Index.Project+"/",
 		http.Header{"Accept": {"application/vnd.pypi.simple.v1+json"}, "User-Agent": {agent}})
 	switch a.status {
 	case http.StatusOK:
-		f.Found = true
-		f.Text = "Project found."
+		return o.withFiles(ctx, f, p, sample)
 	case http.StatusNotFound:
 		f.Text = "The index has no project with this name."
 	default:
 		// The handler would only say to try again later. Here the user needs the reason.
-		return o.follow(ctx, f, p.Index.RepositoryURL+p.Index.Project+"/")
+		return o.follow(ctx, f, p.Index.RepositoryURL+p.Index.Project+"/", true)
+	}
+	return f
+}
+
+// withFiles completes the finding about a Python project whose page is served: it must list a file, of the sample's version if
+// there is one.
+func (o *Origins) withFiles(ctx context.Context, f Finding, p *catalog.Package, sample string) Finding {
+	files, err := o.Python.Files(ctx, p)
+	version, isPinned := strings.CutPrefix(sample, pinMark)
+	hasVersion := func(file python.File) bool { return versioning.Covers(p, version, file.Version) }
+
+	switch {
+	case err != nil:
+		f.Unsure, f.Text = true, "The project’s files can’t be read at the moment."
+	case len(files) == 0:
+		f.IsPassedOn, f.Text = true, "The page lists no files of this project. Check that the URL is that of a package index, not of a website."
+	case isPinned && version != "" && !slices.ContainsFunc(files, hasVersion):
+		f.IsPassedOn, f.Text = true, "The project has no version "+version+"."
+	default:
+		f.Found, f.Text = true, "Project found."
 	}
 	return f
 }
@@ -240,7 +282,7 @@ func (o *Origins) files(ctx context.Context, routes *table.Table, host *table.Ho
 		}
 
 		for _, location := range e.Locations {
-			out = append(out, o.follow(ctx, Finding{Origin: origin.HostOf(location), Asked: location}, location))
+			out = append(out, o.follow(ctx, Finding{Origin: origin.HostOf(location), Asked: location}, location, !namesProgram(location)))
 		}
 	}
 	return out
@@ -249,10 +291,12 @@ func (o *Origins) files(ctx context.Context, routes *table.Table, host *table.Ho
 const (
 	maxFiles = 5
 	agent    = "tallygate-check"
+
+	webPage = "The server answers with a web page instead."
 )
 
-// follow requests a URL and follows redirects.
-func (o *Origins) follow(ctx context.Context, f Finding, address string) Finding {
+// follow requests a URL and follows redirects. mayBePage says whether a web page can be what was asked for.
+func (o *Origins) follow(ctx context.Context, f Finding, address string, mayBePage bool) Finding {
 	a, err := origin.RequestFile(ctx, o.Transport, address)
 	f.Unsure = errors.Is(err, origin.ErrPrivateAddress) || a.Status == http.StatusUnauthorized || a.Temporary && !a.Limited
 
@@ -261,8 +305,8 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string) Finding
 		f.Text = "The server has a private IP address, and the gateway connects only to public ones."
 	case errors.Is(err, origin.ErrUnresolved):
 		f.Text = "The gateway can’t look up this host. If only your proxy can, an operator has to allow it with --allow-private-origins."
-	case errors.Is(err, origin.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		f.Text = "The server didn’t respond in time."
+	case errors.Is(err, origin.ErrTimeout), errors.Is(err, context.DeadlineExceeded), ctx.Err() != nil && err != nil:
+		f.Unsure, f.Text = true, "The server didn’t respond in time."
 	case errors.Is(err, origin.ErrBadRedirect):
 		f.Text = "The server redirects too often, or to an invalid URL."
 	case err != nil:
@@ -271,6 +315,8 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string) Finding
 		f.Text = "The server redirects to " + cmp.Or(a.Host, "a URL") + ", which doesn’t respond."
 	case a.Status == 0:
 		f.Text = "The server redirects too often, or to a URL that the gateway can’t follow."
+	case a.Served() && a.IsPage && !mayBePage:
+		f.IsPassedOn, f.Text = true, webPage
 	case a.Served():
 		f.Found, f.Text = true, "File found."
 	case a.Limited:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
@@ -15,7 +16,7 @@ import (
 
 // ExplainPasted is like [routing.Previewer.Explain], but the question's URL may be an install command, such as a docker pull line.
 // Of its URLs, it explains the first that a package or collection serves, or else the first.
-func ExplainPasted(ctx context.Context, gateway *routing.Previewer, t *table.Table, q routing.Question) (first table.Explanation) {
+func ExplainPasted(ctx context.Context, gateway *routing.Previewer, view *catalog.View, t *table.Table, q routing.Question) (first table.Explanation) {
 	text := strings.TrimSpace(q.URL)
 	for i, url := range urlsIn(text) {
 		q.URL = url
@@ -31,6 +32,9 @@ func ExplainPasted(ctx context.Context, gateway *routing.Previewer, t *table.Tab
 			first = e
 		}
 	}
+
+	q.URL = first.URL
+	addFormerPackage(ctx, gateway, view, t, q, &first)
 	return first
 }
 
@@ -70,7 +74,7 @@ func addPinnedVersion(e *table.Explanation, command string) {
 
 	w := versioning.Withdrawal(e.Package, m[1])
 	if w == nil {
-		e.Summary += " Only the project is checked, not whether it has the version " + m[1] + "."
+		e.Pinned = m[1]
 		return
 	}
 	e.Fails, e.Failure = true, releases.Withdrawn(e.Package, w)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -50,18 +52,24 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 		what = "This pull"
 	}
 	v := Verdict{Outcome: Works, Title: what + " works.", Detail: "The gateway answers it without an origin."}
-	if e.Fails {
+	unchecked := what + " has a route, but its origin couldn’t be checked."
+	switch {
+	case e.Fails:
 		return Verdict{Outcome: Fails, Title: what + " fails.", Detail: e.Failure}
-	} else if p == nil {
+	case e.Unanswered:
+		return Verdict{Outcome: Unsure, Title: unchecked, Detail: "The origin didn’t answer in time."}
+	case e.OnlyCounts && namesProgram(e.URL):
+		return Verdict{Outcome: Fails, Title: what + " fails.", Detail: "The route has no outgoing URL, so clients get a line of JSON in place of the file."}
+	case p == nil:
 		return v
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, judgeTimeout)
 	defer cancel()
 	findings, err := check(ctx, p, sample)
 	if _, v.LeadsTo, _ = strings.Cut(e.Location, "://"); len(findings) > 0 && p.Type != catalog.File {
 		v.LeadsTo = findings[0].Origin + "/" + findings[0].Asked
 	}
-	unchecked := what + " has a route, but its origin couldn’t be checked."
 	switch i := slices.IndexFunc(findings, func(f Finding) bool { return !f.Found }); {
 	case err != nil:
 		return Verdict{Unsure, unchecked, sentence(err.Error(), ""), v.LeadsTo}
@@ -72,12 +80,18 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 		return Verdict{Unsure, unchecked, findings[i].Text, v.LeadsTo}
 	case i > 0:
 		return Verdict{Unsure, what + " fails at a mirror.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
-	case isServedWithout(e, findings[i]):
+	case !findings[i].IsPassedOn && isServedWithout(e, findings[i]):
 		return Verdict{Unsure, what + " works, but its origin doesn’t have it at the moment.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
 	default:
 		return Verdict{Fails, what + " fails.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
 	}
 	return v
+}
+
+// namesProgram reports whether a URL ends in the name of an archive, a package or a shell script.
+func namesProgram(address string) bool {
+	address, _, _ = strings.Cut(strings.ToLower(address), "?")
+	return event.IsPackage(address) || variables.IsShellScript(address)
 }
 
 // isServedWithout reports whether the gateway serves a request without the origin of a finding: from its cache, from a failover, or
@@ -107,7 +121,7 @@ func requested(e table.Explanation) (p *catalog.Package, sample string) {
 		route := catalog.Route{ID: "file", IncomingPath: "/file", OutgoingURL: &e.Location}
 		return &catalog.Package{Owner: e.Package.Owner, Name: e.Package.Name, Type: catalog.File, Routes: []catalog.Route{route}}, route.IncomingPath
 	case e.Package.Index != nil:
-		return e.Package, ""
+		return e.Package, pinMark + e.Pinned
 	}
 	return nil, ""
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
+	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/routing/routingtest"
 	"github.com/tallygate/tallygate/routing/table"
 )
@@ -100,7 +101,7 @@ func TestVerdicts(t *testing.T) {
 		"works o.test/200: o.test has just answered. File found.": download("200"),
 		"works o.test/405": download("405"),
 		"works o.test/501": download("501"),
-		"fails o.test/slow: o.test: The server didn’t respond":                       download("slow"),
+		"unsure o.test/slow: The server didn’t respond":                              download("slow"),
 		"fails cr.test/403:1: cr.test: The registry requires":                        pull("403", "/manifests/1"),
 		"fails cr.test/404:1: cr.test: The registry has no image with this name and": pull("404", "/manifests/1"),
 		"fails cr.test/404: cr.test: The registry has no image with this name.":      pull("404", "/tags/list"),
@@ -113,12 +114,14 @@ func TestVerdicts(t *testing.T) {
 		"fails o.test/500: o.test: The server responded with":                                   download("500"),
 		"fails o.test/302: o.test: The server redirects too often":                              download("302"),
 		"fails o.test/forged: o.test: The request failed: connect to o.test: x509: certificate": download("forged"),
-		"fails o.test/hangs: o.test: The server didn’t respond":                                 download("hangs"),
+		"unsure o.test/hangs: The server didn’t respond":                                        download("hangs"),
 		"fails o.test/unresolved: o.test: The gateway can’t look":                               download("unresolved"),
 		"unsure o.test/private: The server has a private":                                       download("private"),
 		"unsure o.test/{: ": download("{"),
-		"works : The gateway answers it without an origin.": {URL: "https://get.test/x", Package: file()},
-		"fails : No route.": {Fails: true, Failure: "No route."},
+		"works : The gateway answers it without an origin.":                          {URL: "https://get.test/x", Package: file()},
+		"unsure : The origin didn’t answer in time.":                                 {URL: "https://get.test/x", Package: file(), Unanswered: true},
+		"fails : The route has no outgoing URL":                                      {URL: "https://get.test/1.2/linux.tgz", Package: file(), OnlyCounts: true},
+		"fails : No route.":                                                          {Fails: true, Failure: "No route."},
 		"unsure o.test/500: o.test: The server responded":                            {URL: "https://get.test/x", Package: file(), Location: "https://o.test/500", Status: 200}, // from the cache
 		"works cr.test/200:1: cr.test has just answered. Image":                      pull("200", "/manifests/1"),
 		"works cr.test/200@sha256:0":                                                 pull("200", "/manifests/sha256:0"),
@@ -144,4 +147,26 @@ func TestVerdicts(t *testing.T) {
 	v := Judge(t.Context(), pull("200", "/manifests/1"), atMirror)
 	assert.Equal(t, Unsure, v.Outcome, "Outcome")
 	assert.Equal(t, "This pull fails at a mirror.", v.Title, "Title")
+}
+
+// index is a Python index that has the same files for every project.
+type index []python.File
+
+func (index) ServeHTTP(w http.ResponseWriter, _ *http.Request, _ *table.Host, _ table.RecordFunc) {
+	w.WriteHeader(http.StatusOK)
+}
+
+func (i index) Files(context.Context, *catalog.Package) ([]python.File, error) { return i, nil }
+
+func TestAPythonProjectWorksOnlyWithTheFilesThatAreAskedFor(t *testing.T) {
+	p := &catalog.Package{Owner: "acme", Name: "rocket", Type: catalog.Python, Index: &catalog.PythonProject{Project: "rocket", RepositoryURL: "https://o.test/simple/"}}
+	for _, tt := range []struct {
+		files  index
+		pinned string
+		want   Outcome
+	}{{index{{Version: "1.1.0"}}, "", Works}, {index{{Version: "1.1.0"}}, "1.1", Works}, {index{{Version: "1.1.0"}}, "1.4", Fails}, {nil, "", Fails}} {
+		e := table.Explanation{URL: "https://get.test/simple/rocket/", Package: p, Status: http.StatusOK, Pinned: tt.pinned}
+		v := Judge(t.Context(), e, (&Origins{Python: tt.files}).Check)
+		assert.Equal(t, tt.want, v.Outcome, "%+v: %s", tt, v.Detail)
+	}
 }
