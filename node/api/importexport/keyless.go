@@ -41,7 +41,7 @@ func (h *Handler) runAsFile(
 	if err != nil {
 		return imports.Import{}, err
 	}
-	defer held.Close()
+	defer held.Close() //nolint:errcheck // the file has no name, and was only read
 
 	if q.Key, q.Continues, err = imports.ContentKeys(held.Open(), need.Sizes); err != nil {
 		return imports.Import{}, err
