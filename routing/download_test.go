@@ -87,6 +87,7 @@ func TestAVisitOfAPageIsNoDownload(t *testing.T) {
 
 		"/store": "", "/mac": "", "/for/linux": "", "/get?file=rocket.zip": "", "/get?os=windows": "",
 		"/1.2.0/tool-linux-amd64": "", "/1.2.0/rocket-macos": "", "/1.2.0/linux/amd64/rocket": "", "/rocket-1.2.7z": "", "/1.2/manual.pdf": "",
+		"/downloads/client/darwin": "", "/downloads/linux": event.Visit,
 		"/1.2/rocket.dmg/download": "", "/get?file=model.onnx": "", "/rocket-1.2.7z.001": "", "/1.2/rocketctl-linux": "", "/1.2/linux/amd64/rocketd": "",
 	} {
 		assert.Equal(t, want, g.eventOf(t, path, navigation...).Uncounted, path)

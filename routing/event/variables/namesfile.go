@@ -26,7 +26,16 @@ func NamesFile(escapedPath, packageName string) bool {
 	case n.hasFormat():
 		return !n.isHTML()
 	}
-	return namesProgram(strings.ToLower(escapedPath), n.whole, strings.ToLower(packageName))
+	escapedPath = strings.ToLower(escapedPath)
+	return isDownloadLink(escapedPath) || namesProgram(escapedPath, n.whole, strings.ToLower(packageName))
+}
+
+// isDownloadLink reports whether a lower-case path names a product and its platform below a folder of downloads, as
+// /downloads/client/darwin does. With a platform alone, as in /downloads/linux, it is usually a page.
+func isDownloadLink(escapedPath string) bool {
+	folder, rest, _ := strings.Cut(strings.TrimPrefix(escapedPath, "/"), "/")
+	_, _, onlyPlatform := readWords(rest)
+	return downloadFolders[folder] && hasPlatform(rest) && !onlyPlatform && !strings.Contains(rest, "-on-")
 }
 
 // hasFormat reports whether the text after the last dot is a real extension, unlike that of rocket-1.2-is-out, 1.2.x or rocket.dev.
@@ -37,7 +46,8 @@ func (n fileName) hasFormat() bool {
 }
 
 var (
-	domainEndings = setOf("com org net dev io social")
+	domainEndings   = setOf("com org net dev io social")
+	downloadFolders = setOf("download downloads dl d redir redirect")
 
 	// fileParameters and platformParameters are the names of parameters by which download pages select a file.
 	fileParameters     = setOf("file filename file_name f path obj object asset artifact download")
