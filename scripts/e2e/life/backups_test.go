@@ -194,7 +194,7 @@ func (w *world) restoreAfterDecisions() bool {
 		return ""
 	}
 	w.run(n, "token", "delete", findToken())
-	w.run(n, "update", "package", p.owner, p.id, `withdrawn=[{"version": "`+name+`", "reason": "It has a token"}]`)
+	w.run(n, "update", "package", p.owner, p.id, `withdrawn:=[{"version": "`+name+`", "reason": "It has a token"}]`)
 
 	w.restoreReplaceOn(n, b)
 	require.Empty(w.t, findToken(), "the revoked token")
