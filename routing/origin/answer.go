@@ -17,6 +17,7 @@ type Answer struct {
 	Host    string        // the host that a redirect led to, if it differs from the requested host
 	Silent  bool          // the target of a redirect didn't respond
 	IsPage  bool          // the content is a web page
+	IsJSON  bool          // it is labelled as JSON
 	Limited bool          // a quota, rate limit or budget is exhausted
 	Wait    time.Duration // how long the origin asks us to wait before the next request; zero if unspecified
 
@@ -30,6 +31,7 @@ type Answer struct {
 // AnswerOf judges a response. The response's body can still be read afterwards.
 func AnswerOf(resp *http.Response) Answer {
 	a := Answer{Status: resp.StatusCode, Limited: limited(resp), IsPage: strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html")}
+	a.IsJSON = strings.HasPrefix(resp.Header.Get("Content-Type"), "application/json")
 	if a.Refused() {
 		a.Wait = RetryAfter(resp)
 	}

@@ -3,49 +3,67 @@ package origin
 import (
 	"context"
 	"sync"
-
-	"golang.org/x/sync/semaphore"
 )
 
-// Places limits work that several hosts share. One host gets only some of the places, and its further requests wait without
-// one, so a host that hangs doesn't hold up the others. It is safe for concurrent use.
+// Places limits work that several hosts share, so that hosts that hang don't hold up the others. Each host can have one place.
+// Further places come from a smaller number, which leaves the rest for hosts that have none. It is safe for concurrent use.
 type Places struct {
-	all     *semaphore.Weighted
-	perHost int64
+	all, further chan struct{}
 
 	mu    sync.Mutex
 	hosts map[string]*hostPlaces // guarded by mu, like their numbers
 }
 
 type hostPlaces struct {
-	slots        *semaphore.Weighted
+	first        chan struct{}
 	wanted, held int // wanted includes held
 }
 
 // NewPlaces returns a number of places, of which one host can hold perHost.
-func NewPlaces(total, perHost int64) *Places {
-	return &Places{all: semaphore.NewWeighted(total), perHost: perHost, hosts: map[string]*hostPlaces{}}
+func NewPlaces(total, perHost int) *Places {
+	return &Places{all: make(chan struct{}, total), further: make(chan struct{}, perHost-1), hosts: map[string]*hostPlaces{}}
 }
 
 // Take waits for a place until ctx ends. Unless it fails, the caller must call release.
 func (p *Places) Take(ctx context.Context, host string) (release func(), err error) {
-	h := p.count(host, 1, 0)
-	if err := h.slots.Acquire(ctx, 1); err != nil {
-		p.count(host, -1, 0)
-		return nil, err
-	}
-	if err := p.all.Acquire(ctx, 1); err != nil {
-		h.slots.Release(1)
+	turn, err := p.awaitTurn(ctx, p.count(host, 1, 0))
+	if err != nil {
 		p.count(host, -1, 0)
 		return nil, err
 	}
 
+	select {
+	case p.all <- struct{}{}:
+	case <-ctx.Done():
+		<-turn
+		p.count(host, -1, 0)
+		return nil, ctx.Err()
+	}
+
 	p.count(host, 0, 1)
 	return func() {
-		p.all.Release(1)
-		h.slots.Release(1)
+		<-p.all
+		<-turn
 		p.count(host, -1, -1)
 	}, nil
+}
+
+// awaitTurn sends to the host's first channel, or else to that of the further places, and returns that channel.
+func (p *Places) awaitTurn(ctx context.Context, h *hostPlaces) (chan struct{}, error) {
+	select {
+	case h.first <- struct{}{}:
+		return h.first, nil
+	default:
+	}
+
+	select {
+	case h.first <- struct{}{}:
+		return h.first, nil
+	case p.further <- struct{}{}:
+		return p.further, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // KeepsOut reports whether a host waits for a place although it holds none, because other hosts have them all.
@@ -63,7 +81,7 @@ func (p *Places) count(host string, wanted, held int) *hostPlaces {
 
 	h := p.hosts[host]
 	if h == nil {
-		h = &hostPlaces{slots: semaphore.NewWeighted(p.perHost)}
+		h = &hostPlaces{first: make(chan struct{}, 1)}
 		p.hosts[host] = h
 	}
 	h.wanted, h.held = h.wanted+wanted, h.held+held

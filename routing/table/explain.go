@@ -37,6 +37,7 @@ type Explanation struct {
 	Unanswered bool   `json:"-"` // an origin didn't answer in time, so the response is unknown
 	OnlyCounts bool   `json:"-"` // the route has no outgoing URL, and answers with a receipt
 	Pinned     string `json:"-"` // the version that a command for a Python project asks for
+	HasRange   bool   `json:"-"` // it asks for a range of versions instead
 
 	// What serves the request, if it belongs to a package or a collection.
 	Package    *catalog.Package    `json:"-"`

@@ -178,7 +178,7 @@ func WhyUnavailable(err error) string {
 	case errors.Is(err, member.ErrDiskFails), errors.Is(err, syscall.ENOSPC):
 		return "The disk of this server is full or broken. Downloads continue. An operator has to free some space, or repair it."
 	case MayTakeEffect(err):
-		return "The cluster has no leader that this node can reach, so the change wasn’t confirmed. It may still take effect: open the page again in a moment to see " +
+		return "The cluster hasn’t confirmed the change in time. It may still take effect: open the page again in a moment to see " +
 			"whether it has. Downloads continue. " + IfLeaderless
 	}
 	return "The cluster has no leader that this node can reach. Downloads continue. Try again in a moment. " + IfLeaderless

@@ -21,14 +21,16 @@ import (
 )
 
 // latestRelease returns the downloads of a package's latest release before a move. silent is the old host if it didn't list them.
-func (t *Tester) latestRelease(ctx context.Context, move Move) (downloads []report.Redirect, silent string) {
+func (t *Tester) latestRelease(ctx context.Context, move Move, asking *hostTurns) (downloads []report.Redirect, silent string) {
 	was, p := move.Before.PackageByID(move.PackageID), move.After.PackageByID(move.PackageID)
 	switch {
 	case was == nil || p == nil:
 		return nil, ""
 	case was.Image != nil && p.Image != nil:
+		defer asking.take(firstHost(was))()
 		return t.releasedTags(ctx, was, p)
 	case was.Index != nil && p.Index != nil:
+		defer asking.take(firstHost(was))()
 		return t.releasedDistributions(ctx, was, p)
 	case was.Type == catalog.File:
 		return t.releasedFiles(move.Before, was), ""

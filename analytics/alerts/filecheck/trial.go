@@ -33,7 +33,7 @@ const (
 	searchTime    = 2 * time.Second
 
 	queriesAtOnce  = 4  // packages whose downloads are read at the same time
-	packagesAtOnce = 16 // packages that move to one host, and are tried at the same time
+	requestsAtOnce = 32 // to one host
 )
 
 // TesterOptions configure a [Tester].
@@ -154,29 +154,38 @@ func NameOf(p *catalog.Package, downloadPath, platform string) string {
 func (t *Tester) Try(ctx context.Context, moves []Move) []Outcome {
 	outcomes := make([]Outcome, len(moves))
 	querying := make(chan struct{}, queriesAtOnce)
-	askingByHost := map[string]chan struct{}{} // so that a host that hangs holds up only its own packages
+	asking := new(hostTurns)
 
 	var group sync.WaitGroup
 	for i, move := range moves {
-		host := firstHost(move.After.PackageByID(move.PackageID))
-		if askingByHost[host] == nil {
-			askingByHost[host] = make(chan struct{}, packagesAtOnce)
-		}
-		asking := askingByHost[host]
-
 		querying <- struct{}{}
 		group.Go(func() {
 			downloads, err := t.downloads(ctx, move)
 			<-querying
 
-			asking <- struct{}{}
-			outcomes[i] = t.try(ctx, move, downloads)
+			outcomes[i] = t.try(ctx, move, downloads, asking)
 			outcomes[i].NoHistory = err != nil && !errors.Is(err, report.ErrDisabled)
-			<-asking
 		})
 	}
 	group.Wait()
 	return outcomes
+}
+
+// hostTurns limits the requests of a trial to each host. Hosts share nothing, so one that hangs holds up only its own requests.
+type hostTurns struct{ byHost sync.Map }
+
+// take waits until a host may be asked, and returns what ends the turn. The requests before it end with the trial's context.
+func (h *hostTurns) take(host string) (release func()) {
+	stored, _ := h.byHost.LoadOrStore(host, make(chan struct{}, requestsAtOnce))
+	turns := stored.(chan struct{})
+	turns <- struct{}{}
+	return func() { <-turns }
+}
+
+// ask asks a destination when its host has a turn.
+func (h *hostTurns) ask(ctx context.Context, d destination) int {
+	defer h.take(d.host)()
+	return d.ask(ctx)
 }
 
 // firstHost returns the host of a package's first destination, or "". p may be nil.
@@ -200,15 +209,15 @@ func firstHost(p *catalog.Package) string {
 
 // try compares the destinations of a move: with its recent downloads, and then with the latest release for the routes that these
 // haven't tried.
-func (t *Tester) try(ctx context.Context, move Move, downloads []report.Redirect) Outcome {
+func (t *Tester) try(ctx context.Context, move Move, downloads []report.Redirect, asking *hostTurns) Outcome {
 	ctx = forTrial(ctx)
-	c := comparison{triedRoutes: map[string]bool{}}
+	c := comparison{asking: asking, triedRoutes: map[string]bool{}}
 	c.compare(ctx, t.choose(move, downloads))
 	if c.triedRoutes[""] { // an image or a Python project
 		return c.Outcome
 	}
 
-	released, silent := t.latestRelease(ctx, move)
+	released, silent := t.latestRelease(ctx, move, asking)
 	c.Silent = cmp.Or(c.Silent, silent)
 	c.compare(ctx, slices.DeleteFunc(t.choose(move, released), func(d movedDownload) bool { return c.triedRoutes[d.to.route] }))
 	return c.Outcome
@@ -322,6 +331,7 @@ func audiencesOf(move Move) []audience {
 // comparison collects what the old and new destinations of one move say.
 type comparison struct {
 	Outcome
+	asking      *hostTurns
 	triedRoutes map[string]bool // by ID; "" for an image or a Python project
 }
 
@@ -333,7 +343,7 @@ func (c *comparison) compare(ctx context.Context, candidates []movedDownload) {
 		batch := candidates[:min(left, len(candidates))]
 		candidates = candidates[len(batch):]
 
-		before, after := askBoth(ctx, batch)
+		before, after := c.askBoth(ctx, batch)
 		for i, d := range batch {
 			if c.add(d, before[i], after[i]) {
 				c.triedRoutes[d.to.route] = true
@@ -345,15 +355,15 @@ func (c *comparison) compare(ctx context.Context, candidates []movedDownload) {
 
 // askBoth asks the new destinations, and the old ones only for what the new ones fail to serve. So a move from a host that hangs to
 // one that works doesn't wait.
-func askBoth(ctx context.Context, moved []movedDownload) (before, after []int) {
+func (c *comparison) askBoth(ctx context.Context, moved []movedDownload) (before, after []int) {
 	before, after = make([]int, len(moved)), make([]int, len(moved))
 
 	var group sync.WaitGroup
 	for i, d := range moved {
 		group.Go(func() {
-			after[i] = d.to.ask(ctx)
+			after[i] = c.asking.ask(ctx, d.to)
 			if isFailure(after[i]) {
-				before[i] = d.from.ask(ctx)
+				before[i] = c.asking.ask(ctx, d.from)
 			}
 		})
 	}

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -34,6 +35,8 @@ type DroppedMessage struct {
 	Title  string    `json:"title"`
 	Reason string    `json:"reason"`
 	At     time.Time `json:"at"`
+
+	Others int `json:"others,omitempty"` // earlier ones that were still shown when this one was dropped
 }
 
 // next returns the pending message to send: the oldest that wasn't refused, or else the one that was refused longest ago. There
@@ -57,7 +60,11 @@ func (sub *Subscription) dropRefusedBefore(id string, now time.Time) {
 	older := sub.Pending[:max(0, slices.IndexFunc(sub.Pending, func(m Message) bool { return m.ID == id }))]
 	for _, m := range slices.Clone(older) {
 		if slices.Contains(sub.Refused, m.ID) {
-			sub.Dropped = &DroppedMessage{Title: shorten(m.Title, maxText), Reason: shorten(sub.Problem, maxText), At: now.UTC()}
+			dropped := &DroppedMessage{Title: shorten(m.Title, maxText), Reason: shorten(sub.Problem, maxText), At: now.UTC()}
+			if last := sub.Dropped; last != nil && now.Sub(last.At) <= droppedShownFor {
+				dropped.Others = last.Others + 1
+			}
+			sub.Dropped = dropped
 			sub.removePending(m.ID)
 		}
 	}
@@ -69,5 +76,10 @@ func (s *Service) Dropped(sub *Subscription) string {
 	if d == nil || s.opts.Now().Sub(d.At) > droppedShownFor {
 		return ""
 	}
-	return "The message “" + d.Title + "” was dropped on " + d.At.Format("2 Jan") + ", because it was " + d.Reason
+
+	text := "The message “" + d.Title + "” was dropped on " + d.At.Format("2 Jan") + ", because it was " + d.Reason
+	if d.Others > 0 {
+		text += fmt.Sprintf(" (and %d more before it)", d.Others)
+	}
+	return text
 }

@@ -37,7 +37,7 @@ func TestARefusedMessageDoesNotHoldBackTheNext(t *testing.T) {
 	stored := w.stored(s, sub)
 	assert.Empty(t, stored.Pending)
 	assert.Empty(t, stored.Problem)
-	assert.Regexp(t, "“second” was dropped .* status 400", s.Dropped(stored))
+	assert.Regexp(t, "“second” was dropped .* status 400.* 1 more", s.Dropped(stored))
 
 	w.now = w.now.Add(droppedShownFor + time.Second)
 	assert.Empty(t, s.Dropped(stored))

@@ -159,8 +159,7 @@ func isChannel(escapedPath, stem, extension, packageName string) bool {
 // architecture, as in /v1.2.0/rocket-linux-amd64. All parts are required, because similar paths are mere lookups: updaters
 // request /1.1.0/linux-amd64, and npm requests /rocket-linux-x64.
 func isReleasedBuild(escapedPath, name string) bool {
-	system, arch, onlyPlatform := readWords(name)
-	return system != "" && arch != "" && !onlyPlatform && HasVersion(escapedPath)
+	return IsNameOfBuild(name) && HasVersion(escapedPath)
 }
 
 // HasExtension reports whether a path ends in a file name with an extension.

@@ -60,10 +60,8 @@ func namesProgram(escapedPath, name, packageName string) bool {
 	if strings.Contains(name, "-on-") { // running-on-linux-arm64
 		return false
 	}
-
-	system, arch, onlyPlatform := readWords(name)
-	if system != "" && arch != "" {
-		return !onlyPlatform
+	if IsNameOfBuild(name) {
+		return true
 	}
 
 	firstWord, _, _ := strings.Cut(packageName, "-")
@@ -71,6 +69,12 @@ func namesProgram(escapedPath, name, packageName string) bool {
 	folderSystem, folderArch, _ := readWords(path.Dir(escapedPath))
 	isInFolderOfBuild := folderSystem != "" && (folderArch != "" || name == packageName)
 	return strings.HasPrefix(name, firstWord) && (endsInPlatform || isInFolderOfBuild)
+}
+
+// IsNameOfBuild reports whether a lower-case name has a program, a system and a processor, as rocket-linux-amd64 does.
+func IsNameOfBuild(name string) bool {
+	system, arch, onlyPlatform := readWords(name)
+	return system != "" && arch != "" && !onlyPlatform
 }
 
 // QueryNamesFile reports whether a parameter of a query is a file's name, or selects a build by its platform. Visitors bring

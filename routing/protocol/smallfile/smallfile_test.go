@@ -279,7 +279,10 @@ func TestAHostThatHangsLeavesPlacesForOthersAndIsTheOnlyOneBlamed(t *testing.T) 
 		require.NoError(t, get("healthy.test", 1))
 
 		flood("hangs-too.test")
-		require.ErrorIs(t, get("healthy.test", 2), ErrBusy)
+		require.NoError(t, get("healthy.test", 2))
+
+		flood("third.test")
+		require.ErrorIs(t, get("healthy.test", 3), ErrBusy)
 
 		clients.Wait()
 		time.Sleep(fetchTimeout) // the fetches outlast their clients

@@ -13,6 +13,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -250,6 +251,8 @@ func (o *Origins) withFiles(ctx context.Context, f Finding, p *catalog.Package, 
 		f.Unsure, f.Text = true, "The project’s files can’t be read at the moment."
 	case len(files) == 0:
 		f.IsPassedOn, f.Text = true, "The page lists no files of this project. Check that the URL is that of a package index, not of a website."
+	case version == "" && !slices.ContainsFunc(files, func(file python.File) bool { return !file.Yanked }):
+		f.IsPassedOn, f.Text = true, "All files of the project are yanked or withdrawn."
 	case isPinned && version != "" && !slices.ContainsFunc(files, hasVersion):
 		f.IsPassedOn, f.Text = true, "The project has no version "+version+"."
 	default:
@@ -315,8 +318,10 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string, mayBePa
 		f.Text = "The server redirects to " + cmp.Or(a.Host, "a URL") + ", which doesn’t respond."
 	case a.Status == 0:
 		f.Text = "The server redirects too often, or to a URL that the gateway can’t follow."
-	case a.Served() && a.IsPage && !mayBePage:
+	case a.Served() && !mayBePage && a.IsPage && o.beginsWith(ctx, address, "<"):
 		f.IsPassedOn, f.Text = true, webPage
+	case a.Served() && a.IsJSON && namesProgram(address) && o.beginsWith(ctx, address, "{"):
+		f.IsPassedOn, f.Text = true, "The server answers with JSON instead."
 	case a.Served():
 		f.Found, f.Text = true, "File found."
 	case a.Limited:
@@ -329,4 +334,23 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string, mayBePa
 		f.Text = fmt.Sprintf("The server responded with status %d.", a.Status)
 	}
 	return f
+}
+
+// beginsWith reports whether the content at an address begins with a text, after any spaces. Some hosts label all their files wrongly.
+func (o *Origins) beginsWith(ctx context.Context, address, prefix string) bool {
+	const size = 512
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return false
+	}
+	req.Header = http.Header{"User-Agent": {agent}, "Dnt": {"1"}, "Range": {fmt.Sprintf("bytes=0-%d", size-1)}}
+
+	resp, err := origin.Follow(o.Transport, req, func(*http.Request) bool { return true })
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+
+	head, _ := io.ReadAll(io.LimitReader(resp.Body, size)) // a part is enough
+	return strings.HasPrefix(strings.TrimLeft(string(head), "\uFEFF \t\r\n"), prefix)
 }

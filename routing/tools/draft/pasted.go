@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
@@ -41,7 +42,7 @@ func ExplainPasted(ctx context.Context, gateway *routing.Previewer, view *catalo
 var (
 	loneURL     = regexp.MustCompile(`^(?i:(https?://))(?:[^/@\s]*@)?(\S+)$`) // without its password
 	helmCommand = regexp.MustCompile(`\bhelm\s.*(?:repo\s+add|--repo)\b`)
-	pinned      = regexp.MustCompile(`\w\]?==([0-9][0-9A-Za-z.!+_-]*)(?:$|[\s'";])`)
+	requirement = regexp.MustCompile(`([\w.-]+)(?:\[[^]]*\])? *([=~!<>]=|[<>]) *([0-9][0-9A-Za-z.!+_*-]*)`)
 )
 
 // urlsIn returns the URLs that a text asks for, the likeliest first. It returns at least one, which may be invalid.
@@ -67,14 +68,26 @@ func urlsIn(text string) []string {
 // addPinnedVersion says what becomes of the version in a command such as pip install rocket==1.2. The explained request is only for
 // the project's page.
 func addPinnedVersion(e *table.Explanation, command string) {
-	m := pinned.FindStringSubmatch(command)
-	if m == nil || e.Fails || e.Package == nil || e.Package.Index == nil {
+	if e.Fails || e.Package == nil || e.Package.Index == nil {
 		return
 	}
 
-	w := versioning.Withdrawal(e.Package, m[1])
+	isOwn := func(m []string) bool {
+		return catalog.NormalizePythonProject(m[1]) == catalog.NormalizePythonProject(e.Package.Index.Project)
+	}
+	m := slicesx.Find(requirement.FindAllStringSubmatch(command, -1), isOwn)
+	if m == nil {
+		return
+	}
+
+	version := m[3]
+	if e.HasRange = m[2] != "==" || strings.Contains(version, "*"); e.HasRange {
+		return
+	}
+
+	w := versioning.Withdrawal(e.Package, version)
 	if w == nil {
-		e.Pinned = m[1]
+		e.Pinned = version
 		return
 	}
 	e.Fails, e.Failure = true, releases.Withdrawn(e.Package, w)

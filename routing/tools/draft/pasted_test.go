@@ -24,10 +24,13 @@ func TestLikeliestURLOfAPastedText(t *testing.T) {
 }
 
 func TestPinnedVersionFailsIfItIsWithdrawn(t *testing.T) {
-	p := &catalog.Package{Name: "rocket", Type: catalog.Python, Index: new(catalog.PythonProject)}
+	p := &catalog.Package{Name: "rocket", Type: catalog.Python, Index: &catalog.PythonProject{Project: "rocket"}}
 	p.Withdrawn = []catalog.Withdrawal{{Version: "1.2.0", Reason: "Broken"}}
 
-	for command, fails := range map[string]bool{"pip install rocket==1.2.0": true, "pip install 'rocket[cli]==1.2'": true, "pip install rocket==1.1": false} {
+	for command, fails := range map[string]bool{
+		"pip install rocket==1.2.0": true, "pip install 'rocket[cli]==1.2'": true, "pip install rocket==1.1": false,
+		"pip install rocket requests==1.2.0": false, `pip install requests==2.0 "Rocket == 1.2"`: true, "pip install rocket>=1.2.0": false,
+	} {
 		e := table.Explanation{Package: p}
 		addPinnedVersion(&e, command)
 		assert.Equal(t, fails, e.Fails, command)

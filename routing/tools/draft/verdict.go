@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -73,6 +74,8 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 	switch i := slices.IndexFunc(findings, func(f Finding) bool { return !f.Found }); {
 	case err != nil:
 		return Verdict{Unsure, unchecked, sentence(err.Error(), ""), v.LeadsTo}
+	case i < 0 && e.HasRange:
+		return Verdict{Unsure, "The project works, but its versions weren’t checked.", "To check one version, name it with ==.", v.LeadsTo}
 	case len(findings) == 0:
 	case i < 0:
 		v.Detail = findings[0].Origin + " has just answered. " + findings[0].Text
@@ -88,10 +91,11 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 	return v
 }
 
-// namesProgram reports whether a URL ends in the name of an archive, a package or a shell script.
+// namesProgram reports whether a URL ends in the name of an archive, a package, a shell script or a build such as rocket-linux-amd64.
 func namesProgram(address string) bool {
 	address, _, _ = strings.Cut(strings.ToLower(address), "?")
-	return event.IsPackage(address) || variables.IsShellScript(address)
+	isBuild := !variables.HasExtension(address) && variables.IsNameOfBuild(path.Base(address))
+	return event.IsPackage(address) || variables.IsShellScript(address) || isBuild
 }
 
 // isServedWithout reports whether the gateway serves a request without the origin of a finding: from its cache, from a failover, or
