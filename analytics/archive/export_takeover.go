@@ -58,11 +58,15 @@ func (e *Export) takeOver(ctx context.Context, lists map[string]Object) error {
 	// Each takeover has its own folder, because a cluster may lose events between two of them.
 	folder := asideDir + e.opts.Now().UTC().Format("20060102T150405Z") + "/"
 	for name, file := range recent {
-		isForeign := len(others) > 0 || isNewDatabase || file.Modified.Before(created) // 0.9.0 didn't say who wrote them
-		if isForeign && !strings.HasSuffix(name, planSuffix) {
-			if err := e.setAside(ctx, name, folder+strings.TrimPrefix(name, recentDir)); err != nil {
-				return err
-			}
+		isForeign := len(others) > 0 || file.Modified.Before(created) // 0.9.0 didn't say who wrote them
+		if !isForeign && !isNewDatabase || strings.HasSuffix(name, planSuffix) {
+			continue
+		}
+
+		// A new database is usually just that of the next leader, so keys that can't read don't stop the export for it.
+		err := e.setAside(ctx, name, folder+strings.TrimPrefix(name, recentDir))
+		if err != nil && (isForeign || !errors.Is(err, fs.ErrPermission)) {
+			return err
 		}
 	}
 

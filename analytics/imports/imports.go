@@ -22,8 +22,9 @@
 //
 // # A repeated import
 //
-// keys.go derives an import's ID from its key, content.go finds the key of a body that has none, resume.go finds the earlier import of the same body, and skip.go applies the
-// rule to its lines. stored.go handles lines that another import has already stored. analytics/DESIGN.md describes the whole design.
+// keys.go derives an import's ID from its key, content.go finds the key of a body that has none, resume.go finds the earlier import of
+// the same body, and skip.go applies the rule to its lines. stored.go handles lines that another import has already stored.
+// analytics/DESIGN.md describes the whole design.
 package imports
 
 import (
