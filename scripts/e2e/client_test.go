@@ -27,7 +27,7 @@ func TestClientWithoutCgoOperatesANode(t *testing.T) {
 	t.Parallel()
 	client, dir := harness.Client(t), t.TempDir()
 	n := harness.StartNode(t, "--retention", "0")
-	token := strings.TrimSpace(n.Run("token", "create", "laptop"))
+	token := strings.TrimSpace(n.Run("token", "create", "laptop", "--scopes", "read,write,export,sql,cluster"))
 	for name, content := range map[string]string{"catalog.yaml": clientCatalog, "access.log": clientLog} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}

@@ -1,6 +1,7 @@
 package life
 
 import (
+	"path/filepath"
 	"fmt"
 	"os"
 	"slices"
@@ -45,6 +46,10 @@ func (w *world) backUpBehind() bool {
 
 func (w *world) saveBackup(n *node, catalogOnly bool) backup {
 	b := backup{path: w.newPath("backup"), unlock: []string{"--passphrase-file", w.passphrase}, catalogOnly: catalogOnly, model: w.model.clone()}
+
+	// A backup fails if it can't be compared with the oldest one in its folder, and these have different passphrases.
+	require.NoError(w.t, os.Mkdir(b.path, 0o700))
+	b.path = filepath.Join(b.path, filepath.Base(b.path))
 
 	flags := slices.Clone(b.unlock)
 	switch w.random.IntN(3) {
