@@ -54,7 +54,7 @@ func (n *testNode) storeArchive(value safeguard.Archive) {
 	n.propose(op)
 }
 
-// useArchive checks, tests and saves a setting, and waits for its first round.
+// useArchive checks, tests and saves a setting, resumes a restored node, and waits for the first round.
 func (n *testNode) useArchive(value safeguard.Archive) {
 	n.t.Helper()
 	value, err := n.archiveService().Check(value)
@@ -63,6 +63,10 @@ func (n *testNode) useArchive(value safeguard.Archive) {
 
 	saved := time.Now()
 	n.storeArchive(value)
+	if setup := n.cluster.View().Setup(); setup.Paused {
+		setup.Paused = false
+		n.propose(setup.Op())
+	}
 	n.awaitArchiveRound(saved)
 }
 

@@ -335,7 +335,10 @@ func (w *world) eventWires() []wiring {
 	exports, databases := t.TempDir(), t.TempDir()
 	// With this delay, it is noon of the first day that isn't due.
 	delay := w.began.Sub(w.day(-3).Add(12 * time.Hour))
-	due := func() string { return w.files(filepath.Join(exports, "_tallygate"))() + "." }
+	due := func() string {
+		days, _, _ := strings.Cut(w.files(filepath.Join(exports, "_tallygate"))(), " written-")
+		return days + "."
+	}
 	list := func(days int) string { return w.day(days).Format(time.DateOnly) + ".json" }
 	keys := func(id string) string {
 		return w.file("[default]\naws_access_key_id = " + id + "\naws_secret_access_key = secret\n")

@@ -60,6 +60,7 @@ func TestInterruptedImportCountsOnce(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "old.ndjson")
 	require.NoError(t, os.WriteFile(file, text.Bytes(), 0o600))
+	otherLog := bytes.ReplaceAll(text.Bytes(), []byte(`"pro"`), []byte(`"free"`))
 	clients := []struct {
 		name string
 		send func(url string) error
@@ -69,7 +70,7 @@ func TestInterruptedImportCountsOnce(t *testing.T) {
 			return err
 		}},
 		{"HTTP client", func(url string) error {
-			req, err := http.NewRequest("POST", url+"/v2/packages/acme/rocket/import", bytes.NewReader(text.Bytes()))
+			req, err := http.NewRequest("POST", url+"/v2/packages/acme/rocket/import", bytes.NewReader(otherLog))
 			if err != nil {
 				return err
 			}

@@ -53,7 +53,7 @@ func runAsPrinted(t *testing.T, command string) {
 	}
 }
 
-// expectContinued checks that a node has the download and the URL of [archivedNode], and writes the archive.
+// expectContinued checks that a node has the download and the URL of [archivedNode], and writes the archive once it is resumed.
 func expectContinued(t *testing.T, n *harness.Node) {
 	t.Helper()
 	if got := n.Count("SELECT count(*)::INTEGER FROM downloads"); got != 1 {
@@ -62,6 +62,7 @@ func expectContinued(t *testing.T, n *harness.Node) {
 	if got := n.Get("HEAD", "get.acme.test", "/dl/1.0/linux.tgz").StatusCode; got/100 != 3 {
 		t.Errorf("the URL gives %d, want a redirect", got)
 	}
+	n.Run("safeguards", "resume")
 	awaitRound(t, n)
 	n.Stop()
 }

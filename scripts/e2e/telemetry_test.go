@@ -154,7 +154,7 @@ func TestFleetOfInstallationsIsCountedExactly(t *testing.T) {
 		runs = append(runs, today...)
 	}
 
-	const control = "9d1c7e52b8a64f03@example.org"
+	const control = "a value that no rule hides"
 	_, err := postTelemetry(n, "/open", `{"contact": "`+control+`"}`, nil)
 	require.NoError(t, err)
 	n.AwaitEvents()
@@ -169,7 +169,7 @@ func TestFleetOfInstallationsIsCountedExactly(t *testing.T) {
 		f.checkFailureRates()
 	}
 	pages.expect("/packages/acme/event/beat?"+period, "Active installations", "Variables", "nodes Sum", "status Events")
-	pages.expect("/panel/variables?in=open&"+period, "contact has values that look like e-mail addresses", "Declare variables…", "Erase…")
+	pages.expect("/panel/variables?in=open&"+period, "contact "+control+" 1 event")
 	checkFleetReports(t, n, period, tracked)
 
 	if got := n.Count("select count(*) from events"); got != 2*len(tracked)+1 {
