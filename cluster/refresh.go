@@ -19,6 +19,10 @@ const onlyVersion = math.MaxUint64
 // change based on [Cluster.View]: with an outdated catalog, there may seem to be nothing to do. Like [Cluster.Propose], it waits
 // up to 15 s for an election, and 3 s while too few voters respond. Errors: [member.ErrOutdated] with the cause and the remedy, ctx's error.
 func (c *Cluster) CatchUp(ctx context.Context) error {
+	if err := c.blockingDiskFault(); err != nil {
+		return c.outdated(ctx, err)
+	}
+
 	waiting, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	waiting, cancel = c.whileElectable(waiting)
@@ -47,6 +51,9 @@ func (c *Cluster) CatchUp(ctx context.Context) error {
 func (c *Cluster) outdated(ctx context.Context, cause error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
+	}
+	if err := c.blockingDiskFault(); err != nil {
+		return fmt.Errorf("%w: %w: %w", member.ErrOutdated, member.ErrDiskFails, err)
 	}
 	if err := c.Leaderless(); err != nil {
 		return fmt.Errorf("%w: %w", member.ErrOutdated, err)

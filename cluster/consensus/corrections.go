@@ -30,7 +30,7 @@ type diskWaiter struct {
 	fault   *atomic.Pointer[error] // see [Consensus.DiskFault]
 }
 
-// DiskFault returns the error of the write that raft is waiting for, or nil. Until it succeeds, this node neither votes nor leads.
+// DiskFault returns why raft's last write has failed, or nil. Until one succeeds, this node can't lead.
 func (c *Consensus) DiskFault() error {
 	if err := c.diskFault.Load(); err != nil {
 		return *err
@@ -241,9 +241,11 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 		err = l.disk.retry(err, func() error { return l.LogStore.StoreLogs(logs) })
 	}
 	if err != nil {
+		l.disk.fault.Store(&err) // a leader steps down, and fails here again after each election
 		return err
 	}
 
+	l.disk.fault.Store(nil)
 	l.truncated.Store(false)
 	l.discarded.Store(0)
 	return nil

@@ -1,8 +1,11 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/member"
 )
 
 // PreferCurrent is a value of the Prefer header (RFC 7240). With it, even a read-only request is answered from the leader's
@@ -18,7 +21,7 @@ func (c *Call) catchUp() error {
 	}
 
 	err := opts.CatchUp(c.Context())
-	if err != nil && c.op.withoutLeader != "" {
+	if err != nil && c.op.withoutLeader != "" && !errors.Is(err, member.ErrDiskFails) {
 		return &Error{Status: http.StatusServiceUnavailable, Code: "no-leader", Message: c.op.withoutLeader}
 	}
 	if err != nil {

@@ -253,12 +253,12 @@ func clusterError(err error) *Error {
 		return &Error{Status: http.StatusNotFound, Title: err.Error(), Message: "`tallygate members` lists the nodes"}
 	case errors.Is(err, member.ErrNotServed):
 		return &Error{Status: http.StatusServiceUnavailable, Title: "this node is behind the cluster", Message: err.Error()}
-	case errors.Is(err, member.ErrOutdated), errors.Is(err, member.ErrNoLeader), errors.Is(err, member.ErrLate), errors.Is(err, member.ErrNotJoined):
-		return &Error{Status: http.StatusServiceUnavailable, Title: "the configuration can't be changed right now", Message: err.Error()}
 	case errors.Is(err, member.ErrDiskFails) && !errors.Is(err, syscall.ENOSPC):
 		return &Error{Status: http.StatusInsufficientStorage, Title: "the configuration can't be saved", Message: err.Error()}
 	case errors.Is(err, syscall.ENOSPC):
 		return &Error{Status: http.StatusInsufficientStorage, Title: "the configuration can't be saved", Message: "the disk of this node is full; free some space (downloads continue)"}
+	case errors.Is(err, member.ErrOutdated), errors.Is(err, member.ErrNoLeader), errors.Is(err, member.ErrLate), errors.Is(err, member.ErrNotJoined):
+		return &Error{Status: http.StatusServiceUnavailable, Title: "the configuration can't be changed right now", Message: err.Error()}
 	}
 	return nil
 }
