@@ -1,9 +1,9 @@
 package life
 
 import (
-	"path/filepath"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
