@@ -10,8 +10,6 @@ import (
 	"net/url"
 	"strings"
 	"sync"
-
-	"golang.org/x/sync/semaphore"
 )
 
 // Limits of a [Fetcher]. Package owners choose their origins, so a slow origin or a large response must neither overload the node
@@ -36,58 +34,36 @@ var (
 // request holds its slot until the response body is closed, and further requests wait for a slot until their contexts end. So a
 // host that hangs delays only its own requests. It is safe for concurrent use.
 type Fetcher struct {
-	next    http.RoundTripper
-	perHost int64
+	next  http.RoundTripper
+	slots *HostLimit
 
-	mu      sync.Mutex
-	hosts   map[string]*hostUse // hosts with requests in progress; guarded by mu, like reading
-	reading int                 // bytes
-}
-
-// hostUse tracks the slots and memory that the requests to one host occupy. The numbers are guarded by Fetcher.mu.
-type hostUse struct {
-	slots    *semaphore.Weighted
-	requests int // requests that hold a slot or wait for one
-	reading  int // bytes
+	mu          sync.Mutex
+	reading     int            // bytes; guarded by mu, like hostReading
+	hostReading map[string]int // bytes by host, without zeros
 }
 
 // NewFetcher returns a Fetcher that sends perHost requests at a time to each host. next must not
 // follow redirects.
 func NewFetcher(next http.RoundTripper, perHost int64) *Fetcher {
-	return &Fetcher{next: next, perHost: perHost, hosts: map[string]*hostUse{}}
+	return &Fetcher{next: next, slots: NewHostLimit(perHost), hostReading: map[string]int{}}
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (f *Fetcher) RoundTrip(req *http.Request) (*http.Response, error) {
-	f.mu.Lock()
-	host := f.hosts[req.URL.Host]
-	if host == nil {
-		host = &hostUse{slots: semaphore.NewWeighted(f.perHost)}
-		f.hosts[req.URL.Host] = host
-	}
-	host.requests++
-	f.mu.Unlock()
-	leave := func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if host.requests--; host.requests == 0 {
-			delete(f.hosts, req.URL.Host)
-		}
-	}
-	if err := host.slots.Acquire(req.Context(), 1); err != nil {
-		leave()
+	release, err := f.slots.Take(req.Context(), req.URL.Host, 1)
+	if err != nil {
 		if req.Body != nil {
 			_ = req.Body.Close()
 		}
 		return nil, err
 	}
-	release := sync.OnceFunc(func() { host.slots.Release(1); leave() })
+
 	resp, err := f.next.RoundTrip(req)
 	if err != nil {
 		release()
 		return nil, err
 	}
-	resp.Body = &fetchedBody{ReadCloser: resp.Body, fetcher: f, host: host, release: release}
+	resp.Body = &fetchedBody{ReadCloser: resp.Body, fetcher: f, host: req.URL.Host, release: sync.OnceFunc(release)}
 	return resp, nil
 }
 
@@ -189,7 +165,7 @@ func (f *Fetcher) ReadAtMost(resp *http.Response, limit int) ([]byte, error) {
 type fetchedBody struct {
 	io.ReadCloser
 	fetcher  *Fetcher
-	host     *hostUse
+	host     string
 	release  func() // releases the slot
 	reserved int    // bytes; guarded by Fetcher.mu
 }
@@ -197,14 +173,20 @@ type fetchedBody struct {
 // reserve changes the body's memory reservation to the given number of bytes. It returns false, and changes nothing, if that much
 // memory isn't available.
 func (b *fetchedBody) reserve(bytes int) bool {
-	b.fetcher.mu.Lock()
-	defer b.fetcher.mu.Unlock()
+	f := b.fetcher
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
 	more := bytes - b.reserved
-	if b.fetcher.reading+more > maxReading || b.host.reading+more > maxHostReading {
+	if f.reading+more > maxReading || f.hostReading[b.host]+more > maxHostReading {
 		return false
 	}
-	b.fetcher.reading += more
-	b.host.reading += more
+
+	f.reading += more
+	f.hostReading[b.host] += more
+	if f.hostReading[b.host] == 0 {
+		delete(f.hostReading, b.host)
+	}
 	b.reserved = bytes
 	return true
 }

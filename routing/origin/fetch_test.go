@@ -55,9 +55,7 @@ func TestHangingHostDelaysOnlyItself(t *testing.T) {
 		}
 		cancel()
 		synctest.Wait()
-		if left := len(limited.hosts); left != 0 {
-			t.Errorf("%d hosts are still remembered", left)
-		}
+		assert.True(t, limited.slots.IsIdle(), "no host is remembered")
 	})
 }
 
@@ -105,7 +103,8 @@ func TestHangingBodiesBlockNoOtherHost(t *testing.T) {
 	}
 
 	assert.Zero(t, f.reading, "bytes in use after all bodies were closed")
-	assert.Empty(t, f.hosts, "hosts in use after all bodies were closed")
+	assert.Empty(t, f.hostReading, "hosts with memory after all bodies were closed")
+	assert.True(t, f.slots.IsIdle(), "all slots are free")
 }
 
 func TestFetcherFollowsOnlySafeRedirects(t *testing.T) {

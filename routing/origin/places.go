@@ -48,7 +48,7 @@ func (p *Places) Take(ctx context.Context, host string) (release func(), err err
 	}, nil
 }
 
-// awaitTurn sends to the host's first channel, or else to that of the further places, and returns that channel.
+// awaitTurn takes the host's own place if it is free, or else whichever place becomes free first. It returns the place's channel.
 func (p *Places) awaitTurn(ctx context.Context, h *hostPlaces) (chan struct{}, error) {
 	select {
 	case h.first <- struct{}{}:

@@ -21,17 +21,20 @@ import (
 )
 
 // latestRelease returns the downloads of a package's latest release before a move. silent is the old host if it didn't list them.
-func (t *Tester) latestRelease(ctx context.Context, move Move, asking *hostTurns) (downloads []report.Redirect, silent string) {
+func (t *Tester) latestRelease(ctx context.Context, move Move, asking *origin.HostLimit) (downloads []report.Redirect, silent string) {
 	was, p := move.Before.PackageByID(move.PackageID), move.After.PackageByID(move.PackageID)
 	switch {
 	case was == nil || p == nil:
 		return nil, ""
 	case was.Image != nil && p.Image != nil:
-		defer asking.take(firstHost(was))()
+		release, err := asking.Take(ctx, was.Image.Registry, 1)
+		if err != nil {
+			return nil, was.Image.Registry
+		}
+		defer release()
 		return t.releasedTags(ctx, was, p)
 	case was.Index != nil && p.Index != nil:
-		defer asking.take(firstHost(was))()
-		return t.releasedDistributions(ctx, was, p)
+		return t.releasedDistributions(ctx, was, p) // Indexes has its own limit for each host
 	case was.Type == catalog.File:
 		return t.releasedFiles(move.Before, was), ""
 	}
@@ -137,9 +140,10 @@ func (t *Tester) releasedDistributions(ctx context.Context, was, p *catalog.Pack
 		was.Index = &catalog.PythonProject{Project: was.Index.Project, Files: was.Index.Files}
 	}
 
-	ctx, stop := shortenIf(ctx, func(ctx context.Context) bool {
+	trial := ctx // the whole trial uses the new page, so reading it must go on when the old list is cut short
+	ctx, stop := shortenIf(ctx, func(context.Context) bool {
 		changesIndex := was.Index.RepositoryURL != "" && p.Index.RepositoryURL != ""
-		return changesIndex && t.readIndex(ctx, projectPage(p.Index)).files != nil
+		return changesIndex && t.indexPage(trial, projectPage(p.Index)).files != nil
 	})
 	defer stop()
 

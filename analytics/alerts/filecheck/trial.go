@@ -154,7 +154,7 @@ func NameOf(p *catalog.Package, downloadPath, platform string) string {
 func (t *Tester) Try(ctx context.Context, moves []Move) []Outcome {
 	outcomes := make([]Outcome, len(moves))
 	querying := make(chan struct{}, queriesAtOnce)
-	asking := new(hostTurns)
+	asking := origin.NewHostLimit(requestsAtOnce)
 
 	var group sync.WaitGroup
 	for i, move := range moves {
@@ -169,23 +169,6 @@ func (t *Tester) Try(ctx context.Context, moves []Move) []Outcome {
 	}
 	group.Wait()
 	return outcomes
-}
-
-// hostTurns limits the requests of a trial to each host. Hosts share nothing, so one that hangs holds up only its own requests.
-type hostTurns struct{ byHost sync.Map }
-
-// take waits until a host may be asked, and returns what ends the turn. The requests before it end with the trial's context.
-func (h *hostTurns) take(host string) (release func()) {
-	stored, _ := h.byHost.LoadOrStore(host, make(chan struct{}, requestsAtOnce))
-	turns := stored.(chan struct{})
-	turns <- struct{}{}
-	return func() { <-turns }
-}
-
-// ask asks a destination when its host has a turn.
-func (h *hostTurns) ask(ctx context.Context, d destination) int {
-	defer h.take(d.host)()
-	return d.ask(ctx)
 }
 
 // firstHost returns the host of a package's first destination, or "". p may be nil.
@@ -209,7 +192,7 @@ func firstHost(p *catalog.Package) string {
 
 // try compares the destinations of a move: with its recent downloads, and then with the latest release for the routes that these
 // haven't tried.
-func (t *Tester) try(ctx context.Context, move Move, downloads []report.Redirect, asking *hostTurns) Outcome {
+func (t *Tester) try(ctx context.Context, move Move, downloads []report.Redirect, asking *origin.HostLimit) Outcome {
 	ctx = forTrial(ctx)
 	c := comparison{asking: asking, triedRoutes: map[string]bool{}}
 	c.compare(ctx, t.choose(move, downloads))
@@ -331,7 +314,7 @@ func audiencesOf(move Move) []audience {
 // comparison collects what the old and new destinations of one move say.
 type comparison struct {
 	Outcome
-	asking      *hostTurns
+	asking      *origin.HostLimit
 	triedRoutes map[string]bool // by ID; "" for an image or a Python project
 }
 
@@ -361,14 +344,25 @@ func (c *comparison) askBoth(ctx context.Context, moved []movedDownload) (before
 	var group sync.WaitGroup
 	for i, d := range moved {
 		group.Go(func() {
-			after[i] = c.asking.ask(ctx, d.to)
+			after[i] = c.ask(ctx, d.to)
 			if isFailure(after[i]) {
-				before[i] = c.asking.ask(ctx, d.from)
+				before[i] = c.ask(ctx, d.from)
 			}
 		})
 	}
 	group.Wait()
 	return before, after
+}
+
+// ask asks a destination when its host has a turn.
+func (c *comparison) ask(ctx context.Context, d destination) int {
+	release, err := c.asking.Take(ctx, d.host, 1)
+	if err != nil {
+		return noAnswer
+	}
+	defer release()
+
+	return d.ask(ctx)
 }
 
 // add records the answers about a download. It returns false if they suggest that the download never existed.

@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
 // Limits for the registries' responses held in memory.
@@ -16,15 +18,18 @@ const (
 	chunkSize  = 32 << 10 // of a stream
 	smallBody  = 256 << 10
 	bigBudget  = 128 << 20 // of all bodies over smallBody together
+	bigPerHost = bigBudget / 2
 	keptBuffer = smallBody // larger buffers aren't returned to the pool
 )
 
 // buffers provides memory for bodies. Large bodies share a budget, so that registries with large
-// manifests, or clients that request many of them, can't exhaust the node's memory.
+// manifests, or clients that request many of them, can't exhaust the node's memory. One registry gets half of the budget
+// at most, so that it doesn't hold up the others if it stalls in the middle of its bodies.
 type buffers struct {
 	bodies sync.Pool // *bytes.Buffer
 	chunks sync.Pool // *[chunkSize]byte
 	big    *semaphore.Weighted
+	byHost *origin.HostLimit
 }
 
 func newBuffers() *buffers {
@@ -32,6 +37,7 @@ func newBuffers() *buffers {
 		bodies: sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		chunks: sync.Pool{New: func() any { return new([chunkSize]byte) }},
 		big:    semaphore.NewWeighted(bigBudget),
+		byHost: origin.NewHostLimit(bigPerHost),
 	}
 }
 
@@ -40,15 +46,15 @@ var (
 	errTooShort = errors.New("body ends too early")
 )
 
-// read reads a whole body of up to limit bytes. length is the Content-Length, or -1. The caller may
+// read reads a whole body of up to limit bytes from a host. length is the Content-Length, or -1. The caller may
 // use the buffer until it calls release.
-func (b *buffers) read(ctx context.Context, body io.Reader, length, limit int64) (buf *bytes.Buffer, release func(), err error) {
+func (b *buffers) read(ctx context.Context, host string, body io.Reader, length, limit int64) (buf *bytes.Buffer, release func(), err error) {
 	buf, _ = b.bodies.Get().(*bytes.Buffer)
 	buf.Reset()
-	weight := int64(0)
+	var unreserve func()
 	release = func() {
-		if weight > 0 {
-			b.big.Release(weight)
+		if unreserve != nil {
+			unreserve()
 		}
 		if buf.Cap() <= keptBuffer {
 			b.bodies.Put(buf)
@@ -62,11 +68,10 @@ func (b *buffers) read(ctx context.Context, body io.Reader, length, limit int64)
 		if length > 0 {
 			needed = min(length, limit)
 		}
-		if err = b.big.Acquire(ctx, needed); err != nil {
+		if unreserve, err = b.reserve(ctx, host, needed); err != nil {
 			release()
 			return nil, nil, context.Cause(ctx)
 		}
-		weight = needed
 
 		var more int64
 		more, err = buf.ReadFrom(io.LimitReader(body, limit+1-n))
@@ -84,6 +89,23 @@ func (b *buffers) read(ctx context.Context, body io.Reader, length, limit int64)
 		return nil, nil, err
 	}
 	return buf, release, nil
+}
+
+// reserve waits until both the host's part and the whole budget have room for n bytes.
+func (b *buffers) reserve(ctx context.Context, host string, n int64) (release func(), err error) {
+	releaseHost, err := b.byHost.Take(ctx, host, n)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.big.Acquire(ctx, n); err != nil {
+		releaseHost()
+		return nil, err
+	}
+
+	return func() {
+		b.big.Release(n)
+		releaseHost()
+	}, nil
 }
 
 // unreadable returns the error for a body that couldn't be read.

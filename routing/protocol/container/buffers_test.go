@@ -33,7 +33,7 @@ func TestReadChecksBodyLength(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			b := newBuffers()
 			for range 2 { // the second time with a reused buffer
-				buf, release, err := b.read(t.Context(), strings.NewReader(tt.body), tt.length, tt.limit)
+				buf, release, err := b.read(t.Context(), "a.test", strings.NewReader(tt.body), tt.length, tt.limit)
 				if !errors.Is(err, tt.want) {
 					t.Fatalf("got error %v, want %v", err, tt.want)
 				}
@@ -57,13 +57,13 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 		b := newBuffers()
 		body := strings.Repeat("x", smallBody+1) // without a length, it may become as large as its limit
 		var releases []func()
-		for range bigBudget / maxManifest {
-			_, release, err := b.read(t.Context(), strings.NewReader(body), -1, maxManifest)
+		for i := range bigBudget / maxManifest {
+			_, release, err := b.read(t.Context(), []string{"a.test", "b.test"}[i%2], strings.NewReader(body), -1, maxManifest)
 			require.NoError(t, err)
 			releases = append(releases, release)
 		}
 		// Small bodies never wait. Large ones wait until their client gives up.
-		if _, release, err := b.read(t.Context(), strings.NewReader("some"), 4, maxManifest); err != nil {
+		if _, release, err := b.read(t.Context(), "a.test", strings.NewReader("some"), 4, maxManifest); err != nil {
 			t.Error(err)
 		} else {
 			release()
@@ -71,7 +71,7 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() {
-			_, _, err := b.read(ctx, strings.NewReader(body), -1, maxManifest)
+			_, _, err := b.read(ctx, "c.test", strings.NewReader(body), -1, maxManifest)
 			done <- err
 		}()
 		synctest.Wait()
@@ -87,5 +87,20 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 		for _, release := range releases {
 			release()
 		}
+	})
+}
+
+func TestOneRegistryLeavesMemoryForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBuffers()
+		body := strings.Repeat("x", smallBody+1)
+		for range bigBudget / maxList {
+			go func() { _, _, _ = b.read(t.Context(), "stalled.test", strings.NewReader(body), -1, maxList) }() // never released
+		}
+		synctest.Wait()
+
+		_, release, err := b.read(t.Context(), "other.test", strings.NewReader(body), -1, maxList)
+		require.NoError(t, err)
+		release()
 	})
 }

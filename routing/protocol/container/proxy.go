@@ -69,7 +69,7 @@ func (p *pull) proxyWhole(ctx context.Context, resp *http.Response, ep endpoint,
 		if isManifest {
 			limit = maxManifest
 		}
-		buf, release, err := p.handler.buffers.read(ctx, resp.Body, resp.ContentLength, limit)
+		buf, release, err := p.handler.buffers.read(ctx, ep.host, resp.Body, resp.ContentLength, limit)
 		if err != nil {
 			return unreadable(err)
 		}

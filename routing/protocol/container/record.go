@@ -94,16 +94,15 @@ func (p *pull) recordTagRequest(ep endpoint, digest string) {
 		return
 	}
 
-	select {
-	case p.handler.tagRequests.slots <- struct{}{}:
-	default:
+	release, ok := p.handler.tagRequests.slots.TryTake(ep.host, 1)
+	if !ok {
 		return // too many lookups are running, which ordinary pulls don't cause
 	}
 
 	// The lookup outlives the request by resolveDeadline at most.
 	ctx := context.WithoutCancel(p.r.Context())
 	go func() {
-		defer func() { <-p.handler.tagRequests.slots }()
+		defer release()
 		ctx, cancel := context.WithTimeoutCause(ctx, resolveDeadline, origin.ErrTimeout)
 		defer cancel()
 

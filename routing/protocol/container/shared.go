@@ -166,7 +166,7 @@ func (a *registryRequest) readKept(ctx context.Context, resp *http.Response) ([]
 		return nil, errLarge
 	}
 
-	buf, release, err := a.handler.buffers.read(ctx, resp.Body, resp.ContentLength, maxKept)
+	buf, release, err := a.handler.buffers.read(ctx, resp.Request.URL.Host, resp.Body, resp.ContentLength, maxKept)
 	if errors.Is(err, errTooLong) {
 		return nil, errLarge
 	}

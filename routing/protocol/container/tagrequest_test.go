@@ -45,7 +45,7 @@ func TestDigestPullIsRecordedWithRequestedTag(t *testing.T) {
 				if resp := g.do(t, http.MethodHead, "/v2/acme/app/manifests/"+tag, "User-Agent", agent, "Accept", anyManifest); resp.StatusCode != want {
 					t.Fatalf("HEAD of %s: got %s, want %d", tag, resp.Status, want)
 				}
-				testwait.Until(t, "all tags are resolved", func() bool { return len(g.tagRequests.slots) == 0 })
+				testwait.Until(t, "all tags are resolved", g.tagRequests.slots.IsIdle)
 			}
 			head("1.2", "docker/1")
 			head("latest", "docker/2")

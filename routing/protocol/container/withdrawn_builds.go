@@ -86,7 +86,7 @@ func (p *pull) laterBuilds(pkg *catalog.Package, served servedTag) map[string]st
 	return e.Value
 }
 
-// readLaterBuilds returns those of the [pull.laterBuilds] that the registry tells, for the highest versions first.
+// readLaterBuilds asks the registry for the [pull.laterBuilds], beginning with the highest versions, and returns those it finds.
 func (p *pull) readLaterBuilds(ctx context.Context, pkg *catalog.Package) map[string]string {
 	list := *p
 	list.target.kind, list.onward.target.kind, list.onward.method = tags, tags, http.MethodGet

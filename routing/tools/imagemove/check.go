@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 )
 
@@ -29,7 +30,7 @@ const (
 	MaxTags = 2000
 
 	maxIndexes     = 100 // image indexes per image whose platforms are checked; each takes several requests
-	maxRequests    = 8   // concurrent requests, across all checks on a node
+	maxRequests    = 8   // concurrent requests to one registry, across all checks on a node
 	maxImages      = 4   // images that one check handles at once; kept low, so that some are finished if time runs out
 	requestTimeout = 10 * time.Second
 )
@@ -69,12 +70,12 @@ type Verdict struct {
 // Checker checks images. It is safe for concurrent use.
 type Checker struct {
 	registries Registries
-	slots      chan struct{} // semaphore that limits concurrent requests
+	slots      *origin.HostLimit
 }
 
 // NewChecker returns a checker.
 func NewChecker(registries Registries) *Checker {
-	return &Checker{registries, make(chan struct{}, maxRequests)}
+	return &Checker{registries, origin.NewHostLimit(maxRequests)}
 }
 
 // Check finds out which images are ready: the new registry has each tag that was pulled, with the same digest and platforms. Tags
@@ -114,12 +115,12 @@ type check struct {
 
 // ask sends one request to the registry of an image.
 func ask[T any](ctx context.Context, c *check, image *catalog.Image, request func(context.Context) (T, error)) (result T, err error) {
-	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
-	case <-ctx.Done():
-		return result, ctx.Err()
+	release, err := c.slots.Take(ctx, image.Registry, 1)
+	if err != nil {
+		return result, err
 	}
+	defer release()
+
 	if err, ok := c.failed.Load(image.Registry); ok {
 		return result, err.(error)
 	}
