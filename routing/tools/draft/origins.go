@@ -61,17 +61,14 @@ type Finding struct {
 	IsPassedOn bool
 }
 
-// pinMark begins a sample that is the version of a Python project. The version may be empty.
-const pinMark = "=="
-
-// Check checks whether the origins of a package have its content. sample is the tag or digest of an image or the
-// path of a file. If it is empty, any tag is sufficient, and only files whose routes have no variables are
-// checked. It returns nothing for packages without an origin. Errors: [catalog.Refusal].
+// Check checks whether the origins of a package have its content. sample is the tag or digest of an image, the
+// version of a Python project, or the path of a file. If it is empty, any tag or version is sufficient, and only files whose routes
+// have no variables are checked. It returns nothing for packages without an origin. Errors: [catalog.Refusal].
 func (o *Origins) Check(ctx context.Context, p *catalog.Package, sample string) ([]Finding, error) {
 	servesNoFiles := p.Type == catalog.NPM || p.Type == catalog.Hackage || p.Type == catalog.Event
 	listsOwnFiles := p.Index != nil && p.Index.RepositoryURL == ""
 	if listsOwnFiles {
-		if f := o.withFiles(ctx, Finding{Origin: p.Name, Asked: p.Index.Project}, p, sample); !f.Found && len(sample) > len(pinMark) {
+		if f := o.withFiles(ctx, Finding{Origin: p.Name, Asked: p.Index.Project}, p, sample); !f.Found && sample != "" {
 			return []Finding{f}, nil
 		}
 	}
@@ -239,11 +236,10 @@ func (o *Origins) project(ctx context.Context, host *table.Host, p *catalog.Pack
 	return f
 }
 
-// withFiles completes the finding about a Python project whose page is served: it must list a file, of the sample's version if
-// there is one.
-func (o *Origins) withFiles(ctx context.Context, f Finding, p *catalog.Package, sample string) Finding {
+// withFiles completes the finding about a Python project whose page is served: it must list a file, and one of the
+// given version unless that is empty.
+func (o *Origins) withFiles(ctx context.Context, f Finding, p *catalog.Package, version string) Finding {
 	files, err := o.Python.Files(ctx, p)
-	version, isPinned := strings.CutPrefix(sample, pinMark)
 	hasVersion := func(file python.File) bool { return versioning.Covers(p, version, file.Version) }
 
 	switch {
@@ -253,7 +249,7 @@ func (o *Origins) withFiles(ctx context.Context, f Finding, p *catalog.Package, 
 		f.IsPassedOn, f.Text = true, "The page lists no files of this project. Check that the URL is that of a package index, not of a website."
 	case version == "" && !slices.ContainsFunc(files, func(file python.File) bool { return !file.Yanked }):
 		f.IsPassedOn, f.Text = true, "All files of the project are yanked or withdrawn."
-	case isPinned && version != "" && !slices.ContainsFunc(files, hasVersion):
+	case version != "" && !slices.ContainsFunc(files, hasVersion):
 		f.IsPassedOn, f.Text = true, "The project has no version "+version+"."
 	default:
 		f.Found, f.Text = true, "Project found."

@@ -36,3 +36,8 @@ func TestPinnedVersionFailsIfItIsWithdrawn(t *testing.T) {
 		assert.Equal(t, fails, e.Fails, command)
 	}
 }
+
+func TestEachProjectOfAPipCommandIsACandidate(t *testing.T) {
+	urls := urlsIn("pip install --extra-index-url https://get.acme.org/simple/ ./local requests 'Rocket_Skates[cli]==1.2'")
+	assert.Subset(t, urls, []string{"https://get.acme.org/simple/requests/", "https://get.acme.org/simple/rocket-skates/"})
+}

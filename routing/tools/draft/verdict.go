@@ -125,7 +125,7 @@ func requested(e table.Explanation) (p *catalog.Package, sample string) {
 		route := catalog.Route{ID: "file", IncomingPath: "/file", OutgoingURL: &e.Location}
 		return &catalog.Package{Owner: e.Package.Owner, Name: e.Package.Name, Type: catalog.File, Routes: []catalog.Route{route}}, route.IncomingPath
 	case e.Package.Index != nil:
-		return e.Package, pinMark + e.Pinned
+		return e.Package, e.Pinned
 	}
 	return nil, ""
 }

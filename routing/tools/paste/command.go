@@ -184,14 +184,24 @@ func python(program string, words []string) (*Found, error) {
 			break
 		}
 	}
-	name := plain[0]
-	if i := strings.IndexAny(name, "[=<>!~;@ "); i >= 0 { // extras, versions, markers: PEP 508
-		name = name[:i]
-	}
-	if name == "" || strings.ContainsAny(name, "/\\{") {
+
+	names := slices.DeleteFunc(slicesx.Map(plain, projectName), func(name string) bool { return name == "" })
+	if len(names) == 0 {
 		return nil, unread("“%.100s” is not the name of a project.", plain[0])
 	}
-	return fromProject(name, index), nil
+
+	found := fromProject(names[0], index)
+	found.FurtherProjects = names[1:]
+	return found, nil
+}
+
+// projectName returns the name in a requirement without its extras, versions and markers (PEP 508). It is "" for a path or a URL.
+func projectName(requirement string) string {
+	name := requirement[:strings.IndexAny(requirement+" ", "[=<>!~;@ ")]
+	if strings.ContainsAny(name, "/\\{") || strings.HasPrefix(name, ".") {
+		return ""
+	}
+	return name
 }
 
 func npm(program string, words []string) (*Found, error) {

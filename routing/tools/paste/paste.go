@@ -31,6 +31,9 @@ type Found struct {
 
 	// Project is set if the text may be the URL of a repository, or of a released file.
 	Project *Project
+
+	// FurtherProjects are the Python projects that a command names after that of Package.
+	FurtherProjects []string
 }
 
 // Form is a possible route for a file.

@@ -22,7 +22,10 @@ func Requests(text string) (urls []string, found *Found) {
 		image := found.Package.Image
 		urls = append(urls, "https://"+image.Registry+"/v2/"+image.Repository+"/manifests/"+cmp.Or(found.Sample, "latest"))
 	} else if found != nil && found.Package.Index != nil {
-		urls = append(urls, withHost(found.Package.Index.RepositoryURL+found.Package.Index.Project+"/"))
+		index := found.Package.Index
+		for _, project := range slices.Concat([]string{index.Project}, found.FurtherProjects) {
+			urls = append(urls, withHost(index.RepositoryURL+catalog.NormalizePythonProject(project)+"/"))
+		}
 	}
 	for _, words := range commands(strings.ReplaceAll(text, "&", `\&`)) { // people paste URLs without quotes
 		for _, word := range words {
