@@ -116,7 +116,7 @@ func (v *View) withdrawalRecords() map[string]*Deletion {
 	return records
 }
 
-// mergeWithdrawals returns stored withdrawals with those of a later list that are in force, and which of these weren't before.
+// mergeWithdrawals adds the withdrawals that are in force in a later list to the stored ones. It also returns those that are new.
 func mergeWithdrawals(stored, later []Withdrawal) (merged, added []Withdrawal) {
 	merged = slices.Clone(stored)
 	for _, w := range later {

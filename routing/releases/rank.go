@@ -78,7 +78,7 @@ func Rank(offers []Offer, followHost bool) (order []int, rule Rule) {
 	return order, rule
 }
 
-// comparisonOf returns a function that compares offers by their indexes. It goes by their dates if their names have no order.
+// comparisonOf returns a function that compares offers by their indexes. Dates decide if the names can't be ordered.
 func comparisonOf(offers []Offer, marked int) func(a, b int) int {
 	telling := offers
 	if marked >= 0 {

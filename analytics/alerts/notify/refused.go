@@ -14,7 +14,7 @@ import (
 // droppedShownFor is how long a subscription says that it has dropped a message.
 const droppedShownFor = 7 * day
 
-// errTextRefused marks the error of a mail server that has refused a message for good after reading it.
+// errTextRefused means that a mail server has read a message and rejected it permanently.
 var errTextRefused = errors.New("the message was refused")
 
 // textRefusal is an error that is also an errTextRefused.

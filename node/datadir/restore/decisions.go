@@ -230,7 +230,7 @@ func (d *decisions) keep(op catalog.Op, note string) {
 	d.notes = append(d.notes, note)
 }
 
-// leftWithout says what a change leaves without an operator or an owner who can sign in, or returns "". An organization that
+// leftWithout names the cluster or organization that a change would lock everybody out of, or returns "". An organization that
 // exists in the later catalog without such an owner doesn't count.
 func (d *decisions) leftWithout(before, after *catalog.View) string {
 	if hasOperator(before) && !hasOperator(after) {
