@@ -22,6 +22,12 @@ import (
 // is a [net.Error] whose Timeout method returns true.
 var ErrTimeout error = timeoutError{}
 
+// IsTimeout reports whether an error means that a host didn't answer in time, at any step from the DNS lookup to the body.
+func IsTimeout(err error) bool {
+	failed, ok := errors.AsType[net.Error](err)
+	return ok && failed.Timeout()
+}
+
 type timeoutError struct{}
 
 func (timeoutError) Error() string   { return "origin did not respond in time" }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/lru"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
@@ -57,6 +59,9 @@ const (
 type Reader struct {
 	opts  Options
 	lists *Lists
+
+	inRound  *origin.HostLimit
+	timedOut lru.Cache[string, time.Time] // by host: when it last didn't send a file in time
 
 	updating sync.Mutex     // held while the projects are replaced; taken before mu
 	sweeper  webapi.Sweeper // guarded by updating
@@ -101,13 +106,16 @@ func NewReader(o Options) *Reader {
 	if o.Now == nil {
 		o.Now = wallClock
 	}
-	return &Reader{opts: o, lists: NewLists(o.Store, nil)}
+	return &Reader{opts: o, lists: NewLists(o.Store, nil), inRound: origin.NewHostLimit(1), timedOut: lru.New[string, time.Time](maxLists)}
 }
 
 // Run keeps the lists up to date until ctx is canceled. It runs only on the leader.
 func (r *Reader) Run(ctx context.Context, term uint64) error {
 	r.lead(term)
 	defer r.lead(0)
+
+	var rounds sync.WaitGroup
+	defer rounds.Wait()
 	for pause := minPause; ; {
 		if err := loop.Sleep(ctx, pause); err != nil {
 			return err
@@ -115,7 +123,7 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 		began := time.Now()
 		watches := r.update(ctx)
 		pause = max(minPause, 100*time.Since(began)) // scan less often if scanning is slow; there may be a million packages
-		r.round(ctx, watches)
+		r.startRound(ctx, &rounds, watches)
 	}
 }
 
@@ -191,11 +199,18 @@ func (r *Reader) watch(p Project) *watch {
 	return r.projects[p]
 }
 
-// round runs the checks and reads that are due. It handles different hosts concurrently.
-func (r *Reader) round(ctx context.Context, watches []*watch) {
-	var hosts sync.WaitGroup
-	for _, list := range byHost(watches) {
-		hosts.Go(func() {
+// startRound starts the checks and reads that are due, with a goroutine for each host. It leaves out hosts that are still busy
+// with an earlier round, so one that hangs delays only its own projects.
+func (r *Reader) startRound(ctx context.Context, rounds *sync.WaitGroup, watches []*watch) {
+	for host, list := range byHost(watches) {
+		release, isFree := r.inRound.TryTake(host, 1)
+		if !isFree {
+			continue
+		}
+
+		rounds.Go(func() {
+			defer release()
+
 			r.readMissing(ctx, list)
 			for _, w := range list {
 				if w.turn.TryAcquire(1) {
@@ -207,7 +222,6 @@ func (r *Reader) round(ctx context.Context, watches []*watch) {
 			r.tryToken(ctx, list[0].project)
 		})
 	}
-	hosts.Wait()
 }
 
 func byHost(watches []*watch) map[string][]*watch {

@@ -15,7 +15,19 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-const maxHashed = 4 << 30 // bytes
+const (
+	maxHashed = 4 << 30 // bytes
+
+	// silentPause is how long rounds skip the files of a host after a timeout. A release may link to files on any host, and
+	// waiting for each of them would hold up all other projects of the forge.
+	silentPause = 30 * time.Minute
+)
+
+// isSilent reports whether rounds skip the host of a file.
+func (r *Reader) isSilent(at string) bool {
+	last, ok := r.timedOut.Get(origin.HostOf(at))
+	return ok && r.opts.Now().Sub(last).Abs() < silentPause
+}
 
 // hashReplaced computes the digests of replaced files if the host doesn't report them, so that people can confirm the new content.
 func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
@@ -25,7 +37,7 @@ func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
 	}
 	for _, release := range l.Releases {
 		for _, f := range release.Files {
-			if f.Replaced.IsZero() || f.SHA256 != "" || f.Gone || release.Gone {
+			if f.Replaced.IsZero() || f.SHA256 != "" || f.Gone || release.Gone || r.isSilent(w.project.URL(&release, &f)) {
 				continue
 			}
 			if err := r.hash(ctx, w, release.Tag, f.Name); err != nil {
@@ -45,15 +57,24 @@ func (r *Reader) hashAgain(ctx context.Context, w *watch) (err error) {
 	for _, release := range l.Releases[:min(len(l.Releases), keptPerLine)] {
 		for _, f := range release.Files {
 			if f.SHA256 != "" && !f.Gone && !release.Gone {
-				digest, failed := r.download(ctx, w.project.URL(&release, &f), 0, io.Discard)
-				if failed == nil {
-					failed = r.setDigest(ctx, w, release.Tag, f, digest)
-				}
-				err = errors.Join(err, failed)
+				err = errors.Join(err, r.hashFileAgain(ctx, w, &release, f))
 			}
 		}
 	}
 	return err
+}
+
+func (r *Reader) hashFileAgain(ctx context.Context, w *watch, release *Release, f File) error {
+	at := w.project.URL(release, &f)
+	if r.isSilent(at) {
+		return origin.ErrTimeout
+	}
+
+	digest, err := r.download(ctx, at, 0, io.Discard)
+	if err != nil {
+		return err
+	}
+	return r.setDigest(ctx, w, release.Tag, f, digest)
 }
 
 // hash downloads a file and stores its digest, unless the digest is already known.
@@ -131,9 +152,15 @@ func (r *Reader) setDigest(ctx context.Context, w *watch, tag string, hashed Fil
 }
 
 // download copies the file at a URL and returns its SHA-256. size is the expected size in bytes, or zero if unknown.
-func (r *Reader) download(ctx context.Context, at string, size int64, to io.Writer) (string, error) {
+func (r *Reader) download(ctx context.Context, at string, size int64, to io.Writer) (_ string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
+	defer func() {
+		if origin.IsTimeout(err) {
+			r.timedOut.Add(origin.HostOf(at), r.opts.Now())
+		}
+	}()
+
 	resp, err := get(ctx, r.opts.Files, at)
 	if err != nil {
 		return "", err

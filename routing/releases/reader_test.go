@@ -241,7 +241,9 @@ func (l *leader) known(i int) Known { return l.lists.Of(l.catalog.View().Package
 func (l *leader) after(d time.Duration) Known {
 	l.now = l.now.Add(d)
 	l.Answer(l.t.Context(), Question{Project: l.known(0).Project})
-	l.round(l.t.Context(), l.update(l.t.Context()))
+	var round sync.WaitGroup
+	l.startRound(l.t.Context(), &round, l.update(l.t.Context()))
+	round.Wait()
 	return l.known(0)
 }
 
