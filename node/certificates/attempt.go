@@ -17,14 +17,24 @@ import (
 
 // get orders a certificate if it is still due when a slot is free.
 func (t *term) get(name string) error {
-	_, _, urgent, _ := t.next(name)
-	if !urgent && t.failedBefore(name) {
-		// Retries have their own limit, so that names whose validation fails slowly can't take all slots and delay other names.
+	// Retries have their own limit, and so have the other orders of each owner. So names whose validation fails slowly can't take all
+	// slots and delay other names.
+	view, _, urgent, _ := t.next(name)
+	switch domain := view.ServingDomain(name); {
+	case urgent:
+	case t.failedBefore(name):
 		if !t.acquire(t.retries) {
 			return errNotLeader
 		}
 		defer func() { <-t.retries }()
+	case domain != nil:
+		release, err := t.firstOrders.Take(t.ctx, domain.Owner, 1)
+		if err != nil {
+			return errNotLeader
+		}
+		defer release()
 	}
+
 	if !t.acquire(t.slots) {
 		return errNotLeader
 	}

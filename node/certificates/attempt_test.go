@@ -230,6 +230,17 @@ func TestFailingNamesDontHoldUpOthers(t *testing.T) {
 	tm.scanAndWait()
 	issuer.refuse = nil
 	tc.now = tc.now.Add(time.Hour)
+	hang := holdBrokenOrders(tm)
+	tm.scan()
+	testwait.Until(t, "the retries take all slots that they may use", func() bool { return len(tm.slots) >= cap(tm.retries) })
+	tc.domain(t, "acme", "new.acme.org", catalog.Verified)
+	assert.NoError(t, tm.want("new.acme.org").wait(t.Context()))
+	close(hang)
+	tm.work.Wait()
+}
+
+// holdBrokenOrders makes the orders of names with "broken-" wait until the returned channel is closed.
+func holdBrokenOrders(tm *term) chan struct{} {
 	hang, transport := make(chan struct{}), tm.i.client.Transport
 	tm.i.client.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Path == "/order" {
@@ -244,8 +255,19 @@ func TestFailingNamesDontHoldUpOthers(t *testing.T) {
 		}
 		return transport.RoundTrip(r)
 	})
+	return hang
+}
+
+func TestFirstOrdersOfOneOwnerLeaveSlotsForOthers(t *testing.T) {
+	tc := newTestCluster(t)
+	tm := tc.lead(t, newFakeACME(t, tc))
+	hang := holdBrokenOrders(tm)
+	for n := range 20 {
+		tc.domain(t, "other", fmt.Sprintf("broken-%d.other.org", n), catalog.Verified)
+	}
 	tm.scan()
-	testwait.Until(t, "the retries take all slots that they may use", func() bool { return len(tm.slots) >= cap(tm.retries) })
+	testwait.Until(t, "the owner takes all slots that it may use", func() bool { return len(tm.slots) >= (cap(tm.slots)-1)/2 })
+
 	tc.domain(t, "acme", "new.acme.org", catalog.Verified)
 	assert.NoError(t, tm.want("new.acme.org").wait(t.Context()))
 	close(hang)

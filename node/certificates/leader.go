@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/rpc"
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
 // term holds the state and duties of this node while it is the leader.
@@ -17,8 +18,9 @@ type term struct {
 	i           *Issuer
 	number      uint64
 	ctx         context.Context
-	slots       chan struct{} // for active orders
-	retries     chan struct{} // for orders after a failure, which also need a slot
+	slots       chan struct{}     // for active orders
+	retries     chan struct{}     // for orders after a failure, which also need a slot
+	firstOrders *origin.HostLimit // by owner; for the other orders, which also need a slot
 	work        sync.WaitGroup
 	authorities []*authority
 
@@ -47,13 +49,14 @@ func (j *job) wait(ctx context.Context) error {
 
 func newTerm(ctx context.Context, i *Issuer, number uint64) *term {
 	t := &term{
-		i:        i,
-		number:   number,
-		ctx:      ctx,
-		slots:    make(chan struct{}, i.opts.Workers),
-		retries:  make(chan struct{}, max(i.opts.Workers/2, 1)),
-		jobs:     make(map[string]*job),
-		renewals: make(map[string]renewal),
+		i:           i,
+		number:      number,
+		ctx:         ctx,
+		slots:       make(chan struct{}, i.opts.Workers),
+		retries:     make(chan struct{}, max(i.opts.Workers/2, 1)),
+		firstOrders: origin.NewHostLimit(int64(max((i.opts.Workers-1)/2, 1))), // with the retries, one owner still leaves a slot
+		jobs:        make(map[string]*job),
+		renewals:    make(map[string]renewal),
 	}
 	for _, d := range i.directories() {
 		t.authorities = append(t.authorities, newAuthority(i, d, number))
