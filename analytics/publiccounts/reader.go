@@ -17,6 +17,8 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
 )
@@ -41,6 +43,10 @@ type Options struct {
 const (
 	interval = day       // between readings of a counter
 	retry    = time.Hour // after an error that may not last
+
+	// silentPause is how long all counters of a service wait after a timeout. Counters are read one at a time, so a service that
+	// hangs would otherwise leave no time for the others.
+	silentPause = 2 * time.Minute
 
 	// pace is the default pause between requests to a service. It stays within the strictest known rate limits: 30 requests per
 	// minute at pypistats.org, and a burst of about 40 requests at npm.
@@ -183,6 +189,10 @@ func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 	if !c.Until.IsZero() && c.Refused == nil {
 		r.after[s.Key] = c.Until
 	}
+	if origin.IsTimeout(err) {
+		r.after[s.Key] = timex.Latest(r.after[s.Key], r.opts.Now().Add(silentPause))
+	}
+
 	var limit *webapi.LimitError
 	var refused *webapi.RefusedError
 	switch {
