@@ -57,6 +57,7 @@ type Options struct {
 // Limits of the checks.
 const (
 	workers      = 16               // concurrent checks
+	ownerWorkers = workers / 2      // for the claims of one owner
 	checkTimeout = 45 * time.Second // timeout for one name
 	scanPause    = time.Minute      // maximum time between two scheduled passes
 	leastScan    = 200 * time.Millisecond
@@ -110,44 +111,39 @@ func (v *Verifier) Committed(changes []catalog.Change) {
 // Run performs the checks while this node is the leader. It returns when the context has ended and all
 // checks are done.
 func (v *Verifier) Run(ctx context.Context, term uint64) error {
-	running := make(map[string]bool)
+	var claims claimQueue
 	done := make(chan string)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var due []string
 	started := v.opts.Now()
 	for {
-		for ctx.Err() == nil && len(running) < workers && len(due) > 0 {
-			id := due[0]
-			due = due[1:]
-			if running[id] {
-				continue
+		for ctx.Err() == nil {
+			id := claims.start(v.opts.View())
+			if id == "" {
+				break
 			}
-			running[id] = true
 			go func() {
 				defer func() { done <- id }()
 				v.checkClaim(ctx, term, id)
 			}()
 		}
-		scan := false
+
 		select {
 		case id := <-done:
-			delete(running, id)
+			claims.finish(id)
+			continue
 		case <-v.wake:
-			scan = true
 		case <-timer.C:
-			scan = true
 		case <-ctx.Done():
-			for range running {
+			for range claims.running {
 				<-done
 			}
 			return context.Cause(ctx)
 		}
-		if scan {
-			var next time.Time
-			due, next = v.due(started)
-			timer.Reset(max(next.Sub(v.opts.Now()), leastScan))
-		}
+
+		due, next := v.due(started)
+		claims.replace(due)
+		timer.Reset(max(next.Sub(v.opts.Now()), leastScan))
 	}
 }
 
