@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
 )
 
 // loginGateway is a gateway to a registry whose token server accepts the password
@@ -409,5 +410,21 @@ func TestRejectedLoginPausesOnlyItself(t *testing.T) {
 		s.expect(login, "200")
 		s.pkg.Image.Registry, s.pkg.Image.Repository = "other.test", "acme/app"
 		s.expect(login, "200")
+	})
+}
+
+func TestARegistryThatHangsStopsNoLoginElsewhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const client = 7
+		l := newLogins()
+		hang := func() error { <-t.Context().Done(); return origin.ErrTimeout }
+		for i := range maxFailures {
+			go func() { _ = l.try(t.Context(), client, loginKey{account: uint64(i), server: "dead.test"}, hang) }()
+		}
+		synctest.Wait()
+
+		require.NoError(t, l.try(t.Context(), client, loginKey{server: "other.test"}, func() error { return nil }))
+		err := l.try(t.Context(), client, loginKey{account: maxFailures, server: "dead.test"}, hang)
+		require.ErrorIs(t, err, origin.ErrTimeout, "no password was wrong")
 	})
 }
