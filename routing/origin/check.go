@@ -56,6 +56,7 @@ type watch struct {
 	broken  bool     // the front page returned an error
 	schemes []string // to try, in order
 	next    time.Time
+	failing bool // the last check failed
 	running bool
 	dropped bool
 }
@@ -79,6 +80,7 @@ func (p *Pool) serve(ctx context.Context, check func(context.Context, *watch) er
 		watches = make(map[string]*watch)
 		done    = make(chan checked)
 		running int
+		failing int // running checks of hosts that failed last time; they get half of the places, because they may all hang
 		timer   = time.NewTimer(0)
 	)
 	defer timer.Stop()
@@ -91,12 +93,15 @@ func (p *Pool) serve(ctx context.Context, check func(context.Context, *watch) er
 	for {
 		now, wake := time.Now(), time.Time{}
 		for _, w := range watches {
-			if w.running {
+			if w.running || w.failing && failing >= checksAtOnce/2 {
 				continue
 			}
 			if !w.next.After(now) && running < checksAtOnce {
 				w.running = true
 				running++
+				if w.failing {
+					failing++
+				}
 				go func() { done <- checked{w, check(ctx, w)} }()
 			} else if wake.IsZero() || w.next.Before(wake) {
 				wake = w.next
@@ -117,7 +122,10 @@ func (p *Pool) serve(ctx context.Context, check func(context.Context, *watch) er
 		case <-timer.C:
 		case c := <-done:
 			running--
-			c.watch.running = false
+			if c.watch.failing {
+				failing--
+			}
+			c.watch.running, c.watch.failing = false, c.err != nil
 			if p.filesDecide(c.watch, c.err) {
 				c.err = nil
 			}
