@@ -85,7 +85,7 @@ func (h *Handler) lookup(r *http.Request, pkg *catalog.Package, maxAge time.Dura
 		wait = refreshWait
 	}
 	e, err := h.cache.Refresh(r.Context(), key, known, origin.Gateways(r.Header), wait, func(ctx context.Context) (*snapshot, time.Duration, error) {
-		snap, err := h.fetchAny(ctx, ix, via, known.Value)
+		snap, err := h.fetchComplete(ctx, ix, via, known.Value)
 		if err == nil && snap.missing {
 			return snap, min(h.opts.TTL, missingTTL), nil
 		}

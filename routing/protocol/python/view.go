@@ -23,6 +23,9 @@ type snapshot struct {
 	host       string // of that index
 	validators origin.Validators
 
+	// Set if page is a mirror's page with the files that only the project's own index has. See [Handler.fetchComplete].
+	mirrored, own *snapshot
+
 	mu    sync.Mutex
 	views map[viewKey]*view // guarded by mu
 }
