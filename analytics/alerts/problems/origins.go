@@ -282,7 +282,7 @@ func (v viewer) edit(ids []string, label, text string) Action {
 	return Action{Text: text}
 }
 
-// registryProblem returns the problem with credentials for a registry, if it is in the scope.
+// registryProblem returns the problem with the credentials or the address of a registry, if it is in the scope.
 func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) List {
 	ids, collections := v.users(c.uses[hostOf(f.Host)], f.Owner)
 	cr := v.credential(f.Owner, f.Host)
@@ -308,6 +308,12 @@ func (v viewer) registryProblem(f sharedFault, c *nodeFacts, failed *failures) L
 		p.Nodes = f.nodes
 	}
 	switch {
+	case container.Problem{Detail: f.Detail}.IsWebsite():
+		if len(own) == 0 {
+			p.Title, p.Effect = f.Host+" isn’t a registry", "Pulls of "+v.what(ids)+" fail, unless they are cached or another registry has them."
+		}
+		p.Cause = f.Host + " answers with a web page instead of an image."
+		p.Action = v.edit(ids, "Edit package", "Enter the host that works with `docker pull`, not that of the registry’s website.")
 	case f.Kind != PasswordRefused:
 		p.Cause, p.Action = f.Host+": "+f.Detail+".", Action{Text: "Correct the credentials for this registry."}
 	case v.operator():

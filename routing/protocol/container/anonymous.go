@@ -27,6 +27,7 @@ const (
 	requirementTTL        = 10 * time.Minute
 	unknownRequirementTTL = 30 * time.Second
 	probeTimeout          = 15 * time.Second
+	pageWait              = 2 * time.Second // for the target of a redirect, within a probe
 	maxRegistries         = 1024
 	maxRepositories       = 16384
 
@@ -119,6 +120,10 @@ func (a *anonymousAuth) probe(ctx context.Context, known *origin.Cache[endpoint,
 		switch {
 		case leadsToRegistry(resp):
 			return authRequirement{}, requirementTTL, nil
+		case strings.HasPrefix(rest, "manifests/") && a.leadsToPage(resp):
+			return authRequirement{access: accessWebsite}, unknownRequirementTTL, nil
+		case rest != "" && resp.StatusCode == http.StatusOK && isPage(resp):
+			return authRequirement{}, 0, nil // only a manifest tells, because static hosts send lists and blobs with any type
 		case resp.StatusCode >= 200 && resp.StatusCode < 400:
 			return authRequirement{access: accessOpen}, requirementTTL, nil
 		case resp.StatusCode == http.StatusUnauthorized:
@@ -129,6 +134,25 @@ func (a *anonymousAuth) probe(ctx context.Context, known *origin.Cache[endpoint,
 		}
 		return authRequirement{}, unknownRequirementTTL, nil
 	})
+}
+
+// leadsToPage reports whether a response is a web page, or redirects to one, such as a website's start or sign-in page.
+func (a *anonymousAuth) leadsToPage(resp *http.Response) bool {
+	if origin.IsRedirect(resp.StatusCode) {
+		next, err := origin.Next(resp)
+		if err != nil {
+			return false
+		}
+
+		ctx, cancel := context.WithTimeout(origin.IgnoreFailures(next.Context()), pageWait)
+		defer cancel()
+		resp, err = follow(a.transport, next.WithContext(ctx), maxRedirects, func(*http.Response) bool { return true })
+		if err != nil {
+			return false // clients may reach a registry's storage although this node doesn't
+		}
+		defer discard(resp)
+	}
+	return resp.StatusCode == http.StatusOK && isPage(resp)
 }
 
 // token returns an anonymous token. It returns errNotPublic if the token server requires

@@ -83,6 +83,7 @@ const (
 	accessOpen                  // nothing
 	accessToken                 // a Bearer token
 	accessLogin                 // credentials, with no way to be anonymous
+	accessWebsite               // no access: the host answers with a web page in place of a manifest
 )
 
 // authRequirement is a registry's answer to a request without credentials.

@@ -169,6 +169,9 @@ func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached erro
 		if err = try(ep, unreached); err == nil {
 			return false, nil
 		}
+		if errors.Is(err, errWebPage) {
+			p.handler.problems.Put(problemKey{ep.host, p.upstream.owner, errWebPage.Error()}, struct{}{}, websiteTTL)
+		}
 
 		switch {
 		case ctx.Err() != nil:

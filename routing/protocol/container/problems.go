@@ -17,10 +17,14 @@ type Problem struct {
 // RefusesPassword reports whether the registry rejects a password that is stored in the catalog.
 func (p Problem) RefusesPassword() bool { return p.Detail == passwordRefused }
 
+// IsWebsite reports whether the host answers with web pages, so that it is no registry.
+func (p Problem) IsWebsite() bool { return p.Detail == errWebPage.Error() }
+
 // Limits for the reported problems.
 const (
 	maxProblems = 64
-	problemTTL  = time.Hour // a problem that hasn't recurred for this long is no longer reported
+	problemTTL  = time.Hour        // a problem that hasn't recurred for this long is no longer reported
+	websiteTTL  = 10 * time.Minute // shorter, because a registry may send a page only during its maintenance
 )
 
 type problemKey struct{ registry, owner, detail string }
@@ -31,7 +35,7 @@ func (h *Handler) reportProblem(ep endpoint, owner, detail string) {
 }
 
 // Problems returns the problems of the last hour that an owner has to fix, by registry: an unknown
-// token server, a rejected credential, or a limit that is nearly used up.
+// token server, a rejected credential, a website, or a limit that is nearly used up.
 func (h *Handler) Problems() []Problem {
 	var list []Problem
 	for key, e := range h.problems.All {

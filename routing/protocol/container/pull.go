@@ -145,7 +145,7 @@ func (p *pull) serve() error {
 // mayRedirect reports whether the client can be redirected to the registry: it is known to
 // require no authentication, and its responses will contain the repository name that the client
 // uses. Clients that use HTTPS are not redirected to HTTP. It returns an error if the registry
-// can't be reached.
+// can't be reached, or is a website.
 func (p *pull) mayRedirect(ep endpoint) (bool, error) {
 	switch {
 	case p.upstream.alwaysProxy, p.private:
@@ -162,6 +162,9 @@ func (p *pull) mayRedirect(ep endpoint) (bool, error) {
 	if err == nil && required.access == accessOpen {
 		// The registry's root is open, but the repository may not be.
 		required, err = p.handler.anonymous.repository(p.r.Context(), ep, p.target.rest())
+	}
+	if required.access == accessWebsite {
+		return false, badAnswer("%w", errWebPage)
 	}
 	return required.access == accessOpen, err
 }

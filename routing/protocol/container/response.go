@@ -4,10 +4,13 @@ import (
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/hex"
+	"errors"
 	"mime"
 	"net/http"
 	"strings"
 )
+
+var errWebPage = errors.New("it sent a web page instead of a manifest")
 
 // checkHeader validates the headers of a response that should contain a manifest.
 func (t target) checkHeader(resp *http.Response) error {
@@ -16,7 +19,7 @@ func (t target) checkHeader(resp *http.Response) error {
 		return badAnswer("its manifest has the unsupported encoding %.32q", encoding)
 	}
 	if isPage(resp) {
-		return badAnswer("it sent a web page instead of a manifest")
+		return badAnswer("%w", errWebPage)
 	}
 
 	got := digestOf(resp)
