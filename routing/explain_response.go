@@ -185,7 +185,7 @@ func (x *explainer) describeDelivery(h *handler, w *response) {
 	for i := range route.Origins() {
 		if location, host, err := rq.match.Expand(i); err == nil {
 			location, _ = rq.avoidWithdrawn(location, host)
-			x.Locations = append(x.Locations, rq.gateway.opts.Releases.FollowLink(location))
+			x.Locations = append(x.Locations, rq.gateway.opts.Releases.FollowLink(x.subject.Rule.Package, location))
 		}
 	}
 	x.Locations = slices.Compact(x.Locations)

@@ -46,7 +46,7 @@ func (g *Gateway) serveHelmIndex(rq *request) {
 		g.redirect(rq) // sends the file itself, unless its version is withdrawn
 		return
 	default:
-		rq.sendRedirect(g.opts.Releases.FollowLink(location))
+		rq.sendRedirect(g.opts.Releases.FollowLink(rq.match.Rule.Package, location))
 	}
 	g.recordDownload(rq, location, host)
 }

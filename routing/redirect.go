@@ -40,7 +40,7 @@ func (g *Gateway) redirect(rq *request) {
 		g.serveSmallFile(rq, fileSource{location: location, host: host})
 		return
 	}
-	rq.sendRedirect(g.opts.Releases.FollowLink(location))
+	rq.sendRedirect(g.opts.Releases.FollowLink(rq.match.Rule.Package, location))
 	g.recordDownload(rq, location, host)
 }
 

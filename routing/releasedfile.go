@@ -29,7 +29,7 @@ func (g *Gateway) sendReleasedFile(rq *request, f releasedFile, system install.S
 	location, path := f.known.Project.URL(f.release, f.file), "/"+url.PathEscape(f.file.Name)
 	for _, candidate := range f.known.Project.Locations(f.release, f.file) {
 		if chosen, routePath, ok := g.chooseByRoute(rq, p, candidate); ok {
-			location, path = g.opts.Releases.FollowLink(chosen), routePath
+			location, path = g.opts.Releases.FollowLink(p, chosen), routePath
 			break
 		}
 	}

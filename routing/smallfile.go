@@ -37,7 +37,7 @@ func (g *Gateway) serveSmallFile(rq *request, preferred fileSource) {
 		return
 
 	case file.TooLarge:
-		rq.sendRedirect(g.opts.Releases.FollowLink(from.location))
+		rq.sendRedirect(g.opts.Releases.FollowLink(rq.match.Rule.Package, from.location))
 
 	default:
 		release, ok := g.opts.SmallFiles.Hold(g.requestFor(rq, from), file)
@@ -117,7 +117,7 @@ func (g *Gateway) findSmallFile(rq *request, preferred fileSource) (*smallfile.F
 }
 
 func (g *Gateway) requestFor(rq *request, from fileSource) smallfile.Request {
-	return smallfile.Request{Owner: rq.match.Rule.Owner(), URL: g.opts.Releases.FollowLink(from.location), Chosen: rq.match.HasClientValues()}
+	return smallfile.Request{Owner: rq.match.Rule.Owner(), URL: g.opts.Releases.FollowLink(rq.match.Rule.Package, from.location), Chosen: rq.match.HasClientValues()}
 }
 
 // sourcesOf returns the origins to try for a request: the preferred origin, and then the route's other origins, except where the

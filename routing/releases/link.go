@@ -2,32 +2,57 @@ package releases
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
+// linkWait is how long a download waits for the releases of a project at GitLab, if they don't list its file yet.
+const linkWait = 3 * time.Second
+
 // FollowLink returns the real URL of a GitLab release file that is stored on another host. GitLab would send a warning page
-// instead of a redirect, and curl would save the page. All other URLs are returned unchanged, as are URLs in projects that have no
-// list yet. FollowLink is called for each download, and doesn't block.
-func (l *Lists) FollowLink(location string) string {
-	if !strings.Contains(location, "/-/releases/") {
-		return location
-	}
-	project, tag, name := Locate(location)
-	list := l.List(project)
-	if list == nil || name == "" {
+// instead of a redirect, and curl would save the page. All other URLs are returned unchanged. FollowLink is called for each
+// download of the package p. It blocks only if the file is unknown and the releases are due to be read.
+func (l *Lists) FollowLink(p *catalog.Package, location string) string {
+	if l == nil || !strings.Contains(location, "/-/releases/") {
 		return location
 	}
 
-	r := list.Release(tag)
-	f := r.File(name)
-	if f == nil || f.URL != "" { // the release may be new, or the link may have changed
+	project, r, f := l.linkedFile(location)
+	switch {
+	case f == nil && usesProject(p, project): // the release may be new
+		_ = l.Ask(context.Background(), Question{Project: project, Urgent: true}, linkWait)
+		_, r, f = l.linkedFile(location)
+	case f != nil && f.URL != "": // the link may have changed
 		_ = l.Ask(context.Background(), Question{Project: project}, 0)
 	}
+
 	if f == nil || f.URL == "" || r.Gone {
 		return location
 	}
 	return f.URL
+}
+
+// linkedFile looks up the URL of a file in a release, or in the latest release. The file is nil if it isn't listed.
+func (l *Lists) linkedFile(location string) (Project, *Release, *File) {
+	project, tag, name := Locate(location)
+	list := l.List(project)
+	if list == nil || name == "" {
+		return project, nil, nil
+	}
+
+	if tag == "permalink/latest" {
+		tag = list.Marked
+	}
+	r := list.Release(tag)
+	return project, r, r.File(name)
+}
+
+// usesProject reports whether a package's routes name a project. A client must not make the leader read any other.
+func usesProject(p *catalog.Package, project Project) bool {
+	return slices.ContainsFunc(Products(p), func(product Product) bool { return product.Project == project })
 }
 
 // FirstUpload returns [Release.FirstUpload] for the URL of a released file, or zero if the release is unknown. It doesn't wait, but

@@ -63,7 +63,7 @@ type Release struct {
 type File struct {
 	Name   string `json:"name"`
 	ID     int64  `json:"id,omitempty"`
-	Size   int64  `json:"size,omitempty"`   // in bytes; zero for GitLab, which reports no sizes
+	Size   int64  `json:"size,omitempty"`   // in bytes; zero if the host reports none: at GitLab, and for Forgejo's external files
 	SHA256 string `json:"sha256,omitempty"` // reported by the host, or else computed when first needed
 	URL    string `json:"url,omitempty"`    // set only if the URL isn't the usual one below the release's URL
 	Gone   bool   `json:"gone,omitempty"`   // deleted; kept in case it returns with other content

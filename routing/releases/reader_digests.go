@@ -48,15 +48,16 @@ func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
 	}
 }
 
-// hashAgain looks for replaced files in the newest releases at GitLab, where only a file's content reveals a replacement.
+// hashAgain looks for replaced files in the newest releases. It reads those that the host lists without a size, as GitLab does
+// with all files, and Forgejo with external ones. Only their content reveals a replacement.
 func (r *Reader) hashAgain(ctx context.Context, w *watch) (err error) {
 	l := r.lists.List(w.project)
-	if l == nil || !w.project.OnGitLab() {
+	if l == nil || w.project.onGitHub() {
 		return nil
 	}
 	for _, release := range l.Releases[:min(len(l.Releases), keptPerLine)] {
 		for _, f := range release.Files {
-			if f.SHA256 != "" && !f.Gone && !release.Gone {
+			if f.Size == 0 && f.SHA256 != "" && !f.Gone && !release.Gone {
 				err = errors.Join(err, r.hashFileAgain(ctx, w, &release, f))
 			}
 		}
