@@ -271,9 +271,12 @@ func (b *Builder) publish(ctx context.Context, name string, x, old *Index, keys 
 	}
 }
 
+// clockMargin is for clients whose clock is behind. One that holds local time in place of UTC is off by up to 14 hours.
+const clockMargin = 24 * time.Hour
+
 // date returns the date for the index that replaces the old index. apt silently ignores an index that is older than its current
 // copy, and refuses an index from the future. So the date is always later than the old index's date. Beyond that, it follows the
-// earlier of two clocks, this node's and the release host's, and stays an hour behind for clients with slow clocks.
+// earlier of two clocks, this node's and the release host's, and stays [clockMargin] behind.
 func (b *Builder) date(ctx context.Context, old *Index, all []releases.Known) time.Time {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -283,7 +286,7 @@ func (b *Builder) date(ctx context.Context, old *Index, all []releases.Known) ti
 		if resp, err := b.Hosts.RoundTrip(req); err == nil {
 			_ = resp.Body.Close()
 			there, _ := http.ParseTime(resp.Header.Get("Date")) // zero if the header is missing or invalid
-			return timex.Latest(date, time.Unix(min(there.Unix(), time.Now().Unix()), 0).Add(-time.Hour)).UTC()
+			return timex.Latest(date, time.Unix(min(there.Unix(), time.Now().Unix()), 0).Add(-clockMargin)).UTC()
 		}
 	}
 	return date

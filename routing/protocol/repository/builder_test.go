@@ -358,7 +358,7 @@ func TestDateFollowsTheSlowerClockAndNeverGoesBack(t *testing.T) {
 	leading(t, func(t *testing.T, w *world) {
 		var versions string
 		var last time.Time
-		for i, step := range []struct{ skew, age time.Duration }{{-5 * time.Hour, 6 * time.Hour}, {5 * time.Hour, time.Hour}, {-5 * time.Hour, time.Hour}} {
+		for i, step := range []struct{ skew, age time.Duration }{{-5 * time.Hour, 29 * time.Hour}, {5 * time.Hour, 24 * time.Hour}, {-5 * time.Hour, 24 * time.Hour}} {
 			w.skew.Store(int64(step.skew))
 			versions = strings.TrimSpace(fmt.Sprint(i, " ", versions))
 			w.release(fmt.Sprint(i), w.file("a.deb", fmt.Sprint(i), "a"))
