@@ -95,7 +95,11 @@ func (rq *request) findHandlerOfHost() *handler {
 	case table.DockerHost:
 		return cmp.Or(firstMatch(onDockerHost, rq), noHandler)
 	}
+	return cmp.Or(rq.matchWithoutSigns(), noHandler)
+}
 
+// matchPath returns the handler for a path on a host with routes, or nil. It also tries other spellings of the path's slashes.
+func (rq *request) matchPath() *handler {
 	requested := rq.path
 	h := rq.matchRoutes()
 	if h == nil && strings.Contains(rq.path, "//") {
@@ -110,7 +114,7 @@ func (rq *request) findHandlerOfHost() *handler {
 		rq.path = requested
 		h = rq.handlerOfMatch()
 	}
-	return cmp.Or(h, noHandler)
+	return h
 }
 
 // matchFolder tries the routes again with the path's trailing slash added or removed. It returns the handler, or nil.

@@ -168,6 +168,13 @@ func HasExtension(file string) bool {
 	return extension != ""
 }
 
+// HasKnownExtension reports whether a path ends in the extension of a package, a program, a script, a document or a checksum.
+func HasKnownExtension(escapedPath string) bool {
+	n := readName(escapedPath)
+	isListed := n.isCompressed || programs[n.extension] || scripts[n.extension] || notArtifacts[n.extension] || n.extension == "pdf"
+	return isListed || event.IsPackage(n.whole) || n.extension != "" && event.FileReason("/file."+n.extension, "") != ""
+}
+
 // cutExtension splits rocket.tgz into "rocket" and "tgz". Digits alone, as in rocket-1.2, aren't an extension.
 func cutExtension(name string) (stem, extension string) {
 	dot := strings.LastIndexByte(name, '.')
