@@ -65,7 +65,7 @@ func baseServes(base *http.ServeMux, r *http.Request) bool {
 }
 
 // newFront returns the public pages at the root of owners' hosts, and about what packages collect.
-func (n *listenerLayer) newFront(badges *serve.Badges) *front.Pages {
+func (n *gatewayLayer) newFront(badges *serve.Badges) *front.Pages {
 	return ui.NewFront(front.Options{
 		Catalog:   n.cluster.View,
 		Gateway:   n.publicGateway,
@@ -76,8 +76,8 @@ func (n *listenerLayer) newFront(badges *serve.Badges) *front.Pages {
 
 // publicGateway returns the listener for commands that users copy from pages: HTTPS if enabled, because image
 // clients require it.
-func (n *listenerLayer) publicGateway() page.Gateway {
-	g := page.Gateway{BaseDomain: n.settings.BaseDomain, Scheme: "http", Table: n.publisher.Table, Lists: n.releases.lists}
+func (n *gatewayLayer) publicGateway() page.Gateway {
+	g := page.Gateway{BaseDomain: n.settings.BaseDomain, Scheme: "http", Table: n.publisher.Table, Lists: n.releases.lists, Contents: n.contents}
 	port, defaultPort := portText(n.GatewayAddress()), "80"
 	if n.gatewayHTTPS != nil {
 		g.Scheme = "https"
@@ -92,7 +92,7 @@ func (n *listenerLayer) publicGateway() page.Gateway {
 
 // pixelBase returns the base domain for the URLs of pixels. Below localhost, it adds the gateway's port, because no proxy there
 // forwards the default port to the gateway.
-func (n *listenerLayer) pixelBase() string {
+func (n *gatewayLayer) pixelBase() string {
 	base := n.baseDomain()
 	if strings.HasSuffix(base, ".localhost") {
 		return net.JoinHostPort(base, portText(n.GatewayAddress()))

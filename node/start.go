@@ -258,6 +258,7 @@ type gatewayLayer struct {
 	helpers []credentialHelper
 
 	images      *container.Handler
+	contents    *container.Contents
 	index       *python.Handler
 	withdrawals *withdraw.Finder
 	base        *http.ServeMux // the base domain's own pages
@@ -287,6 +288,8 @@ func buildGateway(listeners *listenerLayer) (*gatewayLayer, error) {
 		unmatched:     new(unmatched.Counter),
 	}
 	n.images = n.newImages(n.access, n.helpers)
+	n.contents = n.images.NewContents()
+	n.stack.Push("contents of repositories", n.contents.Close)
 	n.withdrawals = n.newWithdrawals(n.index, n.images)
 
 	prober, regions, outages, err := n.newProbes()

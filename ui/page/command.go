@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/shell"
+	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/table"
@@ -43,6 +44,8 @@ type Gateway struct {
 
 	Table func() *table.Table // the current routes; it returns nil until they are ready
 	Lists *releases.Lists     // lets commands name real release files; may be nil
+
+	Contents *container.Contents // tells Helm charts from images; may be nil
 }
 
 // address returns the gateway's address, or nil.
@@ -120,7 +123,7 @@ func (g Gateway) Commands(p *catalog.Package) []Command { return g.savedCommands
 // routes. It checks installers against the saved package's releases, because installers use those on every host.
 func (g Gateway) savedCommands(saved, shown *catalog.Package) []Command {
 	installers := g.workingInstallers(shown, g.Lists.Of(saved)[0])
-	return g.commands(shown, installers, LatestFilesOf(g.Lists.Of(shown)[0]))
+	return g.commands(shown, installers, LatestFilesOf(g.Lists.Of(shown)[0]), g.Contents.Of(saved))
 }
 
 // DraftCommands is like [Gateway.Commands], but for the preview in a form. It omits installers that have no build in the latest
@@ -130,26 +133,18 @@ func (g Gateway) DraftCommands(p *catalog.Package, files LatestFiles) []Command 
 	if !files.areKnown() {
 		files = LatestFilesOf(g.Lists.Of(p)[0])
 	}
-	return g.commands(p, g.installersWithBuilds(p, files), files)
+	return g.commands(p, g.installersWithBuilds(p, files), files, container.UnknownContent)
 }
 
 // commands returns the installers, followed by a package's other commands.
-func (g Gateway) commands(p *catalog.Package, installers []Command, files LatestFiles) []Command {
+func (g Gateway) commands(p *catalog.Package, installers []Command, files LatestFiles, content container.Content) []Command {
 	host := g.Host(p)
 	base := g.URLScheme() + "://" + host
 	var cs []Command
 	switch p.Type {
 	case catalog.Docker:
 		if p.Image != nil {
-			name := shell.Quote(host + "/" + p.Image.PublicName())
-			cs = append(cs, Command{Label: "Pull the image", Text: "docker pull " + name})
-			if maybeChart(p.Image.Repository) {
-				command := "helm pull "
-				if g.URLScheme() == "http" {
-					command += "--plain-http "
-				}
-				cs = append(cs, Command{Label: "Or, if it is a Helm chart", Text: command + "oci://" + name})
-			}
+			cs = g.pulls(host, p.Image, content)
 		}
 	case catalog.Python:
 		if p.Index != nil {
@@ -425,10 +420,24 @@ def newest_version(installed):
 	}
 }
 
-// maybeChart guesses from the name whether a repository contains Helm charts. Only the registry
-// knows.
-func maybeChart(repository string) bool {
-	return strings.Contains(repository, "chart") || strings.Contains(repository, "helm")
+// pulls returns the command that pulls an image or a chart. While the content is unknown, a name that suggests a chart gets both.
+func (g Gateway) pulls(host string, image *catalog.Image, content container.Content) []Command {
+	name := shell.Quote(host + "/" + image.PublicName())
+	docker := Command{Label: "Pull the image", Text: "docker pull " + name}
+	helm := Command{Label: "Pull the chart", Text: "helm pull oci://" + name}
+	if g.URLScheme() == "http" {
+		helm.Text = "helm pull --plain-http oci://" + name
+	}
+
+	suggestsChart := strings.Contains(image.Repository, "chart") || strings.Contains(image.Repository, "helm")
+	switch {
+	case content == container.HelmChart:
+		return []Command{helm}
+	case content == container.UnknownContent && suggestsChart:
+		helm.Label = "Or, if it is a Helm chart"
+		return []Command{docker, helm}
+	}
+	return []Command{docker}
 }
 
 // installScript returns the line of package.json with which an npm package reports its installs. Once it runs, the script never

@@ -7,10 +7,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/distribution/reference"
 	"mvdan.cc/sh/v3/shell"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Image is where an image is hosted.
@@ -32,7 +35,7 @@ const maxText = 2048
 var plainText = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`, "‟", `"`, "«", `"`, "»", `"`, "‘", "'", "’", "'", "‚", "'", "\\\n", " ")
 
 // Parse reads a reference, the address of an image's page on a public registry, or a
-// command that pulls or runs an image. Any of them may be in quotes.
+// command that pulls or runs an image or a Helm chart. Any of them may be in quotes.
 func Parse(text string) (Image, error) {
 	if len(text) > maxText {
 		return Image{}, fmt.Errorf("%w: too long", ErrInvalid)
@@ -54,6 +57,11 @@ func Parse(text string) (Image, error) {
 		return Image{}, fmt.Errorf("%w: it is empty", ErrInvalid)
 	case len(words) == 1:
 		return parseReference(words[0])
+	}
+
+	isChart := func(word string) bool { return strings.HasPrefix(word, "oci://") }
+	if chart := slicesx.Find(words, isChart); chart != "" && path.Base(words[0]) == "helm" {
+		return parseReference(chart)
 	}
 
 	pulled, err := Pulled(words)
@@ -86,7 +94,7 @@ func commandWords(text string) ([]string, error) {
 
 // parseReference reads a reference, or the address of an image's page.
 func parseReference(word string) (Image, error) {
-	ref := strings.TrimPrefix(word, "docker://")
+	ref := strings.TrimPrefix(strings.TrimPrefix(word, "docker://"), "oci://")
 	scheme, address, hasScheme := strings.Cut(ref, "://")
 	if hasScheme {
 		ref = imageOfPage(address)
