@@ -163,7 +163,7 @@ func readDockerHub(ctx context.Context, c *client, of string, h *History, now ti
 // readPyPI reads the last 180 days, which is all that pypistats.org keeps.
 //
 // https://pypistats.org/api/
-func readPyPI(ctx context.Context, c *client, of string, h *History, _ time.Time) error {
+func readPyPI(ctx context.Context, c *client, of string, h *History, now time.Time) error {
 	var answer struct {
 		Data []struct {
 			Category  string `json:"category"`
@@ -174,10 +174,24 @@ func readPyPI(ctx context.Context, c *client, of string, h *History, _ time.Time
 	if _, err := c.Get(ctx, "/api/packages/"+url.PathEscape(of)+"/overall?mirrors=false", &answer); err != nil {
 		return err
 	}
+
+	// A day without downloads has no row.
+	days, first, last := map[time.Time]int64{}, now, time.Time{}
 	for _, d := range answer.Data {
-		if t, err := time.Parse(time.DateOnly, d.Date); err == nil && d.Category == "without_mirrors" {
-			h.set(t, d.Downloads)
+		if t, err := time.Parse(time.DateOnly, d.Date); err == nil && d.Category == "without_mirrors" && t.Before(now) {
+			days[t] = d.Downloads
+			first, last = timex.Earliest(first, t), timex.Latest(last, t)
 		}
+	}
+
+	// The days after the last row may not be published yet. They are taken as quiet after two days, but not for a busy project,
+	// whose rows end only if the service is behind.
+	const busyDay = 100
+	if days[last] < busyDay {
+		last = timex.Latest(last, now.Truncate(day).Add(-3*day))
+	}
+	for t := first; !t.After(last); t = t.Add(day) {
+		h.set(t, days[t])
 	}
 	return nil
 }

@@ -206,7 +206,7 @@ func TestHistories(t *testing.T) {
 	if got := slices.Sorted(slices.Values(tr.round())); !slices.Equal(got, want) {
 		t.Errorf("requests %q", got)
 	}
-	tr.expect(Source{pypi, "acme-cli"}, "0 2026-11-28 [7 -1 9]")
+	tr.expect(Source{pypi, "acme-cli"}, "0 2026-11-28 [7 0 9]")
 	tr.expect(Source{npm, "@acme/cli"}, "0 2026-11-28 [3 4]")
 	tr.expect(Source{dockerHub, "acme/app"}, "5000 0001-01-01 []")
 
@@ -217,7 +217,7 @@ func TestHistories(t *testing.T) {
 	if got := tr.round(); !slices.Contains(got, "api.npmjs.org/downloads/range/2026-11-01:2026-12-01/@acme/cli") {
 		t.Errorf("requests %q", got)
 	}
-	tr.expect(Source{pypi, "acme-cli"}, "0 2026-11-28 [7 -1 9 1]")
+	tr.expect(Source{pypi, "acme-cli"}, "0 2026-11-28 [7 0 9 1]")
 	tr.expect(Source{npm, "@acme/cli"}, "0 2026-11-28 [3 4 5 6 0]")
 	tr.expect(Source{dockerHub, "acme/app"}, "5000 2026-12-01 [0]")
 	h, _ := tr.history("npm:@acme/cli")
