@@ -3,6 +3,7 @@ package releases
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -69,4 +70,17 @@ func (formula) Install() string {
 }
 
 // Ruby returns a text as a string of Ruby in which nothing is evaluated.
-func (formula) Ruby(text string) string { return strings.ReplaceAll(strconv.Quote(text), "#", `\#`) }
+func (formula) Ruby(text string) string {
+	var quoted strings.Builder
+	for _, r := range text {
+		switch {
+		case r == '"', r == '\\', r == '#':
+			quoted.WriteString(`\` + string(r))
+		case strconv.IsPrint(r):
+			quoted.WriteRune(r)
+		default:
+			fmt.Fprintf(&quoted, `\u{%x}`, r)
+		}
+	}
+	return `"` + quoted.String() + `"`
+}
