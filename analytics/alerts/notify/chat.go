@@ -1,9 +1,12 @@
 package notify
 
 import (
+	"encoding/json"
 	"iter"
 	"maps"
 	"regexp"
+	"slices"
+	"sort"
 	"strings"
 	"unicode/utf16"
 )
@@ -76,11 +79,35 @@ func slackBody(m Message, details, unsubscribe string) object {
 // slackLimit is the maximum number of characters in a Slack section block. A link to a segment with many filters can exceed it.
 const slackLimit = 3000
 
-// teamsBody returns an Adaptive Card for a Teams workflow that is triggered by a webhook. It uses TextRun elements, which are
-// shown literally. A TextBlock would parse Markdown, and the Teams apps differ in how that is escaped.
+// teamsLimit is the size of a message in bytes. Teams refuses more than about 28 KB, after a workflow has accepted the message and
+// added its own fields.
+const teamsLimit = 24_000
+
+// teamsBody returns a message for Teams, with as much of the text as fits.
 func teamsBody(m Message, details, unsubscribe string) object {
-	body := []object{teamsLine(m.Title, object{"weight": "Bolder", "size": "Medium"})}
-	for line := range strings.SplitSeq(m.Text, "\n") {
+	if len(details) > teamsLimit/12 { // as for a segment with many filters; JSON has six bytes for an ampersand
+		details = ""
+	}
+
+	title := shorten(m.Title, 500)
+	card := func(length int) object { return teamsCard(title, shorten(m.Text, length), details, unsubscribe) }
+	firstTooLong := sort.Search(min(characters(m.Text), teamsLimit)+1, func(length int) bool {
+		encoded, _ := json.Marshal(card(length)) // it contains only strings
+		return len(encoded) > teamsLimit
+	})
+	return card(firstTooLong - 1)
+}
+
+// teamsCard returns an Adaptive Card for a Teams workflow that is triggered by a webhook. It uses TextRun elements, which are
+// shown literally. A TextBlock would parse Markdown, and the Teams apps differ in how that is escaped.
+func teamsCard(title, text, details, unsubscribe string) object {
+	actions := []object{teamsLink("Unsubscribe", unsubscribe)}
+	if details != "" {
+		actions = slices.Insert(actions, 0, teamsLink("Details", details))
+	}
+
+	body := []object{teamsLine(title, object{"weight": "Bolder", "size": "Medium"})}
+	for line := range strings.SplitSeq(text, "\n") {
 		if line != "" {
 			body = append(body, teamsLine(line, nil))
 		}
@@ -91,7 +118,7 @@ func teamsBody(m Message, details, unsubscribe string) object {
 		"content": object{
 			"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.4",
 			"body":    body,
-			"actions": []object{teamsLink("Details", details), teamsLink("Unsubscribe", unsubscribe)},
+			"actions": actions,
 		},
 	}}}
 }

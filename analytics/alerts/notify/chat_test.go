@@ -2,8 +2,10 @@ package notify
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -77,4 +79,19 @@ func TestDiscordGetsEscapedTextAndMentionsNobody(t *testing.T) {
 		"content": "**\\<!channel> & @everyone**\n\\_\\_proto\\_\\_ \\<c>\n\\[here\\](<https://a.test/x>)\n[Details](<DETAILS>) · [Unsubscribe](<STOP>)",
 		"allowed_mentions": {"parse": []}
 	}`)
+}
+
+func TestCardForTeamsStaysBelowItsLimit(t *testing.T) {
+	for name, text := range map[string]string{
+		"many links":  strings.Repeat("https://get.acme.org/a?b&c\n", 1000),
+		"escapes":     strings.Repeat("<", 30_000),
+		"four bytes":  strings.Repeat("🚀", 30_000),
+		"short lines": strings.Repeat("a\n", 2000),
+	} {
+		card, err := json.Marshal(teamsBody(Message{Title: text, Text: text}, "https://gate.test/?"+strings.Repeat("a&", 20_000), "https://gate.test/end"))
+		require.NoError(t, err)
+		assert.LessOrEqual(t, len(card), teamsLimit, name)
+		assert.Greater(t, len(card), teamsLimit*9/10, name)
+		assert.Contains(t, string(card), "https://gate.test/end", name)
+	}
 }
