@@ -133,7 +133,7 @@ func (g Gateway) DraftCommands(p *catalog.Package, files LatestFiles) []Command 
 	if !files.areKnown() {
 		files = LatestFilesOf(g.Lists.Of(p)[0])
 	}
-	return g.commands(p, g.installersWithBuilds(p, files), files, container.UnknownContent)
+	return g.commands(p, g.installersWithBuilds(p, files), files, container.Content{})
 }
 
 // commands returns the installers, followed by a package's other commands.
@@ -316,15 +316,17 @@ func (g Gateway) RPM(p *catalog.Package, name string, byDistribution bool) []Com
 	}}
 }
 
-// FileURL returns the gateway URL that leads to the release file at location. If none of the package's routes leads there, it
-// returns location unchanged.
-func (g Gateway) FileURL(p *catalog.Package, location string) string {
-	for i := range p.Routes {
-		if path := releases.PathOf(&p.Routes[i], location); path != "" {
-			return g.routeBase(p, p.Routes[i]) + EscapeTarget(path)
+// FileURL returns the gateway URL that leads to one of the locations of a release file. If none of the package's routes leads
+// there, it returns the first location.
+func (g Gateway) FileURL(p *catalog.Package, locations ...string) string {
+	for _, location := range locations {
+		for i := range p.Routes {
+			if path := releases.PathOf(&p.Routes[i], location); path != "" {
+				return g.routeBase(p, p.Routes[i]) + EscapeTarget(path)
+			}
 		}
 	}
-	return location
+	return locations[0]
 }
 
 // checkVariables are the values that an update check sends.
@@ -428,12 +430,15 @@ func (g Gateway) pulls(host string, image *catalog.Image, content container.Cont
 	if g.URLScheme() == "http" {
 		helm.Text = "helm pull --plain-http oci://" + name
 	}
+	if content.Version != "" {
+		helm.Text += " --version " + shell.Quote(content.Version)
+	}
 
 	suggestsChart := strings.Contains(image.Repository, "chart") || strings.Contains(image.Repository, "helm")
 	switch {
-	case content == container.HelmChart:
+	case content.IsChart:
 		return []Command{helm}
-	case content == container.UnknownContent && suggestsChart:
+	case !content.IsKnown && suggestsChart:
 		helm.Label = "Or, if it is a Helm chart"
 		return []Command{docker, helm}
 	}

@@ -7,13 +7,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
+	"regexp"
 	"strings"
 
 	"github.com/distribution/reference"
 	"mvdan.cc/sh/v3/shell"
-
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // Image is where an image is hosted.
@@ -34,6 +32,9 @@ const maxText = 2048
 // plainText replaces typographic quotes, which word processors and web pages write, and joins continued lines.
 var plainText = strings.NewReplacer("“", `"`, "”", `"`, "„", `"`, "‟", `"`, "«", `"`, "»", `"`, "‘", "'", "’", "'", "‚", "'", "\\\n", " ")
 
+// helmChart finds a chart's reference, also in a command with a placeholder such as <release>, which no shell would read.
+var helmChart = regexp.MustCompile(`(?:^|\bhelm\s.*?\s)["']?oci://([^\s"']+)`)
+
 // Parse reads a reference, the address of an image's page on a public registry, or a
 // command that pulls or runs an image or a Helm chart. Any of them may be in quotes.
 func Parse(text string) (Image, error) {
@@ -49,6 +50,10 @@ func Parse(text string) (Image, error) {
 		return Image{}, fmt.Errorf("%w: it has several lines; keep the one that names the image", ErrInvalid)
 	}
 
+	if chart := helmChart.FindStringSubmatch(text); chart != nil {
+		return parseReference(strings.ReplaceAll(chart[1], "+", "_")) // as Helm writes a version in a tag
+	}
+
 	words, err := commandWords(text)
 	switch {
 	case err != nil:
@@ -57,11 +62,6 @@ func Parse(text string) (Image, error) {
 		return Image{}, fmt.Errorf("%w: it is empty", ErrInvalid)
 	case len(words) == 1:
 		return parseReference(words[0])
-	}
-
-	isChart := func(word string) bool { return strings.HasPrefix(word, "oci://") }
-	if chart := slicesx.Find(words, isChart); chart != "" && path.Base(words[0]) == "helm" {
-		return parseReference(chart)
 	}
 
 	pulled, err := Pulled(words)
@@ -94,7 +94,7 @@ func commandWords(text string) ([]string, error) {
 
 // parseReference reads a reference, or the address of an image's page.
 func parseReference(word string) (Image, error) {
-	ref := strings.TrimPrefix(strings.TrimPrefix(word, "docker://"), "oci://")
+	ref := strings.TrimPrefix(word, "docker://")
 	scheme, address, hasScheme := strings.Cut(ref, "://")
 	if hasScheme {
 		ref = imageOfPage(address)

@@ -25,7 +25,7 @@ func TestParse(t *testing.T) {
 		"localhost/x":                       {"localhost", "x", "", ""},
 		"[::1]:5000/x":                      {"[::1]:5000", "x", "", ""},
 		"helm pull oci://ghcr.io/acme/charts/rocket --version 1.2": {"ghcr.io", "acme/charts/rocket", "", ""},
-		"helm install r oci://ghcr.io/acme/rocket:1.2":             {"ghcr.io", "acme/rocket", "1.2", ""},
+		"helm install <release> oci://ghcr.io/acme/rocket:1.2":     {"ghcr.io", "acme/rocket", "1.2", ""},
 		"docker pull rocket":                                       {"docker.io", "rocket", "", ""},
 		"$ sudo docker pull ghcr.io/acme/rocket":                   {"ghcr.io", "acme/rocket", "", ""},
 		"docker pull --platform linux/arm64 ghcr.io/acme/rocket:2": {"ghcr.io", "acme/rocket", "2", ""},

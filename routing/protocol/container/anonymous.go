@@ -121,7 +121,10 @@ func (a *anonymousAuth) probe(ctx context.Context, known *origin.Cache[endpoint,
 		case leadsToRegistry(resp):
 			return authRequirement{}, requirementTTL, nil
 		case strings.HasPrefix(rest, "manifests/") && a.leadsToPage(resp):
-			return authRequirement{access: accessWebsite}, unknownRequirementTTL, nil
+			// It isn't kept, because a registry on a static host may send a page only for the tags that it lacks.
+			return authRequirement{pageAt: rest}, 0, nil
+		case rest == "" && resp.StatusCode == http.StatusNotFound && isPage(resp):
+			return authRequirement{lacksAPI: true}, unknownRequirementTTL, nil
 		case rest != "" && resp.StatusCode == http.StatusOK && isPage(resp):
 			return authRequirement{}, 0, nil // only a manifest tells, because static hosts send lists and blobs with any type
 		case resp.StatusCode >= 200 && resp.StatusCode < 400:
@@ -152,7 +155,7 @@ func (a *anonymousAuth) leadsToPage(resp *http.Response) bool {
 		}
 		defer discard(resp)
 	}
-	return resp.StatusCode == http.StatusOK && isPage(resp)
+	return resp.StatusCode == http.StatusOK && isNoManifest(resp)
 }
 
 // token returns an anonymous token. It returns errNotPublic if the token server requires

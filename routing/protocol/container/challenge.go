@@ -83,7 +83,6 @@ const (
 	accessOpen                  // nothing
 	accessToken                 // a Bearer token
 	accessLogin                 // credentials, with no way to be anonymous
-	accessWebsite               // no access: the host answers with a web page in place of a manifest
 )
 
 // authRequirement is a registry's answer to a request without credentials.
@@ -95,6 +94,10 @@ type authRequirement struct {
 	// insufficient is true if the token was valid but has no access, so that a new one wouldn't
 	// help (RFC 6750 section 3.1).
 	insufficient bool
+
+	// These are signs of a website in place of a registry.
+	pageAt   string // the path of a manifest that was answered with a web page
+	lacksAPI bool   // the root of the API is answered with 404 and a web page
 
 	// basic is true if the registry itself accepts credentials (RFC 7617).
 	basic bool

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,15 +17,13 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
-// Content is what a repository contains.
-type Content uint8
+// Content is what a repository contains. The zero value means that this is unknown.
+type Content struct {
+	IsKnown, IsChart bool
 
-// The contents.
-const (
-	UnknownContent Content = iota
-	Images
-	HelmChart
-)
+	// Version is set for a chart that Helm finds only if a command names its version.
+	Version string
+}
 
 const (
 	chartManifest = "application/vnd.oci.image.manifest.v1+json"
@@ -59,7 +58,7 @@ func (c *Contents) Close(context.Context) error {
 	return nil
 }
 
-// Changes returns a number that grows whenever a chart is found or turns into an image, for those who cache pages.
+// Changes returns a number that grows whenever something changes about a chart, for those who cache pages.
 func (c *Contents) Changes() uint64 {
 	if c == nil {
 		return 0
@@ -70,7 +69,7 @@ func (c *Contents) Changes() uint64 {
 // Of returns what the repository of an image package contains. It doesn't block, but starts a lookup if that is due.
 func (c *Contents) Of(p *catalog.Package) Content {
 	if c == nil || p.Image == nil {
-		return UnknownContent
+		return Content{}
 	}
 
 	ep := resolve(p.Image.Registry, p.Image.Repository, p.Image.PlainHTTP)
@@ -81,7 +80,7 @@ func (c *Contents) Of(p *catalog.Package) Content {
 
 	_, _ = c.known.Refresh(context.Background(), ep, known, 0, 0, func(ctx context.Context) (Content, time.Duration, error) {
 		content, err := c.read(ctx, ep.host, p)
-		if err == nil && (content == HelmChart) != (known.Value == HelmChart) {
+		if err == nil && content != known.Value && (content.IsChart || known.Value.IsChart) {
 			c.known.Put(ep, content, contentTTL) // before pages notice the change
 			c.changes.Add(1)
 		}
@@ -94,7 +93,7 @@ func (c *Contents) Of(p *catalog.Package) Content {
 func (c *Contents) read(ctx context.Context, host string, p *catalog.Package) (Content, error) {
 	release, err := c.turns.Take(ctx, host, 1)
 	if err != nil {
-		return UnknownContent, err
+		return Content{}, err
 	}
 	defer release()
 
@@ -106,41 +105,57 @@ func (c *Contents) read(ctx context.Context, host string, p *catalog.Package) (C
 	}
 	switch {
 	case err != nil:
-		return UnknownContent, err
+		return Content{}, err
 	case len(tags) == 0:
-		return UnknownContent, ErrMissing
+		return Content{}, ErrMissing
 	}
 
-	versions := slices.DeleteFunc(tags, func(tag string) bool { return !versioning.IsVersion(tag) })
-	if len(versions) == 0 {
-		return Images, nil // Helm tags each chart with its version
+	tag := typicalTag(tags)
+	if tag == "" {
+		return Content{IsKnown: true}, nil // Helm tags each chart with its version
 	}
-	return c.readVersion(ctx, p.Image, as, versions[len(versions)-1])
+
+	content, err := c.readVersion(ctx, p.Image, as, tag)
+	if content.IsChart && !helmVersion.MatchString(tag) {
+		content.Version = strings.ReplaceAll(tag, "_", "+")
+	}
+	return content, err
+}
+
+// helmVersion matches the tags among which Helm chooses if a command names no version.
+var helmVersion = regexp.MustCompile(`^\d+\.\d+\.\d+(_[\w.-]+)?$`)
+
+// typicalTag returns the highest version, and prefers the plain ones, or "". A repository of images may also hold a chart, with a
+// tag such as 1.2.0-helm.
+func typicalTag(tags []string) string {
+	for _, fits := range []func(string) bool{helmVersion.MatchString, versioning.IsPlainRelease, versioning.IsVersion} {
+		if fitting := slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return !fits(tag) }); len(fitting) > 0 {
+			return slices.MaxFunc(fitting, versioning.Compare)
+		}
+	}
+	return ""
 }
 
 // readVersion fetches a manifest only if its type fits a chart, because registries count that as a pull.
 func (c *Contents) readVersion(ctx context.Context, image *catalog.Image, as, tag string) (Content, error) {
 	head, err := c.handler.lookUpManifest(ctx, image, as, http.MethodHead, tag)
 	if err != nil {
-		return UnknownContent, err
+		return Content{}, err
 	}
 	discard(head)
 	if !strings.HasPrefix(head.Header.Get("Content-Type"), chartManifest) {
-		return Images, nil
+		return Content{IsKnown: true}, nil
 	}
 
 	resp, err := c.handler.lookUpManifest(ctx, image, as, http.MethodGet, tag)
 	if err != nil {
-		return UnknownContent, err
+		return Content{}, err
 	}
 	defer discard(resp)
 
 	var manifest struct{ Config struct{ MediaType string } }
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxManifest)).Decode(&manifest); err != nil {
-		return UnknownContent, err
+		return Content{}, err
 	}
-	if manifest.Config.MediaType == helmConfig {
-		return HelmChart, nil
-	}
-	return Images, nil
+	return Content{IsKnown: true, IsChart: manifest.Config.MediaType == helmConfig}, nil
 }

@@ -12,22 +12,28 @@ import (
 )
 
 func TestChartsAreToldFromImagesByTheirManifests(t *testing.T) {
+	chart, single := mutate.ConfigMediaType(mutate.MediaType(image(t), chartManifest), helmConfig), mutate.MediaType(image(t), chartManifest)
+	type tags = map[string]remote.Taggable
 	for name, tt := range map[string]struct {
-		pushed remote.Taggable
+		pushed tags
 		want   Content
 	}{
-		"rocket":        {mutate.ConfigMediaType(mutate.MediaType(image(t), chartManifest), helmConfig), HelmChart},
-		"helm-operator": {mutate.MediaType(image(t), chartManifest), Images},
-		"chart-server":  {index(t), Images},
+		"rocket":        {tags{"1.0.0": chart}, Content{IsKnown: true, IsChart: true}},
+		"with-v":        {tags{"v1.9.0": chart, "v1.10.0": chart}, Content{IsKnown: true, IsChart: true, Version: "v1.10.0"}},
+		"helm-operator": {tags{"1.0.0": single}, Content{IsKnown: true}},
+		"chart-server":  {tags{"1.0.0": index(t)}, Content{IsKnown: true}},
+		"both":          {tags{"1.0.0": single, "1.0.0-helm": chart}, Content{IsKnown: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBackend(t)
-			b.pushDirect(t, "acme/"+name+":1.0.0", tt.pushed)
+			for tag, pushed := range tt.pushed {
+				b.pushDirect(t, "acme/"+name+":"+tag, pushed)
+			}
 			contents := newGateway(t, host()).NewContents()
 			defer contents.Close(t.Context())
 
 			p := &catalog.Package{Owner: "acme", Image: new(b.image("acme/" + name))}
-			testwait.Until(t, "the content is known", func() bool { return contents.Of(p) != UnknownContent })
+			testwait.Until(t, "the content is known", func() bool { return contents.Of(p).IsKnown })
 			assert.Equal(t, tt.want, contents.Of(p))
 		})
 	}

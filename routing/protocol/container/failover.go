@@ -166,11 +166,12 @@ func (p *pull) tryEach(ctx context.Context, try func(ep endpoint, unreached erro
 	unavailable, unreached := p.unavailable, p.unreached
 	lacksReferrers := false
 	for _, ep := range p.upstream.endpoints {
-		if err = try(ep, unreached); err == nil {
-			return false, nil
+		err = try(ep, unreached)
+		if p.target.kind == manifest {
+			p.checkForWebsite(ep, err)
 		}
-		if errors.Is(err, errWebPage) {
-			p.handler.problems.Put(problemKey{ep.host, p.upstream.owner, errWebPage.Error()}, struct{}{}, websiteTTL)
+		if err == nil {
+			return false, nil
 		}
 
 		switch {

@@ -159,10 +159,7 @@ func TestHostileRegistries(t *testing.T) {
 			name: "SVG image", respond: send(response("HTTP/1.1 200 OK\r\nContent-Type: image/svg+xml\r\nSet-Cookie: a=b\r\nRefresh: 0;url=//evil.example\r\n", "<script>")), status: 200, body: "<script>",
 			header: map[string]string{"Content-Type": "application/octet-stream", "X-Content-Type-Options": "nosniff", "Set-Cookie": "", "Refresh": ""},
 		},
-		{
-			name: "HTML page without Content-Type", respond: send(response("HTTP/1.1 200 OK\r\n", "<html><script>")), status: 200, body: "<html><script>",
-			header: map[string]string{"Content-Type": "application/octet-stream"},
-		},
+		{name: "HTML page without Content-Type", respond: send(response("HTTP/1.1 200 OK\r\n", "<html><script>")), status: 502},
 		{
 			name: "no Docker-Content-Digest for a pull by digest", path: "/manifests/" + goodDigest, respond: send(response(okHeader, goodManifest)), status: 200, body: goodManifest,
 			header: map[string]string{"Docker-Content-Digest": goodDigest},

@@ -2,6 +2,7 @@ package container
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 )
@@ -53,4 +54,18 @@ func (h *Handler) Problems() []Problem {
 		return cmp.Or(cmp.Compare(a.Registry, b.Registry), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Detail, b.Detail))
 	})
 	return list
+}
+
+// checkForWebsite reports or ends the problem that a registry is a website, after a request for a manifest has ended with err.
+func (p *pull) checkForWebsite(ep endpoint, err error) {
+	key := problemKey{ep.host, p.upstream.owner, errWebPage.Error()}
+	if err == nil {
+		p.handler.problems.Remove(key)
+		return
+	}
+
+	root, _ := p.handler.anonymous.registries.Get(ep.registry())
+	if errors.Is(err, errWebPage) || isMissing(err) && root.lacksAPI {
+		p.handler.problems.Put(key, struct{}{}, websiteTTL)
+	}
 }

@@ -130,6 +130,9 @@ func (p *pull) serve() error {
 			return p.serveFromNext()
 		}
 		p.open = true
+		if p.target.kind == manifest {
+			p.checkForWebsite(first, nil)
+		}
 		p.redirect(http.StatusFound, first.url(p.target.rest()), first)
 		return nil
 	}
@@ -163,7 +166,7 @@ func (p *pull) mayRedirect(ep endpoint) (bool, error) {
 		// The registry's root is open, but the repository may not be.
 		required, err = p.handler.anonymous.repository(p.r.Context(), ep, p.target.rest())
 	}
-	if required.access == accessWebsite {
+	if required.pageAt == p.target.rest() {
 		return false, badAnswer("%w", errWebPage)
 	}
 	return required.access == accessOpen, err

@@ -18,7 +18,7 @@ func (t target) checkHeader(resp *http.Response) error {
 	if encoding != "" && encoding != "identity" {
 		return badAnswer("its manifest has the unsupported encoding %.32q", encoding)
 	}
-	if isPage(resp) {
+	if isNoManifest(resp) {
 		return badAnswer("%w", errWebPage)
 	}
 
@@ -37,6 +37,11 @@ func (t target) checkHeader(resp *http.Response) error {
 func isPage(resp *http.Response) bool {
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	return kind == "text/html"
+}
+
+// isNoManifest reports whether a successful response to a request for a manifest is a web page, which may lack its type.
+func isNoManifest(resp *http.Response) bool {
+	return isPage(resp) || resp.Header.Get("Content-Type") == "" && digestOf(resp) == ""
 }
 
 // verify returns the digest of a manifest. It returns an error if the body doesn't match the requested digest or, for a tag, the

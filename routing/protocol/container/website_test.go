@@ -23,7 +23,11 @@ func TestAWebsiteIsNoRegistry(t *testing.T) {
 		page(w, r)
 	}
 
-	for name, site := range map[string]http.HandlerFunc{"a page at every address": page, "a redirect to its start page": toStart} {
+	for name, site := range map[string]http.HandlerFunc{
+		"a page at every address":      page,
+		"a redirect to its start page": toStart,
+		"a page without a type":        func(http.ResponseWriter, *http.Request) {},
+	} {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(site)
 			t.Cleanup(server.Close)
@@ -38,4 +42,19 @@ func TestAWebsiteIsNoRegistry(t *testing.T) {
 			assert.True(t, problems[0].IsWebsite())
 		})
 	}
+}
+
+func TestAPageForAMissingTagFailsOnlyThatTag(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		if r.URL.Path == "/v2/acme/app/manifests/1.0" {
+			w.Header().Set("Content-Type", chartManifest)
+		}
+	}))
+	t.Cleanup(server.Close)
+	g := newGateway(t, host(catalog.Image{Registry: hostPort(server), Repository: "acme/app", PlainHTTP: true}))
+
+	assert.Equal(t, http.StatusBadGateway, g.do(t, http.MethodGet, "/v2/acme/app/manifests/typo", "Accept", anyManifest).StatusCode)
+	assert.Equal(t, http.StatusFound, g.do(t, http.MethodGet, "/v2/acme/app/manifests/1.0", "Accept", anyManifest).StatusCode)
+	assert.Empty(t, g.Problems())
 }

@@ -27,7 +27,10 @@ import (
 
 func TestJudgeAsksNoPrivateAddressUnlessAllowed(t *testing.T) {
 	var asked atomic.Bool
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Store(true) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		asked.Store(true)
+		w.Header().Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+	}))
 	defer server.Close()
 	at := strings.TrimPrefix(server.URL, "http://")
 	image := &catalog.Package{ID: "i", Owner: "acme", Name: "app", Type: catalog.Docker, Image: &catalog.Image{Registry: at, Repository: "acme/app", PlainHTTP: true}}
