@@ -85,6 +85,7 @@ type Handler struct {
 	metrics *metrics
 	fetcher *origin.Fetcher
 	cache   *cache
+	lacking *origin.Cache[string, bool] // whether a mirror lacks a file that it lists, by URL
 }
 
 // projects are the methods of [table.Host] that the handler uses.
@@ -109,6 +110,7 @@ func New(opts Options) *Handler {
 		logger:  logger,
 		fetcher: origin.NewFetcher(opts.Transport, maxPerHost),
 		cache:   newCache(opts.CacheBytes),
+		lacking: origin.NewCache(origin.CacheOptions[string, bool]{Limit: maxMirrored, Timeout: checkWait}),
 	}
 	h.metrics = newMetrics(opts.Registerer, h.cache)
 	return h
@@ -118,6 +120,7 @@ func New(opts Options) *Handler {
 // served from the cache.
 func (h *Handler) Close() error {
 	h.cache.Close()
+	h.lacking.Close()
 	return nil
 }
 
@@ -297,6 +300,7 @@ func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, ru
 	if stale > 0 {
 		markStale(w, stale)
 	}
+	target = h.avoidLackingMirror(r, target)
 	status := http.StatusFound
 	if r.Method == http.MethodHead {
 		status = h.head(w, r, target.url)

@@ -35,3 +35,24 @@ func TestOwnIndexServesWhatAMirrorLacks(t *testing.T) {
 		})
 	}
 }
+
+func TestOwnIndexCorrectsWhatAMirrorLists(t *testing.T) {
+	own := &index{page: `<a href="x-1.0.tar.gz">x</a><a href="x-2.0.tar.gz" data-yanked="Broken">x</a>`}
+	mirror := func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "x-2.0.tar.gz") {
+			http.NotFound(w, r)
+			return
+		}
+		(&index{page: pageB}).ServeHTTP(w, r)
+	}
+	h := newHandler(t, Options{
+		Transport: origins{"one.example": own.ServeHTTP, "mirror.cn": mirror},
+		Locate:    func(*http.Request) catalog.Place { return catalog.Place{Country: "CN"} },
+	})
+	p := xProject()
+	p.Mirrors = []catalog.Mirror{{For: []string{"CN"}, Origin: "https://mirror.cn/simple/"}}
+	host := hostWith(p)
+
+	assert.Contains(t, read(t, doGet(h, host, "/simple/x/")), `data-yanked="Broken"`)
+	assert.Equal(t, "https://one.example/simple/x/x-2.0.tar.gz", doGet(h, host, "/simple/x/x-2.0.tar.gz").Header.Get("Location"))
+}

@@ -54,6 +54,7 @@ type file struct {
 	dist distribution
 
 	withdrawal *catalog.Withdrawal // only in a view
+	original   *file               // the same file at the project's own index; only for a mirror's file
 }
 
 // flagOr is a JSON value that is either a boolean or a T, such as the reason for yanking a file. A T implies true.
