@@ -175,25 +175,47 @@ func readPyPI(ctx context.Context, c *client, of string, h *History, now time.Ti
 		return err
 	}
 
-	// A day without downloads has no row.
-	days, first, last := map[time.Time]int64{}, now, time.Time{}
+	days := map[time.Time]int64{}
 	for _, d := range answer.Data {
 		if t, err := time.Parse(time.DateOnly, d.Date); err == nil && d.Category == "without_mirrors" && t.Before(now) {
 			days[t] = d.Downloads
-			first, last = timex.Earliest(first, t), timex.Latest(last, t)
 		}
 	}
 
-	// The days after the last row may not be published yet. They are taken as quiet after two days, but not for a busy project,
-	// whose rows end only if the service is behind.
-	const busyDay = 100
-	if days[last] < busyDay {
-		last = timex.Latest(last, now.Truncate(day).Add(-3*day))
-	}
-	for t := first; !t.After(last); t = t.Add(day) {
-		h.set(t, days[t])
+	addQuietDays(days, now)
+	for t, downloads := range days {
+		h.set(t, downloads)
 	}
 	return nil
+}
+
+// addQuietDays adds zeros to the days of pypistats.org. It has no row for a day without downloads, but also none for a day that
+// it has missed or not yet published. So a day counts as quiet only where the project's usual day makes that plausible.
+func addQuietDays(days map[time.Time]int64, now time.Time) {
+	const (
+		busyDay   = 200 // a project with that many downloads on a usual day has no day without
+		steadyDay = 20  // nor does it begin to have such days, if it has had none
+	)
+	if len(days) == 0 {
+		return
+	}
+
+	dates := slices.SortedFunc(maps.Keys(days), time.Time.Compare)
+	first, last := dates[0], dates[len(dates)-1]
+	usual := slices.Sorted(maps.Values(days))[(len(days)-1)/2]
+	hadQuietDays := last.Sub(first) >= time.Duration(len(days))*day
+	switch {
+	case usual >= busyDay:
+		return
+	case usual < steadyDay, hadQuietDays:
+		last = timex.Latest(last, now.Truncate(day).Add(-3*day)) // the last two days may not be published yet
+	}
+
+	for t := first; !t.After(last); t = t.Add(day) {
+		if _, ok := days[t]; !ok {
+			days[t] = 0
+		}
+	}
 }
 
 // npmDays is how many days of counts npm provides: 18 months.
