@@ -12,9 +12,12 @@ import (
 // linkWait is how long a download waits for the releases of a project at GitLab, if they don't list its file yet.
 const linkWait = 3 * time.Second
 
+// latestTag stands for the tag in GitLab's link to the latest release.
+const latestTag = "permalink/latest"
+
 // FollowLink returns the real URL of a GitLab release file that is stored on another host. GitLab would send a warning page
 // instead of a redirect, and curl would save the page. All other URLs are returned unchanged. FollowLink is called for each
-// download of the package p. It blocks only if the file is unknown and the releases are due to be read.
+// download of the package p. It blocks only while releases are read that may change the answer.
 func (l *Lists) FollowLink(p *catalog.Package, location string) string {
 	if l == nil || !strings.Contains(location, "/-/releases/") {
 		return location
@@ -23,7 +26,10 @@ func (l *Lists) FollowLink(p *catalog.Package, location string) string {
 	project, r, f := l.linkedFile(location)
 	switch {
 	case f == nil && usesProject(p, project): // the release may be new
-		_ = l.Ask(context.Background(), Question{Project: project, Urgent: true}, linkWait)
+		_ = l.Ask(context.Background(), Question{Project: project, Urgent: true, LacksFile: true}, linkWait)
+		_, r, f = l.linkedFile(location)
+	case f != nil && f.URL != "" && strings.Contains(location, "/"+latestTag+"/"): // there may be a later release
+		_ = l.Ask(context.Background(), Question{Project: project}, linkWait)
 		_, r, f = l.linkedFile(location)
 	case f != nil && f.URL != "": // the link may have changed
 		_ = l.Ask(context.Background(), Question{Project: project}, 0)
@@ -43,10 +49,13 @@ func (l *Lists) linkedFile(location string) (Project, *Release, *File) {
 		return project, nil, nil
 	}
 
-	if tag == "permalink/latest" {
-		tag = list.Marked
-	}
 	r := list.Release(tag)
+	if tag == latestTag {
+		r = list.Release(list.Marked)
+		if i := slices.IndexFunc(list.Releases, func(r Release) bool { return !r.Gone }); r == nil && i >= 0 {
+			r = &list.Releases[i] // there are only pre-releases
+		}
+	}
 	return project, r, r.File(name)
 }
 

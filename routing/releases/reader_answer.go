@@ -31,13 +31,17 @@ func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, e
 		return 0, r.refresh(ctx, w)
 	}
 	age := w.asked.Sub(w.checked).Abs()
-	if age >= w.checkPause(q.Urgent) {
+	lasts := interval
+	if q.LacksFile && w.failed == nil {
+		lasts = lackingPause
+	}
+	if age >= min(lasts, w.checkPause(q.Urgent)) {
 		if q.Urgent {
 			ctx = webapi.Urgent(ctx)
 		}
 		r.check(ctx, w)
 	}
-	return interval - r.opts.Now().Sub(w.checked).Abs(), w.failed
+	return lasts - r.opts.Now().Sub(w.checked).Abs(), w.failed
 }
 
 // checkPause returns how old the last check must be before a node's question causes a new check. A failed check is repeated
