@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/protocol/install"
 	"github.com/tallygate/tallygate/routing/releases"
 )
@@ -49,12 +50,24 @@ func (s *Pages) formula(ctx context.Context, k releases.Known, r *releases.Relea
 		default:
 			out.Files = append(out.Files, formulaFile{
 				Condition: "OS." + os + "? && Hardware::CPU." + cpu + "?",
-				URL:       s.Gateway.FileURL(k.Package, k.Project.URL(r, f)),
+				URL:       s.Gateway.FileURL(k.Package, k.Project.Locations(r, f)...),
 				SHA256:    f.SHA256,
 			})
 		}
 	}
 	return out
+}
+
+// Otherwise returns the file that the formula names on systems without a build, where it then refuses to install. Homebrew rejects a
+// whole tap if one of its formulas has no URL on some system. The result is nil if all systems have a build.
+func (f formula) Otherwise() *formulaFile {
+	const systems = 4
+	if len(f.Files) == 0 || len(f.Files) >= systems {
+		return nil
+	}
+
+	conditions := slicesx.Map(f.Files, func(file formulaFile) string { return "(" + file.Condition + ")" })
+	return &formulaFile{strings.Join(conditions, " || "), f.Files[0].URL, f.Files[0].SHA256}
 }
 
 // Install returns the lines of the method that installs the program, with their indentation.
