@@ -1,38 +1,31 @@
 package routing
 
 import (
+	"net/url"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
 
-// closingSigns end a sentence, a bracket or a quotation. Mail and chat programs often take one for a part of the link before it.
-// Paths are escaped, so most signs have two spellings.
-var closingSigns = strings.Fields(`. , ; : ! ) ] } > ' " %2C %3B %3A %21 %29 %5D %7D %3E %27 %22` +
-	` %E2%80%99 %E2%80%9D %E3%80%82 %EF%BC%8C %EF%BC%89`) // ’ ” 。 ， ）
+// closingSigns end a sentence, a bracket, a quotation or a piece of Markdown. Mail and chat programs often take one for a part of
+// the link before it.
+const closingSigns = ".,;:!)]}>'\"`*’‘”“»«…。，、！）」』】\u00a0"
 
 // maxClosingSigns is enough for the end of a quoted sentence in brackets.
 const maxClosingSigns = 4
 
-// cutClosingSign returns a path without the sign at its end. It leaves a segment such as ".." alone.
+// cutClosingSign returns an escaped path without the sign at its end.
 func cutClosingSign(path string) (string, bool) {
-	if path == "" || strings.HasSuffix(strings.TrimRight(path, "."), "/") {
-		return path, false
-	}
-
-	// Most paths end in a letter or a digit that is no part of an escape.
-	last := path[len(path)-1]
-	isEscape := len(path) >= 3 && path[len(path)-3] == '%'
-	if !isEscape && (last >= 'a' && last <= 'z' || last >= '0' && last <= '9') {
-		return path, false
-	}
-
-	for _, sign := range closingSigns {
-		if start := len(path) - len(sign); start > 0 && strings.EqualFold(path[start:], sign) {
-			return path[:start], true
+	for n := 1; n < utf8.UTFMax && 3*n < len(path) && path[len(path)-3*n] == '%'; n++ {
+		start := len(path) - 3*n
+		if sign, _ := url.PathUnescape(path[start:]); utf8.RuneCountInString(sign) == 1 && utf8.ValidString(sign) {
+			return path[:start], strings.Contains(closingSigns, sign)
 		}
 	}
-	return path, false
+
+	sign, size := utf8.DecodeLastRuneInString(path)
+	return path[:len(path)-size], strings.ContainsRune(closingSigns, sign)
 }
 
 // matchWithoutSigns is [request.matchPath] for a link that may have taken signs from the sentence around it. They are removed if
@@ -45,11 +38,14 @@ func (rq *request) matchWithoutSigns() *handler {
 	if !hasSign || !rq.isGetOrHead() || h != nil && !rq.takesAnyEnd(path) {
 		return h
 	}
+	if isDotSegment := strings.HasSuffix(strings.TrimRight(requested, "."), "/"); isDotSegment {
+		return h
+	}
 
 	for n := 0; hasSign && n < maxClosingSigns; n++ {
 		if h == nil || variables.HasKnownExtension(path) {
 			rq.path = path
-			if clean := rq.matchPath(); clean != nil {
+			if clean := rq.matchPath(); clean != nil || path == "/" { // the front page has no handler of its own
 				return clean
 			}
 		}

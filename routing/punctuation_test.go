@@ -17,6 +17,7 @@ func TestALinkWorksWithTheSignsOfItsSentence(t *testing.T) {
 		{target: "/windows.", want: "302 https://o.test/setup.exe"},
 		{target: "/windows%22).", want: "302 https://o.test/setup.exe"},
 		{target: "/windows%e3%80%82", want: "302 https://o.test/setup.exe"},
+		{target: "/windows%60**%C2%A0", want: "302 https://o.test/setup.exe"},
 		{target: "/setup(2).", want: "302 https://o.test/second.exe"},
 		{target: "/docs,", want: "302 https://o.test/docs/"},
 		{target: "/dl/1.2/rocket.tar.gz).", want: "302 https://o.test/1.2/rocket.tar.gz"},

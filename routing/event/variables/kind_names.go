@@ -29,6 +29,9 @@ var (
 	// polledWords mark the names of files that clients poll for the latest version.
 	polledWords = setOf("latest stable beta version versions appcast feed")
 
+	// otherDownloads are the extensions of documents, disk images and models.
+	otherDownloads = setOf("pdf epub img qcow2 vmdk vhdx ova uf2 hex gguf safetensors onnx parquet sqlite")
+
 	dataSets = setOf("csv tsv jsonl")
 
 	// scripts are the extensions that install scripts have.
@@ -171,7 +174,7 @@ func HasExtension(file string) bool {
 // HasKnownExtension reports whether a path ends in the extension of a package, a program, a script, a document or a checksum.
 func HasKnownExtension(escapedPath string) bool {
 	n := readName(escapedPath)
-	isListed := n.isCompressed || programs[n.extension] || scripts[n.extension] || notArtifacts[n.extension] || n.extension == "pdf"
+	isListed := n.isCompressed || programs[n.extension] || scripts[n.extension] || notArtifacts[n.extension] || otherDownloads[n.extension]
 	return isListed || event.IsPackage(n.whole) || n.extension != "" && event.FileReason("/file."+n.extension, "") != ""
 }
 
