@@ -81,7 +81,7 @@ const slackLimit = 3000
 
 // teamsLimit is the size of a message in bytes. Teams refuses more than about 28 KB, after a workflow has accepted the message and
 // added its own fields.
-const teamsLimit = 24_000
+const teamsLimit = 20_000
 
 // teamsBody returns a message for Teams, with as much of the text as fits.
 func teamsBody(m Message, details, unsubscribe string) object {
