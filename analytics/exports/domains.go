@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/company"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
@@ -23,10 +24,10 @@ var (
 	filledRolledDomain = "coalesce(" + rolledDomain + ", known_domain)"
 )
 
-// findDomains sets x.domains. It does nothing for an export of all owners, because one owner's domains must not appear in another
+// findDomains sets x.domains. It does nothing for an export of several owners, because one owner's domains must not appear in another
 // owner's rows.
 func (x *export) findDomains(ctx context.Context) (err error) {
-	if x.q.Owner == "" {
+	if x.q.Owner == "" || x.q.Owner == catalog.AllMine {
 		return nil
 	}
 

@@ -103,6 +103,8 @@ type Query struct {
 	From  time.Time `json:"from"`  // zero: beginning with the first event
 	To    time.Time `json:"to"`    // exclusive; zero: up to the last one
 
+	Reach catalog.Reach `json:"reach,omitzero"` // for the owner [catalog.AllMine]
+
 	// Scope selects events of packages or pixels, or all events.
 	Scope      Scope    `json:"scope"`
 	PackageIDs []string `json:"package_ids,omitempty"` // empty: all packages, unless Packages is set
@@ -249,7 +251,7 @@ func (e *Exporter) send(ctx context.Context, w io.Writer, q Query, releaseRunnin
 
 func (e *Exporter) write(ctx context.Context, w io.Writer, q Query) (rows int64, err error) {
 	q.names = e.opts.Store.Names(ctx)
-	types := report.TypesOf(e.opts.Store.Catalog(), report.Query{Owner: q.Owner, Filters: q.Filters})
+	types := report.TypesOf(e.opts.Store.Catalog(), report.Query{Owner: q.Owner, Reach: q.Reach, Filters: q.Filters})
 	if q.filter, q.values, err = report.Where(q.Filters, types); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrQuery, err)
 	}
@@ -351,7 +353,7 @@ func (s *statement) from(q *Query) {
 // ownedBy adds the conditions for the current owner of events. For the parameter "subject", see [report.Names.Owned].
 func (s *statement) ownedBy(q *Query, subject string) {
 	if q.Owner != "" {
-		condition, args := q.names.Owned(q.Owner, subject)
+		condition, args := q.names.InReach(q.Owner, q.Reach, subject)
 		s.Add(condition, args...)
 	}
 	switch q.Scope {

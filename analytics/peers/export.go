@@ -3,8 +3,10 @@ package peers
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Exports writes exports. *exports.Exporter implements it for this node's store.
@@ -25,6 +27,8 @@ func (q exportRequest) run(ctx context.Context, own *Queries, w io.Writer) (any,
 			return nil, err
 		}
 	}
+
+	q.Kind = exports.Kind(strings.TrimPrefix(string(q.Kind), ofOwners))
 	return own.Exports.Write(ctx, w, q.Query)
 }
 
@@ -36,6 +40,9 @@ type RemoteExports struct {
 
 // Write implements [Exports].
 func (r RemoteExports) Write(ctx context.Context, w io.Writer, q exports.Query) (exports.Result, error) {
+	if q.Owner == catalog.AllMine {
+		q.Kind = ofOwners + q.Kind
+	}
 	return answer[exports.Result](ctx, r.Remote, w, exportRequest{q, r.events})
 }
 

@@ -3,9 +3,12 @@ package peers
 import (
 	"context"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Reports returns statistics. *report.Reader implements it for this node's store.
@@ -69,7 +72,7 @@ func (reportRequest) path() string { return PathReport }
 
 func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any, error) {
 	r := own.Reports
-	switch q.Method {
+	switch strings.TrimPrefix(q.Method, ofOwners) {
 	case "totals":
 		return r.Totals(ctx, q.Query)
 	case "series":
@@ -129,10 +132,17 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 // ofSources ends the names of methods that count sources. Nodes of 0.9.0 send these names.
 const ofSources = "-of-sources"
 
+// ofOwners begins the names of methods and kinds for requests that have a [catalog.Reach], or group by owner. A node of 0.9.0 refuses
+// them. Otherwise it would ignore the reach, and answer with zeros.
+const ofOwners = "owners-"
+
 func askReport[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, error) {
 	q.Zone = q.Query.Zone.String()
 	if q.Per == report.PerSource {
 		q.Method += ofSources
+	}
+	if q.Query.Owner == catalog.AllMine || q.By == report.ByOwner || slices.Contains(q.Lists, report.ByOwner) {
+		q.Method = ofOwners + q.Method
 	}
 	return answer[Out](ctx, r, io.Discard, q)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Statements runs SQL. *sql.Runner implements it for this node's store.
@@ -32,7 +33,7 @@ const scoped = "scoped-"
 func (sqlRequest) path() string { return PathStatement }
 
 func (q sqlRequest) run(ctx context.Context, own *Queries, w io.Writer) (any, error) {
-	method, limited := strings.CutPrefix(q.Method, scoped)
+	method, limited := strings.CutPrefix(strings.TrimPrefix(q.Method, ofOwners), scoped)
 	if limited {
 		q.Scope.All = false
 	} else {
@@ -53,6 +54,9 @@ func (q sqlRequest) run(ctx context.Context, own *Queries, w io.Writer) (any, er
 func askSQL[Out any](ctx context.Context, r *Remote, w io.Writer, q sqlRequest) (Out, error) {
 	if !q.Scope.All {
 		q.Method = scoped + q.Method
+	}
+	if q.Scope.Owner == catalog.AllMine {
+		q.Method = ofOwners + q.Method
 	}
 	return answer[Out](ctx, r, w, q)
 }

@@ -8,12 +8,16 @@ import (
 	"log/slog"
 	"net/http"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/analytics/exports"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // echoStatements writes the scope, statement and format instead of a result.
@@ -35,7 +39,7 @@ func (echoStatements) Page(_ context.Context, scope sql.Scope, query string, lim
 func TestStatementsKeepTheirScopeOnOtherNodes(t *testing.T) {
 	own := &Queries{SQL: echoStatements{}}
 	remote := Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": own.Handlers()[PathStatement]}, Logger: slog.New(slog.DiscardHandler)}
-	for _, scope := range []sql.Scope{sql.All, {}, {Owner: "acme"}, {Owner: "acme", Packages: []string{}}, {Owner: "acme", Packages: []string{"p"}}} {
+	for _, scope := range []sql.Scope{sql.All, {}, {Owner: "acme"}, {Owner: "acme", Packages: []string{}}, {Owner: "acme", Packages: []string{"p"}}, {Owner: catalog.AllMine, Reach: someReach}} {
 		var out bytes.Buffer
 		_, err := remote.Write(t.Context(), &out, scope, "SELECT 1", sql.CSV)
 		require.NoError(t, err, "scope %+v", scope)
@@ -87,4 +91,32 @@ func TestStatementsWithAScopeUseOtherMethods(t *testing.T) {
 	} {
 		assert.ErrorContains(t, err, "doesn't support", "%s with a scope", name)
 	}
+}
+
+var someReach = catalog.Reach{Owners: []string{"acme", "orbit"}, Packages: []string{"p"}}
+
+// A node of 0.9.0 would ignore the reach.
+func TestRequestsOfSeveralOwnersUseOtherMethods(t *testing.T) {
+	previous := handle(func(_ context.Context, in struct {
+		Method string `json:"method"`
+		Kind   string `json:"kind"`
+	}, _ io.Writer,
+	) (any, error) {
+		if name := in.Method + in.Kind; !slices.Contains([]string{"totals", "top", "scoped-page", "events"}, name) {
+			return nil, unknownMethod(name)
+		}
+		return nil, nil
+	})
+	remote := &Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": http.Handler(previous)}, Logger: slog.New(slog.DiscardHandler)}
+
+	_, err := remote.Totals(t.Context(), report.Query{Owner: "acme"})
+	require.NoError(t, err, "report of one owner")
+	_, err = remote.Totals(t.Context(), report.Query{Owner: catalog.AllMine, Reach: someReach})
+	require.ErrorContains(t, err, "doesn't support", "report")
+	_, err = remote.Top(t.Context(), report.Query{}, report.ByOwner, 1)
+	require.ErrorContains(t, err, "doesn't support", "list of owners")
+	_, err = remote.Page(t.Context(), sql.Scope{Owner: catalog.AllMine, Reach: someReach}, "SELECT 1", 1)
+	require.ErrorContains(t, err, "doesn't support", "statement")
+	_, err = RemoteExports{Remote: remote}.Write(t.Context(), io.Discard, exports.Query{Kind: exports.Events, Owner: catalog.AllMine, Reach: someReach})
+	require.ErrorContains(t, err, "doesn't support", "export")
 }

@@ -16,6 +16,7 @@ type Part struct {
 	Key    string `json:"key"`
 	Label  string `json:"label"`
 	Domain string `json:"domain,omitempty"` // of a company
+	Owner  string `json:"owner,omitempty" doc:"The owner of a package, in a list that covers several owners"`
 
 	Downloads int64 `json:"downloads"`
 	Views     int64 `json:"views"`
@@ -45,11 +46,11 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 		p.parts(&s,
 			func() {
 				s.Add("SELECT key, label, labelled, package_id, downloads, views, events, day AS first, day AS last")
-				p.rolledRows(&s, rollupTable(by)) // rollup_owners can't be used: it has no package IDs
+				p.rolledRows(&s, q.rollupOfPackages(by)) // rollup_owners can't be used: it has no package IDs
 			},
 			func(q Query) {
 				s.Add("SELECT ")
-				s.listed(by)
+				s.listed(q, by)
 				s.Add(" AS key, " + label(by) + ", package_id, " + rollupFigures + ", min(time)::DATE AS first, max(time)::DATE AS last")
 				s.fromListed(p, q, by)
 				s.Add(" AND counted GROUP BY key, package_id")
@@ -184,7 +185,7 @@ func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, 
 			},
 			func(q Query) {
 				s.Add("SELECT ")
-				s.listed(by)
+				s.listed(q, by)
 				s.Add(" AS key, ")
 				b.expression(&s, "time")
 				s.Add(" AS bucket, " + measure.aggregate + " AS n")

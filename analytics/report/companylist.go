@@ -255,7 +255,7 @@ func (p *plan) companyTable(ctx context.Context, s *Statement, earlier *plan, li
 	// estimated domain would be shown although the real one is known.
 	ofDomains := p.query
 	if list.SeesOwner && p.query.Owner != "" {
-		ofDomains = Query{Owner: p.query.Owner, names: p.query.names}
+		ofDomains = p.query.OfOwners()
 	}
 	s.Add("), latest_domains AS (")
 	if err := p.latestDomains(ctx, s, ofDomains); err != nil {

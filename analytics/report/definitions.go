@@ -83,7 +83,7 @@ func check(filters []Filter, by ...Dimension) error {
 	}
 
 	for _, d := range by {
-		if !d.Known() {
+		if !d.Listable() {
 			return fmt.Errorf("%w: dimension %q", ErrQuery, d)
 		}
 	}
@@ -139,11 +139,20 @@ func (s *Statement) dimension(d Dimension) {
 	s.Add(columns[d])
 }
 
+// ofRow is [Statement.dimension] for the dimensions of lists, which include [ByOwner].
+func (s *Statement) ofRow(q Query, d Dimension) {
+	if d == ByOwner {
+		s.Add(q.names.ownerToday())
+		return
+	}
+	s.dimension(d)
+}
+
 // owned adds a condition that selects the events that currently belong to q.Owner, if it is set. For the parameter "subject", see
 // [Names.Owned].
 func (q *Query) owned(s *Statement, subject string) {
 	if q.Owner != "" {
-		condition, args := q.names.Owned(q.Owner, subject)
+		condition, args := q.names.InReach(q.Owner, q.Reach, subject)
 		s.Add(condition, args...)
 	}
 }
@@ -163,6 +172,10 @@ func (s *Statement) where(q Query, known knownSpellings) {
 		s.Add(" AND NOT bot")
 	}
 	for _, f := range q.Filters {
+		if f.Dimension == ByOwner {
+			s.filterOn(f, known, func() { s.ofRow(q, ByOwner) })
+			continue
+		}
 		s.filter(f, known)
 	}
 }

@@ -34,7 +34,8 @@ func RecordedDomains(ctx context.Context, conn *sql.Conn, names *Names, q Query)
 // latestDomains adds the table (name, latest_domain) for [RecordedDomains].
 func (p *plan) latestDomains(ctx context.Context, s *Statement, q Query) error {
 	packages, _ := q.splitFilters()
-	allTime := Query{Owner: q.Owner, PackageID: q.PackageID, PixelID: q.PixelID, Bots: true, names: q.names}
+	allTime := q.OfSubject()
+	allTime.PixelID, allTime.Bots = q.PixelID, true
 	part, err := p.sibling(ctx, allTime, daySummaries)
 	if err != nil {
 		return err

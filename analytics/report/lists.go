@@ -144,11 +144,11 @@ func (s *Statement) fromListed(p *plan, q Query, by ...Dimension) {
 }
 
 // listed adds the expression of a dimension, for the rows of [Statement.fromListed].
-func (s *Statement) listed(d Dimension) {
+func (s *Statement) listed(q Query, d Dimension) {
 	if _, isList := d.list(); isList {
 		s.Add("nullif(nullif(item, ''), " + emptyList + ")")
 	} else {
-		s.dimension(d)
+		s.ofRow(q, d)
 	}
 }
 

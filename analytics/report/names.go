@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Subject is the owner, package and pixel of an event. Rows keep the names from when they were
@@ -137,8 +139,8 @@ func (n *Names) hasPixelTransfers(owner string) bool { return n != nil && n.pixe
 
 // hasSeveralOwners reports whether the rows of a query may have several owners on one day.
 func (n *Names) hasSeveralOwners(q *Query) bool {
-	if n == nil {
-		return false
+	if n == nil || q.Owner == catalog.AllMine {
+		return q.Owner == catalog.AllMine
 	}
 	return n.transferred[q.PackageID] != "" || n.hasTransfers(q.Owner) || len(n.former[q.Owner]) > 0
 }
@@ -192,30 +194,23 @@ func (n *Names) Today(table, packageColumn, pixelColumn string) string {
 		return table
 	}
 
-	owner := "r.owner"
-	if len(n.owners) > 0 {
-		owner = "CASE r.owner"
-		for _, was := range slices.Sorted(maps.Keys(n.owners)) {
-			owner += " WHEN " + literal(was) + " THEN " + literal(n.owners[was])
-		}
-		owner += " ELSE r.owner END"
-	}
+	owner := replaced("r.owner", n.owners, "r.owner")
 
-	var joins, replaced string
+	var joins, renamed string
 	if len(n.transferred) > 0 {
 		joins += joinChanged("given", "coalesce(r.package_id, r.pixel_id)", n.transferred)
 		owner = "coalesce(given.today, " + owner + ")"
 	}
 	if packageColumn != "" && len(n.packages) > 0 {
 		joins += joinChanged("packages", "r.package_id", n.packages)
-		replaced += ", coalesce(packages.today, r." + packageColumn + ") AS " + packageColumn
+		renamed += ", coalesce(packages.today, r." + packageColumn + ") AS " + packageColumn
 	}
 	if pixelColumn != "" && len(n.pixels) > 0 {
 		joins += joinChanged("pixels", "r.pixel_id", n.pixels)
-		replaced += ", coalesce(pixels.today, r." + pixelColumn + ") AS " + pixelColumn
+		renamed += ", coalesce(pixels.today, r." + pixelColumn + ") AS " + pixelColumn
 	}
 
-	return "(SELECT r.* REPLACE (" + owner + " AS owner" + replaced + ") FROM " + table + " r" + joins + ")"
+	return "(SELECT r.* REPLACE (" + owner + " AS owner" + renamed + ") FROM " + table + " r" + joins + ")"
 }
 
 // joinChanged returns a LEFT JOIN with an inline table that has the given name and the columns (id, today). The map supplies the

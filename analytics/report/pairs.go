@@ -50,14 +50,14 @@ func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int)
 		p.parts(&s,
 			func() {
 				s.Add("SELECT package_id AS a, key AS b, day, " + measure.column + " AS n")
-				p.rolledRows(&s, rollupTable(by[1]))
+				p.rolledRows(&s, q.rollupOfPackages(by[1]))
 				s.Add(" AND " + measure.column + " > 0")
 			},
 			func(q Query) {
 				s.Add("SELECT ")
-				s.dimension(by[0])
+				s.ofRow(q, by[0])
 				s.Add(" AS a, ")
-				s.dimension(by[1])
+				s.ofRow(q, by[1])
 				s.Add(" AS b, time::DATE AS day, " + measure.aggregate + " AS n")
 				s.from(p, q)
 				s.Add(" AND " + measure.condition + " GROUP BY ALL")

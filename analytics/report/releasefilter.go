@@ -23,13 +23,8 @@ func TypesOf(view *catalog.View, q Query) PackageTypes {
 		return nil
 	}
 
-	packages := view.PackagesOf(q.Owner)
-	if q.Owner == "" {
-		packages = view.Packages()
-	}
-
 	types := PackageTypes{}
-	for p := range packages {
+	for p := range q.Packages(view) {
 		if q.PackageID == "" || q.PackageID == p.ID {
 			types[p.Type] = append(types[p.Type], p.ID)
 		}

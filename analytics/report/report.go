@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -29,8 +30,9 @@ const (
 
 // Query selects the events of a report: counted ones in [From, To), without bots by default.
 type Query struct {
-	Owner     string // empty for every owner (operators only)
-	PackageID string // empty for every package of the owner
+	Owner     string        // empty for every owner (operators only); [catalog.AllMine] for those of Reach
+	Reach     catalog.Reach `json:",omitzero"`
+	PackageID string        // empty for every package of the owner
 	PixelID   string
 	From, To  time.Time
 	Zone      *time.Location // time zone of days and hours; default: UTC
@@ -201,6 +203,7 @@ type Row struct {
 	Label  string `json:"label"`
 	Count  int64  `json:"count"`
 	Unique int64  `json:"unique"` // unique sources; -1: not counted, since the period is too long or events have expired
+	Owner  string `json:"owner,omitempty" doc:"The owner of a package, in a list that covers several owners"`
 
 	// See [TopWithShares] for these, and [Query.WithTotal].
 	Total int64    `json:"total,omitempty" doc:"With share: the value's count without that filter"`

@@ -29,11 +29,7 @@ func (q Query) ReleaseDimension(view *catalog.View) Dimension {
 		return ReleaseDimension(view.Package(q.PackageID))
 	}
 
-	packages := view.PackagesOf(q.Owner)
-	if q.Owner == "" {
-		packages = view.Packages()
-	}
-	for p := range packages {
+	for p := range q.Packages(view) {
 		leavesItOut := func(f Filter) bool { return f.Dimension == ByPackage && slices.Contains(f.Values, p.ID) == f.Exclude }
 		if p.Type == catalog.Docker && !slices.ContainsFunc(q.Filters, leavesItOut) {
 			return ByResolvedVersion

@@ -57,13 +57,24 @@ func rollupTable(d Dimension) string {
 // package. The dimension package is left out, because these totals combine packages.
 
 // usesOwnerTotals reports whether the totals by owner answer the query. They don't if packages were
-// transferred from or to the owner.
+// transferred from or to an owner, or if the query has only some of an owner's packages.
 func (q *Query) usesOwnerTotals() bool {
-	return q.PackageID == "" && q.PixelID == "" && !q.names.hasTransfers(q.Owner)
+	return q.PackageID == "" && q.PixelID == "" && !q.splitsOwners()
+}
+
+// rollupOfPackages returns the table of a dimension that has the IDs of packages, or "" if there is none.
+func (q *Query) rollupOfPackages(d Dimension) string {
+	if d == ByOwner {
+		return q.ownerRollup(true)
+	}
+	return rollupTable(d)
 }
 
 // rollup returns the table that answers the query by a dimension.
 func (q *Query) rollup(d Dimension) string {
+	if d == ByOwner {
+		return q.ownerRollup(false)
+	}
 	if !q.usesOwnerTotals() || d == ByPackage || d == ByResolvedVersion {
 		return rollupTable(d)
 	}

@@ -90,7 +90,7 @@ func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, cond
 	s.Add("SELECT " + names + " AS dimension, coalesce(" + strings.Join(keys, ", ") + ") AS key, " + figures +
 		" FROM (SELECT ")
 	for i, d := range by {
-		s.listed(d)
+		s.listed(q, d)
 		s.Add(" AS " + keys[i] + ", ")
 	}
 	s.Add("package, company_domain, time, origin_id")

@@ -228,7 +228,7 @@ func (q *Query) hasStoredUniques() bool {
 	if len(q.Filters) > 0 || q.Bots || q.PixelID != "" {
 		return false
 	}
-	return q.PackageID != "" || !q.names.hasPixelTransfers(q.Owner)
+	return q.PackageID != "" || !q.anyOwner(q.names.hasPixelTransfers)
 }
 
 // uniquesScope adds the condition that selects the stored uniques of an owner or package.
@@ -237,7 +237,7 @@ func (p *plan) uniquesScope(s *Statement) {
 	case p.query.PackageID != "":
 		s.Add(" AND scope = 'package' AND package_id = ?", p.query.PackageID)
 		p.query.owned(s, "package_id")
-	case p.query.names.hasTransfers(p.query.Owner):
+	case p.query.splitsOwners():
 		s.Add(" AND scope = 'package'")
 		p.query.owned(s, "package_id")
 	case p.query.Owner != "":

@@ -12,7 +12,7 @@ import (
 // resolved versions if the query filters by them.
 func (r *Reader) Versions(ctx context.Context, q Query) ([]string, error) {
 	resolves := q.FiltersBy(ByResolvedVersion)
-	q = Query{Owner: q.Owner, PackageID: q.PackageID}
+	q = q.OfSubject()
 	found := map[string]bool{}
 
 	addTop := func(by Dimension) error {

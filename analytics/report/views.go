@@ -3,6 +3,8 @@ package report
 import (
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // SQLView is one of the views that SQL users can query besides "events". It uses the definitions of this package: bots are
@@ -65,11 +67,11 @@ func (n *Names) SQLViews() []SQLView {
 // DuckDB could evaluate the condition on rows that the view hides, and the error of a failed cast would reveal their values.
 const barrier = " LIMIT 9223372036854775807"
 
-// OwnedViews returns the "events" view and the [Names.SQLViews], restricted to the rows of one owner. If the list of packages
+// OwnedViews returns the "events" view and the [Names.SQLViews], restricted to the rows of one owner or of a reach. If the list of packages
 // isn't nil, they are also restricted to those packages. The views are meant for the schema "temp", where they shadow the
 // unrestricted views. Ownership is decided as in reports.
-func (n *Names) OwnedViews(owner string, packages []string) []SQLView {
-	condition, args := n.Owned(owner, RowSubject)
+func (n *Names) OwnedViews(owner string, reach catalog.Reach, packages []string) []SQLView {
+	condition, args := n.InReach(owner, reach, RowSubject)
 	if packages != nil {
 		condition += " AND package_id IN (NULL" + strings.Repeat(", ?", len(packages)) + ")"
 		args = append(args, toAny(packages)...)

@@ -38,7 +38,7 @@ func NeedsUTC(ctx context.Context, r Backlogs, q Query, now time.Time) (inUTC Qu
 		return q, false
 	}
 
-	backlog, err := r.Backlog(ctx, Query{Owner: q.Owner, PackageID: q.PackageID, From: q.From, To: q.To})
+	backlog, err := r.Backlog(ctx, q.OfSubject().During(q.Period()))
 	if err != nil || backlog.KeptFrom.IsZero() {
 		return q, false
 	}

@@ -23,6 +23,8 @@ type Scope struct {
 	All      bool     `json:"all"`      // all rows; only for operators
 	Owner    string   `json:"owner"`    // organization or user whose rows these are
 	Packages []string `json:"packages"` // IDs of the owner's packages to which the scope is limited; nil: no limit
+
+	Reach catalog.Reach `json:"reach,omitzero"` // for the owner [catalog.AllMine]
 }
 
 // All is the scope of operators.
@@ -30,12 +32,14 @@ var All = Scope{All: true}
 
 // ScopeOf decides which rows of an owner the caller may read, for the API, MCP and pages. It is the
 // same as in reports: members read everything that their organization owns, others only the packages
-// that are shared with them. The owner "" means all owners, which only operators may read. If the
-// caller may read nothing, ok is false and the scope allows no rows.
+// that are shared with them. The owner "" means all owners, which only operators may read, and
+// [catalog.AllMine] all that the caller may read. If the caller may read nothing, ok is false and the scope allows no rows.
 func ScopeOf(view *catalog.View, caller access.Identity, owner string) (scope Scope, ok bool) {
 	switch {
-	case owner == "" && caller.Operator():
+	case (owner == "" || owner == catalog.AllMine) && caller.Operator():
 		return All, true
+	case owner == catalog.AllMine:
+		return Scope{Owner: owner, Reach: caller.Reach(view)}, true
 	case !view.HasOwner(owner):
 	case caller.Role(view, owner) != "":
 		return Scope{Owner: owner}, true
@@ -46,6 +50,9 @@ func ScopeOf(view *catalog.View, caller access.Identity, owner string) (scope Sc
 	}
 	return Scope{}, false
 }
+
+// party returns who waits in the queue for a statement, so that people with different organizations don't share their turns.
+func (s Scope) party() string { return s.Owner + strings.Join(s.Reach.Owners, " ") }
 
 // restrict hides the views behind temporary ones with the same names until the transaction ends. DuckDB looks for a name without
 // a schema in the schema "temp" first, so the guard refuses names that include a schema. The user's statement isn't rewritten

@@ -199,7 +199,7 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 		return ErrTooLong
 	}
 
-	leave, err := r.queue.enter(ctx, scope.Owner)
+	leave, err := r.queue.enter(ctx, scope.party())
 	if errors.Is(err, ErrBusy) {
 		r.metrics.statements.WithLabelValues("busy").Inc()
 	}
@@ -237,7 +237,7 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 			return err
 		}
 		if !scope.All {
-			if err := g.restrict(limited, conn, names.OwnedViews(scope.Owner, scope.Packages)); err != nil {
+			if err := g.restrict(limited, conn, names.OwnedViews(scope.Owner, scope.Reach, scope.Packages)); err != nil {
 				return err
 			}
 		}

@@ -130,17 +130,6 @@ func (v *View) SharesOf(owner string) iter.Seq[*Share] {
 	return list[Share](v, byOwner, join(owner, ""))
 }
 
-// WithInstallations returns an owner's packages that count installations. If packageID is set, it considers only that package.
-func (v *View) WithInstallations(owner, packageID string) (list []*Package) {
-	for p := range v.PackagesOf(owner) {
-		selected := packageID == "" || p.ID == packageID
-		if selected && p.CountsInstallations() {
-			list = append(list, p)
-		}
-	}
-	return list
-}
-
 // CountsInstallations reports whether the package has update checks, or events with an installation ID.
 func (p *Package) CountsInstallations() bool {
 	eventsHaveID := p.Type == Event && p.TelemetrySettings().InstallationID != ""

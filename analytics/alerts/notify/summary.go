@@ -207,7 +207,7 @@ func (s *Service) addAverages(ctx context.Context, sum *Summary, q report.Query,
 	}
 
 	var installations trend.Average
-	if len(s.opts.View().WithInstallations(q.Owner, q.PackageID)) > 0 {
+	if len(q.WithInstallations(s.opts.View())) > 0 {
 		installations, _, err = s.trends().Installations(ctx, q, c)
 		if report.UnlessExpired(err) != nil {
 			return "", err

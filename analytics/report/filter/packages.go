@@ -13,7 +13,7 @@ import (
 // Packages finds the packages that somebody names in one request. It isn't safe for concurrent use.
 type Packages struct {
 	View    *catalog.View
-	Owner   string // empty: all owners
+	Owner   string // empty or [catalog.AllMine]: all owners
 	Visible func(*catalog.Package) bool
 
 	ids *catalog.IDs // read when first needed
@@ -35,7 +35,7 @@ func (ps *Packages) ID(text string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("%.60q: %w", text, err)
 	case p == nil:
-		return "", fmt.Errorf("%s has no package with this ID or name: %.60q", cmp.Or(ps.Owner, "the gateway"), text)
+		return "", fmt.Errorf("%s has no package with this ID or name: %.60q", cmp.Or(ps.onlyOwner(), "the gateway"), text)
 	}
 	return p.ID, nil
 }
@@ -69,13 +69,13 @@ func (ps *Packages) has(p *catalog.Package) bool {
 		return false
 	}
 
-	isOfOwner := ps.Owner == "" || ps.Owner == p.Owner
+	isOfOwner := ps.onlyOwner() == "" || ps.Owner == p.Owner
 	return isOfOwner && ps.Visible(p)
 }
 
 // named returns the visible packages that have a name.
 func (ps *Packages) named(name string) (found []*catalog.Package) {
-	if ps.Owner != "" {
+	if ps.onlyOwner() != "" {
 		return slices.DeleteFunc(ps.View.PackagesNamed(ps.Owner, name), func(p *catalog.Package) bool { return !ps.has(p) })
 	}
 
@@ -85,4 +85,12 @@ func (ps *Packages) named(name string) (found []*catalog.Package) {
 		}
 	}
 	return found
+}
+
+// onlyOwner returns the owner whose packages may be named, or "" if all visible ones may.
+func (ps *Packages) onlyOwner() string {
+	if ps.Owner == catalog.AllMine {
+		return ""
+	}
+	return ps.Owner
 }

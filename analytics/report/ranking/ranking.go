@@ -79,7 +79,7 @@ func (r Reader) groups(packages iter.Seq[*catalog.Package]) (list []group) {
 	for p := range packages {
 		q := r.Query
 		q.Measure = r.Measure(p)
-		if q.Owner != "" {
+		if !q.HasSeveralOwners() {
 			q.Owner = p.Owner
 		}
 
@@ -195,7 +195,8 @@ func (r Reader) describeGroup(ctx context.Context, g group, rows map[string]*Row
 		return report.UnlessExpired(err)
 	})
 	all.Go(func() error {
-		q := report.Query{Owner: g.Owner, From: report.DaysAfter(r.Now.UTC(), -recentDays), To: r.Now, Measure: g.Measure}
+		q := g.OfOwners()
+		q.From, q.To, q.Measure = report.DaysAfter(r.Now.UTC(), -recentDays), r.Now, g.Measure
 		versions, _ = r.Reports.Pairs(ctx, q.Where(only), [2]report.Dimension{report.ByPackage, report.ByResolvedVersion}, trend.MaxPackages) // the list is useful without versions
 		return ctx.Err()
 	})

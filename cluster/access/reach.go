@@ -1,0 +1,24 @@
+package access
+
+import (
+	"slices"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Reach returns what [catalog.AllMine] means for the identity. Operators need none, because they see all owners.
+func (id Identity) Reach(v *catalog.View) (r catalog.Reach) {
+	if id.User != nil {
+		r.Owners = append(Organizations(v, id.User, catalog.RoleMember), id.User.Name)
+	}
+	r.Owners = slices.DeleteFunc(r.Owners, func(owner string) bool { return id.Role(v, owner) == "" })
+	slices.Sort(r.Owners)
+
+	for _, p := range id.SinglePackages(v) {
+		if !r.Has(p.Owner, "") {
+			r.Packages = append(r.Packages, p.ID)
+		}
+	}
+	slices.Sort(r.Packages)
+	return r
+}
