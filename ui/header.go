@@ -41,9 +41,11 @@ func header(cat *catalog.View, r *http.Request, user *catalog.User) page.Header 
 		names = append(names, owner)
 	}
 	for _, name := range names {
-		menu.Links = append(menu.Links, page.Link{
-			Label: cmp.Or(name, "All organizations"), Href: display.URL(menu.Action, of(name, menu.Keep)), Current: name == owner,
-		})
+		target := display.URL(menu.Action, of(name, menu.Keep))
+		if name == catalog.AllMine && !addsUpOwners(menu.Action) {
+			target = display.URL("/", of(name, statistics))
+		}
+		menu.Links = append(menu.Links, page.Link{Label: page.OwnerLabel(name), Href: target, Current: name == owner})
 	}
 	h.OwnerMenu = menu
 	return h
@@ -92,6 +94,8 @@ func shownOwner(cat *catalog.View, r *http.Request, user *catalog.User, filters 
 	p := cmp.Or(cat.Package(cmp.Or(v.Get("in"), v.Get("package"))),
 		cat.PackageByName(r.PathValue("owner"), catalog.PackageType(r.PathValue("type")), r.PathValue("name")))
 	switch {
+	case (p == nil || !cat.MaySee(user, p)) && addsUpOwners(r.URL.Path):
+		return page.ChosenOwners(cat, user, v.Get("owner"))
 	case p == nil || !cat.MaySee(user, p):
 		return page.ChosenOwner(cat, user, cmp.Or(r.PathValue("organization"), v.Get("owner")))
 	case page.ChosenOwner(cat, user, p.Owner) != p.Owner:
@@ -100,13 +104,22 @@ func shownOwner(cat *catalog.View, r *http.Request, user *catalog.User, filters 
 	return p.Owner
 }
 
+// addsUpOwners reports whether the page at a path can show [catalog.AllMine].
+func addsUpOwners(path string) bool {
+	return figures.HasFilters(path) || path == "/sql" || path == "/search"
+}
+
 // maxOwners is the number of organizations in an operator's menu. Others have to be entered.
 const maxOwners = 12
 
 // choices returns the owners in the menu, and whether there are more.
 func choices(cat *catalog.View, user *catalog.User) (names []string, more bool) {
 	if !user.Operator {
-		return page.OwnersInUse(cat, user), false
+		names = page.OwnersInUse(cat, user)
+		if len(names) > 1 {
+			names = slices.Insert(names, 0, catalog.AllMine)
+		}
+		return names, false
 	}
 	if only := cat.OnlyOrganization(); only != "" {
 		return []string{only}, false

@@ -66,11 +66,11 @@ func (s *handler) notes(st state) (notes []note, add string) {
 	date := [2]string{"date", day.Format(time.DateOnly)}
 	for _, org := range s.organizations(st) {
 		name, of, may := "", [2]string{"owner", org.Name}, s.MayEdit(st.user, org.Name)
-		if st.owner == "" {
+		if st.hasSeveralOwners() {
 			name = org.Name
 		}
 		collect(org.Notes, name, may, of)
-		if may {
+		if may && st.owner != catalog.AllMine {
 			add = form([2]string{"owner", st.owner}, date)
 		}
 	}
@@ -81,8 +81,12 @@ func (s *handler) notes(st state) (notes []note, add string) {
 			add = form(of, date)
 		}
 	} else {
-		for p := range cat.PackagesWithNotes(st.owner) {
-			if !slices.ContainsFunc(st.filters, func(f report.Filter) bool {
+		q, owner := st.query(), st.owner
+		if st.hasSeveralOwners() {
+			owner = ""
+		}
+		for p := range cat.PackagesWithNotes(owner) {
+			if q.Covers(p.Owner, p.ID) && !slices.ContainsFunc(st.filters, func(f report.Filter) bool {
 				return f.Dimension == report.ByPackage && slices.Contains(f.Values, p.ID) == f.Exclude
 			}) {
 				collect(p.Notes, display.PackageName(p), s.MayEdit(st.user, p.Owner), [2]string{"in", p.ID})
@@ -101,8 +105,9 @@ func (c *chart) addNotes(notes []note, add string) {
 // organizations returns the organizations whose packages the chart covers, if the user may see their notes.
 func (s *handler) organizations(st state) []*catalog.Organization {
 	cat := s.Catalog()
-	if st.owner == "" {
-		return slices.Collect(cat.Organizations())
+	if st.hasSeveralOwners() {
+		q := st.query()
+		return slices.DeleteFunc(slices.Collect(cat.Organizations()), func(org *catalog.Organization) bool { return !q.Covers(org.Name, "") })
 	}
 	org := cat.Organization(st.owner)
 	if org == nil || st.link == nil && !st.user.Operator && cat.Role(st.user.ID, org.Name) == "" {

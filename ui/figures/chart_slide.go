@@ -8,6 +8,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/explain"
+	"github.com/tallygate/tallygate/ui/page"
 )
 
 // picture has the texts around the chart on a slide.
@@ -24,7 +25,7 @@ type picture struct {
 
 // picture returns the texts for a chart with a heading and a total. Its title is the headline of the change, or else the total.
 func (s *handler) picture(st state, heading string, total int64, change explain.Result) picture {
-	subject := cmp.Or(st.company, st.owner, "All organizations")
+	subject := cmp.Or(st.company, page.OwnerLabel(st.owner))
 	p := picture{File: st.fileName(string(st.measure.Key)) + ".png"}
 	if st.link != nil {
 		subject = st.link.Name

@@ -150,7 +150,7 @@ func (s *handler) withFilteredPackage(st state) state {
 	}
 
 	p := s.Catalog().Package(filters[0].Values[0])
-	if p == nil || st.owner != "" && p.Owner != st.owner {
+	if p == nil || !st.query().Covers(p.Owner, p.ID) {
 		return st
 	}
 	return st.inside(p)

@@ -166,7 +166,7 @@ func (s *handler) successor(ctx context.Context, st state, name string) string {
 		return ""
 	}
 
-	q := report.Query{Owner: st.owner, PackageID: st.query().PackageID, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByNetworkOwner, Contains: name}}}
+	q := report.Query{Owner: st.owner, Reach: st.query().Reach, PackageID: st.query().PackageID, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByNetworkOwner, Contains: name}}}
 	found, _ := s.opts.Reports.Networks(ctx, q, maxHeld) // on an error, report no successor
 	for _, n := range found {
 		if sameCompany(n.Owner, name) && n.Company != "" && !sameCompany(n.Company, name) {

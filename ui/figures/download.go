@@ -45,12 +45,18 @@ func countCell(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// valueColumns returns the columns for the values of a dimension. Packages have an ID and a name.
-func valueColumns(d dimension) []exports.TableColumn {
-	if d.Key == report.ByPackage {
-		return columns("VARCHAR", "package_id", columnOf(d))
+// valueColumns returns the columns for the values of a dimension, and a function that fills them. Packages have an ID and a
+// name, and in a file about several owners also their owner.
+func (s *handler) valueColumns(st state, d dimension) (_ []exports.TableColumn, cells func(key, name string) []string) {
+	switch {
+	case d.Key != report.ByPackage:
+		return columns("VARCHAR", columnOf(d)), func(key, _ string) []string { return []string{key} }
+	case !st.hasSeveralOwners():
+		return columns("VARCHAR", "package_id", "package"), func(id, name string) []string { return []string{id, name} }
 	}
-	return columns("VARCHAR", columnOf(d))
+
+	ownerOf := st.query().OwnersOfRows(s.Catalog(), d.Key)
+	return columns("VARCHAR", "package_id", "package", "owner"), func(id, name string) []string { return []string{id, name, ownerOf(id)} }
 }
 
 // maxFileRows is the maximum number of rows in a file, as in reports.
@@ -212,7 +218,7 @@ func (st state) fileName(what string) string {
 	}
 	if st.pkg != nil {
 		parts = append([]string{display.PackageName(st.pkg)}, parts...)
-	} else if st.owner != "" {
+	} else if !st.hasSeveralOwners() {
 		parts = append([]string{st.owner}, parts...)
 	}
 	return strings.Trim(notInNames.ReplaceAllString(strings.ToLower(strings.Join(parts, "-")), "-"), "-")
@@ -303,17 +309,15 @@ func (s *handler) topTable(r *http.Request, st state) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{name: st.fileName(columnOf(d)), columns: append(valueColumns(d), columns("BIGINT", string(st.measure.Key))...)}
+	values, cells := s.valueColumns(st, d)
+	t := &table{name: st.fileName(columnOf(d)), columns: append(values, columns("BIGINT", string(st.measure.Key))...)}
 	sources := !st.measure.Key.CountsSources() // whether to add a column of unique sources
 	if sources {
 		t.columns = append(t.columns, columns("BIGINT", string(report.UniqueSources))...)
 	}
 	for _, row := range rows {
-		line := []string{row.Key}
-		if d.Key == report.ByPackage {
-			line = append(line, row.Label)
-		}
-		if line = append(line, countCell(row.Count)); sources {
+		line := append(cells(row.Key, row.Label), countCell(row.Count))
+		if sources {
 			line = append(line, countCell(row.Unique))
 		}
 		t.rows = append(t.rows, line)
@@ -349,18 +353,16 @@ func (s *handler) linesTable(r *http.Request, st state) (*table, error) {
 	}
 
 	when, at := st.bucketColumn()
-	t := &table{name: st.fileName(columnOf(d) + "-over-time"), columns: slices.Concat(when, valueColumns(d), columns("BIGINT", string(st.measure.Key)))}
+	values, cells := s.valueColumns(st, d)
+	t := &table{name: st.fileName(columnOf(d) + "-over-time"), columns: slices.Concat(when, values, columns("BIGINT", string(st.measure.Key)))}
 	names := s.namer(st)
 
 	for _, strand := range strands {
-		value := []string{strand.Key}
-		if d.Key == report.ByPackage {
-			name := "" // deleted packages have no name
-			if p := names.pkg(strand.Key); p != nil {
-				name = p.Name
-			}
-			value = append(value, name)
+		name := "" // deleted packages have no name
+		if p := names.pkg(strand.Key); p != nil {
+			name = p.Name
 		}
+		value := cells(strand.Key, name)
 		for i, n := range strand.Counts {
 			if n > 0 && i < len(st.period.buckets()) {
 				t.rows = append(t.rows, slices.Concat([]string{at(i)}, value, []string{strconv.FormatInt(n, 10)}))

@@ -111,6 +111,7 @@ func (p *overviewPage) files(st state) fileMenu {
 		return nil
 	}
 
+	m.addLists(p.Owners)
 	if p.Board != nil {
 		m.add(st.listFile(labeled(report.ByPackage)))
 	}

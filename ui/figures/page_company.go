@@ -61,7 +61,7 @@ func (s *handler) company(w http.ResponseWriter, r *http.Request, user *catalog.
 
 	var parts []report.Part
 	var successor string
-	q := report.Query{Owner: st.owner, PackageID: st.query().PackageID, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByCompany, Values: []string{name}}}}
+	q := report.Query{Owner: st.owner, Reach: st.query().Reach, PackageID: st.query().PackageID, Bots: st.bots, Filters: []report.Filter{{Dimension: report.ByCompany, Values: []string{name}}}}
 	s.loadPanels(r.Context(), func(ctx context.Context) {
 		if parts, err = s.opts.Reports.Breakdown(ctx, q, report.ByCompany, 1); err == nil && len(parts) == 0 {
 			successor = s.successor(ctx, st, name)

@@ -210,8 +210,12 @@ func (s *handler) downloadEvents(w http.ResponseWriter, r *http.Request, st stat
 	if !s.Access.May(s.Session(r), catalog.ScopeExport) {
 		return page.ErrMissingScope
 	}
+	if st.hasSeveralOwners() && !slices.Contains(columns, "owner") {
+		columns = slices.Concat([]string{"owner"}, columns)
+	}
+
 	q := exports.Query{
-		Kind: exports.Events, Format: exports.CSV, Owner: st.owner, From: st.period.From, To: st.period.To,
+		Kind: exports.Events, Format: exports.CSV, Owner: st.owner, Reach: st.query().Reach, From: st.period.From, To: st.period.To,
 		NoBots: !st.bots, Filters: st.ranges.Apply(st.filters), Columns: append([]string{"time"}, columns...),
 	}
 	if st.pkg != nil {

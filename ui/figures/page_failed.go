@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -129,11 +130,8 @@ func (s *handler) addNotFound(ctx context.Context, st state, data *failedPage) {
 		return st.user.Operator || s.Catalog().Role(st.user.ID, owner).Includes(catalog.RoleAdmin)
 	}
 
-	shown := st.owner
-	if st.pkg != nil {
-		shown = st.pkg.Owner
-	}
-	data.ShowsNotFound = s.opts.NotFound != nil && administers(shown)
+	q := st.query()
+	data.ShowsNotFound = s.opts.NotFound != nil && (administers(st.owner) || slices.ContainsFunc(q.Reach.Owners, administers))
 	if !data.ShowsNotFound {
 		return
 	}
@@ -142,7 +140,7 @@ func (s *handler) addNotFound(ctx context.Context, st state, data *failedPage) {
 	data.LacksNodes = !complete
 	for _, row := range rows {
 		owner := s.opts.HostOwner(row.Host)
-		isShown := s.Catalog().HasOwner(owner) && (shown == "" || owner == shown)
+		isShown := s.Catalog().HasOwner(owner) && q.Covers(owner, "") && administers(owner)
 		if isShown && len(data.NotFound) < maxNotFound {
 			row.Last = row.Last.In(st.period.Zone)
 			data.NotFound = append(data.NotFound, notFoundRow{row, s.explainURL(row.Host + row.Path)})

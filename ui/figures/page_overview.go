@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -17,6 +18,7 @@ type overviewPage struct {
 	page.Layout
 	figures
 	Attention page.Attention
+	Owners    *top           // nil: the page is about one owner
 	Board     *board         // nil: the page shows Only instead
 	Only      *packageLink   // nil: the page lists packages
 	Pulled    *pulled        // instead of Recent if Only is an image
@@ -94,6 +96,14 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		jobs = append(jobs, loadBoard)
 	} else {
 		data.Only = &packageLink{Package: only, Href: st.inside(only).counting(only).href(), Owner: only.Owner != st.owner}
+	}
+
+	if st.hasSeveralOwners() && data.Only == nil && s.hasPackagesOfSeveral(st) {
+		ofOwners := st
+		if isFirstDay {
+			ofOwners = st.untilNow()
+		}
+		jobs = append(jobs, func(ctx context.Context) { data.Owners = s.top(ctx, ofOwners, ownerDimension, shortList) })
 	}
 
 	switch {
@@ -197,7 +207,7 @@ func (st state) counting(p *catalog.Package) state {
 // hasPackages reports whether the page's owner has packages of their own, and whether other owners share packages with them.
 func (s *handler) hasPackages(st state) (own, shared bool) {
 	for p := range s.visible(st.user, st.owner) {
-		if st.owner != "" && p.Owner != st.owner {
+		if !st.hasSeveralOwners() && p.Owner != st.owner {
 			return own, true
 		}
 		if own = true; st.owner != st.user.Name {
@@ -205,6 +215,17 @@ func (s *handler) hasPackages(st state) (own, shared bool) {
 		}
 	}
 	return own, false
+}
+
+// hasPackagesOfSeveral reports whether the page's packages belong to more than one owner.
+func (s *handler) hasPackagesOfSeveral(st state) bool {
+	first := ""
+	for p := range s.visible(st.user, st.owner) {
+		if first = cmp.Or(first, p.Owner); p.Owner != first {
+			return true
+		}
+	}
+	return false
 }
 
 // isYoung reports whether nothing was counted before yesterday. It returns false if the user chose a period or a filter.

@@ -88,7 +88,7 @@ func (s *handler) search(w http.ResponseWriter, r *http.Request, user *catalog.U
 			continue
 		}
 		kept := others
-		if hasFilters(d.path) {
+		if HasFilters(d.path) {
 			kept = statistics
 		}
 		kept = append(st.ownerPairs(), kept...)

@@ -203,7 +203,7 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 	}
 	if st.link.Preview {
 		data.Back, data.Period = linksURL(st.owner), display.EncodeQuery(st.periodPairs())
-		if len(s.Catalog().WithInstallations(st.owner, st.query().PackageID)) > 0 {
+		if len(st.query().WithInstallations(s.Catalog())) > 0 {
 			data.Toggle = st.withOppositeInstallations().href()
 		}
 	}

@@ -70,7 +70,7 @@ const (
 
 // withInstallations returns the packages whose installations the page shows.
 func (s *handler) withInstallations(st state) []*catalog.Package {
-	if st.company != "" || st.link != nil && !st.link.Installations {
+	if st.company != "" || st.hasSeveralOwners() || st.link != nil && !st.link.Installations {
 		return nil
 	}
 
@@ -79,7 +79,7 @@ func (s *handler) withInstallations(st state) []*catalog.Package {
 			return f.Dimension == report.ByPackage && slices.Contains(f.Values, p.ID) == f.Exclude
 		})
 	}
-	return slices.DeleteFunc(s.Catalog().WithInstallations(st.owner, st.query().PackageID), isFilteredOut)
+	return slices.DeleteFunc(st.query().WithInstallations(s.Catalog()), isFilteredOut)
 }
 
 // newInstallations returns the panel without its figures, or nil if the page has no installations to count.

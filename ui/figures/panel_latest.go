@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -209,12 +210,16 @@ func (st state) visibleTo(cat *catalog.View, user *catalog.User) bool {
 		p := cat.Package(st.pkg.ID)
 		return p != nil && p.Owner == st.owner && cat.MaySee(user, p)
 	}
+	if st.owner == catalog.AllMine {
+		reach := access.Identity{User: user}.Reach(cat)
+		return slices.Equal(reach.Owners, st.reach.Owners) && slices.Equal(reach.Packages, st.reach.Packages)
+	}
 	return page.ChosenOwner(cat, user, st.owner) == st.owner
 }
 
 // arrives reports whether an event belongs on the page.
 func (st state) arrives(e *report.Latest) bool {
-	ofOtherOwner := st.owner != "" && e.Owner != st.owner
+	ofOtherOwner := !st.query().Covers(e.Owner, e.PackageID)
 	ofOtherPackage := st.pkg != nil && e.PackageID != st.pkg.ID
 	isHiddenBot := e.Bot && !st.bots
 	if ofOtherOwner || ofOtherPackage || isHiddenBot {

@@ -335,6 +335,9 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 		b.Href, b.Does = "", ""
 		return b
 	}
+	if d == report.ByOwner {
+		return st.ownerBar(names.cat, b, row.Key)
+	}
 	b.Not, b.Exclude = st.withFilters(report.AddFilter(st.filters, d, row.Key, true)).href(), st.excludeRowURL(d, row.Key)
 	switch {
 	case d == report.ByVariable:
@@ -345,7 +348,7 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 		}
 	case d == report.ByNetworkOwner:
 		b.Relabel = st.relabelURL(d, row.Key)
-	case d == report.ByCompany && row.Key != "" && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner:
+	case d == report.ByCompany && row.Key != "" && st.showsOwner(names.cat):
 		// Guests with access to single packages only get a filter, because the company's page covers all of the owner's packages.
 		there := st
 		there.company, there.list, there.pkg, there.extra = row.Key, "", nil, nil
@@ -365,8 +368,26 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 	return b
 }
 
+// ownerDimension has a list, but no filter.
+var ownerDimension = dimension{Key: report.ByOwner, One: "Organization", Many: "Organizations"}
+
+// ownerBar completes the row of an owner, which leads to that owner's page. A guest has no such page.
+func (st state) ownerBar(cat *catalog.View, b bar, owner string) bar {
+	b.Href, b.Does = "", ""
+	there := st.withOwner(owner)
+	there.list, there.extra = "", nil
+	if there.showsOwner(cat) {
+		b.Href, b.Does = there.href(), "Open "+owner
+	}
+	return b
+}
+
 // topOf returns the dimension in the URL.
 func topOf(r *http.Request) (dimension, error) {
+	if r.PathValue("dimension") == string(report.ByOwner) {
+		return ownerDimension, nil
+	}
+
 	d, ok := dimensionOf(r.PathValue("dimension"))
 	if !ok {
 		return dimension{}, page.ErrNotFound

@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/ui/page"
@@ -69,9 +70,10 @@ type state struct {
 	user    *catalog.User
 	pkg     *catalog.Package // on a package's page
 	list    string           // path of a page that shows one list; empty on others
-	owner   string           // empty: all owners
-	home    string           // the default owner, which links can omit
-	admin   bool             // the user may correct the owner's statistics
+	owner   string           // empty: all owners; [catalog.AllMine]: those of reach
+	reach   catalog.Reach
+	home    string // the default owner, which links can omit
+	admin   bool   // the user may correct the owner's statistics
 	period  period
 	zone    *time.Location // that the URL names; may be nil. See [handler.readZone]
 	compare trend.With
@@ -114,8 +116,11 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 		st.per = lastValueUnit(pkg)
 	}
 	cat := s.Catalog()
-	if st.owner = page.ChosenOwner(cat, user, v.Get("owner")); pkg != nil {
+	if st.owner = page.ChosenOwners(cat, user, v.Get("owner")); pkg != nil {
 		st.owner = pkg.Owner
+	}
+	if st.owner == catalog.AllMine {
+		st.reach = access.Identity{User: user}.Reach(cat)
 	}
 	st.home, st.admin = page.ImpliedOwner(cat, user), s.MayEdit(user, st.owner)
 	st.readFilters(cat, v)
@@ -180,7 +185,18 @@ func (st state) query() report.Query {
 	if st.pkg != nil {
 		q.PackageID = st.pkg.ID
 	}
+	if st.owner == catalog.AllMine {
+		q.Reach = st.reach
+	}
 	return q
+}
+
+// hasSeveralOwners reports whether the page shows all owners, or all of the user's.
+func (st state) hasSeveralOwners() bool { return st.owner == "" || st.owner == catalog.AllMine }
+
+// showsOwner reports whether the user may see the page's owners as a whole. A guest sees only single packages.
+func (st state) showsOwner(cat *catalog.View) bool {
+	return page.ChosenOwners(cat, st.user, st.owner) == st.owner
 }
 
 // additive returns the state with a measure whose counts can be added up and split by dimension. Unique sources are no such
@@ -270,7 +286,7 @@ var keptParameters = []string{"period", "from", "to", "step", "tz", "compare", "
 // has the filters packed into a single parameter.
 func Kept(u *url.URL) (statistics, others [][2]string) {
 	v := u.Query()
-	if !hasFilters(u.Path) {
+	if !HasFilters(u.Path) {
 		v = unpacked(v)
 	}
 	for _, key := range keptParameters {
@@ -282,8 +298,8 @@ func Kept(u *url.URL) (statistics, others [][2]string) {
 	return append(slices.Clip(statistics), filters...), append(slices.Clip(statistics), packed(filters)...)
 }
 
-// hasFilters reports whether the page at path shows statistics, and therefore reads its URL parameters as filters.
-func hasFilters(path string) bool {
+// HasFilters reports whether the page at path shows statistics, and therefore reads its URL parameters as filters.
+func HasFilters(path string) bool {
 	switch path {
 	case "/", packagesPath, "/events", failedPath:
 		return true

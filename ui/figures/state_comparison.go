@@ -7,6 +7,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // trends returns the reader that compares the periods of a page.
@@ -41,7 +42,7 @@ const correctionTime = time.Hour
 
 // countedBefore calls [trend.CountedBefore], and caches positive results.
 func (s *handler) countedBefore(ctx context.Context, q report.Query) (bool, error) {
-	if len(q.OfPackages().Filters) > 0 { // there are too many combinations to remember
+	if len(q.OfPackages().Filters) > 0 || q.Owner == catalog.AllMine { // there are too many combinations to remember
 		return trend.CountedBefore(ctx, s.opts.Reports, q)
 	}
 

@@ -107,7 +107,8 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Segments = append(data.Segments, row)
 	}
 	for share := range cat.SharesOf(data.Owner) {
-		row := shareRow{Share: share, Counts: len(cat.WithInstallations(share.Owner, share.PackageID)) > 0}
+		shown := report.Query{Owner: share.Owner, PackageID: share.PackageID}
+		row := shareRow{Share: share, Counts: len(shown.WithInstallations(cat)) > 0}
 		if p := cat.Package(share.PackageID); p != nil {
 			row.What, row.Href = display.PackageName(p), display.PackagePath(p)
 		} else if segment, ok := names[share.SegmentID]; ok {

@@ -10,6 +10,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -28,7 +29,7 @@ type chip struct {
 func (st state) chips(names namer) []chip {
 	var chips []chip
 	isList := st.list == "/events" || st.list == failedPath || st.list == "/companies" || st.company != ""
-	if isList && st.pkg != nil && page.ChosenOwner(names.cat, st.user, st.owner) == st.owner { // guests have a menu instead
+	if isList && st.pkg != nil && st.showsOwner(names.cat) { // guests have a menu instead
 		all := st
 		all.pkg = nil
 		chips = append(chips, chip{Name: "Package", Value: display.PackageName(st.pkg), Remove: all.href()})
@@ -224,9 +225,12 @@ func (n namer) pkg(id string) *catalog.Package {
 // visible returns an owner's packages that the user may see. For an empty owner, it uses the default of [page.ChosenOwner].
 func (s *handler) visible(user *catalog.User, owner string) iter.Seq[*catalog.Package] {
 	cat := s.Catalog()
-	owner = page.ChosenOwner(cat, user, owner)
-	if owner == "" {
+	owner = page.ChosenOwners(cat, user, owner)
+	switch owner {
+	case "":
 		return cat.Packages()
+	case catalog.AllMine:
+		return cat.PackagesIn(access.Identity{User: user}.Reach(cat))
 	}
 	return func(yield func(*catalog.Package) bool) {
 		for p := range cat.PackagesOf(owner) {

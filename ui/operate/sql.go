@@ -74,6 +74,9 @@ func (r *sqlResult) Excerpt() string {
 	return r.Detail[at[0]:]
 }
 
+// OwnerLabel is [page.OwnerLabel] for the template.
+func (sqlPage) OwnerLabel(owner string) string { return page.OwnerLabel(owner) }
+
 // sqlScope returns the rows of the chosen owner that the user can query, and the owners that a member
 // can choose from: their organizations, themselves, and those who share packages with them. Operators
 // query all rows.
@@ -100,8 +103,11 @@ func sqlOwners(view *catalog.View, user *catalog.User, asked string) (owners []s
 	if len(owners) > account+1 && !page.HasPackages(view, user.Name) {
 		owners = slices.Delete(owners, account, account+1)
 		if asked == user.Name {
-			return owners, owners[account]
+			asked = owners[account]
 		}
+	}
+	if len(owners) > 1 && page.ChosenOwners(view, user, catalog.AllMine) == catalog.AllMine {
+		owners = append(owners, catalog.AllMine)
 	}
 	return owners, owners[max(slices.Index(owners, asked), 0)]
 }

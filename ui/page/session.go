@@ -296,7 +296,7 @@ func ImpliedOwner(cat *catalog.View, user *catalog.User) string {
 // all owners, for operators only.
 func ChosenOwner(cat *catalog.View, user *catalog.User, asked string) string {
 	switch {
-	case user.Operator && asked != "" && Readable(asked):
+	case user.Operator && asked != "" && asked != catalog.AllMine && Readable(asked):
 		return asked
 	case user.Operator:
 		return cat.OnlyOrganization()
