@@ -51,7 +51,7 @@ func (in *ReportQuery) query(c *Call, now time.Time) (q report.Query, err error)
 		return q, invalidParameter("to", "must not be before from")
 	case q.To.Sub(q.From) > report.MaxPeriod:
 		return q, invalidParameter("from", "must be at most ten years before to")
-	case c.role == "" && in.Package == "":
+	case c.role == "" && in.Package == "" && c.owner != catalog.AllMine:
 		return q, invalidParameter("package", "must be a package that is shared with you; you don't belong to "+c.owner)
 	case in.Package != "":
 		if q.PackageID, err = packageID(c, "package", in.Package); err != nil {
@@ -59,11 +59,27 @@ func (in *ReportQuery) query(c *Call, now time.Time) (q report.Query, err error)
 		}
 	}
 
+	if c.owner == catalog.AllMine {
+		c.setOwners(&q)
+	}
+
 	q.Filters, err = c.filterReader().Terms(in.Filters)
 	if err != nil {
 		return q, invalidParameter("filter", err.Error())
 	}
 	return q, nil
+}
+
+// setOwners replaces [catalog.AllMine] in a query by what it means for the caller.
+func (c *Call) setOwners(q *report.Query) {
+	switch p := c.view.Package(q.PackageID); {
+	case p != nil:
+		q.Owner = p.Owner
+	case c.Caller.Operator():
+		q.Owner = ""
+	default:
+		q.Reach = c.Caller.Reach(c.view)
+	}
 }
 
 // lastDays returns the period that the parameter days selects. As in a summary, the period ends with the last whole
@@ -102,13 +118,13 @@ func (c *Call) checkParameters(names []string) error {
 	return nil
 }
 
-// known rejects dimensions that reports can't group or filter by.
+// known rejects dimensions that reports can't group by.
 func known(field string, d report.Dimension) error {
-	if d.Known() {
+	if d.Listable() {
 		return nil
 	}
 	list := strings.Join(slicesx.Strings(report.Dimensions()), ", ")
-	return invalidParameter(field, "contains an unknown dimension: "+strconv.Quote(string(d))+"; valid ones are "+list+", and variable:NAME")
+	return invalidParameter(field, "contains an unknown dimension: "+strconv.Quote(string(d))+"; valid ones are "+list+", owner, and variable:NAME")
 }
 
 // packageID returns the ID of an owner's package, by ID or unique name, if the caller may see it. field is the name of the request

@@ -82,7 +82,7 @@ type CoverageReport struct {
 // RankingQuery has the parameters of reports by a dimension.
 type RankingQuery struct {
 	ReportQuery
-	By    report.Dimension `query:"by" required:"true" doc:"A dimension, such as package, version, resolved_version, platform, arch, client, country, state, city, company, network_owner, network_type, region, domain, page, type, sender, or variable:NAME. For images, version is the requested tag, such as latest, and resolved_version the release that it delivered"`
+	By    report.Dimension `query:"by" required:"true" doc:"A dimension, such as owner, package, version, resolved_version, platform, arch, client, country, state, city, company, network_owner, network_type, region, domain, page, type, sender, or variable:NAME. For images, version is the requested tag, such as latest, and resolved_version the release that it delivered"`
 	Limit int              `query:"limit" minimum:"1" maximum:"10000" default:"100" doc:"Most results to return"`
 }
 
@@ -140,6 +140,7 @@ func (a *API) reports() {
 		if out.Results, err = report.TopWithShares(ctx, a.opts.Reports, q, in.By, in.Share, in.Limit); err != nil {
 			return out, err
 		}
+		a.addOwners(q, in.By, out.Results)
 		if out.Coverage, err = coverage(ctx, a.opts.Reports, q, in.By); err == nil && in.Compare && len(out.Results) > 0 {
 			same := report.Filter{Dimension: in.By, Values: slicesx.Map(out.Results, func(row report.Row) string { return row.Key })}
 			out.Previous, err = report.TopWithShares(ctx, a.opts.Reports, previous(q, a.opts.Now()).Where(same), in.By, in.Share, in.Limit)
@@ -148,9 +149,15 @@ func (a *API) reports() {
 	})
 	mountReport(a, "breakdown", "getReportBreakdown", "List the values of a dimension with all counts, first seen and last seen", func(ctx context.Context, in *RankingQuery, q report.Query) (out BreakdownReport, err error) {
 		out.Period = periodOf(q)
-		if out.Results, err = a.opts.Reports.Breakdown(ctx, q, in.By, in.Limit); err == nil {
-			out.Coverage, err = coverage(ctx, a.opts.Reports, q, in.By)
+		if out.Results, err = a.opts.Reports.Breakdown(ctx, q, in.By, in.Limit); err != nil {
+			return out, err
 		}
+
+		ownerOf := q.OwnersOfRows(a.opts.Catalog.View(), in.By)
+		for i, part := range out.Results {
+			out.Results[i].Owner = ownerOf(part.Key)
+		}
+		out.Coverage, err = coverage(ctx, a.opts.Reports, q, in.By)
 		return out, err
 	})
 	mountReport(a, "coverage", "getReportCoverage", "Count requests with a known company, and why others have none", func(ctx context.Context, _ *ReportQuery, q report.Query) (CoverageReport, error) {
@@ -165,6 +172,14 @@ func (a *API) reports() {
 	mountReport(a, "companies", "getReportCompanies", "List all companies, or those that are new, growing, declining or gone quiet", a.companies)
 	mountReport(a, "releases", "getReportReleases", "Count the downloads of each release of a package in the last seven whole days (UTC)", a.releaseShares)
 	a.telemetryReports()
+}
+
+// addOwners names the owners of packages in a list that covers several owners.
+func (a *API) addOwners(q report.Query, by report.Dimension, rows []report.Row) {
+	ownerOf := q.OwnersOfRows(a.opts.Catalog.View(), by)
+	for i, row := range rows {
+		rows[i].Owner = ownerOf(row.Key)
+	}
 }
 
 // coverage returns the share of requests with a known company, which accompanies lists of companies. It returns nil for other

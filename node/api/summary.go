@@ -118,6 +118,7 @@ type SummaryReport struct {
 
 	Installations *InstallationsSummary `json:"installations,omitempty" doc:"Absent: none were counted"`
 
+	Owners       []report.Row     `json:"owners,omitempty" doc:"Only in the summary of several owners"`
 	Packages     []report.Row     `json:"packages,omitempty" doc:"Absent in the summary of one package"`
 	Versions     []report.Row     `json:"versions" nullable:"false"`
 	Countries    []report.Row     `json:"countries" nullable:"false"`
@@ -207,6 +208,9 @@ func (a *API) addLists(ctx context.Context, q report.Query, out *SummaryReport) 
 	if q.PackageID == "" {
 		lists[report.ByPackage] = &out.Packages
 	}
+	if q.HasSeveralOwners() {
+		lists[report.ByOwner] = &out.Owners
+	}
 	for by, list := range lists {
 		rows, err := a.opts.Reports.Top(ctx, q, by, summaryRows+1)
 		if err != nil {
@@ -216,6 +220,7 @@ func (a *API) addLists(ctx context.Context, q report.Query, out *SummaryReport) 
 			rows = slices.DeleteFunc(rows, func(r report.Row) bool { return r.Key == "" })
 		}
 		*list = append([]report.Row{}, rows[:min(len(rows), summaryRows)]...)
+		a.addOwners(q, by, *list)
 	}
 
 	out.Coverage, err = coverage(ctx, a.opts.Reports, q, report.ByCompany)
@@ -250,7 +255,7 @@ func (a *API) sources(ctx context.Context, q report.Query, c trend.Comparison) (
 }
 
 func (a *API) addInstallations(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
-	if len(a.opts.Catalog.View().WithInstallations(q.Owner, q.PackageID)) == 0 {
+	if len(q.WithInstallations(a.opts.Catalog.View())) == 0 {
 		return nil
 	}
 	average, found, err := a.trends().Installations(ctx, q, c)
@@ -271,7 +276,7 @@ func (a *API) addInstallations(ctx context.Context, q report.Query, c trend.Comp
 // addChange adds a comparison with an earlier period to a summary, or the reason why the periods can't be compared.
 func (a *API) addChange(ctx context.Context, q report.Query, c trend.Comparison, out *SummaryReport) error {
 	than := explain.PeriodName{Name: previousPeriod}
-	result, err := a.explainer(q.Owner).Explain(ctx, q, c, than)
+	result, err := a.explainer(q).Explain(ctx, q, c, than)
 	out.Change = result.WithDowntime(a.opts.Outages.Describe(q.Period(), c, than, a.opts.Now())).String()
 	if err != nil || !c.OK() {
 		return err
@@ -294,11 +299,11 @@ func (in *SummaryQuery) rule(q report.Query) trend.Rule {
 	return trend.PresetOf(in.Period).Rule(q.Period())
 }
 
-// explainer returns a reader that names only the packages that an owner still has.
-func (a *API) explainer(owner string) explain.Reader {
+// explainer returns a reader that names only the packages that the query's owners still have.
+func (a *API) explainer(q report.Query) explain.Reader {
 	view := a.opts.Catalog.View()
 	owned := func(id string) *catalog.Package {
-		if p := view.Package(id); p != nil && p.Owner == owner {
+		if p := view.Package(id); p != nil && q.Covers(p.Owner, id) {
 			return p
 		}
 		return nil
@@ -311,10 +316,14 @@ func (a *API) explainer(owner string) explain.Reader {
 			if d != report.ByPackage {
 				return display.Name(string(d), key)
 			}
-			if p := owned(key); p != nil {
+			switch p := owned(key); {
+			case p == nil:
+				return "a former package"
+			case q.HasSeveralOwners():
+				return display.PackageName(p)
+			default:
 				return p.Name
 			}
-			return "a former package"
 		},
 		Listed: func(ctx context.Context, id string) []explain.Release { return a.datedReleases(ctx, owned(id)) },
 	}

@@ -17,13 +17,14 @@ import (
 	analytics "github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
 )
 
 type statsCommand struct {
 	remote
 	output
-	Owner   ownerArgument `arg:"" optional:"" help:"Organization or user, or OWNER/NAME or NAME for one package. If you have only one organization, you can leave it out."`
+	Owner   ownerArgument `arg:"" optional:"" help:"Organization or user, or OWNER/NAME or NAME for one package. Default: your only organization, or else a list of all yours. With -, all yours are added up."`
 	Package string        `arg:"" optional:"" help:"Name of the package, or TYPE/NAME. Default: all packages of the owner."`
 
 	Period  string   `env:"-" xor:"start,end" help:"Period of the pages: 7d, 28d, this-month, last-month, 90d, this-quarter, last-quarter, 1y, this-year, last-year or all." placeholder:"NAME"`
@@ -34,7 +35,7 @@ type statsCommand struct {
 	Filter  []string `env:"-" sep:"none" help:"Count only this, such as country=DE or client!=curl. Can be repeated." placeholder:"NAME=VALUE"`
 	Measure string   `env:"-" help:"What to count: downloads, views or events. Default: events for an event package, otherwise downloads." placeholder:"NAME"`
 
-	By analytics.Dimension `env:"-" help:"List the values of a dimension with counts and shares, such as platform, country or variable:NAME." placeholder:"DIMENSION"`
+	By analytics.Dimension `env:"-" help:"List the values of a dimension with counts and shares, such as platform, country, owner or variable:NAME." placeholder:"DIMENSION"`
 }
 
 // statistics is what stats shows.
@@ -49,6 +50,10 @@ const shownClients = 5
 func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 	if c.Owner == "" {
 		only, err := c.onlyOwner(ctx)
+		if isUsageError(err) { // the caller has several organizations
+			c.By = cmp.Or(c.By, analytics.ByOwner)
+			return c.show(ctx, env, catalog.AllMine)
+		}
 		if err != nil {
 			return err
 		}
@@ -58,6 +63,9 @@ func (c *statsCommand) Run(ctx context.Context, env *environment) error {
 	typed := string(c.Owner)
 	if c.Package != "" {
 		typed += "/" + c.Package
+	}
+	if c.Owner == catalog.AllMine {
+		return c.show(ctx, env, typed)
 	}
 	return c.tryWithOwner(ctx, []string{typed}, true, func(words []string) error {
 		return c.show(ctx, env, strings.Join(words, "/"))
@@ -76,7 +84,11 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 	if c.Days != nil {
 		query.Set("days", strconv.Itoa(*c.Days))
 	}
-	if pkg != "" {
+	switch {
+	case owner == catalog.AllMine:
+		name = cmp.Or(pkg, "All organizations")
+		query.Set("package", pkg)
+	case pkg != "":
 		id, err := c.packageID(ctx, owner, pkg)
 		if err != nil {
 			return err
@@ -88,6 +100,8 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 	reports := "/v1/reports/" + url.PathEscape(owner)
 	err := c.ask(ctx, http.MethodGet, reports+"/summary", query, nil, &summary.SummaryReport)
 	switch refused, _ := errors.AsType[*api.Error](err); {
+	case isNotFound(err) && owner == catalog.AllMine:
+		return errors.New("this node is too old to add up several organizations; upgrade it, or name an organization")
 	case isNotFound(err):
 		return nameError{fmt.Errorf("owner %s not found, or you don't have access to it; `tallygate whoami` lists your organizations", owner)}
 	case refused != nil && len(refused.Errors) > 0:
@@ -159,6 +173,7 @@ func writeSummary(out io.Writer, name string, s *statistics) error {
 		return w.Flush()
 	}
 
+	writeRows(w, "OWNERS", analytics.ByOwner, s.Owners, s.Count())
 	writeRows(w, "PACKAGES", analytics.ByPackage, s.Packages, s.Count())
 	writeRows(w, "VERSIONS", analytics.ByVersion, s.Versions, s.Count())
 	writeRows(w, "CLIENTS", analytics.ByClient, s.Clients, s.Count())
@@ -299,5 +314,8 @@ func writeRows(w io.Writer, title string, by analytics.Dimension, rows []analyti
 
 // labelOf returns a row's value as people read it.
 func labelOf(by analytics.Dimension, row analytics.Row) string {
+	if row.Owner != "" {
+		return row.Owner + "/" + row.Label
+	}
 	return cmp.Or(display.Name(string(by), cmp.Or(row.Label, row.Key)), display.Unknown)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rivo/uniseg"
 
 	analytics "github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/node/api"
 )
@@ -43,6 +44,8 @@ type listedValue struct {
 	Label string  `json:"label"`
 	Count int64   `json:"count"`
 	Share float64 `json:"share"` // of the list's total, from 0 to 1
+
+	Previous *int64 `json:"previous,omitempty"` // only in a list of owners, if the periods can be compared
 }
 
 // showList prints the values of --by in the period of a summary. reports is the path of the owner's reports.
@@ -68,10 +71,32 @@ func (c *statsCommand) showList(ctx context.Context, env *environment, name, rep
 		}
 	}
 
+	if c.By == analytics.ByOwner && s.Previous != nil {
+		if err := c.addPrevious(ctx, reports, query, s, list); err != nil {
+			return err
+		}
+	}
+
 	if c.Output != "table" {
 		return c.encode(env.stdout, list)
 	}
 	return writeList(env.stdout, name, list)
+}
+
+// addPrevious adds the counts of the period with which a summary compares.
+func (c *statsCommand) addPrevious(ctx context.Context, reports string, query url.Values, s *api.SummaryReport, list *valueList) error {
+	const allValues = 10_000
+	earlier := &api.SummaryReport{TotalsReport: *s.Previous, Measure: s.Measure}
+
+	var top api.TopReport
+	if err := c.ask(ctx, http.MethodGet, reports+"/top", listQuery(query, earlier, c.By, allValues), nil, &top); err != nil {
+		return err
+	}
+	for i, v := range list.Results {
+		before := slicesx.Find(top.Results, func(row analytics.Row) bool { return row.Key == v.Key })
+		list.Results[i].Previous = &before.Count
+	}
+	return nil
 }
 
 // readList returns the values of --by for the period and the measure of a summary.
@@ -132,13 +157,17 @@ func writeList(out io.Writer, name string, l *valueList) error {
 	b.WriteString(heading(name, l.Period) + "\n\n")
 
 	measure := strings.ReplaceAll(l.Measure, "_", " ")
-	lines := [][3]string{{strings.ToUpper(string(l.By)), strings.ToUpper(measure), "SHARE"}}
+	lines := [][4]string{{strings.ToUpper(string(l.By)), strings.ToUpper(measure), "SHARE"}}
 	if variable, ok := strings.CutPrefix(string(l.By), "variable:"); ok {
 		lines[0][0] = oneLine(variable) // case matters in its name
 	}
 	var sum int64
 	for _, v := range l.Results {
-		lines = append(lines, [3]string{oneLine(v.Label), display.Number(v.Count), display.Percent(v.Count, l.Total)})
+		line := [4]string{oneLine(v.Label), display.Number(v.Count), display.Percent(v.Count, l.Total)}
+		if v.Previous != nil {
+			line[3] = "  (previous period: " + display.Number(*v.Previous) + ")"
+		}
+		lines = append(lines, line)
 		sum += v.Count
 	}
 	if len(l.Results) > 0 {
@@ -164,8 +193,8 @@ func writeList(out io.Writer, name string, l *valueList) error {
 	return err
 }
 
-// writeAligned writes lines of a label, a count and a share, with the figures aligned on the right.
-func writeAligned(w io.Writer, lines [][3]string) {
+// writeAligned writes lines of a label, a count, a share and a remark, with the figures aligned on the right.
+func writeAligned(w io.Writer, lines [][4]string) {
 	var labelWidth, countWidth int
 	for _, line := range lines {
 		if n := uniseg.StringWidth(line[0]); n <= maxLabelWidth {
@@ -175,6 +204,6 @@ func writeAligned(w io.Writer, lines [][3]string) {
 	}
 	for _, line := range lines {
 		padding := strings.Repeat(" ", max(labelWidth-uniseg.StringWidth(line[0]), 0)) // a character of Japanese takes two columns
-		fmt.Fprintf(w, "%s%s  %*s  %5s\n", line[0], padding, countWidth, line[1], line[2])
+		fmt.Fprintf(w, "%s%s  %*s  %5s%s\n", line[0], padding, countWidth, line[1], line[2], line[3])
 	}
 }

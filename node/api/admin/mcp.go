@@ -76,7 +76,7 @@ func (a *API) mountMCP() {
 		})
 
 	properties := a.reportParameters(reportNames...)
-	properties["owner"] = text("Organization or user that owns the packages")
+	properties["owner"] = text("Organization or user that owns the packages, or - for all that you can see")
 	properties["report"] = schema{
 		"type": "string", "enum": reportNames,
 		"description": "totals: headline counts. series: counts over time. top: most frequent values of a dimension, such as versions or countries. " +
@@ -90,20 +90,20 @@ func (a *API) mountMCP() {
 		func(in arguments) (string, string, any) { return requestFor(in.take("report"))(in) })
 
 	properties = a.reportParameters("summary")
-	properties["owner"] = text("Organization or user that owns the packages")
+	properties["owner"] = text("Organization or user that owns the packages, or - for all that you can see")
 	add("summary", "Compare a period with the previous one as the pages do, and get its totals and its top versions, countries and companies. Use this for all comparisons: "+
 		"it allows for weekdays, for chance and for when counting began, and its field change states the result. "+aboutSources,
 		properties, []string{"owner"}, root, requestFor("summary"))
 
 	properties = a.reportParameters("companies")
-	properties["owner"] = text("Organization or user that owns the packages")
+	properties["owner"] = text("Organization or user that owns the packages, or - for all that you can see")
 	add("companies", "List the companies that use an owner's packages, compared with the previous period: all, or those that are new, growing, declining or gone quiet. "+
 		"The fields that a row lists in estimated were model-labelled in 2027, and can be wrong. size counts employees, and country is that of the headquarters.",
 		properties, []string{"owner"}, root, requestFor("companies"))
 
 	add("sql", "Run one read-only SELECT in the SQL dialect of DuckDB, for questions that report can't answer. "+
 		fmt.Sprintf("Returns CSV, at most %d rows. Without a query, it returns the tables with descriptions of their columns. Tables:", maxToolRows)+a.tables(),
-		schema{"query": text("SELECT statement"), "owner": text("Organization or user whose events to query. Required unless you are an operator")}, []string{},
+		schema{"query": text("SELECT statement"), "owner": text("Organization or user whose events to query, or - for all that you can see. Required unless you are an operator")}, []string{},
 		a.public.Handle(false, catalog.ScopeSQL, a.sqlTool),
 		func(in arguments) (string, string, any) { return http.MethodPost, "/v1/sql", in })
 

@@ -34,7 +34,7 @@ func (a *API) sqlScope(c *api.Call, owner string) (sql.Scope, error) {
 	case owner == "":
 		return scope, &api.Error{
 			Status: http.StatusForbidden, Title: "only operators can query the events of all organizations",
-			Errors: []api.FieldError{{Field: "owner", Message: "set it to your organization or username"}},
+			Errors: []api.FieldError{{Field: "owner", Message: "set it to your organization or username, or to - for all that you may see"}},
 		}
 	}
 	return scope, &api.Error{
@@ -47,7 +47,7 @@ func (a *API) sqlScope(c *api.Call, owner string) (sql.Scope, error) {
 type sqlRequest struct {
 	Query  string `json:"query" doc:"One statement in the SQL dialect of DuckDB"`
 	Format string `json:"format,omitempty" enum:"json,ndjson,csv,parquet,table" default:"json"`
-	Owner  string `json:"owner,omitempty" doc:"Organization or user whose events to query. Required unless you are an operator"`
+	Owner  string `json:"owner,omitempty" doc:"Organization or user whose events to query, or - for all that you may see. Required unless you are an operator"`
 }
 
 func (a *API) postSQL(w http.ResponseWriter, c *api.Call) error {
