@@ -23,6 +23,8 @@ type addNodeCommand struct {
 	Region  string `required:"" env:"-" help:"Region that the new node serves from, such as us." placeholder:"REGION"`
 	Address string `required:"" env:"-" help:"IP address where other nodes reach the new server. Behind NAT, use its public address." placeholder:"ADDR"`
 	DataDir string `name:"data-dir" default:"${data}" help:"Data directory of a running node on this machine." placeholder:"DIR"`
+
+	NoAnalytics bool `name:"no-analytics" env:"-" help:"Add a node that serves and records downloads, and leaves storing them and answering reports to other nodes."`
 }
 
 func (*addNodeCommand) Help() string {
@@ -74,7 +76,7 @@ func (c *addNodeCommand) server() (join.Server, error) {
 	if err != nil || !usable {
 		return join.Server{}, usage("--address %q: must be the new server's IP address without a port, such as 198.51.100.1 or 2001:db8::1", c.Address)
 	}
-	return join.Server{Name: c.Name, Region: c.Region, Address: address.Unmap()}, nil
+	return join.Server{Name: c.Name, Region: c.Region, Address: address.Unmap(), NoAnalytics: c.NoAnalytics}, nil
 }
 
 // askSocket sends a request to the node of a data directory, and never to the gateway of a login.

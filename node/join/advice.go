@@ -33,7 +33,7 @@ func (p *Plan) Advice(n *Node, networks []netip.Prefix) string {
 
 	section("Open these ports between all nodes:", p.portLines(n)...)
 	section("Copy these files to the same paths on "+p.Name+", and let the user tallygate read them:", p.fileLines(n)...)
-	section("These settings may differ between nodes, and aren't copied. If "+p.Name+" needs them, add them to its config.yaml first:", n.Own...)
+	section("These settings may differ between nodes, and aren't copied. If "+p.Name+" needs them, add them to its config.yaml first:", p.Own...)
 	section("Note:", p.notes(n)...)
 
 	fmt.Fprintf(&b, "Install the package on %s without starting it, and run the script there with `sudo sh`.\n", p.Name)

@@ -49,6 +49,9 @@ func (f *configFile) apply(p *Plan) {
 	f.set("advertise", p.Address.String())
 	f.set("join", strings.Join(p.Seeds, ","))
 	f.set("cluster-key-file", keyPath)
+	if p.NoAnalytics {
+		f.set("analytics", "false")
+	}
 
 	for _, name := range slices.Sorted(maps.Keys(p.Settings)) {
 		f.set(name, p.Settings[name])

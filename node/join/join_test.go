@@ -34,7 +34,7 @@ func testNode() *Node {
 
 func testPlan(t testing.TB) (*Plan, string) {
 	t.Helper()
-	p, err := NewPlan(testNode(), Server{"007", "no", netip.MustParseAddr("2001:db8::")}, "# the key\nsecret\n")
+	p, err := NewPlan(testNode(), Server{Name: "007", Region: "no", Address: netip.MustParseAddr("2001:db8::")}, "# the key\nsecret\n")
 	require.NoError(t, err)
 
 	var text strings.Builder
@@ -95,7 +95,7 @@ func TestOnlyALostMemberCanBeReplaced(t *testing.T) {
 		{"lost", "192.0.2.9", "[192.0.2.1:7946 [2001:db8::2]:8946]"},
 		{"lima", "2001:db8::2", "[192.0.2.1:7946 192.0.2.3:7946]"},
 	} {
-		p, err := NewPlan(testNode(), Server{c.name, "eu", netip.MustParseAddr(c.address)}, "")
+		p, err := NewPlan(testNode(), Server{Name: c.name, Region: "eu", Address: netip.MustParseAddr(c.address)}, "")
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(p.Seeds)
@@ -121,7 +121,7 @@ func TestAdviceAsksForAdvertiseBehindNAT(t *testing.T) {
 	} {
 		n := testNode()
 		n.Self.Gossip, n.HasAdvertise = c.own+":7946", c.hasAdvertise
-		p, err := NewPlan(n, Server{"new", "us", netip.MustParseAddr(c.server)}, "")
+		p, err := NewPlan(n, Server{Name: "new", Region: "us", Address: netip.MustParseAddr(c.server)}, "")
 		require.NoError(t, err)
 
 		advice := p.Advice(n, []netip.Prefix{netip.MustParsePrefix("10.0.0.5/24")})
@@ -132,7 +132,7 @@ func TestAdviceAsksForAdvertiseBehindNAT(t *testing.T) {
 func TestNodeWithoutItsPeersListenerIsNotSentIntoDNS(t *testing.T) {
 	first := testNode()
 	first.Own = []string{"gateway-tls-listen", "retention"}
-	p, err := NewPlan(first, Server{"new", "us", netip.MustParseAddr("192.0.2.9")}, "")
+	p, err := NewPlan(first, Server{Name: "new", Region: "us", Address: netip.MustParseAddr("192.0.2.9")}, "")
 	require.NoError(t, err)
 
 	if got := p.nextSteps(&Node{Own: []string{"retention"}}); !strings.Contains(got, "script: gateway-tls-listen.") {
@@ -165,4 +165,32 @@ func TestConfigKeepsWhatMayDiffer(t *testing.T) {
 		assert.Empty(t, f.get("hsts"), "hsts after changing %q", before)
 		assert.Contains(t, string(after), kept, "file after changing %q", before)
 	}
+}
+
+func TestANodeCanJoinWithoutAnalytics(t *testing.T) {
+	n := testNode()
+	n.Self.Analytics, n.Own = true, []string{"retention", "trusted-proxies"}
+	planned, err := NewPlan(n, Server{Name: "edge", Region: "us", Address: netip.MustParseAddr("192.0.2.9"), NoAnalytics: true}, "")
+	require.NoError(t, err)
+
+	var script strings.Builder
+	require.NoError(t, planned.WriteScript(&script))
+	out, err := runScript(t, script.String(), `[ "$2" = --help ] || /bin/cat`)
+	require.NoError(t, err)
+	p, err := ReadPlan(strings.NewReader(out))
+	require.NoError(t, err)
+
+	f, err := parseConfig([]byte("analytics: true\n"))
+	require.NoError(t, err)
+	f.apply(p)
+	assert.Equal(t, "false", f.get("analytics"), "the setting analytics")
+	assert.Contains(t, p.differences(n), "analytics", "differences of a node that runs with analytics")
+	assert.Equal(t, []string{"trusted-proxies"}, p.Own, "settings that the node may need")
+}
+
+func TestTheOnlyAnalyticsNodeIsNotReplacedWithoutAnalytics(t *testing.T) {
+	n := testNode()
+	n.Others[1].Analytics = true
+	_, err := NewPlan(n, Server{Name: "lost", Region: "eu", Address: netip.MustParseAddr("192.0.2.9"), NoAnalytics: true}, "")
+	assert.ErrorContains(t, err, "no node would store events")
 }

@@ -55,11 +55,14 @@ func (d Database) free() bool {
 	return strings.HasPrefix(kind, "dbip-country-lite") || strings.HasPrefix(kind, "dbip-asn-lite")
 }
 
-// Server identifies the new node.
+// Server describes the new node.
 type Server struct {
 	Name    string     `yaml:"name"`
 	Region  string     `yaml:"region"`
 	Address netip.Addr `yaml:"advertise"`
+
+	// NoAnalytics turns analytics off. If it is false, the server keeps its own setting.
+	NoAnalytics bool `yaml:"no-analytics,omitempty"`
 }
 
 // Plan is what a new server needs to join. Later versions of the program must be able to read it.
@@ -92,9 +95,13 @@ func NewPlan(n *Node, s Server, key string) (*Plan, error) {
 	if s.Address.IsLoopback() && !addressOf(n.Self).IsLoopback() {
 		return nil, fmt.Errorf("other servers can't reach %s; set --address to the public IP address of the new server", s.Address)
 	}
+	if s.NoAnalytics && slices.Equal(n.analyticsNodes(), []string{s.Name}) {
+		return nil, fmt.Errorf("%s is the only node with analytics, so no node would store events; leave out --no-analytics", s.Name)
+	}
 
+	own := slices.DeleteFunc(slices.Clone(n.Own), func(name string) bool { return s.NoAnalytics && name == "retention" })
 	p := &Plan{
-		Server: s, Version: n.Self.Version, Ports: listeners(n.Self), Key: key, Own: n.Own,
+		Server: s, Version: n.Self.Version, Ports: listeners(n.Self), Key: key, Own: own,
 		Settings: map[string]string{}, Files: map[string]string{},
 		FreeDatabases: slices.ContainsFunc(n.Databases, Database.free),
 	}
@@ -122,6 +129,16 @@ func NewPlan(n *Node, s Server, key string) (*Plan, error) {
 }
 
 func (n *Node) members() []member.Member { return append([]member.Member{n.Self}, n.Others...) }
+
+// analyticsNodes returns the names of the members that store events.
+func (n *Node) analyticsNodes() (names []string) {
+	for _, m := range n.members() {
+		if m.Analytics && m.State != member.StateLeft {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
 
 // checkConflict returns an error if a running member has the server's name or address. A member that matches both is the server
 // itself, which is allowed to run the script again.
@@ -153,6 +170,7 @@ func (p *Plan) differences(n *Node) (names []string) {
 	check("name", n.Self.Name == p.Name)
 	check("region", n.Self.Region == p.Region)
 	check("advertise", addressOf(n.Self) == p.Address)
+	check("analytics", !p.NoAnalytics || !n.Self.Analytics)
 
 	for _, s := range n.Settings {
 		want := cmp.Or(p.Settings[s.Name], p.Files[s.Name])

@@ -124,6 +124,9 @@ func setAside(dir string) string {
 // checkVariables returns an error for each variable of the service that would override the plan.
 func (in *installer) checkVariables() error {
 	identity := []string{"name", "region", "advertise", "join", "cluster-key-file"}
+	if in.plan.NoAnalytics {
+		identity = append(identity, "analytics")
+	}
 
 	var errs []error
 	for _, name := range slices.Concat(identity, slices.Sorted(maps.Keys(in.plan.Settings)), in.plan.Defaults) {
