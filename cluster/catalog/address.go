@@ -113,3 +113,19 @@ func (v *View) DefaultDomain(owner string, operator bool) string {
 	}
 	return ""
 }
+
+// ProposedDomain returns the domain that the forms propose for a new package or collection of an owner, or "". That is the owner's
+// domain if exactly one is served, and otherwise the [View.DefaultDomain].
+func (v *View) ProposedDomain(owner string, operator bool) string {
+	var served []string
+	for d := range v.DomainsOf(owner) {
+		if d.State.Serves() {
+			served = append(served, d.Name)
+		}
+	}
+
+	if len(served) == 1 {
+		return served[0]
+	}
+	return v.DefaultDomain(owner, operator)
+}

@@ -80,3 +80,18 @@ func TestObjectsKeepDomainsThatBecameReserved(t *testing.T) {
 	errs := CheckReserved(withEveryKind(t).View(), command("x", everyKind()...), "acme.dev")
 	assert.Empty(t, errs, "errors for existing objects under the base domain")
 }
+
+func TestAnOwnersOnlyServedDomainIsProposed(t *testing.T) {
+	s := withSamples(t)
+	mustApply(t, s, Op{Organization: &Organization{ID: "fresh", Name: "fresh"}})
+	mustApply(t, s, claim("fresh", "pending.example", Pending))
+	assert.Empty(t, s.View().ProposedDomain("fresh", false), "with a domain that isn't served")
+
+	mustApply(t, s, claim("fresh", "one.example", Asserted))
+	mustApply(t, s, Op{Address: &Address{ID: AddressObject, Name: "a.example"}})
+	assert.Equal(t, "one.example", s.View().ProposedDomain("fresh", true), "with one served domain")
+
+	mustApply(t, s, claim("fresh", "two.example", Asserted))
+	assert.Empty(t, s.View().ProposedDomain("fresh", false), "with two served domains")
+	assert.Equal(t, "a.example", s.View().ProposedDomain("fresh", true), "with two served domains, for an operator")
+}

@@ -160,11 +160,7 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 		}
 	}
 	data.Form.Owner, data.Form.ID = owner, catalog.NewID()
-
-	domain := s.Catalog().DefaultDomain(owner, user.Operator)
-	if domain != "" && data.Form.Type.HasHosts() {
-		data.Form.Domains = []string{domain}
-	}
+	data.Form.Domains = s.proposedDomains(user, owner, data.Form.Type)
 
 	if found != nil && len(found.Forms) > 1 {
 		chosen, err := strconv.Atoi(v.Get("form"))
@@ -178,6 +174,16 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 
 	data.Form.Project = project
 	return s.showPackageForm(w, r, user, http.StatusOK, &data)
+}
+
+// proposedDomains returns the domains with which the form for a new package begins.
+func (s *handler) proposedDomains(user *catalog.User, owner string, typ catalog.PackageType) []string {
+	isOthers := s.Catalog().HasOwner(owner) && !s.MayEdit(user, owner)
+	domain := s.Catalog().ProposedDomain(owner, user.Operator)
+	if isOthers || domain == "" || !typ.HasHosts() {
+		return nil
+	}
+	return []string{domain}
 }
 
 // take fills the form with the pasted package and one of its possible routes.
@@ -273,7 +279,7 @@ func (s *handler) savePackage(w http.ResponseWriter, r *http.Request, user *cata
 		return errTooLong(err)
 	}
 
-	data := packageEditPage{Action: r.URL.Path, Form: s.postedPackageForm(r.PostForm)}
+	data := packageEditPage{Action: r.URL.Path, Form: s.postedPackageForm(user, r.PostForm)}
 	f := &data.Form
 	base, err := s.baseOf(user, f)
 	if err != nil {

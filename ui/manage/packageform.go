@@ -166,9 +166,16 @@ func parsePackageForm(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// postedPackageForm is like [readPackageForm], but selects the default host if its name was typed as a domain.
-func (s *handler) postedPackageForm(v url.Values) packageForm {
+// postedPackageForm is like [readPackageForm], but selects the default host if its name was typed as a domain. If a new
+// package has got another owner and still has the domain that the form proposed, it gets the proposal for that owner.
+func (s *handler) postedPackageForm(user *catalog.User, v url.Values) packageForm {
 	f := readPackageForm(v)
+	shownOwner := v.Get("shown_owner")
+	hasOtherOwner := f.Version == 0 && shownOwner != "" && shownOwner != f.Owner
+	if hasOtherOwner && slices.Equal(f.Domains, s.proposedDomains(user, shownOwner, f.Type)) {
+		f.Domains = s.proposedDomains(user, f.Owner, f.Type)
+	}
+
 	isDefaultHost := func(name string) bool {
 		return s.Catalog().MeansDefaultHost(&catalog.Package{Owner: f.Owner, Type: f.Type}, document.CanonicalDomain(name), s.Gateway.Base())
 	}

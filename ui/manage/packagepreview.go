@@ -46,7 +46,7 @@ func (s *handler) previewPart(w http.ResponseWriter, r *http.Request, user *cata
 	if err := parsePackageForm(w, r); err != nil {
 		return errTooLong(err)
 	}
-	f := s.postedPackageForm(r.PostForm)
+	f := s.postedPackageForm(user, r.PostForm)
 	if _, err := s.baseOf(user, &f); err != nil {
 		return err
 	}
