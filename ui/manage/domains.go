@@ -103,10 +103,10 @@ func (s *handler) showDomains(w http.ResponseWriter, r *http.Request, user *cata
 		}
 	}
 	switch {
-	case owner == "":
-		add(cat.Domains())
 	case data.Owner != "":
 		add(cat.DomainsOf(owner))
+	case user.Operator:
+		add(cat.Domains())
 	default: // by default, users see the domains of all their owners
 		for _, own := range page.OwnersOf(cat, user) {
 			add(cat.DomainsOf(own))
