@@ -126,7 +126,7 @@ func (c *Control) ChangeLogin(ctx context.Context, actor catalog.Actor, name str
 // LocksOut reports whether a user's operations would leave no operator who can sign in. Clients of the
 // node's socket may do that, because they can also undo it.
 func LocksOut(view *catalog.View, actor catalog.Actor, ops ...catalog.Op) bool {
-	self := userOf(view, actor)
+	self := view.UserOf(actor)
 	if self == "" || !actor.Operator {
 		return false
 	}
@@ -169,17 +169,6 @@ func hasLastingToken(view *catalog.View, userID string) bool {
 		}
 	}
 	return false
-}
-
-// userOf returns the ID of the user who acts. It is empty for nodes and the node's socket.
-func userOf(view *catalog.View, actor catalog.Actor) string {
-	if actor.Kind == "user" {
-		return actor.ID
-	}
-	if t := view.Token(actor.ID); actor.Kind == "token" && t != nil {
-		return t.UserID
-	}
-	return ""
 }
 
 // Reset recovers an account that was taken over. It removes the user's password, second factor and linked identity, and ends every
@@ -273,7 +262,7 @@ func remove(kind catalog.Kind, id string) catalog.Op {
 // start while the change is in progress are ended too. [Control.createSession] rejects sign-ins that finish later.
 func (c *Control) changeAndEnd(ctx context.Context, actor catalog.Actor, left func(*catalog.View) []catalog.Op, ops ...catalog.Op) error {
 	userID := ops[0].Login.ID
-	self := userOf(c.catalog.View(), actor) == userID
+	self := c.catalog.View().UserOf(actor) == userID
 	ending := func() []catalog.Op {
 		all := left(c.catalog.View())
 		return all[:min(len(all), catalog.MaxOps-len(ops))]

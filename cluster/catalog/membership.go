@@ -255,19 +255,21 @@ func (c *checker) role(field string, r Role) {
 	}
 }
 
-// actorUser returns the ID of the user who requested the command. It is empty for nodes and the
-// local socket.
-func (tx *transaction) actorUser() string {
-	switch tx.actor.Kind {
+// UserOf returns the ID of the user behind an actor. It is empty for nodes and the local socket.
+func (v *View) UserOf(a Actor) string {
+	switch a.Kind {
 	case "user":
-		return tx.actor.ID
+		return a.ID
 	case "token":
-		if t := tx.Token(tx.actor.ID); t != nil {
+		if t := v.Token(a.ID); t != nil {
 			return t.UserID
 		}
 	}
 	return ""
 }
+
+// actorUser returns the ID of the user who requested the command, or "".
+func (tx *transaction) actorUser() string { return tx.UserOf(tx.actor) }
 
 // actorRole returns the actor's role for an owner; see [View.Role]. A token of one package has none.
 func (tx *transaction) actorRole(owner string) Role {

@@ -69,6 +69,9 @@ type operation struct {
 	// refuse the parameter.
 	dryRun bool
 
+	// readersMayTry also admits tokens with the scope read to the operation's dry run. The role must still allow the change.
+	readersMayTry bool
+
 	// check returns an error for requests that these rules admit but that can't succeed. It may be nil.
 	check func(*Call) error
 
@@ -151,6 +154,7 @@ type Call struct {
 	*http.Request
 	Caller    access.Identity
 	RequestID string
+	DryRun    bool // only set by [API.HandleWithDryRun]
 
 	api  *API
 	op   *operation
@@ -244,9 +248,10 @@ func (a *API) Handle(operators bool, scope catalog.Scope, serve func(http.Respon
 	return a.handler(op, serve)
 }
 
-// HandleWithDryRun is like [API.Handle] for an operation of all users that changes the catalog, and that has a dry run.
+// HandleWithDryRun is like [API.Handle] for an operation of all users that changes the catalog, and that has a dry run. The dry run
+// needs only the scope read, so serve must change nothing if [Call.DryRun] is true.
 func (a *API) HandleWithDryRun(serve func(http.ResponseWriter, *Call) error) http.HandlerFunc {
-	return a.handler(&operation{subject: nobody, scope: catalog.ScopeWrite, limitedTokens: true, dryRun: true}, serve)
+	return a.handler(&operation{subject: nobody, scope: catalog.ScopeWrite, limitedTokens: true, dryRun: true, readersMayTry: true}, serve)
 }
 
 func (a *API) handler(op *operation, serve func(http.ResponseWriter, *Call) error) http.HandlerFunc {
@@ -330,6 +335,16 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 	case ofOperator:
 		if !id.Operator() {
 			return c, &Error{Status: http.StatusForbidden, Title: "not an operator", Code: string(catalog.CodeOperatorOnly), Message: "this operation requires an operator's token or session"}
+		}
+	}
+
+	if op.readersMayTry {
+		var err error
+		if c.DryRun, err = IsDryRun(WithoutEmptyDryRun(r.URL.RawQuery)); err != nil {
+			return c, &Error{Status: http.StatusBadRequest, Title: "wrong " + DryRunParam, Message: err.Error()}
+		}
+		if c.DryRun && !id.May(scope) {
+			scope = catalog.ScopeRead
 		}
 	}
 

@@ -145,13 +145,17 @@ func (a *API) members() {
 		},
 		put: func(m *catalog.Membership) catalog.Op { return catalog.Op{Membership: m} },
 		key: func(m *catalog.Membership) string { return m.UserID },
+
+		removalWarning: "if a catalog file lists this user under members, remove them there too, or applying the file will add them again",
 	}
 	list(a, members, operation{subject: ofOrganization, path: path, id: "getOrganizationMembers", summary: "List the members of an organization", tag: tag},
 		func(c *Call) iter.Seq[*catalog.Membership] { return c.view.MembershipsOf(c.organization.ID) })
 	register(a, operation{
 		method: http.MethodPost, subject: ofOrganization, path: path, id: "addOrganizationMember", summary: "Add a member to an organization, or change a member's role", tag: tag,
-		status: http.StatusCreated, codes: memberCodes,
+		status: http.StatusCreated, codes: append([]string{string(catalog.CodeDuplicate)}, memberCodes...),
 	}, func(c *Call, in *struct {
+		NeverLower bool `query:"never_lower" doc:"Refuse the request if the user is already a member with a higher role"`
+
 		Body struct {
 			Username string       `json:"username,omitempty"`
 			Role     catalog.Role `json:"role,omitempty" doc:"member, admin or owner"`
@@ -165,9 +169,17 @@ func (a *API) members() {
 		err := c.change(nil, func() ([]catalog.Op, error) {
 			// The catalog decides whether this is allowed, because it depends on both users' roles at that moment.
 			m := &catalog.Membership{ID: id, OrganizationID: c.organization.ID, UserID: user.ID, Role: in.Body.Role}
-			if was := c.view.MembershipOf(c.organization.ID, user.ID); was != nil {
-				m.ID = was.ID
+			was := c.view.MembershipOf(c.organization.ID, user.ID)
+			if was == nil {
+				return []catalog.Op{{Membership: m}}, nil
 			}
+
+			isLower := m.Role.Level() > 0 && !m.Role.Includes(was.Role)
+			if in.NeverLower && isLower {
+				return nil, invalid(catalog.CodeDuplicate, "role", fmt.Sprintf("%s is already an %s of %s; to lower that role, run `tallygate update member %[3]s %[1]s role=%[4]s`",
+					user.Name, was.Role, c.organization.Name, m.Role))
+			}
+			m.ID = was.ID
 			return []catalog.Op{{Membership: m}}, nil
 		})
 		if err != nil {

@@ -17,6 +17,9 @@ type resource[O, T any] struct {
 	show func(c *Call, o *O) T // returns the object as in responses
 	put  func(o *O) catalog.Op // returns the operation that stores the object
 	key  func(o *O) string     // returns what lists are sorted by. Default: the ID
+
+	// removalWarning is sent after an object was deleted. It may be empty.
+	removalWarning string
 }
 
 // named returns a function that finds the object whose ID is in the given path parameter. That function returns nil unless the
@@ -103,7 +106,7 @@ func update[O, T, B any](a *API, r resource[O, T], op operation, edit func(c *Ca
 func remove[O, T any](a *API, r resource[O, T], op operation) {
 	op.method = http.MethodDelete
 	register(a, op, func(c *Call, _ *none) (*none, error) {
-		return nil, c.change(r.current(c), func() ([]catalog.Op, error) {
+		err := c.change(r.current(c), func() ([]catalog.Op, error) {
 			o := r.find(c)
 			if o == nil {
 				return nil, notFound()
@@ -111,6 +114,10 @@ func remove[O, T any](a *API, r resource[O, T], op operation) {
 			ref, _ := catalog.RefOf(o)
 			return []catalog.Op{{Delete: &ref}}, nil
 		})
+		if err == nil && r.removalWarning != "" {
+			c.Warn(r.removalWarning)
+		}
+		return nil, err
 	})
 }
 

@@ -30,6 +30,7 @@ const (
 	exitDone    = 0
 	exitRefused = 1 // the command was rejected or failed
 	exitUsage   = 2
+	exitChanges = 3 // apply --exit-code found changes
 )
 
 type grammar struct {
@@ -245,6 +246,9 @@ var commandsWithoutSettings = map[string]func(*environment) error{
 func finish(stderr io.Writer, err error) int {
 	if err == nil {
 		return exitDone
+	}
+	if errors.Is(err, errChanges) {
+		return exitChanges
 	}
 
 	report(stderr, err)

@@ -65,6 +65,7 @@ func (applyCommand) Help() string {
 
   tallygate apply -f catalog.yaml --dry-run    # show the changes
   tallygate apply -f catalog.yaml
+  tallygate apply -f catalog.yaml --dry-run --exit-code -o json    # for a CI job
   tallygate apply -f files.yaml -f images.yaml
   tallygate export > catalog.yaml              # save the current catalog`
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/node/api"
+	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/tools/serverconfig"
@@ -30,11 +32,16 @@ type exportCommand struct {
 	remote
 	passphrase
 	Format     string `env:"-" default:"catalog" enum:"catalog,caddy,nginx" help:"catalog, or caddy or nginx for a configuration that serves the same addresses without Tallygate."`
+	Members    bool   `env:"-" help:"Also write the members of each organization, with their roles."`
 	File       string `short:"f" env:"-" predictor:"file" help:"Read a catalog file or backup instead of asking a node." placeholder:"FILE"`
 	BaseDomain string `name:"base-domain" default:"gateway.localhost" help:"With --file: the --base-domain of the nodes." placeholder:"NAME"`
 }
 
 func (c *exportCommand) Run(ctx context.Context, env *environment) error {
+	if c.Members && c.Format != "catalog" {
+		return usage("--members is only for the format catalog")
+	}
+
 	var out bytes.Buffer
 	if err := c.write(ctx, &out); err != nil {
 		return err
@@ -50,7 +57,15 @@ func (c *exportCommand) Run(ctx context.Context, env *environment) error {
 
 func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 	if c.File == "" {
-		answer, err := c.send(ctx, "GET", "/v1/export", url.Values{"format": {c.Format}}, nil)
+		format := c.Format
+		if c.Members {
+			format = wire.MembersFormat
+		}
+
+		answer, err := c.send(ctx, "GET", "/v1/export", url.Values{"format": {format}}, nil)
+		if refused, ok := errors.AsType[*api.Error](err); ok && c.Members && refused.Status == http.StatusBadRequest {
+			return otherVersion("the node can't export members")
+		}
 		var dial *net.OpError
 		if errors.Is(err, errNoNode) || errors.As(err, &dial) {
 			return fmt.Errorf("%w. If all nodes are off, use --file with a catalog file or backup", err)
@@ -81,7 +96,7 @@ func (c *exportCommand) write(ctx context.Context, w io.Writer) error {
 		for _, text := range append(document.ErasureWarnings(view), filter.ExportWarnings(view)...) {
 			fmt.Fprintln(c.warnings, "warning:", text)
 		}
-		return document.ExportInOrder(view, w, table.RoutesByPrecedence)
+		return document.ExportWith(view, w, document.ExportOptions{Members: c.Members, RoutesOf: table.RoutesByPrecedence})
 	}
 	return serverconfig.Write(ctx, w, t, serverconfig.Options{Format: c.Format, TokenServer: container.TokenServers(http.DefaultTransport)})
 }
@@ -105,6 +120,11 @@ func (c *exportCommand) readFile() (*catalog.View, error) {
 	}
 	store := catalog.NewStore()
 	doc, _ := document.Parse(filepath.Base(c.File), data)
+	if !c.Members {
+		for i := range doc.Organizations {
+			doc.Organizations[i].Members = nil // their users may exist only on the nodes
+		}
+	}
 	plan, problems := doc.Plan(store.View(), document.PlanOptions{
 		NewID: catalog.NewID, Now: time.Now().UTC(), Actor: catalog.Actor{Kind: "node", Operator: true},
 	})

@@ -22,6 +22,8 @@ type objectKind struct {
 
 	noCreate, noUpdate, noDelete bool
 
+	createQuery url.Values // of the request that creates an object; may be nil
+
 	namedByDomain bool // the name is a domain
 
 	final bool // objects can't be changed or deleted
@@ -37,7 +39,7 @@ var objectKinds = []objectKind{
 	{names: []string{"pixel", "pixels"}, within: []string{"OWNER"}, path: "/v2/tracking-pixels/%s", item: "ID", section: "pixels", name: "name", columns: []string{"id", "name", "package.name", "updated_at"}, brief: "name package.name updated_at"},
 	{names: []string{"collection", "collections"}, within: []string{"OWNER"}, path: "/v2/collections/%s", item: "ID", section: "collections", name: "pattern", columns: []string{"id", "pattern", "public_domain", "backend_domain"}, brief: "pattern public_domain backend_domain"},
 	{names: []string{"organization", "organizations"}, path: "/v2/organizations", item: "NAME", columns: []string{"id", "name", "billing_email", "website"}, brief: "name billing_email website", patch: true},
-	{names: []string{"member", "members"}, within: []string{"ORGANIZATION"}, path: "/v2/organizations/%s/members", item: "USER", columns: []string{"username", "role"}},
+	{names: []string{"member", "members"}, within: []string{"ORGANIZATION"}, path: "/v2/organizations/%s/members", item: "USER", columns: []string{"username", "role"}, createQuery: url.Values{"never_lower": {"true"}}},
 	{names: []string{"note", "notes"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/notes", item: "ID", name: "text", columns: []string{"id", "date", "text", "shared"}, brief: "date text shared id"},
 	{names: []string{"public-count", "public-counts"}, within: []string{"OWNER", "PACKAGE"}, path: "/v2/packages/%s/%s/public-counts", item: "SOURCE", columns: []string{"id", "total", "read_at", "hidden", "problem", "waits_until"}, noUpdate: true},
 	{names: []string{"organization-note", "organization-notes"}, within: []string{"ORGANIZATION"}, path: "/v2/organizations/%s/notes", item: "ID", name: "text", columns: []string{"id", "date", "text", "shared"}, brief: "date text shared id"},

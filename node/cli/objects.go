@@ -141,7 +141,7 @@ func (c *createCommand) Run(ctx context.Context, env *environment) error {
 		}
 		return c.printWithAddresses(ctx, c.output, env.stdout, t, value)
 	}
-	value, _, err := c.object(ctx, http.MethodPost, t.path, nil, fields, "")
+	value, _, err := c.object(ctx, http.MethodPost, t.path, t.kind.createQuery, fields, "")
 	if err != nil {
 		return t.missed(err)
 	}

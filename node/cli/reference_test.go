@@ -51,7 +51,8 @@ func TestReferenceOfSettings(t *testing.T) {
 
 const commandsIntro = "`tallygate COMMAND --help` prints the same texts. To begin, see the [guide to the command line](../guides/command-line.md).\n\n" +
 	"A flag that takes one value is refused if it is given twice with different values.\n\n" +
-	"The exit code is 0 on success, 1 if the command was rejected or failed, and 2 for invalid arguments or settings."
+	"The exit code is 0 on success, 1 if the command was rejected or failed, and 2 for invalid arguments or settings. " +
+	"With `apply --dry-run --exit-code`, it is 3 if there are changes."
 
 func TestReferenceOfCommands(t *testing.T) {
 	p := reference.New("Commands", "the tags and Help methods in node/cli")

@@ -177,30 +177,48 @@ func membersPath(org, member string) string {
 func (s *handler) setRole(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
 	org := r.PathValue("organization")
 	member := strings.ToLower(strings.TrimSpace(r.PostFormValue("member")))
-	role := r.PostFormValue("role")
+	role := catalog.Role(r.PostFormValue("role"))
 
 	part := "members"
-	method, path := http.MethodPut, membersPath(org, member)
-	in := map[string]string{"role": role}
 	if r.PostFormValue("add") != "" {
 		part = "add"
-		method, path = http.MethodPost, membersPath(org, "")
-		in["username"] = member
 	}
-	if member == "" {
+	switch {
+	case member == "":
 		return "", &page.Refused{Part: part, Wrong: "member", Message: "Enter the name of a user."}
+	case part == "add":
+		return s.addMember(r, org, member, role)
 	}
 
-	if err := s.Ask(r, method, path, in, nil); err != nil {
-		err = page.RefusedAt(err, part, member)
-		no, ok := errors.AsType[*page.Refused](err)
-		isUnknownUser := ok && part == "add" && s.Catalog().UserByName(member) == nil
-		if isUnknownUser {
-			no.Message = "There is no user “" + member + "”. Invite them with a link, so that they can create an account."
-		}
-		return "", err
+	err := s.Ask(r, http.MethodPut, membersPath(org, member), map[string]any{"role": role}, nil)
+	return organizationPath(org) + "?done=role", page.RefusedAt(err, part, member)
+}
+
+// addMember adds a user. Somebody who is already a member can get a higher role, but never a lower one.
+func (s *handler) addMember(r *http.Request, org, member string, role catalog.Role) (string, error) {
+	var before catalog.Role
+	if user := s.Catalog().UserByName(member); user != nil {
+		before = s.Catalog().Role(user.ID, org)
 	}
-	return organizationPath(org) + "?done=role", nil
+
+	err := s.Ask(r, http.MethodPost, membersPath(org, "")+"?never_lower=true", map[string]any{"username": member, "role": role}, nil)
+	err = page.RefusedAt(err, "add", member)
+	no, isRefused := errors.AsType[*page.Refused](err)
+	switch {
+	case isRefused && s.Catalog().UserByName(member) == nil:
+		no.Message = "There is no user “" + member + "”. Invite them with a link, so that they can create an account."
+	case isRefused && before != role && before.Includes(role):
+		no.Message = member + " is already an " + string(before) + ". To lower that role, change it in the list of members."
+	}
+
+	done := "role"
+	switch before {
+	case "":
+		done = "added"
+	case role:
+		done = "member"
+	}
+	return organizationPath(org) + "?done=" + done, err
 }
 
 // removeMember removes a member. Everyone may remove themselves.

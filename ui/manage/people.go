@@ -55,9 +55,11 @@ const maxOrganizations = 100
 
 // peopleDone has the messages about finished changes, by the parameter "done" of the URL.
 var peopleDone = map[string]string{
-	"role": "Role changed. It applies within a second.", "removed": "Member removed. Their account and their changes are kept.",
-	"owner": "The organization has a new owner. You are now an admin.", "revoked": "Invitation revoked. Its link no longer works.",
-	"saved": "Saved.", "deleted": "Organization deleted.", "left": "You have left the organization.",
+	"role": "Role changed. It applies within a second.", "added": "Member added.", "member": "That user is already a member with this role.",
+	"removed": "Member removed. Their account and their changes are kept. If a catalog file lists them, remove them there too, or it will add them again.",
+	"left":    "You have left the organization. If its catalog file lists you, ask an admin to remove you there too, or it will add you again.",
+	"owner":   "The organization has a new owner. You are now an admin.", "revoked": "Invitation revoked. Its link no longer works.",
+	"saved": "Saved.", "deleted": "Organization deleted.",
 	"converted": "The organization now has your old name and everything you owned. You own it under your new name.",
 	"founded":   "Organization created. You are its owner.", "disabled": "User disabled. All sessions have ended, and their tokens no longer work.", "enabled": "User enabled.",
 }

@@ -120,6 +120,7 @@ func TestUpdateChecksGetAFreePath(t *testing.T) {
 func TestFirstDomainKeepsTheDefaultHost(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	v := s.see("/packages/new?paste=" + url.QueryEscape("https://dl.acme.org/v1.2/rocket-linux-amd64.tgz")).fields("#package-form")
+	v.Del("domain") // which the form proposes
 	s.submit("/packages/new", v, http.StatusSeeOther)
 	edit := "/packages/edit?package=" + v.Get("id")
 

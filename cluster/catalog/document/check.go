@@ -135,7 +135,7 @@ func (p *planner) checkOwners() bool {
 	others := slices.DeleteFunc(slices.Clone(p.doc.Packages), p.admitSinglePackage)
 	for i := range p.doc.Organizations {
 		o := &p.doc.Organizations[i]
-		onlyNamesOwner := p.onlyPackagesOf[o.Name] && len(keysOf(&o.Organization)) == 1
+		onlyNamesOwner := p.onlyPackagesOf[o.Name] && len(keysOf(&o.Organization)) == 1 && o.Members == nil
 		if !onlyNamesOwner {
 			p.checkOwner(&o.Position, "name", o.Name)
 		}

@@ -31,7 +31,8 @@ var omissions = map[string]map[omission]string{
 		identifies: "owner",
 		staysByOwn: "organizations users packages domains pixels collections networks exclusions", // unless pruned
 	},
-	"organization": {identifies: "name", stays: "hide_front_page notes", describes: "description website billing_email variable_overrides"},
+	"organization": {identifies: "name", stays: "hide_front_page notes", staysByOwn: "members", describes: "description website billing_email variable_overrides"},
+	"member":       {identifies: "username role"},
 	"user":         {identifies: "name", closes: "operator"},
 	"domain":       {identifies: "owner name", stays: "hsts", staysByOwn: "state"},
 	"pixel":        {identifies: "owner name id", stays: "domains", closes: "package package_id"},

@@ -1,6 +1,6 @@
 // Package document reads, compares and writes the catalog as a file that people edit:
-// organizations, users, packages with their routes, domains, pixels and collections, in YAML or
-// JSON.
+// organizations with their members, users, packages with their routes, domains, pixels and
+// collections, in YAML or JSON.
 //
 // [Parse] converts a file to a [Document], the desired state, and reports all errors at once,
 // each with its line, column and path. [Document.Plan] compares that state with a
@@ -54,6 +54,9 @@ type Document struct {
 type Organization struct {
 	catalog.Organization
 	Position Position
+
+	// Members is nil if the entry doesn't have the key. The current members then stay, even when pruning.
+	Members []Member
 
 	// IfMissing creates the organization if no owner has its name, and changes nothing otherwise.
 	IfMissing bool

@@ -159,6 +159,7 @@ func (p *parser) organization(m *syntax.Mapping) {
 	}
 
 	o.Notes = e.notes()
+	o.Members = e.members()
 
 	e.end(keyCorrections)
 	p.doc.Organizations = append(p.doc.Organizations, o)

@@ -19,7 +19,16 @@ import (
 //
 // If owners are given, only their objects are written.
 func Export(view *catalog.View, w io.Writer, owners ...string) error {
-	return ExportInOrder(view, w, func(p *catalog.Package) []catalog.Route { return p.Routes }, owners...)
+	return ExportWith(view, w, ExportOptions{Owners: owners, RoutesOf: func(p *catalog.Package) []catalog.Route { return p.Routes }})
+}
+
+// ExportOptions configure [ExportWith].
+type ExportOptions struct {
+	Owners  []string // if there are any, only their objects are written
+	Members bool     // write the members of organizations
+
+	// RoutesOf returns the routes of a package in the order in which they are written.
+	RoutesOf func(*catalog.Package) []catalog.Route
 }
 
 // ExportPackage writes a catalog file with only one package, which an admin of that package can apply.
@@ -33,9 +42,10 @@ func ExportPackage(w io.Writer, p *catalog.Package, routesOf func(*catalog.Packa
 	return e.w.Flush()
 }
 
-// ExportInOrder is [Export] with a function that returns the routes of a package in the order in which they are written.
-func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Package) []catalog.Route, owners ...string) error {
+// ExportWith is [Export] with options.
+func ExportWith(view *catalog.View, w io.Writer, opts ExportOptions) error {
 	e := &exporter{w: bufio.NewWriterSize(w, 64<<10)}
+	owners := opts.Owners
 	isWhole := len(owners) == 0
 
 	what := "The catalog"
@@ -44,21 +54,21 @@ func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Packa
 	}
 	fmt.Fprintf(e.w, "# %s at version %d, for \"tallygate apply -f\".\n", what, view.Version())
 
-	if isWhole {
-		writeAll(e, "organizations", slices.Collect(view.Organizations()))
-		writeAll(e, "users", slices.Collect(view.Users()))
-	}
-	for _, name := range owners {
-		o := view.Organization(name)
-		if o != nil {
-			e.entry("organizations", exportedKeys(o))
+	for _, o := range organizationsAmong(view, owners) {
+		ks := exportedKeys(o)
+		if opts.Members {
+			ks.members(membersOf(view, o.ID))
 		}
+		e.entry("organizations", ks)
+	}
+	if isWhole {
+		writeAll(e, "users", slices.Collect(view.Users()))
 	}
 
 	e.domains(owned(owners, view.Domains, view.DomainsOf), isWhole)
 	for _, p := range owned(owners, view.Packages, view.PackagesOf) {
 		ordered := *p
-		ordered.Routes = routesOf(p)
+		ordered.Routes = opts.RoutesOf(p)
 		e.entry("packages", exportedKeys(&ordered))
 	}
 	writeAll(e, "collections", owned(owners, view.Collections, view.CollectionsOf))
@@ -74,6 +84,19 @@ func ExportInOrder(view *catalog.View, w io.Writer, routesOf func(*catalog.Packa
 	}
 
 	return e.w.Flush()
+}
+
+// organizationsAmong returns the owners that are organizations, or all organizations if there are no owners.
+func organizationsAmong(view *catalog.View, owners []string) (organizations []*catalog.Organization) {
+	if len(owners) == 0 {
+		return slices.Collect(view.Organizations())
+	}
+	for _, name := range owners {
+		if o := view.Organization(name); o != nil {
+			organizations = append(organizations, o)
+		}
+	}
+	return organizations
 }
 
 // withPackageName replaces the key package_id by TYPE/NAME, which people prefer, if that word names the package for the owner.

@@ -41,6 +41,8 @@ func keysOf(object any) keys {
 		ks.flag("hide_front_page", o.HideFrontPage)
 		ks.mapping("variable_overrides", o.VariableOverrides)
 		list(&ks, "notes", o.Notes, (*keys).note)
+	case *catalog.Membership:
+		ks.text("role", string(o.Role))
 	case *catalog.User:
 		ks.text("name", o.Name)
 		ks.flag("operator", o.Operator)

@@ -13,6 +13,7 @@ import (
 const (
 	rankDrop        = iota // deleted packages, collections and pixels, whose names become available
 	rankOwner              // organizations and users
+	rankAppoint            // new members and higher roles
 	rankClaim              // claims on domains
 	rankMove               // transfers of objects with their domains
 	rankPackage            // packages
@@ -22,6 +23,8 @@ const (
 	rankLatePackage        // packages on those domains
 	rankLateServed         // collections and pixels on those domains, and pixels of those packages
 	rankExclusion          // exclusions, which may name any package
+	rankDismiss            // lower roles and removed members, once their successors are appointed
+	rankStepDown           // a lower role of the actor, who needs the old one for all other steps
 )
 
 // orderSteps returns the steps in an order that the catalog accepts.
@@ -85,6 +88,8 @@ func rankOf(s *step, late bool) int {
 	switch {
 	case op.Delete != nil && op.Delete.Kind == catalog.KindDomain:
 		return rankUnclaim
+	case op.Delete != nil && op.Delete.Kind == catalog.KindMembership:
+		return rankDismiss
 	case op.Delete != nil:
 		return rankDrop
 	case op.Organization != nil || op.User != nil:

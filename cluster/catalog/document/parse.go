@@ -130,7 +130,7 @@ var keyCorrections = map[string]string{
 	"target": "outgoing_url", "status": "redirect_status", "failover": "failover_origins",
 	"tokens": "access_tokens", "summary": "short_description", "description": "short_description",
 	"homepage": "website", "email": "billing_email", "overrides": "variable_overrides", "admin": "operator",
-	"rule_id": "id", "filename": "file_name", "sha256": "hash",
+	"rule_id": "id", "filename": "file_name", "sha256": "hash", "user": "username", "name": "username", "users": "members",
 }
 
 // CanonicalDomain returns the canonical form of a domain name in a file. An invalid name is returned unchanged,

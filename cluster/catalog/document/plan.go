@@ -10,7 +10,7 @@ import (
 type PlanOptions struct {
 	// Prune deletes the packages, domains, pixels and collections that belong to the document's owners but aren't listed in it.
 	// Organizations, users and images of a listed collection are never deleted. Exclusions are deleted only if the document
-	// contains the key exclusions.
+	// contains the key exclusions, and members are removed only from organizations that have the key members.
 	Prune bool
 
 	// Includes reports whether a collection's pattern includes an image. Prune requires it.
@@ -56,6 +56,9 @@ type Plan struct {
 
 	Unchanged int // objects that already have the desired state
 
+	// Warnings name what stays although the document leaves it out, each with its remedy.
+	Warnings []string
+
 	// completed is Ops plus the operations that [catalog.Transfers] adds. completed[i] was derived from Ops[from[i]].
 	completed []catalog.Op
 	from      []int
@@ -85,6 +88,7 @@ func (d *Document) Plan(view *catalog.View, opts PlanOptions) (*Plan, []*Problem
 	p.readIDs()
 	p.planOrganizations()
 	p.planUsers()
+	p.planMembers()
 	p.planPackages()
 	p.planCollections()
 	p.planPixels()
@@ -96,7 +100,10 @@ func (d *Document) Plan(view *catalog.View, opts PlanOptions) (*Plan, []*Problem
 	}
 
 	steps := p.orderSteps()
-	plan := &Plan{Ops: make([]catalog.Op, len(steps)), Changes: make([]Change, len(steps)), Unchanged: p.unchanged, now: opts.Now, actor: opts.Actor}
+	plan := &Plan{
+		Ops: make([]catalog.Op, len(steps)), Changes: make([]Change, len(steps)), Unchanged: p.unchanged, Warnings: p.warnings,
+		now: opts.Now, actor: opts.Actor,
+	}
 	for i, s := range steps {
 		plan.Ops[i] = s.op
 		plan.Changes[i] = s.change

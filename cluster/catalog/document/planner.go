@@ -25,6 +25,10 @@ type planner struct {
 
 	steps     []*step
 	unchanged int
+	warnings  []string
+
+	rosters  []roster
+	newUsers map[string]*catalog.User // that the file creates, by name
 
 	owners         map[string]bool      // of the entries
 	onlyPackagesOf map[string]bool      // the owners of which the actor may change only single packages
@@ -90,6 +94,8 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 		fixedIDs:       make(map[catalog.Ref]bool),
 		softKeys:       make(map[string]bool),
 
+		newUsers: make(map[string]*catalog.User),
+
 		claims: make(map[claim]*desiredClaim),
 		moved:  make(map[claim]*catalog.Domain),
 
@@ -109,12 +115,12 @@ func newPlanner(d *Document, view *catalog.View, opts PlanOptions) *planner {
 	return p
 }
 
-// idsWithOwners returns the [catalog.IDs] as they will be once the file's owners exist, because a new owner may
+// idsWithOwners returns the [catalog.IDs] as they will be once the file's owners and members exist, because a new owner may
 // inherit deleted packages.
 func (p *planner) idsWithOwners() *catalog.IDs {
 	var owners []catalog.Op
 	for _, s := range p.steps {
-		if s.op.Organization != nil || s.op.User != nil {
+		if s.op.Organization != nil || s.op.User != nil || s.rank == rankAppoint {
 			owners = append(owners, s.op)
 		}
 	}
@@ -127,6 +133,10 @@ func (p *planner) finish() []*Problem { return p.r.Finish() }
 func (p *planner) report(pos *Position, field, message, fix string) {
 	path, line, column := pos.Find(field)
 	p.r.Add(&Problem{File: pos.File, Line: line, Column: column, Path: path, Message: message, Fix: fix})
+}
+
+func (p *planner) warn(format string, args ...any) {
+	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
 }
 
 // register records the position of the entry for the object with the given key. If an earlier entry describes the same object,
@@ -237,6 +247,9 @@ func (p *planner) planOrganization(o *Organization) {
 	}
 
 	p.put(catalog.Op{Organization: &desired}, desired.Name, current, &desired, desired.Version, step{pos: &o.Position})
+	if o.Members != nil {
+		p.rosters = append(p.rosters, roster{o, desired.ID})
+	}
 }
 
 // notesWithIDs returns the desired notes with IDs. A note with the date and text of a current note keeps that note's ID. If the
@@ -280,6 +293,7 @@ func (p *planner) planUsers() {
 			desired.ID, desired.Meta = current.ID, current.Meta
 		} else {
 			desired.ID = p.opts.NewID()
+			p.newUsers[desired.Name] = &desired
 		}
 		p.put(catalog.Op{User: &desired}, desired.Name, current, &desired, desired.Version, step{pos: &u.Position})
 	}

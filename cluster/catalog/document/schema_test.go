@@ -31,6 +31,7 @@ var places = map[string][]string{
 	"collection":             {"collections: [{pattern: a, backend_domain: a.example, %s}]"},
 	"network":                {"networks: [{network_type: isp, %s}]"},
 	"exclusion":              {"exclusions: [{%s}]"},
+	"member":                 {"organizations: [{name: a, members: [{username: a, role: admin, %s}]}]"},
 	"note":                   {"organizations: [{name: a, notes: [{date: 2026-11-30, text: a, %s}]}]"},
 	"advisory":               {"packages: [{name: a, type: npm, advisories: [{id: a, affected: a, %s}]}]"},
 	"withdrawal":             {"packages: [{name: a, type: npm, withdrawn: [{version: a, reason: a, %s}]}]"},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -86,6 +87,15 @@ type Applied struct {
 
 	Effects    effects.List
 	NeedsForce bool // only in a dry run: the file would be refused, because it breaks downloads
+}
+
+// warnings returns what the author of the file may not expect.
+func (a *Applied) warnings() []string {
+	warnings := slices.Concat(a.Plan.Warnings, a.Effects.Texts())
+	if a.NeedsForce {
+		warnings = append(warnings, "this change would break downloads, so it is refused without --force (in the API: force=true)")
+	}
+	return warnings
 }
 
 // Apply makes the catalog match a file. If the file has errors, nothing is applied, and the *api.Error lists the first ones. A
@@ -244,11 +254,6 @@ func onlyMismatches(errs []*catalog.Error) bool {
 
 func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	q := c.URL.Query()
-	dryRun, err := api.IsDryRun(api.WithoutEmptyDryRun(c.URL.RawQuery))
-	if err != nil {
-		return &api.Error{Status: http.StatusBadRequest, Title: "wrong " + wire.DryRunParam, Message: err.Error()}
-	}
-
 	flags := map[string]bool{}
 	for _, name := range []string{"prune", api.ForceParam, "progress"} {
 		if value := q.Get(name); value != "" {
@@ -262,6 +267,10 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	format := q.Get("format")
 	if !slices.Contains([]string{"", "catalog", wire.FilesFormat, "manifest"}, format) {
 		return &api.Error{Status: http.StatusBadRequest, Title: "unknown format " + strconv.Quote(format), Message: "use catalog or manifest, or " + wire.FilesFormat + " for several files"}
+	}
+	output := cmp.Or(q.Get("output"), "text")
+	if output != "text" && output != "json" {
+		return &api.Error{Status: http.StatusBadRequest, Title: "unknown output " + strconv.Quote(output), Message: "use text or json"}
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTime)) // if it isn't supported, no deadline is needed
 	limit := int64(wire.MaxApplyBytes)
@@ -299,7 +308,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	applied, err := Apply(c.Context(), ApplyOptions{
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, Lookups: a.opts.Lookups,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Files: files, Manifest: format == "manifest", Owner: q.Get("owner"),
-		Prune: flags["prune"], DryRun: dryRun, Users: mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
+		Prune: flags["prune"], DryRun: c.DryRun, Users: c.DryRun || mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Trial: trial, Force: flags[api.ForceParam],
 		Administers: func(p *catalog.Package) bool {
 			return c.Caller.PackageRole(a.opts.Catalog.View(), p).Includes(catalog.RoleAdmin)
@@ -315,22 +324,22 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	if err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+
+	warnings := applied.warnings()
+	if !c.DryRun && a.opts.Routes.Table() != nil {
+		warnings = append(warnings, a.opts.Routes.LoopWarnings(a.opts.Catalog.View(), owns, time.Now().Add(maxWarnTime))...)
+	}
+	plan := wire.NewPlan(applied.Plan, warnings)
+	plan.DryRun, plan.Refused = c.DryRun, applied.NeedsForce
+
 	// Clients can use this to check whether another node already has the change.
 	w.Header().Set("X-Catalog-Version", strconv.FormatUint(applied.Version, 10))
-	if err := applied.Plan.WriteDiff(w); err != nil {
-		return err
+	if output == "json" {
+		return writeJSON(w, plan)
 	}
-	for _, text := range applied.Effects.Texts() {
-		fmt.Fprintln(w, "warning:", text)
-	}
-	if applied.NeedsForce {
-		fmt.Fprintln(w, "warning: this change would break downloads, so it is refused without --force (in the API: force=true)")
-	}
-	if !dryRun && a.opts.Routes.Table() != nil {
-		a.opts.Routes.WarnOfLoops(w, a.opts.Catalog.View(), owns, time.Now().Add(maxWarnTime))
-	}
-	return nil
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	_, err = io.WriteString(w, plan.Text())
+	return err
 }
 
 // maxWarnTime limits the search for redirect loops.
@@ -373,17 +382,17 @@ func (a *API) export(w http.ResponseWriter, c *api.Call) error {
 	if !c.Caller.Operator() {
 		owners = append(access.Organizations(view, c.Caller.User, catalog.RoleAdmin), c.Caller.User.Name)
 	}
-	if format == "catalog" {
+	if format == "catalog" || format == wire.MembersFormat {
 		w.Header().Set("Content-Type", "application/yaml")
 		if t := a.opts.Routes.Table(); t != nil {
 			c.Warn(t.ExportWarnings(owners)...)
 		}
 		c.Warn(document.ErasureWarnings(view, owners...)...)
 		c.Warn(filter.ExportWarnings(view, owners...)...)
-		return document.ExportInOrder(view, w, table.RoutesByPrecedence, owners...)
+		return document.ExportWith(view, w, document.ExportOptions{Owners: owners, Members: format == wire.MembersFormat, RoutesOf: table.RoutesByPrecedence})
 	}
 	if !slices.Contains(serverconfig.Formats, format) {
-		return &api.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("format: %q is not a format; use catalog, %s", format, strings.Join(serverconfig.Formats, " or "))}
+		return &api.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf("format: %q is not a format; use catalog, %s, %s", format, wire.MembersFormat, strings.Join(serverconfig.Formats, " or "))}
 	}
 	t := a.opts.Routes.Table()
 	if t == nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"slices"
 	"strings"
@@ -262,9 +261,9 @@ func (r Checker) candidates(view *catalog.View, cmd *catalog.Command) (found []c
 	return found
 }
 
-// WarnOfLoops writes warnings about routes that redirect back to themselves. Check rejects new loops, but deleting another package
+// LoopWarnings returns warnings about routes that redirect back to themselves. Check rejects new loops, but deleting another package
 // or changing the base domain can also cause a loop.
-func (r Checker) WarnOfLoops(w io.Writer, view *catalog.View, owns func(owner string) bool, until time.Time) {
+func (r Checker) LoopWarnings(view *catalog.View, owns func(owner string) bool, until time.Time) (warnings []string) {
 	routed := r.Table()
 	for p := range view.Packages() {
 		if owns != nil && !owns(p.Owner) {
@@ -277,17 +276,18 @@ func (r Checker) WarnOfLoops(w io.Writer, view *catalog.View, owns func(owner st
 					continue
 				}
 				if time.Now().After(until) {
-					return
+					return warnings
 				}
 
 				urls := routed.Loop(p, &p.Routes[i], origin, r.isGatewayPort)
 				if urls != nil {
-					fmt.Fprintf(w, "warning: %s of %s/%s redirects back to itself: %s; change its outgoing_url to the server that hosts the files\n",
-						p.Routes[i].IncomingPath, p.Owner, p.Name, strings.Join(urls, " → "))
+					warnings = append(warnings, fmt.Sprintf("%s of %s/%s redirects back to itself: %s; change its outgoing_url to the server that hosts the files",
+						p.Routes[i].IncomingPath, p.Owner, p.Name, strings.Join(urls, " → ")))
 				}
 			}
 		}
 	}
+	return warnings
 }
 
 // changesHost reports whether a package gets a new host.

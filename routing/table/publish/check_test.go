@@ -97,17 +97,13 @@ func TestOnlyChangesThatCannotServeAreRefused(t *testing.T) {
 			t.Errorf("a loop that the same command removes: %v", errs)
 		}
 	}
-	var late strings.Builder
-	if checker.WarnOfLoops(&late, f.store.View(), nil, time.Time{}); late.Len() > 0 {
-		t.Errorf("after the deadline: got %q", &late)
-	}
+	assert.Empty(t, checker.LoopWarnings(f.store.View(), nil, time.Time{}), "warnings after the deadline")
 	for owner, want := range map[string]int{"acme": 1, "orbit": 0} {
-		var warnings strings.Builder
-		checker.WarnOfLoops(&warnings, f.store.View(), func(o string) bool { return o == owner }, time.Now().Add(time.Hour))
+		warnings := checker.LoopWarnings(f.store.View(), func(o string) bool { return o == owner }, time.Now().Add(time.Hour))
 
-		got := warnings.String()
+		got := strings.Join(warnings, "\n")
 		assert.Equal(t, want, strings.Count(got, "of acme/loop redirects back"), "%s: warnings about the loop in %q", owner, got)
-		assert.Equal(t, want, strings.Count(got, "\n"), "%s: lines in %q", owner, got)
+		assert.Len(t, warnings, want, "%s: warnings", owner)
 	}
 }
 

@@ -36,6 +36,12 @@ var organizationKeys = []key{
 	optional("variable_overrides", mappingOf(choice("page", "platform", "version")),
 		"Count your own variables as page, platform or version, as in {build: version}."),
 	notesKey,
+	optional("members", entries("member"), "Its members. --prune removes the others. If you leave the key out, the current members stay."),
+}
+
+var memberKeys = []key{
+	required("username", nonEmptyText, "The name of a user who has an account, or who is listed under users."),
+	required("role", choice(catalog.RoleMember, catalog.RoleAdmin, catalog.RoleOwner), "A member reads, an admin also changes, and an owner also manages admins and owners."),
 }
 
 var noteKeys = []key{

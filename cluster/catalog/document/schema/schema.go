@@ -42,6 +42,7 @@ func file() value {
 		"collection":   mapping(collectionKeys),
 		"network":      mapping(networkKeys),
 		"exclusion":    mapping(exclusionKeys),
+		"member":       mapping(memberKeys),
 		"note":         mapping(noteKeys),
 		"advisory":     mapping(advisoryKeys),
 		"withdrawal":   mapping(withdrawalKeys),
