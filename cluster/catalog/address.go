@@ -114,7 +114,7 @@ func (v *View) DefaultDomain(owner string, operator bool) string {
 	return ""
 }
 
-// ProposedDomain returns the domain that the forms propose for a new package or collection of an owner, or "". That is the owner's
+// ProposedDomain returns the domain that the form proposes for a new package of an owner, or "". That is the owner's
 // domain if exactly one is served, and otherwise the [View.DefaultDomain].
 func (v *View) ProposedDomain(owner string, operator bool) string {
 	var served []string

@@ -146,7 +146,7 @@ func (s *handler) showCollection(w http.ResponseWriter, r *http.Request, user *c
 		f.Owner = data.Owners[0]
 	}
 	if f.Version == 0 && r.Method == http.MethodGet {
-		f.Domain = s.Catalog().ProposedDomain(f.Owner, user.Operator)
+		f.Domain = s.Catalog().DefaultDomain(f.Owner, user.Operator)
 	}
 
 	data.Owners = withCurrent(data.Owners, f.Owner)
