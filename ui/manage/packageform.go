@@ -202,7 +202,7 @@ func readPackageForm(v url.Values) packageForm {
 	f.DefaultHost = v.Has("default_host")
 	for _, name := range v["domain"] {
 		name = strings.TrimSpace(name)
-		if name != "" {
+		if name != "" && !slices.Contains(f.Domains, name) { // people may type the domain that the form already proposes
 			f.Domains = append(f.Domains, name)
 		}
 	}

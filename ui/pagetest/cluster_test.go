@@ -252,6 +252,9 @@ func TestFailedChangesOfNodesAreReported(t *testing.T) {
 func TestTheAddressIsUsedOnceItIsSet(t *testing.T) {
 	s := open(t, func(o *fake.World) { o.Gateway.Scheme, o.Gateway.Port = "http", "8080" }).as(fake.Operator)
 	s.submit("/setup", url.Values{"name": {"get.acme.example"}}, http.StatusSeeOther)
+
+	// If acme had only one domain, the form would propose that.
+	s.opts.Store.Must(catalog.Op{Domain: &catalog.Domain{ID: "second", Owner: "acme", Name: "dl.acme.example", State: catalog.Asserted}})
 	form := s.see("/packages/new?owner=acme&paste=docker+pull+ghcr.io/acme/rocket").fields("#package-form")
 	s.submit("/packages/new", form, http.StatusSeeOther).want("docker pull get.acme.example/acme/rocket")
 	s.see(agentPage + "?tab=install").want("curl -fLO https://").lacks(":8080")

@@ -38,6 +38,7 @@ func TestAQuestionIsAskedAgainIfOtherAddressesWouldEnd(t *testing.T) {
 func TestARouteHidesARepositoryOnlyAfterAConfirmation(t *testing.T) {
 	s := open(t, withApt).as(fake.Member)
 	v := s.see("/packages/new?type=file").fields("#package-form")
+	v.Del("domain") // the repository is on the default host
 	v.Set("name", "mirror")
 	v.Set("route_path", "/apt/*")
 	v.Set("route_url", "https://mirror.example/apt/*")

@@ -44,11 +44,11 @@ func TestPastedPackagesKeepTheOwner(t *testing.T) {
 
 func TestPastedCommandsCreatePackages(t *testing.T) {
 	for text, want := range map[string]string{
-		"docker pull ghcr.io/acme/rocket:1.2":             "docker pull acme.docker.tallygate.example/acme/rocket",
-		"pip install rocket":                              "pip install --extra-index-url https://acme.gateway.tallygate.example/simple/ rocket",
+		"docker pull ghcr.io/acme/rocket:1.2":             "docker pull registry.acme.example/acme/rocket",
+		"pip install rocket":                              "pip install --extra-index-url https://registry.acme.example/simple/ rocket",
 		"npm install @acme/rocket":                        `"postinstall": "node -e `,
 		"cabal install rocket":                            "",
-		"https://dl.acme.org/v1.2/rocket-linux-amd64.tgz": "curl -fLO https://acme.gateway.tallygate.example/dl/VERSION/PLATFORM.tgz",
+		"https://dl.acme.org/v1.2/rocket-linux-amd64.tgz": "curl -fLO https://registry.acme.example/dl/VERSION/PLATFORM.tgz",
 	} {
 		s := open(t, nil).as(fake.Member)
 		d := s.see("/packages/new?paste=" + url.QueryEscape(text))
