@@ -68,7 +68,7 @@ Total downloads: 2,000
 func TestALongLabelShiftsOnlyItsOwnFigures(t *testing.T) {
 	long := strings.Repeat("x", maxLabelWidth+1)
 	var got strings.Builder
-	writeAligned(&got, [][3]string{{long, "10", "91%"}, {"/a", "1", "9%"}})
+	writeAligned(&got, [][4]string{{long, "10", "91%"}, {"/a", "1", "9%"}})
 	assert.Equal(t, long+"  10    91%\n/a   1     9%\n", got.String())
 }
 
