@@ -216,13 +216,20 @@ type TokenRequest struct {
 	Scopes    []catalog.Scope
 	ExpiresAt time.Time // zero: never
 	PackageID string    // limits the token to a package; may be empty
+
+	// OrganizationID is the organization to which the token belongs instead of the user. It may be empty.
+	OrganizationID string
 }
 
 func (r TokenRequest) token(user *catalog.User, secret string) *catalog.Token {
-	return &catalog.Token{
-		ID: catalog.NewID(), UserID: user.ID, Hash: Hash(secret),
+	t := &catalog.Token{
+		ID: catalog.NewID(), OrganizationID: r.OrganizationID, Hash: Hash(secret),
 		Name: r.Name, Scopes: r.Scopes, ExpiresAt: r.ExpiresAt, PackageID: r.PackageID,
 	}
+	if r.OrganizationID == "" {
+		t.UserID = user.ID
+	}
+	return t
 }
 
 // NewToken creates an API token for the named user and returns its secret, of which only the hash is stored.
@@ -268,6 +275,11 @@ func (c *Control) identityOf(view *catalog.View, t *catalog.Token) (Identity, bo
 	if t == nil || c.expired(t.ExpiresAt) {
 		return Identity{}, false
 	}
+	if org := view.OrganizationByID(t.OrganizationID); org != nil {
+		c.uses.record(t, c.now())
+		return Identity{Organization: org, Token: t}, true
+	}
+
 	user := c.enabled(view, t.UserID)
 	if user == nil {
 		return Identity{}, false

@@ -407,7 +407,7 @@ func scopesOf(u *catalog.User) []catalog.Scope {
 	return scopes
 }
 
-// NewOwnToken creates an API token for the session's user and returns its secret, which can't be
+// NewOwnToken creates an API token for the session's user or one of the user's organizations. It returns the secret, which can't be
 // read again. A token outlives the session, so it needs the current password unless the user has just signed in.
 func (c *Control) NewOwnToken(ctx context.Context, v Visit, secret, current string, wanted TokenRequest) (token string, err error) {
 	o, err := c.own(secret)
@@ -426,6 +426,9 @@ func (c *Control) NewOwnToken(ctx context.Context, v Visit, secret, current stri
 		return "", &FieldError{Field: "scopes", Message: "must not be empty; select at least one"}
 	case c.expired(wanted.ExpiresAt):
 		return "", &FieldError{Field: "expires", Message: "must be in the future"}
+	}
+	if wanted.OrganizationID != "" && slices.Contains(wanted.Scopes, catalog.ScopeCluster) {
+		return "", &FieldError{Field: "scopes", Message: "can’t include cluster for the token of an organization"}
 	}
 	for _, s := range wanted.Scopes {
 		if !slices.Contains(scopesOf(o.user), s) {

@@ -12,6 +12,9 @@ type Identity struct {
 	Token *catalog.Token // nil for sessions of people and the local socket
 	Local bool           // the node's own socket: the machine's operator
 
+	// Organization is set instead of User if the token belongs to an organization.
+	Organization *catalog.Organization
+
 	// Session is the browser's session, or nil. A session that was started with a token has the
 	// token's scopes; both fields are set in that case.
 	Session *catalog.Session
@@ -22,7 +25,7 @@ type Identity struct {
 var Local = Identity{Local: true}
 
 // Known reports whether the request is authenticated.
-func (id Identity) Known() bool { return id.Local || id.User != nil }
+func (id Identity) Known() bool { return id.Local || id.User != nil || id.Organization != nil }
 
 // Operator reports whether the identity may manage the cluster.
 func (id Identity) Operator() bool {
@@ -51,6 +54,9 @@ func (id Identity) Actor(requestID string) catalog.Actor {
 	if id.Token != nil {
 		a.Kind, a.ID = "token", id.Token.ID
 	}
+	if id.Organization != nil {
+		a.Name = id.Organization.ActorName(id.Token)
+	}
 	if id.Session != nil {
 		a.SessionID = id.Session.ID
 	}
@@ -59,14 +65,39 @@ func (id Identity) Actor(requestID string) catalog.Actor {
 
 // Role returns the identity's role for an owner's objects. Operators act as owners everywhere, users own their own objects, and
 // members of an organization have their membership's role. If the role is empty, the caller must not reveal that the owner exists.
+// An organization's token reads like a member. What it may change follows from [Identity.PackageRole] and [Identity.ManagesPackages].
 func (id Identity) Role(v *catalog.View, owner string) catalog.Role {
 	switch {
 	case id.Operator():
 		return catalog.RoleOwner
-	case id.User == nil || id.Limited():
+	case id.Limited():
+		return ""
+	case id.Organization != nil && v.HolderName(id.Token) == owner:
+		return catalog.RoleMember
+	case id.User == nil:
 		return ""
 	}
 	return v.Role(id.User.ID, owner)
+}
+
+// OwnOwners returns the names of the owners for which the identity has a [Identity.Role] without being an operator: its user and
+// the user's organizations, or the organization of its token.
+func (id Identity) OwnOwners(v *catalog.View) []string {
+	switch {
+	case id.Limited():
+		return nil
+	case id.Organization != nil:
+		return []string{v.HolderName(id.Token)}
+	case id.User == nil:
+		return nil
+	}
+	return append([]string{id.User.Name}, Organizations(v, id.User, catalog.RoleMember)...)
+}
+
+// ManagesPackages reports whether the identity may create, change and delete all packages of an owner.
+func (id Identity) ManagesPackages(v *catalog.View, owner string) bool {
+	role := id.Role(v, owner)
+	return role.Includes(catalog.RoleAdmin) || id.Organization != nil && role != ""
 }
 
 // PackageRole returns the identity's role for a package: [Identity.Role] for its owner, or a higher
@@ -75,10 +106,10 @@ func (id Identity) PackageRole(v *catalog.View, p *catalog.Package) catalog.Role
 	switch {
 	case id.Operator():
 		return catalog.RoleOwner
+	case id.Limited() || id.Organization != nil:
+		return v.LimitedRole(id.Token, p)
 	case id.User == nil:
 		return ""
-	case id.Limited():
-		return v.LimitedRole(id.Token, p)
 	}
 	return v.PackageRole(id.User.ID, p)
 }

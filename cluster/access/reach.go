@@ -8,10 +8,7 @@ import (
 
 // Reach returns what [catalog.AllMine] means for the identity. Operators need none, because they see all owners.
 func (id Identity) Reach(v *catalog.View) (r catalog.Reach) {
-	if id.User != nil {
-		r.Owners = append(Organizations(v, id.User, catalog.RoleMember), id.User.Name)
-	}
-	r.Owners = slices.DeleteFunc(r.Owners, func(owner string) bool { return id.Role(v, owner) == "" })
+	r.Owners = id.OwnOwners(v)
 	slices.Sort(r.Owners)
 
 	for _, p := range id.SinglePackages(v) {

@@ -8,7 +8,7 @@ import (
 // Token is an API token. Only its hash is stored.
 type Token struct {
 	ID     string  `json:"id"`
-	UserID string  `json:"user_id"`
+	UserID string  `json:"user_id"` // empty if the token belongs to an organization
 	Name   string  `json:"name"`
 	Hash   string  `json:"hash" audit:"secret"` // SHA-256 of the secret, hex
 	Scopes []Scope `json:"scopes"`
@@ -17,6 +17,11 @@ type Token struct {
 
 	// PackageID limits the token to one package; see [View.LimitedRole]. Since format 12.
 	PackageID string `json:"package_id,omitempty"`
+
+	// OrganizationID is the organization to which the token belongs, if any. Apply then sets CreatedBy to the ID of the user who
+	// created it, which gives the token no rights and may outlast that user. Since format 13.
+	OrganizationID string `json:"organization_id,omitempty"`
+	CreatedBy      string `json:"created_by,omitempty"`
 
 	// MadeBy is the ID of the token that created this token, if any. Deleting the creator deletes this token too, so that a thief
 	// can't keep access by creating another token.
@@ -120,8 +125,7 @@ func (t *Token) check(c *checker, before object) {
 		t.LastUsedAt = was.LastUsedAt // only [TokenUse] changes it
 	}
 
-	c.user(t.UserID)
-	c.required("name", t.Name, MaxNameBytes)
+	t.checkHolder(c, was)
 	c.secretHash(t, t.Hash)
 
 	c.count("scopes", len(t.Scopes), 5, "scopes", "list each scope once")

@@ -276,8 +276,9 @@ func (v *View) auditOwner(o object) string {
 				return organization(id) + user(id)
 			}
 		}
+		return organization(o.notifiedOrganization())
 	case *Token:
-		return user(o.UserID)
+		return v.HolderName(o)
 	case *Session:
 		return user(o.UserID)
 	case *SignInLink:

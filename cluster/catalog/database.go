@@ -289,6 +289,12 @@ var schema = numbered(map[Kind][]index{
 	KindToken: {
 		of(byUser, func(t *Token) string { return join(t.UserID, t.ID) }),
 		of(byHash, func(t *Token) string { return t.Hash }),
+		of(byOwner, func(t *Token) string {
+			if t.OrganizationID == "" {
+				return ""
+			}
+			return join(t.OrganizationID, t.ID)
+		}),
 		of(byPackage, func(t *Token) string {
 			if t.PackageID == "" {
 				return ""

@@ -72,6 +72,10 @@ var features = []feature{
 	{"listing a package", func(op *Op) bool { return op.Package != nil && op.Package.Listed }},
 	{"the state of a restored copy", func(op *Op) bool { return op.Setup != nil && op.Setup.Paused }},
 	{"a version with \":\", \"@\" or \"/\"", namesRareVersion},
+	{"a token of an organization", func(op *Op) bool { return op.Token != nil && op.Token.OrganizationID+op.Token.CreatedBy != "" }},
+
+	// The previous release would store such a secret, but as the leader it would send no messages.
+	{"a notification of an organization", func(op *Op) bool { return op.Secret != nil && op.Secret.notifiedOrganization() != "" }},
 }
 
 func namesRareVersion(op *Op) bool {

@@ -9,8 +9,10 @@ import (
 
 // featureExamples has operations for each of [features], by its name.
 var featureExamples = map[string][]Op{
-	"listing a package":            {{Package: &Package{Listed: true}}},
-	"the state of a restored copy": {{Setup: &Setup{Paused: true}}},
+	"listing a package":                 {{Package: &Package{Listed: true}}},
+	"the state of a restored copy":      {{Setup: &Setup{Paused: true}}},
+	"a token of an organization":        {{Token: &Token{OrganizationID: "acme"}}, {Token: &Token{CreatedBy: "kim"}}},
+	"a notification of an organization": {{Secret: &Secret{ID: "n", Name: OrganizationNotifications + "acme/n"}}},
 	`a version with ":", "@" or "/"`: {
 		{Package: &Package{Withdrawn: []Withdrawal{{Version: "1:2.0"}}}},
 		{Package: &Package{Withdrawn: []Withdrawal{{Version: "2.0", Previous: "cli@1.9"}}}},

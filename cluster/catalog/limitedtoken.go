@@ -5,17 +5,26 @@ import (
 	"slices"
 )
 
-// A release job needs to change one package, so its token can be limited to that package. What such a token may change is
-// listed here, and everything else is refused. That way, a new kind of object is closed to it until somebody decides otherwise.
+// A release job needs to change one package, so its token can be limited to that package. An organization's token is limited
+// to the organization's packages, or to one of them. What such tokens may change is listed here, and everything else is refused.
+// That way, a new kind of object is closed to them until somebody decides otherwise.
 
-// TokensOfPackage returns the tokens of all users that are limited to a package, ordered by ID.
+// TokensOfPackage returns all tokens that are limited to a package, ordered by ID.
 func (v *View) TokensOfPackage(packageID string) iter.Seq[*Token] {
 	return list[Token](v, byPackage, join(packageID, ""))
 }
 
 // LimitedRole returns the role of a limited token for a package. For its own package, that is its user's current role, but
-// at most admin. It has no role for other packages, or for any owner.
+// at most admin. It has no role for other packages. An organization's token is an admin of each package within its limit.
 func (v *View) LimitedRole(t *Token, p *Package) Role {
+	if t.OrganizationID != "" {
+		isWithinLimit := t.PackageID == "" || t.PackageID == p.ID
+		if isWithinLimit && v.HolderName(t) == p.Owner {
+			return RoleAdmin
+		}
+		return ""
+	}
+
 	user := v.User(t.UserID)
 	if user == nil || p.ID != t.PackageID {
 		return ""
@@ -30,12 +39,20 @@ func (v *View) LimitedRole(t *Token, p *Package) Role {
 
 // LimitedToken returns the actor's token if it is limited to a package, and otherwise nil.
 func (v *View) LimitedToken(a Actor) *Token {
+	if t := v.listedToken(a); t != nil && t.PackageID != "" {
+		return t
+	}
+	return nil
+}
+
+// listedToken returns the actor's token if it may make only the changes that this file lists, and otherwise nil.
+func (v *View) listedToken(a Actor) *Token {
 	if a.Kind != "token" {
 		return nil
 	}
 
 	t := v.Token(a.ID)
-	if t == nil || t.PackageID == "" {
+	if t == nil || t.PackageID == "" && t.OrganizationID == "" {
 		return nil
 	}
 	return t
@@ -53,7 +70,11 @@ func (t *Token) checkLimit(c *checker, was *Token) {
 
 	// The message is the same in both cases, so that it reveals no package.
 	p := c.tx.Package(t.PackageID)
-	if p == nil || c.tx.LimitedRole(t, p) == "" {
+	switch {
+	case p != nil && c.tx.LimitedRole(t, p) != "":
+	case t.OrganizationID != "":
+		c.fail("package_id", CodePackageNotFound, "the organization has no package with the ID %s; choose one of its own packages", quoted(t.PackageID))
+	default:
 		c.fail("package_id", CodePackageNotFound, "the token's user has no access to a package with the ID %s; check the package, or give the user access first",
 			quoted(t.PackageID))
 	}
@@ -62,7 +83,14 @@ func (t *Token) checkLimit(c *checker, was *Token) {
 	}
 }
 
-const onlyItsPackage = "can only change that package's settings, releases and imports"
+// refuseUnlisted refuses a change that isn't listed for the actor's token.
+func (c *checker) refuseUnlisted() {
+	if c.tx.limited.PackageID != "" {
+		c.refuseLimited("can only change that package's settings, releases and imports")
+		return
+	}
+	c.fail("", CodeForbidden, "this token belongs to an organization, and can only change that organization's packages, releases and imports; use the pages or an admin's own token")
+}
 
 func (c *checker) refuseLimited(limit string) {
 	c.fail("", CodeForbidden, "this token is limited to one package, and %s; use the pages or a token without that limit", limit)
@@ -77,7 +105,7 @@ func (c *checker) authorizeLimited(before, after object) {
 
 	for _, o := range [...]object{before, after} {
 		if o != nil && !c.tx.limitedMayChange(o, before == nil) {
-			c.refuseLimited(onlyItsPackage)
+			c.refuseUnlisted()
 			return
 		}
 	}
@@ -86,26 +114,34 @@ func (c *checker) authorizeLimited(before, after object) {
 // limitedMayChange reports whether the actor's limited token may change an object.
 func (tx *transaction) limitedMayChange(o object, isNew bool) bool {
 	limited := tx.limited
-	own := tx.Package(limited.PackageID)
-	administers := own != nil && tx.LimitedRole(limited, own) == RoleAdmin
+	administers := func(packageID, owner string) bool {
+		stored := tx.Package(packageID)
+		return stored != nil && stored.Owner == owner && tx.LimitedRole(limited, stored) == RoleAdmin
+	}
 
 	switch o := o.(type) {
 	case *Package:
-		return administers && o.ID == own.ID && o.Owner == own.Owner
+		if isNew {
+			return limited.PackageID == "" && tx.LimitedRole(limited, o) == RoleAdmin
+		}
+		return administers(o.ID, o.Owner)
 
 	case *Exclusion:
 		undoesImport := o.Import != ""
-		return administers && undoesImport && o.PackageID == own.ID && o.Owner == own.Owner
+		return undoesImport && administers(o.PackageID, o.Owner)
 
 	case *Token:
 		hasSameLimit := o.UserID == limited.UserID && o.PackageID == limited.PackageID
-		return hasSameLimit && (!isNew || o.MadeBy == limited.ID)
+		return limited.OrganizationID == "" && hasSameLimit && (!isNew || o.MadeBy == limited.ID)
 	}
 	return false
 }
 
 // checkLimitedChange is [checker.checkAddressChange] for a limited token. It reports whether the change is allowed.
 func (c *checker) checkLimitedChange(before, after *Package) bool {
+	if c.tx.limited.PackageID == "" {
+		return c.tx.limitedMayChange(after, before == nil) // otherwise it is already refused
+	}
 	if before == nil || before.ID != c.tx.limited.PackageID || before.Owner != after.Owner {
 		return false // already refused, and further errors could reveal other packages
 	}

@@ -120,3 +120,84 @@ func TestALimitedTokenHasNoMoreRightsThanItsUser(t *testing.T) {
 
 	assertFirstCode(t, CodeForbidden, submit(store, Actor{Kind: "token", ID: "kims"}, Op{Package: rocket}).Errors)
 }
+
+func organizationToken(id, packageID string) *Token {
+	t := tokenFor(id, "", packageID, "")
+	t.OrganizationID = "acme"
+	return t
+}
+
+// storeWithOrganizationTokens adds two tokens of acme, which its admin kim has created: "ci" for all packages, and "only" for rocket.
+func storeWithOrganizationTokens(t *testing.T) *Store {
+	store := storeWithLimitedToken(t)
+	mustSubmit(t, store, trustedNode,
+		Op{Membership: &Membership{ID: "k", OrganizationID: "acme", UserID: "kim", Role: RoleAdmin}},
+		Op{Organization: &Organization{ID: "globex", Name: "globex"}},
+		Op{Package: &Package{ID: "far", Owner: "globex", Name: "far", Type: File}})
+	mustSubmit(t, store, Actor{Kind: "user", ID: "kim"}, Op{Token: organizationToken("ci", "")}, Op{Token: organizationToken("only", "rocket")})
+	return store
+}
+
+func TestAnOrganizationsTokenChangesOnlyPackages(t *testing.T) {
+	view := storeWithOrganizationTokens(t).View()
+	changed := func(id string, edit func(*Package)) Op { return Op{Package: edited(view.Package(id), edit)} }
+	successor := organizationToken("successor", "rocket")
+	successor.MadeBy = "only"
+
+	for name, tt := range map[string]struct {
+		op           Op
+		ofAll, ofOne Code
+	}{
+		"changes a package":        {Op{Package: view.Package("rocket")}, accepted, accepted},
+		"undoes an import":         {Op{Exclusion: &Exclusion{ID: "x", Owner: "acme", PackageID: "rocket", Import: "march"}}, accepted, accepted},
+		"changes a second one":     {Op{Package: view.Package("anvil")}, accepted, CodeForbidden},
+		"renames a package":        {changed("rocket", func(p *Package) { p.Name = "missile" }), accepted, CodeForbidden},
+		"creates a package":        {Op{Package: &Package{ID: "new", Owner: "acme", Name: "new", Type: File}}, accepted, CodeForbidden},
+		"deletes a package":        {Op{Delete: &Ref{Kind: KindPackage, ID: "rocket"}}, accepted, CodeForbidden},
+		"creates one elsewhere":    {Op{Package: &Package{ID: "new", Owner: "globex", Name: "new", Type: File}}, CodeForbidden, CodeForbidden},
+		"changes one elsewhere":    {Op{Package: view.Package("far")}, CodeForbidden, CodeForbidden},
+		"gives a package away":     {changed("rocket", func(p *Package) { p.Owner = "globex" }), CodeForbidden, CodeForbidden},
+		"takes a package":          {changed("far", func(p *Package) { p.Owner = "acme" }), CodeForbidden, CodeForbidden},
+		"grants access":            {Op{Permission: view.NewPermission("p", view.Package("rocket"), "kim", RoleMember)}, CodeForbidden, CodeForbidden},
+		"removes a member":         {Op{Delete: &Ref{Kind: KindMembership, ID: "k"}}, CodeForbidden, CodeForbidden},
+		"creates a token":          {Op{Token: successor}, CodeForbidden, CodeForbidden},
+		"revokes a token":          {Op{Delete: &Ref{Kind: KindToken, ID: "only"}}, CodeForbidden, CodeForbidden},
+		"changes its organization": {Op{Organization: view.Organization("acme")}, CodeForbidden, CodeForbidden},
+		"creates an organization":  {Op{Organization: &Organization{ID: "o", Name: "new"}}, CodeForbidden, CodeForbidden},
+	} {
+		t.Run(name, func(t *testing.T) {
+			assertFirstCode(t, tt.ofAll, submit(StoreAt(view), Actor{Kind: "token", ID: "ci"}, tt.op).Errors)
+			assertFirstCode(t, tt.ofOne, submit(StoreAt(view), Actor{Kind: "token", ID: "only"}, tt.op).Errors)
+		})
+	}
+}
+
+func TestAnOrganizationsTokenLastsAsLongAsTheOrganization(t *testing.T) {
+	store := storeWithOrganizationTokens(t)
+	ci := Actor{Kind: "token", ID: "ci"}
+	assert.Equal(t, "kim", store.View().Token("ci").CreatedBy)
+
+	mustSubmit(t, store, trustedNode, Op{Login: &Login{ID: "kim", Disabled: true}})
+	mustSubmit(t, store, ci, Op{Package: store.View().Package("rocket")})
+
+	mustSubmit(t, store, trustedNode, Op{Delete: &Ref{Kind: KindUser, ID: "kim"}}, Op{Organization: &Organization{ID: "acme", Name: "apex"}})
+	mustSubmit(t, store, ci, Op{Delete: &Ref{Kind: KindPackage, ID: "rocket"}}, Op{Delete: &Ref{Kind: KindPackage, ID: "anvil"}})
+	assert.Nil(t, store.View().Token("only"), "the token of a deleted package")
+
+	mustSubmit(t, store, trustedNode, Op{Delete: &Ref{Kind: KindOrganization, ID: "acme"}})
+	assert.Nil(t, store.View().Token("ci"), "the token of a deleted organization")
+}
+
+func TestOnlyAdminsCreateAnOrganizationsToken(t *testing.T) {
+	store := storeWithOrganizationTokens(t)
+	kim := Actor{Kind: "user", ID: "kim"}
+	changed := func(edit func(*Token)) Op { return Op{Token: edited(organizationToken("x", ""), edit)} }
+
+	assertFirstCode(t, CodeForbidden, submit(store, kim, changed(func(t *Token) { t.OrganizationID = "globex" })).Errors)
+	assertFirstCode(t, CodePackageNotFound, submit(store, kim, changed(func(t *Token) { t.PackageID = "far" })).Errors)
+	assertFirstCode(t, CodeOperationInvalid, submit(store, kim, changed(func(t *Token) { t.UserID = "root" })).Errors)
+	assertFirstCode(t, CodeScopeInvalid, submit(store, trustedNode, changed(func(t *Token) { t.Scopes = []Scope{ScopeCluster} })).Errors)
+
+	mustSubmit(t, store, trustedNode, Op{Membership: &Membership{ID: "k", OrganizationID: "acme", UserID: "kim", Role: RoleMember}})
+	assertFirstCode(t, CodeForbidden, submit(store, kim, changed(func(*Token) {})).Errors)
+}

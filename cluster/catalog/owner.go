@@ -122,7 +122,7 @@ func (o *Organization) checkOverrides(c *checker) {
 
 func (o *Organization) checkDelete(c *checker) { c.ownsNothing(o.Name) }
 
-// cascade passes a new name on to the organization's objects, or deletes its memberships and invitations with it.
+// cascade passes a new name on to the organization's objects, or deletes its memberships, invitations and tokens with it.
 func (o *Organization) cascade(tx *transaction, after object) {
 	if after, ok := after.(*Organization); ok {
 		tx.renameOwner(o.ID, o.Name, after.Name)
@@ -132,6 +132,7 @@ func (o *Organization) cascade(tx *transaction, after object) {
 	tx.cleanUpOwner(o.ID, o.Name) // first, because it reads the memberships
 	removeAll(tx, tx.MembershipsOf(o.ID))
 	removeAll(tx, tx.InvitationsOf(o.ID))
+	removeAll(tx, tx.TokensOfOrganization(o.ID))
 }
 
 func (u *User) kind() Kind    { return KindUser }

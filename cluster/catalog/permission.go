@@ -280,7 +280,7 @@ func (tx *transaction) actorRevoked() string {
 	case a.Kind == "token" && tx.Token(a.ID) == nil:
 		return "this token was revoked"
 	case tx.limited != nil && a.Operator:
-		return "a token of one package never has an operator's rights"
+		return "a token of one package or of an organization never has an operator's rights"
 	case a.SessionID != "" && tx.Session(a.SessionID) == nil:
 		return "this session has ended; sign in again"
 	}
@@ -343,6 +343,9 @@ func (tx *transaction) mayChange(o, before, after object) (owner string, ok bool
 		return o.Name, was == nil || tx.Role(user, was.Name).Includes(need)
 
 	case *Token:
+		if o.OrganizationID != "" {
+			return admin(tx.auditOwner(o))
+		}
 		return tx.auditOwner(o), o.UserID == user
 	case *Session:
 		return tx.auditOwner(o), o.UserID == user

@@ -60,7 +60,7 @@ type transaction struct {
 	before *View // the state before the command; only this has the audit log
 	actor  Actor
 
-	// limited is the actor's token if it is limited to a package. It stays set if the command deletes the token.
+	// limited is the actor's token if it is limited to a package or belongs to an organization. It stays set if the command deletes the token.
 	limited *Token
 
 	now    time.Time
@@ -80,7 +80,7 @@ func newTransaction(before *View, cmd *Command) *transaction {
 		View:    &View{db: before.db.edit()},
 		before:  before,
 		actor:   cmd.Actor,
-		limited: before.LimitedToken(cmd.Actor),
+		limited: before.listedToken(cmd.Actor),
 		now:     cmd.Time.UTC().Round(0), // no monotonic clock
 		next:    before.version + 1,
 		format:  cmd.Format,
@@ -116,7 +116,7 @@ func (tx *transaction) run(ops []Op) {
 		case obj != nil:
 			tx.put(c, obj, op.IfVersion)
 		case tx.limited != nil && op.Delete == nil:
-			c.refuseLimited(onlyItsPackage)
+			c.refuseUnlisted()
 		case op.Convert != nil:
 			tx.convert(c, op.Convert, op.IfVersion)
 		case op.Used != nil:

@@ -198,7 +198,7 @@ func (v *View) Token(id string) *Token { return get[Token](v, byID, id) }
 // TokenByHash returns the token with the SHA-256 of its secret, in hex, or nil.
 func (v *View) TokenByHash(hex string) *Token { return get[Token](v, byHash, hex) }
 
-// Tokens returns all tokens, ordered by user.
+// Tokens returns all tokens, ordered by user. Those of organizations come first.
 func (v *View) Tokens() iter.Seq[*Token] { return list[Token](v, byUser, "") }
 
 // TokensOf returns the tokens of a user.

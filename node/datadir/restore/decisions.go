@@ -53,10 +53,11 @@ func keepDecisions(restored, later *catalog.View, now time.Time) (_ *catalog.Vie
 	for user := range restored.Users() {
 		d.keepAccount(user)
 		d.keepRoles(user)
-		d.keepTokens(user)
+		d.keepTokens(restored.TokensOf(user.ID), user.Name)
 		d.keepShares(user.Name)
 	}
 	for org := range restored.Organizations() {
+		d.keepTokens(restored.TokensOfOrganization(org.ID), org.Name)
 		d.keepShares(org.Name)
 	}
 	for p := range restored.Packages() {
@@ -137,10 +138,10 @@ func (d *decisions) keepRoles(user *catalog.User) {
 	}
 }
 
-func (d *decisions) keepTokens(user *catalog.User) {
-	for t := range d.store.View().TokensOf(user.ID) {
+func (d *decisions) keepTokens(tokens iter.Seq[*catalog.Token], holder string) {
+	for t := range tokens {
 		if t.ExpiresAt.IsZero() || d.now.Before(t.ExpiresAt) {
-			d.keepEnded(catalog.KindToken, t.ID, fmt.Sprintf("the token %q of %s stays revoked", t.Name, user.Name), t.PackageID)
+			d.keepEnded(catalog.KindToken, t.ID, fmt.Sprintf("the token %q of %s stays revoked", t.Name, holder), t.PackageID, t.OrganizationID)
 		}
 	}
 }

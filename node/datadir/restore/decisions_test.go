@@ -59,6 +59,7 @@ func lastNight(t *testing.T) *catalog.View {
 		catalog.Op{Organization: &catalog.Organization{ID: "wind", Name: "wind"}},
 		user("root", true), user("ana", false), user("bo", false), member("ana", catalog.RoleOwner), member("bo", catalog.RoleAdmin), image("kite"),
 		catalog.Op{Token: &catalog.Token{ID: "job", UserID: "bo", Name: "job", Hash: hash("job"), Scopes: []catalog.Scope{catalog.ScopeRead}, PackageID: "kite"}},
+		catalog.Op{Token: &catalog.Token{ID: "ci", OrganizationID: "wind", Name: "ci", Hash: hash("ci"), Scopes: []catalog.Scope{catalog.ScopeRead}}},
 		catalog.Op{Share: &catalog.Share{ID: "link", Owner: "wind", PackageID: "kite", Hash: hash("link")}},
 	)
 }
@@ -70,6 +71,7 @@ func stoppedIn(view *catalog.View) (stopped []string) {
 		"1.0":     view.Package("kite").Withdrawal("1.0") != nil,
 		"sail":    sail != nil && len(sail.Kept.Withdrawn) > 0,
 		"token":   view.Token("job") == nil,
+		"ci":      view.Token("ci") == nil,
 		"link":    view.Object(catalog.KindShare, "link") == nil,
 		"account": view.IsDisabled("bo"),
 		"admin":   !view.Role("bo", "wind").Includes(catalog.RoleAdmin),
@@ -95,6 +97,7 @@ func TestARestoreKeepsWhatWasStopped(t *testing.T) {
 		"a withdrawal":               {later: []catalog.Op{image("kite", "1.0")}, want: "1.0"},
 		"one of a new package":       {later: []catalog.Op{image("sail", "2.0")}, want: "sail"},
 		"a token and a link":         {later: []catalog.Op{token, link}, want: "link token"},
+		"an organization's token":    {later: []catalog.Op{deletion(catalog.KindToken, "ci")}, want: "ci"},
 		"a disabled user":            {later: []catalog.Op{disabled("bo")}, want: "account"},
 		"a removed member":           {later: []catalog.Op{deletion(catalog.KindMembership, "wind-bo")}, want: "admin"},
 		"a lower role":               {later: []catalog.Op{member("bo", catalog.RoleMember)}, want: "admin"},
