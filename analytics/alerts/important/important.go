@@ -60,7 +60,7 @@ func After(view *catalog.View, number uint64) (changes []*Change, examined bool)
 func commandsAfter(view *catalog.View, number uint64) (commands [][]*catalog.AuditEntry) {
 	var first uint64
 	for e := range view.AuditAfter(number) {
-		isWatched := isSource(e) || isGrant(e)
+		isWatched := isSource(e) || isGrant(e) || automationChange(e) != nil
 		if isWatched && isPerson(e.ByRequester().Actor) {
 			first = e.Version
 			break
@@ -83,8 +83,8 @@ func commandsAfter(view *catalog.View, number uint64) (commands [][]*catalog.Aud
 	return commands
 }
 
-// isPerson reports whether an actor is a user or a user's token, and not a node or its socket.
-func isPerson(a catalog.Actor) bool { return a.Kind == "user" || a.Kind == "token" }
+// isPerson reports whether an actor is a user, a token or the recipient of a message, and not a node or its socket.
+func isPerson(a catalog.Actor) bool { return a.Kind == "user" || a.Kind == "token" || a.Kind == "link" }
 
 // undo reverts the audit entries of one command in s, and returns the command's potentially important changes.
 func (s *state) undo(entries []*catalog.AuditEntry) (changes []*Change) {
@@ -97,6 +97,9 @@ func (s *state) undo(entries []*catalog.AuditEntry) (changes []*Change) {
 	for _, e := range entries {
 		if isSource(e) {
 			changes = append(changes, s.undoSource(e)...)
+		}
+		if c := automationChange(e); c != nil {
+			changes = append(changes, c)
 		}
 	}
 	for _, e := range slices.Backward(entries) {
@@ -117,6 +120,9 @@ func (s *state) undo(entries []*catalog.AuditEntry) (changes []*Change) {
 // describeActor returns the name of the person who sent a command, with the token or the inviter if there is one.
 func (s *state) describeActor(entries []*catalog.AuditEntry) string {
 	actor := entries[0].Actor
+	if actor.IsOrganizationToken() {
+		return "the organization’s token “" + actor.Name + "”"
+	}
 	if actor.Kind == "token" {
 		return actor.Name + " with the token “" + s.nameOf(actor.ID) + "”"
 	}

@@ -59,22 +59,22 @@ func (s *Service) dropPendingChanges() (changed []*Subscription) {
 
 // addPendingChanges queues one message per recipient and owner, and returns the subscriptions that received a message.
 func (s *Service) addPendingChanges(view *catalog.View, changes []*important.Change) (recipients []*Subscription) {
-	// A user may have several subscriptions with the same address. The first one carries the message.
-	type destination struct{ ownerID, userID, address string }
+	// Of several subscriptions with the same address, the first one carries the message.
+	type destination struct{ ownerID, address string }
 	type letter struct {
 		carrier *Subscription
 		changes []*important.Change
 	}
 	letters := map[destination]*letter{}
 
-	byUser := map[string][]*Subscription{}
+	byHolder := map[string][]*Subscription{}
 	for _, sub := range s.list("") {
-		byUser[sub.UserID] = append(byUser[sub.UserID], sub)
+		byHolder[sub.HolderID()] = append(byHolder[sub.HolderID()], sub)
 	}
 
 	for _, c := range changes {
-		for _, sub := range s.recipientsOfChange(view, c, byUser) {
-			to := destination{c.OwnerID, sub.UserID, sub.Address}
+		for _, sub := range s.recipientsOfChange(view, c, byHolder) {
+			to := destination{c.OwnerID, sub.destination()}
 			if letters[to] == nil {
 				letters[to] = &letter{carrier: sub}
 			}
@@ -93,13 +93,20 @@ func (s *Service) addPendingChanges(view *catalog.View, changes []*important.Cha
 
 // recipientsOfChange returns the subscriptions to notify of a change. An owner without a matching subscription gets an automatic
 // e-mail subscription.
-func (s *Service) recipientsOfChange(view *catalog.View, c *important.Change, byUser map[string][]*Subscription) (list []*Subscription) {
+func (s *Service) recipientsOfChange(view *catalog.View, c *important.Change, byHolder map[string][]*Subscription) (list []*Subscription) {
+	covering := func(holderID string) []*Subscription {
+		return slices.DeleteFunc(slices.Clone(byHolder[holderID]), func(sub *Subscription) bool { return !sub.covers(view, c.OwnerID, c.PackageID) })
+	}
+	if view.OrganizationByID(c.OwnerID) != nil {
+		list = covering(c.OwnerID)
+	}
+
 	for userID, role := range c.Roles {
 		if !c.Concerns(userID) || view.IsDisabled(userID) {
 			continue
 		}
 
-		own := slices.DeleteFunc(slices.Clone(byUser[userID]), func(sub *Subscription) bool { return !sub.covers(view, c.OwnerID, c.PackageID) })
+		own := covering(userID)
 		list = append(list, own...)
 		if len(own) > 0 || role != catalog.RoleOwner {
 			continue

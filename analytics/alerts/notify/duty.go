@@ -49,6 +49,8 @@ type progress struct {
 
 	pausesForContent bool // the last attempt was refused for its content, so other messages needn't wait
 
+	sameAddress []*Subscription // the active subscriptions with its address in the latest round, oldest first
+
 	workingSince map[string]time.Time // when each failure ended, by its key in Subscription.Failing
 	firstSeen    map[string]time.Time // when each cluster problem was first seen, by Failure.Key
 }
@@ -104,6 +106,7 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 	subscriptions := s.list("")
 	s.watchUsable(subscriptions) // a test message may have been delivered since the last round
 
+	destinations := byDestination(s.opts.View(), subscriptions)
 	known := make(map[string]bool, len(subscriptions))
 	origins := sync.OnceValues(func() (FailuresOf, error) { return s.opts.Failures(ctx) })
 
@@ -118,6 +121,7 @@ func (s *Service) round(ctx context.Context, term uint64, seen map[string]*progr
 			p = &progress{workingSince: make(map[string]time.Time)}
 			seen[sub.ID] = p
 		}
+		p.sameAddress = destinations[sub.destination()]
 
 		about, isVisible := sub.subject(s.opts.View())
 		if !isVisible {
@@ -173,7 +177,7 @@ func (s *Service) end(ctx context.Context, term uint64, sub *Subscription, annou
 
 // mayGet reports whether a pending message may still be sent.
 func (sub *Subscription) mayGet(view *catalog.View, m Message) bool {
-	if view.User(sub.UserID) == nil || view.IsDisabled(sub.UserID) {
+	if !sub.hasActiveHolder(view) {
 		return false
 	}
 	if m.Kind == kindImportantChange {
@@ -190,7 +194,13 @@ func (s *Service) update(ctx context.Context, term uint64, sub *Subscription, ab
 		return false
 	}
 
+	waiting := len(sub.Pending)
 	changed := s.collect(ctx, sub, about, origins, p)
+
+	isRepeated := func(m Message) bool { return sub.leavesToOlder(s.opts.View(), p.sameAddress, m.Kind) }
+	added := slices.DeleteFunc(sub.Pending[waiting:], isRepeated)
+	sub.Pending = sub.Pending[:waiting+len(added)]
+
 	return !changed || s.store(ctx, term, sub) // a message is sent only once it is stored
 }
 

@@ -15,8 +15,8 @@ type DiskWatch struct {
 	find    func(storeFailed bool) *Failure
 
 	since    time.Time            // when the disk was first seen full; zero if it isn't full
-	attempts map[string]*progress // by the ID of the subscription
-	unsent   map[string]Message   // by subscription ID; kept so that a retry uses the same message ID
+	attempts map[string]*progress // by address
+	unsent   map[string]Message   // by address; kept so that a retry uses the same message ID
 }
 
 // WatchDisk returns a DiskWatch. find must return nil unless the disk is full, and a Silent failure while a leader can report the
@@ -52,41 +52,39 @@ func (w *DiskWatch) round(ctx context.Context) {
 		return
 	}
 
-	for _, sub := range s.list("") {
-		view := s.opts.View()
-		about, isVisible := sub.subject(view)
-		isActive := isVisible && sub.Confirmed && !view.IsDisabled(sub.UserID)
-		isWanted := slices.Contains(sub.Kinds, ClusterProblem) && sub.allows(view, ClusterProblem)
-		if isActive && isWanted {
-			w.notify(ctx, sub, about, *full)
+	for _, sameAddress := range byDestination(s.opts.View(), s.list("")) {
+		if i := slices.IndexFunc(sameAddress, s.followsCluster); i >= 0 {
+			w.notify(ctx, sameAddress[i], sameAddress, *full)
 		}
 	}
 }
 
 // notify sends the message, unless the recipient got it within the last day or a failed delivery is still backing off.
-func (w *DiskWatch) notify(ctx context.Context, sub *Subscription, about subject, full Failure) {
-	s := w.service
-	p := w.attempts[sub.ID]
+func (w *DiskWatch) notify(ctx context.Context, sub *Subscription, sameAddress []*Subscription, full Failure) {
+	s, to := w.service, sub.destination()
+	p := w.attempts[to]
 	if p == nil {
 		p = new(progress)
-		w.attempts[sub.ID] = p
+		w.attempts[to] = p
 	}
 	if s.opts.Now().Before(p.nextAttempt) {
 		return
 	}
 
-	m, isRepeated := w.unsent[sub.ID]
+	m, isRepeated := w.unsent[to]
 	if !isRepeated {
+		about, _ := sub.subject(s.opts.View())
 		m = s.failure(ClusterProblem, about, full)
 	}
+	sub.cosigners = sub.cosigningKeys(s.opts.View(), sameAddress, m)
 
 	if err := s.send(ctx, sub, m); err != nil {
-		w.unsent[sub.ID] = m
+		w.unsent[to] = m
 		p.backOff(err, s.opts.Now())
 		s.logger.Warn("notification not delivered", "subscription", sub.ID, "message", m.ID, "pause", p.pause, "err", err)
 		return
 	}
 
-	delete(w.unsent, sub.ID)
+	delete(w.unsent, to)
 	*p = progress{nextAttempt: s.opts.Now().Add(day)}
 }

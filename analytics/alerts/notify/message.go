@@ -42,8 +42,8 @@ const (
 	kindAdvisory         Kind = "advisory"
 )
 
-// kindImportantChange goes to the same subscriptions as messages about releases, but only if the user is an admin, an owner or
-// an operator.
+// kindImportantChange goes to the same subscriptions as messages about releases, but only those of the organization, its admins,
+// its owners and operators.
 const kindImportantChange Kind = "important-change"
 
 // Kinds of messages about the subscription itself.
@@ -172,7 +172,7 @@ func (s *Service) testMessage(about subject) Message {
 func (s *Service) confirmationRequest(sub *Subscription, about subject) Message {
 	m := newMessage(kindConfirmation, about, s.opts.Now())
 	m.Title = "Confirm notifications about " + about.name
-	m.Text = s.opts.View().User(sub.UserID).Name + " wants to send notifications about " + about.name +
+	m.Text = s.opts.View().OwnerName(sub.HolderID()) + " wants to send notifications about " + about.name +
 		" to this address. To receive them, open this link:\n\n" + s.link("confirm", sub) +
 		"\n\nIf you don’t want them, ignore this message."
 	return m

@@ -59,14 +59,16 @@ func (o *outbox) sendNext(ctx context.Context, sub *Subscription, p *progress) {
 	}
 	p.isSending = true
 
-	if o.userSlots[sub.UserID] == nil {
-		o.userSlots[sub.UserID] = make(slots, sendersPerUser)
+	user := sub.quotaID()
+	if o.userSlots[user] == nil {
+		o.userSlots[user] = make(slots, sendersPerUser)
 	}
-	needed := []slots{o.userSlots[sub.UserID]}
+	needed := []slots{o.userSlots[user]}
 	if sub.Channel == Email {
 		needed = append(needed, o.mailSlots)
 	}
 
+	sub.cosigners = sub.cosigningKeys(o.service.opts.View(), p.sameAddress, message)
 	a := attempt{sub: sub, progress: p, message: message}
 	o.senders.Go(func() {
 		a.err = o.send(ctx, a, needed)
@@ -93,7 +95,7 @@ func (o *outbox) send(ctx context.Context, a attempt, needed []slots) error {
 
 	// The wait may have taken minutes, in which the user may have unsubscribed or lost access.
 	view := o.service.opts.View()
-	if secret(view, a.sub.UserID, a.sub.ID) == nil || !a.sub.mayGet(view, a.message) {
+	if secret(view, a.sub.HolderID(), a.sub.ID) == nil || !a.sub.mayGet(view, a.message) {
 		return errNotWanted
 	}
 	return o.service.send(ctx, a.sub, a.message)
@@ -125,7 +127,7 @@ func (o *outbox) record(ctx context.Context, a attempt) {
 		return // the next round removes the message
 	}
 
-	sub, err := s.Get(a.sub.UserID, a.sub.ID) // rounds may have added messages during the attempt
+	sub, err := s.Get(a.sub.HolderID(), a.sub.ID) // rounds may have added messages during the attempt
 	if err != nil {
 		return // it was deleted, or the next round logs why it can't be read
 	}

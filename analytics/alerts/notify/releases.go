@@ -183,6 +183,7 @@ func (s *Service) announceNews(ctx context.Context, term uint64, p *catalog.Pack
 	// Announce only as many items as fit in every recipient's queue; the rest wait. Recipients whose last delivery failed
 	// don't count toward this limit, so that they can't delay the others.
 	recipients, _ := s.recipients(view, p, s.list(""))
+	recipients = onePerDestination(recipients)
 	var more error
 	for _, sub := range recipients {
 		room := max(0, maxPending-len(sub.Pending))

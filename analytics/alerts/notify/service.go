@@ -195,8 +195,8 @@ const maxTestsPerHour = 10
 // Test sends a test message, or another request to confirm the address. A test that arrives clears the
 // last failure, and turns a webhook on again. Errors: [*DeliveryError],
 // [ErrTooMany], [ErrNotFound], a [*Mistake] if the user is disabled.
-func (s *Service) Test(ctx context.Context, by catalog.Actor, userID, id string) error {
-	sub, err := s.Get(userID, id)
+func (s *Service) Test(ctx context.Context, by catalog.Actor, holderID, id string) error {
+	sub, err := s.Get(holderID, id)
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (s *Service) Test(ctx context.Context, by catalog.Actor, userID, id string)
 		return nil // only the recipient can confirm an address
 	}
 
-	sub, err = s.Get(userID, id) // the leader may have changed it during the test
+	sub, err = s.Get(holderID, id) // the leader may have changed it during the test
 	if err != nil {
 		return err
 	}
@@ -229,7 +229,7 @@ func (s *Service) sendTestOrConfirmation(ctx context.Context, sub *Subscription)
 		return ErrNotFound
 	}
 
-	if err := s.countTest(sub.UserID); err != nil {
+	if err := s.countTest(sub.quotaID()); err != nil {
 		return err
 	}
 

@@ -34,11 +34,11 @@ const (
 // Channels returns all channels in the order in which menus list them.
 func Channels() []Channel { return []Channel{Email, Slack, Discord, Teams, Webhook} }
 
-// Subscription is a user's request for messages about one package, one segment, or all packages of an
+// Subscription is a user's or an organization's request for messages about one package, one segment, or all packages of an
 // owner.
 type Subscription struct {
 	ID        string    `json:"id"`
-	UserID    string    `json:"user_id"`
+	UserID    string    `json:"user_id"`              // empty if OrganizationID is set
 	PackageID string    `json:"package_id,omitempty"` // exactly one of PackageID, SegmentID and OwnerID is set
 	SegmentID string    `json:"segment_id,omitempty"`
 	OwnerID   string    `json:"owner_id,omitempty"` // of an organization or user
@@ -47,6 +47,11 @@ type Subscription struct {
 	Kinds     []Kind    `json:"kinds"`
 	Key       string    `json:"key"` // authorizes the links in messages
 	CreatedAt time.Time `json:"created_at"`
+
+	// OrganizationID is the organization to which the subscription belongs, if any. CreatedBy is then the ID of the user who
+	// created it, or empty. Nothing ends when that user leaves.
+	OrganizationID string `json:"organization_id,omitempty"`
+	CreatedBy      string `json:"created_by,omitempty"`
 
 	// SigningKey signs the requests to a generic webhook. Subscriptions created by 0.2.0 and older have none.
 	SigningKey string `json:"signing_key,omitempty"`
@@ -91,20 +96,21 @@ type Subscription struct {
 	// Problem explains why the last delivery failed. It is empty if it succeeded.
 	Problem string `json:"problem,omitempty"`
 
-	version uint64
+	version   uint64
+	cosigners []string // further keys that sign the message that is being sent; see [Subscription.cosigningKeys]
 }
 
 // Subscriptions are secrets of the catalog, so that addresses and URLs of webhooks are encrypted.
 const secretPrefix = "notifications/"
 
 // secretPrefixes are the prefixes to read. 0.9.0 and older chose among them by the features of a subscription, and 0.9.0 reads
-// all five. Saving a subscription renames its secret to secretPrefix.
-var secretPrefixes = []string{secretPrefix, "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"}
+// all five of users. Saving a user's subscription renames its secret to secretPrefix.
+var secretPrefixes = []string{catalog.OrganizationNotifications, secretPrefix, "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"}
 
-// secret returns the secret of a user's subscription, or nil.
-func secret(view *catalog.View, userID, id string) *catalog.Secret {
+// secret returns the secret of a user's or an organization's subscription, or nil.
+func secret(view *catalog.View, holderID, id string) *catalog.Secret {
 	for _, prefix := range secretPrefixes {
-		s := view.SecretByName(prefix + userID + "/" + id)
+		s := view.SecretByName(prefix + holderID + "/" + id)
 		if s != nil {
 			return s
 		}
@@ -112,7 +118,7 @@ func secret(view *catalog.View, userID, id string) *catalog.Secret {
 	return nil
 }
 
-// maxPerUser is the maximum number of subscriptions of one user.
+// maxPerUser is the maximum number of subscriptions of one user or organization.
 const maxPerUser = 50
 
 // ErrNotFound is returned for a subscription that doesn't exist.
@@ -146,18 +152,12 @@ func (about subject) measure() report.Measure {
 	return report.Downloads
 }
 
-// subject returns what the subscription is about, or false if it doesn't exist or the user may no
+// subject returns what the subscription is about, or false if it doesn't exist or the holder may no
 // longer see it.
 func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
-	user := view.User(sub.UserID)
-	if user == nil {
-		return subject{}, false
-	}
-	maySeeOwner := func(owner string) bool { return user.Operator || view.Role(user.ID, owner) != "" }
-
 	if sub.PackageID != "" {
 		p := view.Package(sub.PackageID)
-		if p == nil || !view.MaySee(user, p) {
+		if p == nil || !sub.maySee(view, p) {
 			return subject{}, false
 		}
 		return subject{name: display.PackageName(p), owner: p.Owner, packageID: p.ID, path: display.PackagePath(p), events: p.Type == catalog.Event}, true
@@ -165,7 +165,7 @@ func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
 
 	if sub.SegmentID != "" {
 		segment := view.Segment(sub.SegmentID)
-		if segment == nil || !maySeeOwner(segment.Owner) {
+		if segment == nil || !sub.maySeeOwner(view, segment.Owner) {
 			return subject{}, false
 		}
 		path := "/?owner=" + url.QueryEscape(segment.Owner) + "&" + display.EncodeQuery(filter.Pairs(filter.OfSegment(segment)))
@@ -173,7 +173,7 @@ func (sub *Subscription) subject(view *catalog.View) (subject, bool) {
 	}
 
 	owner := view.OwnerName(sub.ownerNow(view))
-	if owner == "" || !maySeeOwner(owner) {
+	if owner == "" || !sub.maySeeOwner(view, owner) {
 		return subject{}, false
 	}
 	return subject{name: owner, owner: owner, path: "/?owner=" + url.QueryEscape(owner)}, true
@@ -252,7 +252,7 @@ func (s *Service) open(view *catalog.View, secret *catalog.Secret, into any) err
 	return json.Unmarshal(plain, into)
 }
 
-// list returns the subscriptions in a folder: a user's ID and a slash, or "" for all users. It skips those that this
+// list returns the subscriptions in a folder: a holder's ID and a slash, or "" for all. It skips those that this
 // node can't decrypt.
 func (s *Service) list(folder string) (list []*Subscription) {
 	view := s.opts.View()
@@ -269,17 +269,17 @@ func (s *Service) list(folder string) (list []*Subscription) {
 	return list
 }
 
-// Of returns a user's subscriptions, oldest first.
-func (s *Service) Of(userID string) []*Subscription {
-	list := slices.DeleteFunc(s.list(userID+"/"), func(sub *Subscription) bool { return sub.Automatic })
+// Of returns the subscriptions of a user or an organization, oldest first.
+func (s *Service) Of(holderID string) []*Subscription {
+	list := slices.DeleteFunc(s.list(holderID+"/"), func(sub *Subscription) bool { return sub.Automatic })
 	slices.SortStableFunc(list, func(a, b *Subscription) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	return list
 }
 
-// Get returns a subscription of a user. Error: [ErrNotFound].
-func (s *Service) Get(userID, id string) (*Subscription, error) {
+// Get returns a subscription of a user or an organization. Error: [ErrNotFound].
+func (s *Service) Get(holderID, id string) (*Subscription, error) {
 	view := s.opts.View()
-	return s.read(view, secret(view, userID, id))
+	return s.read(view, secret(view, holderID, id))
 }
 
 // save returns the command that stores a subscription. The command fails if the subscription has changed since it was read. save
@@ -288,7 +288,7 @@ func (s *Service) save(sub *Subscription) (*catalog.Command, error) {
 	if err := sub.trimPending(); err != nil {
 		return nil, err
 	}
-	return s.seal(sub.ID, secretPrefix+sub.UserID+"/"+sub.ID, sub.version, sub)
+	return s.seal(sub.ID, sub.secretName(), sub.version, sub)
 }
 
 // seal returns the command that stores a value as an encrypted secret, provided that the secret is still at the given version.
@@ -361,7 +361,12 @@ func (s *Service) check(sub *Subscription) error {
 	if view.IsDisabled(sub.UserID) {
 		return errDisabled
 	}
-	if _, ok := sub.subject(view); !ok {
+
+	_, isVisible := sub.subject(view)
+	if !isVisible && sub.OrganizationID != "" {
+		return &Mistake{"about", "An organization’s notification must be about that organization, or one of its packages or segments."}
+	}
+	if !isVisible {
 		return &Mistake{"about", "Choose a package, segment or organization that you can see."}
 	}
 	if err := sub.checkKinds(view); err != nil {
@@ -373,7 +378,7 @@ func (s *Service) check(sub *Subscription) error {
 		return err
 	}
 
-	if len(s.Of(sub.UserID)) >= maxPerUser {
+	if len(s.Of(sub.HolderID())) >= maxPerUser {
 		return &Mistake{"", "You have reached the maximum number of notifications. Remove one first."}
 	}
 	return nil
@@ -384,7 +389,7 @@ func (sub *Subscription) checkKinds(view *catalog.View) error {
 		return &Mistake{"kind", "Messages about failures are not available for a segment. Subscribe to a package or an organization."}
 	}
 	if slices.Contains(sub.Kinds, ClusterProblem) && !sub.allows(view, ClusterProblem) {
-		return &Mistake{"kind", "Only operators get messages about the cluster, with a notification for all packages of an owner."}
+		return &Mistake{"kind", "Only operators get messages about the cluster, with a personal notification for all packages of an owner."}
 	}
 	if len(sub.Kinds) == 0 {
 		return &Mistake{"kind", "Select at least one kind of message."}
@@ -425,8 +430,8 @@ func isWebhookURL(address string) bool {
 }
 
 // Unsubscribe deletes a subscription. It succeeds if none exists.
-func (s *Service) Unsubscribe(ctx context.Context, by catalog.Actor, userID, id string) error {
-	secret := secret(s.opts.View(), userID, id)
+func (s *Service) Unsubscribe(ctx context.Context, by catalog.Actor, holderID, id string) error {
+	secret := secret(s.opts.View(), holderID, id)
 	if secret == nil {
 		return nil
 	}
@@ -439,7 +444,7 @@ func deletion(id string) catalog.Op {
 
 // link returns the URL of a page for the recipient of a message, who may not have an account.
 func (s *Service) link(action string, sub *Subscription) string {
-	return s.opts.BaseURL() + "/notifications/" + action + "?secret=" + strings.Join([]string{sub.UserID, sub.ID, sub.Key}, ".")
+	return s.opts.BaseURL() + "/notifications/" + action + "?secret=" + strings.Join([]string{sub.HolderID(), sub.ID, sub.Key}, ".")
 }
 
 // BySecret returns the subscription for the secret of a link in a message. Error: [ErrNotFound].
@@ -448,9 +453,9 @@ func (s *Service) BySecret(secret string) (*Subscription, error) {
 	if len(parts) != 3 {
 		return nil, ErrNotFound
 	}
-	userID, id, key := parts[0], parts[1], parts[2]
+	holderID, id, key := parts[0], parts[1], parts[2]
 
-	sub, err := s.Get(userID, id)
+	sub, err := s.Get(holderID, id)
 	if err != nil {
 		return nil, err
 	}

@@ -46,8 +46,10 @@ func (s *Service) setUnusable(isUnusable bool) {
 // whyAllUnusable returns why the subscriptions to the cluster's problems are unusable, or nil if one is usable or none exists.
 func (s *Service) whyAllUnusable(subscriptions []*Subscription) (reasons []string) {
 	view := s.opts.View()
+	destinations := byDestination(view, subscriptions)
 	for _, sub := range subscriptions {
-		if !sub.isForCluster(view) {
+		// A subscription that sends nothing never fails, and would hide that the address refuses messages.
+		if !sub.isForCluster(view) || sub.leavesToOlder(view, destinations[sub.destination()], ClusterProblem) {
 			continue
 		}
 

@@ -80,7 +80,7 @@ func TestWhatEndsTheTimeWithoutUsableNotifications(t *testing.T) {
 		"a test on another node":      func(w *watched) { require.NoError(w.t, w.node().Test(t.Context(), byKim, "u-eve", w.sub.ID)) },
 		"no notification":             func(w *watched) { require.NoError(w.t, w.node().Unsubscribe(t.Context(), byKim, "u-eve", w.sub.ID)) },
 		"only an unconfirmed address": func(w *watched) { w.makeMail(false) },
-		"another notification":        func(w *watched) { w.subscribeTo(w.leader, w.hook, ClusterProblem) },
+		"another address":             func(w *watched) { w.subscribeTo(w.leader, newWebhook(w.t), ClusterProblem) },
 		"the end of the term":         func(w *watched) { _ = w.leader.Run(ended, 1) },
 		"a paused heartbeat": func(w *watched) {
 			w.leader.opts.Paused = func() bool { return true }

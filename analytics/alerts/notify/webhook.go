@@ -142,14 +142,21 @@ func (s *Service) newRequest(ctx context.Context, sub *Subscription, m Message) 
 	req.Header.Set("User-Agent", "tallygate")
 	req.Header.Set("Webhook-Id", m.ID)
 
+	keys := sub.cosigners
 	if sub.SigningKey != "" {
+		keys = append([]string{sub.SigningKey}, keys...)
+	}
+	if len(keys) > 0 {
 		sent := strconv.FormatInt(s.opts.Now().Unix(), 10)
-		signature, err := sign(sub.SigningKey, m.ID, sent, data)
-		if err != nil {
-			return nil, err
+		signatures := make([]string, len(keys))
+		for i, key := range keys {
+			signatures[i], err = sign(key, m.ID, sent, data)
+			if err != nil {
+				return nil, err
+			}
 		}
 		req.Header.Set("Webhook-Timestamp", sent)
-		req.Header.Set("Webhook-Signature", signature)
+		req.Header.Set("Webhook-Signature", strings.Join(signatures, " "))
 	}
 	return req, nil
 }
