@@ -1,9 +1,9 @@
 // Package effects finds the consequences of a catalog change that its author may not expect.
 //
 // The API, `tallygate apply` and the admin pages all use [Of] to find the effects. Pages first ask for a [Confirmation] if an address
-// would no longer be served, if downloads would fail at a new destination, if passwords would go to another registry, or if a transfer
-// would change figures. The other entrances refuse a change that has [List.Breaking] effects, unless it is forced.
-// They show all other effects as warnings.
+// would no longer be served, if downloads would fail at a new destination, if passwords would go to another registry, if a transfer
+// would change figures, or if a user leaves tokens or notifications behind. The other entrances refuse a change that has [List.Breaking]
+// effects, unless it is forced. They show all other effects as warnings.
 package effects
 
 import (
@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -32,6 +33,8 @@ type Change struct {
 	Lookups report.Lookups // may be nil
 	Orphans *OrphanSearch  // the search that chose the IDs of new objects; may be nil
 	Trial   *Trial         // may be nil
+
+	Notifications *notify.Service // may be nil
 
 	// Refusable is set unless somebody confirms or forces the change. Only then do lost addresses count as [List.Breaking].
 	Refusable bool
@@ -69,6 +72,7 @@ func Of(ctx context.Context, c Change) List {
 		c.exclusions(ctx),
 		c.unservedDomains(after),
 		c.packages(after),
+		c.departures(after),
 	)
 }
 

@@ -31,6 +31,7 @@ const (
 	UntriedDestination                // a new destination, the old one or the statistics didn't answer
 	MisdirectedPasswords              // clients would send their password for one registry to another
 	UnknownUse                        // the statistics didn't say whether a lost address is in use
+	LeftAutomation                    // a user who leaves has tokens or notifications, or has created those of an organization
 )
 
 // total returns a sentence that counts the effects of the kind.
@@ -59,7 +60,7 @@ type Effect struct {
 	Ended      *table.EndedAddress // may be nil
 	Exclusions []string            // IDs of the exclusions that Text names
 
-	needsConfirmation bool   // clients lose an address or a download, or a transfer changes figures
+	needsConfirmation bool   // clients lose an address or a download, a transfer changes figures, or automation is left
 	gist              string // Text without generated IDs, which differ on each attempt; empty if Text contains none
 
 	loser  any  // the package, collection or pixel that loses an address; may be nil

@@ -1,0 +1,161 @@
+package effects
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// maxNamed limits the tokens or notifications in one effect, which must fit into a header.
+const maxNamed = 20
+
+// Departure is a change after which a user has less access.
+type Departure struct {
+	User          *catalog.User
+	Before, After *catalog.View
+	Notifications *notify.Service // may be nil
+	Now           time.Time
+
+	// Owner is the organization that the user leaves, or the owner of Package. If it is empty, the user loses all access.
+	Owner   string
+	Package *catalog.Package // set if the user only loses a permission
+}
+
+// departures returns the effects of disabling or deleting users, and of removing them from organizations and packages.
+func (c Change) departures(after func() *catalog.View) (list List) {
+	for _, op := range c.Command.Ops {
+		d := Departure{Before: c.Before, Notifications: c.Notifications, Now: c.Command.Time}
+		if op.Login != nil && op.Login.Disabled {
+			d.User = c.Before.User(op.Login.ID)
+		}
+
+		if op.Delete != nil {
+			switch gone := c.Before.Object(op.Delete.Kind, op.Delete.ID).(type) {
+			case *catalog.User:
+				d.User = gone
+			case *catalog.Membership:
+				d.User, d.Owner = c.Before.User(gone.UserID), c.Before.OwnerName(gone.OrganizationID)
+			case *catalog.Permission:
+				d.User, d.Package = c.Before.User(gone.UserID), c.Before.Package(gone.PackageID)
+				d.Owner = d.Package.Owner
+			}
+		}
+
+		if d.User != nil {
+			d.After = after()
+			list = append(list, d.Effects()...)
+		}
+	}
+	return list
+}
+
+// Effects names the user's own tokens and notifications that stop, and those that the user created for organizations.
+func (d Departure) Effects() (list List) {
+	add := func(names []string, format string) {
+		if len(names) == 0 {
+			return
+		}
+		if more := len(names) - maxNamed; more > 0 {
+			names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
+		}
+		text := fmt.Sprintf(format, d.User.Name, strings.Join(names, ", "))
+		list = append(list, Effect{Kind: LeftAutomation, Text: text, needsConfirmation: true})
+	}
+
+	where := ""
+	if d.Package != nil {
+		where = " for this package"
+	} else if d.Owner != "" {
+		where = " for " + d.Owner // a DNS label, so it is safe in a format
+	}
+
+	add(d.stoppedTokens(), "these tokens of %s stop working"+where+": %s; give each job that is still needed a token of its organization")
+	add(d.stoppedNotifications(), "these notifications of %s stop: %s; replace each that is still needed with a notification of its organization")
+	add(d.createdTokens(), "these tokens keep working, but %s created them and may know their secrets: %s; replace them")
+	add(d.createdNotifications(), "these notifications continue, but %s created them: %s; check who gets their messages")
+	return list
+}
+
+func (d Departure) isExpired(t *catalog.Token) bool {
+	return !t.ExpiresAt.IsZero() && !d.Now.Before(t.ExpiresAt)
+}
+
+func (d Departure) stoppedTokens() (names []string) {
+	for t := range d.Before.TokensOf(d.User.ID) {
+		if !d.isExpired(t) && d.works(d.Before, t) && !d.works(d.After, t) {
+			names = append(names, fmt.Sprintf("%q", t.Name))
+		}
+	}
+	return names
+}
+
+// works reports whether one of the user's tokens has access to what the user leaves.
+func (d Departure) works(view *catalog.View, t *catalog.Token) bool {
+	user := view.User(t.UserID)
+	limit := view.Package(t.PackageID)
+	switch {
+	case user == nil || view.IsDisabled(user.ID) || view.Token(t.ID) == nil:
+		return false
+	case d.Owner == "":
+		return true
+	case limit != nil:
+		return d.concerns(limit.Owner, limit.ID) && view.MaySee(user, limit)
+	case d.Package != nil:
+		return view.MaySee(user, d.Package)
+	}
+	return user.Operator || view.Role(user.ID, d.Owner) != ""
+}
+
+// concerns reports whether the user leaves an owner's package. Nothing else is named, because the caller may not know of it.
+func (d Departure) concerns(owner, packageID string) bool {
+	return d.Owner == "" || d.Owner == owner && (d.Package == nil || d.Package.ID == packageID)
+}
+
+func (d Departure) stoppedNotifications() (names []string) {
+	for _, sub := range d.notificationsOf(d.User.ID) {
+		if sub.IsActive(d.Before) && !sub.IsActive(d.After) && d.concerns(sub.Owner(d.Before), sub.PackageID) {
+			names = append(names, sub.Describe(d.Before))
+		}
+	}
+	return names
+}
+
+// organizations returns the organizations that the user leaves. A user who loses all access may have created tokens in any.
+func (d Departure) organizations() []*catalog.Organization {
+	return slices.DeleteFunc(slices.Collect(d.After.Organizations()), func(org *catalog.Organization) bool {
+		return d.Package != nil || !d.concerns(org.Name, "")
+	})
+}
+
+func (d Departure) createdTokens() (names []string) {
+	for _, org := range d.organizations() {
+		for t := range d.After.TokensOfOrganization(org.ID) {
+			if t.CreatedBy == d.User.ID && !d.isExpired(t) {
+				names = append(names, fmt.Sprintf("%q of %s", t.Name, org.Name))
+			}
+		}
+	}
+	return names
+}
+
+func (d Departure) createdNotifications() (names []string) {
+	for _, org := range d.organizations() {
+		for _, sub := range d.notificationsOf(org.ID) {
+			if sub.CreatedBy == d.User.ID {
+				names = append(names, sub.Describe(d.Before))
+			}
+		}
+	}
+	return names
+}
+
+func (d Departure) notificationsOf(holderID string) []*notify.Subscription {
+	if d.Notifications == nil {
+		return nil
+	}
+	return d.Notifications.Of(holderID)
+}
