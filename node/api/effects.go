@@ -43,7 +43,7 @@ func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List
 
 	list := effects.Of(c.Context(), effects.Change{
 		Command: cmd, Caller: c.Caller, Before: before, Table: c.api.table(), Lookups: c.api.opts.Lookups, Orphans: c.orphanSearch,
-		Trial: c.trial, Refusable: refusable,
+		Trial: c.trial, Notifications: c.api.opts.Notifications, Refusable: refusable,
 	})
 
 	switch {
@@ -70,3 +70,9 @@ func (c *Call) orphans() *effects.OrphanSearch {
 
 // ids chooses the IDs of new packages and pixels.
 func (c *Call) ids() *catalog.IDs { return c.view.IDs().WithOrphans(c.orphans().Find) }
+
+// WarnOfReset names the tokens and notifications of organizations that a user has created, because a reset doesn't end them.
+func (c *Call) WarnOfReset(user *catalog.User) {
+	view := c.api.opts.Catalog.View()
+	c.WarnOf(effects.Departure{User: user, Before: view, After: view, Notifications: c.api.opts.Notifications, Now: c.api.opts.Now()}.Effects())
+}

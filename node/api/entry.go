@@ -51,6 +51,7 @@ func entriesOf[O any](a *API, kind catalog.Kind, of subject, name, parameter str
 
 	create := op(http.MethodPost, "Create")
 	create.subject, create.path, create.status = ofOwner, all, http.StatusCreated
+	create.createsPackage = kind == catalog.KindPackage
 	register(a, create, func(c *Call, in *struct{ Body EntryBody }) (*output[Entry], error) {
 		// Without its domain, the entry would describe an existing collection with the same pattern.
 		if keys := in.Body.Keys; kind == catalog.KindCollection && keys != nil && keys["public_domain"] == nil {

@@ -154,6 +154,10 @@ func fill(tb testing.TB, in access.Catalog) {
 	sub, err := json.Marshal(notify.Subscription{ID: "notification", UserID: "user-ann", OwnerID: "org-acme", Channel: notify.Webhook, Address: "https://hook.example/s3cret", Kinds: []notify.Kind{notify.OriginFailure, notify.DomainFailure, notify.WeeklySummary}, Confirmed: true})
 	require.NoError(tb, err)
 	ops = append(ops, catalog.Op{Secret: &catalog.Secret{ID: "notification", Name: "notifications-2/user-ann/notification", Sealed: sub}})
+
+	sub, err = json.Marshal(notify.Subscription{ID: "alerts", OrganizationID: "org-acme", OwnerID: "org-acme", Channel: notify.Webhook, Address: "https://team.example/s3cret", Confirmed: true})
+	require.NoError(tb, err)
+	ops = append(ops, catalog.Op{Secret: &catalog.Secret{ID: "alerts", Name: catalog.OrganizationNotifications + "org-acme/alerts", Sealed: sub}})
 	(&testEnv{tb: tb, catalog: in}).apply(ops...)
 }
 

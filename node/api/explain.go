@@ -108,7 +108,7 @@ func (c *Call) Explain(q routing.Question) (table.Explanation, *DownloadVerdict,
 		ctx, cancel := context.WithTimeout(c.Context(), time.Second)
 		defer cancel()
 
-		known, _ := opts.Problems(ctx, problems.Scope{User: c.Caller.User, PackageID: e.Package.ID, Cluster: true}, problems.Fresh) // a part helps too
+		known, _ := opts.Problems(ctx, c.visibleProblems(problems.Scope{PackageID: e.Package.ID, Cluster: true}), problems.Fresh) // a part helps too
 		verdict, _ = known.Amend(verdict, e.Host)
 	}
 	return e, new(DownloadVerdict(verdict)), nil

@@ -60,7 +60,7 @@ func (a *API) healths() {
 		summary: "Get the problems of an owner, and the state of its domains and origins",
 	}, func(c *Call, in *HealthQuery) (*output[Health], error) {
 		out := a.health(c.view, c.view.DomainsOf(c.owner), c.view.PackagesOf(c.owner), c.view.CollectionsOf(c.owner), in.Problems)
-		c.addProblems(&out, problems.Scope{User: c.Caller.User, Owner: c.owner})
+		c.addProblems(&out, c.visibleProblems(problems.Scope{Owner: c.owner}))
 		return &output[Health]{Body: out}, nil
 	})
 	register(a, operation{
@@ -78,6 +78,15 @@ func (a *API) healths() {
 		}
 		return &output[Health]{Body: out}, nil
 	})
+}
+
+// visibleProblems limits a scope to what the caller may see. A scope without a user would otherwise be an operator's.
+func (c *Call) visibleProblems(scope problems.Scope) problems.Scope {
+	scope.User = c.Caller.User
+	if org := c.Caller.Organization; org != nil {
+		scope.Owner, scope.Public = org.Name, true
+	}
+	return scope
 }
 
 // checksTimeout is how long a request waits for the checks.

@@ -42,16 +42,54 @@ var limitedTokensMay = strings.Fields(`
 	getPublicCounts createPublicCount deletePublicCount
 `)
 
+// organizationTokensMay is like [limitedTokensMay], for a token of acme that isn't limited to a package.
+var organizationTokensMay = strings.Fields(`
+	getCaller search explainOwn previewRequests getHealth getUserInformation
+	getOrganizations getOrganization getOrganizationMembers getOrganizationMember getOrganizationNotes getOrganizationNote
+	getPackages getPackagesOverview getPackageByName getPackageById createPackage updatePackage deletePackage
+	getPackageEntry createPackageEntry updatePackageEntry getPixelEntry getCollectionEntry
+	getPackageDomains getPackageDomain getPackageInvitations getDomains getDomain checkDomain
+	getPackageRoutes getPackageRoute createPackageRoute updatePackageRoute deletePackageRoute
+	getPackageNotes getPackageNote createPackageNote updatePackageNote deletePackageNote
+	getReleases withdrawVersion refreshReleases getPublicCounts createPublicCount deletePublicCount
+	getTrackingPixels getPackageTrackingPixels getTrackingPixel getCollections getCollection
+	getSegments getShares getExclusions getExclusion getErasures
+	getReportTotals getReportSeries getReportTop getReportBreakdown getReportCoverage getReportInstallations
+	getReportSummary getReportCompanies getReportReleases getReportVariables getReportValues
+`)
+
+// organizationToken creates a token of an organization, and returns its secret. packageID may be empty.
+func (env *testEnv) organizationToken(organization, packageID string) string {
+	const secret = "tgt_organization"
+	env.apply(catalog.Op{Token: &catalog.Token{
+		ID: "ci", OrganizationID: env.catalog.View().OwnerID(organization), Name: "ci", Hash: access.Hash(secret), PackageID: packageID,
+		Scopes: []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite, catalog.ScopeExport, catalog.ScopeSQL},
+	}})
+	return secret
+}
+
 func TestALimitedTokenUsesOnlyTheListedOperations(t *testing.T) {
 	for _, op := range newTestEnv(t).api.operations {
-		t.Run(op.id, func(t *testing.T) {
-			env, right := newTestEnv(t), rights[op.id]
-			token := env.limitedToken(packageIn(&op, right.path))
+		right := rights[op.id]
+		try := func(name string, may bool, create func(*testEnv) string) {
+			t.Run(op.id+" with "+name, func(t *testing.T) {
+				env := newTestEnv(t)
 
-			got := env.do(token, op.method, strings.Replace(right.path, "/users/ann", "/users/root", 1), right.body)
+				got := env.do(create(env), op.method, strings.Replace(right.path, "/users/ann", "/users/root", 1), right.body)
 
-			assert.Equal(t, slices.Contains(limitedTokensMay, op.id), got.Code < http.StatusBadRequest, "%d %.300s", got.Code, got.Body)
-		})
+				assert.Equal(t, may, got.Code < http.StatusBadRequest, "%d %.300s", got.Code, got.Body)
+				assert.Less(t, got.Code, http.StatusInternalServerError, "status")
+			})
+		}
+
+		id := packageIn(&op, right.path)
+		try("a user's token for a package", slices.Contains(limitedTokensMay, op.id), func(env *testEnv) string { return env.limitedToken(id) })
+		try("an organization's token", slices.Contains(organizationTokensMay, op.id), func(env *testEnv) string { return env.organizationToken("acme", "") })
+
+		if !strings.Contains(right.path, "/joe/") { // an organization has no token for a user's package
+			may := slices.Contains(limitedTokensMay, op.id) && op.subject != ofUser
+			try("an organization's token for a package", may, func(env *testEnv) string { return env.organizationToken("acme", id) })
+		}
 	}
 }
 
@@ -59,10 +97,12 @@ func TestALimitedTokenChangesNothingOfOtherPackages(t *testing.T) {
 	for _, op := range newTestEnv(t).api.operations {
 		t.Run(op.id, func(t *testing.T) {
 			env, right := newTestEnv(t), rights[op.id]
-			token := env.limitedToken("hackage") // no request of the table is about it
+			tokens := []string{env.limitedToken("hackage"), env.organizationToken("globex", "")} // no request of the table is about these
 			before := env.catalog.View().Version()
 
-			env.do(token, op.method, right.path, right.body)
+			for _, token := range tokens {
+				env.do(token, op.method, right.path, right.body)
+			}
 
 			assert.Equal(t, before, env.catalog.View().Version())
 		})

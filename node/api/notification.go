@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,7 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Notification is a user's subscription to messages.
+// Notification is a user's or an organization's subscription to messages.
 type Notification struct {
 	ID        string         `json:"id"`
 	About     string         `json:"about" doc:"Name of the package, segment or owner. Empty: it no longer exists, or you can't see it any more"`
@@ -23,6 +24,8 @@ type Notification struct {
 	Problem   string         `json:"problem,omitempty" doc:"Why the last message was not delivered"`
 	Dropped   string         `json:"dropped,omitempty" doc:"Which message the recipient has refused in the last week, although it accepted a later one"`
 	CreatedAt Time           `json:"created_at"`
+
+	CreatedBy string `json:"created_by,omitempty" doc:"Who created an organization's notification. Absent: a command on a node, or a deleted user"`
 
 	SigningKey string `json:"signing_key,omitempty" doc:"Only in the response to its creation: key to check the signatures of a webhook (Standard Webhooks)"`
 }
@@ -41,24 +44,40 @@ func (a *API) notifications() {
 	if a.opts.Notifications == nil {
 		return
 	}
-	const tag, path = "Notifications", "/v1/users/{username}/notifications"
+	a.notificationsOf(operation{subject: ofUser, path: "/v1/users/{username}/notifications"}, "", "the user")
+	a.notificationsOf(operation{subject: ofOrganization, need: catalog.RoleAdmin, path: "/v1/organizations/{organization_name}/notifications"}, "Organization", "the organization")
+}
+
+// holderID returns the ID of the organization or user whose notifications the path names.
+func (c *Call) holderID() string { return c.view.OwnerID(c.owner) }
+
+// notificationsOf mounts the operations for the notifications of users or organizations, below the path of base. The operations' IDs
+// contain infix, and their summaries the holder.
+func (a *API) notificationsOf(base operation, infix, holder string) {
+	op := func(method, path, id, summary string) operation {
+		op := base
+		op.method, op.path, op.id, op.summary = method, base.path+path, fmt.Sprintf(id, infix), fmt.Sprintf(summary, holder)
+		op.tag, op.ours = "Notifications", true
+		return op
+	}
 	show := func(sub *notify.Subscription) Notification {
 		return Notification{
 			ID: sub.ID, About: a.opts.Notifications.About(sub), PackageID: sub.PackageID, SegmentID: sub.SegmentID, Kinds: sub.Kinds,
 			Channel: sub.Channel, Recipient: sub.Recipient(), Confirmed: sub.Confirmed, Problem: sub.Problem, CreatedAt: Time(sub.CreatedAt),
-			Dropped: a.opts.Notifications.Dropped(sub),
+			Dropped: a.opts.Notifications.Dropped(sub), CreatedBy: a.opts.Catalog.View().OwnerName(sub.CreatedBy),
 		}
 	}
-	register(a, operation{method: http.MethodGet, subject: ofUser, path: path, id: "getNotifications", summary: "List the caller's notifications", tag: tag, ours: true},
+
+	register(a, op(http.MethodGet, "", "get%sNotifications", "List the notifications of %s"),
 		func(c *Call, in *Paging) (*output[listOf[Notification]], error) {
-			page, next := pageOf(slices.Values(a.opts.Notifications.Of(c.user.ID)), func(sub *notify.Subscription) string { return sub.ID }, *in)
+			page, next := pageOf(slices.Values(a.opts.Notifications.Of(c.holderID())), func(sub *notify.Subscription) string { return sub.ID }, *in)
 			return listed(c, page, next, show), nil
 		})
-	register(a, operation{
-		method: http.MethodPost, subject: ofUser, path: path, id: "createNotification", tag: tag, ours: true, status: http.StatusCreated,
-		summary: "Send messages about a package, a saved filter or an owner to an e-mail address or webhook. An e-mail address first gets a link to confirm it",
-		codes:   []string{"invalid-notification", "not-delivered"}, statuses: []int{http.StatusTooManyRequests},
-	}, func(c *Call, in *struct{ Body NewNotification }) (*output[Notification], error) {
+
+	creation := op(http.MethodPost, "", "create%sNotification",
+		"Create a notification of %s: messages about a package, a saved filter or an owner. An e-mail address first gets a link to confirm it")
+	creation.status, creation.codes, creation.statuses = http.StatusCreated, []string{"invalid-notification", "not-delivered"}, []int{http.StatusTooManyRequests}
+	register(a, creation, func(c *Call, in *struct{ Body NewNotification }) (*output[Notification], error) {
 		sub, err := c.subscription(&in.Body)
 		if err == nil {
 			err = a.opts.Notifications.Subscribe(c.Context(), c.Actor(), sub)
@@ -73,26 +92,32 @@ func (a *API) notifications() {
 		made.SigningKey = sub.SigningKey
 		return &output[Notification]{Body: made}, nil
 	})
-	register(a, operation{
-		method: http.MethodPost, subject: ofUser, path: path + "/{notification_id}/test", id: "testNotification", tag: tag, ours: true, status: http.StatusNoContent,
-		summary: "Send a test message, or the link to confirm an e-mail address again",
-		codes:   []string{"not-delivered"}, statuses: []int{http.StatusTooManyRequests},
-	}, func(c *Call, _ *none) (*none, error) {
-		return nil, notificationError(a.opts.Notifications.Test(c.Context(), c.Actor(), c.user.ID, c.PathValue("notification_id")))
+
+	test := op(http.MethodPost, "/{notification_id}/test", "test%sNotification", "Test a notification of %s, or send the link to confirm its e-mail address again")
+	test.status, test.codes, test.statuses = http.StatusNoContent, []string{"not-delivered"}, []int{http.StatusTooManyRequests}
+	register(a, test, func(c *Call, _ *none) (*none, error) {
+		return nil, notificationError(a.opts.Notifications.Test(c.Context(), c.Actor(), c.holderID(), c.PathValue("notification_id")))
 	})
-	register(a, operation{method: http.MethodDelete, subject: ofUser, path: path + "/{notification_id}", id: "deleteNotification", summary: "Delete a notification", tag: tag, ours: true},
+
+	register(a, op(http.MethodDelete, "/{notification_id}", "delete%sNotification", "Delete a notification of %s"),
 		func(c *Call, _ *none) (*none, error) {
 			id := c.PathValue("notification_id")
-			if _, err := a.opts.Notifications.Get(c.user.ID, id); err != nil {
+			if _, err := a.opts.Notifications.Get(c.holderID(), id); err != nil {
 				return nil, notificationError(err)
 			}
-			return nil, a.opts.Notifications.Unsubscribe(c.Context(), c.Actor(), c.user.ID, id)
+			return nil, a.opts.Notifications.Unsubscribe(c.Context(), c.Actor(), c.holderID(), id)
 		})
 }
 
 // subscription returns the subscription that a request describes.
 func (c *Call) subscription(b *NewNotification) (*notify.Subscription, error) {
-	sub := &notify.Subscription{UserID: c.user.ID, PackageID: b.PackageID, SegmentID: b.SegmentID, Kinds: b.Kinds, Channel: b.Channel, Address: b.Address}
+	sub := &notify.Subscription{PackageID: b.PackageID, SegmentID: b.SegmentID, Kinds: b.Kinds, Channel: b.Channel, Address: b.Address}
+	if c.organization == nil {
+		sub.UserID = c.user.ID
+	} else {
+		sub.BelongTo(c.organization, c.Caller.User)
+	}
+
 	subjects := 0
 	for _, s := range []string{b.Owner, b.PackageID, b.SegmentID} {
 		if s != "" {

@@ -58,6 +58,9 @@ type operation struct {
 	// packageAdmins also admits admins of some packages of the owner. The operation checks what they may do.
 	packageAdmins bool
 
+	// createsPackage also admits an organization's token; see [access.Identity.ManagesPackages].
+	createsPackage bool
+
 	// limitedTokens admits tokens of one package, although the subject is [nobody] or [ofUser]. The operation must then
 	// ask [access.Identity] for the caller's rights, and not the user's memberships.
 	limitedTokens bool
@@ -325,7 +328,7 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 		}
 		c.owner = c.user.Name
 		c.role = id.Role(c.view, c.owner)
-		if id.Limited() && id.User.ID == c.user.ID {
+		if id.Limited() && id.User != nil && id.User.ID == c.user.ID {
 			c.role = catalog.RoleOwner // only for the operations with limitedTokens
 		}
 		seen = c.role != ""
@@ -348,13 +351,16 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 		}
 	}
 
-	asPackageAdmin := op.packageAdmins && c.administersSome()
+	asPackageAdmin := op.packageAdmins && c.administersSome() || op.createsPackage && id.ManagesPackages(c.view, c.owner)
 	switch {
 	case !seen && !asPackageAdmin:
 		return c, notFound()
 	case !id.May(scope):
 		return c, &Error{Status: http.StatusForbidden, Title: "missing token scope", Code: "token-lacks-scope", Message: "this operation requires a token with the scope " + string(scope)}
 	case op.need != "" && !c.role.Includes(op.need) && !op.partial && !asPackageAdmin:
+		if id.Organization != nil {
+			return c, forbidden("this token belongs to an organization, and can't use this operation; use an admin's own token")
+		}
 		return c, &Error{Status: http.StatusForbidden, Code: string(catalog.CodeForbidden), Message: "this operation requires the role " + string(op.need) + "; yours is " + string(c.role)}
 	case c.mayChange() && !op.dryRun:
 		return c, RefuseDryRun(r)

@@ -164,7 +164,7 @@ func (a *API) packages() {
 			hosts := c.showDomains(p)
 			return OverviewPackage{Package: showPackage(c, p), Domains: hosts, Addresses: firstAddresses(hosts, p)}
 		})
-	create(a, packages, operation{subject: ofOwner, path: path, id: "createPackage", summary: "Create a package", tag: tag, codes: createCodes}, newPackage)
+	create(a, packages, operation{subject: ofOwner, createsPackage: true, path: path, id: "createPackage", summary: "Create a package", tag: tag, codes: createCodes}, newPackage)
 	register(a, operation{
 		method: http.MethodGet, subject: ofOwner, partial: true, path: path + "/{package_type}/{package_name}", id: "getPackageByName", summary: "Get a package by its type and name", tag: tag,
 	}, func(c *Call, _ *none) (*output[Package], error) {

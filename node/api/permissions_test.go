@@ -117,6 +117,13 @@ var rights = map[string]struct {
 	"getPackageTokens":   {admins, catalog.ScopeRead, "/v1/owners/acme/tokens", ""},
 	"deletePackageToken": {admins, catalog.ScopeWrite, "/v1/owners/acme/tokens/nightly", ""},
 
+	"createOrganizationToken": {admins, catalog.ScopeWrite, "/v1/organizations/acme/tokens", `{"name":"ci","scopes":["write"]}`},
+
+	"getOrganizationNotifications":   {admins, catalog.ScopeRead, "/v1/organizations/acme/notifications", ""},
+	"createOrganizationNotification": {admins, catalog.ScopeWrite, "/v1/organizations/acme/notifications", `{"package_id":"file","channel":"slack","address":"https://chat.example/s3cret"}`},
+	"testOrganizationNotification":   {admins, catalog.ScopeWrite, "/v1/organizations/acme/notifications/alerts/test", ""},
+	"deleteOrganizationNotification": {admins, catalog.ScopeWrite, "/v1/organizations/acme/notifications/alerts", ""},
+
 	"getNotifications":   {themself, catalog.ScopeRead, "/v1/users/ann/notifications", ""},
 	"createNotification": {themself, catalog.ScopeWrite, "/v1/users/ann/notifications", `{"package_id":"file","channel":"slack","address":"https://chat.example/s3cret"}`},
 	"testNotification":   {themself, catalog.ScopeWrite, "/v1/users/ann/notifications/notification/test", ""},

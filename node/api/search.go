@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -92,7 +91,7 @@ func visible[O any](c *Call, owner string, all func() iter.Seq[O], of func(owner
 		return all()
 	}
 	return func(yield func(O) bool) {
-		for _, name := range append([]string{c.Caller.User.Name}, access.Organizations(c.view, c.Caller.User, catalog.RoleMember)...) {
+		for _, name := range c.Caller.OwnOwners(c.view) {
 			for o := range of(name) {
 				if !yield(o) {
 					return

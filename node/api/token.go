@@ -10,24 +10,30 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// Token is an API token of a user.
+// Token is an API token of a user or an organization.
 type Token struct {
 	ID        string          `json:"id"`
 	Name      string          `json:"name"`
-	User      string          `json:"user"`
+	User      string          `json:"user" doc:"Empty if the token belongs to an organization"`
 	Scopes    []catalog.Scope `json:"scopes" nullable:"false"`
 	Secret    string          `json:"secret,omitempty" doc:"The token itself. Returned only when it is created"`
 	CreatedAt Time            `json:"created_at"`
 	ExpiresAt *Time           `json:"expires_at,omitempty" doc:"Absent: the token never expires"`
 	LastUsed  *Time           `json:"last_used_at,omitempty" doc:"Accurate to the hour. Absent: never used"`
-	PackageID string          `json:"package_id,omitempty" doc:"The package to which the token is limited. Absent: it has all rights of its user"`
+	PackageID string          `json:"package_id,omitempty" doc:"The package to which the token is limited. Absent: it has all rights of its user, or works for all packages of its organization"`
 	Package   string          `json:"package,omitempty" doc:"That package as OWNER/NAME"`
+
+	Organization string `json:"organization,omitempty" doc:"The organization to which the token belongs"`
+	CreatedBy    string `json:"created_by,omitempty" doc:"Who created an organization's token. Absent: a command on a node, or a deleted user"`
 }
 
 func showToken(c *Call, t *catalog.Token) Token {
 	out := Token{ID: t.ID, Name: t.Name, Scopes: t.Scopes, CreatedAt: Time(t.CreatedAt), PackageID: t.PackageID}
 	if user := c.view.User(t.UserID); user != nil {
 		out.User = user.Name
+	}
+	if t.OrganizationID != "" {
+		out.Organization, out.CreatedBy = c.view.HolderName(t), c.view.OwnerName(t.CreatedBy)
 	}
 	if p := c.view.Package(t.PackageID); p != nil && c.Caller.PackageRole(c.view, p) != "" {
 		out.Package = p.Owner + "/" + p.Name
@@ -64,7 +70,7 @@ func (a *API) tokens() {
 
 	list(a, tokens, op(path, "getTokens", "List the caller's tokens, without their secrets"), (*Call).visibleTokens)
 	createSecret(a, tokens, op(path, "createToken", "Create a token. If the request uses a token, the new one can't have more scopes, a later expiry or other packages"),
-		"tgt_", newToken, func(t *Token, secret string) { t.Secret = secret })
+		"tgt_", newToken, revealToken)
 
 	revoke := op(path+"/{token_id}", "deleteToken", "Revoke a token")
 	revoke.check = func(c *Call) error {
@@ -75,8 +81,10 @@ func (a *API) tokens() {
 	}
 	remove(a, tokens, revoke)
 
-	a.packageTokens(tag)
+	a.ownerTokens(tag)
 }
+
+func revealToken(t *Token, secret string) { t.Secret = secret }
 
 // seesToken reports whether the caller may know of one of the user's tokens. A token of one package only sees others of that package.
 func (c *Call) seesToken(t *catalog.Token) bool {
@@ -108,7 +116,13 @@ func newToken(c *Call, id, hash string, b *struct {
 			return nil, forbidden("your own token doesn't have the scope " + string(s) + ", so the new one can't have it either")
 		}
 	}
-	t := &catalog.Token{ID: id, UserID: c.user.ID, Name: b.Name, Hash: hash, Scopes: b.Scopes, PackageID: b.PackageID}
+
+	t := &catalog.Token{ID: id, Name: b.Name, Hash: hash, Scopes: b.Scopes, PackageID: b.PackageID}
+	if c.organization != nil {
+		t.OrganizationID = c.organization.ID
+	} else {
+		t.UserID = c.user.ID
+	}
 	if b.ExpiresAt != nil {
 		if !b.ExpiresAt.After(c.api.opts.Now()) {
 			return nil, invalid(catalog.CodeTimeInvalid, "expires_at", "must be in the future")

@@ -17,9 +17,9 @@ func (c *Call) administers(packageID string) bool {
 	return p != nil && p.Owner == c.owner && c.Caller.PackageRole(c.view, p).Includes(catalog.RoleAdmin)
 }
 
-// administersSome reports whether the caller has the permission admin for a package of the owner.
+// administersSome reports whether the caller is an admin of a package of the owner.
 func (c *Call) administersSome() bool {
-	return slices.ContainsFunc(c.Caller.SharedPackages(c.view, c.owner), c.administers)
+	return c.Caller.ManagesPackages(c.view, c.owner) || slices.ContainsFunc(c.Caller.SharedPackages(c.view, c.owner), c.administers)
 }
 
 // mayChangeExclusion reports whether the caller may create or delete an exclusion of the owner.

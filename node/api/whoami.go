@@ -9,7 +9,7 @@ import (
 
 // Caller is the sender of a request.
 type Caller struct {
-	User          string                   `json:"user,omitempty" doc:"Absent on a node's socket"`
+	User          string                   `json:"user,omitempty" doc:"Absent on a node's socket, and for an organization's token"`
 	Operator      bool                     `json:"operator"`
 	Organizations []OrganizationMembership `json:"organizations" nullable:"false"`
 	GuestOf       []string                 `json:"guest_of,omitempty" doc:"Owners who have shared packages with the user, or the owner of the package to which the token is limited"`

@@ -36,7 +36,7 @@ func (c *remote) namedCaller(ctx context.Context) *api.Caller {
 	}
 
 	caller, err := c.caller(ctx)
-	if err != nil || caller.User == "" {
+	if err != nil || caller.User == "" && caller.Token == nil {
 		return nil
 	}
 	return &caller
@@ -55,7 +55,7 @@ func (c *remote) ownerOrDefault(ctx context.Context, named, syntax string) (stri
 	return defaultOwner(caller, "name an organization with `"+syntax+"`")
 }
 
-// defaultOwner returns the owner to use if a command names none: the owner of a limited token's package, or else the caller's
+// defaultOwner returns the owner to use if a command names none: the owner of a limited token's package, a token's organization, or else the caller's
 // only organization. Without a membership, an operator gets the gateway's only organization or a usage error, and any other user gets their own name. A member of several
 // organizations gets a usage error that begins with prompt and lists the organizations.
 func defaultOwner(caller *api.Caller, prompt string) (string, error) {
@@ -63,6 +63,8 @@ func defaultOwner(caller *api.Caller, prompt string) (string, error) {
 	switch {
 	case caller.Token != nil && caller.Token.Package != "":
 		return splitOwner(caller.Token.Package)[0], nil
+	case caller.Token != nil && caller.Token.Organization != "":
+		return caller.Token.Organization, nil
 	case len(names) == 1:
 		return names[0], nil
 	case len(names) > 1:

@@ -71,13 +71,21 @@ func (c *loginCommand) Run(ctx context.Context, env *environment) error {
 	return err
 }
 
-// user checks the token, and returns the name of its user.
+// user checks the token, and returns the name of its user or organization.
 func (c *remote) user(ctx context.Context) (string, error) {
 	caller, err := c.caller(ctx)
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Code == "token-lacks-scope" {
 		return "", errors.New("a login needs a token with the scope read; create one that has it, or use this one in TALLYGATE_TOKEN")
 	}
-	return caller.User, err
+	return callerName(caller), err
+}
+
+// callerName returns the name of the caller's user, or of the organization to which its token belongs.
+func callerName(caller api.Caller) string {
+	if caller.Token != nil && caller.Token.Organization != "" {
+		return caller.Token.Organization
+	}
+	return caller.User
 }
 
 func (c *remote) caller(ctx context.Context) (caller api.Caller, err error) {
@@ -88,7 +96,7 @@ func (c *remote) caller(ctx context.Context) (caller api.Caller, err error) {
 // ownersOf returns the names of a caller's organizations, and then the caller's own.
 func ownersOf(caller api.Caller) []string {
 	names := slicesx.Map(caller.Organizations, func(m api.OrganizationMembership) string { return m.OrganizationName })
-	return append(names, caller.User)
+	return append(names, callerName(caller))
 }
 
 // beforeLogin returns a warning if a variable or a node takes precedence over stored logins, or "".
@@ -212,6 +220,9 @@ func (c *whoamiCommand) Run(ctx context.Context, env *environment) error {
 
 func (who *identity) rows() [][2]string {
 	user := cmp.Or(who.User, "anyone who can open the socket")
+	if t := who.Token; t != nil && t.Organization != "" {
+		user = "none; the token belongs to the organization " + t.Organization
+	}
 	if who.Operator {
 		user += " (operator)"
 	}

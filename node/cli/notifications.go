@@ -12,10 +12,12 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 )
 
-// subscriber is the user whose notifications a command manages.
+// subscriber is the user or organization whose notifications a command manages.
 type subscriber struct {
 	remote
-	User string `env:"-" help:"User who has the notifications. Default: you; for operators without a login, the user operator." placeholder:"USER"`
+	User string `env:"-" xor:"holder" help:"User who has the notifications. Default: you; for operators without a login, the user operator." placeholder:"USER"`
+
+	Organization *string `env:"-" xor:"holder" help:"Organization that has the notifications, instead of a user. They continue when their creator leaves." placeholder:"ORGANIZATION"`
 }
 
 // user returns the name in --user, or its default.
@@ -24,12 +26,15 @@ func (s *subscriber) user(ctx context.Context) string {
 		return name
 	}
 	if caller := s.nonOperator(ctx); caller != nil {
-		return caller.User
+		return callerName(*caller)
 	}
 	return "operator"
 }
 
 func (s *subscriber) path(ctx context.Context, more string) string {
+	if s.Organization != nil {
+		return "/v1/organizations/" + url.PathEscape(*s.Organization) + "/notifications" + more
+	}
 	return "/v1/users/" + url.PathEscape(s.user(ctx)) + "/notifications" + more
 }
 
@@ -54,9 +59,9 @@ func (c *notificationsListCommand) Run(ctx context.Context, env *environment) er
 
 type notificationsCreateCommand struct {
 	subscriber
-	Owner        string         `env:"-" xor:"about" required:"" help:"Send messages about all packages of this organization or user." placeholder:"OWNER"`
-	Package      string         `env:"-" xor:"about" required:"" help:"Send messages about this package: OWNER/NAME, OWNER/TYPE/NAME or its ID." placeholder:"PACKAGE"`
-	Segment      string         `env:"-" xor:"about" required:"" help:"Send messages about the segment (saved filter) with this ID." placeholder:"ID"`
+	Owner        string         `env:"-" xor:"about" help:"Send messages about all packages of this organization or user. Default: the one in --organization." placeholder:"OWNER"`
+	Package      string         `env:"-" xor:"about" help:"Send messages about this package: OWNER/NAME, OWNER/TYPE/NAME or its ID." placeholder:"PACKAGE"`
+	Segment      string         `env:"-" xor:"about" help:"Send messages about the segment (saved filter) with this ID." placeholder:"ID"`
 	Kinds        []notify.Kind  `env:"-" help:"Kinds of messages: origin-failure, domain-failure, cluster-problem (for operators), unusual-downloads, new-company, weekly-summary, monthly-summary. Default: all that apply, except new-company and monthly-summary." placeholder:"KIND"`
 	Channel      notify.Channel `env:"-" default:"email" enum:"email,slack,discord,teams,webhook" help:"Where to send the messages: email, slack, discord, teams or webhook (JSON)."`
 	Email        string         `env:"-" help:"E-mail address of the recipient, who first gets a link to confirm it." placeholder:"ADDRESS"`
@@ -65,7 +70,13 @@ type notificationsCreateCommand struct {
 
 func (c *notificationsCreateCommand) Run(ctx context.Context, env *environment) error {
 	in := api.NewNotification{Owner: c.Owner, PackageID: c.Package, SegmentID: c.Segment, Kinds: c.Kinds, Channel: c.Channel, Address: c.Email}
+	if c.Organization != nil && c.Owner+c.Package+c.Segment == "" {
+		in.Owner = *c.Organization
+	}
+
 	switch {
+	case in.Owner+in.PackageID+in.SegmentID == "":
+		return usage("say what the messages are about with --owner, --package or --segment")
 	case c.Channel == notify.Email && (c.Email == "" || c.WebhookStdin):
 		return usage("use --email ADDRESS, or --channel slack --webhook-stdin < FILE for a webhook")
 	case c.Channel != notify.Email && (c.Email != "" || !c.WebhookStdin):

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,10 +20,12 @@ import (
 type tokenCreateCommand struct {
 	remote
 	Name    string          `arg:"" help:"Name of the token, such as the program that uses it."`
-	User    string          `env:"-" help:"User whose permissions the token has. Default: you; with the scope cluster or on a node, the user operator." placeholder:"USER"`
+	User    string          `env:"-" xor:"holder" help:"User whose permissions the token has. Default: you; with the scope cluster or on a node, the user operator." placeholder:"USER"`
 	Scopes  []catalog.Scope `env:"-" help:"Scopes of the token: read, write, export, sql, cluster. Commands that change objects need both read and write. Default: all that you have, except cluster." placeholder:"SCOPE"`
 	Expires string          `env:"-" help:"Time until the token expires, such as 90d or 12h. Default: when your own token expires; with the scope cluster or on a node, never." placeholder:"DURATION"`
 	Package *string         `env:"-" help:"Limit the token to one package, such as acme/rocket. It then can't grant access, delete the package or change its addresses." placeholder:"OWNER/NAME"`
+
+	Organization *string `env:"-" xor:"holder" help:"Organization to which the token belongs, so that it keeps working when you leave. It can read, and change the organization's packages." placeholder:"ORGANIZATION"`
 }
 
 func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
@@ -44,6 +47,9 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 
 	var body any = in
 	caller := c.withoutClusterScope(ctx)
+	if caller != nil && caller.User == "" {
+		return errors.New("a token of an organization can't create tokens; use an admin's own token")
+	}
 	if caller != nil {
 		if c.User != "" && c.User != caller.User {
 			return errors.New("only an operator's token with the scope cluster can create tokens for other users; leave out --user")
@@ -51,8 +57,22 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 		body = ownTokenBody(in, cmp.Or(caller.Token, new(api.Token)))
 	}
 
+	path := tokensPath(caller)
+	if c.Organization != nil {
+		if *c.Organization == "" {
+			return usage("--organization must not be empty")
+		}
+
+		path = "/v1/organizations/" + url.PathEscape(*c.Organization) + "/tokens"
+		current := &api.Token{Scopes: []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite, catalog.ScopeExport, catalog.ScopeSQL}}
+		if named := c.namedCaller(ctx); named != nil && named.Token != nil {
+			current = named.Token
+		}
+		body = ownTokenBody(in, current)
+	}
+
 	var made wire.Token
-	if err := c.ask(ctx, "POST", tokensPath(caller), nil, body, &made); err != nil {
+	if err := c.ask(ctx, "POST", path, nil, body, &made); err != nil {
 		return err
 	}
 
@@ -89,8 +109,13 @@ func describeToken(made wire.Token, packageName *string) string {
 		expires = made.ExpiresAt.Local().Format("2 Jan 2006 15:04 MST")
 	}
 
-	return fmt.Sprintf("created token %q\n  user     %s\n  scopes   %s\n  package  %s\n  expires  %s\n",
-		made.Name, made.User, strings.Join(slicesx.Strings(made.Scopes), ", "), limit, expires)
+	holder := "user     " + made.User
+	if made.Organization != "" {
+		holder = "owner    " + made.Organization + " (organization)"
+	}
+
+	return fmt.Sprintf("created token %q\n  %s\n  scopes   %s\n  package  %s\n  expires  %s\n",
+		made.Name, holder, strings.Join(slicesx.Strings(made.Scopes), ", "), limit, expires)
 }
 
 // ownTokenBody returns the request for another token of the caller. Its defaults are the most that the current token allows.

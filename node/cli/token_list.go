@@ -19,10 +19,11 @@ import (
 type tokenListCommand struct {
 	remote
 	output
+	Organization string `env:"-" help:"List only the tokens that belong to this organization." placeholder:"ORGANIZATION"`
 }
 
 func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
-	tokens, err := c.tokensFor(ctx, c.nonOperator(ctx))
+	tokens, err := c.tokens(ctx)
 	if err != nil {
 		return err
 	}
@@ -34,17 +35,34 @@ func (c *tokenListCommand) Run(ctx context.Context, env *environment) error {
 		return timeCell{t, t.Local().Format(time.DateTime)}
 	}
 	return list(c.output, env.stdout, tokens, "ID,NAME,USER,SCOPES,LAST USED,EXPIRES,PACKAGE", func(t wire.KnownToken) []any {
-		return []any{t.ID, t.Name, t.User, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt), cmp.Or(t.Package, t.PackageID, "all")}
+		holder := t.User
+		if t.Organization != "" {
+			holder = t.Organization + " (organization)"
+		}
+		return []any{t.ID, t.Name, holder, strings.Join(slicesx.Strings(t.Scopes), ","), when(t.LastUsed), when(t.ExpiresAt), cmp.Or(t.Package, t.PackageID, "all")}
 	})
 }
 
-// tokensFor returns a caller's own tokens, and those of others for the packages that the caller's owners have. For nil, it returns
-// the tokens of all users.
+func (c *tokenListCommand) tokens(ctx context.Context) ([]wire.KnownToken, error) {
+	if c.Organization == "" {
+		return c.tokensFor(ctx, c.nonOperator(ctx))
+	}
+
+	tokens, err := c.listTokens(ctx, ownerTokensPath(c.Organization))
+	return slices.DeleteFunc(tokens, func(t wire.KnownToken) bool { return t.Organization == "" }), err
+}
+
+// tokensFor returns a caller's own tokens, and those that it controls as an admin: the tokens of its organizations, and those of
+// others for its owners' packages. For nil, it returns all tokens.
 func (c *remote) tokensFor(ctx context.Context, caller *api.Caller) ([]wire.KnownToken, error) {
 	if caller == nil {
 		var answer struct{ Tokens []wire.KnownToken }
 		err := c.ask(ctx, "GET", tokensPath(nil), nil, nil, &answer)
 		return answer.Tokens, err
+	}
+
+	if caller.User == "" {
+		return nil, errors.New("a token of an organization can't list or delete tokens; use an admin's own token")
 	}
 
 	tokens, err := c.listTokens(ctx, tokensPath(caller))
@@ -56,7 +74,7 @@ func (c *remote) tokensFor(ctx context.Context, caller *api.Caller) ([]wire.Know
 	}
 
 	for _, owner := range administeredOwners(caller) {
-		limited, err := c.listTokens(ctx, packageTokensPath(owner))
+		limited, err := c.listTokens(ctx, ownerTokensPath(owner))
 		if err != nil && !errors.Is(err, errOtherVersion) { // 0.9.0 lacks the operation
 			return nil, err
 		}
@@ -100,7 +118,7 @@ func tokensPath(caller *api.Caller) string {
 	return "/v1/users/" + url.PathEscape(caller.User) + "/tokens"
 }
 
-func packageTokensPath(owner string) string { return "/v1/owners/" + url.PathEscape(owner) + "/tokens" }
+func ownerTokensPath(owner string) string { return "/v1/owners/" + url.PathEscape(owner) + "/tokens" }
 
 type tokenDeleteCommand struct {
 	remote
@@ -117,8 +135,10 @@ func (c *tokenDeleteCommand) Run(ctx context.Context, _ *environment) error {
 		}
 
 		token := slicesx.Find(tokens, func(t wire.KnownToken) bool { return t.ID == c.ID })
-		if owner, _, isLimited := strings.Cut(token.Package, "/"); isLimited && token.User != caller.User {
-			path = packageTokensPath(owner)
+		if token.Organization != "" {
+			path = ownerTokensPath(token.Organization)
+		} else if owner, _, isLimited := strings.Cut(token.Package, "/"); isLimited && token.User != caller.User {
+			path = ownerTokensPath(owner)
 		} else if token.User != "" {
 			path = tokensPath(&api.Caller{User: token.User})
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/filter"
@@ -53,6 +54,9 @@ type ApplyOptions struct {
 
 	// Lookups are used to find out how the changes affect stored events. It may be nil.
 	Lookups report.Lookups
+
+	// Notifications are named if their user leaves. It may be nil.
+	Notifications *notify.Service
 
 	// Trial tries new destinations. It may be nil.
 	Trial *effects.Trial
@@ -192,7 +196,7 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 
 	change := effects.Change{
 		Command: &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()},
-		Caller:  o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Trial: o.Trial, Refusable: !o.Force,
+		Caller:  o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Trial: o.Trial, Notifications: o.Notifications, Refusable: !o.Force,
 	}
 	if o.Table != nil {
 		change.Table = o.Table()
@@ -278,7 +282,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	if !c.Caller.Operator() {
 		limit = wire.MaxOwnersBytes
 		owns = func(owner string) bool {
-			return c.Caller.Role(a.opts.Catalog.View(), owner).Includes(catalog.RoleAdmin)
+			return c.Caller.ManagesPackages(a.opts.Catalog.View(), owner)
 		}
 	}
 	data, err := wire.ReadFile(c.Body, c.ContentLength, limit)
@@ -306,7 +310,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	}
 
 	applied, err := Apply(c.Context(), ApplyOptions{
-		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, Lookups: a.opts.Lookups,
+		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, Lookups: a.opts.Lookups, Notifications: a.opts.Notifications,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Files: files, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: c.DryRun, Users: c.DryRun || mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
 		Trial: trial, Force: flags[api.ForceParam],
@@ -380,7 +384,7 @@ func (a *API) export(w http.ResponseWriter, c *api.Call) error {
 
 	var owners []string
 	if !c.Caller.Operator() {
-		owners = append(access.Organizations(view, c.Caller.User, catalog.RoleAdmin), c.Caller.User.Name)
+		owners = slices.DeleteFunc(c.Caller.OwnOwners(view), func(owner string) bool { return !c.Caller.ManagesPackages(view, owner) })
 	}
 	if format == "catalog" || format == wire.MembersFormat {
 		w.Header().Set("Content-Type", "application/yaml")

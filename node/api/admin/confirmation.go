@@ -21,6 +21,7 @@ var notForCookies = []string{
 	// With a new token, password or sign-in link, the holder of a stolen session could use the operations above.
 	"POST /v1/tokens",
 	"POST /v1/users/{name}/tokens",
+	"POST /v1/organizations/{name}/tokens",
 	"POST /v1/users",
 	"PATCH /v1/users/{name}",
 	"POST /v1/users/{name}/reset",

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
@@ -36,6 +37,9 @@ func (a *API) mountUsers() {
 		secret, expires, err := a.opts.Access.Reset(c.Context(), c.Actor(), name)
 		if err != nil {
 			return nil, userError(err)
+		}
+		if user := a.opts.Catalog.View().UserByName(name); user != nil {
+			c.WarnOfReset(user)
 		}
 		return a.link(name, secret, expires), nil
 	})
@@ -112,9 +116,15 @@ func (a *API) newUser(w http.ResponseWriter, c *api.Call) error {
 
 func (a *API) changeUser(c *api.Call, in *wire.UserChange) (k wire.KnownUser, err error) {
 	name := c.PathValue("name")
+	found, err := a.effectsOfChange(c, name, in)
+	if err != nil {
+		return k, err
+	}
 	if err := a.opts.Access.ChangeLogin(c.Context(), c.Actor(), name, access.LoginChange(*in)); err != nil {
 		return k, userError(err)
 	}
+	c.WarnOf(found)
+
 	view := a.opts.Catalog.View()
 	user := view.UserByName(name)
 	if user == nil {
@@ -125,6 +135,16 @@ func (a *API) changeUser(c *api.Call, in *wire.UserChange) (k wire.KnownUser, er
 		k.OnlyOwnerOf = onlyOwnerOf(view, user)
 	}
 	return k, nil
+}
+
+// effectsOfChange returns what stops if a change disables the user.
+func (a *API) effectsOfChange(c *api.Call, name string, in *wire.UserChange) (effects.List, error) {
+	view := a.opts.Catalog.View()
+	user := view.UserByName(name)
+	if user == nil || in.Disabled == nil || !*in.Disabled {
+		return nil, nil
+	}
+	return c.Effects(view, catalog.NewCommand(a.opts.Now(), c.Actor(), catalog.Op{Login: &catalog.Login{ID: user.ID, Disabled: true}}))
 }
 
 func onlyOwnerOf(view *catalog.View, user *catalog.User) (names []string) {
@@ -176,6 +196,9 @@ func (a *API) mountTokens() {
 			if user := view.User(t.UserID); user != nil {
 				known.User = user.Name
 			}
+			if t.OrganizationID != "" {
+				known.Organization, known.CreatedBy = view.HolderName(t), view.OwnerName(t.CreatedBy)
+			}
 			if p := view.Package(t.PackageID); p != nil {
 				known.PackageID, known.Package = p.ID, p.Owner+"/"+p.Name
 			}
@@ -192,6 +215,9 @@ func (a *API) newToken(c *api.Call, in *wire.Token) (*wire.Token, error) {
 	e := &api.Error{Status: http.StatusUnprocessableEntity, Title: "invalid token request"}
 	wrong := func(field, message string) {
 		e.Errors = append(e.Errors, api.FieldError{Field: field, Message: message})
+	}
+	if in.Organization != "" {
+		wrong("organization", "isn't known here; use POST /v1/organizations/NAME/tokens")
 	}
 	if in.Name == "" {
 		wrong("name", "must not be empty; enter what the token is for")

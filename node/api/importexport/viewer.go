@@ -24,16 +24,16 @@ func newViewer(view *catalog.View, owner string) *viewer {
 }
 
 // viewerOf returns the viewer for the caller, who needs the scope and the role for the owner in the request's path. Admins of
-// single packages can import too, so they get a viewer that is limited to their packages.
+// single packages and the tokens of organizations can import too, so they get a viewer that is limited to their packages.
 func (h *Handler) viewerOf(r *http.Request, scope catalog.Scope, role catalog.Role) (*viewer, error) {
 	view, owner := h.opts.View(), r.PathValue("owner")
 
 	var shared []string
 	err := h.admit(r, nil, scope, role)
 	if err != nil {
-		for _, id := range identityOf(r.Context()).SharedPackages(view, owner) {
-			if h.admit(r, view.Package(id), scope, catalog.RoleAdmin) == nil {
-				shared = append(shared, id)
+		for p := range view.PackagesOf(owner) {
+			if h.admit(r, p, scope, catalog.RoleAdmin) == nil {
+				shared = append(shared, p.ID)
 			}
 		}
 	}

@@ -59,6 +59,9 @@ type KnownToken struct {
 	LastUsed  time.Time       `json:"last_used_at,omitzero"` // with a precision of one hour; zero: never
 	PackageID string          `json:"package_id,omitempty"`  // to which the token is limited
 	Package   string          `json:"package,omitempty"`     // that package as OWNER/NAME
+
+	Organization string `json:"organization,omitempty"` // to which the token belongs instead of a user
+	CreatedBy    string `json:"created_by,omitempty"`   // the user who created an organization's token
 }
 
 // Token is the response to the creation of an API token. Only this response contains the secret.
@@ -69,4 +72,6 @@ type Token struct {
 	Scopes    []catalog.Scope `json:"scopes"`
 	ExpiresAt time.Time       `json:"expires_at,omitzero"`
 	PackageID string          `json:"package_id,omitempty"` // limits the token to a package
+
+	Organization string `json:"organization,omitempty"` // to which the token belongs instead of a user
 }
