@@ -47,6 +47,7 @@ type notificationsPage struct {
 	Preview       []notificationPreview
 	NoStatistics  bool // the preview has no summaries
 	Rows          []subscriptionRow
+	Organizations []*catalog.Organization // to which a new notification may belong
 }
 
 // notificationPreview is a message as a new subscription would get it.
@@ -69,6 +70,8 @@ type subscriptionRow struct {
 	To    string // name of the channel
 	What  string // kinds of messages
 	Lost  string // see [notify.Service.Dropped]
+
+	Organization, Creator string // names; empty for the user's own notification
 }
 
 var channelNames = map[notify.Channel]string{
@@ -166,9 +169,15 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 		data.Email = a.Email
 	}
 
-	for _, sub := range s.opts.Notify.Of(user.ID) {
+	data.Organizations = s.administered(user)
+	subscriptions := s.opts.Notify.Of(user.ID)
+	for _, org := range data.Organizations {
+		subscriptions = append(subscriptions, s.opts.Notify.Of(org.ID)...)
+	}
+	for _, sub := range subscriptions {
 		row := subscriptionRow{Subscription: sub, About: s.opts.Notify.About(sub), To: channelNames[sub.Channel], Lost: s.opts.Notify.Dropped(sub)}
 		row.What = slicesx.Join(sub.Kinds, ", ", func(kind notify.Kind) string { return kindNames[kind] })
+		row.Organization, row.Creator = cat.OwnerName(sub.OrganizationID), cat.OwnerName(sub.CreatedBy)
 		data.Rows = append(data.Rows, row)
 	}
 
@@ -190,6 +199,14 @@ func (s *handler) subscription(user *catalog.User, about string) *notify.Subscri
 
 func (s *handler) subscribe(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
 	sub := s.subscription(user, r.PostFormValue("about"))
+	org, err := s.chosenHolder(r, user, "new")
+	if err != nil {
+		return "", err
+	}
+	if org != nil {
+		sub.BelongTo(org, user)
+	}
+
 	sub.Channel, sub.Address = notify.Channel(r.PostFormValue("channel")), r.PostFormValue("address")
 	for _, kind := range sub.PossibleKinds(s.Catalog()) { // the form may still show the kinds for another subject
 		if slices.Contains(r.PostForm["kind"], string(kind)) {
@@ -214,15 +231,32 @@ func actorOf(user *catalog.User) catalog.Actor {
 	return catalog.Actor{Kind: "user", ID: user.ID, Name: user.Name}
 }
 
+// notificationHolder returns the ID of the user or organization that has the notification in a row's form.
+func (s *handler) notificationHolder(r *http.Request, user *catalog.User) (string, error) {
+	org, err := s.chosenHolder(r, user, "list")
+	if org == nil {
+		return user.ID, err
+	}
+	return org.ID, nil
+}
+
 func (s *handler) testNotification(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
-	if err := s.opts.Notify.Test(r.Context(), actorOf(user), user.ID, r.PostFormValue("id")); err != nil {
+	holderID, err := s.notificationHolder(r, user)
+	if err != nil {
+		return "", err
+	}
+	if err := s.opts.Notify.Test(r.Context(), actorOf(user), holderID, r.PostFormValue("id")); err != nil {
 		return "", notificationRefused(err, "list")
 	}
 	return "/notifications?done=sent", nil
 }
 
 func (s *handler) removeNotification(_ http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
-	if err := s.opts.Notify.Unsubscribe(r.Context(), actorOf(user), user.ID, r.PostFormValue("id")); err != nil {
+	holderID, err := s.notificationHolder(r, user)
+	if err != nil {
+		return "", err
+	}
+	if err := s.opts.Notify.Unsubscribe(r.Context(), actorOf(user), holderID, r.PostFormValue("id")); err != nil {
 		return "", page.Unavailable(err)
 	}
 	return "/notifications?done=removed", nil
@@ -303,6 +337,6 @@ func (s *handler) confirmNotification(w http.ResponseWriter, r *http.Request) er
 // unsubscribe is also called by mail programs, without a cookie (RFC 8058).
 func (s *handler) unsubscribe(w http.ResponseWriter, r *http.Request) error {
 	return s.showNotificationLink(w, r, "unsubscribe", func(sub *notify.Subscription) error {
-		return s.opts.Notify.Unsubscribe(r.Context(), notify.Recipient, sub.UserID, sub.ID)
+		return s.opts.Notify.Unsubscribe(r.Context(), notify.Recipient, sub.HolderID(), sub.ID)
 	})
 }

@@ -74,6 +74,8 @@ func (s *handler) tokenRefusal(secret string) string {
 	id, valid := s.Access.Token(secret)
 
 	switch {
+	case valid && id.Organization != nil:
+		return "This token belongs to an organization, so it works only in the API and the command line. Sign in with your password."
 	case valid && id.Limited():
 		return "This token is limited to one package, so it works only in the API and the command line. Sign in with your password."
 	case valid && !id.Operator():

@@ -26,7 +26,7 @@ func (s *handler) mountTokens(mux *http.ServeMux) {
 	mux.Handle("POST /packages/tokens/end", s.Form(s.endPackageToken, s.packageTokens))
 }
 
-// tokenPanel lists a user's tokens, and has the form for a new one.
+// tokenPanel lists the tokens that a user manages, and has the form for a new one.
 type tokenPanel struct {
 	*page.Refused // never nil
 	Own           page.Presence
@@ -37,11 +37,14 @@ type tokenPanel struct {
 	ListsAll bool            // Tokens has those of all users for Package
 	Scopes   []catalog.Scope // that a new token may have
 	Lives    []page.Choice   // choices for its expiration
+
+	Organizations []*catalog.Organization // to which a new token may belong
 }
 
 type tokenRow struct {
 	*catalog.Token
-	User    string
+	Holder  string // name of the user or organization
+	Creator string // of an organization's token; may be empty
 	Rights  string
 	Expired bool
 }
@@ -63,14 +66,22 @@ func (s *handler) tokenPanel(user *catalog.User, a access.Account, p *catalog.Pa
 	tokens := slices.DeleteFunc(slices.Clone(a.Tokens), func(t *catalog.Token) bool { return p != nil && t.PackageID != p.ID })
 	if p != nil && s.MayEdit(user, p.Owner) {
 		panel.ListsAll = true
-		tokens = slices.SortedFunc(view.TokensOfPackage(p.ID), func(x, y *catalog.Token) int { return y.CreatedAt.Compare(x.CreatedAt) })
+		tokens = slices.Collect(view.TokensOfPackage(p.ID))
 	}
+
+	for _, org := range s.administered(user) {
+		if p == nil {
+			tokens = slices.AppendSeq(tokens, view.TokensOfOrganization(org.ID))
+		}
+		if p == nil || p.Owner == org.Name {
+			panel.Organizations = append(panel.Organizations, org)
+		}
+	}
+	slices.SortStableFunc(tokens, func(x, y *catalog.Token) int { return y.CreatedAt.Compare(x.CreatedAt) })
 
 	for _, t := range tokens {
 		row := tokenRow{Token: t, Rights: strings.Join(slicesx.Strings(t.Scopes), ", ")}
-		if holder := view.User(t.UserID); holder != nil {
-			row.User = holder.Name
-		}
+		row.Holder, row.Creator = view.HolderName(t), view.OwnerName(t.CreatedBy)
 		row.Expired = !t.ExpiresAt.IsZero() && !s.Now().Before(t.ExpiresAt)
 		if p == nil && t.PackageID != "" {
 			row.Rights += "; only for " + s.limitOf(user, t)
@@ -136,8 +147,8 @@ func (s *handler) packageTokens(w http.ResponseWriter, r *http.Request, user *ca
 	return s.Render(w, r, page.StatusOf(no), "package-tokens.gohtml", data)
 }
 
-func (s *handler) newAccountToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-	return "", s.newToken(w, r, nil)
+func (s *handler) newAccountToken(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	return "", s.newToken(w, r, user, nil)
 }
 
 func (s *handler) newPackageToken(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
@@ -145,11 +156,11 @@ func (s *handler) newPackageToken(w http.ResponseWriter, r *http.Request, user *
 	if err != nil {
 		return "", err
 	}
-	return "", s.newToken(w, r, p)
+	return "", s.newToken(w, r, user, p)
 }
 
 // newToken creates the token that a form describes, and shows its secret. If p isn't nil, the token is limited to it.
-func (s *handler) newToken(w http.ResponseWriter, r *http.Request, p *catalog.Package) error {
+func (s *handler) newToken(w http.ResponseWriter, r *http.Request, user *catalog.User, p *catalog.Package) error {
 	wanted := access.TokenRequest{
 		Name:   strings.TrimSpace(r.PostFormValue("token_name")),
 		Scopes: slicesx.Map(r.PostForm["scope"], func(scope string) catalog.Scope { return catalog.Scope(scope) }),
@@ -157,6 +168,14 @@ func (s *handler) newToken(w http.ResponseWriter, r *http.Request, p *catalog.Pa
 	shown := page.SecretPage{Title2: "Save this token", Lead: "Copy the token now and store it securely: it won’t be shown again."}
 	if p != nil {
 		wanted.PackageID, shown.Back = p.ID, tokensPath(p)
+	}
+
+	org, err := s.chosenHolder(r, user, "tokens")
+	if err != nil {
+		return err
+	}
+	if org != nil {
+		wanted.OrganizationID = org.ID
 	}
 
 	days, err := strconv.Atoi(r.PostFormValue("days"))
@@ -177,8 +196,17 @@ func (s *handler) newToken(w http.ResponseWriter, r *http.Request, p *catalog.Pa
 	return nil
 }
 
-func (s *handler) endAccountToken(w http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-	return "/account?done=tokens", s.endToken(w, r)
+func (s *handler) endAccountToken(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
+	const next = "/account?done=tokens"
+	org, err := s.chosenHolder(r, user, "tokens")
+	if err != nil {
+		return "", err
+	}
+
+	if org != nil {
+		return next, s.endOwnersToken(r, org.Name)
+	}
+	return next, s.endToken(w, r)
 }
 
 func (s *handler) endPackageToken(w http.ResponseWriter, r *http.Request, user *catalog.User) (string, error) {
@@ -191,8 +219,13 @@ func (s *handler) endPackageToken(w http.ResponseWriter, r *http.Request, user *
 	if !s.MayEdit(user, p.Owner) {
 		return next, s.endToken(w, r)
 	}
-	err = s.Ask(r, http.MethodDelete, "/v1/owners/"+url.PathEscape(p.Owner)+"/tokens/"+url.PathEscape(r.PostFormValue("id")), nil, nil)
-	return next, page.RefusedAt(err, "tokens", "The token")
+	return next, s.endOwnersToken(r, p.Owner)
+}
+
+// endOwnersToken revokes a token as an admin of an owner.
+func (s *handler) endOwnersToken(r *http.Request, owner string) error {
+	err := s.Ask(r, http.MethodDelete, "/v1/owners/"+url.PathEscape(owner)+"/tokens/"+url.PathEscape(r.PostFormValue("id")), nil, nil)
+	return page.RefusedAt(err, "tokens", "The token")
 }
 
 func (s *handler) endToken(w http.ResponseWriter, r *http.Request) error {

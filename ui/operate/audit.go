@@ -196,13 +196,18 @@ var did = map[string]string{"create": "created", "update": "changed", "delete": 
 func (s *handler) describeChange(view *catalog.View, e *catalog.AuditEntry) auditRow {
 	row := auditRow{AuditEntry: e, Who: e.Actor.Name, Did: did[e.Action()], Thing: display.Name("object", string(e.Kind)) + prepositions[e.Kind]}
 	row.Verb, row.Label = row.Did, e.Label
+	if e.Kind == catalog.KindSecret && strings.HasPrefix(e.Label, catalog.OrganizationNotifications) {
+		row.Thing, row.Label = "notification", e.ID
+	}
 	if e.Label != e.Owner && !strings.HasPrefix(e.Label, e.Owner+"/") {
 		row.Of = e.Owner
 	}
 	switch e.Actor.Kind {
 	case "token":
 		row.How = "with a deleted token"
-		if t := view.Token(e.Actor.ID); t != nil {
+		if e.Actor.IsOrganizationToken() {
+			row.How = "a token of the organization"
+		} else if t := view.Token(e.Actor.ID); t != nil {
 			row.How = "with the token “" + t.Name + "”"
 		}
 	case "local":

@@ -81,7 +81,7 @@ func (s *Site) askToConfirm(w http.ResponseWriter, r *http.Request, user *catalo
 	data.Fields.Del(confirmationField)
 
 	// A hidden field would reveal the password to anyone at the browser.
-	data.AsksPassword = data.Fields.Has(passwordField)
+	data.AsksPassword = data.Fields.Get(passwordField) != ""
 	data.Fields.Del(passwordField)
 
 	from, err := url.Parse(r.Referer())

@@ -204,11 +204,11 @@ func (c submission) run(t *testing.T) string {
 	return warning + fmt.Sprintf("%s%sagain: %s%svisitor, stranger, reader, read-only token: %v\n", first, made, describe(s, s.post(action, values)), changes(), statuses)
 }
 
-var mayEndAddresses = regexp.MustCompile(`/(edit|delete|attach)$`)
+var mayAskFirst = regexp.MustCompile(`/(edit|delete|attach)$`)
 
-// confirmEnding submits a form. If that warns of addresses that end, it adds the confirmation to values and returns the warning.
+// confirmEnding submits a form. If that warns of addresses or tokens that end, it adds the confirmation to values and returns the warning.
 func confirmEnding(s *site, action string, values url.Values) string {
-	if !mayEndAddresses.MatchString(action) {
+	if !mayAskFirst.MatchString(action) && values.Get("do") != "disable" {
 		return ""
 	}
 

@@ -80,6 +80,8 @@ func TestSharePackageWithUsers(t *testing.T) {
 	s.submit("/packages/access", form, http.StatusSeeOther).want("Access granted.")
 	kim.see(server)
 	form.Set("member", "kim")
+	question := kim.submit("/packages/access/remove", form, http.StatusConflict).want("release pipeline")
+	form.Set("ending", fieldsOf(question.root).Get("ending"))
 	kim.leadsTo(kim.post("/packages/access/remove", form), "/") // the page of the package is gone for kim
 	kim.page(server, http.StatusNotFound)
 }
