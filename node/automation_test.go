@@ -29,6 +29,9 @@ func TestAnOrganizationsTokenReachesOnlyItsOrganization(t *testing.T) {
 	n.request(token, "POST", "/v1/apply", exported).expect(t, http.StatusOK, "no changes")
 	n.request(token, "POST", "/v1/apply", `packages: [{owner: acme, name: new, type: npm}]`).expect(t, http.StatusOK, "new")
 	n.request(token, "POST", "/v1/apply", `organizations: [{name: acme, website: acme.test}]`).expect(t, http.StatusUnprocessableEntity, "belongs to an organization")
+
+	reader := n.post("/v1/organizations/acme/tokens", `{"name":"drift","scopes":["read"]}`).Secret
+	n.request(reader, "POST", "/v1/apply?dry_run=true", `packages: [{owner: acme, name: next, type: npm}]`).expect(t, http.StatusOK, "next")
 	new(browser{t: t}).submit(n, "/sign-in", "token", token).expect(t, http.StatusForbidden, "belongs to an organization")
 
 	// Backwards, so that the package is deleted last.
