@@ -22,7 +22,7 @@ type CompaniesQuery struct {
 }
 
 func (in *CompaniesQuery) query(c *Call, now time.Time) (report.Query, error) {
-	in.seesOwner = c.role != ""
+	in.seesOwner = c.role != "" || c.Caller.Operator()
 	return in.SummaryQuery.query(c, now)
 }
 

@@ -55,6 +55,9 @@ type operation struct {
 	// contains no others.
 	partial bool
 
+	// allMine also admits the owner [catalog.AllMine], for which the operation finds out what the caller may see.
+	allMine bool
+
 	// packageAdmins also admits admins of some packages of the owner. The operation checks what they may do.
 	packageAdmins bool
 
@@ -299,6 +302,9 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, op *operation) (*Cal
 	switch op.subject {
 	case ofOwner, ofPackage:
 		c.owner = r.PathValue("owner")
+		if op.allMine && c.owner == catalog.AllMine {
+			break
+		}
 		if mayBeDeleted := op.deletedOwners && id.Operator(); !mayBeDeleted && !c.view.HasOwner(c.owner) {
 			return c, notFound()
 		}

@@ -201,7 +201,7 @@ type query interface {
 func mountReport[In, Out any](a *API, name, id, summary string, read func(context.Context, *In, report.Query) (Out, error)) {
 	path, parameters := "/v1/reports/{owner}/"+name, []string(nil)
 	register(a, operation{
-		method: http.MethodGet, subject: ofOwner, partial: true, path: path, id: id, summary: summary, tag: "Reports", ours: true,
+		method: http.MethodGet, subject: ofOwner, partial: true, allMine: true, path: path, id: id, summary: summary, tag: "Reports", ours: true,
 		statuses: []int{http.StatusServiceUnavailable},
 	}, func(c *Call, in *In) (*output[Out], error) {
 		if err := c.checkParameters(parameters); err != nil {

@@ -142,6 +142,8 @@ func statsError(e api.FieldError, owner, pkg string) error {
 	switch {
 	case e.Field != "package":
 		return usage("--%s: %s", e.Field, strings.TrimPrefix(e.Message, e.Field+": "))
+	case owner == catalog.AllMine:
+		return errors.New(strings.TrimPrefix(e.Message, e.Field+": "))
 	case pkg == "":
 		return fmt.Errorf("you don't belong to %s; name a package that is shared with you: tallygate stats %[1]s/NAME", owner)
 	}

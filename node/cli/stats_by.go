@@ -14,8 +14,8 @@ import (
 	"github.com/rivo/uniseg"
 
 	analytics "github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/node/api"
 )
 
