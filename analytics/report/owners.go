@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // ByOwner is the organization or user that an event belongs to today. Reports group by it, but users can't filter by it: they
@@ -108,7 +109,7 @@ func (n *Names) InReach(owner string, reach catalog.Reach, subject string) (cond
 	}
 
 	if len(plain) > 0 {
-		s.Add(" OR owner IN ("+placeholders("?", len(plain))+")", toAny(plain)...)
+		s.Add(" OR owner IN (" + slicesx.Join(plain, ", ", literal) + ")") // binding a hundred parameters takes longer than most reports
 	}
 	if len(reach.Packages) > 0 {
 		s.Add(" OR package_id IN ("+placeholders("?", len(reach.Packages))+")", toAny(reach.Packages)...)

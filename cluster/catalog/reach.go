@@ -9,6 +9,14 @@ import (
 // No owner can have this name, so code that overlooks the Reach selects nothing.
 const AllMine = "-"
 
+// OrAll returns an owner's name, or "" for [AllMine]. It is for searching all owners, where something else limits the results.
+func OrAll(owner string) string {
+	if owner == AllMine {
+		return ""
+	}
+	return owner
+}
+
 // Reach is the owners and the single packages whose statistics somebody may see. The zero value has none.
 type Reach struct {
 	Owners   []string `json:"owners,omitempty"`   // sorted

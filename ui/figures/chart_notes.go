@@ -81,11 +81,8 @@ func (s *handler) notes(st state) (notes []note, add string) {
 			add = form(of, date)
 		}
 	} else {
-		q, owner := st.query(), st.owner
-		if st.hasSeveralOwners() {
-			owner = ""
-		}
-		for p := range cat.PackagesWithNotes(owner) {
+		q := st.query()
+		for p := range cat.PackagesWithNotes(catalog.OrAll(st.owner)) {
 			if q.Covers(p.Owner, p.ID) && !slices.ContainsFunc(st.filters, func(f report.Filter) bool {
 				return f.Dimension == report.ByPackage && slices.Contains(f.Values, p.ID) == f.Exclude
 			}) {

@@ -2,6 +2,7 @@ package figures
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -42,17 +43,17 @@ const correctionTime = time.Hour
 
 // countedBefore calls [trend.CountedBefore], and caches positive results.
 func (s *handler) countedBefore(ctx context.Context, q report.Query) (bool, error) {
-	if len(q.OfPackages().Filters) > 0 || q.Owner == catalog.AllMine { // there are too many combinations to remember
+	if len(q.OfPackages().Filters) > 0 { // there are too many combinations to remember
 		return trend.CountedBefore(ctx, s.opts.Reports, q)
 	}
 
 	scope := struct {
-		owner, pkg string
-		bots       bool
-	}{q.Owner, q.PackageID, q.Bots}
+		owner, reach, pkg string
+		bots              bool
+	}{q.Owner, fmt.Sprint(q.Reach), q.PackageID, q.Bots}
 	stored, _ := s.recorded.Load(scope)
 	known, ok := stored.(recording)
-	stillTrue := ok && known.found.After(s.lastExcluded(q.Owner).Add(correctionTime))
+	stillTrue := ok && known.found.After(s.lastExcluded(catalog.OrAll(q.Owner)).Add(correctionTime))
 	if stillTrue && !q.From.Before(known.before) {
 		return true, nil
 	}

@@ -32,11 +32,7 @@ func (s *Site) Attention(ctx context.Context, user *catalog.User, owner string, 
 	if s.Problems == nil || user == nil {
 		return a
 	}
-	if owner == catalog.AllMine {
-		owner = "" // problems are limited to what the user may see
-	}
-
-	scope, query := problems.Scope{User: user, Owner: owner, Cluster: true}, [2]string{"owner", owner}
+	scope, query := problems.Scope{User: user, Owner: catalog.OrAll(owner), Cluster: true}, [2]string{"owner", owner}
 	if p != nil {
 		scope.Owner, scope.PackageID, query = "", p.ID, [2]string{"package", p.ID}
 	}

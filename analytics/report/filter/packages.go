@@ -35,7 +35,7 @@ func (ps *Packages) ID(text string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("%.60q: %w", text, err)
 	case p == nil:
-		return "", fmt.Errorf("%s has no package with this ID or name: %.60q", cmp.Or(ps.onlyOwner(), "the gateway"), text)
+		return "", fmt.Errorf("%s has no package with this ID or name: %.60q", cmp.Or(catalog.OrAll(ps.Owner), "the gateway"), text)
 	}
 	return p.ID, nil
 }
@@ -69,13 +69,13 @@ func (ps *Packages) has(p *catalog.Package) bool {
 		return false
 	}
 
-	isOfOwner := ps.onlyOwner() == "" || ps.Owner == p.Owner
+	isOfOwner := catalog.OrAll(ps.Owner) == "" || ps.Owner == p.Owner
 	return isOfOwner && ps.Visible(p)
 }
 
 // named returns the visible packages that have a name.
 func (ps *Packages) named(name string) (found []*catalog.Package) {
-	if ps.onlyOwner() != "" {
+	if catalog.OrAll(ps.Owner) != "" {
 		return slices.DeleteFunc(ps.View.PackagesNamed(ps.Owner, name), func(p *catalog.Package) bool { return !ps.has(p) })
 	}
 
@@ -85,12 +85,4 @@ func (ps *Packages) named(name string) (found []*catalog.Package) {
 		}
 	}
 	return found
-}
-
-// onlyOwner returns the owner whose packages may be named, or "" if all visible ones may.
-func (ps *Packages) onlyOwner() string {
-	if ps.Owner == catalog.AllMine {
-		return ""
-	}
-	return ps.Owner
 }
