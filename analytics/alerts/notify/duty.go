@@ -160,7 +160,9 @@ func (s *Service) mayAttempt(sub *Subscription, p *progress) bool {
 // of the catalog for which these messages were created, or nil.
 func (s *Service) end(ctx context.Context, term uint64, sub *Subscription, announced *catalog.View) {
 	view := s.opts.View()
-	sub.Pending = slices.DeleteFunc(sub.Pending, func(m Message) bool { return !sub.mayGet(view, m) })
+	if !s.dropPending(ctx, term, sub, func(m Message) bool { return !sub.mayGet(view, m) }) {
+		return
+	}
 	if len(sub.Pending) > 0 || announced == nil {
 		return
 	}
@@ -173,6 +175,22 @@ func (s *Service) end(ctx context.Context, term uint64, sub *Subscription, annou
 	if _, wasVisible := sub.subject(announced); !wasVisible {
 		s.proposeAsLeader(ctx, term, sub, s.command(deletion(sub.ID)))
 	}
+}
+
+// dropPending removes pending messages that a subscription no longer gets, after [Service.handOver]. It reports whether it succeeded.
+func (s *Service) dropPending(ctx context.Context, term uint64, sub *Subscription, isDropped func(Message) bool) bool {
+	dropped := *sub
+	dropped.Pending = slices.DeleteFunc(slices.Clone(sub.Pending), func(m Message) bool { return !isDropped(m) })
+	if len(dropped.Pending) == 0 {
+		return true
+	}
+
+	if err := s.handOver(ctx, &dropped); err != nil {
+		s.logger.Warn("cannot end a notification", "subscription", sub.ID, "err", err)
+		return false
+	}
+	sub.Pending = slices.DeleteFunc(sub.Pending, isDropped)
+	return s.store(ctx, term, sub)
 }
 
 // mayGet reports whether a pending message may still be sent.
@@ -226,10 +244,7 @@ func (s *Service) followCatalog(ctx context.Context, term uint64, sub *Subscript
 
 	if view.IsDisabled(sub.UserID) {
 		// Keep the subscription in case the user is enabled again, but drop its pending messages, which would be outdated by then.
-		if len(sub.Pending) > 0 {
-			sub.Pending = nil
-			s.store(ctx, term, sub)
-		}
+		s.dropPending(ctx, term, sub, func(Message) bool { return true })
 		return false
 	}
 

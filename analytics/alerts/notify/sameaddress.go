@@ -2,6 +2,9 @@ package notify
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +13,7 @@ import (
 
 // Several subscriptions may lead to one address, which should get each message once. The oldest subscription that wants a message
 // carries it. The others keep track of failures and periods too, so they take over without a gap or a repetition when it ends.
+// They then also get the messages that it hasn't delivered.
 
 // destination returns the address in a form for comparisons. The path of a webhook is case-sensitive.
 func (sub *Subscription) destination() string {
@@ -66,6 +70,54 @@ func (sub *Subscription) leavesToOlder(view *catalog.View, sameAddress []*Subscr
 		hasSameSubject := other.PackageID == sub.PackageID && other.SegmentID == sub.SegmentID && other.OwnerID == sub.OwnerID
 		return slices.Contains(other.Kinds, k) && other.allows(view, k) && (hasSameSubject || k == ClusterProblem)
 	})
+}
+
+// handOver gives the undelivered messages of a subscription that ends to another one with the same address, which may have left
+// them to it. Without such a subscription, it does nothing.
+func (s *Service) handOver(ctx context.Context, sub *Subscription) error {
+	if len(sub.Pending) == 0 {
+		return nil
+	}
+
+	view := s.opts.View()
+	unclaimed := slices.Clone(sub.Pending)
+	for _, heir := range byDestination(view, s.list(""))[sub.destination()] {
+		waiting := len(heir.Pending)
+		unclaimed = slices.DeleteFunc(unclaimed, func(m Message) bool {
+			if heir.ID == sub.ID || !heir.wouldGet(view, m) {
+				return false
+			}
+			if !slices.ContainsFunc(heir.Pending, func(other Message) bool { return other.ID == m.ID }) {
+				heir.Pending = append(heir.Pending, m)
+			}
+			return true
+		})
+		if len(heir.Pending) == waiting {
+			continue
+		}
+
+		cmd, err := s.save(heir)
+		if err != nil {
+			return err
+		}
+		result, err := s.opts.Propose(ctx, cmd)
+		if err := errors.Join(err, result.Err()); err != nil {
+			return fmt.Errorf("hand over undelivered messages: %w", err)
+		}
+	}
+	return nil
+}
+
+// wouldGet reports whether a subscription covers a message that was made for another one.
+func (sub *Subscription) wouldGet(view *catalog.View, m Message) bool {
+	k := m.Kind.subscribedAs()
+	if !sub.allows(view, k) || slices.Contains(Kinds(), k) && !slices.Contains(sub.Kinds, k) {
+		return false
+	}
+
+	about, _ := sub.subject(view)
+	isOfItsOwner := sub.OwnerID != "" && strings.HasPrefix(m.About, about.owner+"/")
+	return k == ClusterProblem || m.About == about.name || isOfItsOwner
 }
 
 // cosigningKeys returns the signing keys of the other subscriptions that a message may stand for, because the webhook may know only

@@ -115,3 +115,22 @@ func TestASecondSubscriptionDoesNotHideThatItsAddressFails(t *testing.T) {
 	since, _ := w.leader.Unusable()
 	assert.NotZero(t, since, "time since which the subscriptions are unusable")
 }
+
+func TestAnUndeliveredMessageOutlivesItsSubscription(t *testing.T) {
+	w, hook := newWorld(t), newWebhook(t)
+	s := w.node()
+	first := w.subscribeAcme(s, hook, OriginFailure)
+	w.subscribeAcme(s, hook, OriginFailure)
+
+	hook.status = http.StatusServiceUnavailable
+	w.fail("ghcr.io")
+	w.round(s)
+	hook.wantRequests(t, 1)
+
+	hook.status = http.StatusOK
+	require.NoError(t, s.Unsubscribe(t.Context(), s.opts.Actor, first.HolderID(), first.ID))
+	w.round(s)
+	w.round(s)
+	requests := hook.wantRequests(t, 2)
+	assert.Equal(t, requests[0]["id"], requests[1]["id"], "the same message is sent again")
+}

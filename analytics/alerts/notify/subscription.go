@@ -118,6 +118,11 @@ func secret(view *catalog.View, holderID, id string) *catalog.Secret {
 	return nil
 }
 
+// IsSubscription reports whether a secret of the catalog holds a subscription.
+func IsSubscription(secret *catalog.Secret) bool {
+	return slices.ContainsFunc(secretPrefixes, func(prefix string) bool { return strings.HasPrefix(secret.Name, prefix) })
+}
+
 // maxPerUser is the maximum number of subscriptions of one user or organization.
 const maxPerUser = 50
 
@@ -434,6 +439,12 @@ func (s *Service) Unsubscribe(ctx context.Context, by catalog.Actor, holderID, i
 	secret := secret(s.opts.View(), holderID, id)
 	if secret == nil {
 		return nil
+	}
+
+	if sub, err := s.read(s.opts.View(), secret); err == nil { // one that can't be read can still be deleted
+		if err := s.handOver(ctx, sub); err != nil {
+			return err
+		}
 	}
 	return s.propose(ctx, by, s.command(deletion(secret.ID)))
 }
