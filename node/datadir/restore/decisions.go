@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -62,6 +63,12 @@ func keepDecisions(restored, later *catalog.View, now time.Time) (_ *catalog.Vie
 	}
 	for p := range restored.Packages() {
 		d.keepEventTokens(p)
+	}
+	for secret := range restored.Secrets("") {
+		end := d.last[secret.ID]
+		if byPerson := end != nil && end.Actor.Kind != "node"; byPerson && notify.IsSubscription(secret) {
+			d.keepEnded(catalog.KindSecret, secret.ID, "a notification stays removed")
+		}
 	}
 	for i := range restored.Invitations() {
 		if now.Before(i.ExpiresAt) {
