@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -19,6 +20,7 @@ type Departure struct {
 	Before, After *catalog.View
 	Notifications *notify.Service // may be nil
 	Now           time.Time
+	Caller        access.Identity
 
 	// Owner is the organization that the user leaves, or the owner of Package. If it is empty, the user loses all access.
 	Owner   string
@@ -28,7 +30,7 @@ type Departure struct {
 // departures returns the effects of disabling or deleting users, and of removing them from organizations and packages.
 func (c Change) departures(after func() *catalog.View) (list List) {
 	for _, op := range c.Command.Ops {
-		d := Departure{Before: c.Before, Notifications: c.Notifications, Now: c.Command.Time}
+		d := Departure{Before: c.Before, Notifications: c.Notifications, Now: c.Command.Time, Caller: c.Caller}
 		if op.Login != nil && op.Login.Disabled {
 			d.User = c.Before.User(op.Login.ID)
 		}
@@ -85,12 +87,34 @@ func (d Departure) isExpired(t *catalog.Token) bool {
 }
 
 func (d Departure) stoppedTokens() (names []string) {
+	hidden := 0
 	for t := range d.Before.TokensOf(d.User.ID) {
-		if !d.isExpired(t) && d.works(d.Before, t) && !d.works(d.After, t) {
+		switch {
+		case d.isExpired(t) || !d.works(d.Before, t) || d.works(d.After, t):
+		case d.mayName(t):
 			names = append(names, fmt.Sprintf("%q", t.Name))
+		default:
+			hidden++
 		}
 	}
+
+	if hidden > 0 {
+		names = append(names, fmt.Sprintf("%d whose names only %s can see", hidden, d.User.Name))
+	}
 	return names
+}
+
+// mayName reports whether the caller may learn the name of one of the user's tokens. Anybody can add a user to an organization and
+// remove them again, so admins see only the names of tokens that can't have been made for anybody else.
+func (d Departure) mayName(t *catalog.Token) bool {
+	isOwn := d.Caller.User != nil && d.Caller.User.ID == d.User.ID
+	if d.Caller.Operator() || isOwn || t.PackageID != "" {
+		return true
+	}
+
+	memberships := slices.Collect(d.Before.MembershipsOfUser(d.User.ID))
+	isOnlyOrganization := len(memberships) == 1 && d.Before.OwnerName(memberships[0].OrganizationID) == d.Owner
+	return isOnlyOrganization && !t.CreatedAt.Before(memberships[0].CreatedAt)
 }
 
 // works reports whether one of the user's tokens has access to what the user leaves.

@@ -60,7 +60,7 @@ type Effect struct {
 	Ended      *table.EndedAddress // may be nil
 	Exclusions []string            // IDs of the exclusions that Text names
 
-	needsConfirmation bool   // clients lose an address or a download, a transfer changes figures, or automation is left
+	needsConfirmation bool   // clients lose an address or a download, two routes have one path, a transfer changes figures, or automation is left
 	gist              string // Text without generated IDs, which differ on each attempt; empty if Text contains none
 
 	loser  any  // the package, collection or pixel that loses an address; may be nil

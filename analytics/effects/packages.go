@@ -74,14 +74,14 @@ func newOverlaps(view *catalog.View, t *table.Table, caller access.Identity, for
 		known = slicesx.Map(old, table.Conflict.String)
 	}
 
-	var texts []string
+	var list List
 	for _, c := range found {
 		if maySee(view, caller, view.Package(c.Other.PackageID)) && !slices.Contains(known, c.String()) {
-			texts = append(texts, c.String())
+			isNeverServed := c.Rule.Pattern == c.Other.Pattern // one of the two routes
+			list = append(list, Effect{Kind: Overlap, Text: c.String(), needsConfirmation: isNeverServed})
 		}
 	}
 
-	list := listOf(Overlap, texts)
 	if !complete {
 		list = append(list, Effect{Kind: IncompleteSearch, Text: "more routes may overlap; `tallygate explain URL` shows which route serves a URL"})
 	}

@@ -74,5 +74,5 @@ func (c *Call) ids() *catalog.IDs { return c.view.IDs().WithOrphans(c.orphans().
 // WarnOfReset names the tokens and notifications of organizations that a user has created, because a reset doesn't end them.
 func (c *Call) WarnOfReset(user *catalog.User) {
 	view := c.api.opts.Catalog.View()
-	c.WarnOf(effects.Departure{User: user, Before: view, After: view, Notifications: c.api.opts.Notifications, Now: c.api.opts.Now()}.Effects())
+	c.WarnOf(effects.Departure{User: user, Before: view, After: view, Notifications: c.api.opts.Notifications, Now: c.api.opts.Now(), Caller: c.Caller}.Effects())
 }
