@@ -2,6 +2,7 @@ package peers
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imports"
@@ -92,6 +93,9 @@ func (f *Failure) resolve() *Failure {
 	// that they know.
 	if f.Message == ErrBehind.Error() {
 		f.is = ErrBehind
+	}
+	if f.Code == "unknown" && strings.Contains(f.Message, ofOwners) {
+		f.is = report.ErrOldNode
 	}
 	return f
 }

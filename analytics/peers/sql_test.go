@@ -112,7 +112,7 @@ func TestRequestsOfSeveralOwnersUseOtherMethods(t *testing.T) {
 	_, err := remote.Totals(t.Context(), report.Query{Owner: "acme"})
 	require.NoError(t, err, "report of one owner")
 	_, err = remote.Totals(t.Context(), report.Query{Owner: catalog.AllMine, Reach: someReach})
-	require.ErrorContains(t, err, "doesn't support", "report")
+	require.ErrorIs(t, err, report.ErrOldNode, "report")
 	_, err = remote.Top(t.Context(), report.Query{}, report.ByOwner, 1)
 	require.ErrorContains(t, err, "doesn't support", "list of owners")
 	_, err = remote.Page(t.Context(), sql.Scope{Owner: catalog.AllMine, Reach: someReach}, "SELECT 1", 1)

@@ -140,7 +140,10 @@ const invalidNotification catalog.Code = "invalid-notification"
 func notificationError(err error) error {
 	var mistake *notify.Mistake
 	var undelivered *notify.DeliveryError
+	var refusal catalog.Refusal
 	switch {
+	case errors.As(err, &refusal) && refusal[0].Code == catalog.CodeCommandFormat:
+		return invalid(invalidNotification, "organization", refusal[0].Message)
 	case errors.As(err, &mistake):
 		field := mistake.Field
 		switch field {

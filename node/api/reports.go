@@ -249,6 +249,8 @@ func (c *Call) reportError(err error) error {
 	switch {
 	case errors.Is(err, report.ErrExpired):
 		return &Error{Status: http.StatusUnprocessableEntity, Code: "events-expired", Message: err.Error()}
+	case errors.Is(err, report.ErrOldNode):
+		return &Error{Status: http.StatusServiceUnavailable, Code: "no-figures", Message: report.ErrOldNode.Error()}
 	case errors.Is(err, report.ErrBehind):
 		return &Error{Status: http.StatusServiceUnavailable, Code: "no-figures", Message: report.ErrBehind.Error()}
 	case errors.Is(err, report.ErrMemory):
