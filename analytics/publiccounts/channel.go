@@ -190,30 +190,33 @@ func readPyPI(ctx context.Context, c *client, of string, h *History, now time.Ti
 }
 
 // addQuietDays adds zeros to the days of pypistats.org. It has no row for a day without downloads, but also none for a day that
-// it has missed or not yet published. So a day counts as quiet only where the project's usual day makes that plausible.
+// it has missed or not yet published. So a day stays unknown if the rows before it make zero implausible.
 func addQuietDays(days map[time.Time]int64, now time.Time) {
 	const (
-		busyDay   = 200 // a project with that many downloads on a usual day has no day without
-		steadyDay = 20  // nor does it begin to have such days, if it has had none
+		week      = 7
+		steadyDay = 20   // downloads on a usual day, if the project has had no quiet day for a week
+		busyDay   = 1000 // or in any case
 	)
 	if len(days) == 0 {
 		return
 	}
 
 	dates := slices.SortedFunc(maps.Keys(days), time.Time.Compare)
-	first, last := dates[0], dates[len(dates)-1]
-	usual := slices.Sorted(maps.Values(days))[(len(days)-1)/2]
-	hadQuietDays := last.Sub(first) >= time.Duration(len(days))*day
-	switch {
-	case usual >= busyDay:
-		return
-	case usual < steadyDay, hadQuietDays:
-		last = timex.Latest(last, now.Truncate(day).Add(-3*day)) // the last two days may not be published yet
-	}
+	last := timex.Latest(dates[len(dates)-1], now.Truncate(day).Add(-3*day)) // the last two days may not be published yet
 
-	for t := first; !t.After(last); t = t.Add(day) {
-		if _, ok := days[t]; !ok {
-			days[t] = 0
+	var recent []int64 // the rows since the last quiet day, for a week at most
+	for t := dates[0]; !t.After(last); t = t.Add(day) {
+		if downloads, ok := days[t]; ok {
+			recent = append(recent[max(len(recent)-week+1, 0):], downloads)
+			continue
+		}
+
+		var usual int64
+		if len(recent) > 0 {
+			usual = slices.Sorted(slices.Values(recent))[len(recent)/2]
+		}
+		if isMissed := usual >= busyDay || usual >= steadyDay && len(recent) == week; !isMissed {
+			days[t], recent = 0, nil
 		}
 	}
 }
