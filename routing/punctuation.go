@@ -10,7 +10,7 @@ import (
 
 // closingSigns end a sentence, a bracket, a quotation or a piece of Markdown. Mail and chat programs often take one for a part of
 // the link before it.
-const closingSigns = ".,;:!)]}>'\"`*’‘”“»«…。，、！）」』】\u00a0"
+const closingSigns = ".,;:!)]}>'\"`*’‘”“»«…。，、！？；：）」』】\u00a0\u200b "
 
 // maxClosingSigns is enough for the end of a quoted sentence in brackets.
 const maxClosingSigns = 4

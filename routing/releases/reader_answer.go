@@ -34,6 +34,7 @@ func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, e
 	lasts := interval
 	if q.LacksFile && w.failed == nil {
 		lasts = lackingPause
+		w.again = w.again || w.asked.Sub(w.read) >= interval // the feed doesn't show a link that was added to a release
 	}
 	if age >= min(lasts, w.checkPause(q.Urgent)) {
 		if q.Urgent {

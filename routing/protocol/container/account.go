@@ -66,7 +66,7 @@ func (a *registryRequest) getWithAccount(ctx context.Context, ep endpoint, key m
 		a.reportAccountFailure(ep, err)
 		return nil, limited
 	}
-	a.handler.problems.Remove(problemKey{ep.host, a.owner, accountDoesNotHelp})
+	a.handler.problems.Remove(problemKey{registry: ep.host, owner: a.owner, detail: accountDoesNotHelp})
 
 	h := &cachedManifest{digest: public.digest, header: public.header, length: int64(len(body)), body: body}
 	a.handler.manifests.keep(key, h)

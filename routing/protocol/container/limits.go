@@ -76,7 +76,7 @@ func (a *registryRequest) noteLimit(ep endpoint, header http.Header) {
 	if isLast && remaining <= limit/5 {
 		a.handler.reportProblem(ep, a.owner, detail)
 	} else {
-		a.handler.problems.Remove(problemKey{ep.host, a.owner, detail})
+		a.handler.problems.Remove(problemKey{registry: ep.host, owner: a.owner, detail: detail})
 	}
 }
 

@@ -28,11 +28,14 @@ const (
 	websiteTTL  = 10 * time.Minute // shorter, because a registry may send a page only during its maintenance
 )
 
-type problemKey struct{ registry, owner, detail string }
+type problemKey struct {
+	registry, owner, detail string
+	repository              string // only for a website, because a static host may serve other repositories
+}
 
 // reportProblem adds a problem to those that [Handler.Problems] returns.
 func (h *Handler) reportProblem(ep endpoint, owner, detail string) {
-	h.problems.Put(problemKey{ep.host, owner, detail}, struct{}{}, problemTTL)
+	h.problems.Put(problemKey{registry: ep.host, owner: owner, detail: detail}, struct{}{}, problemTTL)
 }
 
 // Problems returns the problems of the last hour that an owner has to fix, by registry: an unknown
@@ -53,12 +56,12 @@ func (h *Handler) Problems() []Problem {
 	slices.SortFunc(list, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Registry, b.Registry), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Detail, b.Detail))
 	})
-	return list
+	return slices.CompactFunc(list, func(a, b Problem) bool { return a.Registry == b.Registry && a.Owner == b.Owner && a.Detail == b.Detail })
 }
 
 // checkForWebsite reports or ends the problem that a registry is a website, after a request for a manifest has ended with err.
 func (p *pull) checkForWebsite(ep endpoint, err error) {
-	key := problemKey{ep.host, p.upstream.owner, errWebPage.Error()}
+	key := problemKey{ep.host, p.upstream.owner, errWebPage.Error(), ep.repository}
 	if err == nil {
 		p.handler.problems.Remove(key)
 		return

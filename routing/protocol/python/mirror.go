@@ -81,8 +81,9 @@ func (f *file) with(own *file) *file {
 	merged.RequiresPython = cmp.Or(f.RequiresPython, own.RequiresPython)
 	merged.UploadTime = cmp.Or(own.UploadTime, f.UploadTime)
 	merged.Size = cmp.Or(f.Size, own.Size)
-	if own.Yanked.set {
-		merged.Yanked = own.Yanked
+	merged.Yanked = own.Yanked
+	if own.Metadata == nil {
+		merged.Metadata = nil // nothing could serve it if the mirror lacks it
 	}
 	if len(f.Hashes) == 0 {
 		merged.Hashes = own.Hashes
@@ -105,14 +106,15 @@ func (h *Handler) avoidLackingMirror(r *http.Request, t *target) *target {
 		return t
 	}
 
-	lacks, _ := h.lacking.Load(r.Context(), t.file.URL, func(ctx context.Context) (bool, time.Duration, error) {
-		resp, err := h.request(origin.IgnoreFailures(ctx), http.MethodHead, t.file.URL, origin.Via(r.Header), nil)
+	lacks, _ := h.lacking.Load(r.Context(), t.url, func(ctx context.Context) (bool, time.Duration, error) {
+		resp, err := h.request(origin.IgnoreFailures(ctx), http.MethodHead, t.url, origin.Via(r.Header), nil)
 		if err != nil {
 			return false, lackingTTL, nil //nolint:nilerr // its clients may reach the mirror although this node doesn't
 		}
 		defer resp.Body.Close()
 
-		if resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusGone {
+		// S3 answers 403 for a missing file. The mirror doesn't refuse this node, because it has sent its page.
+		if slices.Contains([]int{http.StatusNotFound, http.StatusGone, http.StatusForbidden}, resp.StatusCode) {
 			return true, lackingTTL, nil
 		}
 		return false, hasFileTTL, nil
