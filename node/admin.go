@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/admin"
@@ -113,7 +112,7 @@ func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options 
 		Lookups:       n.analytics.Reports(),
 		Tester:        n.destinationTester(),
 		RecordedAs:    importExport.RecordedAs,
-		Counters:      publiccounts.New(n.releases.publicCounts).Of,
+		Counters:      n.releases.publicCounts.Of,
 		Problem:       n.cluster.StuckDuties,
 		Problems:      n.problems.List,
 		Roster:        n.cluster.Roster,
@@ -166,7 +165,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			Live:        n.analytics,
 			Setup:       n.operations,
 			NotFound:    n.operations.NotFound,
-			Counters:    publiccounts.New(n.releases.publicCounts).Of,
+			Counters:    n.releases.publicCounts.Of,
 			CountersOff: !n.settings.PublicCounts,
 
 			SealedMonths: n.problems.SealedMonths,

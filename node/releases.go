@@ -26,10 +26,11 @@ import (
 
 // releaseParts are the parts with data that the leader reads from forges and registries, and stores in the catalog.
 type releaseParts struct {
+	store        *webapi.Store
 	reader       *releases.Reader // runs on the leader
 	lists        *releases.Lists  // what the reader has stored
 	repositories repository.Kinds
-	publicCounts publiccounts.Options
+	publicCounts *publiccounts.Reader
 }
 
 // newReleases returns the parts that read releases and public download counts.
@@ -58,16 +59,17 @@ func (n *clusterLayer) newReleases(c *cluster.Cluster, origins *origin.Pool) rel
 	n.stack.Push("releases", lists.Close)
 
 	return releaseParts{
+		store:        store,
 		reader:       reader,
 		lists:        lists,
 		repositories: repository.New(store),
-		publicCounts: publiccounts.Options{
+		publicCounts: publiccounts.New(publiccounts.Options{
 			Store:     store,
 			Transport: api,
 			Releases:  reader.All,
 			Off:       !n.settings.PublicCounts,
 			Logger:    n.component("public counts"),
-		},
+		}),
 	}
 }
 
@@ -169,7 +171,7 @@ func (n *clusterLayer) signRepositories(kind catalog.Repository) dutyFunc {
 
 // readPublicCounts is a duty of the leader.
 func (n *clusterLayer) readPublicCounts(ctx context.Context, term uint64) error {
-	return publiccounts.New(n.releases.publicCounts).Run(ctx, term)
+	return n.releases.publicCounts.Run(ctx, term)
 }
 
 // pathReleases asks the leader to bring a list of releases up to date.

@@ -407,7 +407,7 @@ func (w *world) hiddenWires() []wiring {
 		// A mail server on this machine can have any certificate.
 		{first, "smtp-ca", w.privateCA, inside(first, "notify.mailer.CAs"), "&{"},
 		// It is only sent to GitHub.
-		{lost, "github-token-file", w.file("from-github"), func() string { return lost.releases.publicCounts.Store.GitHubToken() }, "from-github"},
+		{lost, "github-token-file", w.file("from-github"), func() string { return lost.releases.store.GitHubToken() }, "from-github"},
 		// Its effect is that no requests are sent. The leader then publishes empty results at once.
 		{lost, "check-files", "false", func() string { return fmt.Sprint(!lost.origins.FileChecks().Changed.IsZero()) }, "true"},
 		// Its effect is that a node never votes. It takes two more nodes until one would.

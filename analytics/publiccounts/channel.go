@@ -22,6 +22,9 @@ type Channel struct {
 	Counts string // what the service counts, as sentences
 	Totals bool   // the service publishes an all-time total
 
+	// onlyTotals means that days are derived from readings of the total, so the first and the last one are incomplete.
+	onlyTotals bool
+
 	page string // URL prefix of the service's public pages; [Source.Of] is appended
 	api  string // URL of the API
 	read func(ctx context.Context, c *client, of string, h *History, now time.Time) error
@@ -31,12 +34,12 @@ var (
 	gitHub = &Channel{
 		Key: "github", Name: "GitHub releases", page: "https://github.com/", api: "https://api.github.com",
 		Counts: "Requests for files of releases, without source code archives, checksums, signatures and the feeds of updaters. GitHub may list only the newest 1,000 releases. It publishes totals, so days are known from the first reading on.",
-		Totals: true, read: countGitHub,
+		Totals: true, onlyTotals: true, read: countGitHub,
 	}
 	dockerHub = &Channel{
 		Key: "dockerhub", Name: "Docker Hub", page: "https://hub.docker.com/r/", api: "https://hub.docker.com",
 		Counts: "Requests for manifests, including those of mirrors and automated checks. Docker Hub publishes a total, so days are known from the first reading on.",
-		Totals: true, read: readDockerHub,
+		Totals: true, onlyTotals: true, read: readDockerHub,
 	}
 	pypi = &Channel{
 		Key: "pypi", Name: "PyPI", page: "https://pypi.org/project/", api: "https://pypistats.org",

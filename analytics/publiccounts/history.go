@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
@@ -23,6 +24,9 @@ type History struct {
 	// Days are the downloads of each day (UTC) from First on, or -1 where they are unknown.
 	First time.Time `json:"first,omitzero"`
 	Days  []int64   `json:"days,omitempty"`
+
+	// Spread lists the periods whose days are estimates, because one count was divided among them. It is sorted.
+	Spread []report.Span `json:"spread,omitempty"`
 
 	// Parts holds the last count of each release asset, by asset ID. These counts add up to a total.
 	Parts map[int64]int64 `json:"parts,omitempty"`
@@ -68,12 +72,31 @@ func (h *History) set(t time.Time, n int64) {
 
 // spread divides downloads evenly among the days in [from, to). Days that already have a count are overwritten only if replace is set.
 func (h *History) spread(n int64, from, to time.Time, replace bool) {
+	h.markSpread(from, to)
 	days := int64(to.Sub(from) / day)
 	for i := range days {
 		if d := h.at(from.Add(time.Duration(i) * day)); d != nil && (replace || *d < 0) {
 			*d = n*(i+1)/days - n*i/days
 		}
 	}
+}
+
+// longestReading is the longest time between two readings that is no gap.
+const longestReading = interval + interval/2
+
+// markSpread notes that the days in [from, to) are estimates.
+func (h *History) markSpread(from, to time.Time) {
+	added := report.Span{From: from, To: to}
+	h.Spread = slices.DeleteFunc(h.Spread, func(s report.Span) bool {
+		touches := !s.To.Before(from) && !to.Before(s.From)
+		if touches {
+			added = report.Span{From: timex.Earliest(added.From, s.From), To: timex.Latest(added.To, s.To)}
+		}
+		return touches
+	})
+
+	h.Spread = append(h.Spread, added)
+	slices.SortFunc(h.Spread, func(a, b report.Span) int { return a.From.Compare(b.From) })
 }
 
 // count adds n downloads that happened since the last reading, and spreads them evenly over the time between that reading and now.
@@ -83,6 +106,10 @@ func (h *History) count(n int64, now time.Time) {
 	if h.Read.IsZero() || span <= 0 {
 		return // the days of these downloads are unknown
 	}
+	if span > longestReading {
+		h.markSpread(h.Read.UTC().Truncate(day), now.UTC().Truncate(day).Add(day))
+	}
+
 	for t := h.Read; t.Before(now); {
 		next := t.UTC().Truncate(day).Add(day)
 		next = timex.Earliest(next, now)
@@ -107,14 +134,4 @@ func (h *History) version(name string, n int64) {
 	if _, known := h.Versions[name]; known || len(h.Versions) < maxVersions {
 		h.Versions[name] = n
 	}
-}
-
-// Between returns the sum of the downloads on the days in [from, to), and whether any of those days has a known count.
-func (h *History) Between(from, to time.Time) (n int64, known bool) {
-	for i, d := range h.Days {
-		if t := h.First.Add(time.Duration(i) * day); d >= 0 && !t.Before(from) && t.Before(to) {
-			n, known = n+d, true
-		}
-	}
-	return n, known
 }

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -68,7 +67,8 @@ type client struct {
 
 // Reader reads and returns counters.
 type Reader struct {
-	opts Options
+	opts    Options
+	decoded *origin.Cache[string, storedHistory] // for [Reader.Of], by ID
 
 	// The fields below are only used by Run, which is the leader's duty.
 	sources []Source
@@ -85,7 +85,7 @@ func New(o Options) *Reader {
 	if o.Pace == 0 {
 		o.Pace = pace
 	}
-	return &Reader{opts: o}
+	return &Reader{opts: o, decoded: newDecoded()}
 }
 
 // Run reads counters until ctx ends.
@@ -276,33 +276,4 @@ func (r *Reader) history(id string) (*History, error) {
 		return new(History), err
 	}
 	return h, nil
-}
-
-// Counter is one of a package's sources, together with that source's history.
-type Counter struct {
-	Source
-	*History
-	Hidden bool // a user has hidden the counter, so it is no longer read
-
-	// Waits is when the service accepts requests again, if the counter was never read because of a rate limit.
-	Waits time.Time
-}
-
-// Of returns the counters of a package. If [Options.Off] is set, it omits counters that were never read. It is safe for
-// concurrent use.
-func (r *Reader) Of(p *catalog.Package) (list []Counter) {
-	for _, s := range all(p) {
-		h, err := r.history(s.ID())
-		if err != nil {
-			r.opts.Logger.Warn("cannot decrypt public download counts", "service", s.Name, "of", s.Of, "err", err)
-		}
-		c := Counter{Source: s, History: h, Hidden: slices.Contains(p.HiddenPublicCounts, s.ID())}
-		if limit, err := r.history(s.Key); err == nil && h.Tried.IsZero() && limit.Until.After(r.opts.Now()) {
-			c.Waits, h.Problem = limit.Until, ""
-		}
-		if !r.opts.Off || !h.Tried.IsZero() {
-			list = append(list, c)
-		}
-	}
-	return list
 }

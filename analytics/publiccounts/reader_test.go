@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -221,10 +222,10 @@ func TestHistories(t *testing.T) {
 	tr.expect(Source{npm, "@acme/cli"}, "0 2026-11-28 [3 4 5 6 0]")
 	tr.expect(Source{dockerHub, "acme/app"}, "5000 2026-12-01 [0]")
 	h, _ := tr.history("npm:@acme/cli")
-	if _, known := h.Between(tr.now.Add(day), tr.now.Add(9*day)); known {
+	if _, known := between(h, tr.now.Add(day), tr.now.Add(9*day)); known {
 		t.Error("days that may not be published yet are known")
 	}
-	n, known := h.Between(tr.now.Add(-2*day), tr.now)
+	n, known := between(h, tr.now.Add(-2*day), tr.now)
 	assert.EqualValues(t, 11, n, "downloads in the last two days")
 	assert.True(t, known, "the last two days must be known")
 }
@@ -333,7 +334,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(data)
 	f.Fuzz(func(_ *testing.T, data []byte) {
 		if h := new(History); json.Unmarshal(data, h) == nil {
-			h.Between(time.Time{}, time.Now())
+			between(h, time.Time{}, time.Now())
 			_, _ = json.Marshal(h)
 		}
 	})
@@ -363,7 +364,7 @@ func TestHomebrew(t *testing.T) {
 		h, _ := tr.history(id)
 		a, _ := time.Parse(time.DateOnly, from)
 		b, _ := time.Parse(time.DateOnly, to)
-		n, _ := h.Between(a, b)
+		n, _ := between(h, a, b)
 		return n
 	}
 	tr.round()
@@ -750,7 +751,7 @@ func TestHistoriesAddUpAndAreLimited(t *testing.T) {
 	h.set(start.AddDate(60, 0, 0), 1)
 	h.set(start.AddDate(-60, 0, 0), 1)
 
-	n, _ := h.Between(start, start.Add(4*day))
+	n, _ := between(h, start, start.Add(4*day))
 	assert.EqualValues(t, 11, n, "downloads in four days")
 	assert.Equal(t, []int64{7, 4, -1, 0}, h.Days, "downloads by day")
 
@@ -760,4 +761,10 @@ func TestHistoriesAddUpAndAreLimited(t *testing.T) {
 	h.version("0", 2)
 	assert.Equal(t, maxVersions, len(h.Versions), "number of versions")
 	assert.EqualValues(t, 2, h.Versions["0"], "downloads of the first version")
+}
+
+// between returns the downloads of the days in [from, to), and whether one of them is known.
+func between(h *History, from, to time.Time) (n int64, known bool) {
+	f := Counter{Source: Source{Channel: npm}, History: h}.figure(report.Span{From: from, To: to}, report.Span{})
+	return f.Downloads, f.IsKnown()
 }

@@ -84,7 +84,7 @@ type Options struct {
 	Roster func() []member.Member
 
 	// Counters returns the public download counters of a package.
-	Counters func(*catalog.Package) []publiccounts.Counter
+	Counters publiccounts.Counters
 
 	// Releases finds the versions of packages. If it is nil, the API has no operations for releases.
 	Releases *withdraw.Finder

@@ -57,7 +57,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	if _, err := s.EditablePackage(st.user, st.pkg.ID); err == nil && !s.opts.CountersOff {
 		p.Edit = display.URL("/public-counts", [][2]string{{"in", st.pkg.ID}, {"next", st.href()}})
 	}
-	list := slices.DeleteFunc(s.opts.Counters(st.pkg), func(c publiccounts.Counter) bool { return c.Hidden })
+	list := s.opts.Counters.Shown(st.pkg)
 	if len(list) == 0 {
 		if p.Edit == "" {
 			return nil
@@ -78,7 +78,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 		if i+2 <= maxLines {
 			row.Slot = i + 2
 		}
-		row.Counts, row.Known = byBucket(c.History, starts, st.period.To)
+		row.Counts, row.Known = byBucket(c, starts, st.period.span())
 		if !c.Read.IsZero() {
 			row.Read = c.Read.In(st.period.Zone).Format("2 January 2006, 15:04")
 		}
@@ -96,16 +96,12 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	return p
 }
 
-// byBucket returns the counts of a history by bucket, or -1 where they are unknown. The history's days are in UTC, so each day
-// goes to the bucket that contains its noon.
-func byBucket(h *publiccounts.History, starts []time.Time, to time.Time) (counts []int64, known bool) {
+// byBucket returns the counts of a counter by bucket, or -1 where they are unknown.
+func byBucket(c publiccounts.Counter, starts []time.Time, period report.Span) (counts []int64, known bool) {
 	counts = slices.Repeat([]int64{report.Unknown}, len(starts))
-	for i, n := range h.Days {
-		noon := h.First.AddDate(0, 0, i).Add(12 * time.Hour)
-		bucket := sort.Search(len(starts), func(j int) bool { return starts[j].After(noon) }) - 1
-		if n >= 0 && bucket >= 0 && noon.Before(to) {
-			counts[bucket], known = max(counts[bucket], 0)+n, true
-		}
+	for d := range c.DaysIn(period) {
+		bucket := max(sort.Search(len(starts), func(j int) bool { return starts[j].After(d.Noon()) })-1, 0)
+		counts[bucket], known = max(counts[bucket], 0)+d.Downloads, true
 	}
 	return counts, known
 }

@@ -1,0 +1,122 @@
+package publiccounts
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// Counters returns the counters of a package, like [Reader.Of]. A nil Counters has none.
+type Counters func(*catalog.Package) []Counter
+
+// Shown returns a package's counters without the hidden ones.
+func (of Counters) Shown(p *catalog.Package) []Counter {
+	if of == nil {
+		return nil
+	}
+	return slices.DeleteFunc(of(p), func(c Counter) bool { return c.Hidden })
+}
+
+// Figure is what one source has counted in a period. Figures of different sources are never added up.
+type Figure struct {
+	Counter
+	Packages []*catalog.Package // that have this source
+
+	Downloads int64 // of the known days
+	KnownDays int
+	Estimated bool // one of these days is an estimate
+
+	// Change compares the days that are complete in both periods. It is zero if these are fewer than half of the period.
+	Change trend.Change
+}
+
+// IsKnown reports whether a day of the period has a count.
+func (f Figure) IsKnown() bool { return f.KnownDays > 0 }
+
+// HasTotal reports whether Total, the downloads of all time, is known.
+func (f Figure) HasTotal() bool { return f.Totals && !f.Read.IsZero() }
+
+// Follows reports whether public counts can answer a query. They know packages, but no other dimension.
+func Follows(q report.Query) bool {
+	return q.PixelID == "" && len(q.OfPackages().Filters) == len(q.Filters)
+}
+
+// Report returns a figure for each source of a query's packages, the highest first. It returns nothing unless [Follows] allows the
+// query. earlier is the period to compare with, or zero. All entrances use this function, so they agree.
+func (of Counters) Report(view *catalog.View, q report.Query, earlier report.Span) []Figure {
+	if !Follows(q) {
+		return nil
+	}
+	return of.ReportOn(selected(view, q), q.Period(), earlier)
+}
+
+// selected returns the packages that a query covers, and that pass its filters.
+func selected(view *catalog.View, q report.Query) iter.Seq[*catalog.Package] {
+	candidates := q.Packages(view)
+	if q.PackageID != "" {
+		candidates = slices.Values([]*catalog.Package{view.Package(q.PackageID)})
+	}
+
+	return func(yield func(*catalog.Package) bool) {
+		for p := range candidates {
+			if p == nil || !q.Covers(p.Owner, p.ID) {
+				continue
+			}
+			isLeftOut := slices.ContainsFunc(q.Filters, func(f report.Filter) bool { return slices.Contains(f.Values, p.ID) == f.Exclude })
+			if !isLeftOut && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// ReportOn is [Counters.Report] for some packages.
+func (of Counters) ReportOn(packages iter.Seq[*catalog.Package], period, earlier report.Span) (figures []Figure) {
+	position := map[Source]int{}
+	for p := range packages {
+		for _, c := range of.Shown(p) {
+			i, isListed := position[c.Source]
+			if !isListed {
+				i, position[c.Source] = len(figures), len(figures)
+				figures = append(figures, c.figure(period, earlier))
+			}
+			figures[i].Packages = append(figures[i].Packages, p)
+		}
+	}
+
+	slices.SortStableFunc(figures, func(a, b Figure) int {
+		return cmp.Or(cmp.Compare(b.Downloads, a.Downloads), cmp.Compare(b.Total, a.Total))
+	})
+	return figures
+}
+
+func (c Counter) figure(period, earlier report.Span) Figure {
+	f := Figure{Counter: c}
+	shift := c.indexOf(period.From) - c.indexOf(earlier.From)
+	var paired int
+	var now, before int64
+
+	for d := range c.DaysIn(period) {
+		f.Downloads += d.Downloads
+		f.KnownDays++
+		f.Estimated = f.Estimated || d.Estimated
+
+		i := int(d.Date.Sub(c.First)/day) - shift
+		if earlier.To.IsZero() || i < 0 || i >= len(c.Days) || c.Days[i] < 0 {
+			continue
+		}
+		if other := c.day(i); !d.Partial && !other.Partial && other.Noon().Before(earlier.To) {
+			paired, now, before = paired+1, now+d.Downloads, before+other.Downloads
+		}
+	}
+
+	if paired > 0 && 2*time.Duration(paired)*day >= period.To.Sub(period.From) {
+		f.Change = trend.Between(float64(now), float64(before))
+	}
+	return f
+}
