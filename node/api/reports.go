@@ -6,16 +6,13 @@ import (
 	"errors"
 	"iter"
 	"net/http"
-	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
@@ -301,87 +298,4 @@ func (a *API) segments() {
 			return &catalog.Segment{ID: id, Owner: c.owner, Name: b.Name, Query: query, QueryFormat: catalog.QueryFormat(query)}, nil, nil
 		})
 	remove(a, segments, operation{subject: ofOwner, path: path + "/{segment_id}", id: "deleteSegment", summary: "Delete a saved filter and its share links", tag: tag, ours: true})
-}
-
-// PublicCount is a source of public download counts.
-type PublicCount struct {
-	ID       string           `json:"id" doc:"The source, such as github:acme/rocket"`
-	Service  string           `json:"service" doc:"Readable name of the service, such as GitHub releases"`
-	URL      string           `json:"url" doc:"Public page of what is counted"`
-	Hidden   bool             `json:"hidden" doc:"Whether the source was removed although it follows from the package. It is no longer read"`
-	Total    *int64           `json:"total,omitempty" doc:"Downloads of all time, if the service publishes them"`
-	Versions map[string]int64 `json:"versions,omitempty" doc:"Downloads of each version, if the service publishes them"`
-	ReadAt   *Time            `json:"read_at,omitempty" doc:"Time of the last successful reading"`
-	Problem  string           `json:"problem,omitempty" doc:"Why the last reading failed"`
-	WaitsTo  *Time            `json:"waits_until,omitempty" doc:"When the service accepts requests again, if its limit delays the first reading"`
-}
-
-func showCounter(c publiccounts.Counter) PublicCount {
-	out := PublicCount{ID: c.ID(), Service: c.Name, URL: c.Page(), Hidden: c.Hidden, Versions: c.Versions, Problem: c.Problem}
-	if !c.Read.IsZero() {
-		out.ReadAt = new(Time(c.Read))
-		if c.Totals {
-			out.Total = &c.Total
-		}
-	}
-	if !c.Waits.IsZero() {
-		out.WaitsTo = new(Time(c.Waits))
-	}
-	return out
-}
-
-func (a *API) publicCounts() {
-	const path = packagePath + "/public-counts"
-	op := operation{subject: ofPackage, tag: "Public counts", ours: true, path: path}
-
-	all := op
-	all.method, all.id, all.summary = http.MethodGet, "getPublicCounts", "List the sources of public download counts, with their state"
-	register(a, all, func(c *Call, in *Paging) (*output[listOf[PublicCount]], error) {
-		p := packages.find(c)
-		if p == nil {
-			return nil, notFound()
-		}
-		page, next := pageOf(slices.Values(a.opts.Counters(p)), func(c publiccounts.Counter) string { return c.ID() }, *in)
-		return listed(c, page, next, showCounter), nil
-	})
-
-	add := op
-	add.id, add.summary, add.status = "createPublicCount", "Add a source of public download counts, or show a hidden one again", http.StatusCreated
-	add.method = http.MethodPost
-	shown := resource[catalog.Package, PublicCount]{find: packages.find, put: packages.put, show: func(c *Call, p *catalog.Package) PublicCount {
-		for _, counter := range a.opts.Counters(p) {
-			if counter.ID() == c.PathValue("source") {
-				return showCounter(counter)
-			}
-		}
-		return PublicCount{ID: c.PathValue("source")}
-	}}
-	update(a, shown, add, func(c *Call, p *catalog.Package, b *struct {
-		Source string `json:"source" doc:"Repository or package, such as github.com/acme/rocket, docker.io/acme/rocket, npm:rocket, or the address of its page"`
-	},
-	) ([]catalog.Op, error) {
-		s, err := publiccounts.Add(p, b.Source)
-		if err != nil {
-			return nil, invalid(catalog.CodeTextInvalid, "source", err.Error())
-		}
-		c.SetPathValue("source", s.ID()) // for the response
-		return nil, nil
-	})
-
-	remove := op
-	remove.method, remove.id, remove.path, remove.conditional = http.MethodDelete, "deletePublicCount", path+"/{source}", true
-	remove.summary = "Remove a source of public download counts, or hide it if it follows from the package. Its history is kept"
-	register(a, remove, func(c *Call, _ *none) (*none, error) {
-		id, err := imageref.Source(c.PathValue("source"))
-		if err != nil {
-			return nil, notFound()
-		}
-		_, err = shown.edit(c, func(p *catalog.Package) ([]catalog.Op, error) {
-			if !publiccounts.Remove(p, id) {
-				return nil, notFound()
-			}
-			return nil, nil
-		})
-		return nil, err
-	})
 }
