@@ -73,6 +73,7 @@ var features = []feature{
 	{"the state of a restored copy", func(op *Op) bool { return op.Setup != nil && op.Setup.Paused }},
 	{"a version with \":\", \"@\" or \"/\"", namesRareVersion},
 	{"a token of an organization", func(op *Op) bool { return op.Token != nil && op.Token.OrganizationID+op.Token.CreatedBy != "" }},
+	{"a link that shows public counts", func(op *Op) bool { return op.Share != nil && op.Share.PublicCounts }},
 
 	// The previous release would store such a secret, but as the leader it would send no messages.
 	{"a notification of an organization", func(op *Op) bool { return op.Secret != nil && op.Secret.notifiedOrganization() != "" }},

@@ -12,6 +12,7 @@ var featureExamples = map[string][]Op{
 	"listing a package":                 {{Package: &Package{Listed: true}}},
 	"the state of a restored copy":      {{Setup: &Setup{Paused: true}}},
 	"a token of an organization":        {{Token: &Token{OrganizationID: "acme"}}, {Token: &Token{CreatedBy: "kim"}}},
+	"a link that shows public counts":   {{Share: &Share{PublicCounts: true}}},
 	"a notification of an organization": {{Secret: &Secret{ID: "n", Name: OrganizationNotifications + "acme/n"}}},
 	`a version with ":", "@" or "/"`: {
 		{Package: &Package{Withdrawn: []Withdrawal{{Version: "1:2.0"}}}},

@@ -25,6 +25,7 @@ type Share struct {
 
 	AllPackages   bool `json:"all_packages,omitempty"`  // of the owner
 	Installations bool `json:"installations,omitempty"` // also show active installations
+	PublicCounts  bool `json:"public_counts,omitempty"` // also show public download counts; since format 13
 
 	Meta
 }

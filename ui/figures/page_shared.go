@@ -60,6 +60,9 @@ func (st state) mayShow(d report.Dimension) bool {
 	return st.link == nil || slices.Contains(sharedDimensions, d) || d == report.ByPackage && st.link.AllPackages
 }
 
+// showsPublicCounts reports whether the page's reader may see public counts.
+func (st state) showsPublicCounts() bool { return st.link == nil || st.link.PublicCounts }
+
 type sharedPage struct {
 	page.Layout
 	figures
