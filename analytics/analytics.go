@@ -91,6 +91,8 @@ type Options struct {
 	// Fault is called at named steps, such as "recorder append", for tests that make them panic or
 	// stall. It may be nil.
 	Fault func(step string)
+
+	PublicCounts sql.PublicCounts // fills the view public_counts; nil: it is empty
 }
 
 // Analytics records a node's events and answers queries.
@@ -231,7 +233,7 @@ func Open(o Options) (_ *Analytics, err error) {
 	}
 	a.reports, a.lookup = report.New(a.store), a.store
 	a.exports = exports.New(exports.Options{Store: a.store, Dir: a.store.ExportDir()})
-	a.sql = sql.New(sql.Options{Store: a.store, Dir: a.store.ExportDir(), Registerer: o.Registerer})
+	a.sql = sql.New(sql.Options{Store: a.store, Dir: a.store.ExportDir(), PublicCounts: o.PublicCounts, Registerer: o.Registerer})
 	if o.Cluster != nil {
 		a.joinStores(&o, managed.Gaps)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/tallygate/tallygate/analytics"
 	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/member"
@@ -24,6 +26,15 @@ var errNotJoined = errors.New("this node has not joined its cluster yet")
 func (n *storageLayer) mayFetchDatabases() bool {
 	c := n.joined.get()
 	return n.settings.GeoUpdate || c != nil && c.View().Setup().FreeDatabases
+}
+
+// publicCounts implements [sql.PublicCounts].
+func (n *storageLayer) publicCounts() (*catalog.View, publiccounts.Counters, error) {
+	started := n.serving.get()
+	if started == nil {
+		return nil, nil, fmt.Errorf("%w: %w", store.ErrUnavailable, errNotJoined)
+	}
+	return started.cluster.View(), started.releases.publicCounts.Of, nil
 }
 
 // openAnalytics opens the spool and, on an analytics node, the store.
@@ -46,6 +57,7 @@ func (n *storageLayer) openAnalytics(nodeID string) (*analytics.Analytics, error
 		Retention:        s.Retention,
 		MonthsInDatabase: s.MonthsInDatabase,
 		Archive:          n.chooseArchive(),
+		PublicCounts:     n.publicCounts,
 
 		NATSURL:         s.NATS.URL,
 		NATSCredentials: s.NATS.Credentials,

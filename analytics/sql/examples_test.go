@@ -42,7 +42,7 @@ func TestExamplesAnswerTheirQuestions(t *testing.T) {
 		}
 	}
 
-	f := open(t, sql.Options{})
+	f := open(t, sql.Options{PublicCounts: countedFrom(time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -5), catalogOf(t, "acme/kite").View)})
 	events := []*event.Event{
 		download(recent, "1.10.0", "linux", "Alder", 1),
 		download(recent, "1.10.0", "linux", "Birch", 2),
@@ -75,6 +75,7 @@ func TestExamplesAnswerTheirQuestions(t *testing.T) {
 		"daily":                   "RECENT,kite,3",
 		"companies":               "Alder,6,RECENT Birch,2,RECENT",
 		"packages":                "kite,8,RECENT",
+		"public_counts":           "kite,npm:kite,12",
 	}
 
 	examples := sql.Examples()

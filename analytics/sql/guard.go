@@ -55,11 +55,12 @@ type guard struct {
 	views map[string]bool
 	taken map[string]bool // tables and views in DuckDB's catalog, which WITH must not hide
 	bare  bool            // views must be named without a schema: see restrict
+	named map[string]bool // tables and views that the checked statement reads
 }
 
 // newGuard returns a guard that allows the given views. It reads the names of all tables and views from DuckDB's catalog.
 func newGuard(ctx context.Context, conn *sql.Conn, views []View) (*guard, error) {
-	g := &guard{views: map[string]bool{}, taken: map[string]bool{}}
+	g := &guard{views: map[string]bool{}, taken: map[string]bool{}, named: map[string]bool{}}
 	for _, v := range views {
 		g.views[v.Name] = true
 	}
@@ -339,6 +340,7 @@ func (w *walker) table(n map[string]any) error {
 		return refuse("AT is not allowed")
 	}
 	if catalog == "" && w.mayRead(schema, name) {
+		w.guard.named[name] = true
 		return nil
 	}
 	full := name

@@ -32,7 +32,8 @@ const organizations, packagesOfEach = 5, 2
 
 func newFoundation(t *testing.T, random *rand.Rand) *foundation {
 	first := time.Date(time.Now().Year()-1, time.August, 1, 0, 0, 0, 0, time.UTC)
-	f := &foundation{fixture: open(t, sql.Options{}), t: t, catalog: catalog.NewStore(), period: report.Span{From: first, To: first.AddDate(0, 0, 4)}}
+	f := &foundation{t: t, catalog: catalog.NewStore(), period: report.Span{From: first, To: first.AddDate(0, 0, 4)}}
+	f.fixture = open(t, sql.Options{PublicCounts: countedFrom(first, f.catalog.View)})
 
 	var events []*event.Event
 	for i := range organizations * packagesOfEach {

@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// views returns the views that statements may read: "events", and the views of package report.
+// views returns the views that statements may read: "events", the views of package report, and [publicCounts].
 func views() []View {
 	events := eventsView()
 	list := []View{events}
@@ -21,7 +21,7 @@ func views() []View {
 		}
 		list = append(list, view)
 	}
-	return list
+	return append(list, publicCounts)
 }
 
 func eventsView() View {

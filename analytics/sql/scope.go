@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -54,11 +55,30 @@ func ScopeOf(view *catalog.View, caller access.Identity, owner string) (scope Sc
 // party returns who waits in the queue for a statement, so that people with different organizations don't share their turns.
 func (s Scope) party() string { return s.Owner + strings.Join(s.Reach.Owners, " ") }
 
+// packagesIn returns the packages of a catalog that the scope allows.
+func (s Scope) packagesIn(view *catalog.View) iter.Seq[*catalog.Package] {
+	if s.All {
+		return view.Packages()
+	}
+
+	return func(yield func(*catalog.Package) bool) {
+		if s.Owner == "" { // in a query, this would mean all owners
+			return
+		}
+		for p := range (report.Query{Owner: s.Owner, Reach: s.Reach}).Packages(view) {
+			isAllowed := s.Packages == nil || slices.Contains(s.Packages, p.ID)
+			if isAllowed && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
 // restrict hides the views behind temporary ones with the same names until the transaction ends. DuckDB looks for a name without
 // a schema in the schema "temp" first, so the guard refuses names that include a schema. The user's statement isn't rewritten
 // instead, because a rewrite could miss a table.
 func (g *guard) restrict(ctx context.Context, conn *sql.Conn, views []report.SQLView) error {
-	hidden := map[string]bool{}
+	hidden := map[string]bool{publicCounts.Name: true} // it is filled with only the rows of the scope
 	for _, v := range views {
 		if _, err := conn.ExecContext(ctx, "CREATE TEMP VIEW "+v.Name+" AS "+v.SQL); err != nil {
 			return fmt.Errorf("restrict the view %s: %w", v.Name, err)

@@ -81,6 +81,8 @@ type Options struct {
 	Store Store  // if nil, every method returns ErrDisabled
 	Dir   string // the only directory to which the store may write files
 
+	PublicCounts PublicCounts // if nil, the view public_counts is empty
+
 	// Timeout limits how long a statement may compute, or wait for its client to read the next
 	// rows; default 2 minutes. It doesn't include time in the queue.
 	Timeout time.Duration
@@ -240,6 +242,11 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 		}
 		if !scope.All {
 			if err := g.restrict(limited, conn, names.OwnedViews(scope.Owner, scope.Reach, scope.Packages)); err != nil {
+				return err
+			}
+		}
+		if g.named[publicCounts.Name] {
+			if err := r.fillPublicCounts(limited, conn, scope); err != nil {
 				return err
 			}
 		}

@@ -115,6 +115,11 @@ func appendTo(conn *sql.Conn, catalog, table string, n int, values rowValues) er
 	return nil
 }
 
+// AppendTemporary adds n rows to a temporary table of a connection from [Store.Conn]. values appends the values of row i to buf.
+func AppendTemporary(conn *sql.Conn, table string, n int, values func(i int, buf []driver.Value) []driver.Value) error {
+	return appendTo(conn, "temp", table, n, values)
+}
+
 func appendWith(conn *sql.Conn, open func(driver.Conn) (*duckdb.Appender, error), n int, values rowValues) error {
 	return conn.Raw(func(conn any) error {
 		appender, err := open(conn.(tidyConn).Conn)

@@ -1,0 +1,74 @@
+package sql_test
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// countedFrom gives each package of a catalog a source with 5 downloads, an unknown day and an estimate of 7, and a hidden source.
+func countedFrom(first time.Time, view func() *catalog.View) sql.PublicCounts {
+	history := &publiccounts.History{First: first, Days: []int64{5, -1, 7}, Spread: []report.Span{{From: first.AddDate(0, 0, 2), To: first.AddDate(0, 0, 3)}}}
+	counters := func(p *catalog.Package) []publiccounts.Counter {
+		sources := publiccounts.Sources(&catalog.Package{PublicCounts: []string{"npm:" + p.Name, "pypi:hidden"}})
+		return []publiccounts.Counter{{Source: sources[0], History: history}, {Source: sources[1], History: history, Hidden: true}}
+	}
+	return func() (*catalog.View, publiccounts.Counters, error) { return view(), counters, nil }
+}
+
+// catalogOf returns a catalog with the given packages, each written as OWNER/NAME.
+func catalogOf(t *testing.T, packages ...string) *catalog.Store {
+	ops := []catalog.Op{{Organization: &catalog.Organization{ID: "acme", Name: "acme"}}, {Organization: &catalog.Organization{ID: "orbit", Name: "orbit"}}}
+	for _, p := range packages {
+		owner, name, _ := strings.Cut(p, "/")
+		ops = append(ops, catalog.Op{Package: &catalog.Package{ID: "p-" + name, Owner: owner, Name: name, Type: catalog.NPM}})
+	}
+
+	s := catalog.NewStore()
+	result, _ := s.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, ops...))
+	require.NoError(t, result.Err())
+	return s
+}
+
+func TestPublicCountsHaveTheKnownDaysOfTheScope(t *testing.T) {
+	first := time.Date(2025, time.March, 1, 0, 0, 0, 0, time.UTC)
+	f := open(t, sql.Options{PublicCounts: countedFrom(first, catalogOf(t, "acme/kite", "acme/reel", "orbit/sail").View)})
+
+	assert.Equal(t, "2025-03-01,orbit,p-sail,sail,npm:sail,npm,5,false,false 2025-03-03,orbit,p-sail,sail,npm:sail,npm,7,true,false",
+		f.rows(t, "FROM main.Public_Counts WHERE owner = 'orbit' ORDER BY day"))
+	_, err := f.Runner.Write(t.Context(), io.Discard, sql.All, "FROM public_counts", sql.Parquet)
+	require.NoError(t, err)
+
+	for _, tt := range []struct {
+		scope sql.Scope
+		want  string
+	}{
+		{sql.All, "kite,12 reel,12 sail,12"},
+		{sql.Scope{Owner: "acme"}, "kite,12 reel,12"},
+		{sql.Scope{Owner: "acme", Packages: []string{"p-reel", "p-sail"}}, "reel,12"}, // the second isn't acme's
+		{sql.Scope{Owner: "acme", Packages: []string{}}, ""},
+		{sql.Scope{Owner: catalog.AllMine, Reach: catalog.Reach{Owners: []string{"orbit"}, Packages: []string{"p-kite"}}}, "kite,12 sail,12"},
+		{sql.Scope{Owner: catalog.AllMine}, ""},
+		{sql.Scope{}, ""},
+	} {
+		f.scope = tt.scope
+		assert.Equal(t, tt.want, f.rows(t, "WITH c AS (FROM public_counts) SELECT package, sum(downloads) FROM c GROUP BY 1 ORDER BY 1"), "%+v", tt.scope)
+	}
+}
+
+func TestPublicCountsAreReadOnlyIfTheStatementNamesThem(t *testing.T) {
+	f := open(t, sql.Options{PublicCounts: func() (*catalog.View, publiccounts.Counters, error) { return nil, nil, assert.AnError }})
+
+	f.rows(t, "SELECT 'public_counts', count(*) FROM events")
+	_, err := f.Page(t.Context(), "FROM public_counts", 1)
+	assert.ErrorIs(t, err, assert.AnError)
+}
