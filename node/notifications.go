@@ -34,6 +34,7 @@ func (n *gatewayLayer) newNotifications(finder *problems.Finder) *notify.Service
 		Reports:  n.analytics.Reports(),
 		Complete: n.hasAllEvents,
 		Releases: n.releases.lists,
+		Counters: n.releases.publicCounts.Of,
 
 		Failures: found.ofOrigins,
 		Domains:  found.ofDomains,

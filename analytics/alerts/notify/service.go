@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/trend"
@@ -44,7 +45,8 @@ type Options struct {
 	Paused func() bool
 
 	Reports  Reports
-	Releases *releases.Lists // nil: none are read
+	Releases *releases.Lists       // nil: none are read
+	Counters publiccounts.Counters // for summaries; nil: none
 
 	// Failures reads which origins currently fail, for all packages at once. Example returns a failure
 	// for previews.

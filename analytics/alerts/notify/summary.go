@@ -31,6 +31,8 @@ type Summary struct {
 
 	Companies []StageOfCompanies `json:"companies,omitempty"` // only stages with at least one company
 
+	PublicCounts []PublicCount `json:"public_counts,omitempty"` // the highest first; not part of Count
+
 	Problems []string `json:"problems,omitempty"` // the cluster's open problems, as in the first paragraph of the text
 }
 
@@ -160,10 +162,15 @@ func (s *Service) summary(ctx context.Context, about subject, p period) (Message
 		downtime = " " + downtime
 	}
 
+	public := s.addPublicCounts(sum, q, p)
 	count := countInWords(sum.Count, sum.Measure)
+	if public != "" {
+		count += " through the gateway"
+	}
+
 	m.Title = about.name + ": " + count + " " + p.when
 	m.Text = count + " from " + p.from.Format("2 January") + " to " + last.Format("2 January 2006") + change(c, sum.Count, sum.Previous, p.before) + "." +
-		downtime + averages + top + companies
+		downtime + averages + public + top + companies
 	return m, nil
 }
 
