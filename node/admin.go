@@ -181,6 +181,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 			Domains:   n.domains,
 			Notify:    n.notify,
 			Badges:    n.base,
+			Counters:  n.releases.publicCounts.Of,
 			Releases:  n.releases.reader.Peek,
 			PixelBase: n.pixelBase,
 			Address:   func(r *http.Request) netip.Addr { return sources.Resolve(r).Addr },

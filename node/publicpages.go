@@ -25,6 +25,7 @@ func (n *clusterLayer) newBadges() (*serve.Badges, error) {
 	return serve.New(serve.Options{
 		Catalog:    func() serve.Catalog { return n.cluster.View() },
 		Reports:    n.analytics.Reports(),
+		Counters:   n.releases.publicCounts.Of,
 		Partial:    func() bool { return n.analytics.ReportsLack().Any() },
 		File:       filepath.Join(n.settings.DataDir, "badges.json"),
 		Logger:     n.logger,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -36,15 +37,28 @@ type badgeKind struct {
 	Name   string // in the form
 	Path   string // first part of its address
 	Sender string // counts only these downloads; empty: all
+	Source string // shows the public count with this ID; empty: the gateway's count
 	Label  string
 	Alt    string // alternative text of the image
 }
 
 var badgeKinds = []badgeKind{
-	{"installs-badge", "installs-badge", "", "Downloads", "downloads"},
-	{"installs-by-people", "installs-badge", report.Person, "Downloads by people", "downloads by people"},
-	{"installs-by-automation", "installs-badge", report.Automation, "Downloads by automation", "downloads by automation"},
-	{"company-badge", "company-badge", "", "Companies per month", "companies"},
+	{Name: "installs-badge", Path: "installs-badge", Label: "Downloads", Alt: "downloads"},
+	{Name: "installs-by-people", Path: "installs-badge", Sender: report.Person, Label: "Downloads by people", Alt: "downloads by people"},
+	{Name: "installs-by-automation", Path: "installs-badge", Sender: report.Automation, Label: "Downloads by automation", Alt: "downloads by automation"},
+	{Name: "company-badge", Path: "company-badge", Label: "Companies per month", Alt: "companies"},
+}
+
+// badgeKindsOf returns the kinds of a package's badges: the gateway's, and one for each source of public counts.
+func (s *handler) badgeKindsOf(p *catalog.Package) []badgeKind {
+	kinds := slices.Clone(badgeKinds)
+	for _, c := range s.opts.Counters.Shown(p) {
+		kinds = append(kinds, badgeKind{
+			Name: c.ID(), Path: "installs-badge", Source: c.ID(),
+			Label: "Downloads from " + c.Name + " (" + c.Of + ")", Alt: "downloads from " + c.Name,
+		})
+	}
+	return kinds
 }
 
 // previewPath is the prefix of badge URLs on this listener.
@@ -60,11 +74,11 @@ func (s *handler) badge(w http.ResponseWriter, r *http.Request, user *catalog.Us
 	page := badgePage{
 		Layout:  s.PackageLayout(r, user, "Badge for "+display.PackageName(p), p, page.PartBadge),
 		Package: p,
-		Kinds:   badgeKinds, Kind: badgeKinds[0], Styles: badge.Styles(), Shape: badge.Flat, Colors: badge.ColorNames(),
+		Kinds:   s.badgeKindsOf(p), Kind: badgeKinds[0], Styles: badge.Styles(), Shape: badge.Flat, Colors: badge.ColorNames(),
 		Color: clean(v, "color"), LabelColor: clean(v, "label-color"),
 		Logo: clean(v, "logo"), LogoColor: clean(v, "logo-color"),
 	}
-	page.Kind = cmp.Or(slicesx.Find(badgeKinds, func(k badgeKind) bool { return k.Name == v.Get("kind") }), page.Kind)
+	page.Kind = cmp.Or(slicesx.Find(page.Kinds, func(k badgeKind) bool { return k.Name == v.Get("kind") }), page.Kind)
 	if style, ok := badge.ParseStyle(v.Get("style")); ok {
 		page.Shape = style
 	}
@@ -88,6 +102,7 @@ func (p *badgePage) address() string {
 	}
 
 	add("sender", p.Kind.Sender)
+	add("source", p.Kind.Source)
 	if p.Shape != badge.Flat {
 		add("style", string(p.Shape))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/filecheck"
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/effects"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -47,6 +48,9 @@ type Options struct {
 	Badges  http.Handler // public badges, for previews
 	Notify  *notify.Service
 	Reports Reports
+
+	// Counters has the sources of public counts that badges can name. It may be nil.
+	Counters publiccounts.Counters
 
 	// ReportsWait is how long a page waits for statistics. Zero means a few seconds.
 	ReportsWait time.Duration

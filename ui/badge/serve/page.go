@@ -52,27 +52,45 @@ func byName(c Catalog, r *http.Request) *catalog.Package {
 // because a page wouldn't show anything else.
 func (b *Badges) page(k kind, find func(Catalog, *http.Request) *catalog.Package) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		p := parseParams(r.URL.Query())
+		query := r.URL.Query()
+		l, cache, answer := look{params: parseParams(query)}, cacheKnown, answerKnown
 		pkg := find(b.catalog(), r)
 		if pkg == nil {
-			b.metrics.served.WithLabelValues(answerNotFound).Inc()
-			p.color, p.labelColor, p.logo = "red", "", ""
-			b.write(w, r, http.StatusNotFound, cacheUnknown, look{label: "404", message: "package not found", params: p})
+			b.writeNotFound(w, r, "package", l.params)
 			return
 		}
-		k := k.sentBy(r.URL.Query().Get("sender"))
-		l, cache, answer := look{label: labels[k], params: p}, cacheKnown, answerKnown
-		if f := b.figures.get(r.Context(), key{pkg.ID, k}); f != nil {
-			l.message = k.message(f)
-			if f.Partial {
-				cache = cacheUnknown
+
+		if source := query.Get("source"); source != "" && k == installs {
+			f, ok := b.sourceFigure(pkg, source)
+			if !ok {
+				b.writeNotFound(w, r, "source", l.params)
+				return
 			}
+			l.label, l.message = labels[k]+" from "+f.Name, sourceMessage(f)
 		} else {
+			k := k.sentBy(query.Get("sender"))
+			l.label = labels[k]
+			if f := b.figures.get(r.Context(), key{pkg.ID, k}); f != nil {
+				l.message = k.message(f)
+				if f.Partial {
+					cache = cacheUnknown
+				}
+			}
+		}
+
+		if l.message == "" {
 			l.message, l.color, cache, answer = "unknown", "inactive", cacheUnknown, answerUnknown
 		}
 		b.metrics.served.WithLabelValues(answer).Inc()
 		b.write(w, r, http.StatusOK, cache, l)
 	})
+}
+
+// writeNotFound sends a badge that says what doesn't exist.
+func (b *Badges) writeNotFound(w http.ResponseWriter, r *http.Request, what string, p params) {
+	b.metrics.served.WithLabelValues(answerNotFound).Inc()
+	p.color, p.labelColor, p.logo = "red", "", ""
+	b.write(w, r, http.StatusNotFound, cacheUnknown, look{label: "404", message: what + " not found", params: p})
 }
 
 // write sends a badge.
