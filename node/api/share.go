@@ -14,6 +14,7 @@ type Share struct {
 	SegmentID     string `json:"segment_id,omitempty"`
 	AllPackages   bool   `json:"all_packages,omitempty" doc:"The link shows all of the owner's packages"`
 	Installations bool   `json:"installations,omitempty" doc:"The link also shows active installations"`
+	PublicCounts  bool   `json:"public_counts,omitempty" doc:"The link also shows the downloads that other services have counted"`
 	CreatedAt     Time   `json:"created_at"`
 
 	Path string `json:"path,omitempty" doc:"Path of the link, relative to the admin URL. Returned only when the link is created"`
@@ -30,7 +31,10 @@ func (a *API) shares() {
 	shares := resource[catalog.Share, Share]{
 		find: named[catalog.Share](catalog.KindShare, "share_id"),
 		show: func(_ *Call, s *catalog.Share) Share {
-			return Share{ID: s.ID, PackageID: s.PackageID, SegmentID: s.SegmentID, AllPackages: s.AllPackages, Installations: s.Installations, CreatedAt: Time(s.CreatedAt)}
+			return Share{
+				ID: s.ID, PackageID: s.PackageID, SegmentID: s.SegmentID, AllPackages: s.AllPackages,
+				Installations: s.Installations, PublicCounts: s.PublicCounts, CreatedAt: Time(s.CreatedAt),
+			}
 		},
 		put: func(s *catalog.Share) catalog.Op { return catalog.Op{Share: s} },
 	}
@@ -44,20 +48,28 @@ func (a *API) shares() {
 			SegmentID     string `json:"segment_id,omitempty"`
 			AllPackages   bool   `json:"all_packages,omitempty" doc:"Show all of the owner's packages with their names, including future ones"`
 			Installations *bool  `json:"installations,omitempty" doc:"Also show active installations. Default: true"`
+			PublicCounts  bool   `json:"public_counts,omitempty" doc:"Also show the downloads that other services have counted, with the names of their sources. Default: false"`
 		},
 		) (*catalog.Share, error) {
 			s := &catalog.Share{ID: id, Owner: c.owner, PackageID: b.PackageID, SegmentID: b.SegmentID, AllPackages: b.AllPackages, Hash: hash}
 			s.Installations = b.Installations == nil || *b.Installations
+			s.PublicCounts = b.PublicCounts
 			return s, nil
 		},
 		func(s *Share, secret string) { s.Path = SharedPath + secret })
 
-	change := operation{subject: ofOwner, method: http.MethodPut, path: path + "/{share_id}", id: "updateShare", summary: "Choose whether a share link shows active installations", tag: tag, ours: true}
+	change := operation{subject: ofOwner, method: http.MethodPut, path: path + "/{share_id}", id: "updateShare", summary: "Choose whether a share link shows active installations and public counts", tag: tag, ours: true}
 	update(a, shares, change, func(_ *Call, s *catalog.Share, b *struct {
-		Installations bool `json:"installations" doc:"Also show active installations"`
+		Installations *bool `json:"installations,omitempty" doc:"Also show active installations. Default: unchanged"`
+		PublicCounts  *bool `json:"public_counts,omitempty" doc:"Also show the downloads that other services have counted. Default: unchanged"`
 	},
 	) ([]catalog.Op, error) {
-		s.Installations = b.Installations
+		if b.Installations != nil {
+			s.Installations = *b.Installations
+		}
+		if b.PublicCounts != nil {
+			s.PublicCounts = *b.PublicCounts
+		}
 		return nil, nil
 	})
 

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
@@ -25,6 +26,9 @@ const (
 
 	// installationsParameter is "off" in the URL and the form of a preview that hides installations.
 	installationsParameter = "installations"
+
+	// publicCountsParameter is "on" in the URL and the form of a preview that shows public counts.
+	publicCountsParameter = "public-counts"
 )
 
 func previewPath(owner, subject string) string {
@@ -69,12 +73,15 @@ type sharedPage struct {
 	Link      *sharedLink
 	Package   *catalog.Package // nil: the link shows several
 	Installed *installations   // may be nil
-	All       string           // URL of the whole page, if this one is embedded in another website
+	Counts    []publiccounts.Figure
+	All       string // URL of the whole page, if this one is embedded in another website
 
 	// These are only in a preview.
 	Back   string // URL of the owner's links
 	Toggle string // URL that toggles installations; empty: no installations to show
 	Period string // as a query, for the new link
+
+	ToggleCounts string // URL that toggles public counts; empty: there are none
 }
 
 var errNoShare = &page.Error{
@@ -129,6 +136,7 @@ func (s *handler) withPreview(h stateHandler) http.Handler {
 		}
 
 		share := &catalog.Share{Owner: owner, Installations: r.URL.Query().Get(installationsParameter) != "off"}
+		share.PublicCounts = r.URL.Query().Get(publicCountsParameter) == "on"
 		switch {
 		case subject == allPackages:
 			share.AllPackages = true
@@ -204,19 +212,24 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 	if p := data.Installed; p != nil && p.ready() && !p.Any {
 		data.Installed = nil
 	}
+	data.Counts = s.sharedCounts(st)
+
 	if st.link.Preview {
 		data.Back, data.Period = linksURL(st.owner), display.EncodeQuery(st.periodPairs())
 		if len(st.query().WithInstallations(s.Catalog())) > 0 {
-			data.Toggle = st.withOppositeInstallations().href()
+			data.Toggle = st.withShare(func(share *catalog.Share) { share.Installations = !share.Installations }).href()
+		}
+		if s.hasPublicCounts(st.query()) {
+			data.ToggleCounts = st.withShare(func(share *catalog.Share) { share.PublicCounts = !share.PublicCounts }).href()
 		}
 	}
 	return s.Render(w, r, http.StatusOK, "shared.gohtml", data)
 }
 
-// withOppositeInstallations returns the state of a link's preview with installations toggled between shown and hidden.
-func (st state) withOppositeInstallations() state {
+// withShare returns the state of a link's preview with changed choices.
+func (st state) withShare(change func(*catalog.Share)) state {
 	link, share := *st.link, *st.link.Share
-	share.Installations = !share.Installations
+	change(&share)
 	link.Share, st.link = &share, &link
 	return st
 }
@@ -229,6 +242,7 @@ func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, user *catalo
 	if r.PostFormValue(installationsParameter) == "off" {
 		in["installations"] = false
 	}
+	in["public_counts"] = r.PostFormValue(publicCountsParameter) == "on"
 
 	var made struct{ Path string }
 	if err := s.Ask(r, http.MethodPost, ownerPath(r, "shares"), in, &made); err != nil {
@@ -249,9 +263,11 @@ func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, user *catalo
 	return "", nil
 }
 
-// switchInstallations chooses whether a link shows active installations.
-func (s *handler) switchInstallations(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
-	path := ownerPath(r, "shares") + "/" + url.PathEscape(r.PostFormValue("id"))
-	err := s.Ask(r, http.MethodPut, path, map[string]bool{"installations": r.PostFormValue("switch") == "on"}, nil)
-	return linksURL(r.PostFormValue("owner")), page.RefusedAt(err, "shares", "The link")
+// switchShare returns the form that turns a choice of a link on or off. field is the choice's name in the API.
+func (s *handler) switchShare(field string) func(http.ResponseWriter, *http.Request, *catalog.User) (string, error) {
+	return func(_ http.ResponseWriter, r *http.Request, _ *catalog.User) (string, error) {
+		path := ownerPath(r, "shares") + "/" + url.PathEscape(r.PostFormValue("id"))
+		err := s.Ask(r, http.MethodPut, path, map[string]bool{field: r.PostFormValue("switch") == "on"}, nil)
+		return linksURL(r.PostFormValue("owner")), page.RefusedAt(err, "shares", "The link")
+	}
 }

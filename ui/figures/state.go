@@ -250,6 +250,9 @@ func (st state) pairs() [][2]string {
 	if st.link != nil && st.link.Preview && !st.link.Installations {
 		v = append(v, [2]string{installationsParameter, "off"})
 	}
+	if st.link != nil && st.link.Preview && st.link.PublicCounts {
+		v = append(v, [2]string{publicCountsParameter, "on"})
+	}
 	if st.link != nil {
 		return v // the link determines the filters
 	}

@@ -56,7 +56,8 @@ func (s *handler) mountSegments(mux *http.ServeMux) {
 	mux.Handle("POST /segments", s.Form(s.saveSegment, s.segments))
 	mux.Handle("POST /segments/delete", s.Form(s.deleteSaved("segments"), s.segments))
 	mux.Handle("POST /shares", s.Form(s.makeShare, s.segments))
-	mux.Handle("POST /shares/installations", s.Form(s.switchInstallations, s.segments))
+	mux.Handle("POST /shares/installations", s.Form(s.switchShare("installations"), s.segments))
+	mux.Handle("POST /shares/public-counts", s.Form(s.switchShare("public_counts"), s.segments))
 	mux.Handle("POST /shares/delete", s.Form(s.deleteSaved("shares"), s.segments))
 }
 
@@ -83,7 +84,8 @@ type shareRow struct {
 	What string // name of what the link shows
 	Href string // URL of the same statistics for signed-in users
 
-	Counts bool // one of its packages counts installations
+	Counts     bool // one of its packages counts installations
+	HasSources bool // it can show public counts, or is set to
 }
 
 func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
@@ -113,9 +115,11 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 			row.What, row.Href = display.PackageName(p), display.PackagePath(p)
 		} else if segment, ok := names[share.SegmentID]; ok {
 			row.What, row.Href = segment.Name, segment.Href
+			shown.Filters = filter.OfSegment(segment.Segment)
 		} else if share.AllPackages {
 			row.What, row.Href = "All packages of "+share.Owner, st.href()
 		}
+		row.HasSources = share.PublicCounts || s.hasPublicCounts(shown)
 		data.Shares = append(data.Shares, row)
 	}
 	data.ShareAll = previewPath(data.Owner, allPackages)
