@@ -157,6 +157,17 @@ func (d *decisions) keepShares(owner string) {
 	restored := d.store.View()
 	for s := range restored.SharesOf(owner) {
 		d.keepEnded(catalog.KindShare, s.ID, "the shared link "+s.ID+" of "+owner+" stays revoked", s.PackageID, s.SegmentID, restored.OwnerID(owner))
+
+		later := d.later.Share(s.ID)
+		if later == nil {
+			continue
+		}
+		narrowed := *s
+		narrowed.Installations = s.Installations && later.Installations
+		narrowed.PublicCounts = s.PublicCounts && later.PublicCounts
+		if narrowed.Installations != s.Installations || narrowed.PublicCounts != s.PublicCounts {
+			d.keep(catalog.Op{Share: &narrowed}, "what was hidden from the shared link "+s.ID+" of "+owner+" stays hidden")
+		}
 	}
 }
 

@@ -131,6 +131,23 @@ func TestARestoreKeepsWhatWasStopped(t *testing.T) {
 	}
 }
 
+func TestARestoreShowsNoMoreOnALinkThanBothCatalogs(t *testing.T) {
+	showing := func(view *catalog.View, installations, publicCounts bool) *catalog.View {
+		link := *view.Share("link")
+		link.Installations, link.PublicCounts = installations, publicCounts
+		return after(t, view, catalog.Op{Share: &link})
+	}
+
+	for _, hadInstallations := range []bool{false, true} {
+		backup := showing(lastNight(t), hadInstallations, !hadInstallations)
+		restored, notes := keepDecisions(backup, showing(backup, !hadInstallations, hadInstallations), time.Now())
+
+		assert.False(t, restored.Share("link").Installations)
+		assert.False(t, restored.Share("link").PublicCounts)
+		assert.Equal(t, []string{"what was hidden from the shared link link of wind stays hidden"}, notes)
+	}
+}
+
 func TestOnlyALaterStateOfTheCatalogDescendsFromIt(t *testing.T) {
 	backup := lastNight(t)
 	later, sibling := after(t, backup, disabled("bo")), after(t, backup, user("cy", false), user("di", false))
