@@ -55,7 +55,7 @@ func (s *handler) badgeKindsOf(p *catalog.Package) []badgeKind {
 	for _, c := range s.opts.Counters.Shown(p) {
 		kinds = append(kinds, badgeKind{
 			Name: c.ID(), Path: "installs-badge", Source: c.ID(),
-			Label: "Downloads from " + c.Name + " (" + c.Of + ")", Alt: "downloads from " + c.Name,
+			Label: c.Name + " (" + c.Of + ")", Alt: "downloads from " + c.Name,
 		})
 	}
 	return kinds

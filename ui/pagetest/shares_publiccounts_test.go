@@ -41,5 +41,5 @@ func TestPublicCountsAreAChoiceOfTheLink(t *testing.T) {
 
 func TestTheBadgeFormOffersEachSource(t *testing.T) {
 	s := open(t, sourceOfEachPackage).as(fake.Member)
-	s.see("/badge?package=p-server&kind=npm:of-p-server").want("Downloads from npm (of-p-server)", "/package/installs-badge/p-server?source=npm")
+	s.see("/badge?package=p-server&kind=npm:of-p-server").want("npm (of-p-server)", "/package/installs-badge/p-server?source=npm")
 }
