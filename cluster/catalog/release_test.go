@@ -96,8 +96,8 @@ func storeRelease(t *testing.T, commit string) {
 	require.NoError(t, os.WriteFile(filepath.Join("testdata/releases", commit+".txt"), []byte(list), 0o600))
 }
 
-// neverStored has the string types whose values are in no command or snapshot.
-var neverStored = []string{"Code", "Repository"}
+// neverStored has the types whose values are in no command or snapshot.
+var neverStored = []string{"Code", "Reach", "Repository"}
 
 // fieldsAndValues returns the newest format, then the encoded fields and the values of string types
 // that source files define, sorted.
@@ -114,7 +114,7 @@ func fieldsAndValues(t *testing.T, sources map[string][]byte) []string {
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.TypeSpec:
-				if s, ok := n.Type.(*ast.StructType); ok {
+				if s, ok := n.Type.(*ast.StructType); ok && !slices.Contains(neverStored, n.Name.Name) {
 					for _, f := range s.Fields.List {
 						if f.Tag == nil {
 							continue
