@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -94,7 +95,7 @@ func (c *census) users() []censusUser {
 func TestCensusOfEveryChannel(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "curl", "apt-get", "dpkg-deb", "rpmbuild", "node")
-	harness.NeedsOneDay(t)
+	testwait.OneDay(t)
 	c := startCensus(t)
 
 	users := c.users()

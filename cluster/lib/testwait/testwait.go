@@ -80,3 +80,14 @@ func poll(t testing.TB, timeout time.Duration, what string, check func() error) 
 		time.Sleep(min(pause, timeout-waited))
 	}
 }
+
+// OneDay is for tests that depend on what "today" is. Shortly before midnight (UTC), it waits for the new day.
+func OneDay(t testing.TB) {
+	t.Helper()
+	const day, longestTest = 24 * time.Hour, 10 * time.Minute
+
+	if left := time.Until(time.Now().Truncate(day).Add(day)); left < longestTest {
+		t.Logf("waiting %v for the next day", left.Round(time.Second))
+		time.Sleep(left)
+	}
+}
