@@ -1,11 +1,13 @@
 package publiccounts
 
 import (
+	"context"
 	"cmp"
 	"iter"
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -31,8 +33,17 @@ type Figure struct {
 	KnownDays int
 	Estimated bool // one of these days is an estimate
 
-	// Change compares the days that are complete in both periods. It is zero if these are fewer than half of the period.
-	Change trend.Change
+	// Compared has the days that are complete in both periods, and Change compares them. Both are zero if these days are fewer
+	// than half of the period.
+	Compared Comparison
+	Change   trend.Change
+}
+
+// Comparison has a source's downloads on the days that are known in two periods.
+type Comparison struct {
+	Days      int   `json:"days" doc:"Days that are complete in both periods"`
+	Downloads int64 `json:"downloads" doc:"Downloads on these days"`
+	Previous  int64 `json:"previous" doc:"Downloads on the same days of the previous period"`
 }
 
 // IsKnown reports whether a day of the period has a count.
@@ -53,6 +64,19 @@ func (of Counters) Report(view *catalog.View, q report.Query, earlier report.Spa
 		return nil
 	}
 	return of.ReportOn(selected(view, q), q.Period(), earlier)
+}
+
+// StartOfAllTime is [trend.StartOfAllTime], but begins earlier if a source knows earlier days than the gateway.
+func (of Counters) StartOfAllTime(ctx context.Context, reports trend.SeriesReader, view *catalog.View, q report.Query) (time.Time, error) {
+	start, err := trend.StartOfAllTime(ctx, reports, q)
+	for p := range selected(view, q.OfPackages()) {
+		for _, c := range of.Shown(p) {
+			if len(c.Days) > 0 {
+				start = timex.Earliest(start, report.Month.Start(c.day(0).Noon().In(q.Period().From.Location())))
+			}
+		}
+	}
+	return timex.Latest(start, q.From), err
 }
 
 // selected returns the packages that a query covers, and that pass its filters.
@@ -98,8 +122,7 @@ func (of Counters) ReportOn(packages iter.Seq[*catalog.Package], period, earlier
 func (c Counter) figure(period, earlier report.Span) Figure {
 	f := Figure{Counter: c}
 	shift := c.indexOf(period.From) - c.indexOf(earlier.From)
-	var paired int
-	var now, before int64
+	var paired Comparison
 
 	for d := range c.DaysIn(period) {
 		f.Downloads += d.Downloads
@@ -111,12 +134,14 @@ func (c Counter) figure(period, earlier report.Span) Figure {
 			continue
 		}
 		if other := c.day(i); !d.Partial && !other.Partial && other.Noon().Before(earlier.To) {
-			paired, now, before = paired+1, now+d.Downloads, before+other.Downloads
+			paired.Days++
+			paired.Downloads += d.Downloads
+			paired.Previous += other.Downloads
 		}
 	}
 
-	if paired > 0 && 2*time.Duration(paired)*day >= period.To.Sub(period.From) {
-		f.Change = trend.Between(float64(now), float64(before))
+	if paired.Days > 0 && 2*time.Duration(paired.Days)*day >= period.To.Sub(period.From) {
+		f.Compared, f.Change = paired, trend.Between(float64(paired.Downloads), float64(paired.Previous))
 	}
 	return f
 }

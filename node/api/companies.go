@@ -46,7 +46,7 @@ type CompanyRow struct {
 }
 
 func (a *API) companies(ctx context.Context, in *CompaniesQuery, q report.Query) (out CompaniesReport, err error) {
-	if q, err = in.shownPeriod(ctx, a.opts.Reports, q, a.opts.Now()); err != nil {
+	if q, err = a.shownPeriod(ctx, &in.SummaryQuery, q); err != nil {
 		return out, err
 	}
 	out = CompaniesReport{Period: periodOf(q), Measure: q.Measure, Results: []CompanyRow{}}

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	summaryRows = 5 // of each list
+	summaryRows     = 5 // of each list
+	summaryChannels = 20
 
 	previousPeriod = "the previous period"
 
@@ -79,13 +80,13 @@ func (in *SummaryQuery) dates(now time.Time) (first, last string) {
 
 // shownPeriod returns q with the period that the pages show, as far as the statistics decide that: all time begins with the first
 // download, and a period includes today until there are two whole days of events.
-func (in *SummaryQuery) shownPeriod(ctx context.Context, reports Reports, q report.Query, now time.Time) (_ report.Query, err error) {
+func (a *API) shownPeriod(ctx context.Context, in *SummaryQuery, q report.Query) (_ report.Query, err error) {
 	if in.Period == trend.AllTime {
-		q.From, err = trend.StartOfAllTime(ctx, reports, q)
+		q.From, err = a.opts.Counters.StartOfAllTime(ctx, a.opts.Reports, a.opts.Catalog.View(), q)
 		return q, err
 	}
 
-	now = now.In(q.Zone)
+	now := a.opts.Now().In(q.Zone)
 	isOngoing := in.To == "" && (in.Period == "" || trend.PresetOf(in.Period).IsOngoing())
 	if !isOngoing || q.To.After(now) {
 		return q, nil
@@ -93,7 +94,7 @@ func (in *SummaryQuery) shownPeriod(ctx context.Context, reports Reports, q repo
 
 	sinceYesterday := q
 	sinceYesterday.From, sinceYesterday.Filters = report.DaysAfter(now, -1), nil
-	counted, err := trend.CountedBefore(ctx, reports, sinceYesterday)
+	counted, err := trend.CountedBefore(ctx, a.opts.Reports, sinceYesterday)
 	if !counted {
 		q.To = report.DaysAfter(now, 1)
 	}
@@ -118,6 +119,10 @@ type SummaryReport struct {
 
 	Installations *InstallationsSummary `json:"installations,omitempty" doc:"Absent: none were counted"`
 
+	Channels       []ChannelFigure `json:"channels,omitempty" doc:"Public counts of the services where the packages are published, the highest first. They aren't part of any other figure"`
+	MoreChannels   int             `json:"more_channels,omitempty" doc:"Sources that channels leaves out. The report channels has all"`
+	ChannelsHidden string          `json:"channels_hidden,omitempty" doc:"Why channels is absent although the packages have sources"`
+
 	Owners       []report.Row     `json:"owners,omitempty" doc:"Only in the summary of several owners"`
 	Packages     []report.Row     `json:"packages,omitempty" doc:"Absent in the summary of one package"`
 	Versions     []report.Row     `json:"versions" nullable:"false"`
@@ -139,7 +144,7 @@ func (s *SummaryReport) Count() int64 { return s.Of(s.Measure) }
 
 func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (out SummaryReport, err error) {
 	reports := a.opts.Reports
-	if q, err = in.shownPeriod(ctx, reports, q, a.opts.Now()); err != nil {
+	if q, err = a.shownPeriod(ctx, in, q); err != nil {
 		return out, err
 	}
 
@@ -177,6 +182,8 @@ func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (ou
 	if err := a.addLists(ctx, q, &out); err != nil {
 		return out, err
 	}
+
+	a.addChannels(q, in.rule(q), &out)
 
 	c, err := a.trends().Compare(ctx, q, in.rule(q))
 	if err != nil {

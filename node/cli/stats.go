@@ -35,7 +35,7 @@ type statsCommand struct {
 	Filter  []string `env:"-" sep:"none" help:"Count only this, such as country=DE or client!=curl. Can be repeated." placeholder:"NAME=VALUE"`
 	Measure string   `env:"-" help:"What to count: downloads, views or events. Default: events for an event package, otherwise downloads." placeholder:"NAME"`
 
-	By analytics.Dimension `env:"-" help:"List the values of a dimension with counts and shares, such as platform, country, owner or variable:NAME." placeholder:"DIMENSION"`
+	By analytics.Dimension `env:"-" help:"List the values of a dimension with counts and shares, such as platform, country, owner or variable:NAME. With channel, list all public counts." placeholder:"DIMENSION"`
 }
 
 // statistics is what stats shows.
@@ -98,16 +98,11 @@ func (c *statsCommand) show(ctx context.Context, env *environment, name string) 
 
 	var summary statistics
 	reports := "/v1/reports/" + url.PathEscape(owner)
-	err := c.ask(ctx, http.MethodGet, reports+"/summary", query, nil, &summary.SummaryReport)
-	switch refused, _ := errors.AsType[*api.Error](err); {
-	case isNotFound(err) && owner == catalog.AllMine:
-		return errors.New("this node is too old to add up several organizations; upgrade it, or name an organization")
-	case isNotFound(err):
-		return nameError{fmt.Errorf("owner %s not found, or you don't have access to it; `tallygate whoami` lists your organizations", owner)}
-	case refused != nil && len(refused.Errors) > 0:
-		return statsError(refused.Errors[0], owner, pkg)
-	case err != nil:
-		return err
+	if c.By == byChannel {
+		return statsError(c.showChannels(ctx, env, name, reports, query), owner, pkg)
+	}
+	if err := c.ask(ctx, http.MethodGet, reports+"/summary", query, nil, &summary.SummaryReport); err != nil {
+		return statsError(err, owner, pkg)
 	}
 
 	if c.By != "" {
@@ -137,8 +132,21 @@ func listQuery(query url.Values, s *api.SummaryReport, by analytics.Dimension, l
 	return query
 }
 
-// statsError rewords an error about an API parameter so that it names the command's flag or argument.
-func statsError(e api.FieldError, owner, pkg string) error {
+// statsError rewords the error of a report, which may be nil, in the command's terms.
+func statsError(err error, owner, pkg string) error {
+	switch refused, _ := errors.AsType[*api.Error](err); {
+	case isNotFound(err) && owner == catalog.AllMine:
+		return errors.New("this node is too old to add up several organizations; upgrade it, or name an organization")
+	case isNotFound(err):
+		return nameError{fmt.Errorf("owner %s not found, or you don't have access to it; `tallygate whoami` lists your organizations", owner)}
+	case refused != nil && len(refused.Errors) > 0:
+		return parameterError(refused.Errors[0], owner, pkg)
+	}
+	return err
+}
+
+// parameterError rewords an error about an API parameter so that it names the command's flag or argument.
+func parameterError(e api.FieldError, owner, pkg string) error {
 	switch {
 	case e.Field != "package":
 		return usage("--%s: %s", e.Field, strings.TrimPrefix(e.Message, e.Field+": "))
@@ -171,6 +179,7 @@ func writeSummary(out io.Writer, name string, s *statistics) error {
 		title := "INSTALLATIONS BY LAST VERSION, " + display.Dates(i.End.From, i.End.To) + " (" + count(i.End.Days, "day") + ")"
 		writeRows(w, title, analytics.ByVersion, i.Versions, i.Count)
 	}
+	writeChannels(w, &s.SummaryReport)
 	if s.Count() == 0 {
 		return w.Flush()
 	}

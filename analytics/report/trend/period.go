@@ -49,6 +49,14 @@ func (r Rule) Earlier(p report.Span, now time.Time) report.Span {
 	return Previous(p)
 }
 
+// Compared is [Rule.Earlier], but returns the zero period if the rule compares with nothing.
+func (r Rule) Compared(p report.Span, now time.Time) report.Span {
+	if r.With == Nothing {
+		return report.Span{}
+	}
+	return r.Earlier(p, now)
+}
+
 // ByMonths reports whether p is compared with the same dates of earlier months. That is the case if p consists of finished
 // months, or if more than a quarter of a year of it has passed. Shorter, unfinished periods are compared by weekday instead,
 // because a month that begins with a weekend would otherwise look like a drop.

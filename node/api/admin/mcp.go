@@ -95,6 +95,12 @@ func (a *API) mountMCP() {
 		"it allows for weekdays, for chance and for when counting began, and its field change states the result. "+aboutSources,
 		properties, []string{"owner"}, root, requestFor("summary"))
 
+	properties = a.reportParameters("channels")
+	properties["owner"] = text("Organization or user that owns the packages, or - for all that you can see")
+	add("channels", "List the public download counts of the services where the packages are published, such as GitHub, Docker Hub or PyPI, with their change. "+
+		"The other tools count only what went through this gateway. A download can count in several places, so never add these figures up.",
+		properties, []string{"owner"}, root, requestFor("channels"))
+
 	properties = a.reportParameters("companies")
 	properties["owner"] = text("Organization or user that owns the packages, or - for all that you can see")
 	add("companies", "List the companies that use an owner's packages, compared with the previous period: all, or those that are new, growing, declining or gone quiet. "+

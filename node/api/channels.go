@@ -1,0 +1,90 @@
+package api
+
+import (
+	"context"
+
+	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/trend"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+)
+
+// ChannelsReport has the public counts of a period.
+type ChannelsReport struct {
+	Period
+	Results []ChannelFigure `json:"results" nullable:"false" doc:"One for each source, the highest first. Don't add them up, or to the gateway's counts: a download can count in several"`
+}
+
+// ChannelFigure is what one source has counted in a period.
+type ChannelFigure struct {
+	ID       string         `json:"id" doc:"The source, such as github:acme/rocket"`
+	Channel  string         `json:"channel" doc:"Readable name of the service, such as GitHub releases"`
+	Source   string         `json:"source" doc:"The repository or package, as the service names it"`
+	Packages []SourcePackage `json:"packages" nullable:"false" doc:"The packages that have this source"`
+
+	Downloads *int64 `json:"downloads,omitempty" doc:"Downloads on the known days of the period. Absent: no day is known"`
+	KnownDays int    `json:"known_days" doc:"Days (UTC) of the period that have a count. The others are unknown, not zero"`
+	Estimated bool   `json:"estimated" doc:"Whether some of these days are estimates, because one count was divided among several days"`
+	Total     *int64 `json:"total,omitempty" doc:"Downloads of all time, if the service publishes them"`
+
+	Compared *publiccounts.Comparison `json:"compared,omitempty" doc:"Absent: less than half of the period can be compared"`
+	Change   string                   `json:"change,omitempty" doc:"The result of the comparison, such as up 12%"`
+	Problem  string                   `json:"problem,omitempty" doc:"Why the last reading failed"`
+}
+
+// SourcePackage names a package that has a source of public counts.
+type SourcePackage struct {
+	ID    string `json:"id"`
+	Owner string `json:"owner"`
+	Name  string `json:"name"`
+}
+
+func showFigure(f publiccounts.Figure) ChannelFigure {
+	out := ChannelFigure{
+		ID: f.ID(), Channel: f.Name, Source: f.Of, KnownDays: f.KnownDays, Estimated: f.Estimated, Change: f.Change.String(), Problem: f.Problem,
+		Packages: slicesx.Map(f.Packages, func(p *catalog.Package) SourcePackage { return SourcePackage{p.ID, p.Owner, p.Name} }),
+	}
+	if f.IsKnown() {
+		out.Downloads = new(f.Downloads)
+	}
+	if f.HasTotal() {
+		out.Total = new(f.Total)
+	}
+	if f.Compared.Days > 0 {
+		out.Compared = &f.Compared
+	}
+	return out
+}
+
+// whyNoChannels explains that a query's filters hide public counts.
+const whyNoChannels = "public counts can be filtered only by package"
+
+func (a *API) channels(ctx context.Context, in *SummaryQuery, q report.Query) (ChannelsReport, error) {
+	if !publiccounts.Follows(q) {
+		return ChannelsReport{}, invalidParameter("filter", whyNoChannels)
+	}
+
+	// Public counts need no analytics. Without them, the period stays as it was asked for.
+	if shown, err := a.shownPeriod(ctx, in, q); err == nil {
+		q = shown
+	}
+	return ChannelsReport{Period: periodOf(q), Results: append([]ChannelFigure{}, a.channelFigures(q, in.rule(q))...)}, nil
+}
+
+func (a *API) channelFigures(q report.Query, rule trend.Rule) []ChannelFigure {
+	return slicesx.Map(a.opts.Counters.Report(a.opts.Catalog.View(), q, rule.Compared(q.Period(), a.opts.Now())), showFigure)
+}
+
+// addChannels adds the highest public counts to a summary, or says that its filters hide them.
+func (a *API) addChannels(q report.Query, rule trend.Rule, out *SummaryReport) {
+	figures := a.channelFigures(q.OfPackages(), rule)
+	switch {
+	case len(figures) == 0:
+	case publiccounts.Follows(q):
+		out.Channels = figures[:min(len(figures), summaryChannels)]
+		out.MoreChannels = len(figures) - len(out.Channels)
+	default:
+		out.ChannelsHidden = whyNoChannels
+	}
+}
