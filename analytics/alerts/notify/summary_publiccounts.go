@@ -25,9 +25,12 @@ const topSources = 20
 
 // addPublicCounts adds the figure of each source to sum, and returns a paragraph with a line for each, or "".
 func (s *Service) addPublicCounts(sum *Summary, q report.Query, p period) string {
-	figures := s.opts.Counters.Report(s.opts.View(), q, p.rule.Earlier(q.Period(), s.opts.Now()))
-	if len(figures) == 0 {
+	figures := s.opts.Counters.Report(s.opts.View(), q.OfPackages(), p.rule.Earlier(q.Period(), s.opts.Now()))
+	switch {
+	case len(figures) == 0:
 		return ""
+	case !publiccounts.Follows(q):
+		return "\n\nThe counts of other services are left out, because they can be filtered only by package."
 	}
 
 	lines := []string{"\n\nDownloads that other services counted:"}

@@ -48,6 +48,6 @@ func TestASummaryHasALineForEachSource(t *testing.T) {
 	assert.Nil(t, m.Summary.PublicCounts[2].Downloads, "an unknown period isn't zero")
 
 	inGermany := s.query(subject{owner: "acme"}, week.from, week.to).Where(report.Filter{Dimension: report.ByCountry, Values: []string{"DE"}})
-	assert.Empty(t, s.addPublicCounts(new(Summary), inGermany, week), "a segment with a country")
+	assert.Equal(t, "\n\nThe counts of other services are left out, because they can be filtered only by package.", s.addPublicCounts(new(Summary), inGermany, week))
 	assert.Empty(t, s.addPublicCounts(new(Summary), s.query(subject{owner: "orbit"}, week.from, week.to), week), "another owner")
 }
