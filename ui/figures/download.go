@@ -69,6 +69,7 @@ func (s *handler) mountDownloads(mux *http.ServeMux) {
 		"over/{dimension}": s.linesTable,
 		"companies":        s.companiesTable,
 		"installations":    s.installationsTable,
+		"channels":         s.channelsTable,
 
 		"values/{dimension}":  s.valuesTable,
 		"numbers/{dimension}": s.numbersTable,

@@ -118,6 +118,9 @@ func (p *overviewPage) files(st state) fileMenu {
 	if p.Pulled != nil {
 		m.add(p.Pulled.file)
 	}
+	if p.Channels != nil {
+		m.add(p.Channels.File)
+	}
 	m.addInstallations(st, p.Installed)
 	return m
 }

@@ -23,12 +23,15 @@ type overviewPage struct {
 	Only      *packageLink   // nil: the page lists packages
 	Pulled    *pulled        // instead of Recent if Only is an image
 	Installed *installations // nil: not on this page
+	Channels  *channels      // nil: no package has a source of public counts
 	Steps     *steps         // nil: the user isn't an operator
 	FirstDay  *firstDay      // nil: there are enough days for charts, or the user chose what to see
 	Presence  page.Presence
 	Deleted   string // name of the package that was just deleted
 	MoreLists string // URL of the page with all lists; empty: this page already shows them
 	Share     string // URL of the preview of a link to these statistics; empty: the user may not share them
+
+	ChannelsLead bool // the gateway has counted nothing, so public counts come first
 
 	Suggestions []suggestion // commands to try if there are no downloads yet
 	MayAdd      bool         // the user may create packages
@@ -98,13 +101,17 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Only = &packageLink{Package: only, Href: st.inside(only).counting(only).href(), Owner: only.Owner != st.owner}
 	}
 
-	if st.hasSeveralOwners() && data.Only == nil && s.hasPackagesOfSeveral(st) {
-		ofOwners := st
-		if isFirstDay {
-			ofOwners = st.untilNow()
-		}
-		jobs = append(jobs, func(ctx context.Context) { data.Owners = s.top(ctx, ofOwners, ownerDimension, shortList) })
+	ofLists := st
+	if isFirstDay {
+		ofLists = st.untilNow()
 	}
+	if st.hasSeveralOwners() && data.Only == nil && s.hasPackagesOfSeveral(st) {
+		jobs = append(jobs, func(ctx context.Context) { data.Owners = s.top(ctx, ofLists, ownerDimension, shortList) })
+	}
+	if data.Only != nil && !own {
+		ofLists = st.inside(only)
+	}
+	jobs = append(jobs, func(context.Context) { data.Channels = s.channels(ofLists, shortList) })
 
 	switch {
 	case shared && !own: // the owner's totals would be zero
@@ -136,6 +143,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 		data.Bar.Files = data.files(st)
 	}
 
+	data.ChannelsLead = data.Bare || data.Off || st.young && data.Cards != nil && data.Cards.Empty()
 	if data.Off && data.Only != nil { // without statistics, only the list of packages is left to show
 		data.Only = nil
 		s.loadPage(r.Context(), st, loadBoard)

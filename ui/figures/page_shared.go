@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
@@ -73,7 +72,7 @@ type sharedPage struct {
 	Link      *sharedLink
 	Package   *catalog.Package // nil: the link shows several
 	Installed *installations   // may be nil
-	Counts    []publiccounts.Figure
+	Channels  *channels // may be nil
 	All       string // URL of the whole page, if this one is embedded in another website
 
 	// These are only in a preview.
@@ -212,7 +211,7 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 	if p := data.Installed; p != nil && p.ready() && !p.Any {
 		data.Installed = nil
 	}
-	data.Counts = s.sharedCounts(st)
+	data.Channels = s.channels(st, shortList)
 
 	if st.link.Preview {
 		data.Back, data.Period = linksURL(st.owner), display.EncodeQuery(st.periodPairs())

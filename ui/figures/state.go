@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
@@ -160,7 +161,11 @@ func (s *handler) startWithFirstEvent(ctx context.Context, st *state) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Budget)
 	defer cancel()
 
-	first, _ := trend.StartOfAllTime(ctx, s.opts.Reports, st.query()) // the panels show errors
+	var counters publiccounts.Counters
+	if st.showsPublicCounts() {
+		counters = s.opts.Counters
+	}
+	first, _ := counters.StartOfAllTime(ctx, s.opts.Reports, s.Catalog(), st.query()) // the panels show errors
 	if !first.After(st.period.From) {
 		return
 	}

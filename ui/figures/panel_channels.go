@@ -1,0 +1,151 @@
+package figures
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/ui/page"
+)
+
+// channels lists the public counts of a page's packages, with a row for each source.
+type channels struct {
+	frame
+	Rows     []channelRow
+	Period   string // name of the period; empty: no source knows any of its days
+	Compared bool   // a row has a change
+	Totals   bool   // a row has a total of all time
+	Waiting  bool   // a source is about to be read for the first time
+	Filtered bool   // the page's filters hide the rows
+	Left     int64  // rows that aren't shown
+	More     string // URL of the panel with more rows; may be empty
+	File     file
+}
+
+type channelRow struct {
+	publiccounts.Figure
+	Links      []page.Link // to the first of its packages
+	OnlyDays int64 // KnownDays, if a past day of the period is unknown
+}
+
+// maxChannelLinks limits the packages that a row names.
+const maxChannelLinks = 3
+
+// publicCounts returns the figures of the page's sources, as if it had no filters other than on packages.
+func (s *handler) publicCounts(st state) []publiccounts.Figure {
+	if !st.showsPublicCounts() {
+		return nil
+	}
+	earlier := st.period.rule(st.compare).Compared(st.period.span(), st.now)
+	return s.opts.Counters.Report(s.Catalog(), st.query().OfPackages(), earlier)
+}
+
+// hasPublicCounts reports whether a link with this query has any source to show.
+func (s *handler) hasPublicCounts(q report.Query) bool {
+	return len(s.opts.Counters.Report(s.Catalog(), q, report.Span{})) > 0
+}
+
+// channels returns the first rows of the list, or nil if no package has a source.
+func (s *handler) channels(st state, limit int) *channels {
+	figures := s.publicCounts(st)
+	if len(figures) == 0 {
+		return nil
+	}
+
+	p := &channels{frame: frame{ID: "channels", URL: st.at("/panel/channels")}, Filtered: !publiccounts.Follows(st.query())}
+	if p.Filtered {
+		return p
+	}
+	shown := figures[:min(len(figures), limit)]
+	p.File, p.Left = st.channelsFile(), int64(len(figures)-len(shown))
+	if all := st.at("/panel/channels", [2]string{"all", "1"}); limit == fullList {
+		p.URL = all
+	} else if p.Left > 0 {
+		p.More = all
+	}
+
+	pastDays := report.WholeDays(st.period.From, timex.Earliest(st.period.To, report.DaysAfter(st.now.In(st.period.Zone), 0)))
+	for _, f := range shown {
+		row := channelRow{Figure: f, Links: st.packageLinks(f.Packages)}
+		if f.KnownDays < pastDays {
+			row.OnlyDays = int64(f.KnownDays)
+		}
+		p.Rows = append(p.Rows, row)
+
+		if f.IsKnown() {
+			p.Period = st.period.String()
+		}
+		p.Compared = p.Compared || f.Compared.Days > 0
+		p.Totals = p.Totals || f.HasTotal()
+		p.Waiting = p.Waiting || f.Tried.IsZero() && f.Waits.IsZero() && !s.opts.CountersOff
+	}
+	return p
+}
+
+// packageLinks returns links to the public counts on the pages of some packages. The readers of a shared link get none.
+func (st state) packageLinks(packages []*catalog.Package) []page.Link {
+	if st.link != nil {
+		return nil
+	}
+	return slicesx.Map(packages[:min(len(packages), maxChannelLinks)], func(p *catalog.Package) page.Link {
+		name := p.Name
+		if st.hasSeveralOwners() {
+			name = display.PackageName(p)
+		}
+		return page.Link{Label: name, Href: st.inside(p).href() + "#elsewhere"}
+	})
+}
+
+func (s *handler) channelsPanel(w http.ResponseWriter, r *http.Request, st state) error {
+	limit := shortList
+	if r.URL.Query().Has("all") {
+		limit = fullList
+	}
+	return alone(s, "channels", func(_ context.Context, st state) *channels { return s.channels(st, limit) })(w, r, st)
+}
+
+func (st state) channelsFile() file { return st.file("Public counts", "/channels") }
+
+// channelsTable has a row for each source. Cells are empty where the list has no figure.
+func (s *handler) channelsTable(_ *http.Request, st state) (*table, error) {
+	if !publiccounts.Follows(st.query()) {
+		return nil, errChannelsFiltered
+	}
+
+	t := &table{name: st.fileName("public-counts"), columns: slices.Concat(
+		columns("VARCHAR", "channel", "source", "packages"),
+		columns("BIGINT", "downloads", "known_days"),
+		columns("VARCHAR", "estimated"),
+		columns("BIGINT", "compared_days", "compared_downloads", "previous_downloads", "total"),
+	)}
+	known := func(n int64, isKnown bool) string {
+		if !isKnown {
+			return ""
+		}
+		return countCell(n)
+	}
+
+	for _, f := range s.publicCounts(st) {
+		isCompared := f.Compared.Days > 0
+		t.rows = append(t.rows, []string{
+			f.Key, f.Of, slicesx.Join(f.Packages, " ", display.PackageName),
+			known(f.Downloads, f.IsKnown()), strconv.Itoa(f.KnownDays), strconv.FormatBool(f.Estimated),
+			strconv.Itoa(f.Compared.Days), known(f.Compared.Downloads, isCompared), known(f.Compared.Previous, isCompared),
+			known(f.Total, f.HasTotal()),
+		})
+	}
+	return t, nil
+}
+
+var errChannelsFiltered = &page.Error{
+	Status: http.StatusUnprocessableEntity,
+	Title:  "Public counts can’t be filtered like this",
+	Detail: "They can be filtered only by package. Remove the other filters.",
+}
