@@ -45,7 +45,7 @@ func Parse(text string) (Image, error) {
 		return Image{}, fmt.Errorf("%w: it has a zero byte", ErrInvalid)
 	}
 
-	text = strings.TrimLeft(strings.TrimSpace(plainText.Replace(text)), "$# ") // without the prompt
+	text = withoutPrompt(text)
 	if strings.Contains(text, "\n") {
 		return Image{}, fmt.Errorf("%w: it has several lines; keep the one that names the image", ErrInvalid)
 	}
@@ -72,6 +72,11 @@ func Parse(text string) (Image, error) {
 		return Image{}, fmt.Errorf("%w: %.60q is neither an image reference nor a pull command", ErrInvalid, text)
 	}
 	return parseReference(pulled)
+}
+
+// withoutPrompt returns a pasted command as plain text, without the shell's prompt.
+func withoutPrompt(text string) string {
+	return strings.TrimLeft(strings.TrimSpace(plainText.Replace(text)), "$# ")
 }
 
 // commandWords splits a command as a shell does, and leaves out sudo.

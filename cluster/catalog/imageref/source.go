@@ -12,7 +12,7 @@ import (
 // ErrSource is wrapped by the errors of [Source].
 var ErrSource = errors.New("names no source of public counts")
 
-const sourceForms = "use github.com/OWNER/REPOSITORY, docker.io/NAME, pypi:NAME, npm:NAME, homebrew:NAME, homebrew-cask:NAME, crates:NAME, or the address of its page there"
+const sourceForms = "use github.com/OWNER/REPOSITORY, docker.io/NAME, pypi:NAME, npm:NAME, homebrew:NAME, homebrew-cask:NAME, crates:NAME, the address of its page there, or the command that installs it"
 
 // services maps the service names that people write to the names that [Source] returns.
 var services = map[string]string{
@@ -55,7 +55,7 @@ var names = map[string]*regexp.Regexp{
 	"crates":        regexp.MustCompile(`^[a-z][a-z0-9_-]*$`),
 }
 
-// Source parses a source of public download counts: "github.com/acme/rocket", "npm: rocket" or the
+// Source parses a source of public download counts: "github.com/acme/rocket", "npm: rocket", "pip install rocket" or the
 // address of a page. It returns the form that the catalog uses, such as "github:acme/rocket".
 func Source(text string) (string, error) {
 	refuse := func(why string) (string, error) {
@@ -65,7 +65,13 @@ func Source(text string) (string, error) {
 		return refuse("")
 	}
 
-	service, name := splitSource(text)
+	service, name, err := sourceOfCommand(text)
+	if err != nil {
+		return refuse(", because " + err.Error())
+	}
+	if service == "" {
+		service, name = splitSource(text)
+	}
 	if service == "" {
 		return refuse("")
 	}

@@ -1,0 +1,51 @@
+package imageref
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestSourceOfAnInstallCommand(t *testing.T) {
+	for text, want := range map[string]string{
+		"cargo install rocket":                          "crates:rocket",
+		"$ cargo install --locked rocket --version 1.2": "crates:rocket",
+		"cargo binstall rocket@1.2":                     "crates:rocket",
+		"brew install rocket@2":                         "homebrew:rocket@2",
+		"brew install --cask rocket":                    "homebrew-cask:rocket",
+		"brew install homebrew/cask/rocket":             "homebrew-cask:rocket",
+		"npm i rocket":                                  "npm:rocket",
+		"sudo npm install -g @acme/rocket@latest":       "npm:@acme/rocket",
+		"npx -y rocket init --fast":                     "npm:rocket",
+		"pip install rocket":                            "pypi:rocket",
+		"python3 -m pip install -U 'Acme_Rocket[a]>=1'": "pypi:acme-rocket",
+		"pip3 install rocket==1.2":                      "pypi:rocket",
+		"uv tool install rocket":                        "pypi:rocket",
+		"docker pull acme/rocket":                       "dockerhub:acme/rocket",
+		"podman run --rm -p 80:80 nginx:1 sh":           "dockerhub:library/nginx",
+		"docker hub: acme/rocket":                       "dockerhub:acme/rocket",
+	} {
+		got, err := Source(text)
+		assert.NoError(t, err, text)
+		assert.Equal(t, want, got, text)
+	}
+}
+
+func TestCommandsThatInstallFromElsewhereAreRefused(t *testing.T) {
+	for text, why := range map[string]string{
+		"npm i rocket --registry=https://npm.acme.test": "somewhere else",
+		"pip install -i https://pypi.acme.test rocket":  "somewhere else",
+		"cargo install --path rocket":                   "somewhere else",
+		"pip install rocket-1.0.tar.gz":                 "a file or an address",
+		"npm i rocket@npm:other":                        "a file or an address",
+		"npm i rocket skates":                           "exactly one",
+		"npm i -g":                                      "exactly one",
+		"brew install acme/tap/rocket":                  "other taps",
+		"brew tap acme/tap && brew install rocket":      "names no source",
+		"docker pull ghcr.io/acme/rocket":               "only registry",
+	} {
+		_, err := Source(text)
+		assert.ErrorIs(t, err, ErrSource, text)
+		assert.ErrorContains(t, err, why, text)
+	}
+}
