@@ -96,6 +96,11 @@ func countGitHub(ctx context.Context, c *client, of string, h *History, now time
 	}
 	clear(parts)
 	added, versions, all := int64(0), map[string]int64{}, h.Versions == nil
+	var undivided int64 // the part of the total that has yet to be divided among the platforms
+	if h.Platforms == nil {
+		undivided = h.Total
+	}
+
 	for _, r := range list {
 		for _, a := range r.Files {
 			last, known := h.Parts[a.ID]
@@ -106,11 +111,17 @@ func countGitHub(ctx context.Context, c *client, of string, h *History, now time
 			if !isDownload(a.Name) {
 				continue
 			}
+
+			earlier := min(last, undivided)
+			undivided -= earlier
+			h.countPlatform(a.Name, earlier)
+
 			// An old asset that was missing from the last listing, for example because its release was hidden, has already been
 			// counted.
 			if known || h.Read.IsZero() || a.Uploaded.After(h.Read) || r.Published.After(h.Read) {
 				added += parts[a.ID] - last
 				versions[r.Tag] += parts[a.ID] - last
+				h.countPlatform(a.Name, parts[a.ID]-last)
 			}
 			if all && known {
 				versions[r.Tag] += last
@@ -137,8 +148,7 @@ func countGitHub(ctx context.Context, c *client, of string, h *History, now time
 // .zsync files, which it leaves out: GitHub's count for them includes mere checks for updates, and GitHub already counts the
 // requests for parts of the file that a .zsync file describes.
 func isDownload(name string) bool {
-	// Classify the file under a made-up version, so that the result doesn't depend on what the release's tag looks like.
-	_, audience := variables.Classify(variables.File{Path: "/releases/download/1.0/" + url.PathEscape(name), Chosen: true})
+	_, audience := variables.Classify(variables.File{Path: releasePath(name), Chosen: true})
 	return name == "" || audience != variables.Nobody && !strings.HasSuffix(name, ".zsync")
 }
 

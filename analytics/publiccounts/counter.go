@@ -57,7 +57,7 @@ func newDecoded() *origin.Cache[string, storedHistory] {
 			if h.History == nil {
 				return 0
 			}
-			return int64(512 + 8*len(h.Days) + 64*len(h.Versions))
+			return int64(512 + 8*len(h.Days) + 64*(len(h.Versions)+len(h.Platforms)))
 		},
 	})
 }

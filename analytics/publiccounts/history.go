@@ -34,6 +34,10 @@ type History struct {
 	// Versions are the counts of versions, if the channel publishes them.
 	Versions map[string]int64 `json:"versions,omitempty"`
 
+	// Platforms are the counts of release assets by what their names tell: "linux/amd64", "windows" or "". A leader of an earlier
+	// release drops them, and the next reading restores them from Parts.
+	Platforms map[string]int64 `json:"platforms,omitempty"`
+
 	// Until is when a channel accepts requests again. It is set only in the channel's own record, not in a counter's history.
 	Until time.Time `json:"until,omitzero"`
 }

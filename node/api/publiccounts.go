@@ -17,13 +17,24 @@ type PublicCount struct {
 	Hidden   bool             `json:"hidden" doc:"Whether the source was removed although it follows from the package. It is no longer read"`
 	Total    *int64           `json:"total,omitempty" doc:"Downloads of all time, if the service publishes them"`
 	Versions map[string]int64 `json:"versions,omitempty" doc:"Downloads of each version, if the service publishes them"`
+	Platforms []PublicPlatform `json:"platforms,omitempty" doc:"Downloads of all time by platform and architecture, if the service counts files. They add up to the total"`
 	ReadAt   *Time            `json:"read_at,omitempty" doc:"Time of the last successful reading"`
 	Problem  string           `json:"problem,omitempty" doc:"Why the last reading failed"`
 	WaitsTo  *Time            `json:"waits_until,omitempty" doc:"When the service accepts requests again, if its limit delays the first reading"`
 }
 
+// PublicPlatform is a service's count of the files for one platform and architecture.
+type PublicPlatform struct {
+	Platform string `json:"platform" doc:"Operating system that the files' names tell, such as linux. Empty if it is unknown"`
+	Arch string `json:"arch" doc:"Architecture that the files' names tell, such as arm64. Empty if it is unknown"`
+	Downloads int64 `json:"downloads" doc:"Downloads of all time"`
+}
+
 func showCounter(c publiccounts.Counter) PublicCount {
 	out := PublicCount{ID: c.ID(), Service: c.Name, URL: c.Page(), Hidden: c.Hidden, Versions: c.Versions, Problem: c.Problem}
+	for _, p := range c.ByPlatform() {
+		out.Platforms = append(out.Platforms, PublicPlatform(p))
+	}
 	if !c.Read.IsZero() {
 		out.ReadAt = new(Time(c.Read))
 		if c.Totals {
@@ -63,7 +74,7 @@ func (a *API) publicCounts() {
 		return PublicCount{ID: c.PathValue("source")}
 	}}
 	update(a, shown, add, func(c *Call, p *catalog.Package, b *struct {
-		Source string `json:"source" doc:"Repository or package, such as github.com/acme/rocket, docker.io/acme/rocket, npm:rocket, or the address of its page"`
+		Source string `json:"source" doc:"Repository or package, such as github.com/acme/rocket, docker.io/acme/rocket, npm:rocket, the address of its page, or a command such as pip install rocket"`
 	},
 	) ([]catalog.Op, error) {
 		s, err := publiccounts.Add(p, b.Source)

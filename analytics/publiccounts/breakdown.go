@@ -1,0 +1,91 @@
+package publiccounts
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+)
+
+// VersionTotal is the downloads of all time of one version.
+type VersionTotal struct {
+	Version   string // as the service names it; empty: unknown
+	Downloads int64
+}
+
+// PlatformTotal is the downloads of all time of the files for one platform and architecture.
+type PlatformTotal struct {
+	Platform, Arch string // empty: unknown
+	Downloads      int64
+}
+
+// ByVersion returns the total by version, the highest first and the unknown rest last. It returns nil if no versions are counted.
+func (h *History) ByVersion() (list []VersionTotal) {
+	for _, s := range h.divide(h.Versions) {
+		list = append(list, VersionTotal{s.key, s.downloads})
+	}
+	return list
+}
+
+// ByPlatform is like [History.ByVersion] for platforms. The unknown rest has the files whose names tell no platform, and those
+// that were deleted before platforms were stored.
+func (h *History) ByPlatform() (list []PlatformTotal) {
+	for _, s := range h.divide(h.Platforms) {
+		platform, arch, _ := strings.Cut(s.key, "/")
+		list = append(list, PlatformTotal{platform, arch, s.downloads})
+	}
+	return list
+}
+
+type share struct {
+	key       string
+	downloads int64
+}
+
+// divide sorts counts, and appends what they leave of the total under the empty key.
+func (h *History) divide(counts map[string]int64) (list []share) {
+	rest := h.Total
+	for key, n := range counts {
+		if key != "" {
+			list, rest = append(list, share{key, n}), rest-n
+		}
+	}
+	slices.SortFunc(list, func(a, b share) int {
+		return cmp.Or(cmp.Compare(b.downloads, a.downloads), strings.Compare(b.key, a.key))
+	})
+
+	if len(counts) > 0 && rest > 0 {
+		list = append(list, share{"", rest})
+	}
+	return list
+}
+
+// releasePath returns the path of a release file under a made-up version, so that what the gateway reads from it doesn't depend on
+// what the release's tag looks like.
+func releasePath(name string) string { return "/releases/download/1.0/" + url.PathEscape(name) }
+
+// platformOf returns a release file's key in [History.Platforms]. It reads the name as the gateway does for a download.
+func platformOf(name string) string {
+	var e event.Event
+	var set variables.Set
+	variables.ReadTarget(&e, releasePath(name))
+	set.ReadFileName(&e, releasePath(name))
+	return strings.TrimSuffix(e.Platform+"/"+e.Arch, "/")
+}
+
+// maxPlatforms limits the number of platforms with a count.
+const maxPlatforms = 200
+
+// countPlatform adds downloads of a release file to its platform.
+func (h *History) countPlatform(name string, n int64) {
+	if h.Platforms == nil {
+		h.Platforms = map[string]int64{}
+	}
+	key := platformOf(name)
+	if _, known := h.Platforms[key]; known || len(h.Platforms) < maxPlatforms {
+		h.Platforms[key] += n
+	}
+}
