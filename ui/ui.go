@@ -73,6 +73,7 @@ func New(opts Options) http.Handler {
 		return manage.Lookup(ctx, s, opts.Manage, user, text)
 	}
 	about := &releases.Pages{Site: s, Finder: opts.Releases, Repositories: opts.Repositories, Reports: opts.Figures.Reports, Manage: opts.Manage, Wait: 10 * opts.Figures.Budget}
+	about.Counters = opts.Figures.Counters
 	opts.Figures.Releases, opts.Figures.Editor = about.Listed, opts.Manage.Editor
 	if opts.Releases != nil {
 		opts.Figures.Lists = opts.Releases.Lists

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/adoption"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -39,6 +40,7 @@ type Pages struct {
 	Finder       *withdraw.Finder
 	Repositories repository.Kinds
 	Reports      figures.Reports
+	Counters     publiccounts.Counters
 	Manage       manage.Options
 
 	ByVersion figures.ByVersionFunc
@@ -154,6 +156,7 @@ type listPage struct {
 	Count            int64 // releases
 	Open             int   // the row whose files are shown
 	Columns          int
+	Channels         []channelColumn
 	All              string // URL of the next page in the list of all releases
 	Rows             []row
 	Older            int64  // releases that aren't among the rows
@@ -263,6 +266,8 @@ func (s *Pages) list(w http.ResponseWriter, r *http.Request, user *catalog.User,
 		data.Known = data.Known || !row.Unknown
 		data.Rows, data.Dated, data.Unknown = append(data.Rows, row), data.Dated || row.Day != "", data.Unknown || row.Unknown
 	}
+	data.Channels = channelColumns(p, s.Counters.Shown(p))
+	data.Columns += len(data.Channels)
 	if data.Dated {
 		data.Columns++
 	}
