@@ -11,23 +11,23 @@ import (
 
 // PublicCount is a source of public download counts.
 type PublicCount struct {
-	ID       string           `json:"id" doc:"The source, such as github:acme/rocket"`
-	Service  string           `json:"service" doc:"Readable name of the service, such as GitHub releases"`
-	URL      string           `json:"url" doc:"Public page of what is counted"`
-	Hidden   bool             `json:"hidden" doc:"Whether the source was removed although it follows from the package. It is no longer read"`
-	Total    *int64           `json:"total,omitempty" doc:"Downloads of all time, if the service publishes them"`
-	Versions map[string]int64 `json:"versions,omitempty" doc:"Downloads of each version, if the service publishes them"`
+	ID        string           `json:"id" doc:"The source, such as github:acme/rocket"`
+	Service   string           `json:"service" doc:"Readable name of the service, such as GitHub releases"`
+	URL       string           `json:"url" doc:"Public page of what is counted"`
+	Hidden    bool             `json:"hidden" doc:"Whether the source was removed although it follows from the package. It is no longer read"`
+	Total     *int64           `json:"total,omitempty" doc:"Downloads of all time, if the service publishes them"`
+	Versions  map[string]int64 `json:"versions,omitempty" doc:"Downloads of each version, if the service publishes them"`
 	Platforms []PublicPlatform `json:"platforms,omitempty" doc:"Downloads of all time by platform and architecture, if the service counts files. They add up to the total"`
-	ReadAt   *Time            `json:"read_at,omitempty" doc:"Time of the last successful reading"`
-	Problem  string           `json:"problem,omitempty" doc:"Why the last reading failed"`
-	WaitsTo  *Time            `json:"waits_until,omitempty" doc:"When the service accepts requests again, if its limit delays the first reading"`
+	ReadAt    *Time            `json:"read_at,omitempty" doc:"Time of the last successful reading"`
+	Problem   string           `json:"problem,omitempty" doc:"Why the last reading failed"`
+	WaitsTo   *Time            `json:"waits_until,omitempty" doc:"When the service accepts requests again, if its limit delays the first reading"`
 }
 
 // PublicPlatform is a service's count of the files for one platform and architecture.
 type PublicPlatform struct {
-	Platform string `json:"platform" doc:"Operating system that the files' names tell, such as linux. Empty if it is unknown"`
-	Arch string `json:"arch" doc:"Architecture that the files' names tell, such as arm64. Empty if it is unknown"`
-	Downloads int64 `json:"downloads" doc:"Downloads of all time"`
+	Platform  string `json:"platform" doc:"Operating system that the files' names tell, such as linux. Empty if it is unknown"`
+	Arch      string `json:"arch" doc:"Architecture that the files' names tell, such as arm64. Empty if it is unknown"`
+	Downloads int64  `json:"downloads" doc:"Downloads of all time"`
 }
 
 func showCounter(c publiccounts.Counter) PublicCount {

@@ -1,14 +1,11 @@
 package figures
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"sort"
-	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
@@ -22,10 +19,12 @@ import (
 // available. They are never added up, because a download can count at several services.
 type elsewhere struct {
 	frame
-	Chart   *chart // nil: no days to show
-	Rows    []publicRow
-	Waiting bool   // a counter is about to be read for the first time
-	Edit    string // URL of the page that changes the counters; empty: the user may not
+	Chart      *chart // nil: no days to show
+	Rows       []publicRow
+	Totals     [][]publicTotals // for each service that counts versions or files
+	Unfiltered string           // URL of the page without the filters that hide public counts; empty: it has none
+	Waiting    bool             // a counter is about to be read for the first time
+	Edit       string           // URL of the page that changes the counters; empty: the user may not
 }
 
 // publicRow is the gateway, or a service.
@@ -35,18 +34,6 @@ type publicRow struct {
 	Known   bool                  // Count is known for at least one day of the period
 	Read    string                // date of the last reading; empty: never
 	Waits   string                // when the service will accept requests again; empty: it accepts them already
-}
-
-// Versions returns the counts of the most downloaded versions, as text.
-func (r publicRow) Versions() string {
-	const most = 10
-	names := slices.SortedFunc(maps.Keys(r.Counter.Versions), func(a, b string) int {
-		return cmp.Or(cmp.Compare(r.Counter.Versions[b], r.Counter.Versions[a]), strings.Compare(a, b))
-	})
-	for i, name := range names {
-		names[i] = name + " " + display.Number(r.Counter.Versions[name])
-	}
-	return strings.Join(names[:min(len(names), most)], ", ")
 }
 
 func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
@@ -64,11 +51,23 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 		}
 		return p
 	}
+
+	q := st.withMeasure(measures[0]).query()
+	if !publiccounts.Follows(q) {
+		p.Unfiltered = st.withFilters(nil).href()
+		return p
+	}
+	figures := map[publiccounts.Source]publiccounts.Figure{}
+	for _, f := range s.opts.Counters.Report(s.Catalog(), q, report.Span{}) {
+		figures[f.Source] = f
+	}
+
 	starts := st.period.buckets()
 	own := publicRow{line: line{Slot: 1, Label: "This gateway"}}
 	points, err := s.points(ctx, st.withMeasure(measures[0]).withFilters(nil))
 	if s.settle(ctx, &p.frame, err); err == nil {
 		own.Counts, own.Known = fill(starts, points), true
+		own.Count = sum(own.Counts)
 		p.Rows = append(p.Rows, own)
 	} else if !p.Late {
 		p.frame = frame{ID: p.ID, URL: p.URL} // the other counts don't need the gateway's
@@ -78,7 +77,8 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 		if i+2 <= maxLines {
 			row.Slot = i + 2
 		}
-		row.Counts, row.Known = byBucket(c, starts, st.period.span())
+		row.Count, row.Known = figures[c.Source].Downloads, figures[c.Source].IsKnown()
+		row.Counts = byBucket(c, starts, st.period.span())
 		if !c.Read.IsZero() {
 			row.Read = c.Read.In(st.period.Zone).Format("2 January 2006, 15:04")
 		}
@@ -91,28 +91,31 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 			p.Waiting = true
 		}
 		p.Rows = append(p.Rows, row)
+		if tables := totalsOf(c); tables != nil {
+			p.Totals = append(p.Totals, tables)
+		}
 	}
 	p.draw(st)
 	return p
 }
 
 // byBucket returns the counts of a counter by bucket, or -1 where they are unknown.
-func byBucket(c publiccounts.Counter, starts []time.Time, period report.Span) (counts []int64, known bool) {
-	counts = slices.Repeat([]int64{report.Unknown}, len(starts))
+func byBucket(c publiccounts.Counter, starts []time.Time, period report.Span) []int64 {
+	counts := slices.Repeat([]int64{report.Unknown}, len(starts))
 	for d := range c.DaysIn(period) {
 		bucket := max(sort.Search(len(starts), func(j int) bool { return starts[j].After(d.Noon()) })-1, 0)
-		counts[bucket], known = max(counts[bucket], 0)+d.Downloads, true
+		counts[bucket] = max(counts[bucket], 0) + d.Downloads
 	}
-	return counts, known
+	return counts
 }
 
-// draw adds up the rows, and draws them unless the period is shown by hour.
+// draw draws the rows, unless the period is shown by hour.
 func (p *elsewhere) draw(st state) {
 	var lines []line
 	label := "Downloads per " + string(st.period.Step) + ", " + st.period.String() + ":"
 	for i := range p.Rows {
 		l := &p.Rows[i].line
-		if l.Count = sum(l.Counts); l.Slot > 0 {
+		if l.Slot > 0 {
 			label += " " + l.Label + " " + display.Number(l.Count) + "."
 		}
 		lines = append(lines, *l)

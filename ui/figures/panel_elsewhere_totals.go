@@ -1,0 +1,58 @@
+package figures
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/report/display"
+)
+
+// publicTotals is a table of one service's downloads of all time, by version or by platform.
+type publicTotals struct {
+	Source publiccounts.Source
+	By     string
+	Rows   []publicTotal
+	Whole  int64
+}
+
+type publicTotal struct {
+	Label     string
+	Downloads int64
+}
+
+// totalsOf returns the tables of a counter. It has none unless its service counts versions or files.
+func totalsOf(c publiccounts.Counter) (tables []publicTotals) {
+	const mostVersions = 10 // the Releases page has the others
+
+	versions := publicTotals{Source: c.Source, By: "Version"}
+	for i, v := range c.ByVersion() {
+		if i >= mostVersions && v.Version != "" {
+			v.Version = "Other versions"
+		}
+		versions.add(v.Version, v.Downloads)
+	}
+
+	platforms := publicTotals{Source: c.Source, By: "Platform"}
+	for _, p := range c.ByPlatform() {
+		label := cmp.Or(display.Name("platform", p.Platform), "Unknown") + " " + display.Name("arch", p.Arch)
+		platforms.add(strings.TrimSpace(label), p.Downloads)
+	}
+
+	for _, t := range []publicTotals{versions, platforms} {
+		if len(t.Rows) > 0 {
+			tables = append(tables, t)
+		}
+	}
+	return tables
+}
+
+// add appends a row, or adds to the last one if it has the same label.
+func (t *publicTotals) add(label string, downloads int64) {
+	label = cmp.Or(label, "Unknown")
+	if len(t.Rows) == 0 || t.Rows[len(t.Rows)-1].Label != label {
+		t.Rows = append(t.Rows, publicTotal{Label: label})
+	}
+	t.Rows[len(t.Rows)-1].Downloads += downloads
+	t.Whole += downloads
+}
