@@ -48,9 +48,8 @@ func TestPublicCountsBelongToTheBucketOfTheirNoon(t *testing.T) {
 		"from=2026-11-17&to=2026-11-17&step=day":                     {-1},
 	} {
 		p := stateOf(t, period).period
-		got, known := byBucket(publiccounts.Counter{Source: publiccounts.Source{Channel: new(publiccounts.Channel)}, History: history}, p.buckets(), p.span())
+		got := byBucket(publiccounts.Counter{Source: publiccounts.Source{Channel: new(publiccounts.Channel)}, History: history}, p.buckets(), p.span())
 		assert.Equal(t, want, got, "%s: counts by bucket", period)
-		assert.Equal(t, len(want) > 1, known, "%s: whether any count is known", period)
 	}
 }
 
