@@ -1,16 +1,16 @@
 package publiccounts
 
 import (
-	"context"
 	"cmp"
+	"context"
 	"iter"
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 // Counters returns the counters of a package, like [Reader.Of]. A nil Counters has none.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
@@ -18,9 +17,9 @@ type ChannelsReport struct {
 
 // ChannelFigure is what one source has counted in a period.
 type ChannelFigure struct {
-	ID       string         `json:"id" doc:"The source, such as github:acme/rocket"`
-	Channel  string         `json:"channel" doc:"Readable name of the service, such as GitHub releases"`
-	Source   string         `json:"source" doc:"The repository or package, as the service names it"`
+	ID       string          `json:"id" doc:"The source, such as github:acme/rocket"`
+	Channel  string          `json:"channel" doc:"Readable name of the service, such as GitHub releases"`
+	Source   string          `json:"source" doc:"The repository or package, as the service names it"`
 	Packages []SourcePackage `json:"packages" nullable:"false" doc:"The packages that have this source"`
 
 	Downloads *int64 `json:"downloads,omitempty" doc:"Downloads on the known days of the period. Absent: no day is known"`
@@ -69,16 +68,23 @@ func (a *API) channels(ctx context.Context, in *SummaryQuery, q report.Query) (C
 	if shown, err := a.shownPeriod(ctx, in, q); err == nil {
 		q = shown
 	}
-	return ChannelsReport{Period: periodOf(q), Results: append([]ChannelFigure{}, a.channelFigures(q, in.rule(q))...)}, nil
+	return ChannelsReport{Period: periodOf(q), Results: append([]ChannelFigure{}, a.channelFigures(in, q)...)}, nil
 }
 
-func (a *API) channelFigures(q report.Query, rule trend.Rule) []ChannelFigure {
-	return slicesx.Map(a.opts.Counters.Report(a.opts.Catalog.View(), q, rule.Compared(q.Period(), a.opts.Now())), showFigure)
+// channelFigures returns the figures for a query with the period that the pages show.
+func (a *API) channelFigures(in *SummaryQuery, q report.Query) []ChannelFigure {
+	// As on the pages, a number of days is compared with as many days before it, also if today was added.
+	named := q
+	if days := in.length(); days > 0 {
+		named.To = report.DaysAfter(q.Period().From, days)
+	}
+	earlier := in.rule(named).Compared(named.Period(), a.opts.Now())
+	return slicesx.Map(a.opts.Counters.Report(a.opts.Catalog.View(), q, earlier), showFigure)
 }
 
 // addChannels adds the highest public counts to a summary, or says that its filters hide them.
-func (a *API) addChannels(q report.Query, rule trend.Rule, out *SummaryReport) {
-	figures := a.channelFigures(q.OfPackages(), rule)
+func (a *API) addChannels(in *SummaryQuery, q report.Query, out *SummaryReport) {
+	figures := a.channelFigures(in, q.OfPackages())
 	switch {
 	case len(figures) == 0:
 	case publiccounts.Follows(q):

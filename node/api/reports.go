@@ -242,9 +242,11 @@ func mountReport[In, Out any](a *API, name, id, summary string, read func(contex
 	}
 }
 
-// reportError returns the response for an error of [Reports], or nil for nil.
+// reportError returns the response for an error of a report, or nil for nil.
 func (c *Call) reportError(err error) error {
 	switch {
+	case errors.As(err, new(*Error)):
+		return err
 	case errors.Is(err, report.ErrExpired):
 		return &Error{Status: http.StatusUnprocessableEntity, Code: "events-expired", Message: err.Error()}
 	case errors.Is(err, report.ErrOldNode):

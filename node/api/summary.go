@@ -78,6 +78,17 @@ func (in *SummaryQuery) dates(now time.Time) (first, last string) {
 	return cmp.Or(in.From, end.AddDate(0, 0, 1-in.Days).Format(time.DateOnly)), last
 }
 
+// length returns the number of days that was asked for, or zero if the period has a first day or follows the calendar.
+func (in *SummaryQuery) length() int {
+	switch {
+	case in.Period != "":
+		return trend.PresetOf(in.Period).Days
+	case in.From != "":
+		return 0
+	}
+	return in.Days
+}
+
 // shownPeriod returns q with the period that the pages show, as far as the statistics decide that: all time begins with the first
 // download, and a period includes today until there are two whole days of events.
 func (a *API) shownPeriod(ctx context.Context, in *SummaryQuery, q report.Query) (_ report.Query, err error) {
@@ -183,7 +194,7 @@ func (a *API) summary(ctx context.Context, in *SummaryQuery, q report.Query) (ou
 		return out, err
 	}
 
-	a.addChannels(q, in.rule(q), &out)
+	a.addChannels(in, q, &out)
 
 	c, err := a.trends().Compare(ctx, q, in.rule(q))
 	if err != nil {

@@ -136,6 +136,9 @@ func (p *packagePage) files(st state) (m fileMenu) {
 		m.addLists(p.Paths)
 		m.addVariables(p.Variables)
 	}
+	if p.Elsewhere != nil && len(p.Elsewhere.Rows) > 0 {
+		m.add(st.channelsFile())
+	}
 	m.addInstallations(st, p.Installed)
 	return m
 }

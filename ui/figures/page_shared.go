@@ -72,8 +72,8 @@ type sharedPage struct {
 	Link      *sharedLink
 	Package   *catalog.Package // nil: the link shows several
 	Installed *installations   // may be nil
-	Channels  *channels // may be nil
-	All       string // URL of the whole page, if this one is embedded in another website
+	Channels  *channels        // may be nil
+	All       string           // URL of the whole page, if this one is embedded in another website
 
 	// These are only in a preview.
 	Back   string // URL of the owner's links

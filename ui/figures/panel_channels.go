@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -30,9 +30,22 @@ type channels struct {
 }
 
 type channelRow struct {
+	publicFigure
+	Links []page.Link // to the first of its packages
+}
+
+// publicFigure is a source's figure on a page.
+type publicFigure struct {
 	publiccounts.Figure
-	Links      []page.Link // to the first of its packages
 	OnlyDays int64 // KnownDays, if a past day of the period is unknown
+}
+
+func (st state) publicFigure(f publiccounts.Figure) publicFigure {
+	today := report.DaysAfter(st.now.In(st.period.Zone), 0)
+	if f.KnownDays >= report.WholeDays(st.period.From, timex.Earliest(st.period.To, today)) {
+		return publicFigure{Figure: f}
+	}
+	return publicFigure{f, int64(f.KnownDays)}
 }
 
 // maxChannelLinks limits the packages that a row names.
@@ -43,7 +56,8 @@ func (s *handler) publicCounts(st state) []publiccounts.Figure {
 	if !st.showsPublicCounts() {
 		return nil
 	}
-	earlier := st.period.rule(st.compare).Compared(st.period.span(), st.now)
+	named := st.period.named()
+	earlier := named.rule(st.compare).Compared(named.span(), st.now)
 	return s.opts.Counters.Report(s.Catalog(), st.query().OfPackages(), earlier)
 }
 
@@ -71,14 +85,8 @@ func (s *handler) channels(st state, limit int) *channels {
 		p.More = all
 	}
 
-	pastDays := report.WholeDays(st.period.From, timex.Earliest(st.period.To, report.DaysAfter(st.now.In(st.period.Zone), 0)))
 	for _, f := range shown {
-		row := channelRow{Figure: f, Links: st.packageLinks(f.Packages)}
-		if f.KnownDays < pastDays {
-			row.OnlyDays = int64(f.KnownDays)
-		}
-		p.Rows = append(p.Rows, row)
-
+		p.Rows = append(p.Rows, channelRow{st.publicFigure(f), st.packageLinks(f.Packages)})
 		if f.IsKnown() {
 			p.Period = st.period.String()
 		}

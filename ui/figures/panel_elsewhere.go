@@ -31,7 +31,7 @@ type elsewhere struct {
 type publicRow struct {
 	line                          // its slot is zero if it isn't on the chart
 	Counter *publiccounts.Counter // nil: the gateway
-	Known   bool                  // Count is known for at least one day of the period
+	Figure  publicFigure          // of the counter
 	Read    string                // date of the last reading; empty: never
 	Waits   string                // when the service will accept requests again; empty: it accepts them already
 }
@@ -66,7 +66,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	own := publicRow{line: line{Slot: 1, Label: "This gateway"}}
 	points, err := s.points(ctx, st.withMeasure(measures[0]).withFilters(nil))
 	if s.settle(ctx, &p.frame, err); err == nil {
-		own.Counts, own.Known = fill(starts, points), true
+		own.Counts = fill(starts, points)
 		own.Count = sum(own.Counts)
 		p.Rows = append(p.Rows, own)
 	} else if !p.Late {
@@ -77,7 +77,8 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 		if i+2 <= maxLines {
 			row.Slot = i + 2
 		}
-		row.Count, row.Known = figures[c.Source].Downloads, figures[c.Source].IsKnown()
+		row.Figure = st.publicFigure(figures[c.Source])
+		row.Count = row.Figure.Downloads
 		row.Counts = byBucket(c, starts, st.period.span())
 		if !c.Read.IsZero() {
 			row.Read = c.Read.In(st.period.Zone).Format("2 January 2006, 15:04")
@@ -120,7 +121,7 @@ func (p *elsewhere) draw(st state) {
 		}
 		lines = append(lines, *l)
 	}
-	if st.period.Step != report.Hour && slices.ContainsFunc(p.Rows, func(r publicRow) bool { return r.Known && r.Counter != nil }) {
+	if st.period.Step != report.Hour && slices.ContainsFunc(p.Rows, func(r publicRow) bool { return r.Figure.IsKnown() }) {
 		p.Chart = newCountLines(st, lines, label)
 	}
 }
