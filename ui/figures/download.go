@@ -45,6 +45,29 @@ func countCell(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
+func numberCell(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
+
+// shareCell returns a share from 0 to 1 as a cell, which is empty if the whole is unknown.
+func shareCell(part, whole int64) string {
+	if whole <= 0 {
+		return ""
+	}
+	return numberCell(float64(part) / float64(whole))
+}
+
+// addColumn adds a column with a cell for each row.
+func (t *table) addColumn(typ, name string, cell func(row int) string) {
+	t.columns = append(t.columns, columns(typ, name)...)
+	for i, row := range t.rows {
+		t.rows[i] = append(row, cell(i))
+	}
+}
+
+// newTable returns a table with empty rows, for [table.addColumn].
+func (st state) newTable(what string, rows int) *table {
+	return &table{name: st.fileName(what), rows: make([][]string, rows)}
+}
+
 // valueColumns returns the columns for the values of a dimension, and a function that fills them. Packages have an ID and a
 // name, and in a file about several owners also their owner.
 func (s *handler) valueColumns(st state, d dimension) (_ []exports.TableColumn, cells func(key, name string) []string) {
@@ -70,6 +93,11 @@ func (s *handler) mountDownloads(mux *http.ServeMux) {
 		"companies":        s.companiesTable,
 		"installations":    s.installationsTable,
 		"channels":         s.channelsTable,
+		"channel-totals":   s.publicTotalsTable,
+		"packages":         s.boardTable,
+		"releases":         s.releasesTable,
+		"runtimes":         s.runtimesTable,
+		"installed":        s.installedTable,
 
 		"values/{dimension}":  s.valuesTable,
 		"numbers/{dimension}": s.numbersTable,
@@ -299,34 +327,6 @@ func (st state) bucketColumn() ([]exports.TableColumn, func(i int) string) {
 		return columns("TIMESTAMP", "hour"), func(i int) string { return starts[i].UTC().Format(time.DateTime) }
 	}
 	return columns("DATE", string(st.period.Step)), func(i int) string { return starts[i].Format(time.DateOnly) }
-}
-
-func (s *handler) topTable(r *http.Request, st state) (*table, error) {
-	d, err := topOf(r)
-	if err != nil {
-		return nil, err
-	}
-	rows, err := report.TopWithShares(r.Context(), s.opts.Reports, st.query(), d.Key, st.shareIn(d.Key), maxFileRows)
-	if err != nil {
-		return nil, err
-	}
-	values, cells := s.valueColumns(st, d)
-	t := &table{name: st.fileName(columnOf(d)), columns: append(values, columns("BIGINT", string(st.measure.Key))...)}
-	sources := !st.measure.Key.CountsSources() // whether to add a column of unique sources
-	if sources {
-		t.columns = append(t.columns, columns("BIGINT", string(report.UniqueSources))...)
-	}
-	for _, row := range rows {
-		line := append(cells(row.Key, row.Label), countCell(row.Count))
-		if sources {
-			line = append(line, countCell(row.Unique))
-		}
-		t.rows = append(t.rows, line)
-	}
-	if st.shareIn(d.Key) != "" {
-		t.addShares(rows)
-	}
-	return t, nil
 }
 
 // linesTable has the counts of the chart's lines or, if it isn't divided by the dimension, of all

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
 )
@@ -71,8 +70,13 @@ func (m *fileMenu) addReleases(p *recent) {
 }
 
 func (m *fileMenu) addInstallations(st state, p *installations) {
-	if p != nil {
-		m.add(st.file("Installations", "/installations"))
+	if p == nil {
+		return
+	}
+
+	m.add(st.file("Installations", "/installations"))
+	if len(p.Rows) > 0 || !p.ready() && st.pkg != nil {
+		m.add(st.file("Installed versions", "/installed"))
 	}
 }
 
@@ -86,6 +90,9 @@ func (m *fileMenu) addVariables(p *variables) {
 		for _, v := range g.Panels {
 			if v.Numbers != nil || len(v.Rows) > 0 || !v.ready() {
 				m.add(v.File)
+			}
+			if v.Numbers != nil {
+				m.add(v.numbersFile)
 			}
 		}
 	}
@@ -113,7 +120,7 @@ func (p *overviewPage) files(st state) fileMenu {
 
 	m.addLists(p.Owners)
 	if p.Board != nil {
-		m.add(st.listFile(labeled(report.ByPackage)))
+		m.add(st.boardFile(p.Board.listing))
 	}
 	if p.Pulled != nil {
 		m.add(p.Pulled.file)
@@ -134,10 +141,16 @@ func (p *packagePage) files(st state) (m fileMenu) {
 	if !p.Bare {
 		m = p.figures.files(st)
 		m.addLists(p.Paths)
+		if p.Runtimes != nil {
+			m.add(st.file(p.Runtimes.Name+" versions", "/runtimes"))
+		}
 		m.addVariables(p.Variables)
 	}
 	if p.Elsewhere != nil && len(p.Elsewhere.Rows) > 0 {
 		m.add(st.channelsFile())
+	}
+	if p.Elsewhere != nil && len(p.Elsewhere.Totals) > 0 {
+		m.add(st.file("Public counts by version and platform", "/channel-totals"))
 	}
 	m.addInstallations(st, p.Installed)
 	return m

@@ -336,9 +336,16 @@ func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
 		columns("DOUBLE", "origins_per_day", "all_origins_per_day"),
 		columns("BIGINT", "all_origins"),
 		columns("VARCHAR", "company_industry", "company_size", "company_country", "estimated"),
+		columns("DOUBLE", "share"),
 	)}
 
+	coverage, err := s.coverage(r.Context(), st)
+	if err != nil {
+		return nil, err
+	}
+
 	l := readCompanyListing(r.URL.Query())
+	whole := companiesPage{companyListing: l, Measure: st.measure, Coverage: coverage}.Whole()
 	for l.Offset = 0; l.Offset == len(t.rows); l.Offset += maxFileRows {
 		found, c, err := s.companyList(r.Context(), st, l, maxFileRows)
 		if err != nil {
@@ -353,6 +360,7 @@ func (s *handler) companiesTable(r *http.Request, st state) (*table, error) {
 				countCell(row.Downloads), countCell(row.Views), countCell(row.Events), countCell(sources.Unique), countCell(row.Packages), countCell(row.Previous),
 				c.Change(row.Count, row.Previous).String(), string(row.Stage), meanCell(sources.PerDay), meanCell(row.SourcesPerDay), countCell(row.Unique),
 				estimates.Industry, estimates.Size, estimates.Country, strings.Join(estimates.Estimated, " "),
+				shareCell(row.Count, whole),
 			})
 		}
 	}

@@ -214,6 +214,12 @@ func (s *handler) downloadEvents(w http.ResponseWriter, r *http.Request, st stat
 		columns = slices.Concat([]string{"owner"}, columns)
 	}
 
+	for _, name := range []string{"counted", reasonColumn} { // the page grays out the rows that don't count
+		if !slices.Contains(columns, name) {
+			columns = slices.Concat(columns, []string{name})
+		}
+	}
+
 	q := exports.Query{
 		Kind: exports.Events, Format: exports.CSV, Owner: st.owner, Reach: st.query().Reach, From: st.period.From, To: st.period.To,
 		NoBots: !st.bots, Filters: st.ranges.Apply(st.filters), Columns: append([]string{"time"}, columns...),

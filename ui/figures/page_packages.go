@@ -134,7 +134,7 @@ func (s *handler) byVersion(r *http.Request, user *catalog.User, p *catalog.Pack
 		s.chooseReleases(ctx, &st)
 	}
 	b.state, b.Bar = st, st.toolbar(s)
-	b.Bar.Filterable, b.Bar.Senders, b.Bar.Exclude, b.Bar.Files = nil, nil, "", []file{st.chartFile()}
+	b.Bar.Filterable, b.Bar.Senders, b.Bar.Exclude, b.Bar.Files = nil, nil, "", []file{st.chartFile(), st.releasesFile(p)}
 	b.Series = s.series(ctx, st)
 	b.Series.Splits, b.Series.Refresh = nil, false
 	return b

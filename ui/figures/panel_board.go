@@ -137,6 +137,9 @@ func (s *handler) packages(w http.ResponseWriter, r *http.Request, user *catalog
 	st := s.readState(r.Context(), v, user, nil).listed(l)
 	data := packagesPage{Layout: s.Layout(r, user, "Packages", "package-list"), Bar: st.toolbar(s)}
 	s.loadPage(r.Context(), st, func(ctx context.Context) { data.Board = s.board(ctx, st, l) })
+	if !data.Board.Disabled {
+		data.Bar.Files = []file{st.boardFile(l)}
+	}
 	return s.Render(w, r, http.StatusOK, "packages.gohtml", data)
 }
 
@@ -150,6 +153,11 @@ func (s *handler) boardPanel(w http.ResponseWriter, r *http.Request, st state) e
 
 // board returns one page of the package list. If the counts are late or unavailable, it still lists the packages' names.
 func (s *handler) board(ctx context.Context, st state, l listing) *board {
+	return s.boardOf(ctx, st, l, perPage)
+}
+
+// boardOf is [handler.board] for pages of any length.
+func (s *handler) boardOf(ctx context.Context, st state, l listing, perPage int) *board {
 	b := s.newBoard(st, l)
 	st.extra, st.split = nil, split{} // links to packages don't keep these parameters
 	reader := s.ranking(st)

@@ -92,7 +92,7 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 			p.Waiting = true
 		}
 		p.Rows = append(p.Rows, row)
-		if tables := totalsOf(c); tables != nil {
+		if tables := totalsOf(c, publicVersions); tables != nil {
 			p.Totals = append(p.Totals, tables)
 		}
 	}

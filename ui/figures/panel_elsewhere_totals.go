@@ -21,10 +21,11 @@ type publicTotal struct {
 	Downloads int64
 }
 
-// totalsOf returns the tables of a counter. It has none unless its service counts versions or files.
-func totalsOf(c publiccounts.Counter) (tables []publicTotals) {
-	const mostVersions = 10 // the Releases page has the others
+// publicVersions is the number of versions on a package's page. The Releases page has the others.
+const publicVersions = 10
 
+// totalsOf returns the tables of a counter. It has none unless its service counts versions or files.
+func totalsOf(c publiccounts.Counter, mostVersions int) (tables []publicTotals) {
 	versions := publicTotals{Source: c.Source, By: "Version"}
 	for i, v := range c.ByVersion() {
 		if i >= mostVersions && v.Version != "" {

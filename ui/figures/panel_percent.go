@@ -2,7 +2,6 @@ package figures
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -56,13 +55,3 @@ func (st state) shareLinks() []page.Link {
 	}
 	return links
 }
-
-// addShares adds the columns "total" and "share". The table's rows must correspond one to one to the given rows.
-func (t *table) addShares(rows []report.Row) {
-	t.columns = slices.Concat(t.columns, columns("BIGINT", "total"), columns("DOUBLE", "share"))
-	for i, row := range rows {
-		t.rows[i] = append(t.rows[i], countCell(row.Total), numberCell(*row.Share))
-	}
-}
-
-func numberCell(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }

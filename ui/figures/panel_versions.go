@@ -60,6 +60,7 @@ type recent struct {
 type recentRelease struct {
 	Release
 	Size, Downloads int64
+	InWeek int64 // downloads on the days of the shares
 	Share           string
 }
 
@@ -91,9 +92,15 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 	}
 
 	p.Count, p.All = int64(len(all)), st.releasesURL(pkg)
+	p.addRows(pkg, all, downloads, maxRecent)
+	return p
+}
+
+// addRows lists the first of a package's releases. The shares must be set.
+func (p *recent) addRows(pkg *catalog.Package, all []Release, downloads []report.Row, limit int) {
 	counting := withdraw.NewRows(pkg, slicesx.Map(all, func(r Release) withdraw.Release { return r.Release }))
-	for _, r := range all[:min(len(all), maxRecent)] {
-		row := recentRelease{Release: r, Share: p.Shares.Percent(counting, r.Version)}
+	for _, r := range all[:min(len(all), limit)] {
+		row := recentRelease{Release: r, InWeek: p.Shares.Count(counting, r.Version), Share: p.Shares.Percent(counting, r.Version)}
 		for _, f := range r.Files {
 			row.Size += f.Size
 		}
@@ -104,7 +111,6 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 		}
 		p.Rows = append(p.Rows, row)
 	}
-	return p
 }
 
 // releasesFile returns the file with the downloads of p's releases. p may be nil.
@@ -112,7 +118,7 @@ func (st state) releasesFile(p *catalog.Package) file {
 	if p == nil {
 		return file{}
 	}
-	return st.inside(p).withMeasure(measures[0]).file("Releases", "/top/"+string(report.ReleaseDimension(p)))
+	return st.inside(p).withMeasure(measures[0]).file("Releases", "/releases")
 }
 
 // releasesURL returns the URL of a package's releases. That page applies no filters. It gets them to say so, and to pass them

@@ -42,7 +42,8 @@ type variable struct {
 
 	Grouped bool // it is late, and comes with its [variableGroup]
 
-	limit int
+	limit       int
+	numbersFile file
 }
 
 // quantity has the figures of a variable whose values are numbers.
@@ -58,7 +59,8 @@ func newVariable(st state, d dimension, limit int) *variable {
 	id := fnv.New64a() // a name can have any characters
 	_, _ = id.Write([]byte(d.Key))
 
-	p := &variable{Name: variableName(d), limit: limit, top: top{
+	numbers := st.file(variableName(d)+": sum, median and distribution", "/numbers/"+url.PathEscape(string(d.Key)))
+	p := &variable{Name: variableName(d), limit: limit, numbersFile: numbers, top: top{
 		frame:     frame{ID: fmt.Sprintf("variable-%x", id.Sum64()), URL: st.at("/panel" + valuesPathOf(d))},
 		Dimension: d,
 		File:      st.file(variableName(d), valuesPathOf(d)),
@@ -224,7 +226,7 @@ func (s *handler) variablePage(w http.ResponseWriter, r *http.Request, st state)
 
 	data.Bar.Files = []file{st.file("Values", valuesPathOf(d))}
 	if data.Variable.Numbers != nil || data.Variable.Late {
-		data.Bar.Files = append(data.Bar.Files, st.file("Sum, median and distribution", "/numbers/"+url.PathEscape(string(d.Key))))
+		data.Bar.Files = append(data.Bar.Files, file{Label: "Sum, median and distribution", Path: data.Variable.numbersFile.Path})
 	}
 	return s.Render(w, r, http.StatusOK, "top.gohtml", data)
 }
@@ -245,9 +247,13 @@ func (s *handler) valuesTable(r *http.Request, st state) (*table, error) {
 	for _, row := range found.Results {
 		t.rows = append(t.rows, []string{row.Key, countCell(row.Count)})
 	}
+
+	whole := func(int) int64 { return found.Count + found.Missing }
 	if st.shareIn(d.Key) != "" {
-		t.addShares(found.Results)
+		whole = func(i int) int64 { return found.Results[i].Total }
+		t.addColumn("BIGINT", "total", func(i int) string { return countCell(whole(i)) })
 	}
+	t.addColumn("DOUBLE", "share", func(i int) string { return shareCell(found.Results[i].Count, whole(i)) })
 	return t, nil
 }
 
@@ -262,14 +268,14 @@ func (s *handler) numbersTable(r *http.Request, st state) (*table, error) {
 		return nil, err
 	}
 
-	t := &table{name: st.fileName(columnOf(d) + "-figures"), columns: slices.Concat(columns("VARCHAR", "figure"), columns("DOUBLE", "value", "range_from", "range_to"))}
+	t := &table{name: st.fileName(columnOf(d) + "-figures"), columns: slices.Concat(columns("VARCHAR", "figure"), columns("DOUBLE", "value", "range_from", "range_to", "share"), columns("VARCHAR", "range"))}
 	n := found.Numbers
 	if n == nil {
 		return t, nil
 	}
 
 	add := func(figure string, value float64) {
-		t.rows = append(t.rows, []string{figure, numberCell(value), "", ""})
+		t.rows = append(t.rows, []string{figure, numberCell(value), "", "", "", ""})
 	}
 	add("count", float64(n.Count))
 	add("sum", n.Sum)
@@ -284,7 +290,7 @@ func (s *handler) numbersTable(r *http.Request, st state) (*table, error) {
 		if r.To != nil {
 			to = numberCell(*r.To)
 		}
-		t.rows = append(t.rows, []string{"range", countCell(r.Count), numberCell(r.From), to})
+		t.rows = append(t.rows, []string{"range", countCell(r.Count), numberCell(r.From), to, shareCell(r.Count, found.Count+found.Missing), rangeLabel(r, n.Whole)})
 	}
 	return t, nil
 }
