@@ -140,7 +140,7 @@ func (e entrances) file(t *testing.T, owner string) string {
 
 	for i, f := range weekFigures {
 		row := rows[i+1]
-		assert.Equal(t, fmt.Sprint(f.id, " ", f.downloads, f.days, f.estimated), row[0]+":"+row[1]+" "+strings.Join(row[3:6], " "))
+		assert.Equal(t, fmt.Sprint(f.id, " ", f.downloads, f.days, f.estimated), row[0]+" "+strings.Join(row[3:6], " "))
 	}
 	return text
 }
@@ -167,8 +167,8 @@ func assertFigures(t *testing.T, figures []api.ChannelFigure) {
 	t.Helper()
 	var got []weekFigure
 	for _, f := range figures {
-		require.NotNil(t, f.Downloads, f.ID)
-		got = append(got, weekFigure{f.ID, f.Channel, *f.Downloads, f.KnownDays, f.Estimated})
+		require.NotNil(t, f.Downloads, f.Source)
+		got = append(got, weekFigure{f.Source, f.Service, *f.Downloads, f.KnownDays, f.Estimated})
 	}
 	assert.Equal(t, weekFigures, got)
 }
@@ -248,7 +248,7 @@ func (e entrances) defaultPeriod(t *testing.T) {
 	t.Helper()
 	file := e.browser.ask(e.testNode, "GET", "/download/channels?tz=UTC&owner=acme", nil).text
 	f := decoded[api.ChannelsReport](t, e.report(t, "acme/channels")).Results[0]
-	require.NotNil(t, f.Compared, f.ID)
+	require.NotNil(t, f.Compared, f.Source)
 	assert.Contains(t, file, fmt.Sprintf(",%d,%d,false,%d,%d,%d,", *f.Downloads, f.KnownDays, f.Compared.Days, f.Compared.Downloads, f.Compared.Previous))
 }
 
@@ -264,7 +264,7 @@ func (e entrances) badges(t *testing.T) {
 		case f.KnownDays < 30:
 			want = display.Compact(*f.Downloads) + "+ in the last 30 days"
 		}
-		e.get("gateway.test", "/installs-badge/acme/rocket?source="+f.ID).expect(t, http.StatusOK, want)
+		e.get("gateway.test", "/installs-badge/acme/rocket?source="+f.Source).expect(t, http.StatusOK, want)
 	}
 	assert.Equal(t, http.StatusNotFound, e.get("gateway.test", "/installs-badge/acme/rocket?source=npm:hidden-probe").StatusCode)
 }

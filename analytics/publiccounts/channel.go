@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
@@ -25,6 +26,7 @@ type Channel struct {
 	// onlyTotals means that days are derived from readings of the total, so the first and the last one are incomplete.
 	onlyTotals bool
 
+	hint string // follows the message that a name wasn't found; may be empty
 	page string // URL prefix of the service's public pages; [Source.Of] is appended
 	api  string // URL of the API
 	read func(ctx context.Context, c *client, of string, h *History, now time.Time) error
@@ -53,7 +55,7 @@ var (
 	}
 	homebrew = &Channel{
 		Key: "homebrew", Name: "Homebrew", page: "https://formulae.brew.sh/formula/", api: "https://formulae.brew.sh/api/formula",
-		Counts: brewCounts, read: readHomebrew,
+		Counts: brewCounts, read: readHomebrew, hint: " For a cask, add --cask to the command.",
 	}
 	homebrewCask = &Channel{
 		Key: "homebrew-cask", Name: "Homebrew Cask", page: "https://formulae.brew.sh/cask/", api: "https://formulae.brew.sh/api/cask",
@@ -195,15 +197,20 @@ func readPyPI(ctx context.Context, c *client, of string, h *History, now time.Ti
 		}
 	}
 
+	h.setWithQuietDays(days, now)
+	return nil
+}
+
+// setWithQuietDays stores the counts of some days, and zero for those days between and after them that were probably quiet.
+func (h *History) setWithQuietDays(days map[time.Time]int64, now time.Time) {
 	addQuietDays(days, now)
 	for t, downloads := range days {
 		h.set(t, downloads)
 	}
-	return nil
 }
 
-// addQuietDays adds zeros to the days of pypistats.org. It has no row for a day without downloads, but also none for a day that
-// it has missed or not yet published. So a day stays unknown if the rows before it make zero implausible.
+// addQuietDays adds zeros to the days with downloads. pypistats.org and npm report a day without downloads like one that
+// they have missed or not yet published. So a day stays unknown if the rows before it make zero implausible.
 func addQuietDays(days map[time.Time]int64, now time.Time) {
 	const (
 		week      = 7
@@ -254,15 +261,30 @@ func readNPM(ctx context.Context, c *client, of string, h *History, now time.Tim
 	if _, err := c.Get(ctx, "/downloads/range/"+period+"/"+strings.ReplaceAll(url.PathEscape(of), "%2F", "/"), &answer); err != nil {
 		return err
 	}
-	list := answer.Downloads
-	for len(list) > 0 && list[len(list)-1].Downloads == 0 && len(answer.Downloads)-len(list) < 2 {
-		list = list[:len(list)-1] // perhaps not published yet
-	}
-	for _, d := range list {
+
+	days, start := map[time.Time]int64{}, now
+	for _, d := range answer.Downloads {
 		if t, err := time.Parse(time.DateOnly, d.Day); err == nil {
-			h.set(t, d.Downloads)
+			start = timex.Earliest(start, t)
+			if d.Downloads > 0 {
+				days[t] = d.Downloads
+			}
 		}
 	}
+
+	// The week before the answer tells whether its first zeros are plausible. At the first reading, they are.
+	before := report.Span{From: start.Add(-7 * day), To: start}
+	for i, n := range h.Days {
+		if t := h.First.Add(time.Duration(i) * day); n >= 0 && before.Contains(t) {
+			days[t] = n
+		}
+	}
+	isFirstReading := len(h.Days) == 0 && start.Before(now)
+	if _, hasDownloads := days[start]; isFirstReading && !hasDownloads {
+		days[start] = 0
+	}
+
+	h.setWithQuietDays(days, now)
 	return nil
 }
 

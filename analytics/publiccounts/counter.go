@@ -80,12 +80,11 @@ func (r *Reader) cachedHistory(id string) (*History, error) {
 	return h, err
 }
 
-// Day is a day (UTC) whose count is known.
+// Day is a day (UTC) whose whole count is known.
 type Day struct {
 	Date      time.Time
 	Downloads int64
 	Estimated bool // one count was divided among several days
-	Partial   bool // only a part of the day was counted
 }
 
 // Noon returns the time by which a day belongs to a period or a bucket in any time zone.
@@ -100,7 +99,7 @@ func (c Counter) DaysIn(period report.Span) iter.Seq[Day] {
 
 	return func(yield func(Day) bool) {
 		for i := max(first, 0); i < min(end, len(c.Days)); i++ {
-			if c.Days[i] >= 0 && !yield(c.day(i)) {
+			if c.isKnown(i) && !yield(c.day(i)) {
 				return
 			}
 		}
@@ -113,9 +112,17 @@ func (c Counter) indexOf(t time.Time) int {
 	return int((date.Unix() - c.First.Unix()) / int64(day/time.Second))
 }
 
+// isKnown reports whether the whole count of a day is known. Readings of a total cover only a part of their first and last day,
+// which would look like a drop.
+func (c Counter) isKnown(i int) bool {
+	if i < 0 || i >= len(c.Days) || c.Days[i] < 0 {
+		return false
+	}
+	return !c.onlyTotals || i > 0 && !c.First.Add(time.Duration(i+1)*day).After(c.Read)
+}
+
 func (c Counter) day(i int) Day {
 	d := Day{Date: c.First.Add(time.Duration(i) * day), Downloads: c.Days[i]}
-	d.Partial = c.onlyTotals && (i == 0 || i == len(c.Days)-1)
 	d.Estimated = slices.ContainsFunc(c.Spread, func(s report.Span) bool { return !d.Date.Before(s.From) && d.Date.Before(s.To) })
 	return d
 }

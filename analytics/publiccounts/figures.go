@@ -33,15 +33,15 @@ type Figure struct {
 	KnownDays int
 	Estimated bool // one of these days is an estimate
 
-	// Compared has the days that are complete in both periods, and Change compares them. Both are zero if these days are fewer
-	// than half of the period.
+	// Compared has the days that are known in both periods, and Change compares them. Estimates are left out, because a count that
+	// was spread evenly always looks steady. Both are zero if these days are fewer than half of the period.
 	Compared Comparison
 	Change   trend.Change
 }
 
 // Comparison has a source's downloads on the days that are known in two periods.
 type Comparison struct {
-	Days      int   `json:"days" doc:"Days that are complete in both periods"`
+	Days      int   `json:"days" doc:"Days that are known in both periods, and not estimated"`
 	Downloads int64 `json:"downloads" doc:"Downloads on these days"`
 	Previous  int64 `json:"previous" doc:"Downloads on the same days of the previous period"`
 }
@@ -66,17 +66,22 @@ func (of Counters) Report(view *catalog.View, q report.Query, earlier report.Spa
 	return of.ReportOn(selected(view, q), q.Period(), earlier)
 }
 
-// StartOfAllTime is [trend.StartOfAllTime], but begins earlier if a source knows earlier days than the gateway.
+// StartOfAllTime returns where [trend.AllTime] begins for a query: with the first month of which the gateway or a source knows
+// downloads. That is never before the query's own start, which it also returns with an error.
 func (of Counters) StartOfAllTime(ctx context.Context, reports trend.SeriesReader, view *catalog.View, q report.Query) (time.Time, error) {
-	start, err := trend.StartOfAllTime(ctx, reports, q)
+	first, err := trend.FirstMonth(ctx, reports, q)
+	if err != nil {
+		return q.From, err
+	}
+
 	for p := range selected(view, q.OfPackages()) {
 		for _, c := range of.Shown(p) {
-			if len(c.Days) > 0 {
-				start = timex.Earliest(start, report.Month.Start(c.day(0).Noon().In(q.Period().From.Location())))
+			if len(c.Days) > 0 && (first.IsZero() || c.day(0).Noon().Before(first)) {
+				first = c.day(0).Noon()
 			}
 		}
 	}
-	return timex.Latest(start, q.From), err
+	return timex.Latest(q.From, report.Month.Start(first.In(q.Period().From.Location()))), nil
 }
 
 // selected returns the packages that a query covers, and that pass its filters.
@@ -130,10 +135,10 @@ func (c Counter) figure(period, earlier report.Span) Figure {
 		f.Estimated = f.Estimated || d.Estimated
 
 		i := int(d.Date.Sub(c.First)/day) - shift
-		if earlier.To.IsZero() || i < 0 || i >= len(c.Days) || c.Days[i] < 0 {
+		if earlier.To.IsZero() || !c.isKnown(i) {
 			continue
 		}
-		if other := c.day(i); !d.Partial && !other.Partial && other.Noon().Before(earlier.To) {
+		if other := c.day(i); !d.Estimated && !other.Estimated && other.Noon().Before(earlier.To) {
 			paired.Days++
 			paired.Downloads += d.Downloads
 			paired.Previous += other.Downloads

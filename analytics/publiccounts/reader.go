@@ -216,7 +216,7 @@ func (r *Reader) read(ctx context.Context, term uint64, s Source, h *History) {
 	case errors.Is(err, errEmpty):
 		h.Read, h.Problem = now, "No release has files."
 	case errors.Is(err, webapi.ErrMissing):
-		h.Problem = "Not found at " + s.service() + ". Check the name."
+		h.Problem = "Not found at " + s.service() + ". Check the name." + s.hint
 	default:
 		r.opts.Logger.Warn("cannot read public download counts; trying again in an hour", "service", s.Name, "of", s.Of, "err", err)
 		h, _ = r.history(s.ID()) // discard the results of a partial reading

@@ -219,7 +219,7 @@ func TestHistories(t *testing.T) {
 		t.Errorf("requests %q", got)
 	}
 	tr.expect(Source{pypi, "acme-cli"}, "0 2026-11-28 [7 0 9 1]")
-	tr.expect(Source{npm, "@acme/cli"}, "0 2026-11-28 [3 4 5 6 0]")
+	tr.expect(Source{npm, "@acme/cli"}, "0 2026-11-28 [3 4 5 6]")
 	tr.expect(Source{dockerHub, "acme/app"}, "5000 2026-12-01 [0]")
 	h, _ := tr.history("npm:@acme/cli")
 	if _, known := between(h, tr.now.Add(day), tr.now.Add(9*day)); known {

@@ -20,7 +20,7 @@ type PublicCounts func() (*catalog.View, publiccounts.Counters, error)
 // publicCounts is the only view that the store doesn't have. Its rows come from the catalog.
 var publicCounts = View{
 	Name: "public_counts",
-	Doc: "One row for each package, source and day, as counted by a service such as GitHub or PyPI. A day whose count is unknown has no row. " +
+	Doc: "One row for each package, source and day, as counted by a service such as GitHub or PyPI. A day whose whole count isn't known has no row. " +
 		"Services count different things, so never add up different sources, or a source and the gateway's downloads. " +
 		"Packages that have the same source repeat its rows.",
 	Example: "SELECT package, source, sum(downloads) AS downloads FROM public_counts WHERE day >= current_date - 28 GROUP BY package_id, package, source ORDER BY 3 DESC",
@@ -33,7 +33,6 @@ var publicCounts = View{
 		{"service", "VARCHAR", "The name of the channel, such as GitHub releases."},
 		{"downloads", "BIGINT", "The downloads that the service counted on this day."},
 		{"estimated", "BOOLEAN", "Whether the count is an estimate, because one reading was spread over several days."},
-		{"partial", "BOOLEAN", "Whether only a part of the day was counted, as on the first and the latest day of a service that publishes only a total."},
 	},
 }
 
@@ -69,6 +68,6 @@ func appendDays(conn *sql.Conn, p *catalog.Package, c publiccounts.Counter) erro
 	source, days := c.ID(), slices.Collect(c.DaysIn(report.Span{}))
 	return store.AppendTemporary(conn, publicCounts.Name, len(days), func(i int, buf []driver.Value) []driver.Value {
 		d := days[i]
-		return append(buf, d.Date, p.Owner, p.ID, p.Name, source, c.Name, d.Downloads, d.Estimated, d.Partial)
+		return append(buf, d.Date, p.Owner, p.ID, p.Name, source, c.Name, d.Downloads, d.Estimated)
 	})
 }

@@ -43,7 +43,7 @@ func TestPublicCountsHaveTheKnownDaysOfTheScope(t *testing.T) {
 	first := time.Date(2025, time.March, 1, 0, 0, 0, 0, time.UTC)
 	f := open(t, sql.Options{PublicCounts: countedFrom(first, catalogOf(t, "acme/kite", "acme/reel", "orbit/sail").View)})
 
-	assert.Equal(t, "2025-03-01,orbit,p-sail,sail,npm:sail,npm,5,false,false 2025-03-03,orbit,p-sail,sail,npm:sail,npm,7,true,false",
+	assert.Equal(t, "2025-03-01,orbit,p-sail,sail,npm:sail,npm,5,false 2025-03-03,orbit,p-sail,sail,npm:sail,npm,7,true",
 		f.rows(t, "FROM main.Public_Counts WHERE owner = 'orbit' ORDER BY day"))
 	_, err := f.Runner.Write(t.Context(), io.Discard, sql.All, "FROM public_counts", sql.Parquet)
 	require.NoError(t, err)

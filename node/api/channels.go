@@ -17,9 +17,8 @@ type ChannelsReport struct {
 
 // ChannelFigure is what one source has counted in a period.
 type ChannelFigure struct {
-	ID       string          `json:"id" doc:"The source, such as github:acme/rocket"`
-	Channel  string          `json:"channel" doc:"Readable name of the service, such as GitHub releases"`
-	Source   string          `json:"source" doc:"The repository or package, as the service names it"`
+	Source string `json:"source" doc:"What is counted, such as github:acme/rocket"`
+	Service string `json:"service" doc:"Readable name of the channel, such as GitHub releases"`
 	Packages []SourcePackage `json:"packages" nullable:"false" doc:"The packages that have this source"`
 
 	Downloads *int64 `json:"downloads,omitempty" doc:"Downloads on the known days of the period. Absent: no day is known"`
@@ -41,7 +40,7 @@ type SourcePackage struct {
 
 func showFigure(f publiccounts.Figure) ChannelFigure {
 	out := ChannelFigure{
-		ID: f.ID(), Channel: f.Name, Source: f.Of, KnownDays: f.KnownDays, Estimated: f.Estimated, Change: f.Change.String(), Problem: f.Problem,
+		Source: f.ID(), Service: f.Name, KnownDays: f.KnownDays, Estimated: f.Estimated, Change: f.Change.String(), Problem: f.Problem,
 		Packages: slicesx.Map(f.Packages, func(p *catalog.Package) SourcePackage { return SourcePackage{p.ID, p.Owner, p.Name} }),
 	}
 	if f.IsKnown() {

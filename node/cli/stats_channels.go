@@ -55,7 +55,8 @@ func writeFigures(w io.Writer, figures []api.ChannelFigure) {
 
 	fmt.Fprint(w, "\nPUBLIC COUNTS (not part of the gateway's)\n")
 	for _, f := range figures {
-		fmt.Fprintf(w, "  %s\t%s\t%s\n", f.Channel, oneLine(f.Source), describeFigure(f))
+		_, name, _ := strings.Cut(f.Source, ":")
+		fmt.Fprintf(w, "  %s\t%s\t%s\n", f.Service, oneLine(name), describeFigure(f))
 	}
 }
 

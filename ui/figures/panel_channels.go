@@ -128,7 +128,7 @@ func (s *handler) channelsTable(_ *http.Request, st state) (*table, error) {
 	}
 
 	t := &table{name: st.fileName("public-counts"), columns: slices.Concat(
-		columns("VARCHAR", "channel", "source", "packages"),
+		columns("VARCHAR", "source", "service", "packages"),
 		columns("BIGINT", "downloads", "known_days"),
 		columns("VARCHAR", "estimated"),
 		columns("BIGINT", "compared_days", "compared_downloads", "previous_downloads", "total"),
@@ -143,7 +143,7 @@ func (s *handler) channelsTable(_ *http.Request, st state) (*table, error) {
 	for _, f := range s.publicCounts(st) {
 		isCompared := f.Compared.Days > 0
 		t.rows = append(t.rows, []string{
-			f.Key, f.Of, slicesx.Join(f.Packages, " ", display.PackageName),
+			f.ID(), f.Name, slicesx.Join(f.Packages, " ", display.PackageName),
 			known(f.Downloads, f.IsKnown()), strconv.Itoa(f.KnownDays), strconv.FormatBool(f.Estimated),
 			strconv.Itoa(f.Compared.Days), known(f.Compared.Downloads, isCompared), known(f.Compared.Previous, isCompared),
 			known(f.Total, f.HasTotal()),

@@ -33,5 +33,5 @@ func TestPublicCountsByVersionAndPlatform(t *testing.T) {
 
 func TestFiltersHidePublicCounts(t *testing.T) {
 	s := open(t, countedByGitHub).as(fake.Member)
-	s.see("/panel/elsewhere?in=p-agent&country=DE").want("can’t follow these filters").lacks("9,000", "7,654")
+	s.see("/panel/elsewhere?in=p-agent&country=DE").want("filtered only by package").lacks("9,000", "7,654")
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 // Preset is a period of whole days that depends on the current date. The pages and summaries offer the same ones.
@@ -109,14 +108,13 @@ func MonthsAfter(t time.Time, n int) time.Time {
 	return report.StartOfDay(t.Year(), t.Month()+time.Month(n), 1, t.Location())
 }
 
-// StartOfAllTime returns where [AllTime] begins for a query: with the month of the first download, regardless of filters. That is
-// never before the query's own start, which it also returns with an error.
-func StartOfAllTime(ctx context.Context, reports SeriesReader, q report.Query) (time.Time, error) {
+// FirstMonth returns the start of the month (UTC) of a query's first download, regardless of its period and filters, or zero.
+func FirstMonth(ctx context.Context, reports SeriesReader, q report.Query) (time.Time, error) {
 	ever := q
 	ever.From, ever.Zone, ever.Filters, ever.Measure = time.Time{}, time.UTC, nil, report.Downloads
 	points, err := reports.Series(ctx, ever, report.Month)
 	if err != nil || len(points) == 0 {
-		return q.From, err
+		return time.Time{}, err
 	}
-	return timex.Latest(q.From, report.Month.Start(points[0].Time.In(q.Zone))), nil
+	return points[0].Time, nil
 }

@@ -62,7 +62,7 @@ var (
 // sourceOfCommand returns the service and the package of a command that installs it or pulls it. The service is empty if the text
 // is no such command. The error says why a command names no source.
 func sourceOfCommand(text string) (service, name string, err error) {
-	line := withoutPrompt(text)
+	line := withoutPrompt(strings.Trim(text, "` "))
 	command, err := commandWords(viaPython.ReplaceAllString(strings.TrimPrefix(line, "sudo "), "$1 "))
 	if err != nil {
 		return "", "", nil //nolint:nilerr // It may still be an address.
@@ -115,7 +115,7 @@ func (in installer) packageIn(args []string, runs bool) (string, error) {
 		case !strings.HasPrefix(flag, "-"):
 			specs = append(specs, args[i])
 		case !in.switches[flag] && !in.valued[flag]:
-			return "", fmt.Errorf("the flag %.40q may install it from somewhere else", flag)
+			return "", fmt.Errorf("the flag %.40q isn't known here, and may choose another registry; if it doesn't, leave it out", flag)
 		case in.valued[flag] && !hasValue:
 			i++
 		}

@@ -33,9 +33,9 @@ func TestSourceOfAnInstallCommand(t *testing.T) {
 
 func TestCommandsThatInstallFromElsewhereAreRefused(t *testing.T) {
 	for text, why := range map[string]string{
-		"npm i rocket --registry=https://npm.acme.test": "somewhere else",
-		"pip install -i https://pypi.acme.test rocket":  "somewhere else",
-		"cargo install --path rocket":                   "somewhere else",
+		"npm i rocket --registry=https://npm.acme.test": "another registry",
+		"pip install -i https://pypi.acme.test rocket":  "another registry",
+		"cargo install --path rocket":                   "another registry",
 		"pip install rocket-1.0.tar.gz":                 "a file or an address",
 		"npm i rocket@npm:other":                        "a file or an address",
 		"npm i rocket skates":                           "exactly one",

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -15,7 +16,12 @@ const recentDays = 30
 
 // sourceFigure returns the figure of one of a package's sources of public counts, or false if the package doesn't show that source.
 // It reads only the catalog, so it needs neither analytics nor the actor.
-func (b *Badges) sourceFigure(p *catalog.Package, id string) (publiccounts.Figure, bool) {
+func (b *Badges) sourceFigure(p *catalog.Package, source string) (publiccounts.Figure, bool) {
+	id, err := imageref.Source(source)
+	if err != nil {
+		return publiccounts.Figure{}, false
+	}
+
 	today := b.now().UTC().Truncate(24 * time.Hour)
 	recent := report.Span{From: today.AddDate(0, 0, -recentDays), To: today}
 
