@@ -49,6 +49,7 @@ type firstDay struct {
 	frame
 	Measure          measure
 	Today, Yesterday int64
+	Implied          string    // see [state.implied]
 	Chart            string    // URL of the overview with its chart and lists
 	Exclude          string    // URL of the page that excludes these events; may be empty
 	Excluded         page.Link // see [handler.appliedExclusions]
@@ -177,7 +178,7 @@ func (s *handler) loadOverview(ctx context.Context, st state, data *overviewPage
 
 	data.Tops = make([]*top, len(lists))
 	for i, d := range lists {
-		jobs = append(jobs, func(ctx context.Context) { data.Tops[i] = s.top(ctx, ofLists, labeled(d), briefList) })
+		jobs = append(jobs, func(ctx context.Context) { data.Tops[i] = s.top(ctx, ofLists, labeled(ofLists.openTab(d)), briefList) })
 	}
 
 	s.loadPage(context.WithValue(ctx, listsKey{}, readTogether), st, jobs...)
@@ -248,7 +249,7 @@ func (s *handler) isYoung(ctx context.Context, st state) bool {
 // firstDay counts downloads, or else events or views if there are only those.
 func (s *handler) firstDay(ctx context.Context, st state) *firstDay {
 	p := &firstDay{frame: frame{ID: "first-day", URL: st.at("/panel/first-day")}, Measure: defaultMeasure(nil)}
-	p.Chart = st.listed(listing{AllLists: true}).href()
+	p.Chart, p.Implied = st.listed(listing{AllLists: true}).href(), st.implied()
 	p.Exclude, p.Excluded = st.excludeURL(), s.appliedExclusions(st.untilNow())
 	var days [2]report.Totals
 	var err error

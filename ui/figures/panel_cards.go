@@ -142,7 +142,7 @@ func (s *handler) cardFigures(ctx context.Context, st state) (f cardFigures, err
 		return report.UnlessExpired(err)
 	}
 	senders := func(ctx context.Context) (err error) {
-		if _, chosen := st.chosenSender(); !chosen {
+		if _, chosen := st.chosen(report.BySender); !chosen {
 			counts := st.additive()
 			counts.share = ""
 			f.senders, err = s.list(ctx, counts, report.BySender, shortList)

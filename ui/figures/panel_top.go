@@ -78,6 +78,7 @@ func (st state) listLength(d report.Dimension) int {
 }
 
 func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *top {
+	st = st.withTab(d.Key)
 	p := newTop(st, d, limit)
 	if d.Key == report.ByPath && s.hasManyRows(ctx, st) {
 		p.Refresh = false // each time would read all of them again
@@ -167,7 +168,7 @@ func newTop(st state, d dimension, limit int) *top {
 		Measure:   st.measure,
 		Shares:    st.shareIn(d.Key) != "",
 		Chosen:    st.filtersBy(d.Key),
-		Tabs:      st.tabs(g, d.Key),
+		Tabs:      st.otherTabs(g, d.Key),
 	}
 	if limit != st.listLength(d.Key) {
 		p.URL = st.at("/panel/top/"+string(d.Key), [2]string{"limit", strconv.Itoa(limit)})
@@ -348,10 +349,9 @@ func newBar(st state, names namer, d report.Dimension, row report.Row, longest i
 		}
 	case d == report.ByNetworkOwner:
 		b.Relabel = st.relabelURL(d, row.Key)
-	case d == report.ByCompany && row.Key != "" && st.showsOwner(names.cat):
-		// Guests with access to single packages only get a filter, because the company's page covers all of the owner's packages.
+	case d == report.ByCompany && row.Key != "":
 		there := st
-		there.company, there.list, there.pkg, there.extra = row.Key, "", nil, nil
+		there.company, there.list, there.extra = row.Key, "", nil
 		b.Only, b.Href, b.Does = b.Href, there.href(), "Open "+row.Key
 	}
 	if d != report.ByPackage {
@@ -455,42 +455,6 @@ func (s *handler) topPage(w http.ResponseWriter, r *http.Request, st state) erro
 	return s.Render(w, r, http.StatusOK, "top.gohtml", data)
 }
 
-// values are suggestions for the filter form.
-type values struct {
-	frame
-	Labels []string
-}
-
-// valuesPanel returns the most frequent values of a dimension for the filter form. It applies
-// the other filters of the page.
-func (s *handler) valuesPanel(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
-	v := r.URL.Query()
-	d, ok := dimensionOf(v.Get("add"))
-	if !ok {
-		return page.ErrNotFound
-	}
-	v.Del("add") // it isn't a filter here
-	st, err := s.panelState(r.Context(), v, user)
-	if err != nil {
-		return err
-	}
-	st.filters = slices.DeleteFunc(st.filters, func(f report.Filter) bool { return f.Dimension == d.Key })
-	return s.servePanel(w, r, st.viewer(), "values", func(ctx context.Context) panel {
-		p, names := &values{frame: frame{ID: "values"}}, s.namer(st)
-		rows, err := s.opts.Reports.Top(ctx, st.query(), d.Key, longList)
-		s.settle(ctx, &p.frame, err)
-		for _, row := range rows {
-			switch pkg := names.pkg(row.Key); {
-			case d.Key == report.ByPackage && pkg != nil: // an image and its files often have the same name
-				p.Labels = append(p.Labels, string(pkg.Type)+"/"+pkg.Name)
-			case row.Key != "":
-				p.Labels = append(p.Labels, names.label(d.Key, row.Key))
-			}
-		}
-		return p
-	})
-}
-
 // group is a set of dimensions that share a panel. The first is shown, the others are tabs.
 type group []report.Dimension
 
@@ -498,10 +462,11 @@ type group []report.Dimension
 var (
 	networks       = group{report.ByCompany, report.ByNetworkOwner}
 	hosts          = group{report.ByDomain, report.ByRegion, report.ByType}
+	platforms      = group{report.ByPlatform, report.ByArch}
 	pages          = group{report.ByPage, report.ByVariable}
-	overviewGroups = []group{{report.ByClient}, {report.ByPlatform, report.ByArch}, networks, hosts, pages}
+	overviewGroups = []group{{report.ByClient}, platforms, networks, hosts, pages}
 	packageGroups  = []group{networks, {report.ByPlatform}, {report.ByArch}, {report.ByClient}, {report.ByMinorVersion, report.ByMajorVersion}, hosts, pages}
-	companyGroups  = []group{{report.ByClient}, {report.ByPlatform, report.ByArch}, hosts, pages}
+	companyGroups  = []group{{report.ByClient}, platforms, hosts, pages}
 
 	// Shared links don't show who uses a package.
 	sharedGroups = []group{{report.ByClient}, {report.ByPlatform}, {report.ByArch}}
@@ -545,27 +510,6 @@ func (st state) groupOf(d report.Dimension) group {
 		return st.versionGroup()
 	}
 	return group{d}
-}
-
-// tab is a link to another dimension in the same panel.
-type tab struct {
-	Label string
-	Href  string // URL of the list as a separate page
-	URL   string // URL of the panel
-}
-
-// tabs returns links to the other dimensions of a panel.
-func (st state) tabs(g group, d report.Dimension) []tab {
-	var tabs []tab
-	for _, key := range g {
-		if other, ok := dimensionOf(string(key)); ok && key != d {
-			if key == report.ByVersion { // to distinguish it from the resolved versions of images
-				other.Many = "Requested versions"
-			}
-			tabs = append(tabs, tab{Label: other.Many, Href: st.at("/top/" + string(key)), URL: st.at("/panel/top/" + string(key))})
-		}
-	}
-	return tabs
 }
 
 // world is the map of countries. Browsers cache the asset with the shapes.

@@ -82,8 +82,9 @@ type state struct {
 	measure measure
 	filters []report.Filter
 	bots    bool
-	share   report.Dimension // lists show the share of the events that pass its filters; see [state.shareIn]
-	per     report.Unit      // what the variables of a package count
+	share   report.Dimension   // lists show the share of the events that pass its filters; see [state.shareIn]
+	per     report.Unit        // what the variables of a package count
+	tabs    []report.Dimension // the lists that are shown instead of the first of their panels
 	notices []string
 
 	hasImages bool // the page's packages include images; see [state.versionGroup]
@@ -112,6 +113,7 @@ func (s *handler) readState(ctx context.Context, v url.Values, user *catalog.Use
 		bots:    v.Get("bots") == "1",
 		share:   report.Dimension(v.Get("share")),
 		per:     report.PerEvent,
+		tabs:    readTabs(v),
 	}
 	if pkg != nil && v.Get("per") == string(lastValueUnit(pkg)) {
 		st.per = lastValueUnit(pkg)
@@ -261,6 +263,7 @@ func (st state) pairs() [][2]string {
 	if st.link != nil {
 		return v // the link determines the filters
 	}
+	v = append(v, st.tabPairs()...)
 	if st.showsShares() {
 		v = append(v, [2]string{"share", string(st.share)})
 	}
@@ -274,6 +277,21 @@ func (st state) pairs() [][2]string {
 		v = append(v, [2]string{string(report.ByCompany), st.company})
 	}
 	return append(append(v, filters...), st.extra...)
+}
+
+// pairsWithout returns the hidden fields of a form that sets the given parameters itself.
+func (st state) pairsWithout(keys ...string) [][2]string {
+	return slices.DeleteFunc(st.pairs(), func(p [2]string) bool { return slices.Contains(keys, p[0]) })
+}
+
+// implied returns, as a query, the parameters whose defaults depend on the reader: the time zone and the owner. The browser adds
+// those that its address lacks, so that the address shows the same figures later and to others.
+func (st state) implied() string {
+	var v [][2]string
+	if st.pkg == nil && st.link == nil && st.owner != "" {
+		v = append(v, [2]string{"owner", st.owner})
+	}
+	return display.EncodeQuery(append(v, [2]string{"tz", st.ownZone().String()}))
 }
 
 // filtersParameter carries all filters in one URL parameter, on pages whose own parameters would clash with the filters' names.
@@ -347,11 +365,17 @@ func (st state) periodPairs() [][2]string {
 // href returns the URL of the page in this state.
 func (st state) href() string { return display.URL(st.base(), st.pairs()) }
 
+// onCompanyPage is the URL parameter of a panel whose links must stay on the page of the company in its filters.
+var onCompanyPage = [2]string{"on", "company"}
+
 // at returns the URL of a panel, file or list for this state. The package or company becomes a
 // parameter.
 func (st state) at(path string, more ...[2]string) string {
 	if st.link != nil {
 		return display.URL(st.base()+path, append(st.pairs(), more...))
+	}
+	if st.company != "" && strings.HasPrefix(path, "/panel/") {
+		more = append([][2]string{onCompanyPage}, more...)
 	}
 	st.company = "" // outside its own page, the company is an ordinary filter
 	pairs := st.pairs()
@@ -402,10 +426,10 @@ func (st state) withoutSenders() state {
 	return st.withFilters(slices.DeleteFunc(slices.Clone(st.filters), func(f report.Filter) bool { return f.Dimension == report.BySender }))
 }
 
-// chosenSender returns the one sender that the filters select, which is "" for unknown ones.
-func (st state) chosenSender() (sender string, ok bool) {
+// chosen returns the one value of a dimension that the filters select, which is "" for unknown ones.
+func (st state) chosen(d report.Dimension) (value string, ok bool) {
 	for _, f := range st.filters {
-		if f.Dimension == report.BySender && !f.Exclude && len(f.Values) == 1 {
+		if f.Dimension == d && !f.Exclude && len(f.Values) == 1 {
 			return f.Values[0], true
 		}
 	}
@@ -414,7 +438,7 @@ func (st state) chosenSender() (sender string, ok bool) {
 
 // sender returns the known sender that the filters select, or "".
 func (st state) sender() string {
-	sender, _ := st.chosenSender()
+	sender, _ := st.chosen(report.BySender)
 	return sender
 }
 
@@ -440,6 +464,9 @@ func (s *handler) panelState(ctx context.Context, v url.Values, user *catalog.Us
 	st := s.readState(ctx, v, user, pkg)
 	if pkg == nil && v.Has("view") { // a late panel's links must keep the overview's view with all lists
 		st = st.listed(listing{AllLists: true})
+	}
+	if v.Get(onCompanyPage[0]) == onCompanyPage[1] {
+		st.company, _ = st.chosen(report.ByCompany)
 	}
 	s.chooseLines(ctx, &st, wait)
 	return st, st.rangesErr

@@ -76,7 +76,7 @@ func parseFilters(v url.Values) []report.Filter {
 }
 
 // withAdded returns the parameters with the filter of the toolbar's form: "add" is the dimension, "value" the
-// value, and "is" is "not" to exclude it.
+// value, and "is" is "not" to exclude it. The dimension's other values stay.
 func withAdded(v url.Values) url.Values {
 	name, value := v.Get("add"), strings.TrimSpace(v.Get("value"))
 	if !report.Dimension(name).Known() || !page.Readable(value) {
@@ -87,16 +87,13 @@ func withAdded(v url.Values) url.Values {
 		return v
 	}
 
+	key := filter.Key(report.Filter{Dimension: report.Dimension(name), Exclude: v.Get("is") == "not"})
 	out := maps.Clone(v)
-	if v.Get("is") == "not" {
-		out[name+"!"] = append(slices.Clip(v[name+"!"]), value)
-	} else {
-		out.Set(name, value) // as in [with]
-	}
+	out[key] = append(slices.Clip(v[key]), value)
 	return out
 }
 
-// with returns the filters with one more value to include.
+// with returns the filters for the link of a row, which includes only its value of the dimension.
 func with(filters []report.Filter, d report.Dimension, value string) []report.Filter {
 	out := slices.Clone(filters)
 	for i, f := range out {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"strings"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -73,11 +72,13 @@ type toolbar struct {
 	Period   string
 	Length   string
 	Zone     string // of the period
-	OwnZone  string // for the field of the form; see [state.ownZone]
-	From, To string // for the fields of the form
+	OwnZone  string // for the field of its form; see [state.ownZone]
+	From, To string // for the fields of their form
 	Bots     bool
-	Action   string      // URL that the form is sent to
-	Keep     [][2]string // hidden fields of the form
+	Action   string      // URL that the forms are sent to
+	DateKeep [][2]string // hidden fields of the form for dates
+	ZoneKeep [][2]string // hidden fields of the form for the time zone and bots
+	Implied  string      // see [state.implied]
 	Notices  []string
 	Segments *segmentMenu // nil: no menu
 	Files    []file
@@ -91,6 +92,7 @@ type toolbar struct {
 	Shares []page.Link // see [state.shareLinks]
 
 	Filterable []dimension // dimensions in the filter form; none: no form
+	Variables  fields      // that the form offers until it has loaded those of the period
 	Values     string      // URL of the suggested values
 	FilterKeep [][2]string // hidden fields of the filter form
 }
@@ -125,6 +127,7 @@ func (st state) toolbar(s *handler) toolbar {
 		To:      last.Format(dateLayout),
 		Bots:    st.bots,
 		Action:  st.base(),
+		Implied: st.implied(),
 		Notices: st.notices,
 
 		Exclude:  st.excludeURL(),
@@ -158,22 +161,19 @@ func (st state) toolbar(s *handler) toolbar {
 		other.compare = c.with
 		t.Compare = append(t.Compare, page.Link{Name: c.name, Href: other.href(), Current: c.with == st.compare})
 	}
-	// The form has its own fields for the period, time zone and bots.
-	plain := st
-	plain.bots = false
-	plain.period, plain.zone = period{Key: defaultPeriod, Zone: time.UTC}, nil
-	t.Keep = plain.pairs()
+	t.DateKeep, t.ZoneKeep = st.pairsWithout("period", "from", "to", "step"), st.pairsWithout("tz", "bots")
 	if st.link == nil {
-		t.Keep = append(t.Keep, [2]string{page.RememberZone, "1"})
+		t.ZoneKeep = append(t.ZoneKeep, [2]string{page.RememberZone, "1"})
 		if st.list != "" { // other pages have these links in the bar of senders below the cards
 			t.Senders = st.senders(names)
 		}
 		t.Shares = st.shareLinks()
 		t.FilterKeep = st.pairs()
-		t.Values = st.at("/panel/values")
+		t.Values, t.Variables = st.at("/panel/values"), st.filteredVariables()
 		for _, d := range report.LabeledDimensions {
 			isRefused := st.list == ExcludePath && catalog.RefuseInExclusion(string(d.Key)) != nil
-			if d.Key != report.ByPackage && (d.Key != report.ByResolvedVersion || st.hasImages) && !isRefused {
+			isFixed := d.Key == report.ByCompany && st.company != ""
+			if d.Key != report.ByPackage && (d.Key != report.ByResolvedVersion || st.hasImages) && !isRefused && !isFixed {
 				t.Filterable = append(t.Filterable, d)
 			}
 		}

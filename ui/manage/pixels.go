@@ -28,15 +28,16 @@ type pixelsPage struct {
 
 type pixelRow struct {
 	*catalog.Pixel
-	URL      string       // of the image
-	Wildcard string       // the DNS record that the host of URL needs, in addition to the gateway's own; may be empty
-	Title    string       // name, or the id if the pixel has none
-	PkgName  string       // "acme/docs"; empty: no package
-	PkgHref  string       // of the package's page
-	Views    string       // in the last 28 days; empty: unknown
-	Pages    []report.Row // with the most views
-	Snippets []page.Command
-	Form     *pixelForm // nil: the user may not change it
+	URL        string       // of the image
+	Wildcard   string       // the DNS record that the host of URL needs, in addition to the gateway's own; may be empty
+	Title      string       // name, or the id if the pixel has none
+	PkgName    string       // "acme/docs"; empty: no package
+	PkgHref    string       // of the package's page
+	Views      string       // in the last 28 days; empty: unknown
+	Pages      []report.Row // with the most views
+	Statistics string       // URL of the views of all its owner's pixels, on the same days
+	Snippets   []page.Command
+	Form       *pixelForm // nil: the user may not change it
 }
 
 // pixelsPerPage is small, because each pixel has several snippets.
@@ -107,6 +108,10 @@ func (s *handler) addViews(ctx context.Context, row *pixelRow) {
 	const days, topPages = 28, 3
 	end := report.DaysAfter(s.Now().UTC(), 1)
 	q := report.Query{Owner: row.Owner, PixelID: row.ID, From: report.DaysAfter(end, -days), To: end, Measure: report.Views}
+	row.Statistics = display.URL("/", [][2]string{ // presets end with yesterday, and would miss the views of a new pixel
+		{"owner", row.Owner}, {"from", q.From.Format(time.DateOnly)}, {"to", s.Now().UTC().Format(time.DateOnly)}, {"tz", "UTC"},
+		{"show", string(report.Views)}, {"view", "all"},
+	})
 
 	totals, err := s.opts.Reports.Totals(ctx, q)
 	if err != nil {

@@ -122,7 +122,7 @@ func TestMembersSeeOnlyTheirPackages(t *testing.T) {
 	s.see("/explain?url=get.orbit.example/x").want("You don’t have access").lacks("Redirects to")
 	for _, path := range []string{
 		"/packages/orbit/docker/worker", "/packages/acme/docker/none", "/panel/cards?in=p-worker", "/panel/cards?in=none", "/top/country?in=p-worker", "/live?in=p-worker",
-		"/download/events?in=p-worker", "/panel/values?add=country&in=p-worker", "/panel/problems?package=p-worker", "/badge?package=p-worker", "/releases?package=p-worker",
+		"/download/events?in=p-worker", "/panel/values?add=country&in=p-worker", "/panel/fields?in=p-worker", "/panel/problems?package=p-worker", "/badge?package=p-worker", "/releases?package=p-worker",
 		"/history?package=p-worker", "/organizations/orbit", "/organizations/orbit/settings", "/audit?owner=orbit", "/audit?owner=kim",
 	} {
 		s.page(path, http.StatusNotFound)

@@ -391,7 +391,7 @@ func TestPagesWorkWithoutScript(t *testing.T) {
 			t.Errorf("link %q has no address", textOf(n))
 		}
 	}
-	form := d.within(".custom-form")
+	form := d.within("#dates-form")
 	v := url.Values{}
 	for _, input := range form.all("input") {
 		if attr(input, "type") != "checkbox" {
@@ -399,8 +399,7 @@ func TestPagesWorkWithoutScript(t *testing.T) {
 		}
 	}
 	v.Set("from", "2026-11-01")
-	remembered := s.get(attr(form.root, "action") + "?" + v.Encode()) // the form also stores its time zone
-	equal(t, "range after using the form", s.see(remembered.Header.Get("Location")).text(".toolbar-range"), "1 Nov – 23 Nov 2026 UTC")
+	equal(t, "range after using the form", s.see(attr(form.root, "action")+"?"+v.Encode()).text(".toolbar-range"), "1 Nov – 23 Nov 2026 UTC")
 }
 
 func under(n *html.Node, class string) bool {

@@ -82,6 +82,7 @@ var visits = []struct {
 	{path: "/panel/top/client?limit=40", user: fake.Operator},
 	{path: "/panel/latest", user: fake.Member},
 	{path: "/panel/values?add=country&country=DE&in=p-server", user: fake.Operator, status: sampleOnly},
+	{path: "/panel/fields?in=p-telemetry", user: fake.Operator, status: sampleOnly},
 	{path: "/panel/values?add=nothing", user: fake.Operator, status: always(http.StatusNotFound)},
 	{path: "/setup", user: fake.Operator},
 	{path: "/packages", user: fake.Operator},

@@ -41,6 +41,8 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 			}
 			b := show(t, s, c.page, fake.Operator)
 			b.run(shifts)
+			b.until(`location.search.includes("tz=")`)
+			start := quoteJS(eval[string](b, `location.href`))
 			before := eval[float64](b, `(() => {
 				const link = document.querySelector(`+quoteJS(c.click)+`);
 				const menu = link.closest("details");
@@ -52,7 +54,7 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 			})()`)
 			b.run(painted + ".then(() => { shifted = 0 })")
 			b.run(`document.querySelector(` + quoteJS(c.click) + `).dispatchEvent(new MouseEvent("click", { bubbles: true, cancelable: true }))`)
-			b.until(`location.href !== ` + quoteJS(s.server.URL+c.page) + ` && location.search.includes(` + quoteJS(c.address) + `) && !document.getElementById("main").ariaBusy`)
+			b.until(`location.href !== ` + start + ` && location.search.includes(` + quoteJS(c.address) + `) && !document.getElementById("main").ariaBusy`)
 			b.run(painted)
 			if !eval[bool](b, `window.sameDocument === true`) {
 				t.Fatal("the browser loaded a new page")
@@ -68,7 +70,7 @@ func TestFiltersUpdateThePageInPlace(t *testing.T) {
 			}
 			b.settle()
 			b.run(`history.back()`)
-			b.until(`location.href === ` + quoteJS(s.server.URL+c.page) + ` && !document.getElementById("main").ariaBusy`)
+			b.until(`location.href === ` + start + ` && !document.getElementById("main").ariaBusy`)
 		})
 	}
 }

@@ -16,7 +16,7 @@ func zoneOf(d *doc) string { return d.within(".toolbar-range").text(".quiet") }
 
 // chooseZone sends the form of the period menu, and returns the address to which it leads.
 func (s *site) chooseZone(zone string) string {
-	form := s.see("/companies").fields(".custom-form")
+	form := s.see("/companies").fields("#zone-form")
 	form.Set("tz", zone)
 	return s.get("/companies?" + form.Encode()).Header.Get("Location")
 }
@@ -72,7 +72,7 @@ func TestExpiredDaysAreShownInUTC(t *testing.T) {
 	for _, path := range []string{serverPage, "/companies", "/top/version", "/shared/" + fake.PackageLink} {
 		d := s.see(path + "?" + period)
 		equal(t, path, d.text(".toolbar-range"), "1 Nov – 20 Nov 2026 UTC, because older days are kept only in UTC")
-		equal(t, path+": zone of the menu", d.fields(".custom-form").Get("tz"), "Asia/Kolkata")
+		equal(t, path+": zone of the menu", d.fields("#zone-form").Get("tz"), "Asia/Kolkata")
 		assert.Contains(t, d.link("Last 7 days"), "tz=Asia%2FKolkata", path)
 	}
 

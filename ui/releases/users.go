@@ -88,7 +88,7 @@ func (s *Pages) users(ctx context.Context, data *listPage, downloads []report.Ro
 		}
 		u.Rows = append(u.Rows, userRow{
 			User: user, Day: display.Day(user.Last, s.Now()), Moved: user.MovedTo(ofAllVersions),
-			Href: display.URL(display.PackagePath(p), append(data.Period(), [][2]string{{"company", user.Company}, {"by", string(byRelease)}}...)),
+			Href: display.URL(display.PackagePath(p), append(data.kept(), [][2]string{{"company", user.Company}, {"by", string(byRelease)}}...)),
 			Tag:  map[adoption.Concern]string{adoption.Vulnerable: "vulnerable", adoption.Withdrawn: "withdrawn"}[user.Concern],
 		})
 	}
@@ -132,5 +132,13 @@ func firstLines(all []string, chosen ...string) (lines []string) {
 // filter returns the URL parameters for the downloads of some versions in the page's period.
 func (l *listPage) filter(by report.Dimension, versions []string) [][2]string {
 	_, pairs := ofVersions(by, versions)
-	return slices.Concat([][2]string{{"in", l.Package.ID}}, l.Period(), pairs)
+	return slices.Concat([][2]string{{"in", l.Package.ID}}, l.kept(), pairs)
+}
+
+// kept returns the URL parameters that links to statistics need to count as the page does: the period, time zone and bots.
+func (l *listPage) kept() [][2]string {
+	if l.Query().Bots {
+		return append(l.Period(), [2]string{"bots", "1"})
+	}
+	return l.Period()
 }

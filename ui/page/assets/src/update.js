@@ -13,6 +13,17 @@ status.className = "vh";
 status.setAttribute("role", "status");
 document.body.append(status);
 
+// The address gets the time zone and the owner that the server chose for this reader. Back and a
+// copied link then show the same figures.
+document.addEventListener("htmx:load", () => {
+  const given = new URLSearchParams(location.search);
+  const implied = new URLSearchParams(main.querySelector("[data-implied]")?.dataset.implied);
+  const missing = new URLSearchParams([...implied].filter(([key]) => !given.has(key))).toString();
+  if (!missing) return;
+  history.replaceState(history.state, "", `${location.search || "?"}${location.search && "&"}${missing}${location.hash}`);
+  shown = location.pathname + location.search;
+});
+
 const updatable = (url) =>
   url.origin === location.origin && url.pathname === location.pathname && !url.hash && main.querySelector(".toolbar");
 
@@ -70,8 +81,8 @@ function replace(page, cause) {
 
   // Queued requests belong to main. Aborting one starts the next.
   for (const panel of main.querySelectorAll("[hx-get]")) htmx.trigger(panel.matches("[hx-sync*=queue]") ? main : panel, "htmx:abort");
-  // A panel reports only once that it is seen. Its copy does so again.
-  for (const panel of main.querySelectorAll("[hx-get][hx-trigger^=intersect]")) panel.replaceWith(panel.cloneNode(true));
+  // A panel reports only once that it is seen, or that its menu is opened. Its copy does so again.
+  for (const panel of main.querySelectorAll("[hx-get][hx-trigger*=once]")) panel.replaceWith(panel.cloneNode(true));
   // An interactive chart can't be changed by its elements: chart.js draws a new one. Until then,
   // the server's picture takes its place.
   for (const chart of main.querySelectorAll("[data-chart].drawn")) {
