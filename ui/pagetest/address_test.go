@@ -65,8 +65,8 @@ func TestDatesKeepZoneAndBots(t *testing.T) {
 
 func TestACompanyOfAPackageKeepsThePackage(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
-	row := s.see(serverPage+"?period=13w").within("#top-company").attr(".bar", "href")
-	assert.Regexp(t, `^/companies/.*\?in=p-server&period=13w$`, row)
+	row := s.see(serverPage+"?period=90d").within("#top-company").attr(".bar", "href")
+	assert.Regexp(t, `^/companies/.*\?in=p-server&period=90d$`, row)
 
 	tab := s.see(row).within("#top-platform").within(".tabs").attr("a", "hx-get")
 	assert.Contains(t, s.see(tab).attr(".bar", "href"), row, "a row of another tab stays on the page")

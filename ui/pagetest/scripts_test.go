@@ -123,7 +123,7 @@ func TestListOfPackagesFollowsTheSearch(t *testing.T) {
 	b := show(t, open(t, crowded), "/", fake.Operator)
 	b.run(`document.getElementById("package-search").focus()`)
 	b.press("worker")
-	b.until(`document.querySelectorAll("#results tbody tr").length === 1 && location.search === "?q=worker"`)
+	b.until(`document.querySelectorAll("#results tbody tr").length === 1 && location.search === "?q=worker&tz=UTC"`)
 }
 
 func TestChartInABrowser(t *testing.T) {

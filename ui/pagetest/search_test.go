@@ -65,7 +65,7 @@ func TestSearchSuggestions(t *testing.T) {
 		t.Errorf("first suggestion: %q", option)
 	}
 	b.press(kb.Enter)
-	b.until(`location.pathname === "/packages/acme/docker/server" && location.search === "?period=7d"`)
+	b.until(`location.pathname === "/packages/acme/docker/server" && location.search === "?period=7d&tz=UTC"`)
 	b.settle()
 	b.press("/")
 	b.until(`document.activeElement?.id === "search"`)
