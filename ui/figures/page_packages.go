@@ -205,6 +205,7 @@ func (s *handler) pkg(w http.ResponseWriter, r *http.Request, user *catalog.User
 			func(ctx context.Context) { data.Paths = s.paths(ctx, st) },
 			func(ctx context.Context) { data.Variables = s.variablesOnPage(ctx, st) })
 		data.Bar.Files = data.files(st)
+		data.Bar.Variables.addShown(data.Variables)
 	}
 
 	if file := v.Get("try"); data.Saved != "" && p.Type == catalog.File && strings.HasPrefix(file, "/") && len(data.Commands) > 0 {

@@ -23,6 +23,19 @@ func (p *fields) add(d report.Dimension) {
 	}
 }
 
+// addShown offers the variables that have a panel on a package's page. shown may be nil.
+func (p *fields) addShown(shown *variables) {
+	if shown == nil {
+		return
+	}
+
+	for _, g := range shown.Groups {
+		for _, v := range g.Panels {
+			p.add(v.Dimension.Key)
+		}
+	}
+}
+
 // filteredVariables returns the variables that are known without a report: those in the filters.
 func (st state) filteredVariables() fields {
 	p := fields{frame: frame{ID: "fields", URL: st.at("/panel/fields")}}

@@ -75,7 +75,7 @@ func (s *handler) recent(ctx context.Context, st state) *recent {
 	all := s.listed(ctx, pkg)
 	selectsVersions := slices.ContainsFunc(versions, st.filtersBy) // the filter may not match the highest releases
 	if selectsVersions || len(all) == 0 && ctx.Err() == nil {
-		p.Versions = s.top(ctx, st, labeled(st.byRelease()), shortList)
+		p.Versions = s.top(ctx, st, labeled(st.openTab(st.byRelease())), shortList)
 		return p
 	}
 

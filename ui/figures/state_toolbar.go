@@ -25,10 +25,15 @@ type chip struct {
 	dimension report.Dimension
 }
 
+// hasPackageChip reports whether the page shows its package as a filter that can be removed. Guests have a menu instead.
+func (st state) hasPackageChip(cat *catalog.View) bool {
+	isList := st.list == "/events" || st.list == failedPath || st.list == "/companies" || st.company != ""
+	return isList && st.pkg != nil && st.showsOwner(cat)
+}
+
 func (st state) chips(names namer) []chip {
 	var chips []chip
-	isList := st.list == "/events" || st.list == failedPath || st.list == "/companies" || st.company != ""
-	if isList && st.pkg != nil && st.showsOwner(names.cat) { // guests have a menu instead
+	if st.hasPackageChip(names.cat) {
 		all := st
 		all.pkg = nil
 		chips = append(chips, chip{Name: "Package", Value: display.PackageName(st.pkg), Remove: all.href()})
@@ -112,6 +117,9 @@ func (st state) toolbar(s *handler) toolbar {
 	names := s.namer(st)
 	clean := st.withFilters(nil)
 	clean.bots = false
+	if st.hasPackageChip(names.cat) {
+		clean.pkg = nil
+	}
 	last := st.period.To
 	if st.period.days() > 0 {
 		last = report.DaysAfter(last, -1)

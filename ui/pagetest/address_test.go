@@ -67,6 +67,7 @@ func TestACompanyOfAPackageKeepsThePackage(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	row := s.see(serverPage+"?period=90d").within("#top-company").attr(".bar", "href")
 	assert.Regexp(t, `^/companies/.*\?in=p-server&period=90d$`, row)
+	equal(t, "link that clears the filters", s.see(row).link("Clear filters"), "/companies/CERN?period=90d")
 
 	tab := s.see(row).within("#top-platform").within(".tabs").attr("a", "hx-get")
 	assert.Contains(t, s.see(tab).attr(".bar", "href"), row, "a row of another tab stays on the page")
@@ -94,7 +95,10 @@ func TestTheFilterMenuAddsASecondValue(t *testing.T) {
 }
 
 func TestTheFilterMenuOffersVariables(t *testing.T) {
-	b := show(t, open(t, nil), "/events?in=p-telemetry", fake.Member)
+	s := open(t, nil).as(fake.Member)
+	assert.Contains(t, s.see("/packages/acme/event/telemetry").text("optgroup"), "Variable status", "without JavaScript")
+
+	b := show(t, s, "/events?in=p-telemetry", fake.Member)
 	b.run(`document.getElementById("filter-menu").open = true`)
 	b.until(`document.querySelector('#filter-what option[value="variable:status"]') !== null`)
 }

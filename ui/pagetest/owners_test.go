@@ -50,7 +50,8 @@ func TestPackagePermissionsShowOnlyThatPackage(t *testing.T) {
 	s.page("/packages/kim/npm/site", http.StatusNotFound)
 	s.see("/").want("worker").lacks("site")
 	companies := s.see("/panel/top/company?in=k-worker")
-	equal(t, "link of a company", companies.link("CERN"), "/packages/kim/npm/worker?company=CERN")
+	equal(t, "link of a company", companies.link("CERN"), "/companies/CERN?in=k-worker")
+	s.see(companies.link("CERN")).want("worker").lacks("site")
 }
 
 func TestOperatorsEnterOrganizationsThatTheMenuLacks(t *testing.T) {
