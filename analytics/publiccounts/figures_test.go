@@ -1,10 +1,10 @@
 package publiccounts
 
 import (
-	"strings"
-	"fmt"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -85,7 +85,9 @@ func TestEstimatesAreNotCompared(t *testing.T) {
 // firstDownloads is a gateway whose first download is at a time, or that has none.
 type firstDownloads []report.Point
 
-func (f firstDownloads) Series(context.Context, report.Query, report.Bucket) ([]report.Point, error) { return f, nil }
+func (f firstDownloads) Series(context.Context, report.Query, report.Bucket) ([]report.Point, error) {
+	return f, nil
+}
 
 func TestAllTimeBeginsWithTheFirstKnownMonth(t *testing.T) {
 	view := newTestReader(t, countedBy("npm:rocket")).store.View()

@@ -17,8 +17,8 @@ type ChannelsReport struct {
 
 // ChannelFigure is what one source has counted in a period.
 type ChannelFigure struct {
-	Source string `json:"source" doc:"What is counted, such as github:acme/rocket"`
-	Service string `json:"service" doc:"Readable name of the channel, such as GitHub releases"`
+	Source   string          `json:"source" doc:"What is counted, such as github:acme/rocket"`
+	Service  string          `json:"service" doc:"Readable name of the channel, such as GitHub releases"`
 	Packages []SourcePackage `json:"packages" nullable:"false" doc:"The packages that have this source"`
 
 	Downloads *int64 `json:"downloads,omitempty" doc:"Downloads on the known days of the period. Absent: no day is known"`

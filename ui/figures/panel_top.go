@@ -51,6 +51,7 @@ type bar struct {
 	Count   int64
 	Figure  string // Count as people read it, or its mean
 	Total   int64  // of which Count is a share, in a list of shares
+	Of      string // Total as people read it, or its mean
 	Change  trend.Change
 	Unknown bool // the row counts events without a value
 }
@@ -129,6 +130,7 @@ func (s *handler) top(ctx context.Context, st state, d dimension, limit int) *to
 	p.Rows = s.bars(st, d.Key, slicesx.Map(rows[:min(len(rows), limit)], func(c report.Change) report.Row { return c.Row }))
 	for i := range p.Rows {
 		p.Rows[i].Figure, p.Rows[i].Change = list.figure(rows[i].Count), list.change(rows[i])
+		p.Rows[i].Of = list.figure(rows[i].Total)
 	}
 	return p
 }
@@ -240,7 +242,7 @@ func (s *handler) bars(st state, d report.Dimension, rows []report.Row) (bars []
 	for _, row := range rows {
 		b := newBar(st, names, d, row, rows[0].Count)
 		if row.Share != nil {
-			b.Total, b.Width = row.Total, barWidth(*row.Share/cmp.Or(*rows[0].Share, 1))
+			b.Total, b.Of, b.Width = row.Total, display.Number(row.Total), barWidth(*row.Share/cmp.Or(*rows[0].Share, 1))
 		}
 		bars = append(bars, b)
 	}

@@ -60,7 +60,7 @@ type recent struct {
 type recentRelease struct {
 	Release
 	Size, Downloads int64
-	InWeek int64 // downloads on the days of the shares
+	InWeek          int64 // downloads on the days of the shares
 	Share           string
 }
 

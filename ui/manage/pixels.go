@@ -109,8 +109,12 @@ func (s *handler) addViews(ctx context.Context, row *pixelRow) {
 	end := report.DaysAfter(s.Now().UTC(), 1)
 	q := report.Query{Owner: row.Owner, PixelID: row.ID, From: report.DaysAfter(end, -days), To: end, Measure: report.Views}
 	row.Statistics = display.URL("/", [][2]string{ // presets end with yesterday, and would miss the views of a new pixel
-		{"owner", row.Owner}, {"from", q.From.Format(time.DateOnly)}, {"to", s.Now().UTC().Format(time.DateOnly)}, {"tz", "UTC"},
-		{"show", string(report.Views)}, {"view", "all"},
+		{"owner", row.Owner},
+		{"from", q.From.Format(time.DateOnly)},
+		{"to", s.Now().UTC().Format(time.DateOnly)},
+		{"tz", "UTC"},
+		{"show", string(report.Views)},
+		{"view", "all"},
 	})
 
 	totals, err := s.opts.Reports.Totals(ctx, q)

@@ -72,3 +72,18 @@ func TestPublicCountsAddUpTheDaysOfThePeriod(t *testing.T) {
 		equal(t, "trigger", s.see("/panel/elsewhere?in=p-server").attr("#elsewhere", "hx-trigger"), want)
 	}
 }
+
+func TestPublicCountsLeadOnlyWhileTheGatewayHasCountedNothing(t *testing.T) {
+	for name, tt := range map[string]struct {
+		world func(*fake.World)
+		leads bool
+	}{
+		"with downloads":    {sourceOfEachPackage, false},
+		"without downloads": {with(sourceOfEachPackage, having()), true},
+		"without analytics": {with(sourceOfEachPackage, failing(report.ErrDisabled)), true},
+	} {
+		d := open(t, tt.world).as(fake.Member).see("/")
+		d.within("#channels").want("npm of-p-server", "77,001")
+		assert.Equal(t, tt.leads, attr(d.all("section")[0], "id") == "channels", name)
+	}
+}

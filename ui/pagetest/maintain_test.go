@@ -82,7 +82,7 @@ func TestSecondProjectGetsAnotherPath(t *testing.T) {
 
 	chosen := s.see("/packages/new?form=0&paste=" + url.QueryEscape("https://dl.acme.org/v1.2/orbit-linux-amd64.tgz")).fields("#package-form")
 	equal(t, "path that the user chose", chosen.Get("route_path"), first.Get("route_path"))
-	// Entering the same path anyway, or keeping the default path of events, shows a notice.
+	// Entering the same path anyway, or keeping the default path of events, needs a confirmation and shows a notice.
 	second.Set("route_path", first.Get("route_path"))
 	events := s.see("/packages/new?type=event").fields("#package-form")
 	events.Set("name", "starts")
@@ -90,6 +90,7 @@ func TestSecondProjectGetsAnotherPath(t *testing.T) {
 	more := s.see("/packages/new?type=event").fields("#package-form")
 	more.Set("name", "stops")
 	for _, v := range []url.Values{second, more} {
+		v = s.submit("/packages/new", v, http.StatusConflict).want("Save anyway").fields("#package-form")
 		d := s.submit("/packages/new", v, http.StatusSeeOther)
 		assert.NotNil(t, s.view().Package(v.Get("id")), "the saved package %s", v.Get("name"))
 		assert.Contains(t, d.text(".notice"), "the selected one is older", "notice after saving %s", v.Get("name"))

@@ -305,6 +305,7 @@ func TestPages(t *testing.T) {
 	counts := openWith(t, publicCounts, watched).as(fake.Operator)
 	counts.see("/packages/acme/docker/server")
 	counts.see("/public-counts?in=p-server")
+	counts.see("/")
 	s.post("/sql", url.Values{"query": {"select day"}})
 	openWith(t, withDuckDB(t), watched).as(fake.Operator).post("/sql", url.Values{"query": {"VALUES ('2026-01', 'a', 1), ('2026-02', 'a', 2)"}})
 	remedies := openWith(t, troubled, watched).as(fake.Operator)

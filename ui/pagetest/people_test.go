@@ -50,7 +50,7 @@ func TestRefusedFormsKeepTheInput(t *testing.T) {
 		{"/organizations/comet/settings", url.Values{
 			"name": {"comets"}, "description": {"Ice"}, "website": {"ftp://x"}, "billing_email": {"pay@example.org"}, "as_version": {"build"}, "as_platform": {""}, "as_page": {""}, "hide_front_page": {"true"},
 		}, false},
-		{"/account/tokens", url.Values{"token_name": {" "}, "days": {"365"}, "scope": {"write"}}, false},
+		{"/account/tokens", url.Values{"token_name": {" "}, "days": {"365"}, "organization": {"comet"}, "scope": {"write"}}, false},
 	} {
 		d := s.submit(c.path, c.form, http.StatusUnprocessableEntity)
 		c.form.Del("add") // a button

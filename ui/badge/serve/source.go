@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/imageref"
 )
 
 // recentDays is the number of complete days (UTC) on the badge of a source without a total.
