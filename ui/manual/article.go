@@ -32,7 +32,8 @@ type section struct {
 	Anchor string
 	Level  int
 
-	words string   // for the search, see [wordsOf]
+	heading, words string // the title and the text for the search, see [wordsOf]
+
 	links []string // paths on a node, and other URLs
 }
 
@@ -86,7 +87,7 @@ func readArticle(files fs.FS, file string) (*article, error) {
 		case *ast.Heading:
 			title := plainText(n, source)
 			current = &section{Title: title, Anchor: anchorOnNode(anchors.add(title)), Level: n.Level}
-			current.words = wordsOf(textBelow(n, source))
+			current.heading, current.words = wordsOf(title), wordsOf(textBelow(n, source))
 			n.SetAttributeString("id", current.Anchor)
 			a.Sections = append(a.Sections, current)
 			a.Title = cmp.Or(a.Title, title)

@@ -84,6 +84,9 @@ func TestSearchFindsSections(t *testing.T) {
 		"TALLYGATE dry-run":          {"/manual/b#restore"},
 		"--data-dir":                 {"/manual/a#flags"},
 		"what counts as a download":  {"/manual/c#what-counts-as-a-download", "/manual/c#download-counts"},
+		"restoring":                  {"/manual/b#restore"},
+		"recovery":                   {"/manual/b#restore"},
+		"restore on Tuesday":         {"/manual/b#restore"},
 		"ackup":                      nil,
 		"hidden":                     nil,
 		"the":                        nil,
@@ -100,7 +103,7 @@ func TestSearchFindsSections(t *testing.T) {
 
 func TestSearchListsGuidesFirst(t *testing.T) {
 	b := bookOf(t, map[string]string{
-		"reference/a.md":     "# Backups\n## Backup files\n## Flags\nA bucket is missing.",
+		"reference/a.md":     "# Backups\n## Backup files\n## Flags\nA bucket is missing its files.",
 		"guides/b.md":        "# Daily\nA backup.\n## Try a backup\n## Next\nA backup in a bucket. Is one missing?",
 		"troubleshooting.md": "# Troubleshooting\n## A bucket is missing",
 	})
@@ -112,8 +115,8 @@ func TestSearchListsGuidesFirst(t *testing.T) {
 		"also before better matches": {"backup", 8, "guides/b#try-a-backup guides/b guides/b#next reference/a reference/a#backup-files reference/a#flags"},
 		"other pages keep half":      {"backup", 4, "guides/b#try-a-backup guides/b reference/a reference/a#backup-files"},
 		"a single place":             {"backup", 1, "guides/b#try-a-backup"},
-		"unused places go to others": {"backups", 2, "reference/a reference/a#backup-files"},
-		"a pasted error":             {"a bucket is missing", 8, "troubleshooting#a-bucket-is-missing guides/b#next reference/a#flags"},
+		"unused places go to others": {"files", 2, "reference/a#backup-files reference/a#flags"},
+		"a pasted error":             {"a bucket is missing", 8, "troubleshooting#a-bucket-is-missing reference/a#flags guides/b#next"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string
