@@ -64,7 +64,7 @@ func (c *Cluster) Members(ctx context.Context) []member.Member {
 	}
 	for i := range members {
 		m := &members[i]
-		if m.CatalogVersion > 0 && m.State.Present() {
+		if m.CatalogVersion > 0 {
 			m.CatalogLag = newest - m.CatalogVersion
 		}
 	}

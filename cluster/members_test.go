@@ -73,7 +73,7 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 	assert.Equal(t, member.RoleReplica, edge.Role(), "role of the edge node")
 }
 
-func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
+func TestMembersShowTheLagOfTheCatalogsThatTheyAnnounced(t *testing.T) {
 	t.Parallel()
 	c := newIdle(t, memberNamed("behind"), memberNamed("dead"), memberNamed("self"), listed("left", "left", catalog.NodeLeft))
 	c.set(t, catalog.Op{Node: listed("removed", "removed", catalog.NodeRemoved)}, // these three are not listed
@@ -101,7 +101,7 @@ func TestMembersShowTheLagOfRunningNodes(t *testing.T) {
 	assert.False(t, m.State.Present(), "a stopped member must not be present, but is %s", m.State)
 	assert.NotEqual(t, member.StateLeft, m.State, "state of a stopped member")
 	assert.Equal(t, member.RoleVoter, m.Role, "role of a stopped leader")
-	assert.Zero(t, m.CatalogLag, "catalog lag of a stopped member")
+	assert.Equal(t, c.View().Version()-1, m.CatalogLag, "catalog lag of a stopped member")
 }
 
 func TestMetricsOfASingleNode(t *testing.T) {

@@ -63,8 +63,8 @@ type Member struct {
 
 	Version        string `json:"version"`         // of its build
 	Format         int    `json:"format"`          // newest format of catalog commands that it reads
-	CatalogVersion uint64 `json:"catalog_version"` // as last announced
-	CatalogLag     uint64 `json:"catalog_lag"`     // how many versions it is behind
+	CatalogVersion uint64 `json:"catalog_version"` // as last announced; 0: unknown
+	CatalogLag     uint64 `json:"catalog_lag"`     // how many versions that one is behind
 	KeyGeneration  int    `json:"key_generation"`
 
 	Gossip  string `json:"gossip,omitempty"`  // HOST:PORT

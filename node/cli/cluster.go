@@ -28,7 +28,10 @@ func (c *membersCommand) Run(ctx context.Context, env *environment) error {
 			name += "*"
 		}
 		state := string(m.State)
-		trip, unshipped, certificate, clock := "-", "-", "-", "-"
+		version, lag, trip, unshipped, certificate, clock := "-", "-", "-", "-", "-", "-"
+		if m.CatalogVersion > 0 {
+			version, lag = fmt.Sprint(m.CatalogVersion), fmt.Sprint(m.CatalogLag)
+		}
 		if m.RoundTrip > 0 {
 			trip = fmt.Sprintf("%.1f ms", m.RoundTrip)
 		}
@@ -40,7 +43,7 @@ func (c *membersCommand) Run(ctx context.Context, env *environment) error {
 			certificate = fmt.Sprintf("%.0f days", time.Until(r.CertificateExpires).Hours()/24)
 			clock = fmt.Sprintf("%+.0f ms", r.ClockOffset)
 		}
-		return []any{name, m.Region, m.Role, state, m.Version, m.CatalogVersion, m.CatalogLag, trip, unshipped, certificate, clock, m.ObservedBy, cmp.Or(string(m.Events), "-")}
+		return []any{name, m.Region, m.Role, state, m.Version, version, lag, trip, unshipped, certificate, clock, m.ObservedBy, cmp.Or(string(m.Events), "-")}
 	})
 	if err != nil || c.Output != "table" || s.Problem == "" {
 		return err

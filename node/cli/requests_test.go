@@ -165,6 +165,7 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "health", answer: `{"needs_attention":[{"severity":"warning","title":"A task hangs"}]}`, requests: "GET /v1/health?problems=true", output: "warning: A task hangs"},
 		{args: "health acme --all", answer: health, requests: "GET /v1/owners/acme/health", output: "o.test down acme used by 2 packages and 1 collection, failing since 2026-11-24T12:00:00Z: refused"},
 		{args: "members", answer: `{"problem":"no quorum","members":[{"name":"a","self":true,"region":"eu","catalog_version":7,"catalog_lag":2,"round_trip_ms":1.5}]}`, requests: "GET /v1/cluster", output: "a* eu 7 2 1.5 ms - - - - tallygate: no quorum"},
+		{args: "members", answer: `{"members":[{"name":"b","state":"dead"}]}`, requests: "GET /v1/cluster", output: "b dead - - - - - - -"},
 		{args: "status", answer: `{"checks":[{"name":"drain","message":"drained"}],"needs_attention":[]}`, requests: "GET /v1/status", output: "check drain: drained"},
 		{args: "explain a.test -o yaml", requests: "GET /v1/explain?client=&method=GET&url=a.test", output: "id: x1"},
 		{

@@ -289,3 +289,9 @@ func TestANewPixelComesFirst(t *testing.T) {
 	d := s.submit("/pixels", url.Values{"owner": {"acme"}, "name": {"zebra"}}, http.StatusSeeOther)
 	d.within("#pixel-0-html").want(s.view().PixelByName("acme", "zebra").ID)
 }
+
+func TestOnlyANodeThatRespondsHasACurrentCatalog(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	s.see("/cluster/gw-fra-1").within(".facts").want("version 182441, current")
+	s.see("/cluster/gw-fra-2").within(".facts").want("not responding").lacks("current")
+}
