@@ -41,9 +41,9 @@ type moves struct {
 
 // pendingMove is a change that hasn't been tried completely.
 type pendingMove struct {
-	before      *table.Table // may be nil, or lack the package; see [moves.tableBefore]
-	first       uint64       // the audit entry of the change
-	version     uint64       // of the changed package
+	before      *table.Table          // may be nil, or lack the package; see [moves.tableBefore]
+	changes     []*catalog.AuditEntry // of the package, the oldest first; not all of them need to change a destination
+	version     uint64                // of the changed package
 	next, until time.Time
 }
 
@@ -80,9 +80,9 @@ func (m *moves) step(ctx context.Context, now time.Time) {
 		return
 	}
 
-	m.tryPending(ctx, now)
 	m.recheck(ctx, now)
-	m.adoptRecorded(ctx, now)
+	m.adoptRecorded(ctx, now) // before the trials, so that a download that an earlier leader found broken keeps its time
+	m.tryPending(ctx, now)
 }
 
 // noticeChanges adds the packages that have changed to the pending moves.
@@ -101,9 +101,10 @@ func (m *moves) noticeChanges(now time.Time) {
 		// After two quick changes, the destination before the first one is what clients know to work.
 		move := m.pending[e.ID]
 		if move == nil {
-			move = &pendingMove{before: before, first: e.Number}
+			move = &pendingMove{before: before}
 			m.pending[e.ID] = move
 		}
+		move.changes = append(move.changes, e)
 		move.version, move.next, move.until = p.Version, now, now.Add(retryTime)
 	}
 }
@@ -155,7 +156,7 @@ func (m *moves) tableBefore(id string, move *pendingMove) *table.Table {
 	view := m.opts.View()
 	p := view.Package(id)
 	if p != nil {
-		p = history.Before(view, p, move.first)
+		p = history.Before(view, p, move.changes[0].Number)
 	}
 	if p == nil {
 		return nil
@@ -176,7 +177,8 @@ func (m *moves) tryPending(ctx context.Context, now time.Time) {
 
 	for i, outcome := range m.opts.Tester.Try(ctx, due) {
 		id := due[i].PackageID
-		m.pending[id].next = now.Add(retryInterval)
+		move, p := m.pending[id], m.routes.PackageByID(id)
+		move.next = now.Add(retryInterval)
 		if outcome.IsComplete() {
 			delete(m.pending, id)
 		}
@@ -184,11 +186,24 @@ func (m *moves) tryPending(ctx context.Context, now time.Time) {
 		for _, found := range outcome.Broken {
 			key := brokenKey{id, found.Path}
 			if m.broken[key] == nil {
-				m.broken[key] = &brokenDownload{Broken: found, since: now, next: now.Add(retryInterval), version: m.routes.PackageByID(id).Version}
+				m.broken[key] = &brokenDownload{Broken: found, since: m.movedAt(p, move), next: now.Add(retryInterval), version: p.Version}
 				m.record(m.broken[key], now)
 			}
 		}
 	}
+}
+
+// movedAt returns the time of the change that gave a package its destinations. The trial can be minutes later, for example after the
+// election of a new leader.
+func (m *moves) movedAt(p *catalog.Package, move *pendingMove) time.Time {
+	view := m.opts.View()
+	for _, change := range slices.Backward(move.changes[1:]) {
+		before := history.Before(view, p, change.Number)
+		if before == nil || Destinations(before) != Destinations(p) {
+			return change.Time
+		}
+	}
+	return move.changes[0].Time
 }
 
 // recheck asks for the broken downloads that are due, or whose package has changed. It doesn't ask the old destination, which its

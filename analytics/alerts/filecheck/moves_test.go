@@ -121,3 +121,32 @@ func TestLeaderTriesAQuietPackageWithItsLatestRelease(t *testing.T) {
 	l.lacking = nil
 	assert.Equal(t, []string{"/v1.2/rocket-linux.tgz 0"}, l.after(retryInterval))
 }
+
+func TestBrokenDownloadHasTheTimeOfTheChange(t *testing.T) {
+	l := newLeader(t)
+	change := func(host, description string) time.Time {
+		p := filesAt("/*", host+"/*")
+		p.ShortDescription = description
+		l.apply(catalog.Op{Package: p})
+
+		var at time.Time
+		for e := range l.store.View().AuditAfter(0) {
+			at = e.Time
+		}
+		return at
+	}
+	since := func() time.Time {
+		l.moves = newMoves(l.moves.opts)
+		l.after(3 * time.Minute)
+		return l.moves.broken[brokenKey{"p", "/a.tgz"}].since
+	}
+
+	change("old.test", "before")
+	moved := change("new.test", "before")
+	change("new.test", "after")
+	assert.Equal(t, moved, since(), "for the next leader")
+
+	l.failures = []report.Failure{{PackageID: "p", Origin: "new.test", Domain: domain, Path: "/a.tgz", Status: Lacks, Moved: true, Since: moved, Last: l.now}}
+	change("private.test", "after")
+	assert.Equal(t, moved, since(), "after a second mistake and another election")
+}
