@@ -110,7 +110,7 @@ func (p *packageEditPage) Statuses() []string { return []string{"301", "302", "3
 // newPackage shows the form for a new package, filled in from a pasted command or URL.
 func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catalog.User) error {
 	v := r.URL.Query()
-	data := packageEditPage{Action: r.URL.Path, Pasted: strings.TrimSpace(v.Get("paste"))}
+	data := packageEditPage{Action: r.URL.Path, Pasted: paste.Unwrap(v.Get("paste"))}
 	owners := s.EditableOwners(user)
 	if len(owners) == 0 {
 		return page.ErrReadOnly

@@ -18,7 +18,7 @@ import (
 // ExplainPasted is like [routing.Previewer.Explain], but the question's URL may be an install command, such as a docker pull line.
 // Of its URLs, it explains the first that a package or collection serves, or else the first.
 func ExplainPasted(ctx context.Context, gateway *routing.Previewer, view *catalog.View, t *table.Table, q routing.Question) (first table.Explanation) {
-	text := strings.TrimSpace(q.URL)
+	text := paste.Unwrap(q.URL)
 	for i, url := range urlsIn(text) {
 		q.URL = url
 		e := gateway.Explain(ctx, t, q)

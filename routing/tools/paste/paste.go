@@ -58,7 +58,7 @@ const MaxText = 16 << 10
 // Read returns the first package in a text: commands, a line of a Dockerfile or manifest, a URL,
 // or an image reference.
 func Read(text string) (*Found, error) {
-	text = strings.TrimSpace(text)
+	text = Unwrap(text)
 	switch {
 	case text == "":
 		return nil, unread("Paste a command or an address.")

@@ -13,7 +13,7 @@ import (
 // also returns the package that the text describes, which may be nil. Both results are empty for plain words and names such as
 // acme/rocket. The URLs contain no credentials.
 func Requests(text string) (urls []string, found *Found) {
-	text = strings.TrimSpace(text)
+	text = Unwrap(text)
 	if len(text) > MaxText || !strings.ContainsAny(text, " \t\r\n") && withHost(text) == "" {
 		return nil, nil
 	}
