@@ -39,7 +39,7 @@ func (s *site) agent() *catalog.Package { return s.view().Package("p-agent") }
 func TestReleasesAreListedWithTheirMarks(t *testing.T) {
 	s := open(t, fake.Released).as(fake.Member)
 	for path, want := range map[string][]string{
-		agentPage:                        {"4.3.0-rc.1 pre-release", "4.2.1 latest", "4.2.0 withdrawn", "4.1.9 vulnerable", "3.8.0 unknown"},
+		agentPage:                        {"4.3.0-rc.1 pre-release", "4.2.1 latest", "4.2.0 withdrawn Undo… the withdrawal of 4.2.0", "4.1.9 vulnerable", "3.8.0 unknown"},
 		"/packages/acme/python/acme-cli": {"5.0b1 pre-release", "4.2.1 latest"},
 		"/packages/acme/docker/server":   {"4.2.1", "4.2.0"},
 	} {
@@ -149,6 +149,12 @@ func TestPreviewOfAWithdrawalSaysThatItWaitsForTheRegistry(t *testing.T) {
 	waiting := s.see("/releases/withdraw?package=p-server&version=4.2.1")
 	waiting.want("Waiting for the registry’s list of tags").lacks("What this stops")
 	s.see(waiting.link("load the preview")).want("4.2.0 takes its place")
+}
+
+func TestRowOfAWithdrawnReleaseLeadsToTheUndo(t *testing.T) {
+	s := open(t, fake.Released).as(fake.Member)
+	undo := s.see(agentReleases).within(".releases").link("Undo…")
+	equal(t, "the form", s.see(undo).attr(".danger-form", "action"), undoPath)
 }
 
 func TestUndoingAndConfirmingNeedThePassword(t *testing.T) {
@@ -329,7 +335,7 @@ func TestOldReleasesAreFoldedUnlessTheyMatter(t *testing.T) {
 		o.Store.Must(catalog.Op{Package: &p})
 	}).as(fake.Member)
 	d := s.see("/releases?package=p-server")
-	equal(t, "last rows", d.within(".releases").within("tbody").texts("th")[9:], []string{"5.0.0", "4.2.1", "0.9.0 withdrawn"})
+	equal(t, "last rows", d.within(".releases").within("tbody").texts("th")[9:], []string{"5.0.0", "4.2.1", "0.9.0 withdrawn Undo… the withdrawal of 0.9.0"})
 	s.see(d.link("2 more releases")).within(".releases").want("1.0.0")
 }
 
