@@ -61,6 +61,21 @@ func TestMadeUpYear(t *testing.T) {
 		assert.Contains(t, got, "Example Motors")
 	})
 
+	t.Run("a company says why it can't be corrected", func(t *testing.T) {
+		p := signIn(t, d)
+		for path, want := range map[string]string{
+			"/panel/relabel?owner=demo&company=Example+Motors": "Can’t be corrected",
+			"/networks/correct?company=Example+Motors":         "a database that includes network types",
+		} {
+			harness.WaitFor(t, path, func() error {
+				if got := text(p.open(path)); !strings.Contains(got, want) {
+					return errors.New(got)
+				}
+				return nil
+			})
+		}
+	})
+
 	t.Run("each value of the overview has the same number behind its link", func(t *testing.T) { checkOverviewLinks(t, d) })
 
 	t.Run("an existing directory gets no events", func(t *testing.T) {

@@ -60,10 +60,11 @@ func (st state) relabelNetworkURL() string {
 	return ""
 }
 
-// relabelOffer has the links that correct a company, if a correction would change it.
+// relabelOffer has the links that correct a company, or a link to the reason why a correction wouldn't change it.
 type relabelOffer struct {
 	frame
-	Href string // empty: the company's name doesn't come from a network that it owns
+	Href          string // empty: the company's networks couldn't be read
+	IsCorrectable bool
 }
 
 // relabelOffer returns nil if the user may not correct companies.
@@ -75,8 +76,9 @@ func (s *handler) relabelOffer(ctx context.Context, st state, name string) *rela
 	p := &relabelOffer{frame: frame{ID: "relabel", URL: display.URL("/panel/relabel", append(st.ownerAndPeriod(), [2]string{string(report.ByCompany), name}))}}
 
 	h := holder{By: report.ByCompany, Name: name}
-	if s.settle(ctx, &p.frame, s.loadNetworks(ctx, &h)); h.IsCorrectable() {
-		p.Href = href
+	s.settle(ctx, &p.frame, s.loadNetworks(ctx, &h))
+	if p.ready() {
+		p.Href, p.IsCorrectable = href, h.IsCorrectable()
 	}
 	return p
 }

@@ -114,6 +114,7 @@ func TestCorrectionsSayWhichEventsKeepTheirLabel(t *testing.T) {
 	s.see(correctCERN).want("all owners", "within the retention", "The label stays on 20 stored requests", "everyone on them: AS64499 (Deutsche Telekom)")
 
 	const withoutASN = "/networks/correct?company=Stadt+Oslo"
+	equal(t, "link to the reason", s.see("/companies/Stadt%20Oslo").link("Can’t be corrected: see why…"), withoutASN)
 	s.see(withoutASN).want("No event has both this name and a network number", "already corrected", "excluded").lacks("Not a company")
 	s.submit(withoutASN, url.Values{"type": {"isp"}}, http.StatusUnprocessableEntity).want("Nothing was changed")
 }
