@@ -313,8 +313,11 @@ func (c *Control) ConfirmFactor(ctx context.Context, secret, typed string) (reco
 	}
 
 	f := o.login.Factor
-	if f == nil || f.Confirmed {
+	if f == nil {
 		return nil, &FieldError{Field: "", Message: "No authenticator app is being set up. Reload the page and try again."}
+	}
+	if f.Confirmed { // usually a reload of the page with the codes
+		return nil, &FieldError{Field: "", Message: "Two-step sign-in is already on. Your recovery codes are still valid, but can’t be shown again."}
 	}
 	if err := c.checkPresent(o); err != nil { // another session of the user may have begun the setup
 		return nil, err

@@ -194,7 +194,7 @@ func TestSecondFactorIsSetUpOnceAndWithACorrectCode(t *testing.T) {
 	mustRejectField(t, confirm("wrong"), "code", "is incorrect")
 	secret, _ := tc.factor(c, session)
 	mustRejectField(t, c.BeginFactor(t.Context(), home, session, testPassword), "", "already enabled")
-	mustRejectField(t, confirm(tc.code(secret)), "", "No authenticator app")
+	mustRejectField(t, confirm(tc.code(secret)), "", "already on")
 }
 
 func TestUserWithoutAPasswordRemovesTheSecondFactorWithACode(t *testing.T) {

@@ -30,6 +30,7 @@ func (s *handler) mountAccounts(mux *http.ServeMux) {
 	mux.Handle("POST /account/password", s.Form(s.changePassword, s.account))
 	mux.Handle("POST /account/factor", s.Form(s.beginFactor, s.account))
 	mux.Handle("POST /account/factor/confirm", s.Form(s.confirmFactor, s.account))
+	mux.Handle("GET /account/factor/confirm", s.Show(s.account)) // a reopened tab that showed the recovery codes
 	mux.Handle("POST /account/factor/remove", s.Form(s.removeFactor, s.account))
 	mux.Handle("POST /account/sessions/end", s.Form(s.endSession, s.account))
 }

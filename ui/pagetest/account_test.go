@@ -223,6 +223,9 @@ func TestAuthenticatorApp(t *testing.T) {
 	s.submit("/account/factor/confirm", url.Values{"code": {"1"}}, http.StatusUnprocessableEntity)
 	codes := strings.Fields(s.submit("/account/factor/confirm", url.Values{"code": {appCode(t, d.text(".key"))}}, http.StatusOK).text("#secret"))
 	equal(t, "recovery codes", len(codes), 10)
+	reloaded := s.submit("/account/factor/confirm", url.Values{"code": {appCode(t, d.text(".key"))}}, http.StatusUnprocessableEntity)
+	reloaded.want("still valid, but can’t be shown again", "set it up again to get new ones").lacks(codes...)
+	s.see("/account/factor/confirm").want("Recovery codes are shown only once").lacks(codes...)
 	s.see("/account").want("On · 10 recovery codes left").lacks(codes...)
 	s.submit("/account/factor/remove", url.Values{"current": {fake.Password}, "code": {codes[0]}}, http.StatusSeeOther).want("Two-step sign-in is off.", "Protect your account with a code")
 }
@@ -324,7 +327,9 @@ func TestAccountFormsRequireASessionAndTheSameOrigin(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	for _, path := range paths {
 		s.leadsTo(s.visitor().post(path, nil), "/sign-in?next=%2Faccount")
-		s.page(path, http.StatusNotFound)
+		if path != "/account/factor/confirm" { // it explains where the recovery codes went
+			s.page(path, http.StatusNotFound)
+		}
 	}
 	for _, path := range append(paths, "/sign-in", "/sign-in/code", "/invitation", "/sign-in/link", "/sign-out") {
 		for name, value := range map[string]string{"Sec-Fetch-Site": "cross-site", "Origin": "https://evil.example"} {
