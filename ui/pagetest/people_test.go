@@ -169,3 +169,8 @@ func TestOperatorsStayOnThePageOfAnOrganizationThatTheyLeave(t *testing.T) {
 	s := open(t, applying(catalog.Op{Membership: &catalog.Membership{ID: "m", OrganizationID: "o1", UserID: "u1", Role: catalog.RoleMember}})).as(fake.Operator)
 	s.leadsTo(s.post("/organizations/orbit/members/remove", url.Values{"member": {fake.Operator}}), "/organizations/orbit?done=removed")
 }
+
+func TestAccessPageSaysWhatAnAdminOfThePackageMayDo(t *testing.T) {
+	s := open(t, nil).as(fake.Operator)
+	s.see("/packages/access?package=p-site").want("delete it, and add, invite or remove users", "Only admins of orbit can change its name")
+}
