@@ -1,12 +1,16 @@
 package pagetest
 
 import (
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/scripts/browser"
+	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
@@ -76,4 +80,33 @@ func TestPhonesShowTheDetailsOfProblemsOnRequest(t *testing.T) {
 
 	b.do(browser.Press(".todo-details summary"))
 	b.until(isExplained)
+}
+
+// scrollsSideways is a script that returns the beginning of each visible part of a page that is wider than its place.
+const scrollsSideways = `[...document.querySelectorAll("html, .scroll, pre")].
+	filter((e) => e.checkVisibility() && e.scrollWidth > e.clientWidth).map((e) => e.outerHTML.slice(0, 100))`
+
+func TestPhonesShowPeopleWithoutScrollingSideways(t *testing.T) {
+	s := open(t, nil)
+
+	for _, path := range []string{"/people", "/users", "/organizations/orbit", "/organizations/comet", "/packages/access?package=p-site", "/account"} {
+		t.Run(path, func(t *testing.T) {
+			b := showIn(t, s, path, fake.Operator, 375)
+			b.run(`document.querySelectorAll("td details").forEach((menu) => menu.open = true)`)
+			equal(t, "scrolls", eval[[]string](b, scrollsSideways), []string{})
+		})
+	}
+}
+
+func TestPhonesShowTheFrontPageWithoutScrollingSideways(t *testing.T) {
+	store := published(t)
+	orbit := *store.View().Organization("orbit")
+	orbit.Website = "https://orbit.example/" + strings.Repeat("long", 20)
+	store.Must(catalog.Op{Organization: &orbit})
+	front := httptest.NewServer(ui.NewFront(frontOptions(store.View), quiet).Of("get.orbit.example", "orbit"))
+	t.Cleanup(front.Close)
+
+	b := showIn(t, open(t, nil), "/sign-in", "", 375)
+	b.do(chromedp.Navigate(front.URL))
+	equal(t, "scrolls", eval[[]string](b, scrollsSideways), []string{})
 }
