@@ -74,9 +74,15 @@ var features = []feature{
 	{"a version with \":\", \"@\" or \"/\"", namesRareVersion},
 	{"a token of an organization", func(op *Op) bool { return op.Token != nil && op.Token.OrganizationID+op.Token.CreatedBy != "" }},
 	{"a link that shows public counts", func(op *Op) bool { return op.Share != nil && op.Share.PublicCounts }},
+	{"a link with filters", func(op *Op) bool { return op.Share != nil && op.Share.Query != "" }},
+	{"renaming a company that a segment or a link filters by", hasMovedNetworks},
 
 	// The previous release would store such a secret, but as the leader it would send no messages.
 	{"a notification of an organization", func(op *Op) bool { return op.Secret != nil && op.Secret.notifiedOrganization() != "" }},
+}
+
+func hasMovedNetworks(op *Op) bool {
+	return op.Segment != nil && len(op.Segment.Moved) > 0 || op.Share != nil && len(op.Share.Moved) > 0
 }
 
 func namesRareVersion(op *Op) bool {

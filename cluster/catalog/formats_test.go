@@ -13,7 +13,12 @@ var featureExamples = map[string][]Op{
 	"the state of a restored copy":      {{Setup: &Setup{Paused: true}}},
 	"a token of an organization":        {{Token: &Token{OrganizationID: "acme"}}, {Token: &Token{CreatedBy: "kim"}}},
 	"a link that shows public counts":   {{Share: &Share{PublicCounts: true}}},
+	"a link with filters":               {{Share: &Share{Query: "country=DE"}}},
 	"a notification of an organization": {{Secret: &Secret{ID: "n", Name: OrganizationNotifications + "acme/n"}}},
+	"renaming a company that a segment or a link filters by": {
+		{Segment: &Segment{Moved: []MovedNetwork{{Network: "AS64500"}}}},
+		{Share: &Share{Moved: []MovedNetwork{{Network: "AS64500"}}}},
+	},
 	`a version with ":", "@" or "/"`: {
 		{Package: &Package{Withdrawn: []Withdrawal{{Version: "1:2.0"}}}},
 		{Package: &Package{Withdrawn: []Withdrawal{{Version: "2.0", Previous: "cli@1.9"}}}},

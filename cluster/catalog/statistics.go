@@ -11,6 +11,8 @@ type Segment struct {
 
 	QueryFormat int `json:"query_format,omitempty"` // see [QueryFormat]
 
+	Moved []MovedNetwork `json:"moved,omitempty"`
+
 	Meta
 }
 
@@ -27,6 +29,10 @@ type Share struct {
 	Installations bool `json:"installations,omitempty"` // also show active installations
 	PublicCounts  bool `json:"public_counts,omitempty"` // also show public download counts; since format 13
 
+	// Query narrows a link to a package or to all packages. It has the syntax of [Segment.Query], and requires format 13.
+	Query string         `json:"query,omitempty"`
+	Moved []MovedNetwork `json:"moved,omitempty"`
+
 	Meta
 }
 
@@ -38,6 +44,7 @@ func (s *Segment) check(c *checker, before object) {
 	s.Owner = c.owner(s.Owner)
 	c.required("name", s.Name, MaxNameBytes)
 	c.required("query", s.Query, MaxLongTextBytes)
+	c.movedNetworks(s.Moved)
 	if other := c.tx.SegmentByName(s.Owner, s.Name); other != nil && other.ID != s.ID {
 		c.fail("name", CodeNameAlreadyExists, "%s already has a saved filter with this name: segment %s", quoted(s.Owner), quoted(other.ID))
 	}
@@ -61,10 +68,18 @@ func (s *Share) check(c *checker, before object) {
 	s.Owner = c.owner(s.Owner)
 	c.secretHash(s, s.Hash)
 	s.checkSubject(c)
+	c.text("query", s.Query, MaxLongTextBytes)
+	c.movedNetworks(s.Moved)
+	if s.Query != "" && s.SegmentID != "" {
+		c.fail("query", CodeOperationInvalid, "a link to a saved filter has no query of its own; remove it")
+	}
 
 	was, ok := before.(*Share)
 	if ok && !s.sameSubject(was) {
 		c.fail("package_id", CodeOperationInvalid, "the package or saved filter of a link can't be changed; create a new link")
+	}
+	if ok && s.Query != was.Query {
+		c.fail("query", CodeOperationInvalid, "the filters of a link can't be changed; create a new link")
 	}
 }
 
@@ -125,6 +140,9 @@ func (v *View) Share(id string) *Share { return get[Share](v, byID, id) }
 
 // ShareByHash returns the link with the SHA-256 of its secret, in hex, or nil.
 func (v *View) ShareByHash(hex string) *Share { return get[Share](v, byHash, hex) }
+
+// Shares returns the links of all owners, ordered by ID.
+func (v *View) Shares() iter.Seq[*Share] { return list[Share](v, byID, "") }
 
 // SharesOf returns an owner's links, ordered by ID.
 func (v *View) SharesOf(owner string) iter.Seq[*Share] {

@@ -13,6 +13,7 @@ type Share struct {
 	PackageID     string `json:"package_id,omitempty"`
 	SegmentID     string `json:"segment_id,omitempty"`
 	AllPackages   bool   `json:"all_packages,omitempty" doc:"The link shows all of the owner's packages"`
+	Query         string `json:"query,omitempty" doc:"Filters that narrow the link"`
 	Installations bool   `json:"installations,omitempty" doc:"The link also shows active installations"`
 	PublicCounts  bool   `json:"public_counts,omitempty" doc:"The link also shows the downloads that other services have counted"`
 	CreatedAt     Time   `json:"created_at"`
@@ -32,7 +33,7 @@ func (a *API) shares() {
 		find: named[catalog.Share](catalog.KindShare, "share_id"),
 		show: func(_ *Call, s *catalog.Share) Share {
 			return Share{
-				ID: s.ID, PackageID: s.PackageID, SegmentID: s.SegmentID, AllPackages: s.AllPackages,
+				ID: s.ID, PackageID: s.PackageID, SegmentID: s.SegmentID, AllPackages: s.AllPackages, Query: s.Query,
 				Installations: s.Installations, PublicCounts: s.PublicCounts, CreatedAt: Time(s.CreatedAt),
 			}
 		},
@@ -47,11 +48,17 @@ func (a *API) shares() {
 			PackageID     string `json:"package_id,omitempty" doc:"Exactly one of package_id, segment_id and all_packages is set"`
 			SegmentID     string `json:"segment_id,omitempty"`
 			AllPackages   bool   `json:"all_packages,omitempty" doc:"Show all of the owner's packages with their names, including future ones"`
+			Query         string `json:"query,omitempty" doc:"Filters that narrow a link to a package or to all packages, as in a saved filter: country=DE&client!=pip"`
 			Installations *bool  `json:"installations,omitempty" doc:"Also show active installations. Default: true"`
 			PublicCounts  bool   `json:"public_counts,omitempty" doc:"Also show the downloads that other services have counted, with the names of their sources. Default: false"`
 		},
 		) (*catalog.Share, error) {
-			s := &catalog.Share{ID: id, Owner: c.owner, PackageID: b.PackageID, SegmentID: b.SegmentID, AllPackages: b.AllPackages, Hash: hash}
+			query, _, err := c.filterReader().Segment(b.Query, true) // an ignored parameter would make the link show more
+			if err != nil {
+				return nil, invalidParameter("query", err.Error())
+			}
+
+			s := &catalog.Share{ID: id, Owner: c.owner, PackageID: b.PackageID, SegmentID: b.SegmentID, AllPackages: b.AllPackages, Query: query, Hash: hash}
 			s.Installations = b.Installations == nil || *b.Installations
 			s.PublicCounts = b.PublicCounts
 			return s, nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/company"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -27,7 +28,36 @@ func OfSegment(s *catalog.Segment) []report.Filter {
 	if s == nil {
 		return nil
 	}
-	return forPages(inFormat(segmentFilters(s.Query), s.QueryFormat))
+	return withNewNames(forPages(inFormat(segmentFilters(s.Query), s.QueryFormat)), s.Moved)
+}
+
+// OfShare is [OfSegment] for the filters that a link has of its own.
+func OfShare(s *catalog.Share) []report.Filter {
+	return withNewNames(forPages(segmentFilters(s.Query)), s.Moved)
+}
+
+// withNewNames adds the current names of renamed companies. The former names stay, because expired days and imports keep them.
+func withNewNames(filters []report.Filter, moved []catalog.MovedNetwork) []report.Filter {
+	for i, f := range filters {
+		for _, m := range moved {
+			follows := m.Renamed && f.Dimension == report.ByCompany && slices.Contains(f.Values, m.From)
+			isNewName := func(name string) bool { return company.Key(name) == company.Key(m.To) }
+			if follows && !slices.ContainsFunc(filters[i].Values, isNewName) {
+				filters[i].Values = append(filters[i].Values, m.To)
+			}
+		}
+	}
+	return filters
+}
+
+// Companies returns the companies that the stored query of a segment or a link includes or excludes.
+func Companies(query string) (names []string) {
+	for _, f := range segmentFilters(query) {
+		if f.Dimension == report.ByCompany {
+			names = appendNew(names, f.Values...)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" || name == report.Others })
 }
 
 func segmentFilters(query string) []report.Filter {

@@ -1,0 +1,124 @@
+package corrections
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/filter"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// recordedOwners has the name of each autonomous system in the database.
+type recordedOwners struct {
+	owners map[uint32]string
+	err    error
+}
+
+func (r recordedOwners) NetworkOwners(_ context.Context, asns []uint32) (map[uint32][]string, error) {
+	found := map[uint32][]string{}
+	for _, asn := range asns {
+		found[asn] = []string{r.owners[asn]}
+	}
+	return found, r.err
+}
+
+// Networks returns all networks, because stored events may have outdated labels.
+func (r recordedOwners) Networks(context.Context, report.Query, int) (list []report.Network, err error) {
+	for asn, owner := range r.owners {
+		list = append(list, report.Network{ASN: asn, Owner: owner})
+	}
+	return list, r.err
+}
+
+const (
+	orbit1 uint32 = 64500 + iota
+	orbit2
+	globex
+)
+
+var threeNetworks = recordedOwners{owners: map[uint32]string{orbit1: "Orbit, Inc.", orbit2: "ORBIT", globex: "Globex"}}
+
+func naming(name string, asns ...uint32) (ops []catalog.Op) {
+	for _, asn := range asns {
+		ops = append(ops, catalog.Op{Network: &catalog.Network{ID: fmt.Sprint("n-", asn), Number: asn, Type: catalog.Business, Company: name}})
+	}
+	return ops
+}
+
+func undoing(asns ...uint32) (ops []catalog.Op) {
+	for _, asn := range asns {
+		ops = append(ops, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindNetwork, ID: fmt.Sprint("n-", asn)}})
+	}
+	return ops
+}
+
+func namingRange(name string) []catalog.Op {
+	return []catalog.Op{{Network: &catalog.Network{ID: "n-range", CIDR: "192.0.2.0/24", Type: catalog.Business, Company: name}}}
+}
+
+// savedFor returns a catalog with a segment that includes a company, and a link that excludes it.
+func savedFor(name string) *catalog.View {
+	return catalog.NewStore().View().With([]catalog.Op{
+		{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
+		{Segment: &catalog.Segment{ID: "g", Owner: "acme", Name: "Customer", Query: "company=" + name}},
+		{Share: &catalog.Share{ID: "s", Owner: "acme", AllPackages: true, Query: "company!=" + name}},
+	})
+}
+
+func TestSavedFiltersFollowRenamedCompanies(t *testing.T) {
+	type commands = [][]catalog.Op
+	hosting := []catalog.Op{{Network: &catalog.Network{ID: "n-host", Number: orbit2, Type: catalog.Hosting}}}
+	for name, tt := range map[string]struct {
+		commands commands
+		want     []string // the first is the one in the query
+	}{
+		"a rename":               {commands{naming("Nova", orbit1, orbit2)}, []string{"Orbit", "Nova"}},
+		"another spelling":       {commands{naming("Orbit Ltd", orbit1, orbit2)}, []string{"Orbit"}},
+		"one network of two":     {commands{naming("Globex", orbit1)}, []string{"Orbit"}},
+		"one network at a time":  {commands{naming("Nova", orbit1), naming("Nova", orbit2)}, []string{"Orbit", "Nova"}},
+		"the remaining network":  {commands{naming("Globex", orbit1), naming("Nova", orbit2)}, []string{"Orbit", "Nova"}},
+		"beside a hoster":        {commands{slices.Concat(hosting, naming("Nova", orbit1))}, []string{"Orbit", "Nova"}},
+		"a split":                {commands{slices.Concat(naming("Globex", orbit1), naming("Nova", orbit2))}, []string{"Orbit"}},
+		"a range stays":          {commands{namingRange("Orbit"), naming("Nova", orbit1, orbit2)}, []string{"Orbit"}},
+		"a renamed range":        {commands{namingRange("Lab"), namingRange("Nova")}, []string{"Lab", "Nova"}},
+		"a second rename":        {commands{naming("Nova", orbit1, orbit2), naming("Vega", orbit2), naming("Vega", orbit1)}, []string{"Orbit", "Vega"}},
+		"a part leaves later":    {commands{naming("Nova", orbit1, orbit2), naming("Globex", orbit1)}, []string{"Orbit", "Nova"}},
+		"an undone rename":       {commands{naming("Nova", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Orbit"}},
+		"a merge":                {commands{naming("Globex", orbit1, orbit2)}, []string{"Orbit", "Globex"}},
+		"an undone merge":        {commands{naming("Globex", orbit1, orbit2), undoing(orbit1), undoing(orbit2)}, []string{"Orbit"}},
+		"saved before the undo":  {commands{naming("Nova", orbit1, orbit2), undoing(orbit1), undoing(orbit2)}, []string{"Nova", "Orbit"}},
+		"a department is undone": {commands{naming("Lab", orbit1), undoing(orbit1)}, []string{"Lab"}},
+		"the other one's undo":   {commands{naming("Globex", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Globex"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			view := savedFor(tt.want[0])
+			for _, ops := range tt.commands {
+				updates, err := FollowRenames(t.Context(), threeNetworks, view, ops)
+				require.NoError(t, err)
+				view = view.With(slices.Concat(ops, updates))
+			}
+
+			assert.Equal(t, tt.want, filter.OfSegment(view.Segment("g"))[0].Values, "companies of the segment")
+			assert.Equal(t, tt.want, filter.OfShare(view.Share("s"))[0].Values, "companies that the link leaves out")
+		})
+	}
+}
+
+func TestARenameNeedsStatisticsOnlyForSavedFilters(t *testing.T) {
+	down := recordedOwners{err: errors.New("unreachable")}
+	_, err := FollowRenames(t.Context(), down, savedFor("Orbit"), naming("Nova", orbit1))
+	require.ErrorIs(t, err, down.err)
+
+	_, err = FollowRenames(t.Context(), down, catalog.NewStore().View(), naming("Nova", orbit1))
+	require.NoError(t, err, "without segments and links")
+
+	_, err = FollowRenames(t.Context(), recordedOwners{err: report.ErrDisabled}, savedFor("Orbit"), naming("Nova", orbit1))
+	require.NoError(t, err, "without statistics")
+}

@@ -1,0 +1,34 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tallygate/tallygate/analytics/corrections"
+	"github.com/tallygate/tallygate/cluster"
+	"github.com/tallygate/tallygate/cluster/catalog"
+)
+
+// renamingCatalog is the catalog of the pages, the API and catalog files. When a command renames a company, it updates the
+// segments and links that name the company in the same command.
+type renamingCatalog struct {
+	*cluster.Cluster
+	recorded corrections.RecordedNetworks
+}
+
+// Propose is [cluster.Cluster.Propose] with the operations of [corrections.FollowRenames].
+func (c renamingCatalog) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
+	updates, err := corrections.FollowRenames(ctx, c.recorded, c.View(), cmd.Ops)
+	if err != nil {
+		return catalog.Result{}, fmt.Errorf("find the segments and links of renamed companies: %w", err)
+	}
+	if len(updates) == 0 {
+		return c.Cluster.Propose(ctx, cmd)
+	}
+
+	complete := *cmd
+	complete.Ops = slices.Concat(cmd.Ops, updates)
+	complete.Format = max(cmd.Format, catalog.FormatOf(updates))
+	return c.Cluster.Propose(ctx, &complete)
+}
