@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/ranking"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui/page"
@@ -90,7 +89,7 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 	own, shared := s.hasPackages(st)
 	whole, others := s.withOneOwner(st)
 	if own && len(others) == 0 && s.MayEdit(user, whole.owner) {
-		data.Share = display.URL(previewPath(whole.owner, allPackages), st.periodPairs())
+		data.Share = st.shareURL(whole.owner)
 	}
 
 	isFirstDay := !shared && !l.AllLists && !v.Has("by") && s.isYoung(ctx, st)

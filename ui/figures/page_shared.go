@@ -34,12 +34,14 @@ func previewPath(owner, subject string) string {
 	return previewsPath + url.PathEscape(owner) + "/" + url.PathEscape(subject)
 }
 
-// ShareURL returns the URL of the page that creates a shared link to a package, with the period of the page at u. Shared links
-// have no filters, and count no bots.
+// ShareURL returns the URL of the page that creates a shared link to a package, with the period, the measure and the filters of
+// the page at u.
 func ShareURL(p *catalog.Package, u *url.URL) string {
 	_, kept := Kept(u)
-	period := slices.DeleteFunc(kept, func(pair [2]string) bool { return pair[0] == filtersParameter || pair[0] == "bots" })
-	return display.URL(previewPath(p.Owner, p.ID), period)
+	if m := measureOf(u.Query().Get("show"), p); m != defaultMeasure(p) {
+		kept = append(kept, [2]string{"show", string(m.Key)})
+	}
+	return display.URL(previewPath(p.Owner, p.ID), kept)
 }
 
 // sharedLink is a link that shows statistics without signing in, or the preview of one.
@@ -49,6 +51,10 @@ type sharedLink struct {
 	Preview bool
 
 	path string
+
+	// These are only in a preview.
+	admin *catalog.User
+	view  sharedView
 }
 
 // sharedDimensions are the dimensions that all shared links show. They don't identify users, and
@@ -74,11 +80,15 @@ type sharedPage struct {
 	Installed *installations   // may be nil
 	Channels  *channels        // may be nil
 	All       string           // URL of the whole page, if this one is embedded in another website
+	Filtered  string           // what readers are told about the link's filters; may be empty
 
 	// These are only in a preview.
 	Back   string // URL of the owner's links
 	Toggle string // URL that toggles installations; empty: no installations to show
 	Period string // as a query, for the new link
+
+	Filters     string   // of the new link, in words; may be empty
+	Differences []string // from the page that was shared
 
 	ToggleCounts string // URL that toggles public counts; empty: there are none
 }
@@ -145,7 +155,13 @@ func (s *handler) withPreview(h stateHandler) http.Handler {
 			share.SegmentID = subject
 		}
 
-		st, ok := s.sharedState(r, &sharedLink{Share: share, Preview: true, path: previewPath(owner, subject)})
+		link := &sharedLink{Share: share, Preview: true, path: previewPath(owner, subject), admin: user}
+		if share.SegmentID == "" {
+			link.view = sharedViewIn(r.URL.Query())
+			share.Query, _ = link.view.split(s.Catalog(), owner)
+		}
+
+		st, ok := s.sharedState(r, link)
 		if !ok {
 			return page.ErrNotFound
 		}
@@ -172,9 +188,9 @@ func (s *handler) sharedState(r *http.Request, link *sharedLink) (st state, ok b
 	p, segment := cat.Package(link.PackageID), cat.Segment(link.SegmentID)
 	switch {
 	case link.AllPackages:
-		link.Name = link.Owner
+		link.Name, st.filters = link.Owner, filter.OfShare(link.Share)
 	case p != nil && p.Owner == link.Owner:
-		link.Name, st.pkg = display.PackageName(p), p
+		link.Name, st.pkg, st.filters = display.PackageName(p), p, filter.OfShare(link.Share)
 	case segment != nil && segment.Owner == link.Owner:
 		link.Name, st.filters = segment.Name, filter.OfSegment(segment)
 	}
@@ -193,7 +209,7 @@ func (s *handler) sharedState(r *http.Request, link *sharedLink) (st state, ok b
 
 func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error {
 	data := sharedPage{Layout: s.Layout(r, nil, st.link.Name, ""), Link: st.link, Package: st.pkg}
-	data.Unlisted = true
+	data.Unlisted, data.Filtered = true, s.filtersForReaders(st)
 
 	if st.framed {
 		data.Theme = "" // follow the reader's system theme
@@ -214,7 +230,12 @@ func (s *handler) shared(w http.ResponseWriter, r *http.Request, st state) error
 	data.Channels = s.channels(st, shortList)
 
 	if st.link.Preview {
-		data.Back, data.Period = linksURL(st.owner), display.EncodeQuery(st.periodPairs())
+		data.Back, data.Period = linksURL(st.owner), display.EncodeQuery(st.openingPairs())
+
+		asAdmin := st
+		asAdmin.user = st.link.admin
+		data.Filters, data.Differences = s.filtersInWords(asAdmin, st.filters), s.differences(asAdmin, st.link.view)
+
 		if len(st.query().WithInstallations(s.Catalog())) > 0 {
 			data.Toggle = st.withShare(func(share *catalog.Share) { share.Installations = !share.Installations }).href()
 		}
@@ -242,15 +263,16 @@ func (s *handler) makeShare(w http.ResponseWriter, r *http.Request, user *catalo
 		in["installations"] = false
 	}
 	in["public_counts"] = r.PostFormValue(publicCountsParameter) == "on"
+	in["query"] = r.PostFormValue("query")
 
 	var made struct{ Path string }
 	if err := s.Ask(r, http.MethodPost, ownerPath(r, "shares"), in, &made); err != nil {
 		return "", page.RefusedAt(err, "shares", "The link")
 	}
 
-	// The link opens with the period of its preview.
+	// The link opens with the period and the measure of its preview.
 	view, _ := url.ParseQuery(r.PostFormValue("period")) // invalid: the default
-	pairs := s.readState(r.Context(), view, user, nil).periodPairs()
+	pairs := s.readState(r.Context(), view, user, s.Catalog().Package(r.PostFormValue("package"))).openingPairs()
 	link, framed := display.URL(made.Path, pairs), display.URL(made.Path, append(pairs, [2]string{"embed", "1"}))
 
 	s.ShowSecret(w, r, page.SecretPage{

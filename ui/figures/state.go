@@ -240,10 +240,7 @@ func (st state) pairs() [][2]string {
 	if st.pkg == nil {
 		v = append(v, st.ownerPairs()...)
 	}
-	v = append(v, st.periodPairs()...)
-	if st.measure.Key != defaultMeasure(st.pkg).Key {
-		v = append(v, [2]string{"show", string(st.measure.Key)})
-	}
+	v = append(v, st.openingPairs()...)
 	if st.bots {
 		v = append(v, [2]string{"bots", "1"})
 	}
@@ -254,14 +251,8 @@ func (st state) pairs() [][2]string {
 	if st.framed {
 		v = append(v, [2]string{"embed", "1"})
 	}
-	if st.link != nil && st.link.Preview && !st.link.Installations {
-		v = append(v, [2]string{installationsParameter, "off"})
-	}
-	if st.link != nil && st.link.Preview && st.link.PublicCounts {
-		v = append(v, [2]string{publicCountsParameter, "on"})
-	}
 	if st.link != nil {
-		return v // the link determines the filters
+		return append(v, st.link.previewPairs()...) // the link determines the filters
 	}
 	v = append(v, st.tabPairs()...)
 	if st.showsShares() {

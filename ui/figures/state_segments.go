@@ -21,12 +21,13 @@ type segmentMenu struct {
 	Next   string // URL to return to
 	May    bool   // the user may save the filters
 	Widens bool   // see [filter.ComparesOnlyFirst]
+	Bots   bool   // the page includes bots, which a segment can't
 	Manage string // URL of the page with all segments and links
 }
 
 // segmentMenu returns the menu, or nil if it would be empty.
 func (s *handler) segmentMenu(st state) *segmentMenu {
-	if st.owner == "" || st.link != nil || st.company != "" {
+	if st.owner == "" || st.link != nil {
 		return nil
 	}
 	cat := s.Catalog()
@@ -35,20 +36,57 @@ func (s *handler) segmentMenu(st state) *segmentMenu {
 	}
 	m := &segmentMenu{
 		Owner: st.owner, Next: st.href(), May: s.MayEdit(st.user, st.owner),
-		Query:  filter.Query(st.filters),
-		Manage: linksURL(st.owner),
+		Widens: filter.ComparesOnlyFirst(st.filters), Bots: st.bots, Manage: linksURL(st.owner),
 	}
-	m.Widens = filter.ComparesOnlyFirst(st.filters)
+	if len(st.filters) > 0 {
+		m.Query = filter.Query(st.filtersWithPackage())
+	}
+
 	for segment := range cat.SegmentsOf(st.owner) {
-		chosen := filter.OfSegment(segment)
-		m.Links = append(m.Links, page.Link{
-			Label: segment.Name, Href: st.withFilters(chosen).href(), Current: slices.Equal(filter.Pairs(chosen), filter.Pairs(st.filters)),
-		})
+		there := st.inSegment(cat, segment)
+		isCurrent := sameFilters(there.filtersWithPackage(), st.filtersWithPackage())
+		m.Links = append(m.Links, page.Link{Label: segment.Name, Href: there.href(), Current: isCurrent})
 	}
 	if len(m.Links) == 0 && !m.May {
 		return nil
 	}
 	return m
+}
+
+func sameFilters(a, b []report.Filter) bool { return slices.Equal(filter.Pairs(a), filter.Pairs(b)) }
+
+// filtersWithPackage returns the filters that select the page's events among all of the owner's.
+func (st state) filtersWithPackage() []report.Filter {
+	if st.pkg == nil {
+		return st.filters
+	}
+	return append([]report.Filter{{Dimension: report.ByPackage, Values: []string{st.pkg.ID}}}, st.inside(st.pkg).filters...)
+}
+
+// inSegment returns the state that shows a segment. A segment of one package opens that package's page, and one without
+// packages applies to the current page's.
+func (st state) inSegment(cat *catalog.View, segment *catalog.Segment) state {
+	st.company, st.filters = "", filter.OfSegment(segment)
+
+	packages := slices.DeleteFunc(slices.Clone(st.filters), func(f report.Filter) bool { return f.Dimension != report.ByPackage })
+	if len(packages) == 0 {
+		return st
+	}
+
+	p := cat.Package(packages[0].Values[0])
+	isOnePackage := len(packages) == 1 && len(packages[0].Values) == 1 && !packages[0].Exclude
+	if !isOnePackage || p == nil || p.Owner != segment.Owner {
+		st.pkg = nil
+		return st
+	}
+
+	there := st.inside(p)
+	if st.pkg != nil && st.pkg.ID == p.ID {
+		there.list, there.extra = st.list, st.extra
+	} else {
+		there.measure = defaultMeasure(p)
+	}
+	return there
 }
 
 func (s *handler) mountSegments(mux *http.ServeMux) {
@@ -84,6 +122,9 @@ type shareRow struct {
 	What string // name of what the link shows
 	Href string // URL of the same statistics for signed-in users
 
+	Filters string // in words; may be empty
+	By      string // who created it; empty: unknown
+
 	Counts     bool // one of its packages counts installations
 	HasSources bool // it can show public counts, or is set to
 }
@@ -99,34 +140,57 @@ func (s *handler) segments(w http.ResponseWriter, r *http.Request, user *catalog
 	}
 	names := map[string]segmentRow{}
 	for segment := range cat.SegmentsOf(data.Owner) {
-		there := st.withFilters(filter.OfSegment(segment))
-		row := segmentRow{Segment: segment, Href: there.href(), What: inWords(there.chips(s.namer(st))), Share: previewPath(segment.Owner, segment.ID)}
-		// Filters that were saved on a package's page don't include the package.
-		if !slices.ContainsFunc(there.filters, func(f report.Filter) bool { return f.Dimension == report.ByPackage }) {
+		there, filters := st.inSegment(cat, segment), filter.OfSegment(segment)
+		row := segmentRow{Segment: segment, Href: there.href(), What: s.filtersInWords(st, filters)}
+		row.Share = display.URL(previewPath(segment.Owner, segment.ID), st.withMeasure(there.measure).measurePairs())
+		if !st.withFilters(filters).filtersBy(report.ByPackage) {
 			row.What = "All packages · " + row.What
 		}
 		names[segment.ID] = row
 		data.Segments = append(data.Segments, row)
 	}
+
+	creators := linkCreators(cat, data.Owner)
 	for share := range cat.SharesOf(data.Owner) {
-		shown := report.Query{Owner: share.Owner, PackageID: share.PackageID}
-		row := shareRow{Share: share, Counts: len(shown.WithInstallations(cat)) > 0}
+		there := st.withFilters(filter.OfShare(share))
+		shown := report.Query{Owner: share.Owner, PackageID: share.PackageID, Filters: there.filters}
+		row := shareRow{Share: share, Filters: s.filtersInWords(st, there.filters), By: creators[share.ID]}
 		if p := cat.Package(share.PackageID); p != nil {
-			row.What, row.Href = display.PackageName(p), display.PackagePath(p)
+			row.What, row.Href = display.PackageName(p), there.inside(p).withMeasure(defaultMeasure(p)).href()
 		} else if segment, ok := names[share.SegmentID]; ok {
-			row.What, row.Href = segment.Name, segment.Href
+			row.What, row.Href, row.Filters = segment.Name, segment.Href, segment.What
 			shown.Filters = filter.OfSegment(segment.Segment)
 		} else if share.AllPackages {
-			row.What, row.Href = "All packages of "+share.Owner, st.href()
+			row.What, row.Href = "All packages of "+share.Owner, there.href()
 		}
+		row.Counts = len(shown.WithInstallations(cat)) > 0
 		row.HasSources = share.PublicCounts || s.hasPublicCounts(shown)
 		data.Shares = append(data.Shares, row)
 	}
+	slices.SortStableFunc(data.Shares, func(a, b shareRow) int { return b.CreatedAt.Compare(a.CreatedAt) })
+
 	data.ShareAll = previewPath(data.Owner, allPackages)
 	if p := cat.Package(r.URL.Query().Get("package")); p != nil && p.Owner == data.Owner && data.May {
 		return page.SeeOther(w, r, previewPath(p.Owner, p.ID))
 	}
 	return s.Render(w, r, page.StatusOf(no), "segments.gohtml", data)
+}
+
+// linkCreators returns who created an owner's links, by their IDs. It leaves out links that are older than the audit log.
+func linkCreators(cat *catalog.View, owner string) map[string]string {
+	names := map[string]string{}
+	for e := range cat.Audit(catalog.AuditQuery{Owner: owner, Kind: catalog.KindShare}) {
+		if e.Before == "" {
+			names[e.ID] = e.Actor.Name
+		}
+	}
+	return names
+}
+
+// filtersInWords is [inWords] with the names that the user of st may see.
+func (s *handler) filtersInWords(st state, filters []report.Filter) string {
+	plain := state{user: st.user, owner: st.owner, filters: filters}
+	return inWords(plain.chips(s.namer(plain)))
 }
 
 // inWords returns filters in words: "Country Germany or Austria · Client not docker".
