@@ -30,8 +30,8 @@ var remedies = map[string]string{
 	"versitygw": fromE2EFull,
 
 	"gitea": fromConda,
-	"pwsh":  fromConda,
 
+	"pwsh":               "make test-integration installs it if you have micromamba",
 	"uv":                 "make test-integration installs it if you have pip or micromamba",
 	"axe-core":           "make test-integration installs it if you have npm",
 	"unattended-upgrade": "install unattended-upgrades only where it may upgrade the system",

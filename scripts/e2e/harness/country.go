@@ -27,6 +27,23 @@ func ASNDatabase(t *testing.T, networks map[string]uint32) string {
 	})
 }
 
+// Business is the owner of an autonomous system.
+type Business struct {
+	ASN  uint32
+	Name string
+}
+
+// CompanyDatabase is [ASNDatabase] with the names and the type of the owners.
+func CompanyDatabase(t *testing.T, networks map[string]Business) string {
+	t.Helper()
+	return writeDatabase(t, "Test-ASN", networks, func(b Business) mmdbtype.Map {
+		return mmdbtype.Map{
+			"autonomous_system_number": mmdbtype.Uint32(b.ASN), "autonomous_system_organization": mmdbtype.String(b.Name),
+			"user_type": mmdbtype.String("business"),
+		}
+	})
+}
+
 // FreeDatabase writes a database with one network, and returns its path. The parameter "kind" is one of DB-IP's database types,
 // such as DBIP-ASN-Lite.
 func FreeDatabase(t *testing.T, kind string) string {

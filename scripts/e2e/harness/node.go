@@ -249,7 +249,7 @@ func (n *Node) Fetch(method, path string, in any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if resp.StatusCode != http.StatusOK || resp.Trailer.Get("Tallygate-Truncated") != "" {
+	if resp.StatusCode/100 != 2 || resp.Trailer.Get("Tallygate-Truncated") != "" {
 		return nil, fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, data)
 	}
 	return data, nil
