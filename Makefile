@@ -126,8 +126,11 @@ test-modules: setup-test
 on-linux:
 	@[ "$$(uname)" = Linux ] || { echo "The tests need Linux. Run them in a container or a virtual machine; make run works without one." >&2; exit 1; }
 
+# PowerShell comes from conda-forge. Without micromamba, only e2e-full insists on it.
+OPTIONAL_TOOLS := $(if $(shell command -v micromamba),$(TOOLS)/powershell/pwsh)
+
 .PHONY: test-tools
-test-tools: on-linux setup-test test-modules $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv $(TOOLS)/powershell/pwsh ## Install the clients and the browser that tests use
+test-tools: on-linux setup-test test-modules $(TOOLS)/crane $(TOOLS)/pebble $(TOOLS)/uv $(OPTIONAL_TOOLS) ## Install the clients and the browser that tests use
 
 # The tests have two tiers. HEAVY lists the packages whose tests start whole nodes, clusters, browsers or shells, or fill many stores.
 # The slowest come first. All other packages are light, and so is the tour.
@@ -267,11 +270,11 @@ bin/released/%/tallygate: | setup-build
 
 ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python $(patsubst %,bin/released/%/tallygate,9c62e965 d301c647 $(PREVIOUS))
 
-FULL_TOOLS := $(addprefix $(TOOLS)/,helm caddy gitea nfpm conformance regctl oras containerd-2/ctr moby-2/dockerd imagecopy mailpit)
+FULL_TOOLS := $(addprefix $(TOOLS)/,helm caddy gitea nfpm powershell/pwsh conformance regctl oras containerd-2/ctr moby-2/dockerd imagecopy mailpit)
 
 # e2e comes after the tools, so that it runs the tests that need them. The last three lines run what needs a flag.
 .PHONY: e2e-full
-e2e-full: setup-clients $(FULL_TOOLS) $(ENGINES) e2e ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
+e2e-full: setup-clients $(FULL_TOOLS) $(ENGINES) e2e ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, PowerShell, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
 	VERSITYGW=$(TOOLS)/versitygw go test $(LONG_TESTS) -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/e2e)
 	go test $(LONG_TESTS) -timeout 20m -v -run 'TestOperators|TestEachType' ./scripts/e2e -long
 	go test $(LONG_TESTS) -timeout 20m -v ./scripts/e2e/load -full
