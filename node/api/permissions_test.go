@@ -148,6 +148,7 @@ var rights = map[string]struct {
 	"updateCollectionEntry": {admins, catalog.ScopeWrite, "/v1/entries/acme/collections/collection", `{"keys":{"always_proxy":true}}`},
 
 	"getReportSummary":       {members, catalog.ScopeRead, "/v1/reports/acme/summary", ""},
+	"getReportChannels":      {members, catalog.ScopeRead, "/v1/reports/acme/channels", ""},
 	"getReportCompanies":     {members, catalog.ScopeRead, "/v1/reports/acme/companies", ""},
 	"getReportTotals":        {members, catalog.ScopeRead, "/v1/reports/acme/totals", ""},
 	"getReportSeries":        {members, catalog.ScopeRead, "/v1/reports/acme/series", ""},

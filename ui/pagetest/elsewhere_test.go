@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,15 +76,17 @@ func TestPublicCountsAddUpTheDaysOfThePeriod(t *testing.T) {
 
 func TestPublicCountsLeadOnlyWhileTheGatewayHasCountedNothing(t *testing.T) {
 	for name, tt := range map[string]struct {
-		world func(*fake.World)
-		leads bool
+		world   func(*fake.World)
+		gateway string // where its own figures begin
+		leads   bool
 	}{
-		"with downloads":    {sourceOfEachPackage, false},
-		"without downloads": {with(sourceOfEachPackage, having()), true},
-		"without analytics": {with(sourceOfEachPackage, failing(report.ErrDisabled)), true},
+		"with downloads":    {sourceOfEachPackage, "Downloads per day", false},
+		"without downloads": {with(sourceOfEachPackage, having()), "No downloads through this gateway yet", true},
+		"without analytics": {with(sourceOfEachPackage, failing(report.ErrDisabled)), "This node doesn’t store analytics", true},
 	} {
 		d := open(t, tt.world).as(fake.Member).see("/")
 		d.within("#channels").want("npm of-p-server", "77,001")
-		assert.Equal(t, tt.leads, attr(d.all("section")[0], "id") == "channels", name)
+		page := d.want(tt.gateway).text("main")
+		assert.Equal(t, tt.leads, strings.Index(page, "Public counts") < strings.Index(page, tt.gateway), "%s: %s", name, page)
 	}
 }
