@@ -3,6 +3,7 @@ package corrections
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -10,11 +11,11 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/company"
 	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // RecordedNetworks finds the networks of stored events. Their companies come from a database, so the catalog doesn't know them.
 type RecordedNetworks interface {
-	NetworkOwners(ctx context.Context, asns []uint32) (map[uint32][]string, error)
 	Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error)
 }
 
@@ -24,8 +25,8 @@ const maxCompanyNetworks = 1000
 // FollowRenames returns the operations that make segments and links follow the companies that ops rename. They belong in the
 // same command as ops.
 //
-// A company is renamed when its last network moves to another company, in one command or in several. While it keeps a network,
-// its filters stay as they are, because a link would otherwise show another company's downloads.
+// A company is renamed once it has no network left, and a new name has only networks that were the company's. A merge with another
+// company is no rename, because a link would then show that company's downloads.
 func FollowRenames(ctx context.Context, recorded RecordedNetworks, before *catalog.View, ops []catalog.Op) ([]catalog.Op, error) {
 	if !slices.ContainsFunc(ops, changesNetwork) {
 		return nil, nil
@@ -36,17 +37,13 @@ func FollowRenames(ctx context.Context, recorded RecordedNetworks, before *catal
 		return nil, nil
 	}
 
-	r := renames{recorded: recorded, after: after, networks: map[string][]string{}}
-	if err := r.findMoves(ctx, before, ops); err != nil {
-		return nil, err
-	}
-
+	r := renames{recorded: recorded, before: before, after: after, changed: changedEntries(before, after, ops), found: map[string][]report.Network{}}
 	var updates []catalog.Op
 	for _, s := range saved {
 		var moved []catalog.MovedNetwork
 		for _, name := range s.companies {
 			own := slices.DeleteFunc(slices.Clone(s.moved), func(m catalog.MovedNetwork) bool { return m.From != name })
-			own, err := r.follow(ctx, name, own)
+			own, err := r.follow(ctx, s.owner, name, own)
 			if err != nil {
 				return nil, err
 			}
@@ -66,6 +63,7 @@ func changesNetwork(op catalog.Op) bool {
 
 // savedFilters is a segment or a link that filters by company.
 type savedFilters struct {
+	owner     string
 	companies []string
 	moved     []catalog.MovedNetwork
 	update    func([]catalog.MovedNetwork) catalog.Op
@@ -75,14 +73,14 @@ type savedFilters struct {
 // can't bring back a link that was just revoked.
 func savedByCompany(view *catalog.View) (all []savedFilters) {
 	for s := range view.Segments() {
-		all = append(all, savedFilters{filter.Companies(s.Query), s.Moved, func(moved []catalog.MovedNetwork) catalog.Op {
+		all = append(all, savedFilters{s.Owner, filter.Companies(s.Query), s.Moved, func(moved []catalog.MovedNetwork) catalog.Op {
 			changed := *s
 			changed.Moved = moved
 			return catalog.Op{Segment: &changed, IfVersion: new(s.Version)}
 		}})
 	}
 	for s := range view.Shares() {
-		all = append(all, savedFilters{filter.Companies(s.Query), s.Moved, func(moved []catalog.MovedNetwork) catalog.Op {
+		all = append(all, savedFilters{s.Owner, filter.Companies(s.Query), s.Moved, func(moved []catalog.MovedNetwork) catalog.Op {
 			changed := *s
 			changed.Moved = moved
 			return catalog.Op{Share: &changed, IfVersion: new(s.Version)}
@@ -93,52 +91,23 @@ func savedByCompany(view *catalog.View) (all []savedFilters) {
 
 // renames is what one command does to the companies of networks.
 type renames struct {
-	recorded RecordedNetworks
-	after    *catalog.View
-	moves    []move
-	networks map[string][]string // results of networksOf, by [company.Key]
+	recorded      RecordedNetworks
+	before, after *catalog.View
+	changed       map[string]*catalog.Network // an old or a new entry, by [networkKey]
+	found         map[string][]report.Network // results of recordedNetworks
 }
 
-// move is a change of a network's company.
-type move struct {
-	network  string // as in [catalog.MovedNetwork]
-	from, to string // empty: no company
-	isUndo   bool   // the entry was deleted, so nobody chose the new company
-}
-
-func (r *renames) findMoves(ctx context.Context, before *catalog.View, ops []catalog.Op) error {
-	changes := map[string]Relabeling{}
-	var asns []uint32
+func changedEntries(before, after *catalog.View, ops []catalog.Op) map[string]*catalog.Network {
+	changed := map[string]*catalog.Network{}
 	for _, op := range slices.DeleteFunc(slices.Clone(ops), func(op catalog.Op) bool { return !changesNetwork(op) }) {
 		ref, _ := op.Target()
-		for _, entry := range []*catalog.Network{before.Network(ref.ID), r.after.Network(ref.ID)} {
+		for _, entry := range []*catalog.Network{before.Network(ref.ID), after.Network(ref.ID)} {
 			if entry != nil {
-				changes[networkKey(entry)] = Relabeling{ASN: entry.Number, Before: entryIn(before, entry), After: entryIn(r.after, entry)}
-				asns = append(asns, entry.Number)
+				changed[networkKey(entry)] = entry
 			}
 		}
 	}
-
-	owners, err := r.recorded.NetworkOwners(ctx, asns)
-	if err != nil && !errors.Is(err, report.ErrDisabled) {
-		return err
-	}
-
-	for _, network := range slices.Sorted(maps.Keys(changes)) {
-		change := changes[network]
-		names := owners[change.ASN]
-		if len(names) == 0 {
-			names = []string{""}
-		}
-
-		for _, change.Owner = range names {
-			m := move{network: network, from: change.companyWith(change.Before), to: change.companyWith(change.After), isUndo: change.After == nil}
-			if m.from != "" && !sameCompany(m.from, m.to) {
-				r.moves = append(r.moves, m)
-			}
-		}
-	}
-	return nil
+	return changed
 }
 
 // networkKey returns [catalog.MovedNetwork.Network]. It is never an address range, because owners can read it in their history.
@@ -169,92 +138,87 @@ func (l Relabeling) companyWith(entry *catalog.Network) string {
 
 func sameCompany(a, b string) bool { return a != "" && b != "" && company.Key(a) == company.Key(b) }
 
-// follow returns the moved networks of a company in a query, given those before the command.
-func (r *renames) follow(ctx context.Context, name string, moved []catalog.MovedNetwork) ([]catalog.MovedNetwork, error) {
-	matched := []string{name}
+// follow returns the moved networks of a company in one of an owner's queries, given those before the command.
+func (r *renames) follow(ctx context.Context, owner, name string, moved []catalog.MovedNetwork) ([]catalog.MovedNetwork, error) {
+	names, renamed := []string{name}, map[string]bool{}
 	for _, m := range moved {
-		if m.Renamed {
-			matched = append(matched, m.To)
-		}
+		names = append(names, m.To)
+		renamed[company.Key(m.To)] = renamed[company.Key(m.To)] || m.Renamed
 	}
 
-	for _, m := range r.moves {
-		i := slices.IndexFunc(moved, func(known catalog.MovedNetwork) bool { return known.Network == m.network })
-		switch current := (catalog.MovedNetwork{Network: m.network, From: name, To: m.to}); {
-		case i >= 0:
-			moved[i] = current
-		case sameCompany(m.from, name):
-			moved = append(moved, current)
-		}
+	// Only the owner's own events say which networks are the company's. Otherwise, an import could change another owner's links.
+	known, err := r.recordedNetworks(ctx, owner, names...)
+	if err != nil {
+		return nil, err
 	}
-	moved = slices.DeleteFunc(moved, func(m catalog.MovedNetwork) bool { return m.To == "" || sameCompany(m.To, name) })
 
-	for _, m := range r.moves {
-		if !slices.ContainsFunc(matched, func(name string) bool { return sameCompany(name, m.from) }) {
+	hasMoved := false
+	for _, network := range slices.Sorted(maps.Keys(r.changed)) {
+		entry := r.changed[network]
+		change := Relabeling{ASN: entry.Number, Owner: slicesx.Find(known, func(n report.Network) bool { return n.ASN == entry.Number }).Owner}
+		from, to := change.companyWith(entryIn(r.before, entry)), change.companyWith(entryIn(r.after, entry))
+
+		isNetwork := func(m catalog.MovedNetwork) bool { return m.Network == network }
+		if sameCompany(from, to) || !sameCompany(from, name) && !slices.ContainsFunc(moved, isNetwork) {
 			continue
 		}
-		isRename, err := r.isRename(ctx, m, moved)
-		if err != nil {
-			return nil, err
-		}
-		for i := range moved {
-			moved[i].Renamed = moved[i].Renamed || isRename && sameCompany(moved[i].To, m.to)
+		moved, hasMoved = slices.DeleteFunc(moved, isNetwork), true
+		if to != "" && !sameCompany(to, name) {
+			moved = append(moved, catalog.MovedNetwork{Network: network, From: name, To: to, Renamed: renamed[company.Key(to)]})
 		}
 	}
-	return moved, nil
+
+	if !hasMoved || len(r.networksOf(name, known)) > 0 {
+		return moved, nil
+	}
+	return moved, r.markNewNames(ctx, moved)
 }
 
-// isRename reports whether a move gives a whole company another name. moved has the networks that have left the company.
-func (r *renames) isRename(ctx context.Context, m move, moved []catalog.MovedNetwork) (bool, error) {
-	isSplit := slices.ContainsFunc(r.moves, func(other move) bool {
-		return sameCompany(other.from, m.from) && other.to != "" && !sameCompany(other.to, m.to)
-	})
-	if m.to == "" || isSplit {
-		return false, nil
-	}
-
-	left, err := r.networksOf(ctx, m.from)
-	if err != nil || len(left) > 0 {
-		return false, err
-	}
-	if !m.isUndo {
-		return true, nil
-	}
-
-	// Without its entry, a department's network may fall to a larger company. Nobody has said that the two are the same.
-	joined, err := r.networksOf(ctx, m.to)
+// markNewNames sets Renamed for the companies that have no other networks than the moved ones, in the events of any owner.
+func (r *renames) markNewNames(ctx context.Context, moved []catalog.MovedNetwork) error {
 	isOthers := func(network string) bool {
 		return !slices.ContainsFunc(moved, func(m catalog.MovedNetwork) bool { return m.Network == network })
 	}
-	return !slices.ContainsFunc(joined, isOthers), err
+
+	for i, m := range moved {
+		known, err := r.recordedNetworks(ctx, "", m.To)
+		if err != nil {
+			return err
+		}
+		moved[i].Renamed = m.Renamed || !slices.ContainsFunc(r.networksOf(m.To, known), isOthers)
+	}
+	return nil
 }
 
-// networksOf returns the [networkKey] of each network that a company has after the command.
-func (r *renames) networksOf(ctx context.Context, name string) ([]string, error) {
-	list, ok := r.networks[company.Key(name)]
-	if ok {
+// recordedNetworks returns the networks of the events that an owner has stored with one of some companies. The empty owner is all.
+func (r *renames) recordedNetworks(ctx context.Context, owner string, companies ...string) ([]report.Network, error) {
+	key := fmt.Sprintf("%q %q", owner, companies)
+	if list, ok := r.found[key]; ok {
 		return list, nil
 	}
 
+	q := report.Query{Owner: owner, Bots: true, Filters: []report.Filter{{Dimension: report.ByCompany, Values: companies}}}
+	list, err := r.recorded.Networks(ctx, q, maxCompanyNetworks)
+	if err != nil && !errors.Is(err, report.ErrDisabled) {
+		return nil, err
+	}
+	r.found[key] = list
+	return list, nil
+}
+
+// networksOf returns the [networkKey] of each entry and each known network that belongs to a company after the command.
+func (r *renames) networksOf(name string, known []report.Network) (list []string) {
 	for entry := range r.after.Networks() {
 		if sameCompany(entry.Company, name) {
 			list = append(list, networkKey(entry))
 		}
 	}
 
-	q := report.Query{Bots: true, Filters: []report.Filter{{Dimension: report.ByCompany, Values: []string{name}}}}
-	found, err := r.recorded.Networks(ctx, q, maxCompanyNetworks)
-	if err != nil && !errors.Is(err, report.ErrDisabled) {
-		return nil, err
-	}
-	for _, n := range found {
+	for _, n := range known {
 		wanted := &catalog.Network{Number: n.ASN}
-		entry := entryIn(r.after, wanted)
-		if sameCompany(Relabeling{ASN: n.ASN, Owner: n.Owner}.companyWith(entry), name) {
+		if sameCompany(Relabeling{ASN: n.ASN, Owner: n.Owner}.companyWith(entryIn(r.after, wanted)), name) {
 			list = append(list, networkKey(wanted))
 		}
 	}
-
-	r.networks[company.Key(name)] = list
-	return list, nil
+	return list
 }

@@ -17,20 +17,16 @@ import (
 
 // recordedOwners has the name of each autonomous system in the database.
 type recordedOwners struct {
-	owners map[uint32]string
-	err    error
-}
-
-func (r recordedOwners) NetworkOwners(_ context.Context, asns []uint32) (map[uint32][]string, error) {
-	found := map[uint32][]string{}
-	for _, asn := range asns {
-		found[asn] = []string{r.owners[asn]}
-	}
-	return found, r.err
+	owners   map[uint32]string
+	ofOthers []report.Network // only in the events of another owner than acme
+	err      error
 }
 
 // Networks returns all networks, because stored events may have outdated labels.
-func (r recordedOwners) Networks(context.Context, report.Query, int) (list []report.Network, err error) {
+func (r recordedOwners) Networks(_ context.Context, q report.Query, _ int) (list []report.Network, err error) {
+	if q.Owner == "" {
+		list = slices.Clone(r.ofOthers)
+	}
 	for asn, owner := range r.owners {
 		list = append(list, report.Network{ASN: asn, Owner: owner})
 	}
@@ -43,7 +39,10 @@ const (
 	globex
 )
 
-var threeNetworks = recordedOwners{owners: map[uint32]string{orbit1: "Orbit, Inc.", orbit2: "ORBIT", globex: "Globex"}}
+var threeNetworks = recordedOwners{
+	owners:   map[uint32]string{orbit1: "Orbit, Inc.", orbit2: "ORBIT", globex: "Globex"},
+	ofOthers: []report.Network{{ASN: 64600, Owner: "Orbit"}, {ASN: 64601, Owner: "Hooli"}},
+}
 
 func naming(name string, asns ...uint32) (ops []catalog.Op) {
 	for _, asn := range asns {
@@ -77,36 +76,40 @@ func TestSavedFiltersFollowRenamedCompanies(t *testing.T) {
 	hosting := []catalog.Op{{Network: &catalog.Network{ID: "n-host", Number: orbit2, Type: catalog.Hosting}}}
 	for name, tt := range map[string]struct {
 		commands commands
-		want     []string // the first is the one in the query
+		included []string // the first is the one in the query
+		excluded []string // in addition
 	}{
-		"a rename":               {commands{naming("Nova", orbit1, orbit2)}, []string{"Orbit", "Nova"}},
-		"another spelling":       {commands{naming("Orbit Ltd", orbit1, orbit2)}, []string{"Orbit"}},
-		"one network of two":     {commands{naming("Globex", orbit1)}, []string{"Orbit"}},
-		"one network at a time":  {commands{naming("Nova", orbit1), naming("Nova", orbit2)}, []string{"Orbit", "Nova"}},
-		"the remaining network":  {commands{naming("Globex", orbit1), naming("Nova", orbit2)}, []string{"Orbit", "Nova"}},
-		"beside a hoster":        {commands{slices.Concat(hosting, naming("Nova", orbit1))}, []string{"Orbit", "Nova"}},
-		"a split":                {commands{slices.Concat(naming("Globex", orbit1), naming("Nova", orbit2))}, []string{"Orbit"}},
-		"a range stays":          {commands{namingRange("Orbit"), naming("Nova", orbit1, orbit2)}, []string{"Orbit"}},
-		"a renamed range":        {commands{namingRange("Lab"), namingRange("Nova")}, []string{"Lab", "Nova"}},
-		"a second rename":        {commands{naming("Nova", orbit1, orbit2), naming("Vega", orbit2), naming("Vega", orbit1)}, []string{"Orbit", "Vega"}},
-		"a part leaves later":    {commands{naming("Nova", orbit1, orbit2), naming("Globex", orbit1)}, []string{"Orbit", "Nova"}},
-		"an undone rename":       {commands{naming("Nova", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Orbit"}},
-		"a merge":                {commands{naming("Globex", orbit1, orbit2)}, []string{"Orbit", "Globex"}},
-		"an undone merge":        {commands{naming("Globex", orbit1, orbit2), undoing(orbit1), undoing(orbit2)}, []string{"Orbit"}},
-		"saved before the undo":  {commands{naming("Nova", orbit1, orbit2), undoing(orbit1), undoing(orbit2)}, []string{"Nova", "Orbit"}},
-		"a department is undone": {commands{naming("Lab", orbit1), undoing(orbit1)}, []string{"Lab"}},
-		"the other one's undo":   {commands{naming("Globex", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Globex"}},
+		"a rename":               {commands{naming("Nova", orbit1, orbit2)}, []string{"Orbit", "Nova"}, nil},
+		"another spelling":       {commands{naming("Orbit Ltd", orbit1, orbit2)}, []string{"Orbit"}, nil},
+		"one network of two":     {commands{naming("Nova", orbit1)}, []string{"Orbit"}, []string{"Nova"}},
+		"one network at a time":  {commands{naming("Nova", orbit1), naming("Nova", orbit2)}, []string{"Orbit", "Nova"}, nil},
+		"the remaining network":  {commands{naming("Globex", orbit1), naming("Nova", orbit2)}, []string{"Orbit", "Nova"}, []string{"Globex"}},
+		"beside a hoster":        {commands{slices.Concat(hosting, naming("Nova", orbit1))}, []string{"Orbit", "Nova"}, nil},
+		"a split":                {commands{slices.Concat(naming("East", orbit1), naming("West", orbit2))}, []string{"Orbit", "East", "West"}, nil},
+		"a range stays":          {commands{namingRange("Orbit"), naming("Nova", orbit1, orbit2)}, []string{"Orbit"}, []string{"Nova"}},
+		"a renamed range":        {commands{namingRange("Lab"), namingRange("Nova")}, []string{"Lab", "Nova"}, nil},
+		"a range is added later": {commands{naming("Nova", orbit1, orbit2), namingRange("Nova")}, []string{"Orbit", "Nova"}, nil},
+		"a second rename":        {commands{naming("Nova", orbit1, orbit2), naming("Vega", orbit2), naming("Vega", orbit1)}, []string{"Orbit", "Vega"}, nil},
+		"a part leaves later":    {commands{naming("Nova", orbit1, orbit2), naming("Globex", orbit1)}, []string{"Orbit", "Nova"}, []string{"Globex"}},
+		"an undone rename":       {commands{naming("Nova", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Orbit"}, nil},
+		"a merge":                {commands{naming("Globex", orbit1, orbit2)}, []string{"Orbit"}, []string{"Globex"}},
+		"with others' customer":  {commands{naming("Hooli", orbit1, orbit2)}, []string{"Orbit"}, []string{"Hooli"}},
+		"a corrected merge":      {commands{naming("Globex", orbit1, orbit2), naming("Nova", orbit1, orbit2)}, []string{"Orbit", "Nova"}, nil},
+		"an undone merge":        {commands{naming("Globex", orbit1, orbit2), undoing(orbit1), undoing(orbit2)}, []string{"Orbit"}, nil},
+		"saved before the undo":  {commands{naming("Nova", globex), undoing(globex)}, []string{"Nova", "Globex"}, nil},
+		"a department is undone": {commands{naming("Lab", orbit1), undoing(orbit1)}, []string{"Lab"}, []string{"Orbit"}},
+		"the other one's undo":   {commands{naming("Globex", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Globex"}, []string{"Orbit"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			view := savedFor(tt.want[0])
+			view := savedFor(tt.included[0])
 			for _, ops := range tt.commands {
 				updates, err := FollowRenames(t.Context(), threeNetworks, view, ops)
 				require.NoError(t, err)
 				view = view.With(slices.Concat(ops, updates))
 			}
 
-			assert.Equal(t, tt.want, filter.OfSegment(view.Segment("g"))[0].Values, "companies of the segment")
-			assert.Equal(t, tt.want, filter.OfShare(view.Share("s"))[0].Values, "companies that the link leaves out")
+			assert.Equal(t, tt.included, filter.OfSegment(view.Segment("g"))[0].Values, "companies of the segment")
+			assert.ElementsMatch(t, slices.Concat(tt.included, tt.excluded), filter.OfShare(view.Share("s"))[0].Values, "companies that the link leaves out")
 		})
 	}
 }

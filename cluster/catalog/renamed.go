@@ -7,7 +7,7 @@ type MovedNetwork struct {
 	From    string `json:"from"`    // the company in the query
 	To      string `json:"to"`      // the network's current company
 
-	// Renamed is set if From had no network left after the move. Filters by From then match To as well.
+	// Renamed is set if From had no network left, and To had none but those of From. Filters by From then match To as well.
 	Renamed bool `json:"renamed,omitempty"`
 }
 

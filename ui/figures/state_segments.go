@@ -117,6 +117,24 @@ type segmentRow struct {
 	Share string // URL of the preview of a link
 }
 
+// movesInWords returns a sentence for each company that has got networks from a filter's company, and isn't its new name.
+func movesInWords(moved []catalog.MovedNetwork) string {
+	var sentences []string
+	for _, m := range moved {
+		sentence := "Networks of " + m.From + " were moved to " + m.To + ", whose downloads aren’t included."
+		if !m.Renamed && !slices.Contains(sentences, sentence) {
+			sentences = append(sentences, sentence)
+		}
+	}
+	return strings.Join(sentences, " ")
+}
+
+// Moves returns [movesInWords] for the segment.
+func (r segmentRow) Moves() string { return movesInWords(r.Moved) }
+
+// Moves returns [movesInWords] for the link's own filters.
+func (r shareRow) Moves() string { return movesInWords(r.Moved) }
+
 type shareRow struct {
 	*catalog.Share
 	What string // name of what the link shows

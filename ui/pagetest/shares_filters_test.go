@@ -33,7 +33,7 @@ func TestAPreviewSaysWhatALinkCannotHave(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	page := s.see("/?country=DE&bots=1&version=" + url.QueryEscape("<1.6"))
 	preview := s.see(s.see(page.link("Share statistics")).link("Last 7 days"))
-	preview.want("A link can’t have the filter “Version <1.6”", "A link can’t include bots")
+	preview.want("Links don’t support the filter “Version <1.6”", "A link can’t include bots")
 	assert.Equal(t, "country=DE", preview.fields(".offer").Get("query"))
 }
 
@@ -51,4 +51,12 @@ func TestASegmentKeepsThePackageOrCompanyOfItsPage(t *testing.T) {
 		assert.Equal(t, tt.query, s.view().SegmentByName(fake.Member, tt.name).Query)
 		assert.Equal(t, tt.opens, s.see("/segments").link(tt.name))
 	}
+}
+
+func TestTheListOfSegmentsSaysThatACompanyWasMerged(t *testing.T) {
+	moved := []catalog.MovedNetwork{{Network: "AS64500", From: "Orbit", To: "Globex"}, {Network: "AS64501", From: "Orbit", To: "Nova", Renamed: true}}
+	segment := &catalog.Segment{ID: "g-customer", Owner: "acme", Name: "Customer", Query: "company=Orbit", Moved: moved}
+
+	open(t, applying(catalog.Op{Segment: segment})).as(fake.Member).see("/segments?owner=acme").
+		want("Networks of Orbit were moved to Globex, whose downloads aren’t included.").lacks("moved to Nova")
 }

@@ -37,10 +37,11 @@ func OfShare(s *catalog.Share) []report.Filter {
 }
 
 // withNewNames adds the current names of renamed companies. The former names stay, because expired days and imports keep them.
+// A filter that excludes a company follows each of its networks, so that a link never shows what its maker left out.
 func withNewNames(filters []report.Filter, moved []catalog.MovedNetwork) []report.Filter {
 	for i, f := range filters {
 		for _, m := range moved {
-			follows := m.Renamed && f.Dimension == report.ByCompany && slices.Contains(f.Values, m.From)
+			follows := (m.Renamed || f.Exclude) && f.Dimension == report.ByCompany && slices.Contains(f.Values, m.From)
 			isNewName := func(name string) bool { return company.Key(name) == company.Key(m.To) }
 			if follows && !slices.ContainsFunc(filters[i].Values, isNewName) {
 				filters[i].Values = append(filters[i].Values, m.To)
