@@ -77,6 +77,13 @@ func TestEveryListHasAFileWithItsFigures(t *testing.T) {
 		c.compare(t, page)
 	}
 
+	// Activity's file has each column that the page offers, and says which rows count.
+	activity := "events?in=p-rocket&period=7d"
+	assert.Subset(t, c.file(t, activity)[0], []string{"counted", "uncounted"})
+	activity += "&column=" + strings.Join(report.EventColumns(), "&column=")
+	assert.Subset(t, c.file(t, activity)[0], report.EventColumns()[1:])
+	c.browser.ask(c.testNode, "GET", "/download/"+activity+"&format=parquet", nil).expect(t, http.StatusOK, "PAR1")
+
 	hasList := regexp.MustCompile(`<table|class="bars"|template "bars"`)
 	names, err := fs.Glob(figures.Templates, "templates/*")
 	require.NoError(t, err)

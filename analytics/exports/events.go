@@ -132,6 +132,9 @@ func (x *export) columns() ([]column, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrQuery, err)
 		}
+		if name == "uncounted" { // the view has computed it
+			text = name
+		}
 		columns[i] = column{name: name, expression: text, raw: name, json: name == "variables"}
 	}
 	return columns, nil
