@@ -64,7 +64,7 @@ type Member struct {
 	Version        string `json:"version"`         // of its build
 	Format         int    `json:"format"`          // newest format of catalog commands that it reads
 	CatalogVersion uint64 `json:"catalog_version"` // as last announced; 0: unknown
-	CatalogLag     uint64 `json:"catalog_lag"`     // how many versions that one is behind
+	CatalogLag     uint64 `json:"catalog_lag"`     // how many versions CatalogVersion is behind
 	KeyGeneration  int    `json:"key_generation"`
 
 	Gossip  string `json:"gossip,omitempty"`  // HOST:PORT

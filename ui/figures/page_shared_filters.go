@@ -10,7 +10,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// sharedView is what the page showed on which an admin chose to share statistics.
+// sharedView holds the filters of the page that an admin wants to share.
 type sharedView struct {
 	filters []report.Filter
 	bots    bool
@@ -84,7 +84,7 @@ func (link *sharedLink) previewPairs() [][2]string {
 func (s *handler) differences(st state, view sharedView) (sentences []string) {
 	_, refused := view.split(s.Catalog(), st.owner)
 	for _, f := range refused {
-		sentence := "A link can’t have the filter “" + s.filtersInWords(st, []report.Filter{f}) + "”, so this one shows the figures without it."
+		sentence := "Links don’t support the filter “" + s.filtersInWords(st, []report.Filter{f}) + "”. This link ignores it."
 		if filter.RefuseRanges([]report.Filter{f}) != nil {
 			sentence += " Instead of a range, filter by minor or major version."
 		}

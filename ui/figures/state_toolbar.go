@@ -41,7 +41,7 @@ func (st state) chips(names namer) []chip {
 	for i, f := range st.filters {
 		d, _ := dimensionOf(string(f.Dimension))
 		for _, value := range filter.Shown(f) {
-			if f.Dimension == report.ByCompany && !f.Exclude && value == st.company || st.link != nil {
+			if f.Dimension == report.ByCompany && !f.Exclude && st.company != "" && value == st.company || st.link != nil {
 				continue // the page or link is about this value
 			}
 			chips = append(chips, chip{

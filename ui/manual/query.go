@@ -22,7 +22,7 @@ var fillers = strings.Fields(`about am an and any are as at be but by can could 
 
 // vocabulary lists what people call things, and after the colon what the manual calls them.
 var vocabulary = readVocabulary(`
-	2fa, mfa, otp, totp, two factor, multi factor, authenticator: two step, second factor
+	2fa, mfa, otp, totp, two factor, multi factor, authenticator: two step sign in, second factor
 	forgot, forgotten, forget, locked out: lost
 	log in, login, logon, log on, signin: sign in
 	log out, logout, sign out: session
