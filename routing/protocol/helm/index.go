@@ -66,7 +66,7 @@ func (x *Index) Chart(link string) (string, bool) {
 func parse(data []byte, root string) *Index {
 	x := &Index{charts: map[string]string{}, root: root}
 	var body []byte
-	if bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n"), []byte("{")) {
+	if isJSON(data) {
 		body = jsonURLs.ReplaceAllFunc(data, x.replaceAll)
 	} else {
 		body = x.yaml(data)
@@ -77,6 +77,8 @@ func parse(data []byte, root string) *Index {
 	x.Body, x.ETag, x.text = body, etagOf(body), body
 	return x
 }
+
+func isJSON(data []byte) bool { return bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n"), []byte("{")) }
 
 func etagOf(body []byte) string {
 	sum := sha256.Sum256(body)
@@ -91,36 +93,25 @@ var (
 	blockValue = regexp.MustCompile(`"[^"]*"|'[^']*'|[^\s"']+`)
 )
 
-// yaml replaces the URLs listed under "urls" of each chart. It works line by line, because a
-// YAML parser loses the original formatting. A key's column shows whether it belongs to a
-// chart: text in descriptions and annotations is indented further.
+// yaml replaces the URLs listed under "urls" of each chart.
 func (x *Index) yaml(data []byte) []byte {
 	out := make([]byte, 0, len(data)+len(data)/16)
-	entries, urls := false, false
-	keys := -1 // the column of a chart's keys; -1: not known yet
-	for line := range bytes.Lines(data) {
-		content := bytes.TrimLeft(line, " ")
-		column := len(line) - len(content)
-		item := bytes.HasPrefix(content, []byte("- "))
-		if item {
-			inner := bytes.TrimLeft(content[2:], " ")
-			if start := len(line) - len(inner); entries && keys < 0 || start == keys {
-				keys, column, content, item = start, start, inner, false
+	inURLs := false
+	for l := range linesOf(data) {
+		switch l.role {
+		case topKey:
+			inURLs = false
+		case chartStart, chartKey:
+			if inURLs = bytes.HasPrefix(l.content, []byte("urls:")); inURLs {
+				l.text = flowValue.ReplaceAllFunc(l.text, x.replace) // urls: [https://...]
 			}
-		}
-		switch {
-		case len(bytes.TrimSpace(content)) == 0 || content[0] == '#':
-		case column == 0 && !item:
-			entries, urls, keys = bytes.HasPrefix(content, []byte("entries:")), false, -1
-		case column == keys && !item:
-			urls = bytes.HasPrefix(content, []byte("urls:"))
-			if urls {
-				line = flowValue.ReplaceAllFunc(line, x.replace) // urls: [https://...]
+		case chartValue, between:
+			if inURLs && l.isItem {
+				l.text = blockValue.ReplaceAllFunc(l.text, x.replace)
 			}
-		case urls && item:
-			line = blockValue.ReplaceAllFunc(line, x.replace)
+		default:
 		}
-		out = append(out, line...)
+		out = append(out, l.text...)
 	}
 	return out
 }

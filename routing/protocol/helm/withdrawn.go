@@ -1,6 +1,8 @@
 package helm
 
 import (
+	"regexp"
+	"encoding/json"
 	"bytes"
 	"slices"
 	"strings"
@@ -41,25 +43,160 @@ func (x *Index) Without(p *catalog.Package) *Index {
 }
 
 func (x *Index) filter(p *catalog.Package) *Index {
-	var root yaml.Node
-	if yaml.Unmarshal(x.text, &root) != nil || len(root.Content) == 0 {
-		return x
+	known := map[string]bool{} // the charts of a repository often have the same versions
+	isWithdrawn := func(version string) bool {
+		is, ok := known[version]
+		if !ok {
+			release, _, _ := strings.Cut(version, "+")
+			is = versioning.Withdrawal(p, version) != nil || versioning.Withdrawal(p, release) != nil
+			known[version] = is
+		}
+		return is
 	}
 
-	isWithdrawn := func(chart *yaml.Node) bool {
-		version := valueOf(chart, "version").Value
-		release, _, _ := strings.Cut(version, "+")
-		return versioning.Withdrawal(p, version) != nil || versioning.Withdrawal(p, release) != nil
+	// The forms that Helm writes need no tree of the whole index.
+	without := withoutLines
+	if isJSON(x.text) {
+		without = withoutObjects
+	}
+	body, ok := without(x.text, isWithdrawn)
+	if !ok {
+		body = withoutNodes(x.text, isWithdrawn)
+	}
+
+	if body == nil {
+		return x
+	}
+	return &Index{Body: body, ETag: etagOf(body), charts: x.charts, root: x.root}
+}
+
+// chartLines are the lines of one version of a chart.
+type chartLines struct {
+	start, end int // offsets in the index
+	column     int // of the keys
+	version    string
+}
+
+var (
+	plainVersion = regexp.MustCompile(`^version: +["']?([\w.+-]+)["']?\s*$`)
+	plainName    = regexp.MustCompile(`^[^\s#]+:\s*(?:\[\]\s*)?$`)
+	anchor       = regexp.MustCompile(`[\s\[{,]&[\w-]+\s`)
+)
+
+// chartsOf returns the charts of an index, or false unless all are written in plain block style.
+func chartsOf(index []byte) (charts []chartLines, ok bool) {
+	offset, inChart := 0, false
+	for l := range linesOf(index) {
+		switch l.role {
+		case chartStart:
+			charts, inChart = append(charts, chartLines{start: offset, column: l.column}), true
+		case chartKey, chartValue:
+			if !inChart {
+				return nil, false
+			}
+		case between:
+			if !plainName.Match(l.content) {
+				return nil, false
+			}
+			inChart = false
+		case topKey, outside:
+			inChart = false
+		case blank:
+		}
+
+		if offset += len(l.text); !inChart {
+			continue
+		}
+		chart := &charts[len(charts)-1]
+		chart.end = offset
+		if l.role != chartValue && bytes.HasPrefix(l.content, []byte("version:")) {
+			if m := plainVersion.FindSubmatch(l.content); m != nil {
+				chart.version = string(m[1])
+			}
+		}
+	}
+
+	lacksVersion := func(c chartLines) bool { return c.version == "" }
+	return charts, len(charts) > 0 && !slices.ContainsFunc(charts, lacksVersion)
+}
+
+// withoutLines returns an index in YAML without the lines of withdrawn charts, or nil if it has none. It reports false if the
+// lines don't tell, or if other charts may refer to them.
+func withoutLines(index []byte, isWithdrawn func(version string) bool) (body []byte, ok bool) {
+	charts, ok := chartsOf(index)
+	if !ok || !slices.ContainsFunc(charts, func(c chartLines) bool { return isWithdrawn(c.version) }) {
+		return nil, ok
+	}
+
+	body = make([]byte, 0, len(index))
+	copied, isListEmpty := 0, false
+	for i, c := range charts {
+		startsList := i == 0 || charts[i-1].end != c.start
+		endsList := i == len(charts)-1 || charts[i+1].start != c.end
+		if isListEmpty = (startsList || isListEmpty) && isWithdrawn(c.version); !isWithdrawn(c.version) {
+			continue
+		}
+		if anchor.Match(index[c.start:c.end]) {
+			return nil, false
+		}
+
+		body, copied = append(body, index[copied:c.start]...), c.end
+		if endsList && isListEmpty {
+			body = append(body, strings.Repeat(" ", c.column)+"[]\n"...)
+		}
+	}
+	return append(body, index[copied:]...), true
+}
+
+// withoutObjects is [withoutLines] for an index in JSON.
+func withoutObjects(index []byte, isWithdrawn func(version string) bool) (body []byte, ok bool) {
+	var file map[string]json.RawMessage
+	var entries map[string][]json.RawMessage
+	if json.Unmarshal(index, &file) != nil || json.Unmarshal(file["entries"], &entries) != nil {
+		return nil, false
 	}
 
 	changed := false
+	for name, charts := range entries {
+		kept := charts[:0]
+		for _, chart := range charts {
+			var about struct{ Version string }
+			if json.Unmarshal(chart, &about) != nil {
+				return nil, false
+			}
+			if !isWithdrawn(about.Version) {
+				kept = append(kept, chart)
+			}
+		}
+		entries[name], changed = kept, changed || len(kept) < len(charts)
+	}
+	if !changed {
+		return nil, true
+	}
+
+	var err error
+	if file["entries"], err = json.Marshal(entries); err == nil {
+		body, err = json.Marshal(file)
+	}
+	return body, err == nil
+}
+
+// withoutNodes is [withoutLines] for any YAML. It returns nil if the index can't be parsed.
+func withoutNodes(index []byte, isWithdrawn func(version string) bool) []byte {
+	var root yaml.Node
+	if yaml.Unmarshal(index, &root) != nil || len(root.Content) == 0 {
+		return nil
+	}
+
+	hasWithdrawnVersion := func(chart *yaml.Node) bool { return isWithdrawn(valueOf(chart, "version").Value) }
+	changed := false
 	for _, charts := range valueOf(root.Content[0], "entries").Content {
-		if charts.Kind == yaml.SequenceNode && slices.ContainsFunc(charts.Content, isWithdrawn) {
-			charts.Content, changed = slices.DeleteFunc(charts.Content, isWithdrawn), true
+		if charts.Kind == yaml.SequenceNode && slices.ContainsFunc(charts.Content, hasWithdrawnVersion) {
+			charts.Content, changed = slices.DeleteFunc(charts.Content, hasWithdrawnVersion), true
 		}
 	}
 	if !changed {
-		return x
+		return nil
 	}
 
 	// A removed chart may define a YAML anchor that other charts refer to. Decoding to plain values before encoding expands these
@@ -69,9 +206,9 @@ func (x *Index) filter(p *catalog.Package) *Index {
 	encoder := yaml.NewEncoder(&body)
 	encoder.SetIndent(2)
 	if keepTexts(&root); root.Decode(&values) != nil || encoder.Encode(values) != nil {
-		return x
+		return nil
 	}
-	return &Index{Body: body.Bytes(), ETag: etagOf(body.Bytes()), charts: x.charts, root: x.root}
+	return body.Bytes()
 }
 
 // keepTexts marks decimal numbers and timestamps as strings, so that a version such as 1.10 doesn't become 1.1.
