@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/routing/protocol/python"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/event"
@@ -231,11 +232,11 @@ func (fakePython) ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.
 	fakeHandler("python").ServeHTTP(w, r, host, record)
 }
 
-func (p fakePython) Links(r *http.Request, at string, change, yank func(string) string) ([]byte, error) {
+func (p fakePython) Links(r *http.Request, at string, rules python.LinkRules) ([]byte, error) {
 	if p.links != nil {
-		return p.links(at, change)
+		return p.links(at, rules.Change)
 	}
-	return p.Python.Links(r, at, change, yank)
+	return p.Python.Links(r, at, rules)
 }
 
 func (p fakePython) Part(w http.ResponseWriter, r *http.Request, at string) int {

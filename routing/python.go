@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"weak"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/protocol/python"
@@ -19,9 +20,8 @@ type Python interface {
 	// ServeHTTP serves the package index of a host, at the paths under /simple/.
 	ServeHTTP(w http.ResponseWriter, r *http.Request, host *table.Host, record table.RecordFunc)
 
-	// Links fetches the page of links at a URL, and replaces each link with change(link). It yanks a file if yank returns a reason
-	// for its new link.
-	Links(r *http.Request, at string, change, yank func(string) string) ([]byte, error)
+	// Links fetches the page of links at a URL, and changes them by the rules.
+	Links(r *http.Request, at string, rules python.LinkRules) ([]byte, error)
 
 	// Part responds with the requested range of the file at a URL, or redirects there.
 	Part(w http.ResponseWriter, r *http.Request, at string) (status int)
@@ -50,6 +50,12 @@ func isPythonLinks(rq *request) bool {
 	return rq.match.Rule.Kind == table.CatchAllRule && hasOrigin(rq) && python.WantsLinks(rq.r)
 }
 
+// linksKey is what decides how the links of a page change.
+type linksKey struct {
+	table      weak.Pointer[table.Table]
+	host, path string
+}
+
 // servePythonLinks serves the origin's page of links, rewritten to point at the gateway. If there is no such page, it redirects to
 // the origin.
 func (g *Gateway) servePythonLinks(rq *request) {
@@ -59,7 +65,9 @@ func (g *Gateway) servePythonLinks(rq *request) {
 		return
 	}
 
-	page, err := g.opts.Python.Links(rq.r, location, rq.linkThroughGateway, rq.reasonToYank)
+	// Each change of the catalog, such as a withdrawal, makes a new table.
+	key := linksKey{weak.Make(rq.table), rq.host.Name(), rq.path}
+	page, err := g.opts.Python.Links(rq.r, location, python.LinkRules{Change: rq.linkThroughGateway, Yank: rq.reasonToYank, Key: key})
 	if err != nil {
 		g.redirect(rq)
 		return

@@ -86,6 +86,7 @@ type Handler struct {
 	fetcher *origin.Fetcher
 	cache   *cache
 	lacking *origin.Cache[string, bool] // whether a mirror lacks a file that it lists, by URL
+	links   *origin.Cache[linksKey, changedPage]
 }
 
 // projects are the methods of [table.Host] that the handler uses.
@@ -111,6 +112,7 @@ func New(opts Options) *Handler {
 		fetcher: origin.NewFetcher(opts.Transport, maxPerHost),
 		cache:   newCache(opts.CacheBytes),
 		lacking: origin.NewCache(origin.CacheOptions[string, bool]{Limit: maxMirrored, Timeout: checkWait}),
+		links:   newLinksCache(),
 	}
 	h.metrics = newMetrics(opts.Registerer, h.cache)
 	return h
@@ -265,7 +267,7 @@ func (h *Handler) file(w http.ResponseWriter, r *http.Request, host projects, ru
 	}
 	// Files in the catalog take precedence over the origin's page and don't need it, so they
 	// are available while the origin's index is down.
-	target := newView(&page{}, rule.Package.Index, host.Name()).withdraw(rule.Package).target(name)
+	target := listedTarget(rule.Package, host.Name(), name)
 	var stale time.Duration
 	for _, maxAge := range []time.Duration{0, doubtAfter} {
 		if target != nil {

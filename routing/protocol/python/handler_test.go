@@ -449,6 +449,8 @@ func TestSmallPartsOfFilesAreTransferred(t *testing.T) {
 
 func yankNothing(string) string { return "" }
 
+func bracket(link string) string { return "[" + link + "]" }
+
 func TestChangeLinks(t *testing.T) {
 	const page = `<!doctype html><!-- a --><A HREF="rocket-1.0.whl#sha256=1" data-requires-python="&gt;=3.9">rocket &amp; co</A><a href=../x.whl>x</a><a name="b">b</a>`
 	want := `<!doctype html><!-- a --><a href="[https://origin.example/whl/cu118/rocket/rocket-1.0.whl#sha256=1]" data-requires-python="&gt;=3.9">rocket &amp; co</A><a href="[https://origin.example/whl/cu118/x.whl]">x</a><a name="b">b</a>`
@@ -465,7 +467,7 @@ func TestChangeLinks(t *testing.T) {
 		"origin": want, "file": "", "missing": "", "down": "",
 		"based": `<base href="https://based.example/b/"><link href=s><a href="%zz"><a href="[https://based.example/b/x.whl]"/>`,
 	} {
-		got, err := h.Links(httptest.NewRequest("GET", "/", nil), "https://"+host+".example/whl/cu118/rocket/", func(link string) string { return "[" + link + "]" }, yankNothing)
+		got, err := h.Links(httptest.NewRequest("GET", "/", nil), "https://"+host+".example/whl/cu118/rocket/", LinkRules{Change: bracket, Yank: yankNothing})
 		assert.Equal(t, want, string(got), "%s: page with changed links", host)
 		if want == "" {
 			assert.Error(t, err, host)
@@ -520,7 +522,7 @@ func TestFindLinksOfUVLacksYankedFiles(t *testing.T) {
 
 	reasons := map[string]string{"/bad.whl": "Broken"}
 	toGateway := func(link string) string { return strings.TrimPrefix(link, "https://files.example") }
-	page, err := h.Links(r, "https://files.example/", toGateway, func(link string) string { return reasons[link] })
+	page, err := h.Links(r, "https://files.example/", LinkRules{Change: toGateway, Yank: func(link string) string { return reasons[link] }})
 	require.NoError(t, err)
 	assert.Equal(t, `<a href="/good.whl"></a></a>`, string(page))
 }

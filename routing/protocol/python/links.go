@@ -1,6 +1,7 @@
 package python
 
 import (
+	"crypto/sha256"
 	"bytes"
 	"context"
 	"errors"
@@ -28,18 +29,70 @@ func isFindLinksOfUV(r *http.Request) bool {
 
 var errNoLinks = errors.New("the origin has no page with links")
 
-// Links fetches a page of links, and replaces each link with the result of the function "change", which receives the link's
-// absolute URL. If the page were redirected instead, relative links would bypass the gateway, because installers resolve them
-// against the final URL. If the function "yank" returns a reason for a changed link, the file is marked as yanked (PEP 592).
-func (h *Handler) Links(r *http.Request, at string, change, yank func(string) string) ([]byte, error) {
+// LinkRules say how the links of a page change.
+type LinkRules struct {
+	// Change returns the replacement for a link's absolute URL.
+	Change func(string) string
+
+	// Yank returns the reason why the file of a changed link is marked as yanked (PEP 592), or "".
+	Yank func(string) string
+
+	// Key is comparable, and differs from that of all rules that change a page in another way.
+	Key any
+}
+
+// maxChangedBytes limits the cached pages of links.
+const maxChangedBytes = 16 << 20
+
+type linksKey struct {
+	at    string
+	rules any
+	forUV bool
+}
+
+// changedPage is a page of links, with what identifies the origin's page that it was made from.
+type changedPage struct {
+	body []byte
+
+	validators origin.Validators
+	base       string // URL after redirects
+	sum        [sha256.Size]byte
+}
+
+func newLinksCache() *origin.Cache[linksKey, changedPage] {
+	return origin.NewCache(origin.CacheOptions[linksKey, changedPage]{
+		Limit: maxChangedBytes,
+		Size: func(k linksKey, p changedPage) int64 {
+			return int64(2<<10 + 2*len(k.at) + len(p.base) + cap(p.body))
+		},
+	})
+}
+
+// Links fetches a page of links, and changes them. If the page were redirected instead, relative links would bypass the gateway,
+// because installers resolve them against the final URL. The caller must not change the result.
+//
+// The origin is asked each time, so that a wheel can be installed right after its upload. Only the work of changing the same page
+// again is saved.
+func (h *Handler) Links(r *http.Request, at string, rules LinkRules) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), headTimeout)
 	defer cancel()
-	resp, err := h.request(ctx, http.MethodGet, at, origin.Via(r.Header), nil)
+
+	key := linksKey{at, rules.Key, isFindLinksOfUV(r)}
+	known, _ := h.links.Get(key)
+	resp, err := h.fetcher.Do(ctx, http.MethodGet, at, origin.Via(r.Header), known.validators.Header())
+	if err == nil && resp.StatusCode == http.StatusNotModified && resp.Request.URL.String() != known.base { // it is about another page
+		_ = resp.Body.Close()
+		resp, err = h.fetcher.Do(ctx, http.MethodGet, at, origin.Via(r.Header), origin.Validators{}.Header())
+	}
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+
+	switch {
+	case resp.StatusCode == http.StatusNotModified && known.body != nil:
+		return known.body, nil
+	case resp.StatusCode != http.StatusOK || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html"):
 		return nil, errNoLinks
 	}
 	data, err := h.fetcher.Read(resp)
@@ -47,10 +100,17 @@ func (h *Handler) Links(r *http.Request, at string, change, yank func(string) st
 		return nil, err
 	}
 
-	if isFindLinksOfUV(r) {
-		change = withoutYanked(change, yank)
+	page := changedPage{validators: origin.ValidatorsOf(resp), base: resp.Request.URL.String(), sum: sha256.Sum256(data)}
+	if page.sum == known.sum && page.base == known.base {
+		return known.body, nil
 	}
-	return changeLinks(data, *resp.Request.URL, change, yank), nil
+
+	if key.forUV {
+		rules.Change = withoutYanked(rules.Change, rules.Yank)
+	}
+	page.body = changeLinks(data, *resp.Request.URL, rules.Change, rules.Yank)
+	h.links.Put(key, page, h.opts.TTL)
+	return page.body, nil
 }
 
 // withoutYanked returns a function like "change" that removes the links of yanked files.

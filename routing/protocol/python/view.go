@@ -210,6 +210,19 @@ func (v *view) target(name string) *target {
 	return nil
 }
 
+// listedTarget is [view.target] for the files that the catalog lists. It converts only the entries that may be meant, because a
+// project can have thousands.
+func listedTarget(pkg *catalog.Package, host, name string) *target {
+	index := *pkg.Index
+	index.Files = nil
+	for i := range pkg.Index.Files {
+		if strings.HasPrefix(name, pkg.Index.Files[i].FileName) { // the name may have a suffix
+			index.Files = append(index.Files, pkg.Index.Files[i])
+		}
+	}
+	return newView(&page{}, &index, host).withdraw(pkg).target(name)
+}
+
 // mayBeSigned reports whether a file may have a signature. Indexes may omit whether one exists (PEP 503).
 func (f *file) mayBeSigned() bool { return f.GPGSig == nil || *f.GPGSig }
 
