@@ -103,8 +103,7 @@ func (x *export) passes(ctx context.Context) (passes []span, err error) {
 	return passes, err
 }
 
-// parquet writes the events in the order of the store, which is almost by time. Sorting would need
-// memory for all rows.
+// parquet writes the events in no particular order. Sorting would need memory for all rows.
 func (x *export) parquet(ctx context.Context) error {
 	columns, err := x.columns()
 	if err != nil {
@@ -113,7 +112,7 @@ func (x *export) parquet(ctx context.Context) error {
 	var s statement
 	s.Add("SELECT " + slicesx.Join(columns, ", ", func(c column) string { return cmp.Or(c.raw, c.expression) + " AS " + c.name }))
 	s.from(x.q)
-	return x.copyParquet(ctx, &s)
+	return x.copyParquet(ctx, &s, query.AnyOrder)
 }
 
 // columns returns the columns that the query names. The default is the hosted service's columns followed by ownColumns. CSV omits

@@ -53,12 +53,12 @@ func (x *export) table(ctx context.Context) error {
 		return fmt.Errorf("export: %w", err)
 	}
 	s.Add(` FROM (SELECT unnest(from_json(?, '[["VARCHAR"]]')) AS r)`, string(text))
-	return x.copyParquet(ctx, &s)
+	return x.copyParquet(ctx, &s, query.InOrder)
 }
 
 // copyParquet writes the rows of a statement as Parquet.
-func (x *export) copyParquet(ctx context.Context, s *statement) (err error) {
-	x.rows, err = query.CopyParquet(x.w, x.opts.Dir, s.Text, func(text string) (sql.Result, error) { return x.exec(ctx, text, s.Args) })
+func (x *export) copyParquet(ctx context.Context, s *statement, order query.Order) (err error) {
+	x.rows, err = query.CopyParquet(x.w, x.opts.Dir, s.Text, order, func(text string) (sql.Result, error) { return x.exec(ctx, text, s.Args) })
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}

@@ -281,12 +281,22 @@ func (e *pageEncoder) Row(values []any) error {
 
 func (e *pageEncoder) End() error { return nil }
 
+// Order says whether a file keeps the order of its rows.
+type Order bool
+
+// The orders. Keeping one takes three times as long, and holds many rows in memory.
+const (
+	InOrder  Order = true
+	AnyOrder Order = false
+)
+
 // CopyParquet writes the rows of a statement to w as Parquet. DuckDB writes them to a temporary file in dir first; the callback
 // must execute the COPY statement that it is given.
-func CopyParquet(w io.Writer, dir, statement string, run func(text string) (sql.Result, error)) (rows int64, err error) {
+func CopyParquet(w io.Writer, dir, statement string, order Order, run func(text string) (sql.Result, error)) (rows int64, err error) {
 	path := filepath.Join(dir, uuid.NewString()+".parquet")
 	defer func() { _ = os.Remove(path) }() // if this fails, the next start removes the file
-	res, err := run("COPY (" + statement + ") TO '" + strings.ReplaceAll(path, "'", "''") + "' (FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE 20480)")
+	options := fmt.Sprintf("FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE 20480, PRESERVE_ORDER %t", order)
+	res, err := run("COPY (" + statement + ") TO '" + strings.ReplaceAll(path, "'", "''") + "' (" + options + ")")
 	if err != nil {
 		return 0, err
 	}

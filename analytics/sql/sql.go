@@ -398,7 +398,7 @@ func (r *Runner) parquet(ctx context.Context, conn *sql.Conn, w io.Writer, state
 	if err != nil {
 		return err
 	}
-	result.Rows, err = CopyParquet(w, r.opts.Dir, rows, func(text string) (sql.Result, error) { return r.exec(ctx, conn, text) })
+	result.Rows, err = CopyParquet(w, r.opts.Dir, rows, InOrder, func(text string) (sql.Result, error) { return r.exec(ctx, conn, text) })
 	// A Parquet file has no way to say that it was truncated. A truncated file contains one row more than MaxRows.
 	result.Truncated = result.Rows > r.opts.MaxRows
 	return err
