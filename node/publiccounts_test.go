@@ -235,7 +235,7 @@ func (e entrances) summary(t *testing.T, _ string) (text string) {
 	for _, f := range weekFigures {
 		awaitText(t, fmt.Sprintf("%s (%s): %s", f.channel, f.of(), f.text()), func() string {
 			if !strings.Contains(text, "other services") { // the preview leaves out summaries that take long
-				text = e.text("/notifications?owner=acme")
+				text = e.text("/notifications?owner=acme&preview=1")
 			}
 			return text
 		})
@@ -280,7 +280,7 @@ func (e entrances) otherOrganization(t *testing.T) {
 		e.request(e.token, "POST", "/v1/sql", `{"query":"FROM public_counts","owner":"orbit"}`).text,
 		e.request(e.token, "POST", "/v1/sql", `{"query":"FROM public_counts"}`).text,
 		e.command(t, "stats", "orbit", "--by", "channel"),
-		e.text("/?owner=orbit"), e.text("/panel/channels?owner=orbit"), e.text("/download/channels?owner=orbit"), e.text("/notifications?owner=orbit"),
+		e.text("/?owner=orbit"), e.text("/panel/channels?owner=orbit"), e.text("/download/channels?owner=orbit"), e.text("/notifications?owner=orbit&preview=1"),
 	}
 	for p := range probe {
 		answers = append(answers,

@@ -45,7 +45,8 @@ type notificationsPage struct {
 	HiddenKind    notify.Kind // a default that applies if another subject is chosen in the form
 	Email         string      // address of the user's account; may be empty
 	Preview       []notificationPreview
-	NoStatistics  bool // the preview has no summaries
+	PreviewURL    string // of the page with the preview; empty: this is it
+	NoStatistics  bool   // the preview has no summaries
 	Rows          []subscriptionRow
 	Organizations []*catalog.Organization // to which a new notification may belong
 }
@@ -92,7 +93,24 @@ var notificationDone = map[string]string{
 }
 
 // previewBudget limits the time to count the downloads in the preview.
-const previewBudget = 2 * time.Second
+const previewBudget = 10 * time.Second
+
+func (s *handler) addPreview(ctx context.Context, sub *notify.Subscription, data *notificationsPage) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.opts.ReportsWait, previewBudget))
+	defer cancel()
+	preview, err := s.opts.Notify.Preview(ctx, sub)
+	if err != nil {
+		data.NoStatistics = true
+		s.Logger.Debug("cannot preview a notification", "err", err)
+	}
+	for _, m := range preview {
+		heading := kindNames[m.Kind]
+		if m.Summary == nil {
+			heading += " (example)"
+		}
+		data.Preview = append(data.Preview, notificationPreview{m, heading})
+	}
+}
 
 func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *catalog.User, no *page.Refused) error {
 	cat := s.Catalog()
@@ -139,19 +157,12 @@ func (s *handler) notifications(w http.ResponseWriter, r *http.Request, user *ca
 		data.AboutName = s.opts.Notify.About(sub)
 	}
 
-	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(s.opts.ReportsWait, previewBudget))
-	defer cancel()
-	preview, err := s.opts.Notify.Preview(ctx, sub)
-	if err != nil {
-		data.NoStatistics = true
-		s.Logger.Debug("cannot preview a notification", "err", err)
-	}
-	for _, m := range preview {
-		heading := kindNames[m.Kind]
-		if m.Summary == nil {
-			heading += " (example)"
-		}
-		data.Preview = append(data.Preview, notificationPreview{m, heading})
+	// The summaries of the preview take longer than all the rest, so the browser loads them afterwards.
+	if r.URL.Query().Has("preview") {
+		s.addPreview(r.Context(), sub, &data)
+	} else {
+		kind, id, _ := strings.Cut(data.About, ":")
+		data.PreviewURL = display.URL("/notifications", [][2]string{{kind, id}, {"preview", "1"}})
 	}
 
 	for _, c := range notify.Channels() {

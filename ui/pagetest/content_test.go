@@ -103,7 +103,7 @@ func TestPageContent(t *testing.T) {
 		{"users", op, "/users", with(staffed, func(o *fake.World) { o.Store.RequireCode("kim") }), ""},
 		{"account", op, "/account", func(o *fake.World) { o.SignIn(op) }, ""},
 		{"tokens of a package", organizer, "/packages/tokens?package=p-site", nil, ""},
-		{"notifications", member, "/notifications?package=p-server", nil, ""},
+		{"notifications", member, "/notifications?package=p-server&preview=1", nil, ""},
 
 		{"cluster", op, "/cluster", troubled, ""},
 		{"node", op, "/cluster/gw-sin-1", nil, ""},

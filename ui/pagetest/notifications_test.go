@@ -94,3 +94,9 @@ func TestNotificationsAreRefused(t *testing.T) {
 	s.opts.Store.Fail = nil
 	s.submit("/notifications/remove", id, http.StatusSeeOther).want("Removed.").lacks("chat.example.org")
 }
+
+func TestThePreviewOfNotificationsComesAfterTheForm(t *testing.T) {
+	s := open(t, nil).as(fake.Member)
+	form := s.see("/notifications?segment=g-1").within("#preview").lacks("Weekly summary")
+	s.see(attr(form.root, "hx-get")).within("#preview").want("DACH without CI", "Weekly summary")
+}

@@ -127,6 +127,7 @@ var visits = []struct {
 	{path: "/networks/correct", user: fake.Operator, status: always(http.StatusNotFound)},
 	{path: "/notifications", user: fake.Operator},
 	{path: "/notifications?package=p-server", user: fake.Member},
+	{path: "/notifications?package=p-server&preview=1", user: fake.Member},
 	{path: "/notifications?" + url.Values{"owner": {nasty[0]}}.Encode(), user: fake.Operator},
 	{path: "/notifications/unsubscribe?secret=nothing"},
 	{path: "/segments", user: fake.Operator},
