@@ -17,6 +17,7 @@ import (
 // RecordedNetworks finds the networks of stored events. Their companies come from a database, so the catalog doesn't know them.
 type RecordedNetworks interface {
 	Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error)
+	Totals(ctx context.Context, q report.Query) (report.Totals, error)
 }
 
 // maxCompanyNetworks limits the search for the networks of one company.
@@ -25,7 +26,7 @@ const maxCompanyNetworks = 1000
 // FollowRenames returns the operations that make segments and links follow the companies that ops rename. They belong in the
 // same command as ops.
 //
-// A company is renamed once it has no network left, and a new name has only networks that were the company's. A merge with another
+// A company is renamed once it has no network left, and they have got a name that nothing had before. A merge with another
 // company is no rename, because a link would then show that company's downloads.
 func FollowRenames(ctx context.Context, recorded RecordedNetworks, before *catalog.View, ops []catalog.Op) ([]catalog.Op, error) {
 	if !slices.ContainsFunc(ops, changesNetwork) {
@@ -37,7 +38,7 @@ func FollowRenames(ctx context.Context, recorded RecordedNetworks, before *catal
 		return nil, nil
 	}
 
-	r := renames{recorded: recorded, before: before, after: after, changed: changedEntries(before, after, ops), found: map[string][]report.Network{}}
+	r := renames{recorded: recorded, before: before, after: after, changed: changedEntries(before, after, ops), found: map[string][]report.Network{}, isNew: map[string]bool{}}
 	var updates []catalog.Op
 	for _, s := range saved {
 		var moved []catalog.MovedNetwork
@@ -95,6 +96,7 @@ type renames struct {
 	before, after *catalog.View
 	changed       map[string]*catalog.Network // an old or a new entry, by [networkKey]
 	found         map[string][]report.Network // results of recordedNetworks
+	isNew         map[string]bool             // results of isNewName
 }
 
 func changedEntries(before, after *catalog.View, ops []catalog.Op) map[string]*catalog.Network {
@@ -139,66 +141,76 @@ func (l Relabeling) companyWith(entry *catalog.Network) string {
 func sameCompany(a, b string) bool { return a != "" && b != "" && company.Key(a) == company.Key(b) }
 
 // follow returns the moved networks of a company in one of an owner's queries, given those before the command.
-func (r *renames) follow(ctx context.Context, owner, name string, moved []catalog.MovedNetwork) ([]catalog.MovedNetwork, error) {
-	names, renamed := []string{name}, map[string]bool{}
-	for _, m := range moved {
-		names = append(names, m.To)
-		renamed[company.Key(m.To)] = renamed[company.Key(m.To)] || m.Renamed
-	}
-
+func (r *renames) follow(ctx context.Context, owner, name string, earlier []catalog.MovedNetwork) ([]catalog.MovedNetwork, error) {
 	// Only the owner's own events say which networks are the company's. Otherwise, an import could change another owner's links.
-	known, err := r.recordedNetworks(ctx, owner, names...)
+	known, err := r.recordedNetworks(ctx, owner, append(slicesx.Map(earlier, func(m catalog.MovedNetwork) string { return m.To }), name))
 	if err != nil {
 		return nil, err
 	}
 
-	hasMoved := false
+	moved := slices.Clone(earlier)
 	for _, network := range slices.Sorted(maps.Keys(r.changed)) {
 		entry := r.changed[network]
 		change := Relabeling{ASN: entry.Number, Owner: slicesx.Find(known, func(n report.Network) bool { return n.ASN == entry.Number }).Owner}
 		from, to := change.companyWith(entryIn(r.before, entry)), change.companyWith(entryIn(r.after, entry))
 
-		isNetwork := func(m catalog.MovedNetwork) bool { return m.Network == network }
-		if sameCompany(from, to) || !sameCompany(from, name) && !slices.ContainsFunc(moved, isNetwork) {
+		isFollowed := slices.ContainsFunc(moved, func(m catalog.MovedNetwork) bool { return m.Network == network })
+		if sameCompany(from, to) || !sameCompany(from, name) && !isFollowed {
 			continue
 		}
-		moved, hasMoved = slices.DeleteFunc(moved, isNetwork), true
-		if to != "" && !sameCompany(to, name) {
-			moved = append(moved, catalog.MovedNetwork{Network: network, From: name, To: to, Renamed: renamed[company.Key(to)]})
+
+		// A name that the company had stays, because imports and expired days keep it. An undo removes it.
+		isBack := sameCompany(to, name)
+		moved = slices.DeleteFunc(moved, func(m catalog.MovedNetwork) bool {
+			return m.Network == network && (!m.Renamed || isBack || sameCompany(m.To, to))
+		})
+		if to == "" || isBack {
+			continue
+		}
+
+		m := catalog.MovedNetwork{Network: network, From: name, To: to}
+		if i := slices.IndexFunc(earlier, func(m catalog.MovedNetwork) bool { return sameCompany(m.To, to) }); i >= 0 {
+			m.IsNew, m.Renamed = earlier[i].IsNew, earlier[i].Renamed
+		} else if m.IsNew, err = r.isNewName(ctx, to); err != nil {
+			return nil, err
+		}
+		moved = append(moved, m)
+	}
+
+	if !r.hasNetworks(name, known) {
+		for i := range moved {
+			moved[i].Renamed = moved[i].IsNew
 		}
 	}
-
-	if !hasMoved || len(r.networksOf(name, known)) > 0 {
-		return moved, nil
-	}
-	return moved, r.markNewNames(ctx, moved)
+	return moved, nil
 }
 
-// markNewNames sets Renamed for the companies that have no other networks than the moved ones, in the events of any owner.
-func (r *renames) markNewNames(ctx context.Context, moved []catalog.MovedNetwork) error {
-	isOthers := func(network string) bool {
-		return !slices.ContainsFunc(moved, func(m catalog.MovedNetwork) bool { return m.Network == network })
+// isNewName reports whether no entry, and no owner's statistics, had a company before the command.
+func (r *renames) isNewName(ctx context.Context, name string) (bool, error) {
+	if isNew, ok := r.isNew[name]; ok {
+		return isNew, nil
 	}
 
-	for i, m := range moved {
-		known, err := r.recordedNetworks(ctx, "", m.To)
-		if err != nil {
-			return err
-		}
-		moved[i].Renamed = m.Renamed || !slices.ContainsFunc(r.networksOf(m.To, known), isOthers)
+	counted, err := r.recorded.Totals(ctx, ofCompanies("", []string{name}))
+	if err != nil && !errors.Is(err, report.ErrDisabled) {
+		return false, err
 	}
-	return nil
+	r.isNew[name] = counted.Downloads+counted.Views+counted.Events == 0 && !hasEntry(r.before, name)
+	return r.isNew[name], nil
 }
 
-// recordedNetworks returns the networks of the events that an owner has stored with one of some companies. The empty owner is all.
-func (r *renames) recordedNetworks(ctx context.Context, owner string, companies ...string) ([]report.Network, error) {
+// ofCompanies returns the query for all of an owner's events with one of some companies. The empty owner is all.
+func ofCompanies(owner string, companies []string) report.Query {
+	return report.Query{Owner: owner, Bots: true, Filters: []report.Filter{{Dimension: report.ByCompany, Values: companies}}}
+}
+
+func (r *renames) recordedNetworks(ctx context.Context, owner string, companies []string) ([]report.Network, error) {
 	key := fmt.Sprintf("%q %q", owner, companies)
 	if list, ok := r.found[key]; ok {
 		return list, nil
 	}
 
-	q := report.Query{Owner: owner, Bots: true, Filters: []report.Filter{{Dimension: report.ByCompany, Values: companies}}}
-	list, err := r.recorded.Networks(ctx, q, maxCompanyNetworks)
+	list, err := r.recorded.Networks(ctx, ofCompanies(owner, companies), maxCompanyNetworks)
 	if err != nil && !errors.Is(err, report.ErrDisabled) {
 		return nil, err
 	}
@@ -206,19 +218,19 @@ func (r *renames) recordedNetworks(ctx context.Context, owner string, companies 
 	return list, nil
 }
 
-// networksOf returns the [networkKey] of each entry and each known network that belongs to a company after the command.
-func (r *renames) networksOf(name string, known []report.Network) (list []string) {
-	for entry := range r.after.Networks() {
-		if sameCompany(entry.Company, name) {
-			list = append(list, networkKey(entry))
-		}
-	}
+// hasNetworks reports whether an entry or a known network belongs to a company after the command.
+func (r *renames) hasNetworks(name string, known []report.Network) bool {
+	return hasEntry(r.after, name) || slices.ContainsFunc(known, func(n report.Network) bool {
+		entry := entryIn(r.after, &catalog.Network{Number: n.ASN})
+		return sameCompany(Relabeling{ASN: n.ASN, Owner: n.Owner}.companyWith(entry), name)
+	})
+}
 
-	for _, n := range known {
-		wanted := &catalog.Network{Number: n.ASN}
-		if sameCompany(Relabeling{ASN: n.ASN, Owner: n.Owner}.companyWith(entryIn(r.after, wanted)), name) {
-			list = append(list, networkKey(wanted))
+func hasEntry(view *catalog.View, name string) bool {
+	for entry := range view.Networks() {
+		if sameCompany(entry.Company, name) {
+			return true
 		}
 	}
-	return list
+	return false
 }

@@ -33,6 +33,14 @@ func (r recordedOwners) Networks(_ context.Context, q report.Query, _ int) (list
 	return list, r.err
 }
 
+// Totals counts a download for a company that the database names.
+func (r recordedOwners) Totals(_ context.Context, q report.Query) (report.Totals, error) {
+	if slices.Contains([]string{"Orbit", "Globex", "Hooli"}, q.Filters[0].Values[0]) {
+		return report.Totals{Downloads: 1}, r.err
+	}
+	return report.Totals{}, r.err
+}
+
 const (
 	orbit1 uint32 = 64500 + iota
 	orbit2
@@ -89,14 +97,14 @@ func TestSavedFiltersFollowRenamedCompanies(t *testing.T) {
 		"a range stays":          {commands{namingRange("Orbit"), naming("Nova", orbit1, orbit2)}, []string{"Orbit"}, []string{"Nova"}},
 		"a renamed range":        {commands{namingRange("Lab"), namingRange("Nova")}, []string{"Lab", "Nova"}, nil},
 		"a range is added later": {commands{naming("Nova", orbit1, orbit2), namingRange("Nova")}, []string{"Orbit", "Nova"}, nil},
-		"a second rename":        {commands{naming("Nova", orbit1, orbit2), naming("Vega", orbit2), naming("Vega", orbit1)}, []string{"Orbit", "Vega"}, nil},
+		"a second rename":        {commands{naming("Nova", orbit1, orbit2), naming("Vega", orbit2), naming("Vega", orbit1)}, []string{"Orbit", "Nova", "Vega"}, nil},
+		"with others' network":   {commands{naming("Nova", orbit1, orbit2, 64600)}, []string{"Orbit", "Nova"}, nil},
 		"a part leaves later":    {commands{naming("Nova", orbit1, orbit2), naming("Globex", orbit1)}, []string{"Orbit", "Nova"}, []string{"Globex"}},
 		"an undone rename":       {commands{naming("Nova", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Orbit"}, nil},
 		"a merge":                {commands{naming("Globex", orbit1, orbit2)}, []string{"Orbit"}, []string{"Globex"}},
 		"with others' customer":  {commands{naming("Hooli", orbit1, orbit2)}, []string{"Orbit"}, []string{"Hooli"}},
 		"a corrected merge":      {commands{naming("Globex", orbit1, orbit2), naming("Nova", orbit1, orbit2)}, []string{"Orbit", "Nova"}, nil},
 		"an undone merge":        {commands{naming("Globex", orbit1, orbit2), undoing(orbit1), undoing(orbit2)}, []string{"Orbit"}, nil},
-		"saved before the undo":  {commands{naming("Nova", globex), undoing(globex)}, []string{"Nova", "Globex"}, nil},
 		"a department is undone": {commands{naming("Lab", orbit1), undoing(orbit1)}, []string{"Lab"}, []string{"Orbit"}},
 		"the other one's undo":   {commands{naming("Globex", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Globex"}, []string{"Orbit"}},
 	} {

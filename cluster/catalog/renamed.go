@@ -5,9 +5,12 @@ package catalog
 type MovedNetwork struct {
 	Network string `json:"network"` // the [Network.Name] of an autonomous system, or the ID of the entry for an address range
 	From    string `json:"from"`    // the company in the query
-	To      string `json:"to"`      // the network's current company
+	To      string `json:"to"`      // the company that the network was given to
 
-	// Renamed is set if From had no network left, and To had none but those of From. Filters by From then match To as well.
+	// IsNew is set if nothing had the name To before From's networks got it.
+	IsNew bool `json:"is_new,omitempty"`
+
+	// Renamed is set if To is new, and From had no network left. Filters by From then match To as well.
 	Renamed bool `json:"renamed,omitempty"`
 }
 
