@@ -84,6 +84,8 @@ func TestEveryListHasAFileWithItsFigures(t *testing.T) {
 	assert.Subset(t, c.file(t, activity)[0], report.EventColumns()[1:])
 	c.browser.ask(c.testNode, "GET", "/download/"+activity+"&format=parquet", nil).expect(t, http.StatusOK, "PAR1")
 
+	assert.Equal(t, []string{"day", "variable_day", "downloads"}, c.file(t, "over/variable:day?owner=acme")[0], "a variable with a column's name")
+
 	hasList := regexp.MustCompile(`<table|class="bars"|template "bars"`)
 	names, err := fs.Glob(figures.Templates, "templates/*")
 	require.NoError(t, err)

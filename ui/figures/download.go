@@ -114,6 +114,16 @@ func (s *handler) mountDownloads(mux *http.ServeMux) {
 	mux.Handle("GET /download", s.SignedIn(s.downloadChosen))
 }
 
+// renameVariable gives the column of a variable a prefix, if another column has its name.
+func (t *table) renameVariable() {
+	i := slices.IndexFunc(t.columns, func(c exports.TableColumn) bool { return c.Type == "VARCHAR" })
+	for j, other := range t.columns {
+		if i >= 0 && j != i && other.Name == t.columns[i].Name {
+			t.columns[i].Name = "variable_" + other.Name
+		}
+	}
+}
+
 // addNames adds a column of names for each column of codes: country_name for country.
 func (t *table) addNames() {
 	names := slicesx.Map(t.columns, func(c exports.TableColumn) string { return c.Name })
@@ -199,6 +209,7 @@ func eventField(column, text string, zone *time.Location) sheet.Field {
 
 // sendTable sends a table. In CSV, which is for spreadsheets, times are in the zone.
 func (s *handler) sendTable(w http.ResponseWriter, r *http.Request, t *table, zone *time.Location) error {
+	t.renameVariable()
 	t.addNames()
 	if r.URL.Query().Get("format") == "parquet" {
 		return s.SendFile(w, r, t.name+".parquet", func(w io.Writer) error {

@@ -121,8 +121,9 @@ func (s *handler) overview(w http.ResponseWriter, r *http.Request, user *catalog
 			s.loadPage(ctx, st, jobs...)
 			break
 		}
-		data.MoreLists = data.Only.Href
-		s.loadOverview(ctx, st.inside(only).counting(only), &data, jobs)
+		data.MoreLists, st = data.Only.Href, st.inside(only).counting(only)
+		s.loadOverview(ctx, st, &data, jobs)
+		data.Bar.Files = data.files(st)
 	case l.AllLists:
 		data.figures = s.figures(ctx, st, append(jobs, func(ctx context.Context) { data.Installed = s.installationsOnPage(ctx, whole) })...)
 		data.Bare, data.Bar.Files = false, data.files(st)
