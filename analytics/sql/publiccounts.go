@@ -5,13 +5,11 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
-	"slices"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // PublicCounts returns the node's catalog, and the counters of its packages.
@@ -36,10 +34,20 @@ var publicCounts = View{
 	},
 }
 
-// fillPublicCounts creates [publicCounts] as a temporary table with the rows of a scope. The end of the transaction removes it.
+// createPublicCounts makes [publicCounts] from a table with one row for each package and source. DuckDB expands its lists much
+// faster than Go can append a row for each day.
+const createPublicCounts = `
+CREATE TEMP TABLE public_histories (
+	owner VARCHAR, package_id VARCHAR, package VARCHAR, source VARCHAR, service VARCHAR,
+	days INTEGER[], downloads BIGINT[], estimated BOOLEAN[]);
+CREATE TEMP VIEW public_counts AS
+	SELECT DATE '1970-01-01' + unnest(days) AS day, owner, package_id, package, source, service,
+		unnest(downloads) AS downloads, unnest(estimated) AS estimated
+	FROM public_histories`
+
+// fillPublicCounts creates [publicCounts] with the rows of a scope. The end of the transaction removes it.
 func (r *Runner) fillPublicCounts(ctx context.Context, conn *sql.Conn, scope Scope) error {
-	columns := slicesx.Join(publicCounts.Columns, ", ", func(c Column) string { return `"` + c.Name + `" ` + c.Type })
-	if _, err := conn.ExecContext(ctx, "CREATE TEMP TABLE "+publicCounts.Name+" ("+columns+")"); err != nil {
+	if _, err := conn.ExecContext(ctx, createPublicCounts); err != nil {
 		return fmt.Errorf("create %s: %w", publicCounts.Name, err)
 	}
 	if r.opts.PublicCounts == nil {
@@ -51,23 +59,32 @@ func (r *Runner) fillPublicCounts(ctx context.Context, conn *sql.Conn, scope Sco
 		return err
 	}
 
+	var histories []history
 	for p := range scope.packagesIn(view) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		for _, c := range counters.Shown(p) {
-			if err := appendDays(conn, p, c); err != nil {
-				return err
-			}
+			histories = append(histories, history{p, c})
 		}
 	}
-	return nil
+	return store.AppendTemporary(conn, "public_histories", len(histories), func(i int, buf []driver.Value) []driver.Value {
+		return histories[i].appendTo(buf)
+	})
 }
 
-func appendDays(conn *sql.Conn, p *catalog.Package, c publiccounts.Counter) error {
-	source, days := c.ID(), slices.Collect(c.DaysIn(report.Span{}))
-	return store.AppendTemporary(conn, publicCounts.Name, len(days), func(i int, buf []driver.Value) []driver.Value {
-		d := days[i]
-		return append(buf, d.Date, p.Owner, p.ID, p.Name, source, c.Name, d.Downloads, d.Estimated)
-	})
+// history is a row of public_histories.
+type history struct {
+	pkg *catalog.Package
+	publiccounts.Counter
+}
+
+func (h history) appendTo(row []driver.Value) []driver.Value {
+	const secondsPerDay = 24 * 60 * 60
+
+	var days, downloads, estimated []any
+	for d := range h.DaysIn(report.Span{}) {
+		days, downloads, estimated = append(days, d.Date.Unix()/secondsPerDay), append(downloads, d.Downloads), append(estimated, d.Estimated)
+	}
+	return append(row, h.pkg.Owner, h.pkg.ID, h.pkg.Name, h.ID(), h.Name, days, downloads, estimated)
 }

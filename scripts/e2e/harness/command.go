@@ -79,6 +79,17 @@ func Long(t *testing.T, reason string) {
 	}
 }
 
+// NeedsOneDay is for tests that expect their downloads under "today". Shortly before midnight (UTC), it waits for the new day.
+func NeedsOneDay(t *testing.T) {
+	t.Helper()
+	const day, longestTest = 24 * time.Hour, 10 * time.Minute
+
+	if left := time.Until(time.Now().Truncate(day).Add(day)); left < longestTest {
+		t.Logf("waiting %v for the next day", left.Round(time.Second))
+		time.Sleep(left)
+	}
+}
+
 // LookPath returns the path of a program in the project's .tools directory, in PATH, or in
 // /usr/sbin, which only root has in PATH.
 func LookPath(name string) (string, error) {
