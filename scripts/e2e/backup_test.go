@@ -20,7 +20,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 	"github.com/tallygate/tallygate/scripts/sample"
 )
@@ -206,7 +205,7 @@ func startS3(t *testing.T) (address, credentials string) {
 
 func TestAYearComesBackFromEachKindOfBackup(t *testing.T) {
 	t.Parallel()
-	testwait.OneDay(t)
+	harness.NeedsOneDay(t)
 	passphrase, today := writeTemp(t, "passphrase", "correct horse battery\n"), time.Now().UTC()
 	original := startYearNode(t)
 	want := answers(t, original, today)

@@ -17,7 +17,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -95,7 +94,7 @@ func (c *census) users() []censusUser {
 func TestCensusOfEveryChannel(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "curl", "apt-get", "dpkg-deb", "rpmbuild", "node")
-	testwait.OneDay(t)
+	harness.NeedsOneDay(t)
 	c := startCensus(t)
 
 	users := c.users()

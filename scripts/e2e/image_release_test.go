@@ -14,14 +14,13 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
 // No client pulls the tag 2.1.0, but four of six machines get that release by another tag or by its digest.
 func TestPullsOfLatestCountForTheirRelease(t *testing.T) {
 	t.Parallel()
-	testwait.OneDay(t)
+	harness.NeedsOneDay(t)
 	n, registry, _ := startNodeWithImage(t)
 	push := func(tags ...string) (digest string) {
 		index := harness.NewIndex(t, harness.OCIFormat)

@@ -274,7 +274,7 @@ func (f fleetPages) checkNumbers() {
 	for per, runs := range map[string][]run{"event": f.runs, "installation": lastRuns(f.runs)} {
 		sum, median, p95 := nodesOf(runs)
 		f.expect("/panel/values/variable:nodes?per="+per+"&"+f.query, fmt.Sprintf("Sum %.0f Median %.6g 95th percentile %.6g ", sum, median, p95))
-		f.expect("/download/numbers/variable:nodes?format=csv&per="+per+"&"+f.query, fmt.Sprintf("count,%d,, sum,%.0f,,", len(runs), sum))
+		f.expect("/download/numbers/variable:nodes?format=csv&per="+per+"&"+f.query, fmt.Sprintf("count,%d,,,, sum,%.0f,,,,", len(runs), sum))
 	}
 }
 

@@ -24,7 +24,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
@@ -158,7 +157,7 @@ users >"$HOME/downloads" 2>&1 & users=$!
 func TestDocumentedCommandsWork(t *testing.T) {
 	harness.NeedsSandbox(t)
 	harness.Needs(t, "bash", "curl", "dig", "podman", "pip", "apt", "dpkg-deb")
-	testwait.OneDay(t)
+	harness.NeedsOneDay(t)
 	network := harness.NewNetwork(t, map[string]string{
 		"get.acme.org":    "127.0.0.1",
 		"eu1.example.org": "10.77.0.2", "eu2.example.org": "10.77.0.3", "us1.example.org": "10.77.0.4", "ap1.example.org": "10.77.0.5",

@@ -15,7 +15,6 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
 
-	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -36,7 +35,7 @@ type walk struct {
 
 func TestPagesLeadFromAnEmptyNodeToARestoredBackup(t *testing.T) {
 	harness.Needs(t, "pebble", "curl", "chroot", "skopeo", "apt", "dnf", "zypper", "rpmbuild")
-	testwait.OneDay(t)
+	harness.NeedsOneDay(t)
 	network, authority := harness.NewNetwork(t, internet), harness.NewAuthority(t)
 	w := &walk{zone: startDNS(t, network, t.TempDir())}
 	trusted := startIssuer(t, network, authority).roots

@@ -12,7 +12,6 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
 
-	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/scripts/browser"
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
@@ -20,7 +19,7 @@ import (
 func TestTheOwnerHearsOfEachFailureAndRestoresALostServer(t *testing.T) {
 	harness.Long(t, "lets three months pass")
 	harness.Needs(t, "pebble", "versitygw", "chroot")
-	testwait.OneDay(t)
+	harness.NeedsOneDay(t)
 	network, authority := harness.NewNetwork(t, internet), harness.NewAuthorityFor(t, 365*day)
 
 	g := &gateway{t: t, walk: &walk{zone: startDNS(t, network, t.TempDir()), tab: openTab(t)}}
