@@ -327,6 +327,7 @@ fuzz: setup-build ## Every fuzz target for FUZZTIME each (60s)
 BENCH_NEEDS                  := setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter
 BENCH_NEEDS_https            := setup-bench $(TOOLS)/caddy
 BENCH_NEEDS_peers            := setup-bench $(TOOLS)/caddy
+BENCH_NEEDS_features         := setup-bench $(TOOLS)/caddy
 BENCH_NEEDS_everyday         := setup-load
 BENCH_NEEDS_size             := setup-load
 BENCH_NEEDS_backup           := setup-load
@@ -343,9 +344,9 @@ BENCH_NEEDS_growth           := setup-build
 BENCH_PARTS := $(or $(subst $(comma), ,$(PART)),usual)
 
 .PHONY: bench
-bench: build $(foreach part,$(BENCH_PARTS),$(or $(BENCH_NEEDS_$(part)),$(BENCH_NEEDS))) ## Compare with a bare Go server, Caddy, nginx and others, and with BASELINE=BINARY. PART=https,everyday runs some parts; size, growth, backup, small, logs, logs-full, logs-goatcounter, corrections, restore, telemetry and companies run only on request. ROUNDS, TURN, EVENTS and PAIRS set the effort
+bench: build $(foreach part,$(BENCH_PARTS),$(or $(BENCH_NEEDS_$(part)),$(BENCH_NEEDS))) ## Compare with a bare Go server, Caddy, nginx and others, and with BASELINE=BINARY. PART=https,everyday runs some parts; size, growth, backup, small, logs, logs-full, logs-goatcounter, corrections, restore, telemetry, companies and features run only on request. ROUNDS, TURN, EVENTS, PAIRS, JOB and SCALES set the effort
 	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)" -baseline "$(BASELINE)" \
-		-rounds $(or $(ROUNDS),0) -duration $(or $(TURN),0) -events $(or $(EVENTS),0) -pairs $(or $(PAIRS),0)
+		-rounds $(or $(ROUNDS),0) -duration $(or $(TURN),0) -events $(or $(EVENTS),0) -pairs $(or $(PAIRS),0) -scales "$(SCALES)"
 
 .PHONY: guard
 guard: $(TOOLS)/benchstat ## What the hot paths allocate and events take on disk, compared with BASE (main); fails where it grew by more than 5%

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -143,6 +144,22 @@ func networkRecord(n int) mmdbtype.Map {
 
 // writeAccessLog writes downloads in the combined format, spread evenly over a period.
 func writeAccessLog(path string, lines int, over period) error {
+	return writeVisits(path, lines, over, func(w io.Writer, v visit, at time.Time) {
+		fmt.Fprintf(w, "%s - - [%s] \"GET %s HTTP/1.1\" 200 4378624 \"-\" \"%s\"\n",
+			clientAddress(loggedOctet, v.client), at.Format("02/Jan/2006:15:04:05 -0700"), v.path, v.agent)
+	})
+}
+
+// writeAccountEvents is like writeAccessLog, but writes JSON lines. Each has the variable "account", which differs between clients.
+func writeAccountEvents(path string, lines int, over period) error {
+	return writeVisits(path, lines, over, func(w io.Writer, v visit, at time.Time) {
+		version, file, _ := strings.Cut(strings.TrimPrefix(v.path, downloadPrefix), "/")
+		fmt.Fprintf(w, `{"$time":%q,"$remote_address":%q,"$user_agent":%q,"$version":%q,"file":%q,"account":"customer-%d"}`+"\n",
+			at.Format(time.RFC3339), clientAddress(loggedOctet, v.client), v.agent, version, file, v.client)
+	})
+}
+
+func writeVisits(path string, lines int, over period, writeLine func(io.Writer, visit, time.Time)) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
@@ -154,9 +171,7 @@ func writeAccessLog(path string, lines int, over period) error {
 
 	w := bufio.NewWriter(f)
 	for i := range lines {
-		v, at := visitors.next(), start.Add(step*time.Duration(i))
-		fmt.Fprintf(w, "%s - - [%s] \"GET %s HTTP/1.1\" 200 4378624 \"-\" \"%s\"\n",
-			clientAddress(loggedOctet, v.client), at.Format("02/Jan/2006:15:04:05 -0700"), v.path, v.agent)
+		writeLine(w, visitors.next(), start.Add(step*time.Duration(i)))
 	}
 	return errors.Join(w.Flush(), f.Close())
 }

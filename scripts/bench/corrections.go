@@ -12,7 +12,7 @@ func (b *bench) corrections() error {
 
 	var contenders []contender
 	for _, build := range b.builds() {
-		template, err := b.prepare(history{build.binary, events, lastYear})
+		template, err := b.prepare(history{binary: build.binary, lines: events, over: lastYear})
 		if err != nil {
 			return err
 		}

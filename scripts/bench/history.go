@@ -33,6 +33,8 @@ type history struct {
 	binary string
 	lines  int
 	over   period
+
+	hasAccounts bool // the lines are those of writeAccountEvents, instead of an access log
 }
 
 // prepare returns a stopped node with a history, whose totals are computed and whose old months are in files. Several benchmarks
@@ -105,7 +107,12 @@ func (b *bench) fill(m *meter, h history) error {
 	start := time.Now()
 	log := filepath.Join(b.dir, "history.log")
 	defer os.RemoveAll(log)
-	if err := writeAccessLog(log, h.lines, h.over); err != nil {
+
+	write := writeAccessLog
+	if h.hasAccounts {
+		write = writeAccountEvents
+	}
+	if err := write(log, h.lines, h.over); err != nil {
 		return err
 	}
 	if err := runCommand(m.importCommand(log)); err != nil {

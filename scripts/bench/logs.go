@@ -49,7 +49,7 @@ func (b *bench) logsIntoFullStore() error {
 		return err
 	}
 
-	earlier := history{b.binary, 10 * lines, period{days: 10 * lastMonth.days, daysAgo: lastMonth.days}}
+	earlier := history{binary: b.binary, lines: 10 * lines, over: period{days: 10 * lastMonth.days, daysAgo: lastMonth.days}}
 	full, err := b.prepare(earlier)
 	if err != nil {
 		return err

@@ -28,7 +28,8 @@ func main() {
 	caddy := flag.String("caddy", "", "binary of Caddy to compare with")
 	goatcounter := flag.String("goatcounter", "", "binary of GoatCounter to compare with")
 	only := flag.String("only", "", "run only these parts, separated by commas; an unknown name lists all")
-	job := flag.String("job", "", "of the part growth, run only the jobs whose unit starts with this, such as packages or routes")
+	job := flag.String("job", "", "of the part growth, run only the jobs whose unit starts with this, such as packages or routes; of the part features, the rows whose key starts with one of these, separated by commas")
+	scales := flag.String("scales", "", "of the part features, the multiples of each row's size, separated by commas (default 1,10)")
 	profiles := flag.String("profiles", "", "write profiles and flame graphs to this directory, instead of measuring")
 	bare := flag.String("bare", "", "serve the bare handler on this address (this flag and those below are used by bench itself)")
 	certificates := flag.String("certificates", "", "directory with a certificate and key, to serve HTTPS with -bare")
@@ -75,6 +76,7 @@ func main() {
 		caddy:       *caddy,
 		goatcounter: *goatcounter,
 		job:         *job,
+		scales:      cmp.Or(*scales, "1,10"),
 		rounds:      cmp.Or(*rounds, 3),
 		duration:    cmp.Or(*duration, 5*time.Second),
 		// Four servers under four workloads take 20 to 30 minutes.
@@ -104,7 +106,8 @@ type bench struct {
 	baseline           string // second Tallygate binary; may be empty
 	size               int    // events or lines; 0: the default of each part
 	caddy, goatcounter string
-	job                string // for the part "growth": run only the jobs whose unit has this prefix
+	job                string // selects jobs of the parts "growth" and "features"
+	scales             string // of the part "features"
 	rounds             int
 	duration           time.Duration
 	httpsOptions       httpsOptions
@@ -160,6 +163,7 @@ func (b *bench) choose(only string) ([]part, error) {
 		{"restore", b.archiveRestores},
 		{"telemetry", b.telemetry},
 		{"companies", b.companies},
+		{"features", b.features},
 	})
 	var names []string
 	for _, p := range all {

@@ -28,7 +28,8 @@ type process struct {
 	cmd     *exec.Cmd
 	dir     string // data directory of a node
 	binary  string
-	cgroup  *cgroup // of the node and its commands; may be nil
+	cgroup  *cgroup  // of the node and its commands; may be nil
+	env     []string // of a node, in addition to the bench's
 	Gateway string
 	Admin   string
 }
@@ -112,8 +113,11 @@ func (p *process) apply(text string) error {
 func (p *process) start(cores int, extra ...string) error {
 	args := append([]string{
 		"run", "--data-dir", p.dir, "--gateway-listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0",
-		"--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0", "--log-level", "warn", "--no-public-counts", "--no-check-files",
+		"--cluster-listen", "127.0.0.1:0", "--nats-listen", "127.0.0.1:0", "--log-level", "warn", "--no-check-files",
 	}, extra...)
+	if !slices.Contains(extra, "--public-counts") {
+		args = append(args, "--no-public-counts")
+	}
 	if !slices.Contains(extra, "--gossip-listen") {
 		args = append(args, "--gossip-listen", "127.0.0.1:0")
 	}
@@ -121,6 +125,7 @@ func (p *process) start(cores int, extra ...string) error {
 	if cores == 1 {
 		p.cmd = pinned(0, p.cmd.Path, p.cmd.Args[1:]...)
 	}
+	p.cmd.Env = append(p.cmd.Environ(), p.env...)
 	p.cmd.Stderr = os.Stderr
 	if err := p.cmd.Start(); err != nil {
 		return err

@@ -19,7 +19,7 @@ func (b *bench) archiveRestores() error {
 
 	var contenders []contender
 	for _, build := range b.builds() {
-		year := history{build.binary, events, lastYear}
+		year := history{binary: build.binary, lines: events, over: lastYear}
 		archive := filepath.Join(b.dir, "archive-of-"+build.name)
 		if err := b.writeArchive(year, archive, passphrase); err != nil {
 			return err
