@@ -96,9 +96,9 @@ var resolvedRollup = "(SELECT * EXCLUDE (digest), " + resolvedVersion("version")
 	"SELECT * EXCLUDE (key), key AS version FROM rollup_version ANTI JOIN rollup_digest USING (day, package_id)" +
 	" UNION ALL BY NAME FROM rollup_digest))"
 
-// DigestRollupStatement fills rollup_digest for the days [first, end), given as days since 1970.
-func DigestRollupStatement(first, end int64) Statement {
-	return Statement{Text: insertDigests(countedRows(first, end), "package_id IS NOT NULL")}
+// DigestRollupStatement fills rollup_digest for some days.
+func DigestRollupStatement(days RollupDays) Statement {
+	return Statement{Text: insertDigests(countedRows(days), "package_id IS NOT NULL")}
 }
 
 // insertDigests returns the statement that fills rollup_digest from [countedRows]. The condition selects the packages to look at,

@@ -208,10 +208,10 @@ const DeriveDownloadSources = `WITH mixed AS (SELECT DISTINCT day, owner, packag
 	DELETE FROM rolled_months;
 `
 
-// UnrollStatements delete the remaining rollups of the days [first, end), given as days since 1970.
-func UnrollStatements(first, end int64) (list []Statement) {
+// UnrollStatements delete the remaining rollups of some days.
+func UnrollStatements(days RollupDays) (list []Statement) {
 	for _, table := range append(rollupTables(), "rollup_uniques", "rollup_digest", "rollup_lacks_digest") {
-		list = append(list, Statement{"DELETE FROM " + table + " WHERE day >= " + dayOf + " AND day < " + dayOf, []any{first, end}})
+		list = append(list, Statement{Text: "DELETE FROM " + table + " WHERE " + days.Rollups()})
 	}
 	return list
 }
@@ -219,13 +219,12 @@ func UnrollStatements(first, end int64) (list []Statement) {
 // dayOf is the expression for a date. Its parameter is the number of days since 1970.
 const dayOf = "(DATE '1970-01-01' + ?::INTEGER)"
 
-// UniquesStatement selects the data from which the [Uniques] of the days [first, end) are built. The columns are the day since
+// UniquesStatement selects the data from which the [Uniques] of some days are built. The columns are the day since
 // 1970, owner, package_id, origin_id, endpoint_id, and whether the event is a download.
-func UniquesStatement(first, end int64) Statement {
+func UniquesStatement(days RollupDays) Statement {
 	return Statement{
-		"SELECT DISTINCT (time::DATE - DATE '1970-01-01')::BIGINT, owner, package_id, origin_id, endpoint_id, " + isDownload + " IS TRUE FROM events_all" +
-			" WHERE counted AND " + included + " AND NOT bot AND (origin_id IS NOT NULL OR endpoint_id IS NOT NULL)" +
-			" AND time >= make_timestamp(?::BIGINT) AND time < make_timestamp(?::BIGINT)", []any{first * microDay, end * microDay},
+		Text: "SELECT DISTINCT (time::DATE - DATE '1970-01-01')::BIGINT, owner, package_id, origin_id, endpoint_id, " + isDownload + " IS TRUE FROM events_all" +
+			" WHERE counted AND " + included + " AND NOT bot AND (origin_id IS NOT NULL OR endpoint_id IS NOT NULL) AND " + days.Rows(),
 	}
 }
 

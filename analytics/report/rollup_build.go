@@ -9,13 +9,13 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// RollupStatements create the rollups of the days [first, end), given as days since 1970. These days must have no rollups yet.
+// RollupStatements create the rollups of some days. These days must have no rollups yet.
 //
 // The statements use two temporary tables. "rolling_groups" numbers the groups of rows that every rollup keeps apart, and
 // "rolling" holds the rollups of all dimensions until they are copied to their tables. The rows are read four times: for the groups,
 // the dimensions without labels, the companies and the digests. Reading a column costs little compared with grouping by it.
-func RollupStatements(first, end int64) []Statement {
-	rows := countedRows(first, end)
+func RollupStatements(days RollupDays) []Statement {
+	rows := countedRows(days)
 	const hasDigests = "package_id IN (SELECT package_id FROM rolling_groups WHERE has_digest)"
 
 	texts := slices.Concat(
@@ -28,11 +28,9 @@ func RollupStatements(first, end int64) []Statement {
 	return slicesx.Map(texts, func(text string) Statement { return Statement{Text: text} })
 }
 
-// countedRows returns a subquery with the rows that count for the rollups of the days [first, end), and with the day of each.
-func countedRows(first, end int64) string {
-	return fmt.Sprintf(`(SELECT *, time::DATE AS day FROM events_all
-		WHERE counted AND %s AND time >= make_timestamp(%d::BIGINT) AND time < make_timestamp(%d::BIGINT))`,
-		included, first*microDay, end*microDay)
+// countedRows returns a subquery with the rows that count for the rollups of some days, and with the day of each.
+func countedRows(days RollupDays) string {
+	return "(SELECT *, time::DATE AS day FROM events_all WHERE counted AND " + included + " AND " + days.Rows() + ")"
 }
 
 // rollingGroup lists the columns that define a group.

@@ -216,7 +216,6 @@ func TestAChangedDayDoesNotDelayOthers(t *testing.T) {
 	}})
 	mustWrite(t, s, onDay(1, 1), onDay(2, 2), onDay(3, 3))
 	mustRoll(t, s)
-	mustRoll(t, s, 3)
 	mustRoll(t, s, 1, 3)
 }
 

@@ -64,10 +64,9 @@ func unionOf(parts []*groupUniques) *groupUniques {
 	return &groupUniques{report.UnionOf(sources), report.UnionOf(endpoints), report.UnionOf(downloadSources)}
 }
 
-// rollUniques counts the unique sources and endpoints of each day in [first, end), and creates their
-// sketches.
-func rollUniques(ctx context.Context, conn *sql.Conn, first, end int64) error {
-	list, err := uniquesOfDays(ctx, conn, first, end)
+// rollUniques counts the unique sources and endpoints of each of the days, and creates their sketches.
+func rollUniques(ctx context.Context, conn *sql.Conn, days report.RollupDays) error {
+	list, err := uniquesOfDays(ctx, conn, days)
 	if err != nil {
 		return err
 	}
@@ -78,22 +77,22 @@ func appendUniques(conn *sql.Conn, table string, list [][]driver.Value) error {
 	return appendTo(conn, "", table, len(list), func(i int, _ []driver.Value) []driver.Value { return list[i] })
 }
 
-// uniquesOfDays returns the rows of the table rollup_uniques for the days [first, end).
-func uniquesOfDays(ctx context.Context, conn *sql.Conn, first, end int64) ([][]driver.Value, error) {
-	days, err := readPackageUniques(ctx, conn, first, end)
+// uniquesOfDays returns the rows of the table rollup_uniques for some days.
+func uniquesOfDays(ctx context.Context, conn *sql.Conn, days report.RollupDays) ([][]driver.Value, error) {
+	byDay, err := readPackageUniques(ctx, conn, days)
 	if err != nil {
 		return nil, err
 	}
 
 	// Sorted, so that DuckDB can skip the days that a report doesn't need.
 	var list [][]driver.Value
-	for _, day := range slices.Sorted(maps.Keys(days)) {
-		rows, err := uniquesOfDay(day, days[day])
+	for _, day := range slices.Sorted(maps.Keys(byDay)) {
+		rows, err := uniquesOfDay(day, byDay[day])
 		if err != nil {
 			return nil, err
 		}
 		list = append(list, rows...)
-		delete(days, day) // to free its memory
+		delete(byDay, day) // to free its memory
 	}
 	return list, nil
 }
@@ -121,9 +120,9 @@ func uniquesOfDay(day int64, packages uniquesByGroup) ([][]driver.Value, error) 
 	return list, nil
 }
 
-// readPackageUniques returns the sources and endpoints of each package, for each day in [first, end).
-func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (map[int64]uniquesByGroup, error) {
-	days := map[int64]uniquesByGroup{}
+// readPackageUniques returns the sources and endpoints of each package, for each of the days.
+func readPackageUniques(ctx context.Context, conn *sql.Conn, days report.RollupDays) (map[int64]uniquesByGroup, error) {
+	byDay := map[int64]uniquesByGroup{}
 
 	var day int64
 	var owner, packageID sql.NullString
@@ -134,10 +133,10 @@ func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (
 			return err
 		}
 
-		if days[day] == nil {
-			days[day] = uniquesByGroup{}
+		if byDay[day] == nil {
+			byDay[day] = uniquesByGroup{}
 		}
-		u := days[day].of(group{name: "package", owner: owner.String, packageID: packageID.String})
+		u := byDay[day].of(group{name: "package", owner: owner.String, packageID: packageID.String})
 
 		if source.Valid {
 			u.sources.Add(source.V)
@@ -151,9 +150,9 @@ func readPackageUniques(ctx context.Context, conn *sql.Conn, first, end int64) (
 		return nil
 	}
 
-	stmt := report.UniquesStatement(first, end)
+	stmt := report.UniquesStatement(days)
 	err := each(ctx, conn, stmt.Text, add, stmt.Args...)
-	return days, err
+	return byDay, err
 }
 
 // uniques is a [report.DayUniques] or a [report.Uniques].

@@ -47,7 +47,7 @@ func uniquesOfCompleteDay(ctx context.Context, conn *sql.Conn, day int64) ([][]d
 	if err != nil || !isComplete {
 		return nil, err
 	}
-	return uniquesOfDays(ctx, conn, day, day+1)
+	return uniquesOfDays(ctx, conn, []int64{day})
 }
 
 // hasAllRows reports whether the rows of a day add up to its totals.

@@ -57,7 +57,7 @@ func (s *Store) fillDigestsOfDay(ctx context.Context, day int64) error {
 
 	ctx = context.WithoutCancel(ctx) // an interrupted transaction would make the store read its state again
 	return s.engine.transact(ctx, func(tx *sql.Tx) error {
-		rollup := report.DigestRollupStatement(day, day+1)
+		rollup := report.DigestRollupStatement(report.RollupDays{day})
 		if _, err := tx.ExecContext(ctx, rollup.Text, rollup.Args...); err != nil {
 			return err
 		}
