@@ -276,8 +276,8 @@ func hasValue(e *event.Event, value string) bool {
 // unless another variable has the same value.
 func (x erasure) pathWithout(e *event.Event, value string) string {
 	var subject template.Subject
-	var captures template.Captures
-	if e.Path != "" && subject.Reset(e.Path, "") {
+	if len(x.paths) > 0 && e.Path != "" && subject.Reset(e.Path, "") {
+		var captures template.Captures // large, and on the heap
 		for _, subject.AllowsEmpty = range []bool{false, true} { // in the order in which the gateway tries them
 			for _, t := range x.paths {
 				if t.MatchPath(&subject, &captures) {

@@ -11,7 +11,7 @@ import (
 )
 
 // Exclusions are applied in SQL, for one owner at a time: rows of the table are updated, and files are copied
-// (corrections_exclude_files.go).
+// (corrections_files.go).
 //
 // All statements use the rules and names from the start of the pass. If rules or names change meanwhile, the scopes of the
 // affected rows are queued for the next pass.
@@ -91,9 +91,7 @@ func (s *Store) exclude(ctx context.Context, p *pass, owner string) error {
 		return err
 	}
 
-	// A file is copied once, however many of its slices change.
-	sameFile := func(a, b slice) bool { return a.file != "" && a.file == b.file }
-	for _, part := range slices.CompactFunc(parts, sameFile) {
+	for _, part := range oncePerFile(parts) {
 		if part.file == "" {
 			err = s.excludeInTable(ctx, p, part, owner)
 		} else {
@@ -121,6 +119,36 @@ func (s *Store) excludeInTable(ctx context.Context, p *pass, part slice, owner s
 		_, err = tx.ExecContext(ctx, update.Text, update.Args...)
 		return err
 	})
+}
+
+// excludeInFile replaces a file by a copy with corrected exclusions.
+func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdict) error {
+	old, err := s.fileToCorrect(ctx, path)
+	if err != nil {
+		return err
+	}
+
+	var days map[int64]int64
+	err = s.scan(ctx, func(conn *sql.Conn) (err error) {
+		days, err = countByDay(ctx, conn, s.rowsOf(slice{file: path, to: old.rows}, v.outdated()))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	return s.replaceByCopy(ctx, p, old, days, func(conn *sql.Conn) (file, error) {
+		return s.folder.writeFile(ctx, conn, old, s.correctedRows(old, v))
+	})
+}
+
+// correctedRows returns a subquery for all rows of a file, in their original order and with corrected exclusions. DuckDB may turn
+// conditions into joins, which lose the order. So only the new column is computed and sorted, and then joined to the other columns
+// by position.
+func (s *Store) correctedRows(f file, v verdict) report.Statement {
+	rows := report.Statement{Text: s.folder.numberedRows(f)}
+	column := compose("SELECT CASE WHEN %s THEN %s ELSE exclusion END AS corrected FROM %s ORDER BY row", v.inPlace, v.value, rows)
+	return compose("(SELECT * REPLACE (corrected AS exclusion) FROM %s POSITIONAL JOIN (%s))", rows, column)
 }
 
 // noteCorrected counts corrected rows, and marks their days for new totals. The argument maps each day to its number of corrected

@@ -8,33 +8,31 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
-// A month file with wrong exclusions is replaced by a corrected copy, in the same steps as a move (monthfiles_move.go). The copy
-// keeps every row at its old position, even the rows listed in archive_gone, so writes may add to that list during the copy. The
-// copy also inherits the file's creation time, so that exclusions don't postpone the rewrite that removes erased values.
+// A month file with wrong exclusions or erased values is replaced by a corrected copy, in the same steps as a move
+// (monthfiles_move.go). The copy keeps every row at its old position, even the rows listed in archive_gone, so writes may add to that
+// list during the copy. These rows may still contain erased values. So the copy inherits the file's creation time, and doesn't
+// postpone the rewrite that drops them.
 
 var errNoRoomForCopies = errors.New("the disk is almost full; free some space, or wait an hour until replaced month files are deleted")
 
-// excludeInFile replaces a file by a corrected copy. Writes wait only while the copy is recorded.
-func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdict) error {
-	old, recorded := s.folder.monthFiles.Load().files[path]
+// fileToCorrect returns the record of a month file, or an error unless the file is intact and the disk has room for a copy.
+func (s *Store) fileToCorrect(ctx context.Context, path string) (file, error) {
+	f, recorded := s.folder.monthFiles.Load().files[path]
 	if !recorded {
-		return errReloaded
+		return f, errReloaded
 	}
 	if s.diskIsNearlyFull() && s.retiredBytes() >= s.opts.MinFree/4 {
-		return errNoRoomForCopies
+		return f, errNoRoomForCopies
 	}
-	if err := s.folder.checkBeforeRewrite(ctx, old); err != nil {
-		return err
-	}
+	return f, s.folder.checkBeforeRewrite(ctx, f)
+}
 
-	var days map[int64]int64
+// replaceByCopy replaces a file by the corrected copy that writeFile returns. days has the number of corrected rows for each day.
+// Writes wait only while the copy is recorded.
+func (s *Store) replaceByCopy(ctx context.Context, p *pass, old file, days map[int64]int64, writeFile func(*sql.Conn) (file, error)) error {
 	var corrected file
 	writeCopy := func(conn *sql.Conn) (err error) {
-		days, err = countByDay(ctx, conn, s.rowsOf(slice{file: path, to: old.rows}, v.outdated()))
-		if err != nil {
-			return err
-		}
-		corrected, err = s.folder.writeFile(ctx, conn, old, s.correctedRows(old, v))
+		corrected, err = writeFile(conn)
 		return err
 	}
 	err := s.engine.admit(ctx, needsBulkQuery, func() error {
@@ -55,20 +53,11 @@ func (s *Store) excludeInFile(ctx context.Context, p *pass, path string, v verdi
 	if err != nil {
 		// The commit may have succeeded despite the error. Whichever file the database records is kept.
 		s.folder.retire([]file{old, corrected})
-		return fileError("replace month file", s.folder.fileName(path), err)
+		return fileError("replace month file", s.folder.fileName(old.path), err)
 	}
 	s.folder.retire([]file{old})
 	s.folder.unmarkDeletable(corrected)
 	return nil
-}
-
-// correctedRows returns a subquery for all rows of a file, in their original order and with corrected exclusions. DuckDB may turn
-// conditions into joins, which lose the order. So only the new column is computed and sorted, and then joined to the other columns
-// by position.
-func (s *Store) correctedRows(f file, v verdict) report.Statement {
-	rows := report.Statement{Text: s.folder.numberedRows(f)}
-	column := compose("SELECT CASE WHEN %s THEN %s ELSE exclusion END AS corrected FROM %s ORDER BY row", v.inPlace, v.value, rows)
-	return compose("(SELECT * REPLACE (corrected AS exclusion) FROM %s POSITIONAL JOIN (%s))", rows, column)
 }
 
 // replaceFile records the corrected file in place of the old one. Both files must contain the same rows at the same positions.
@@ -97,7 +86,7 @@ func (w *write) replaceFile(ctx context.Context, tx *sql.Tx, old, corrected file
 	return w.store.folder.makeViews(ctx, tx, next)
 }
 
-// retiredBytes is [monthFolder.retiredBytes] for a caller that doesn't hold mu. The size can be large, because each exclusion may
+// retiredBytes is [monthFolder.retiredBytes] for a caller that doesn't hold mu. The size can be large, because each correction may
 // replace all month files.
 func (s *Store) retiredBytes() int64 {
 	s.engine.mu.Lock()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -22,7 +23,8 @@ import (
 // aren't written, so after a crash, the pass simply starts again.
 //
 // If nothing but the column "exclusion" can change, SQL updates it in the table or in a copy of the month file
-// (corrections_exclude.go). All other rows are read, judged in Go and written again (corrections_rewrite.go).
+// (corrections_exclude.go). All other rows are read and judged in Go. Erasures patch copies of month files
+// (corrections_erase_files.go), and the remaining rows are written again (corrections_rewrite.go).
 
 const (
 	// maxPassScopes limits the size of a pass's condition.
@@ -46,6 +48,7 @@ type pass struct {
 
 	exclusions report.Statement // selects the rows in scopes with [corrections.Scope.OnlyExcludes]
 	others     report.Statement // selects the rows in all other scopes
+	erasures   report.Statement // selects the subset of others in scopes with [corrections.Scope.Erases]
 	erases     bool
 	changed    int // number of rows corrected so far
 }
@@ -145,6 +148,11 @@ func (s *Store) runPass(ctx context.Context, p *pass) error {
 	if err := s.listUnjudgedDays(ctx, compose("%s OR %s", p.others, p.exclusions)); err != nil {
 		return err
 	}
+	if p.erases {
+		if err := s.eraseInFiles(ctx, p); err != nil {
+			return err
+		}
+	}
 	if err := s.rewrite(ctx, p, p.others); err != nil {
 		return err
 	}
@@ -196,10 +204,11 @@ func (s *Store) correct(ctx context.Context, p *pass, change correction) error {
 	return err
 }
 
-// selectRows builds p.exclusions and p.others from the conditions of the pass's scopes.
+// selectRows builds p.exclusions, p.others and p.erasures from the conditions of the pass's scopes.
 func (p *pass) selectRows(ctx context.Context, db database) error {
 	p.exclusions.Add("(false")
 	p.others.Add("(false")
+	p.erasures.Add("(false")
 
 	networksChanged := false
 	for _, text := range slices.Sorted(maps.Keys(p.scopes)) {
@@ -214,13 +223,13 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 			continue
 		}
 
-		rows := &p.others
 		if scope.OnlyExcludes {
-			rows = &p.exclusions
+			addScope(&p.exclusions, scope)
+		} else {
+			addScope(&p.others, scope)
 		}
-		rows.Add(" OR (" + scope.Condition + ")")
-		for _, arg := range scope.Args {
-			rows.Args = append(rows.Args, arg)
+		if scope.Erases {
+			addScope(&p.erasures, scope)
 		}
 	}
 
@@ -236,7 +245,13 @@ func (p *pass) selectRows(ctx context.Context, db database) error {
 
 	p.exclusions.Add(")")
 	p.others.Add(")")
+	p.erasures.Add(")")
 	return nil
+}
+
+// addScope adds a scope's condition to a statement, as an alternative.
+func addScope(rows *report.Statement, scope corrections.Scope) {
+	rows.Add(" OR ("+scope.Condition+")", slicesx.Map(scope.Args, func(arg string) any { return arg })...)
 }
 
 // relabelledNetworks returns the ASNs of the stored rows whose network type or company the rules would change.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -55,6 +56,11 @@ func (s *Store) findSlices(ctx context.Context, selected report.Statement) (list
 
 	err = s.scan(ctx, func(conn *sql.Conn) error { return each(ctx, conn, counts.Text, add, counts.Args...) })
 	return list, err
+}
+
+// oncePerFile removes all but the first slice of each file, because a file is copied once, however many of its slices change.
+func oncePerFile(parts []slice) []slice {
+	return slices.CompactFunc(parts, func(a, b slice) bool { return a.file != "" && a.file == b.file })
 }
 
 // inTable returns the condition for a slice of the table.

@@ -12,7 +12,7 @@ import (
 // sorted by package and time, so that the history of a package is a small part of a file. Files
 // never change. A late row is stored in the table. A changed row of a file is recorded in
 // archive_gone by its position and, unless it is deleted, stored in the table. The files of
-// such a month are rewritten at a quiet time. An exclusion replaces a file by a copy (corrections_exclude_files.go).
+// such a month are rewritten at a quiet time. Exclusions and erasures replace a file by a copy (corrections_files.go).
 //
 // A move is crash-safe at every step:
 //

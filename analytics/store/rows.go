@@ -127,6 +127,12 @@ type nullable[T any] struct{ to *T }
 func field[T any](to *T) sql.Scanner { return nullable[T]{to} }
 
 func (n nullable[T]) Scan(value any) error {
+	// Nearly all values need no conversion, which would allocate.
+	if v, ok := value.(T); ok || value == nil {
+		*n.to = v
+		return nil
+	}
+
 	var v sql.Null[T]
 	err := v.Scan(value)
 	*n.to = v.V
