@@ -277,7 +277,7 @@ func hasValue(e *event.Event, value string) bool {
 func (x erasure) pathWithout(e *event.Event, value string) string {
 	var subject template.Subject
 	if len(x.paths) > 0 && e.Path != "" && subject.Reset(e.Path, "") {
-		var captures template.Captures // large, and on the heap
+		var captures template.Captures                           // large, and on the heap
 		for _, subject.AllowsEmpty = range []bool{false, true} { // in the order in which the gateway tries them
 			for _, t := range x.paths {
 				if t.MatchPath(&subject, &captures) {

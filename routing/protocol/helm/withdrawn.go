@@ -1,9 +1,9 @@
 package helm
 
 import (
-	"regexp"
-	"encoding/json"
 	"bytes"
+	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 
