@@ -100,7 +100,12 @@ func (b backups) writeFull(ctx context.Context, w io.Writer, o cluster.BackupOpt
 	if err != nil {
 		return err
 	}
-	return backup.WriteFull(w, o.Passphrase, backup.Full{Catalog: catalog.Bytes(), Description: description, Database: statistics})
+	return backup.WriteFull(w, o.Passphrase, backup.Full{
+		Catalog:       catalog.Bytes(),
+		Description:   description,
+		Database:      statistics,
+		HasMonthFiles: statistics.Contents.FilesOffset > 0,
+	})
 }
 
 // noteCopy records that a backup was written. A full disk must not make the backup fail.

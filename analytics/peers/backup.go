@@ -17,7 +17,7 @@ import (
 // ErrNoStore is returned by [Backup.OpenCopy] if there is no store to ask.
 var ErrNoStore = errors.New("no analytics node answers")
 
-// Copy is the database file of a snapshot, as it arrives. Reading fails if it is cut short.
+// Copy is a snapshot of a store, as it arrives. Reading fails if it is cut short.
 type Copy struct {
 	status.CopyInfo
 	io.ReadCloser
@@ -89,7 +89,7 @@ func (c *CatchUp) source(name string) copySource {
 		lacks:    c.Lacks,
 		coverage: c.awaitedCoverage,
 		serve: func(ctx context.Context, w io.Writer) error {
-			return c.sendCopy(ctx, w, c.opts.Store.SnapshotOfReadable)
+			return c.sendCopy(ctx, w, c.opts.Store.SnapshotWithFiles)
 		},
 	}
 }
@@ -108,14 +108,14 @@ func remoteSource(p Peer, peers Peers, caller Caller) copySource {
 			return ask[Coverage](ctx, caller, p.ID, PathPositions, positionsRequest{Waits: true}, io.Discard)
 		},
 		serve: func(ctx context.Context, w io.Writer) error {
-			_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, copyRequest{Backup: true}, w)
+			_, err := ask[struct{}](ctx, caller, p.ID, PathCopy, copyRequest{Backup: true, CarriesFiles: true}, w)
 			return err
 		},
 	}
 }
 
-// OpenCopy returns a copy of the best store that contains all required events, in the format that analytics nodes send each other. If
-// an earlier backup is given, its events are required too. If no store is complete, the copy's Shortfall describes what is missing.
+// OpenCopy returns a copy of the best store that contains all required events. If an earlier backup is given, its events are
+// required too. If no store is complete, the copy's Shortfall describes what is missing.
 func (b *Backup) OpenCopy(ctx context.Context, earlier *status.EarlierBackup) (*Copy, error) {
 	if len(b.sources) == 0 {
 		return nil, ErrNoStore

@@ -33,6 +33,9 @@ func isCopying(err error) bool {
 // copyRequest asks for a copy of a store.
 type copyRequest struct {
 	Backup bool `json:"backup,omitempty"` // the copy is for a backup, so it may lack month files
+
+	// CarriesFiles lets a copy for a backup carry month files unchanged. Nodes of 0.9.0 neither set nor read it.
+	CarriesFiles bool `json:"carries_files,omitempty"`
 }
 
 // copyHead is the header that precedes the database file in a copy.
@@ -211,10 +214,14 @@ func (c *CatchUp) Handlers() map[string]http.Handler {
 			return c.opts.Store.DayTotals(ctx, before)
 		}),
 		PathCopy: handle(func(ctx context.Context, q copyRequest, w io.Writer) (any, error) {
-			if q.Backup {
+			switch {
+			case q.CarriesFiles:
+				return nil, c.sendCopy(ctx, w, c.opts.Store.SnapshotWithFiles)
+			case q.Backup:
 				return nil, c.sendCopy(ctx, w, c.opts.Store.SnapshotOfReadable)
+			default:
+				return nil, c.sendCopy(ctx, w, c.opts.Store.Snapshot)
 			}
-			return nil, c.sendCopy(ctx, w, c.opts.Store.Snapshot)
 		}),
 	}
 }

@@ -56,7 +56,11 @@ type HalfBackup struct {
 // Contents describes a snapshot of a store.
 type Contents struct {
 	Rows int64  `json:"rows"`
-	Hash string `json:"hash"` // see Store.Hash in package store
+	Hash string `json:"hash"` // see Store.Hash in package store; it doesn't cover RowsInFiles
+
+	// FilesOffset is the size of the database if month files follow it, and otherwise zero. RowsInFiles is their part of Rows.
+	FilesOffset int64 `json:"files_offset,omitempty"`
+	RowsInFiles int64 `json:"rows_in_files,omitempty"`
 
 	Partial bool `json:"partial,omitempty"` // month files were missing
 

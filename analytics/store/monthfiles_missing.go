@@ -105,10 +105,20 @@ func (m *monthFolder) withoutMissing(days []int64) []int64 {
 // covers reports whether the file may have rows of a day.
 func (f file) covers(day int64) bool { return dayOf(f.oldest) <= day && day <= dayOf(f.newest) }
 
-// viewsLackFiles reports whether the views that a transaction sees leave out a recorded file. [Store.Partial] may answer
-// differently, because a file may have been lost or healed since the transaction began.
-func viewsLackFiles(ctx context.Context, db database) (lack bool, err error) {
-	err = db.QueryRowContext(ctx, `SELECT EXISTS (FROM archive_files, duckdb_views()
-		WHERE database_name = current_database() AND view_name = 'events_archived' AND NOT contains(sql, file))`).Scan(&lack)
-	return lack, err
+// filesOfViews returns the files that a transaction sees, and marks those as missing that its views leave out. The set in memory may
+// differ, because a file may have been lost or healed since the transaction began.
+func filesOfViews(ctx context.Context, db database) (*monthFileSet, error) {
+	set, err := readMonthFiles(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+
+	leftOut, err := column[string](ctx, db, `SELECT file FROM archive_files, duckdb_views()
+		WHERE database_name = current_database() AND view_name = 'events_archived' AND NOT contains(sql, file)`)
+	for _, path := range leftOut {
+		f := set.files[path]
+		f.missing = true
+		set.files[path] = f
+	}
+	return set, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"maps"
+	"slices"
 )
 
 // file is a month file.
@@ -36,6 +37,19 @@ func (set *monthFileSet) remove(path string) {
 	delete(set.gone, path)
 }
 
+// sorted returns the files in the order of their paths.
+func (set *monthFileSet) sorted() (list []file) {
+	for _, path := range slices.Sorted(maps.Keys(set.files)) {
+		list = append(list, set.files[path])
+	}
+	return list
+}
+
+// isPartial reports whether a file is missing.
+func (set *monthFileSet) isPartial() bool {
+	return slices.ContainsFunc(set.sorted(), func(f file) bool { return f.missing })
+}
+
 // has reports whether a readable month file may contain rows in [lo, hi].
 func (set *monthFileSet) has(lo, hi int64) bool {
 	for _, f := range set.files {
@@ -58,11 +72,11 @@ func (set *monthFileSet) lacks(day int64) bool {
 }
 
 // readMonthFiles reads the recorded files and the expired days.
-func readMonthFiles(ctx context.Context, conn *sql.Conn) (*monthFileSet, error) {
+func readMonthFiles(ctx context.Context, db database) (*monthFileSet, error) {
 	set := &monthFileSet{files: map[string]file{}, gone: map[string]bool{}}
 
 	const files = `SELECT file, owner, epoch_us(oldest), epoch_us(newest), rows, bytes, epoch_us(created), coalesce(version, 0), coalesce(sha256, '') FROM archive_files`
-	err := each(ctx, conn, files, func(rows *sql.Rows) error {
+	err := each(ctx, db, files, func(rows *sql.Rows) error {
 		var f file
 		err := rows.Scan(&f.path, &f.owner, &f.oldest, &f.newest, &f.rows, &f.bytes, &f.created, &f.version, &f.sum)
 		f.month = monthOf(f.oldest)
@@ -73,7 +87,7 @@ func readMonthFiles(ctx context.Context, conn *sql.Conn) (*monthFileSet, error) 
 		return nil, err
 	}
 
-	gone, err := column[string](ctx, conn, `SELECT DISTINCT file FROM archive_gone`)
+	gone, err := column[string](ctx, db, `SELECT DISTINCT file FROM archive_gone`)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +95,7 @@ func readMonthFiles(ctx context.Context, conn *sql.Conn) (*monthFileSet, error) 
 		set.gone[path] = true
 	}
 
-	expired, err := column[int64](ctx, conn, `SELECT (day - DATE '1970-01-01')::BIGINT FROM rolled_days WHERE expired`)
+	expired, err := column[int64](ctx, db, `SELECT (day - DATE '1970-01-01')::BIGINT FROM rolled_days WHERE expired`)
 	set.expired = newDayRanges(expired)
 	return set, err
 }

@@ -42,18 +42,13 @@ func Create(ctx context.Context, o Options) error {
 	return withStore(ctx, o, func(*Store) error { return nil })
 }
 
-// Unpack verifies and upgrades a snapshot, and installs it as the database in o.Dir. The directory must not contain a database yet.
+// Unpack verifies and upgrades a snapshot, and installs it as the store in o.Dir. The directory must not contain a database yet.
 func Unpack(ctx context.Context, o Options, snapshot io.Reader, expected status.Contents) error {
-	return withStore(ctx, o, func(s *Store) error {
-		path, err := s.Receive(snapshot)
-		if err != nil {
-			return err
-		}
-		if _, err := s.Verify(ctx, path, expected); err != nil {
-			return err
-		}
-		return s.Restore(ctx, path, ctx.Err)
-	})
+	err := withStore(ctx, o, func(s *Store) error { return s.receiveStore(ctx, snapshot, expected) })
+	if err == nil {
+		err = Install(o.incomingDir(), o.Dir)
+	}
+	return errors.Join(err, os.RemoveAll(o.incomingDir()))
 }
 
 // AddTo merges the store in o.Dir into the store that [Unpack] or [Rebuild] has created in the directory "other". Both

@@ -126,18 +126,21 @@ func contractColumns() string {
 // viewStatements returns the statements that create the views of the table and the month files.
 func (set *monthFileSet) viewStatements(dir string) []string {
 	columns := columnNames(rowColumns)
-
-	// The first branch has no rows. It gives the view its columns while there are no files.
-	branches := []string{"SELECT ''::VARCHAR AS file, 0::BIGINT AS row, " + columns + " FROM events_raw WHERE false"}
-	for _, files := range set.filesByBranch() {
-		branches = append(branches, set.branchQuery(dir, files))
-	}
-
 	return []string{
-		"CREATE OR REPLACE VIEW events_archived AS " + strings.Join(branches, " UNION ALL "),
+		"CREATE OR REPLACE VIEW events_archived AS " + set.validRows(dir),
 		"CREATE OR REPLACE VIEW events_all AS SELECT " + columns + " FROM events_raw UNION ALL SELECT " + columns + " FROM events_archived",
 		"CREATE OR REPLACE VIEW events_recorded AS SELECT " + contractColumns() + " FROM events_all",
 	}
+}
+
+// validRows returns the query of the view events_archived.
+func (set *monthFileSet) validRows(dir string) string {
+	// The first branch has no rows. It gives the view its columns while there are no files.
+	branches := []string{"SELECT ''::VARCHAR AS file, 0::BIGINT AS row, " + columnNames(rowColumns) + " FROM events_raw WHERE false"}
+	for _, files := range set.filesByBranch() {
+		branches = append(branches, set.branchQuery(dir, files))
+	}
+	return strings.Join(branches, " UNION ALL ")
 }
 
 // filesByBranch groups the files that aren't missing by month and version, in that order, and sorts each group by path.

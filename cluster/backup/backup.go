@@ -33,7 +33,7 @@
 // It is written and read as a stream. No content is returned before the whole file was read and
 // the checksum, the seal and the catalog's own digest were verified.
 //
-// A file with the statistics has format 2, and contains one of format 1; see [Full].
+// A file with the statistics has format 2 or 3, and contains one of format 1; see [Full].
 //
 // # Restore
 //

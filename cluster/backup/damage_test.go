@@ -24,7 +24,7 @@ func TestModifiedBackupIsRefused(t *testing.T) {
 		t.Fatal("split and join don't match the file format")
 	}
 	newer := bytes.Clone(sealed)
-	newer[8] = 3
+	newer[8] = 4
 	newerSnapshot := bytes.Clone(snapshot)
 	newerSnapshot[8] = 99
 	longHead := append([]byte("tgbackup\x01"), binary.BigEndian.AppendUint32(nil, 1<<31)...)

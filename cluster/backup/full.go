@@ -15,8 +15,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/keys"
 )
 
-// fullFormat is the format of a backup with statistics.
-const fullFormat = 2
+// The formats of a backup with statistics.
+const (
+	fullFormat       = 2
+	monthFilesFormat = 3 // see [Full.HasMonthFiles]
+)
 
 // The byte after the format.
 const (
@@ -30,7 +33,7 @@ const (
 //	catalog      a backup of format 1, in pieces as its snapshot is
 //	description  in pieces
 //	database     in pieces
-//	checksum     SHA-256 of the three before
+//	checksum     SHA-256 of the three before; in format 3, the number of the format precedes them
 //
 // All after the magic is compressed with zstd and, with a passphrase, encrypted with age
 // (https://age-encryption.org/v1). The passphrase opens age's file key by [keys.OpenWithPassphrase].
@@ -38,18 +41,38 @@ type Full struct {
 	Catalog     []byte    // what [Write] writes, with the same passphrase
 	Description []byte    // of the database, for the package that made it
 	Database    io.Reader // the statistics
+
+	// HasMonthFiles is true if month files follow the database. The backup then has a format that 0.9.0 refuses, because that
+	// version would look for all events in the database.
+	HasMonthFiles bool
+}
+
+func (f Full) format() byte {
+	if f.HasMonthFiles {
+		return monthFilesFormat
+	}
+	return fullFormat
+}
+
+// newChecksum returns the hash for the file's checksum. Formats 2 and 3 differ in one bit, so the checksum tells them apart.
+func (f Full) newChecksum() hash.Hash {
+	sum := sha256.New()
+	if f.HasMonthFiles {
+		sum.Write([]byte{monthFilesFormat})
+	}
+	return sum
 }
 
 // WriteFull writes a full backup. It is encrypted unless the passphrase is empty.
 func WriteFull(w io.Writer, passphrase string, f Full) error {
 	if passphrase == "" {
-		if _, err := w.Write(append([]byte(magic), fullFormat, plainContent)); err != nil {
+		if _, err := w.Write(append([]byte(magic), f.format(), plainContent)); err != nil {
 			return err
 		}
 		return f.writeContent(w)
 	}
 
-	if _, err := w.Write(append([]byte(magic), fullFormat, encryptedContent)); err != nil {
+	if _, err := w.Write(append([]byte(magic), f.format(), encryptedContent)); err != nil {
 		return err
 	}
 	encrypted, err := age.Encrypt(w, passphraseKey(passphrase))
@@ -69,7 +92,7 @@ func (f Full) writeContent(w io.Writer) error {
 		return err
 	}
 
-	sum := sha256.New()
+	sum := f.newChecksum()
 	out := io.MultiWriter(compressed, sum)
 	for _, part := range []io.Reader{bytes.NewReader(f.Catalog), bytes.NewReader(f.Description), f.Database} {
 		if _, err := io.Copy(blockWriter{out}, part); err != nil {
@@ -89,7 +112,7 @@ func (f Full) writeContent(w io.Writer) error {
 // IsFull reports whether a file is a full backup, by its first bytes. It leaves them in r.
 func IsFull(r *bufio.Reader) bool {
 	start, _ := r.Peek(len(magic) + 1) // the next read returns the error, too
-	return bytes.Equal(start, append([]byte(magic), fullFormat))
+	return bytes.Equal(start, append([]byte(magic), fullFormat)) || bytes.Equal(start, append([]byte(magic), monthFilesFormat))
 }
 
 // maxWindow limits the memory that a damaged file can ask for.
@@ -121,9 +144,10 @@ func OpenFull(r io.Reader, passphrase string) (*Full, error) {
 		return nil, damage(err)
 	}
 
-	sum := sha256.New()
+	f := &Full{HasMonthFiles: start[len(magic)] == monthFilesFormat}
+	sum := f.newChecksum()
 	in := io.TeeReader(content, sum)
-	f := &Full{Database: &lastPart{blockReader{r: in}, content, sum, nil}}
+	f.Database = &lastPart{blockReader{r: in}, content, sum, nil}
 	for _, part := range []*[]byte{&f.Catalog, &f.Description} {
 		if *part, err = io.ReadAll(&blockReader{r: in}); err != nil {
 			return nil, damage(err)

@@ -57,6 +57,25 @@ func TestFullBackupsAreReadAsTheyWereWritten(t *testing.T) {
 	}
 }
 
+// 0.9.0 refuses formats after 2.
+func TestOnlyBackupsWithMonthFilesHaveFormat3(t *testing.T) {
+	for format, hasMonthFiles := range map[byte]bool{2: false, 3: true} {
+		var b bytes.Buffer
+		require.NoError(t, backup.WriteFull(&b, "", backup.Full{Database: bytes.NewReader([]byte("rows")), HasMonthFiles: hasMonthFiles}))
+		file := b.Bytes()
+		assert.Equal(t, format, file[8], "format")
+		assert.True(t, backup.IsFull(bufio.NewReader(bytes.NewReader(file))), "format %d is recognized as a full backup", format)
+
+		got, err := readFull(file, "")
+		assert.NoError(t, err, "format %d", format)
+		assert.Equal(t, "rows", got, "content of format %d", format)
+
+		file[8] ^= 1
+		_, err = readFull(file, "")
+		assert.ErrorIs(t, err, backup.ErrDamaged, "format %d with the number of the other format", format)
+	}
+}
+
 func TestFullBackupsNeedTheirPassphrase(t *testing.T) {
 	encrypted, _ := fullBackup(t, passphrase, 10)
 	plain, _ := fullBackup(t, "", 10)

@@ -98,8 +98,8 @@ func (b *Backup) readHeader(in io.Reader) error {
 		return fmt.Errorf("%w: it is not a backup file; check the path, and unpack the file if it is compressed", ErrDamaged)
 	}
 	if f := start[len(magic)]; f != format {
-		if f > fullFormat {
-			return fmt.Errorf("%w: format %d, but this version reads up to %d; install a newer version", ErrFormat, f, fullFormat)
+		if f > monthFilesFormat {
+			return fmt.Errorf("%w: format %d, but this version reads up to %d; install a newer version", ErrFormat, f, monthFilesFormat)
 		}
 		return fmt.Errorf("%w: format %d", ErrDamaged, f)
 	}
