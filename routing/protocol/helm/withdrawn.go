@@ -80,6 +80,7 @@ type chartLines struct {
 var (
 	plainVersion = regexp.MustCompile(`^version: +["']?([\w.+-]+)["']?\s*$`)
 	plainName    = regexp.MustCompile(`^[^\s#]+:\s*(?:\[\]\s*)?$`)
+	knownTopKey  = regexp.MustCompile(`^(?:---|(?:apiVersion|entries|generated|publicKeys|serverInfo|annotations):)(?:\s|$)`)
 	anchor       = regexp.MustCompile(`[\s\[{,]&[\w-]+\s`)
 )
 
@@ -99,7 +100,12 @@ func chartsOf(index []byte) (charts []chartLines, ok bool) {
 				return nil, false
 			}
 			inChart = false
-		case topKey, outside:
+		case topKey:
+			if !knownTopKey.Match(l.content) { // it may be the rest of a quoted text
+				return nil, false
+			}
+			inChart = false
+		case outside:
 			inChart = false
 		case blank:
 		}

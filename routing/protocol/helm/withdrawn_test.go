@@ -67,6 +67,7 @@ generated: "2026-03-01T10:00:00Z"
 		"with a shallower list":  {"entries:\n  a:\n    - version: 1.0.0\n  b:\n  - version: 2.0.0\n", false},
 		"with a list in a line":  {"entries:\n  a:\n  - version: 1.0.0\n  b: [{version: 2.0.0}]\n", false},
 		"with an anchor":         {"entries:\n  a:\n  - version: 2.0.0\n    home: &home x\n  - version: 1.0.0\n    home: *home\n", false},
+		"with unindented text":   {"entries:\n  a:\n  - version: 3.0.0\n    description: \"One\nnote: two\"\n  - version: 2.0.0\n", false},
 		"with a comment":         {"entries:\n  a:\n  - version: 2.0.0 # broken\n", false},
 	} {
 		isWithdrawn := func(version string) bool { return version == "2.0.0" }
