@@ -102,6 +102,11 @@ func ValidatorsOf(resp *http.Response) Validators {
 	if len(v.etag)+len(v.lastModified) > 1<<10 {
 		return Validators{}
 	}
+
+	// A file can change again within the second of its date, which then stays the same (RFC 9110, section 8.8.2.2).
+	if v.lastModified == resp.Header.Get("Date") {
+		v.lastModified = ""
+	}
 	return v
 }
 

@@ -160,3 +160,11 @@ func TestValidatorsMakeRequestsConditional(t *testing.T) {
 		}
 	}
 }
+
+func TestADateFromTheSecondOfTheResponseValidatesNothing(t *testing.T) {
+	const modified = "Mon, 04 Jan 2027 10:00:00 GMT"
+	for sent, want := range map[string]string{modified: "", "Mon, 04 Jan 2027 10:00:01 GMT": modified} {
+		resp := &http.Response{Header: http.Header{"Last-Modified": {modified}, "Date": {sent}}}
+		assert.Equal(t, want, ValidatorsOf(resp).Header().Get("If-Modified-Since"), "condition after a response of %s", sent)
+	}
+}

@@ -102,13 +102,14 @@ func (h *Handler) Links(r *http.Request, at string, rules LinkRules) ([]byte, er
 
 	page := changedPage{validators: origin.ValidatorsOf(resp), base: resp.Request.URL.String(), sum: sha256.Sum256(data)}
 	if page.sum == known.sum && page.base == known.base {
-		return known.body, nil
+		page.body = known.body
+	} else {
+		if key.forUV {
+			rules.Change = withoutYanked(rules.Change, rules.Yank)
+		}
+		page.body = changeLinks(data, *resp.Request.URL, rules.Change, rules.Yank)
 	}
 
-	if key.forUV {
-		rules.Change = withoutYanked(rules.Change, rules.Yank)
-	}
-	page.body = changeLinks(data, *resp.Request.URL, rules.Change, rules.Yank)
 	h.links.Put(key, page, h.opts.TTL)
 	return page.body, nil
 }
