@@ -27,7 +27,7 @@ func TestRequestsOfCommands(t *testing.T) {
 
 		body, _ := io.ReadAll(r.Body)
 		requests = append(requests, strings.TrimSpace(fmt.Sprintf("%s %s %s", r.Method, r.URL.RequestURI(), body)))
-		if r.Method == "DELETE" || r.Method == "PUT" || strings.HasSuffix(r.URL.Path, "/test") {
+		if r.Method == "DELETE" || r.Method == "PUT" || r.URL.Path == "/v1/setup" || strings.HasSuffix(r.URL.Path, "/test") {
 			w.WriteHeader(http.StatusNoContent)
 		} else if strings.Contains(answer, `"errors"`) {
 			w.WriteHeader(http.StatusUnprocessableEntity)
@@ -36,17 +36,18 @@ func TestRequestsOfCommands(t *testing.T) {
 	}))
 	defer node.Close()
 	const (
-		link          = `{"url":"https://gate.example.org/sign-in/link?secret=x","user":"kim"}`
-		users         = `{"users":[{"name":"kim","email":"kim@example.org","password":true,"second_factor":true,"sessions":2},{"name":"lou","operator":true,"disabled":true}]}`
-		domains       = `{"results":[{"id":"d1","name":"a.test","owner":"acme"}],"name":"a.test","todo":"Add it.","records":[{"type":"TXT","name":"_t.a.test","value":"code"}]}`
-		notifications = "/v1/users/operator/notifications"
-		eraseSealed   = "POST /v1/archive/erase-sealed?progress=true "
-		erased        = `{"checked_files":3,"changed_files":2,"changed_events":7,"changed_months":["2025-01","2025-02"]}`
-		rocket        = "11111111-1111-4111-8111-111111111111"
-		withdrawal    = "POST /v1/releases/acme/" + rocket + `/withdrawals {"version":"1.2","reason":"bad"`
-		plan          = `{"previous":"1.1","files":["a.tgz"],"tags":["1.2"],"weekly_downloads":5,"continues":["caches"]}`
-		health        = `{"needs_attention":[],"origins":[{"origin":"o.test","state":"down","owners":["acme"],"packages":2,"collections":1,"since":"2026-11-24T12:00:00Z","error":"refused"}]}`
-		address       = `{"name":"get.acme.org","done":%t,"checks":[{"title":"Name","state":"done"}]}`
+		link           = `{"url":"https://gate.example.org/sign-in/link?secret=x","user":"kim"}`
+		users          = `{"users":[{"name":"kim","email":"kim@example.org","password":true,"second_factor":true,"sessions":2},{"name":"lou","operator":true,"disabled":true}]}`
+		domains        = `{"results":[{"id":"d1","name":"a.test","owner":"acme"}],"name":"a.test","todo":"Add it.","records":[{"type":"TXT","name":"_t.a.test","value":"code"}]}`
+		notifications  = "/v1/users/operator/notifications"
+		eraseSealed    = "POST /v1/archive/erase-sealed?progress=true "
+		erased         = `{"checked_files":3,"changed_files":2,"changed_events":7,"changed_months":["2025-01","2025-02"]}`
+		rocket         = "11111111-1111-4111-8111-111111111111"
+		withdrawal     = "POST /v1/releases/acme/" + rocket + `/withdrawals {"version":"1.2","reason":"bad"`
+		plan           = `{"previous":"1.1","files":["a.tgz"],"tags":["1.2"],"weekly_downloads":5,"continues":["caches"]}`
+		health         = `{"needs_attention":[],"origins":[{"origin":"o.test","state":"down","owners":["acme"],"packages":2,"collections":1,"since":"2026-11-24T12:00:00Z","error":"refused"}]}`
+		lacksDatabases = `{"name":"a.org","issues":true,"records":[{}],"checks":[{}],"first_steps":[{"name":"networks"}]}`
+		address        = `{"name":"get.acme.org","done":%t,"checks":[{"title":"Name","state":"done"}]}`
 	)
 	for _, tt := range []struct {
 		args, stdin, answer string
@@ -147,10 +148,14 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "setup --local", requests: `PUT /v1/address …"local":true…`},
 		{args: "setup --local get.acme.org", code: exitUsage},
 		{args: "setup", stdin: "get.acme.org\ny\n", answer: `{"done":true,"checks":[{"state":"done"}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","lets_encrypt":true}; GET /v1/address; GET /v1/status`},
-		{args: "setup get.acme.org --no-lets-encrypt -o json", requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","lets_encrypt":false}; GET /v1/address`},
-		{args: "setup get.acme.org -o json", answer: `{"issues":true}`, requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org"}; GET /v1/address`},
+		{args: "setup get.acme.org --no-lets-encrypt -o json", requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","lets_encrypt":false}; GET /v1/address; GET /v1/status`},
+		{args: "setup get.acme.org -o json", answer: `{"issues":true}`, requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org"}; GET /v1/address; GET /v1/status`},
+		{args: "setup a.org -o json", answer: lacksDatabases, requests: `…; GET /v1/status; PATCH /v1/setup {"free_databases":true}`, output: "from db-ip.com"},
+		{args: "setup a.org --wait 0s", answer: lacksDatabases, requests: `…; PATCH /v1/setup {"free_databases":true}`, code: exitRefused},
+		{args: "setup a.org --no-databases -o json", answer: lacksDatabases, requests: `…; GET /v1/address; PATCH /v1/setup {"free_databases":false}`},
+		{args: "setup -o json", answer: lacksDatabases, requests: "GET /v1/address"},
 		{args: "setup --ip 192.0.2.7", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","ip":"192.0.2.7"}; GET /v1/address; GET /v1/status`},
-		{args: "setup", stdin: "192.0.2.7\n", answer: `{"name":"a.org","done":true,"checks":[{}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"a.org","ip":"192.0.2.7"}; GET /v1/address; GET /v1/status`},
+		{args: "setup", stdin: "192.0.2.7\n", answer: `{"name":"a.org","done":true,"checks":[{}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"a.org","ip":"192.0.2.7"}; GET /v1/address`},
 		{
 			args: "setup --wait 0s", answer: `{"name":"get.a.org","zone":"a.org","records":[{"type":"A","name":"get","value":"192.0.2.7"}],"checks":[{"name":"name","title":"Name","todo":"Add it."}]}`,
 			requests: "GET /v1/address", output: "domain a.org, add: TYPE NAME VALUE A get 192.0.2.7 Name: Add it.", code: exitRefused,

@@ -25,6 +25,7 @@ type setupCommand struct {
 	Name        string        `arg:"" optional:"" help:"Domain at which people reach the gateway, such as get.example.org. The admin pages are then public at /admin. Without it, the command asks, or checks the one that is set."`
 	IP          string        `name:"ip" env:"-" help:"Public IP address for the DNS record, if the node doesn't know it." placeholder:"ADDR"`
 	LetsEncrypt *bool         `name:"lets-encrypt" env:"-" negatable:"" help:"Get certificates from Let's Encrypt, and accept its terms. Default: the command asks."`
+	Databases   *bool         `env:"-" negatable:"" help:"Download two free databases of countries and companies from db-ip.com, and keep them up to date. Default: yes, when an address is set; a terminal asks first."`
 	Wait        time.Duration `env:"-" default:"15m" help:"How long to wait until all checks pass. 0s: check once, as with -o json or yaml, which print the result without failing." placeholder:"DURATION"`
 	Local       bool          `env:"-" help:"Remove the address and all former ones: the gateway is only used on this machine."`
 }
@@ -50,11 +51,17 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 	if err != nil {
 		return err
 	}
-	if settings != (address.Answer{}) {
+	setsAddress := settings != (address.Answer{})
+	if setsAddress {
 		settings.Name = cmp.Or(settings.Name, status.Name)
 		if status, err = c.setAddress(ctx, settings); err != nil {
 			return err
 		}
+	}
+
+	// Downloads may arrive as soon as the DNS record exists, so this comes before the wait.
+	if err := c.settleDatabases(ctx, env, prompt, setsAddress); err != nil {
+		return err
 	}
 
 	if c.Output != "table" {
@@ -75,15 +82,21 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 	if err := printInstructions(env.stdout, status); err != nil {
 		return err
 	}
-	if err := c.awaitChecks(ctx, env.stdout, status); err != nil {
-		return err
-	}
-	return c.offerDatabases(ctx, env, prompt)
+	return c.awaitChecks(ctx, env.stdout, status)
 }
 
-// offerDatabases asks at a terminal whether the nodes may download the network databases, if they lack them. Scripts get only a
-// hint: they may answer every question with an empty line.
-func (c *setupCommand) offerDatabases(ctx context.Context, env *environment, prompt prompter) error {
+// settleDatabases lets the nodes download the network databases, unless the user declines. A download that is recorded without them
+// never gets a country, so a script that sets the address agrees by default. A script that only runs the checks changes nothing.
+func (c *setupCommand) settleDatabases(ctx context.Context, env *environment, prompt prompter, setsAddress bool) error {
+	if c.Databases != nil {
+		return c.ask(ctx, "PATCH", "/v1/setup", nil, firststeps.Change{FreeDatabases: c.Databases}, nil)
+	}
+
+	asks := isTerminal(env.stdin)
+	if !asks && !setsAddress {
+		return nil
+	}
+
 	var node wire.Status
 	if err := c.ask(ctx, "GET", "/v1/status", nil, nil, &node); err != nil {
 		return err
@@ -92,21 +105,18 @@ func (c *setupCommand) offerDatabases(ctx context.Context, env *environment, pro
 		return nil
 	}
 
-	agrees := false
-	if isTerminal(env.stdin) {
-		answer, ok := prompt.ask("\nCountries and companies need two free databases, and can't be added to earlier downloads.\n" +
+	if asks {
+		answer, ok := prompt.ask("Countries and companies need two free databases, and can't be added to earlier downloads.\n" +
 			"Download them from db-ip.com, and keep them up to date? [Y/n]")
-		agrees = ok && isYes(answer)
-	}
-	if !agrees {
-		_, err := fmt.Fprintln(env.stdout, "To identify countries and companies, run this on each node that has no network databases yet: tallygate geo update")
-		return err
+		if !ok || !isYes(answer) {
+			return nil
+		}
 	}
 
 	if err := c.ask(ctx, "PATCH", "/v1/setup", nil, firststeps.Change{FreeDatabases: new(true)}, nil); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(env.stdout, "The download begins in a few seconds. To see its progress, run: tallygate status")
+	_, err := fmt.Fprintln(env.stderr, "The databases of countries and companies are being downloaded from db-ip.com. To see the progress, run: tallygate status")
 	return err
 }
 
