@@ -22,7 +22,7 @@ func Referer(address string) string {
 
 	page, _, _ := strings.Cut(address, "?")
 	query := address[len(page):]
-	page = WithoutParameters(page, func(name, value string) bool { return !isHarmless(name, value) })
+	page = WithoutParameters(withoutPathTokens(page), func(name, value string) bool { return !isHarmless(name, value) })
 
 	// Rebuild the query from the harmless parameters. This also drops text that isn't a parameter, such as a token without a name.
 	separator := "?"
@@ -81,7 +81,7 @@ var harmless = map[string]func(value string) bool{
 
 // SentPage returns a page that a client has named, in the form in which it is recorded.
 func SentPage(address string) string {
-	return header(WithoutParameters(withoutUser(address), isPrivate), maxURL)
+	return header(withoutPathTokens(WithoutParameters(withoutUser(address), isPrivate)), maxURL)
 }
 
 func isPrivate(name, value string) bool { return isClickID(name) || isURLCredential(name, value) }
