@@ -34,6 +34,7 @@ type packageEditPage struct {
 	Pasted string
 	Unread string // why the pasted text could not be used
 	Types  []page.Link
+	Rare   page.Link   // the type that few people need, unless it is among Types because it was chosen
 	Forms  []page.Link // other paths for the pasted file
 
 	Form        packageForm
@@ -232,10 +233,15 @@ func (s *handler) showPackageForm(w http.ResponseWriter, r *http.Request, user *
 		}
 	} else {
 		for _, t := range display.PackageTypes {
-			data.Types = append(data.Types, page.Link{
+			link := page.Link{
 				Label: display.TypeName(t), Name: display.TypeHints[t], Current: t == data.Form.Type,
 				Href: display.URL(data.Action, [][2]string{{"type", string(t)}, {"owner", data.Form.Owner}}),
-			})
+			}
+			if t == catalog.Hackage && !link.Current {
+				data.Rare = link
+			} else {
+				data.Types = append(data.Types, link)
+			}
 		}
 	}
 

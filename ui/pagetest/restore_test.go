@@ -10,7 +10,7 @@ func TestFirstPagesOfAnEmptyNodeMentionRestoring(t *testing.T) {
 	const hint = "Restore a backup"
 	empty, used := open(t, with(withSteps, bare)).as(fake.Operator), open(t, withSteps).as(fake.Operator)
 	for _, path := range []string{"/setup/account", "/setup", "/"} {
-		equal(t, "link on "+path, empty.see(path).link(hint), "/manual/reference/operations#restore-a-backup")
+		equal(t, "link on "+path, empty.see(path).link(hint), "/manual/reference/backups#restore")
 		used.see(path).lacks(hint)
 	}
 

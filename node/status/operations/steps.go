@@ -174,6 +174,19 @@ func (o *Operations) someOwner() string {
 	return ""
 }
 
+// servesImages reports whether the catalog has an image or a collection of images.
+func servesImages(view *catalog.View) bool {
+	for range view.Collections() {
+		return true
+	}
+	for p := range view.Packages() {
+		if p.Type == catalog.Docker {
+			return true
+		}
+	}
+	return false
+}
+
 func (o *Operations) httpsStep(ctx context.Context, host string) firststeps.Step {
 	s := firststeps.Step{Name: firststeps.HTTPS, Title: "HTTPS"}
 	if owner := o.someOwner(); owner != "" && host == o.opts.BaseDomain {
@@ -181,7 +194,10 @@ func (o *Operations) httpsStep(ctx context.Context, host string) firststeps.Step
 	}
 	switch {
 	case !o.opts.HTTPS && (host == "" || !o.opts.BehindProxy):
-		s.Detail = "Docker can’t pull images without HTTPS."
+		s.Detail = "Downloads aren’t encrypted yet."
+		if servesImages(o.opts.Cluster.View()) {
+			s.Detail = "Docker can’t pull images without HTTPS."
+		}
 		s.Todo = "Set the gateway’s address with `tallygate setup`, or start it with --gateway-tls-listen :443 and a certificate."
 		return s
 	case host == "":
