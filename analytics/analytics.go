@@ -384,7 +384,21 @@ func (a *Analytics) reported() (sequence uint64) {
 }
 
 // Services returns the services for a supervisor that restarts them. Their names are from
-// fmt.Stringer.
+// fmt.Stringer. Unless this list says otherwise, an actor is driven by a timer:
+//
+//   - spool owns the NATS server and whether the disk accepts events. It hears of failed appends, and checks both after a restart.
+//   - recorder owns the batch that is being written, and the events of image indexes that wait for their platform. It receives the
+//     events of requests, and drops and counts them when its queue is full. After a restart, it writes the batch again under its
+//     ID, up to three times.
+//   - salts owns this month's salt, and clock whether the clock can be trusted.
+//   - geo and geo update own the network databases, which stay loaded over a restart.
+//   - peers owns the supervisor "streams", with a reader for each node. Each reader continues from its stored position.
+//   - catch-up copies other nodes' databases, and checks again what is missing after a restart.
+//   - ingest writer owns the store's transactions. Readers wait for its mailbox, and repeat what wasn't confirmed.
+//   - store owns daily totals, month files and their verification, retention and corrections. It receives new rules from the
+//     catalog, and continues from the database.
+//   - archive setting follows the catalog to know which archive this node writes. ship owns that archive, its Delta Lake table and
+//     its seals, and continues from the archive's list.
 func (a *Analytics) Services() []suture.Service {
 	services := []suture.Service{
 		service{"spool", a.spool.Serve},

@@ -12,7 +12,16 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 )
 
-// Services returns the long-running tasks, for a supervisor.
+// Services returns the long-running tasks, for a supervisor. After a restart, each checks its subject at once:
+//
+//   - replica owns the changes that wait for earlier ones, and the leader's gossip of changes. It drops and counts gossip when its
+//     mailbox is full, and fetches what is missing.
+//   - watch owns which nodes are disconnected, whether all are upgraded or one is too old, this node's stage of a key rotation, and
+//     the restarts of a stuck raft. It is woken by a timer, and by changes of nodes, keys and gossip.
+//   - certificate renews this node's certificate, and authorities completes a voter's keys after each check of the watch.
+//   - admission asks for this node's membership again when members reject it.
+//   - rejoin contacts the last known addresses once, and search contacts absent members.
+//   - call-back asks members to reach this node, until one has.
 func (c *Cluster) Services() []suture.Service {
 	return []suture.Service{
 		actor{"catalog replica", c.replica.Serve},
@@ -39,7 +48,9 @@ func (a actor) Serve(ctx context.Context) error { return a.serve(ctx) }
 type Duty = consensus.Duty
 
 // openDuties lists the leader's duties. They run with raft, and not under the caller's supervisor: see
-// [consensus.Consensus.RunDuties].
+// [consensus.Consensus.RunDuties]. In their order, they choose the voters and replace lost ones, raise an older catalog to the format
+// of the previous release, end the invitations and scopes whose holders have lost the role for them, keep secrets encrypted, and move
+// a rotation of the cluster key through its stages.
 func (c *Cluster) openDuties() error {
 	manager, err := c.newManager()
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/tallygate/tallygate/ui/badge/serve"
 )
 
-// This file defines a node's supervision tree, in startup order, and the duties of the leader. docs/architecture.md describes
-// what each actor owns and receives, and what happens when it restarts.
+// This file defines a node's supervision tree, in startup order, and the duties of the leader. Unless its comment says
+// otherwise, an actor is driven by a timer, and continues after a restart with the state that it had.
 
 // startStorageActors starts the memory monitor and the actors for the spool, the recorder and the salts. On an analytics node, it
 // also starts the readers of all nodes' streams, the writer and the store's maintenance.
@@ -27,15 +27,24 @@ func (n *storageLayer) startStorageActors() {
 
 // startClusterActors starts the builder of routing tables, the checks of origins, and the actors that keep this
 // node a member and its catalog current.
+//
+// The publisher owns the routing table and follows the catalog's commits. If it failed during a build, it builds the table from
+// scratch. The other two own the health of origins and a copy of the leader's checks of files, and ask again after a restart.
 func (n *clusterLayer) startClusterActors() {
 	n.supervise("routing actors", n.publisher, n.origins, fileChecks{n})
 	n.supervise("cluster actors", n.cluster.Services()...)
 }
 
-// startManifestImport starts the actor that applies --manifest once the cluster has a leader.
+// startManifestImport starts the actor that applies --manifest once the cluster has a leader, and again after a restart.
 func (n *clusterLayer) startManifestImport() { n.supervise("manifest", manifestImport{n}) }
 
-// startGatewayActors starts the background work of the parts that answer clients.
+// startGatewayActors starts the background work of the parts that answer clients:
+//
+//   - The access actor records which tokens requests have used. A restart loses the uses that it was writing.
+//   - The first image actor creates the packages of images that were pulled through a collection, and continues from
+//     first-pulls.json. The second writes public manifests to disk, and drops them when its queue is full.
+//   - The finder owns the searches for the releases of pulled digests. After a restart, it reads its lists of tags again.
+//   - The last two compute the status page and the numbers of badges on request, and keep them over a restart.
 func (n *gatewayLayer) startGatewayActors(regions *uptime.Service, badges *serve.Badges) {
 	n.supervise("access actors", n.access)
 	n.supervise("image actors", n.images, n.images.ManifestWriter())
@@ -46,15 +55,15 @@ func (n *gatewayLayer) startGatewayActors(regions *uptime.Service, badges *serve
 	n.supervise("badge actors", badges)
 }
 
-// startImportRecords starts the actor that sends the states of imports to the stores.
+// startImportRecords starts the actor that sends the states of ended imports to the stores, if the spool lacks them.
 func (n *adminLayer) startImportRecords() { n.supervise("imports", n.imports) }
 
-// startDiskWatch starts the actor that reports this node's full disk while no leader can.
+// startDiskWatch starts the actor that reports this node's full disk while no leader can. It owns the record of its messages.
 func (n *adminLayer) startDiskWatch() {
 	n.supervise("full disk", n.notify.WatchDisk(n.fullDiskFailure))
 }
 
-// startListeners starts the accept loop of each listener.
+// startListeners starts the accept loop of each listener. After a restart, a loop binds again, and open connections continue.
 func (n *listenerLayer) startListeners() {
 	var listeners []suture.Service
 	for _, s := range n.servers() {
@@ -79,6 +88,8 @@ func (n *gatewayLayer) startListenerKeeper() { n.supervise("listener keeper", li
 type dutyFunc = func(ctx context.Context, term uint64) error
 
 // leaderDuties returns the tasks that this node runs while it is the leader. Package cluster has duties of its own.
+// These write the daily export, order certificates, check DNS records, send messages and the heartbeat, check that origins have the
+// files, read forges and registries, and sign indexes.
 func (n *storageLayer) leaderDuties() (duties []cluster.Duty) {
 	// A node may become the leader before it has finished starting, so each duty first waits for the start to complete.
 	add := func(name string, dutyOf func(*adminLayer) dutyFunc) {
