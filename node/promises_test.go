@@ -4,31 +4,50 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-// If a test is renamed or deleted, docs/promises.md must change, too.
-func TestPromisesNameExistingTests(t *testing.T) {
+// If a promise is added or reworded, or a test is renamed or deleted, docs/promises-tests.txt must change too.
+func TestEachPromiseHasExistingTests(t *testing.T) {
+	untested := readPromises(t)
+	require.NotEmpty(t, untested, "promises")
+
+	list, err := os.ReadFile("../docs/promises-tests.txt")
+	require.NoError(t, err)
+	entries := strings.Split(strings.TrimSpace(string(list)), "\n\n")[1:] // the first paragraph is a comment
+
+	for _, entry := range entries {
+		lines := strings.Split(entry, "\n")
+		firstWords, tests := lines[0], lines[1:]
+
+		before := len(untested)
+		untested = slices.DeleteFunc(untested, func(promise string) bool { return strings.HasPrefix(promise, firstWords) })
+		assert.Equal(t, 1, before-len(untested), "promises that begin with %q", firstWords)
+		assert.NotEmpty(t, tests, "tests of %q", firstWords)
+
+		for _, test := range tests {
+			folder, name, _ := strings.Cut(strings.TrimSpace(test), " ")
+			assert.True(t, hasTest(t, folder, name), "%s exists in %s", name, folder)
+		}
+	}
+	assert.Empty(t, untested, "promises without tests")
+}
+
+// readPromises returns the items of the lists in docs/promises.md, each as one line.
+func readPromises(t *testing.T) (promises []string) {
+	t.Helper()
 	page, err := os.ReadFile("../docs/promises.md")
 	require.NoError(t, err)
-	names := regexp.MustCompile("`([a-z0-9/]+)`|Test[A-Z][A-Za-z0-9]*")
-	checked, folder := 0, ""
-	for _, m := range names.FindAllStringSubmatch(string(page), -1) {
-		if m[1] != "" {
-			folder = m[1]
-			continue
-		}
-		checked++
-		if !hasTest(t, folder, m[0]) {
-			t.Errorf("docs/promises.md: %s doesn't exist in %q", m[0], folder)
-		}
+
+	for _, item := range regexp.MustCompile(`(?m)^- (.*(?:\n  .*)*)`).FindAllStringSubmatch(string(page), -1) {
+		promises = append(promises, strings.Join(strings.Fields(item[1]), " "))
 	}
-	if checked < 30 {
-		t.Errorf("docs/promises.md names only %d tests, want at least 30", checked)
-	}
+	return promises
 }
 
 func hasTest(t *testing.T, folder, name string) bool {
