@@ -42,13 +42,17 @@ func (p *process) usageOfRequests(times int, path string, header http.Header, st
 
 // origin returns the URL of a server that has the same file at every path.
 func (t *trial) origin(contentType, text string) string {
+	server := serveText(contentType, text)
+	t.cleanup(server.Close)
+	return server.URL
+}
+
+func serveText(contentType, text string) *httptest.Server {
 	modified := time.Now().Add(-time.Hour)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", contentType)
 		http.ServeContent(w, r, "", modified, strings.NewReader(text))
 	}))
-	t.cleanup(server.Close)
-	return server.URL
 }
 
 const nginxProxy = nginxMain + `http {
@@ -120,30 +124,57 @@ const helmChart = `  - annotations:
     version: %[2]s
 `
 
-// helmIndex measures a node's first request for an index, because later ones come from a cache.
-func helmIndex(t *trial) (job, floor usage) {
-	const versions = 100
+// helmVersions is the number of versions of each chart, of which helmWithdrawal withdraws one.
+const (
+	helmVersions   = 100
+	helmWithdrawal = "    withdrawn: [{version: 1.5.0, reason: Benchmark}]"
+)
 
+// helmIndexOf returns an index with this many entries.
+func helmIndexOf(entries int) string {
 	var index strings.Builder
 	index.WriteString("apiVersion: v1\nentries:\n")
-	for i := range t.size {
-		name, version := fmt.Sprint("rocket-", i/versions), fmt.Sprintf("1.%d.0", i%versions)
-		if i%versions == 0 {
+	for i := range entries {
+		name, version := fmt.Sprint("rocket-", i/helmVersions), fmt.Sprintf("1.%d.0", i%helmVersions)
+		if i%helmVersions == 0 {
 			fmt.Fprintf(&index, "  %s:\n", name)
 		}
 		fmt.Fprintf(&index, helmChart, name, version, sha256.Sum256([]byte(name+version)))
 	}
-	route := fmt.Sprintf(catchAll, t.origin("text/yaml", index.String()))
+	return index.String()
+}
+
+// updateCharts requests the index behind [catchAll] as Helm does, and fails unless it has this many entries.
+func (p *process) updateCharts(want int) error {
+	req, err := http.NewRequest(http.MethodGet, "http://"+p.Gateway+"/files/index.yaml", nil)
+	if err != nil {
+		return err
+	}
+	req.Host = downloadHost
+	req.Header.Set("User-Agent", "Helm/3.16.0")
+
+	resp, err := http.DefaultTransport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+
+	index, err := io.ReadAll(resp.Body)
+	if got := strings.Count(string(index), "digest:"); err == nil && got != want {
+		return fmt.Errorf("the index has the status %d and %d charts, want %d", resp.StatusCode, got, want)
+	}
+	return err
+}
+
+// helmIndex measures a node's first request for an index, because later ones come from a cache.
+func helmIndex(t *trial) (job, floor usage) {
+	route := fmt.Sprintf(catchAll, t.origin("text/yaml", helmIndexOf(t.size)))
 
 	update := func(catalog string, charts int) usage {
 		m := t.emptyNode(catalog)
-
-		var served string
-		used := usageOf(m.process, func() { served = m.get("/files/index.yaml", http.Header{"User-Agent": {"Helm/3.16.0"}}, http.StatusOK) })
-		expect("charts in the index", strings.Count(served, "digest:"), charts)
-		return used
+		return usageOf(m.process, func() { check(m.updateCharts(charts)) })
 	}
-	return update(route+"    withdrawn: [{version: 1.5.0, reason: Benchmark}]", t.size-t.size/versions), update(route, t.size)
+	return update(route+helmWithdrawal, t.size-t.size/helmVersions), update(route, t.size)
 }
 
 // wheel returns the file name, the version and the hash of a project's i-th file.

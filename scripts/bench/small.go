@@ -49,7 +49,7 @@ func (b *bench) small() (err error) {
 	}
 
 	fmt.Printf("A server of %d MiB with %d events: peaks of anonymous memory\n", smallMemory>>20, events)
-	if err := s.runNode(s.everydayJobs()); err != nil {
+	if err := s.runNode(s.everydayJobs(), "--allow-private-origins"); err != nil {
 		return err
 	}
 

@@ -11,6 +11,7 @@ func (s *smallServer) everydayJobs() []smallJob {
 	return []smallJob{
 		{"pages", s.viewPages},
 		{"heavy SQL", s.query},
+		{"withdrawal of a chart", s.withdrawChart},
 		{"backup", s.backUp},
 		{"checking the backup", func() error { return s.restore("--dry-run") }},
 		{"import of an access log", s.importAccessLog},
@@ -56,6 +57,27 @@ func (s *smallServer) query() error {
 		return err
 	}
 	return s.run("sql", upgrades)
+}
+
+// withdrawChart serves a Helm index of 8 MB before and after a withdrawal.
+func (s *smallServer) withdrawChart() error {
+	const charts = 12_000
+
+	origin := serveText("text/yaml", helmIndexOf(charts))
+	defer origin.Close()
+	route := fmt.Sprintf(catchAll, origin.URL)
+
+	if err := s.apply(route); err != nil {
+		return err
+	}
+	if err := s.updateCharts(charts); err != nil {
+		return err
+	}
+
+	if err := s.apply(route + helmWithdrawal); err != nil {
+		return err
+	}
+	return s.updateCharts(charts - charts/helmVersions)
 }
 
 func (s *smallServer) backUp() error {
