@@ -271,7 +271,7 @@ func (c *fileComparer) file(t *testing.T, path string) [][]string {
 	t.Helper()
 	if c.files[path] == nil {
 		text := c.browser.ask(c.testNode, "GET", "/download/"+path, nil).expect(t, http.StatusOK, "").text
-		rows, err := csv.NewReader(strings.NewReader(text)).ReadAll()
+		rows, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(text, "\ufeff"))).ReadAll()
 		require.NoError(t, err, path)
 		c.files[path] = rows
 	}

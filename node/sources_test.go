@@ -52,9 +52,9 @@ func TestSourcesBelongToTheirMeasure(t *testing.T) {
 		"/panel/series?show=download_origins":       `Sources per day \(UTC\).*Total up to 1\b`,
 		"/panel/series?show=unique_origins":         `All sources per day \(UTC\).*Total up to 7\b`,
 		"/panel/top/company?show=download_origins":  `(?s)Birchwood.*>1 source.*100% of downloads`,
-		"/download/top/company?format=csv":          `Birchwood,7,1\s`,
-		"/download/companies?format=csv":            `Birchwood,.*,7,28,14,1,.*,1\.00,7\.00,7,,,,\s`,
-		"/download/companies?format=csv&show=views": `Birchwood,.*,7,28,14,4,.*,4\.00,7\.00,7,,,,\s`,
+		"/download/top/company?format=csv":          `Birchwood,7,1,1,,\s`,
+		"/download/companies?format=csv":            `Birchwood,.*,7,28,14,1,.*,1\.00,7\.00,7,,,,,1\s`,
+		"/download/companies?format=csv&show=views": `Birchwood,.*,7,28,14,4,.*,4\.00,7\.00,7,,,,,1\s`,
 	} {
 		expect(path, browser.ask(n, "GET", path+"&owner=acme&period=7d", nil).text, pattern)
 	}

@@ -75,7 +75,7 @@ func showIn(t *testing.T, s *site, path, user string, width int64) *tab {
 	b := &tab{t, ctx}
 	b.leave()
 	t.Cleanup(b.leave)
-	cookies := map[string]string{"tallygate": "nobody", "theme": "none"}
+	cookies := map[string]string{"tallygate": "nobody", "theme": "none", "tallygate-zone": "UTC"}
 	if user == fake.Pending {
 		cookies["tallygate-pending"] = s.opts.SignInPending()
 	} else if user != "" {

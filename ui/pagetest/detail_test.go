@@ -126,8 +126,8 @@ func TestDownloadsMatchThePanels(t *testing.T) {
 // Spreadsheets would show 1.10 as 1.1, and run the name of a client that looks like a formula.
 func TestDownloadsAreSafeForSpreadsheets(t *testing.T) {
 	versions := listing(report.ByVersion, tally{"1.10": 3, "=1+1": 2, "v2": 1})
-	open(t, versions).as(fake.Operator).see("/download/top/version").want(`"=""1.10""",3,3 '=1+1,2,2 v2,1,1`)
-	open(t, with(versions, sourcesExpired)).as(fake.Operator).see("/download/top/version").want(`'=1+1,2, v2,1,`)
+	open(t, versions).as(fake.Operator).see("/download/top/version").want(`"=""1.10""",3,3,`, ` '=1+1,2,2,`, ` v2,1,1,`)
+	open(t, with(versions, sourcesExpired)).as(fake.Operator).see("/download/top/version").want(` '=1+1,2,,`, ` v2,1,,`)
 }
 
 func TestDownloadOfEventsNeedsItsScope(t *testing.T) {

@@ -87,6 +87,6 @@ func TestPublicCountsLeadOnlyWhileTheGatewayHasCountedNothing(t *testing.T) {
 		d := open(t, tt.world).as(fake.Member).see("/")
 		d.within("#channels").want("npm of-p-server", "77,001")
 		page := d.want(tt.gateway).text("main")
-		assert.Equal(t, tt.leads, strings.Index(page, "Public counts") < strings.Index(page, tt.gateway), "%s: %s", name, page)
+		assert.Equal(t, tt.leads, strings.Index(page, "of-p-server") < strings.Index(page, tt.gateway), "%s: %s", name, page)
 	}
 }

@@ -30,8 +30,8 @@ func TestEstimatesAreShownAsEstimates(t *testing.T) {
 	defer response.Body.Close()
 	file, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	want := regexp.MustCompile(`,company_industry,company_size,company_country,estimated\s+` +
-		`Wegmans Food Markets,wegmans\.com,.*,Retail and wholesale,10000\+,US,domain industry size country\s+$`)
+	want := regexp.MustCompile(`,company_industry,company_size,company_country,estimated,share\s+` +
+		`Wegmans Food Markets,wegmans\.com,.*,Retail and wholesale,10000\+,US,domain industry size country,0\.3+\s+$`)
 	assert.Regexp(t, want, string(file), "exported file")
 }
 

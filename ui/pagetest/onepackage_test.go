@@ -45,7 +45,7 @@ func TestTheOverviewOfAnImageHasTheSharesOfItsReleases(t *testing.T) {
 	panel := s.see("/").within("#pulled").want("Share last 7 days")
 	for _, d := range []*doc{panel, s.see(attr(panel.root, "hx-get"))} {
 		equal(t, "versions", d.texts("bdi"), []string{"4.2.1", "latest", "4.2.0"})
-		equal(t, "columns", d.texts("thead th"), []string{"Version", "Downloads this period", "Share last 7 days"})
+		equal(t, "columns", d.within("thead").texts("th"), []string{"Version", "Downloads this period", "Share last 7 days"})
 		equal(t, "downloads and shares", d.texts("td"), []string{"6", "60%", "3", "30%", "31", "10%"})
 	}
 	s.see(panel.link("All releases")).within("#releases").want("60%", "10%")
