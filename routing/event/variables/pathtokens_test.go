@@ -9,9 +9,9 @@ import (
 
 func TestPagesLoseTheSecretsInTheirPaths(t *testing.T) {
 	for address, want := range map[string]string{
-		"https://app.example/reset/Zx81kQ0pLm4Tt7YvB2":                            "https://app.example/reset/{token}",
+		"https://app.example/reset/Zx81kQ0pLm4Tt7YvB2":                             "https://app.example/reset/{token}",
 		"https://app.example/accounts/reset/MQ/c3k9qz-5f0e1d2c3b4a59687766554433/": "https://app.example/accounts/reset/MQ/{token}/",
-		"https://app.example/Password-Resets/zKcWQ_aXrtPLmnoeUIbv/edit?lang=de":   "https://app.example/Password-Resets/{token}/edit?lang=de",
+		"https://app.example/Password-Resets/zKcWQ_aXrtPLmnoeUIbv/edit?lang=de":    "https://app.example/Password-Resets/{token}/edit?lang=de",
 		"https://app.example/invitations/0f3c9a52-7b1e-4d60-a8c4-2e5b7d9f1a36?p=2": "https://app.example/invitations/{token}?p=2",
 
 		"https://app.example/docs/password-rules/top-10-tips-for-2027": "",
