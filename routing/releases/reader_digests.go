@@ -110,13 +110,16 @@ func (r *Reader) Download(ctx context.Context, p Project, release *Release, f *F
 // verify is Download for a caller who holds w.hashing.
 func (r *Reader) verify(ctx context.Context, w *watch, release *Release, f *File, to io.Writer) (string, error) {
 	digest, err := r.download(ctx, w.project.URL(release, f), f.Size, to)
-	if err == nil && f.SHA256 != "" && digest != f.SHA256 {
-		err = errOtherFile
+	switch {
+	case err != nil:
+		return "", err
+	case digest == f.SHA256:
+		return digest, nil
+	case f.SHA256 != "":
+		return "", errOtherFile
 	}
-	if err == nil {
-		err = w.turn.Acquire(ctx, 1)
-	}
-	if err != nil {
+
+	if err := w.turn.Acquire(ctx, 1); err != nil {
 		return "", err
 	}
 	defer w.turn.Release(1)
