@@ -29,6 +29,11 @@ func isPassword(name, value string) bool {
 
 // isPasswordName matches names such as pwd, db.pass, user[password], adminPassword, password_confirmation and passwords.0.
 func isPasswordName(name string) bool {
+	// Each variable of each event gets here, and all these names have the letters of "ps" or "pw".
+	if !strings.ContainsAny(name, "pP") || !strings.ContainsAny(name, "sSwW") {
+		return false
+	}
+
 	for part := range strings.SplitSeq(name, ".") {
 		if namesPassword(part) {
 			return true

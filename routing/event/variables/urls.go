@@ -18,6 +18,10 @@ const maxURL = 2048
 // Referer returns a referrer in the form in which it is recorded: without user and fragment, and with only the parameters that
 // name a campaign or a page.
 func Referer(address string) string {
+	if address == "" {
+		return ""
+	}
+
 	address, _, _ = strings.Cut(withoutUser(address), "#")
 
 	page, _, _ := strings.Cut(address, "?")
