@@ -44,6 +44,10 @@ var features = []feature{
 }
 
 // features prints a table in Markdown with a column for each scale. A row that fails doesn't stop the others.
+//
+// A cell is one measurement on a newly started node, or the mean of repeated requests. A page includes the panels that the browser
+// requests at once. The events are a year of one package's downloads, most of them in month files. DuckDB is the version that
+// Tallygate contains; it reads the same rows from Parquet files, and needn't keep their order. The rows for rpm need rpmbuild.
 func (b *bench) features() error {
 	rows, err := chooseFeatures(b.job)
 	if err != nil {
