@@ -171,7 +171,7 @@ const maxWarnings = 3
 // SavedNoticeOf returns the message for "saved", the value of the URL parameter that is set after saving. The routing table may
 // be nil.
 func SavedNoticeOf(s *page.Site, routes *table.Table, user *catalog.User, p *catalog.Package, saved string) SavedNotice {
-	message := savedMessage(p, saved)
+	message := savedMessage(saved)
 	if message == "" {
 		return SavedNotice{}
 	}

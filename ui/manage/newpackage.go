@@ -438,7 +438,7 @@ func (s *handler) continuesCounts(ctx context.Context, p *catalog.Package) bool 
 const countsWait = 2 * time.Second
 
 // savedMessage returns the message after saving, by the URL parameter "saved".
-func savedMessage(p *catalog.Package, word string) string {
+func savedMessage(word string) string {
 	switch {
 	case word == "true", word == Transferred:
 		return "Saved. The changes are live."
@@ -450,12 +450,10 @@ func savedMessage(p *catalog.Package, word string) string {
 		return "Change undone. The earlier settings are live."
 	case word == "continued":
 		return "Package created. It keeps the counts previously recorded under this name."
-	case word != Created:
-		return ""
-	case p.Type == catalog.NPM, p.Type == catalog.Hackage:
+	case word == Created:
 		return "Package created."
 	default:
-		return "Package created. Add the command below to your README."
+		return ""
 	}
 }
 
