@@ -439,18 +439,18 @@ const countsWait = 2 * time.Second
 
 // savedMessage returns the message after saving, by the URL parameter "saved".
 func savedMessage(word string) string {
-	switch {
-	case word == "true", word == Transferred:
+	switch word {
+	case "true", Transferred:
 		return "Saved. The changes are live."
-	case word == broken:
+	case broken:
 		return "Saved. The changes are live, and some downloads fail at the new destination. You can undo the change in History."
-	case word == untried:
+	case untried:
 		return "Saved. The changes are live, but the new destination couldn’t be tried: a server or the statistics gave no answer in time. Try a download yourself."
-	case word == undone:
+	case undone:
 		return "Change undone. The earlier settings are live."
-	case word == "continued":
+	case "continued":
 		return "Package created. It keeps the counts previously recorded under this name."
-	case word == Created:
+	case Created:
 		return "Package created."
 	default:
 		return ""
