@@ -261,6 +261,7 @@ func TestAYearComesBackFromEachKindOfBackup(t *testing.T) {
 		awaitRound(t, original)
 
 		successor := restore(t, append([]string{address}, credentials...), args...)
+		successor.Run("safeguards", "resume")
 		awaitRound(t, successor)
 		restartWith(original, append(args, yearRetention)...)
 		awaitStore(t, original, "the former node to stop writing", func(s storeStatus) bool { return strings.Contains(s.Bucket.Error, "has taken it over") })

@@ -72,7 +72,7 @@ script_for() { # write join.sh on another server
 	mkdir -p "$HOME/$1"
 	tallygate add-node $1 --region ${1%1} --address ${2:-$(address_of $1)} >"$HOME/$1/join.sh"
 }
-add_node() { script_for $1; (server $1; sh join.sh); }
+add_node() { eventually script_for $1; (server $1; sh join.sh); } # it may replace the leader, which takes an election
 while_eu1_is_down() { :; }
 
 # systemd, for programs that run on a server.

@@ -89,6 +89,11 @@ wrap curl
 curl() { plain_curl "$@"; [[ $* != *.tar.gz ]] || downloads=$((downloads + 1)); }
 wrap has
 has() { plain_has $downloads downloads; }
+wrap tallygate
+tallygate() { # unless asked, the last release leaves today out of its statistics
+	[ $1 != stats ] || set -- "$@" --to "$(date -u +%F)"
+	plain_tallygate "$@"
+}
 wrap shows
 shows() { plain_shows "${1/#Downloads ?/Downloads $downloads}"; }
 add_release() { :; }

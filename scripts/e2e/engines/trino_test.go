@@ -208,7 +208,7 @@ func (in *installation) restore() {
 
 	passphrase := in.flags[slices.Index(in.flags, "--archive-passphrase-file")+1]
 	dir := in.t.TempDir()
-	harness.Command(in.t, "env", append(in.s3.env(), harness.Binary(), "restore", in.url, "--passphrase-file", passphrase, "--data-dir", dir)...)
+	harness.Command(in.t, "env", append(in.s3.env(), harness.Binary(), "restore", in.url, "--resume", "--passphrase-file", passphrase, "--data-dir", dir)...)
 	in.node = harness.StartNodeWith(in.t, harness.NodeOptions{Dir: dir, Env: in.s3.env(), Args: append([]string{"--name", "a"}, in.flags...)})
 }
 
