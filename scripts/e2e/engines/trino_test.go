@@ -29,7 +29,7 @@ const (
 	waitTimeout = 6 * time.Minute
 
 	// Both have the same meaning in DuckDB and in Trino.
-	byVersion = `SELECT owner, package, CAST(CAST(time AS date) AS varchar), coalesce(version, '-'), count(*) FROM downloads GROUP BY 1, 2, 3, 4`
+	byVersion = `SELECT owner, package, CAST(CAST(time AS date) AS varchar), coalesce(version, 'none'), count(*) FROM downloads GROUP BY 1, 2, 3, 4`
 	byDay     = `SELECT owner, package_id, CAST(CAST(time AS date) AS varchar), count(*) FROM downloads GROUP BY 1, 2, 3`
 
 	// totalsByDay is byDay from a node's totals, which include expired days.
@@ -59,7 +59,7 @@ func TestEnginesGiveTheAnswersOfTheNode(t *testing.T) {
 
 	in.createViews()
 	in.expectSame("after the upgrade", byVersion, byVersion)
-	in.expectSame("single events", `SELECT CAST(id AS varchar), counted, coalesce(uncounted, '-') FROM events WHERE version = '2.1'`, "")
+	in.expectSame("single events", `SELECT CAST(id AS varchar), counted, coalesce(uncounted, 'none') FROM events WHERE version = '2.1'`, "")
 
 	in.node.Run("update", "package", "acme", "rocket", "domains:=[]") // it shares them, which would prevent its transfer
 
