@@ -358,11 +358,6 @@ profile: build setup-bench ## Flame graphs and profiles of a node under load, in
 
 ##@ Release
 
-# Releases are built and tried with the newest Go, whose security fixes last longest. The go command downloads it.
-# A toolchain line in go.mod would make every build download it. RELEASE_GO=local takes the installed Go.
-RELEASE_GO := go1.27.3
-release package-test: export GOTOOLCHAIN := $(RELEASE_GO)
-
 # e2e-full runs the tests of both tiers and of `make check` in their long form, so these are no steps of their own.
 .PHONY: verify
 verify: export REQUIRE_PACKAGES := 1

@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 90
     # The Makefile installs Debian's packages, and end-to-end tests make network namespaces.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
     env:
       REQUIRE_VULNERABILITY_DATABASE: 1
@@ -28,6 +28,9 @@ jobs:
           fetch-depth: 0 # tests build earlier releases
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - id: go
         run: |
           {

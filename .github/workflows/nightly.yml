@@ -12,7 +12,7 @@ jobs:
   verify:
     runs-on: ubuntu-latest
     timeout-minutes: 360
-    # As in ci.yml, but with the Go of releases instead of the oldest that go.mod allows.
+    # As in ci.yml.
     container:
       image: golang:1.27-bookworm
       options: --privileged --init
@@ -24,11 +24,14 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - run: apt-get update -qq && apt-get install -y -qq bzip2
       - uses: mamba-org/setup-micromamba@v2 # for Trino, delta-rs, Gitea and PowerShell
         with:
           init-shell: none
-      - run: make verify RELEASE_GO=local
+      - run: make verify
       - if: always()
         uses: actions/upload-artifact@v4
         with:

@@ -15,13 +15,13 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # The newest patch of the Makefile's RELEASE_GO, so that a release has all security fixes.
+      # The newest patch, so that a release has all security fixes.
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
           check-latest: true
           cache: false
-      - run: make release VERSION="$GITHUB_REF_NAME" RELEASE_GO=local
+      - run: make release VERSION="$GITHUB_REF_NAME"
       - name: Make a draft of the release
         run: gh release create "$GITHUB_REF_NAME" --draft --prerelease="$PRERELEASE" --verify-tag --notes "See CHANGELOG.md." bin/release/*
         env:

@@ -5,9 +5,9 @@
 HAS_SPACE := $(word 2,$(CURDIR))
 TOOLS     := $(if $(HAS_SPACE),,$(CURDIR)/).tools
 
-GOLANGCI_LINT := v2.15.0
+GOLANGCI_LINT := v2.16.0
 ACTIONLINT    := v1.7.12
-GOVULNCHECK   := v1.9.0
+GOVULNCHECK   := v1.11.0
 GREMLINS      := v0.6.0
 BENCHSTAT     := v0.0.0-20260908200009-22c9c6c9d4da
 CRANE         := v0.22.1
@@ -19,7 +19,7 @@ MOBY          := v2.0.0-beta.24
 HELM          := v3.22.0
 CADDY         := v2.11.9
 CYCLONEDX     := v1.10.0
-NFPM          := v2.48.0
+NFPM          := v2.49.2
 VERSITYGW     := v1.8.0
 MAILPIT       := v1.33.1
 UV            := 0.12.21

@@ -2,7 +2,7 @@
 // versions, which `go install` asks for.
 module github.com/tallygate/tallygate/scripts/bench/goatcounter
 
-go 1.26.0
+go 1.27.0
 
 tool zgo.at/goatcounter/v2/cmd/goatcounter
 

@@ -1,8 +1,8 @@
 module github.com/tallygate/tallygate/scripts/e2e/clients/imagecopy
 
-go 1.26.0
+go 1.27.0
 
-require go.podman.io/image/v5 v5.42.0
+require go.podman.io/image/v5 v5.42.1
 
 require (
 	cyphar.com/go-pathrs v0.2.5 // indirect
@@ -52,7 +52,7 @@ require (
 	github.com/vbauerster/cupwriter v0.0.5 // indirect
 	github.com/vbauerster/mpb/v8 v8.16.2 // indirect
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // indirect
-	go.podman.io/storage v1.65.0 // indirect
+	go.podman.io/storage v1.65.1 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/net v0.60.0 // indirect
