@@ -146,17 +146,15 @@ func (s *jsonStream) advance(pass func(byte) bool, until int) {
 	}
 }
 
-// stoppedAt returns the offset of the token that caused an error. The offset in an error of [json.Decoder.Token] is of no use,
-// because it omits earlier bytes (golang/go#34543).
+// stoppedAt returns the offset of the character that caused an error.
 func (s *jsonStream) stoppedAt(err error) int {
-	at := int(s.dec.InputOffset())
-	switch {
-	case IsCutOff(err):
+	if IsCutOff(err) {
 		return len(s.data)
-	case errors.As(err, new(*json.SyntaxError)):
-		return at
 	}
-	return max(at-1, 0) // the token was read, but it doesn't start an object
+	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return int(wrong.Offset) - 1
+	}
+	return max(int(s.dec.InputOffset())-1, 0) // the token was read, but it doesn't start an object
 }
 
 // WithJSONPosition returns a parser's message about data, followed by the position of the syntax error if data has one before
@@ -172,7 +170,7 @@ func WithJSONPosition(message string, data []byte) string {
 }
 
 // IsCutOff reports whether an error of package json means that the input ends too early. The error for that depends on the function
-// that was called, and on the release of Go.
+// that was called.
 func IsCutOff(err error) bool {
 	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return strings.HasPrefix(wrong.Error(), "unexpected end")

@@ -18,7 +18,7 @@ func TestCommonMistakesGetTheirPosition(t *testing.T) {
 		{"comment without a space", "stdin", start + "  \"c\":\n  //old\n  \"new\"}", `^stdin:7:3: .*invalid character '/'`},
 		{"comment at the end", "f.json", "{\"a\": 1}\n// why\n", `^f.json:2:1: .*invalid character '/'`},
 		{"comment of YAML", "f.json", start + "  # why\n  \"c\": 1}", `^f.json:6:3: .*invalid character '#'`},
-		{"comma before a brace", "f.json", start + "}", `^f.json:6:1: .*invalid character '}'`},
+		{"comma before a brace", "f.json", start + "}", `^f.json:5:4: .*invalid character ','`},
 		{"two commas", "f.json", start + "  \"c\": 1,,\n  \"d\": 2}", `^f.json:6:10: .*invalid character ','`},
 		{"missing comma", "f.json", start + "  \"c\": 1\n  \"d\": 2}", `^f.json:7:3: .*after object key:value pair`},
 		{"single quotes", "f.json", start + "  \"c\": 'd'}", `^f.json:6:8: .*looking for beginning of value`},

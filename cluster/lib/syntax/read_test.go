@@ -109,7 +109,7 @@ func TestErrorsHavePositions(t *testing.T) {
 	for _, c := range []struct{ name, file, data, want string }{
 		{"not UTF-8", "f.yaml", "a: x\nb: y\xffz", "f.yaml:2:5: this character can't be decoded; save the file as UTF-8"},
 		{"a list at the top", "f.yaml", "- x\n", "f.yaml:1:1: the top of the file is not a mapping; start it with a key, such as \"packages:\""},
-		{"JSON with a trailing comma", "f.json", "{\n\"a\": [1,]}", "f.json:2:9: this is not JSON: invalid character ']' looking for beginning of value"},
+		{"JSON with a trailing comma", "f.json", "{\n\"a\": [1,]}", "f.json:2:8: this is not JSON: invalid character ',' looking for beginning of value"},
 		{"truncated JSON", "f.json", "{\"a\": [1", "f.json:1:9: this is not JSON: unexpected end of the file"},
 		{"an unknown anchor", "f.yaml", "a:\n  - *x\n", "f.yaml:2:3: this is not YAML: unknown anchor 'x' referenced; define it earlier in this file, or quote values that start with \"*\""},
 		{"a line of Markdown", "f.yaml", "```yaml\na: b\n", "f.yaml:1:1: this is not YAML: found character that cannot start any token; remove the lines that start with ```"},
