@@ -64,7 +64,7 @@ require (
 	github.com/ulikunitz/xz v0.5.18
 	github.com/wneessen/go-mail v0.8.2
 	github.com/yosida95/uritemplate/v3 v3.0.2
-	github.com/yuin/goldmark v1.8.8
+	github.com/yuin/goldmark/v2 v2.2.1
 	github.com/zitadel/oidc/v3 v3.57.1
 	go.etcd.io/bbolt v1.5.1
 	go.opentelemetry.io/otel v1.48.0

@@ -3,17 +3,16 @@ package manual
 import (
 	"cmp"
 	"fmt"
-	"html"
 	"html/template"
 	"io/fs"
 	"iter"
 	"strings"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
 
 // article is a rendered file of the manual.
@@ -56,11 +55,16 @@ func (a *article) Outline() (main []*section) {
 	return main
 }
 
-// markdown leaves out HTML and links to scripts. It aligns cells with attributes, because [page.Policy] blocks styles.
-var markdown = goldmark.New(goldmark.WithExtensions(
-	extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
-	extension.Strikethrough,
-	extension.Linkify,
+var markdown = parser.New(parser.WithExtensions(
+	extension.NewTableParser(),
+	extension.NewStrikethroughParser(),
+	extension.NewLinkifyParser(),
+))
+
+// renderer leaves out HTML and links to scripts. It aligns cells with attributes, because [page.Policy] blocks styles.
+var renderer = html.New(html.WithExtensions(
+	extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
+	extension.NewStrikethroughHTMLRenderer(),
 ))
 
 // accessible rewrites the rendered HTML so that tables and code can be scrolled with the keyboard, and screen readers don't
@@ -78,7 +82,7 @@ func readArticle(files fs.FS, file string) (*article, error) {
 	if err != nil {
 		return nil, err
 	}
-	document := markdown.Parser().Parse(text.NewReader(source))
+	document := markdown.Parse(source)
 
 	a := &article{Href: hrefOf(file), file: file}
 	current, anchors := new(section), anchorSet{}
@@ -88,19 +92,20 @@ func readArticle(files fs.FS, file string) (*article, error) {
 			title := plainText(n, source)
 			current = &section{Title: title, Anchor: anchorOnNode(anchors.add(title)), Level: n.Level}
 			current.heading, current.words = wordsOf(title), wordsOf(textBelow(n, source))
-			n.SetAttributeString("id", current.Anchor)
+			n.SetAttribute("id", text.NewMultiLineValue(current.Anchor, text.IdentityDecoder))
 			a.Sections = append(a.Sections, current)
 			a.Title = cmp.Or(a.Title, title)
 		case *ast.Link:
-			n.Destination = []byte(resolve(files, file, string(n.Destination)))
-			current.links = append(current.links, string(n.Destination))
+			link := resolve(files, file, n.Destination.Value(source))
+			n.Destination = text.NewSingleLineValue(link, text.IdentityDecoder)
+			current.links = append(current.links, link)
 		case *ast.Image:
-			n.Destination = []byte(resolve(files, file, string(n.Destination)))
+			n.Destination = text.NewSingleLineValue(resolve(files, file, n.Destination.Value(source)), text.IdentityDecoder)
 		}
 	}
 
 	var body strings.Builder
-	if err := markdown.Renderer().Render(&body, source, document); err != nil {
+	if err := renderer.Render(&body, source, document); err != nil {
 		return nil, fmt.Errorf("render %s: %w", file, err)
 	}
 	a.Body = template.HTML(accessible.Replace(body.String())) // the renderer has escaped it
@@ -132,24 +137,22 @@ func textBelow(heading ast.Node, source []byte) string {
 func plainText(parent ast.Node, source []byte) string {
 	var b strings.Builder
 	for n := range descendants(parent) {
-		if n.Type() == ast.TypeBlock {
+		if _, ok := n.(ast.BlockNode); ok {
 			b.WriteByte(' ')
 		}
 
 		switch n := n.(type) {
 		case *ast.Text:
-			if n.IsRaw() {
-				b.Write(n.Value(source))
-			} else {
-				b.WriteString(html.UnescapeString(string(util.UnescapePunctuations(n.Value(source)))))
-			}
+			b.WriteString(n.Value.Value(source))
 			if n.SoftLineBreak() || n.HardLineBreak() {
 				b.WriteByte(' ')
 			}
+		case *ast.CodeSpan:
+			b.WriteString(n.Value.Value(source))
 		case *ast.AutoLink:
-			b.Write(n.Label(source))
-		case *ast.CodeBlock, *ast.FencedCodeBlock:
-			b.Write(n.Lines().Value(source))
+			b.WriteString(n.Label.Value(source))
+		case *ast.CodeBlock:
+			b.Write(n.Value.Bytes(source))
 		}
 	}
 	return strings.TrimSpace(b.String())

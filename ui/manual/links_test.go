@@ -12,8 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
 )
 
 var repositoryFiles = os.DirFS("../..")
@@ -43,16 +42,16 @@ var htmlLink = regexp.MustCompile(`<(?:a|img|source)\b[^>]*\s(?:href|src|srcset)
 // onGitHub returns the links and anchors of a file of Markdown.
 func onGitHub(source []byte) (links []string, anchors anchorSet) {
 	anchors = anchorSet{}
-	for n := range descendants(markdown.Parser().Parse(text.NewReader(source))) {
+	for n := range descendants(markdown.Parse(source)) {
 		switch n := n.(type) {
 		case *ast.Heading:
 			anchors.add(plainText(n, source))
 		case *ast.Link:
-			links = append(links, string(n.Destination))
+			links = append(links, n.Destination.Value(source))
 		case *ast.Image:
-			links = append(links, string(n.Destination))
+			links = append(links, n.Destination.Value(source))
 		case *ast.HTMLBlock:
-			for _, match := range htmlLink.FindAllSubmatch(n.Lines().Value(source), -1) {
+			for _, match := range htmlLink.FindAllSubmatch(n.Value.Bytes(source), -1) {
 				links = append(links, string(match[1]))
 			}
 		}
