@@ -1,19 +1,19 @@
 package catalog
 
 import (
+	"iter"
 	"reflect"
 	"slices"
 	"strings"
 	"unsafe"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 )
 
 // database contains the objects of one state, in a table for each kind. A frozen database is
 // never modified: edit returns a copy that shares all unchanged data with it.
 //
-// Compared with go-memdb, these B-trees need a third less memory for a million packages, and a
-// third of the time for a lookup.
+// Compared with go-memdb, these B-trees need less memory, and less time for a lookup.
 type database struct {
 	tables [len(kinds)][]*tree // by the kind's number, then as in schema
 	uses   *btree.Map[string, int]
@@ -27,16 +27,18 @@ type database struct {
 // possible.
 type tree = btree.Map[string, object]
 
-// treeDegree is half the number of objects in a tree node. A change copies one node on each
-// level, and much smaller nodes make lookups slower.
-const treeDegree = 16
+// newTree returns an empty tree that uses binary search. By default, the library compares the first eight bytes of keys one
+// key after another, but all keys of an owner start with the same ID.
+func newTree[V any]() *btree.Map[string, V] {
+	return btree.NewMapOptions(btree.MapOptions[string, V]{NoPrefix: true})
+}
 
 func newDatabase() *database {
-	db := &database{uses: btree.NewMap[string, int](treeDegree)}
+	db := &database{uses: newTree[int]()}
 	for number := range schema {
 		db.tables[number] = make([]*tree, len(schema[number]))
 		for i := range db.tables[number] {
-			db.tables[number][i] = btree.NewMap[string, object](treeDegree)
+			db.tables[number][i] = newTree[object]()
 		}
 	}
 	return db
@@ -54,22 +56,11 @@ func (db *database) freeze() {
 	db.editingUses = false
 }
 
-// copyTree copies a tree that other goroutines may be reading or copying. The tree's Copy method modifies its receiver, so it is
+// copyTree copies a tree that other goroutines may be reading or copying. The tree's Clone method modifies its receiver, so it is
 // called on a shallow copy.
 func copyTree[V any](t *btree.Map[string, V]) *btree.Map[string, V] {
 	own := *t
-	return own.Copy()
-}
-
-// compact copies all nodes of the trees, which frees almost half of their memory after loading: when
-// a full node is split, its left half keeps the memory of both.
-func (db *database) compact() {
-	for _, trees := range db.tables {
-		for i, t := range trees {
-			trees[i] = t.Copy()
-			trees[i].ScanMut(func(string, object) bool { return true })
-		}
-	}
+	return own.Clone()
 }
 
 // replace removes an object from the indexes of its table and adds another one. Either may be nil.
@@ -105,8 +96,7 @@ func (db *database) use(key string, delta int) {
 		db.editingUses = true
 	}
 
-	uses, _ := db.uses.Get(key)
-	uses += delta
+	uses := db.uses.Get(key) + delta
 	if uses == 0 {
 		db.uses.Delete(key)
 		return
@@ -116,18 +106,24 @@ func (db *database) use(key string, delta int) {
 
 // first returns the object with a complete key, or nil.
 func (db *database) first(k Kind, by indexName, key string) object {
-	obj, _ := db.tree(k, by).Get(key)
-	return obj
+	return db.tree(k, by).Get(key)
 }
 
 // walk iterates over the objects of an index whose keys have a prefix, starting with the first
 // key that is not less than from. It uses the state at the time of the call.
-func (db *database) walk(k Kind, by indexName, prefix, from string) *walk {
+func (db *database) walk(k Kind, by indexName, prefix, from string) iter.Seq[object] {
 	t := db.tree(k, by)
 	if db.editing[kindIndex(k)] {
-		t = t.Copy() // the caller may modify the table during the iteration
+		t = t.Clone() // the caller may modify the table during the iteration
 	}
-	return &walk{prefix: prefix, from: from, iter: t.Iter()}
+
+	return func(yield func(object) bool) {
+		for key, obj := range t.Ascend(from) {
+			if !strings.HasPrefix(key, prefix) || !yield(obj) {
+				return
+			}
+		}
+	}
 }
 
 func (db *database) tree(k Kind, by indexName) *tree {
@@ -138,30 +134,6 @@ func (db *database) tree(k Kind, by indexName) *tree {
 		}
 	}
 	panic("catalog: " + string(k) + " has no index by " + string(by)) // a programming error that any test would find
-}
-
-// walk iterates over an index.
-type walk struct {
-	prefix string
-	from   string
-	iter   btree.MapIter[string, object]
-	begun  bool
-}
-
-// next returns the next object, or nil at the end.
-func (w *walk) next() object {
-	ok := false
-	if w.begun {
-		ok = w.iter.Next()
-	} else {
-		w.begun = true
-		ok = w.iter.Seek(w.from)
-	}
-
-	if !ok || !strings.HasPrefix(w.iter.Key(), w.prefix) {
-		return nil
-	}
-	return w.iter.Value()
 }
 
 // indexName is the name of an index. Every key is unique. Where necessary, it ends with the ID, so that the objects

@@ -20,8 +20,8 @@ func TestDatabasesAreImmutable(t *testing.T) {
 	}
 	number := kindIndex(KindOrganization)
 	check := func(s state) {
-		w, n := s.db.walk(KindOrganization, byName, "", ""), 0
-		for obj, last := w.next(), ""; obj != nil; obj, last = w.next(), obj.(*Organization).Name {
+		n, last := 0, ""
+		for obj := range s.db.walk(KindOrganization, byName, "", "") {
 			o := obj.(*Organization)
 			n++
 			if o.Name != s.names[o.ID] {
@@ -32,6 +32,7 @@ func TestDatabasesAreImmutable(t *testing.T) {
 				t.Errorf("%q is listed after %q, want ascending names", o.Name, last)
 				return
 			}
+			last = o.Name
 		}
 		assert.Equal(t, len(s.names), n, "objects listed by name")
 		assert.Equal(t, n, s.db.tables[number][0].Len(), "objects in the table's first index")
@@ -74,8 +75,7 @@ func TestListCanBeChangedWhileItIsRead(t *testing.T) {
 		db.replace(number, nil, &Organization{ID: fmt.Sprintf("%03d", i), Name: fmt.Sprintf("a%03d", i)})
 	}
 	var seen []string
-	w := db.walk(KindOrganization, byName, "a", "a")
-	for obj := w.next(); obj != nil; obj = w.next() {
+	for obj := range db.walk(KindOrganization, byName, "a", "a") {
 		o := obj.(*Organization)
 		seen = append(seen, o.Name)
 		db.replace(number, o, &Organization{ID: o.ID, Name: "a9" + o.Name})

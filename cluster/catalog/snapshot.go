@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"iter"
 	"slices"
 
 	"github.com/fxamacker/cbor/v2"
@@ -143,20 +144,12 @@ func (sw *snapshotWriter) finish() error {
 
 // objects returns all objects of a kind. Packages are ordered by name, so that one of the indexes
 // is filled in order when they are read.
-func (v *View) objects(kind Kind) func(yield func(object) bool) {
+func (v *View) objects(kind Kind) iter.Seq[object] {
 	by := byID
 	if kind == KindPackage {
 		by = byName
 	}
-
-	return func(yield func(object) bool) {
-		w := v.db.walk(kind, by, "", "")
-		for obj := w.next(); obj != nil; obj = w.next() {
-			if !yield(obj) {
-				return
-			}
-		}
-	}
+	return v.db.walk(kind, by, "", "")
 }
 
 // readSnapshot reads the result of WriteSnapshot.
@@ -410,7 +403,9 @@ func (l *loader) loadObject(number int, body []byte) error {
 	for i, t := range l.db.tables[number] {
 		var room [1]string
 		for _, key := range schema[number][i].keysOf(obj, room[:0]) {
-			t.Load(key, obj)
+			if !t.PushBack(key, obj) { // which needs no search, but takes only keys in ascending order
+				t.Set(key, obj)
+			}
 		}
 	}
 	return nil
@@ -439,7 +434,6 @@ func (l *loader) finish() (*View, error) {
 		l.db.use(key, n)
 	}
 	l.db.freeze()
-	l.db.compact()
 
 	v := &View{db: l.db, version: l.header.Version, digest: [32]byte(l.header.Digest), counts: l.counts, remembered: l.remembered}
 	if len(l.audit) > 0 {

@@ -80,7 +80,7 @@ func (t *transfers) findDomains(i int, after object) {
 // be detached first. after is the object that operation i writes.
 func (t *transfers) findNames(i int, after object) {
 	for _, name := range Names(after) {
-		holder, _ := t.view.db.tables[kindIndex(name.kind)][name.index].Get(name.key)
+		holder := t.view.db.tables[kindIndex(name.kind)][name.index].Get(name.key)
 		if holder == nil || holder.id() == after.id() {
 			continue
 		}

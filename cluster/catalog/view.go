@@ -156,8 +156,7 @@ func (v *View) DomainsOf(owner string) iter.Seq[*Domain] {
 
 // Attachments returns the number of an owner's objects that use a domain name.
 func (v *View) Attachments(owner, name string) int {
-	n, _ := v.db.uses.Get(join(owner, name))
-	return n
+	return v.db.uses.Get(join(owner, name))
 }
 
 // Pixel returns the pixel with an ID, or nil.
@@ -269,8 +268,7 @@ func get[T any, P pointer[T]](v *View, by indexName, key string) P {
 // list returns the objects whose key starts with a prefix, ordered by key.
 func list[T any, P pointer[T]](v *View, by indexName, prefix string) iter.Seq[P] {
 	return func(yield func(P) bool) {
-		w := v.db.walk(P(nil).kind(), by, prefix, prefix)
-		for obj := w.next(); obj != nil; obj = w.next() {
+		for obj := range v.db.walk(P(nil).kind(), by, prefix, prefix) {
 			if !yield(obj.(P)) {
 				return
 			}
@@ -293,7 +291,10 @@ func (v *View) PackagesByName(owner, from string) iter.Seq[*Package] {
 		var walks []*packageWalk
 		for _, t := range PackageTypes() {
 			prefix := join(owner, string(t), "")
-			w := &packageWalk{walk: v.db.walk(KindPackage, byName, prefix, prefix+from)}
+			next, stop := iter.Pull(v.db.walk(KindPackage, byName, prefix, prefix+from))
+			defer stop()
+
+			w := &packageWalk{next: next}
 			w.advance()
 			if w.head != nil {
 				walks = append(walks, w)
@@ -323,8 +324,11 @@ func (v *View) PackagesByName(owner, from string) iter.Seq[*Package] {
 
 // packageWalk iterates over the packages with one owner and type.
 type packageWalk struct {
-	*walk
+	next func() (object, bool)
 	head *Package // nil at the end
 }
 
-func (w *packageWalk) advance() { w.head, _ = w.next().(*Package) }
+func (w *packageWalk) advance() {
+	obj, _ := w.next()
+	w.head, _ = obj.(*Package)
+}
