@@ -2,6 +2,13 @@ module github.com/tallygate/tallygate
 
 go 1.27.0
 
+// These libraries stay behind their latest releases:
+//   - DuckDB 2.0.1 miscounts with IN around a subquery's predicate. Its parser takes 550 MB beyond memory_limit for 1,000
+//     nested WITH clauses, so a member could end a node. Its prebuilt libraries link TPC's generators, whose license isn't free.
+//   - raft-boltdb 2.3.1 imports a package that the go-metrics of raft lacks.
+//   - nats-server doesn't compile with nkeys 1, and kong-completion needs version 1 of complete.
+//   - yaml 4 refuses some catalog files that version 3 reads, and gives others another meaning.
+
 require (
 	filippo.io/age v1.4.0
 	github.com/KimMachineGun/automemlimit v1.0.2
