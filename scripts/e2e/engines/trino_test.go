@@ -61,13 +61,13 @@ func TestEnginesGiveTheAnswersOfTheNode(t *testing.T) {
 	in.expectSame("after the upgrade", byVersion, byVersion)
 	in.expectSame("single events", `SELECT CAST(id AS varchar), counted, coalesce(uncounted, 'none') FROM events WHERE version = '2.1'`, "")
 
-	in.node.Run("update", "package", "acme", "rocket", "domains:=[]") // it shares them, which would prevent its transfer
+	in.node.Run("update", "package", "acme", "rocket", "domains:=[]", "--force") // it shares them, which would prevent its transfer
 
 	stop := in.queryAllTheTime()
 	for _, change := range [][]string{
 		{"create", "exclusion", "acme", "query=version=2.2", "reason=Spam"},
 		{"update", "package", "acme", "rocket-cli", "name=rocket-tool"},
-		{"update", "package", "acme", "rocket", "owner=bolt"},
+		{"update", "package", "acme", "rocket", "owner=bolt", "--force"},
 	} {
 		in.node.Run(change...)
 		in.expectSame(strings.Join(change, " "), byVersion, byVersion)
